@@ -1,43 +1,9 @@
-// These are the tests of the whole program. `go test ./...` runs each check once or twice, and passes on a busy
-// machine. It leaves out these runs, of which the first has all further rounds and variants (-thorough):
-//
-//	.ci/run                                      what CI does
-//	go test -tags integration ./...              adds go-redis, rueidis, a browser, and the check of the Go API
-//	go test . -long                              all session scripts in all variants, with many restarts
-//	go test ./cluster/node/acceptance -long      thirty leaders killed, fifty paused; an update; two processors
-//	go test ./cluster/node/acceptance/copies -long    twenty moments restored from an archive
-//	go test ./cluster/node/acceptance/manual -thorough    the manual's shell blocks (as root, with systemd)
-//	go test ./engine/internal/core -run 'Amplification|HeapFollows' -long    amplifying requests at ten times the size
-//	go test ./cluster/node/acceptance/lint -long      go vet and staticcheck
-//	go test ./cluster/node/torture -run 'ShortRun|Namespaces' -long    100 s on three nodes, and on five
-//	go test -tags integration ./cluster/foxtailtest -run TestHowLong -long -v    start and stop times of test nodes
-//	go test ./cluster -schedules 300             so many random schedules
-//	go test ./cluster/wal -run EveryByte -long   each byte of a log and of a snapshot flipped in turn
-//	go test ./resp -run Battery -long            hostile clients: gigabytes, a million commands, half-open connections
-//	go test ./engine -run 'Fused|Processors' -long         no result depends on the processor's rounding
-//	go test ./engine/internal/core -run '^$' -fuzz FuzzRestorePayload    every decoder has a fuzzer
-//
-// Random commands are compared with redis-server, and a thousand random databases go from one redis-server through
-// Foxtail to another:
-//
-//	go test ./resp -run Differ -differ-commands 100000 -differ-seed 3
-//	go test ./resp -run 'TestDiffer$' -differ-commands 300000 -differ-server valkey-server    or any other program
-//	go test ./resp -run DifferFoxtail -differ-commands 300000 -differ-foxtail RELEASE -timeout 1h
-//	go test ./resp -run RandomDatabases -long -timeout 1h
-//
-// A release is built, and its package runs under systemd (as root):
-//
-//	go test ./cluster/node/acceptance/deploy -long -timeout 30m
-//
-// Mistakes are made on purpose, each to be caught:
-//
-//	go test ./cluster/node/sim ./cluster/node/torture -run TestPlanted -long -timeout 2h
+// These are the tests of the whole program. docs/contributing.md describes the tiers of tests, and the longer runs.
 package main
 
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -47,20 +13,16 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-var long = flag.Bool("long", false, "run everything there is")
+// isSoak reports whether the slow tier runs at sizes for which CI has no time.
+func isSoak() bool { return os.Getenv("TEST_LONG") == "soak" }
 
-// isThorough reports whether -thorough or -long is set.
-func isThorough() bool { return *harness.Thorough || *long }
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	os.Exit(harness.Main(m))
-}
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 // The session scripts: those of the engine, and those that need a connection
 // which lasts.
@@ -97,7 +59,7 @@ type which bool
 
 const (
 	every which = true
-	quick which = false // and those that wait for real time with -long only: others run them
+	quick which = false // and those that wait for real time in a soak run only: others run them
 )
 
 // runSessions runs scripts on an emptied server. between, if not nil,
@@ -117,7 +79,7 @@ func runFiles(t *testing.T, files []*transcript.File, s transcript.Server, run w
 	t.Helper()
 	for _, f := range files {
 		waits := slices.ContainsFunc(f.Steps, func(step transcript.Step) bool { return step.Sleep >= 300*time.Millisecond })
-		if waits && run == quick && !*long {
+		if waits && run == quick && !isSoak() {
 			continue
 		}
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
@@ -169,7 +131,7 @@ func TestSessionsOnOneNode(t *testing.T) {
 	c := harness.Start(t, 1)
 	node := func(string) *harness.Node { return c.Nodes[0] }
 	t.Run("RESP3", func(t *testing.T) { runSessions(t, server(c, 3, node), quick, nil) })
-	if !isThorough() { // TestSessionsAcrossRestarts speaks RESP2, and takes snapshots
+	if !testmain.IsLong() { // TestSessionsAcrossRestarts speaks RESP2, and takes snapshots
 		return
 	}
 	t.Run("RESP2", func(t *testing.T) { runSessions(t, server(c, 2, node), every, nil) })
@@ -197,10 +159,10 @@ func TestSessionsAcrossRestarts(t *testing.T) {
 	c := harness.Start(t, 1)
 	s := server(c, 2, func(string) *harness.Node { return c.Nodes[0] })
 	often, run := 40, quick
-	if *long {
+	if isSoak() {
 		often = 5
 	}
-	if isThorough() {
+	if testmain.IsLong() {
 		run = every
 	}
 	runSessions(t, s, run, func(b *transcript.Remote) func() error {
@@ -242,8 +204,8 @@ func TestSessionsOnThreeNodes(t *testing.T) {
 }
 
 func TestSessionsAtOneOfThreeNodes(t *testing.T) {
-	if !isThorough() {
-		t.Skip("further variants: -thorough")
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
 	}
 	t.Parallel()
 	c := harness.Start(t, 3)

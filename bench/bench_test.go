@@ -14,6 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // smallest are options of a run that needs nothing but Go.
@@ -29,7 +30,7 @@ func smallest(t *testing.T) options {
 // One failed measurement, and real ones on a node built from this tree.
 func TestARunKeepsWhatItFound(t *testing.T) {
 	opt := smallest(t)
-	if *harness.Thorough {
+	if testmain.IsLong() {
 		opt.foxtail = "" // it builds its own
 	}
 	broken := measurement{name: "broken", run: func(context.Context, *bench) error { return errors.New("it is broken") }}
@@ -66,7 +67,7 @@ func TestComparisonsAreRatios(t *testing.T) {
 	opt := smallest(t)
 	opt.alone = false
 	names, rows, charts := []string{"commands"}, []string{"MSET P16"}, []string{"commands-p16"}
-	if *harness.Thorough {
+	if testmain.IsLong() {
 		names = append(names, "fsync", "latency", "clients")
 		rows = append(rows, "three nodes, at a follower: SET P64", "GET, 1000 clients")
 		charts = append(charts, "fsync", "latency-fsync", "clients")

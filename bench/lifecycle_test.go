@@ -8,7 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -25,8 +25,8 @@ func TestLifecycleDetectsExcessMemory(t *testing.T) {
 }
 
 func TestLifecycleDetectsLostWrites(t *testing.T) {
-	if !*harness.Thorough {
-		t.Skip("needs -thorough")
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
 	}
 	must := func(err error) {
 		t.Helper()

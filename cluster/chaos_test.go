@@ -6,10 +6,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 var (
-	long      = flag.Bool("long", false, "repeat with more seeds, and also run what needs much memory")
 	schedules = flag.Uint64("schedules", 0, "run so many more random schedules of each kind")
 	seed      = flag.Uint64("seed", 0, "run the random schedule of this seed only")
 )
@@ -33,9 +34,9 @@ type chaosRead struct {
 	node  int
 }
 
-// repeats returns how often a test repeats something: few times, or many with -long.
+// repeats returns how often a test repeats something: few times, or many in the slow tier.
 func repeats(few, many uint64) uint64 {
-	if *long {
+	if testmain.IsLong() {
 		return many
 	}
 	return few

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 func TestThreeNodesForm(t *testing.T) {
@@ -216,9 +218,7 @@ func TestShutdownHandsOverToARestartedNode(t *testing.T) {
 }
 
 func TestTooBigProposalIsRefusedBeforeTheLog(t *testing.T) {
-	if !*long {
-		t.Skip("takes a gigabyte; run with -long")
-	}
+	tier.Slow(t)
 	c := newTestCluster(t, 42, 1, nil)
 	o := &call{}
 	c.node(1).n.Propose(1, &Proposal{Data: make([]byte, proposalBytesMax+1), Proposer: o})

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // Followers whose disks hang still reply to heartbeats. Meanwhile the leader's log does not
@@ -12,7 +14,7 @@ import (
 // disks are back, each write is applied once or not at all.
 func TestDeadDisksBoundTheLog(t *testing.T) {
 	t.Run("small", func(t *testing.T) { deadDisks(t, 1<<20, 64<<10, 3000) })
-	if *long {
+	if testmain.IsLong() {
 		t.Run("big", func(t *testing.T) { deadDisks(t, 8<<20, 1<<20, 3000) })
 	}
 }

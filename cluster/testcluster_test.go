@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -139,7 +140,7 @@ func (c *testCluster) start(d *testNode, join string) {
 	if os.Getenv("TEST_LOG") != "" {
 		cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", d.i)
 	}
-	if !*long { // each start would write a megabyte of zeros
+	if !testmain.IsLong() { // each start would write a megabyte of zeros
 		cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 64<<10, 32<<10
 	}
 	if c.edit != nil {

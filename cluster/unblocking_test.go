@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// withGrace gives the log a reserve. The files grow in the same small steps with and without -long, so that the disks
+// withGrace gives the log a reserve. The files grow in the same small steps in all tiers, so that the disks
 // of all nodes fill at about the same entry.
 func withGrace(cfg *Config) {
 	cfg.Level = unblockingLevel

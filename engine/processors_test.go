@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
@@ -47,9 +48,7 @@ func TestState(t *testing.T) {
 
 // Replicas may run on different processors: one without fused multiply-add, and arm64, which fuses by itself.
 func TestSameStateOnAllProcessors(t *testing.T) {
-	if !*long {
-		t.Skip("-long builds the tests for other processors")
-	}
+	tier.Slow(t)
 	run := func(t *testing.T, args ...string) string {
 		t.Helper()
 		out, err := exec.Command(args[0], args[1:]...).CombinedOutput()

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // TestEngineIsPure holds E1 as far as it shows in the source: the engine and
@@ -88,9 +90,7 @@ func replicatedSources(t *testing.T) (paths []string) {
 // TestNothingIsFused looks for products that the compiler adds without rounding them first, which it does on
 // arm64 and others, but not on amd64. float64(a*b) + c prevents it.
 func TestNothingIsFused(t *testing.T) {
-	if !*long {
-		t.Skip("-long builds all for another processor")
-	}
+	tier.Slow(t)
 	build := exec.Command("go", "build", "-gcflags=-S", "./...")
 	build.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/clearance"
@@ -263,10 +264,10 @@ func wordsOf(cmd *command) []string {
 
 // A request that is sent after a change of users gets the same reply, and has the same effect, at a node that lags as
 // at a node that received the change first. A few commands meet every combination of path, state and change. Every
-// command of the table meets one combination, and with -long every path and change, with the states in rotation.
+// command of the table meets one combination, and in the slow tier every path and change, with the states in rotation.
 func TestLateNodeJudgesAsANodeThatHasTheChange(t *testing.T) {
 	everywhere := []string{"get", "set", "config|get"}
-	if *longFlag {
+	if testmain.IsLong() {
 		everywhere = append(everywhere, "blpop", "eval_ro", "subscribe", "config|set", "acl|setuser")
 	}
 	var commands []*command
@@ -283,7 +284,7 @@ func TestLateNodeJudgesAsANodeThatHasTheChange(t *testing.T) {
 				for j := range len(usersChanges) * len(nodeStates) {
 					change, state := usersChanges[j%len(usersChanges)], nodeStates[j/len(usersChanges)]
 					isPicked := j == (i+7*p)%(len(usersChanges)*len(nodeStates)) && (i+p)%len(requestPaths) == 0 ||
-						*longFlag && j/len(usersChanges) == (i+j)%len(nodeStates)
+						testmain.IsLong() && j/len(usersChanges) == (i+j)%len(nodeStates)
 					if isPicked || slices.Contains(everywhere, cmd.name) {
 						permissionCell{wordsOf(cmd), path, state, change}.check(t, dir, cmd)
 					}

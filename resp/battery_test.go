@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -19,7 +20,7 @@ import (
 // back, and what the attacker is told is what Redis would say.
 type attack struct {
 	name  string
-	heavy bool // only with -long
+	heavy bool // only in the slow tier
 	run   func(t *testing.T, tg *target)
 }
 
@@ -115,8 +116,8 @@ func battery() []attack {
 func TestBattery(t *testing.T) {
 	for _, a := range battery() {
 		t.Run(a.name, func(t *testing.T) {
-			if a.heavy && !*longFlag {
-				t.Skip("only with -long")
+			if a.heavy && !testmain.IsLong() {
+				t.Skip("slow tier")
 			}
 			tg := newTarget(t, "--client-query-buffer-limit", "8mb", "--maxmemory-clients", "64mb")
 			tg.do("PING")

@@ -19,12 +19,9 @@ import (
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
 
 // Random databases go from a redis-server to Foxtail and on to another redis-server, as files and as replication
-// streams, and are the same there. -long takes a thousand, from -differ-seed on.
+// streams, and are the same there. A soak run takes a thousand, from -differ-seed on.
 func TestRandomDatabasesMove(t *testing.T) {
-	count := 3
-	if *longFlag {
-		count = 1000
-	}
+	count := tierSize(3, 20, 1000)
 	first, last := newDataServer(t), newDataServer(t)
 	node := nodes.Start(t, 1, "--appendonly", "no").Nodes[0]
 	here, err := nodes.Dial(node.Addr())

@@ -3,7 +3,6 @@
 package foxtailtest_test
 
 import (
-	"flag"
 	"slices"
 	"testing"
 	"time"
@@ -11,15 +10,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/laurocaetano/foxtail/cluster/foxtailtest"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
-var long = flag.Bool("long", false, "measure how long nodes take to start and to end")
-
-// go test -tags integration ./cluster/foxtailtest -run TestHowLong -long -v
+// TEST_LONG=1 go test -tags integration ./cluster/foxtailtest -run TestHowLong -v
 func TestHowLongItTakes(t *testing.T) {
-	if !*long {
-		t.Skip("a measurement: -long")
-	}
+	tier.Slow(t)
 	for _, nodes := range []int{1, 3} {
 		for _, durable := range []string{"no", "yes"} {
 			var starts, turns, ends []time.Duration

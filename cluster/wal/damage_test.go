@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // counter is a random source for tests that want the same bytes each time.
@@ -62,7 +64,7 @@ func TestEveryFlippedByteIsNoticed(t *testing.T) {
 			t.Fatalf("%d segments", n)
 		}
 		step := int64(1)
-		if !clean && !*long {
+		if !clean && !testmain.IsLong() {
 			step = 3
 		}
 		damaged, cut := 0, 0

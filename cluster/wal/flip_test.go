@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // flipStep is how far the flipped bytes of a short run lie apart. It is prime,
@@ -20,7 +22,7 @@ import (
 const flipStep = 1009
 
 func stepOfFlips() int64 {
-	if *long {
+	if tier.IsSoak() {
 		return 1
 	}
 	return flipStep
@@ -110,7 +112,7 @@ func (f *flips) flip(t *testing.T, m *MemFS, name string, first, end, step int64
 
 // TestEveryByteOfABigLog flips the bytes of a log of 1 MiB in turn. Each is
 // named as damage or has no effect. Without a mark after the last append, a
-// flip in that append alone looks like a torn one. With -long, of 1,026,835 bytes
+// flip in that append alone looks like a torn one. In a soak run, of 1,026,835 bytes
 // 1,024,755 were named and 2,080 had no effect; without a mark 1,676 bytes of the
 // last append cut it. Each byte is judged by the
 // recovery of its segment, some by that of the whole log.

@@ -12,6 +12,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 var (
@@ -456,10 +458,7 @@ func (d *driver) reopen(why string) {
 }
 
 func TestCrashKeepsWhatWasSynced(t *testing.T) {
-	seeds, calls := 25, 400
-	if *long {
-		seeds, calls = 1000, 600
-	}
+	seeds, calls := tier.Size(25, 100, 1000), tier.Size(400, 600, 600)
 	base := rand.Uint64()
 	if *seedFlag != 0 {
 		base, seeds = *seedFlag, 1

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // payloads are of entries, some with sectors of zeros.
@@ -84,7 +86,7 @@ func TestUnfinishedAppendLosesNothing(t *testing.T) {
 // A byte of the last append changes after it was synced. The log knows what it may lack.
 func TestDamagedLastAppendIsLost(t *testing.T) {
 	step := int64(11)
-	if *long {
+	if testmain.IsLong() {
 		step = 1
 	}
 	lost := 0

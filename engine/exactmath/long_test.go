@@ -1,12 +1,10 @@
 package exactmath
 
-import "flag"
+import "github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 
-var long = flag.Bool("long", false, "run the long tests")
-
-// repeats returns how often a test repeats itself: many times with -long.
+// repeats returns how often a test repeats itself: many times in the slow tier.
 func repeats(few, many int) int {
-	if *long {
+	if testmain.IsLong() {
 		return many
 	}
 	return few

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 var benchKeys = flag.Int("keys", 1000000, "keys of the benchmarks and of TestBytesPerKey")
@@ -187,11 +189,9 @@ func rss(t *testing.T) int {
 // TestBytesPerKey prints what a key of 16 bytes with a value of 64 costs, inserted in random order, with the
 // collector's allowance fixed at max(64 MiB, live/8) as a server sets it:
 //
-//	go test ./engine/keyspace -run BytesPerKey -v -long -keys 2000000
+//	TEST_LONG=1 go test ./engine/keyspace -run BytesPerKey -v -keys 2000000
 func TestBytesPerKey(t *testing.T) {
-	if !*long {
-		t.Skip("needs -long")
-	}
+	tier.Slow(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	n := *benchKeys
 	shuffled(nil, 0, n)

@@ -8,6 +8,8 @@ import (
 	"sort"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // list is a test object: copied on Clone. The last item says when an element of it expires; there are few such times,
@@ -473,10 +475,7 @@ var keyShapes = map[string]func(*rand.Rand) []byte{
 }
 
 func TestModel(t *testing.T) {
-	steps, seed := 2000, time.Now().UnixNano()
-	if *long {
-		steps = 60000
-	}
+	steps, seed := tier.Size(2000, 6000, 60000), time.Now().UnixNano()
 	for name, keys := range keyShapes {
 		t.Run(name, func(t *testing.T) {
 			t.Logf("seed %d", seed)

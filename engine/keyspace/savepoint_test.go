@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 type modelSavepoint struct {
@@ -38,7 +40,7 @@ func (m *model) rollback(p modelSavepoint) {
 
 func TestModelWithSavepoints(t *testing.T) {
 	steps, seed := 1200, time.Now().UnixNano()
-	if *long {
+	if testmain.IsLong() {
 		steps = 60000
 	}
 	for _, name := range []string{"tiny", "short", "long"} {

@@ -7,6 +7,8 @@ import (
 	"math/rand"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // checksum reads everything of a snapshot.
@@ -41,10 +43,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	for range 20000 {
 		m.mutate()
 	}
-	rounds := 4
-	if *long {
-		rounds = 40
-	}
+	rounds := tier.Size(4, 12, 40)
 	for round := range rounds {
 		sn := m.s.Snapshot()
 		want, wantN := checksum(sn)

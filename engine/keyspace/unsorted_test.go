@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // waiting returns the number of keys that are in no leaf.
@@ -16,10 +18,7 @@ func waiting(s *Space) (n int) {
 
 // The model with few walks in order, so that many buckets fill, are cut, and are seen by snapshots.
 func TestModelOfKeysThatWait(t *testing.T) {
-	rounds, seed := 12, time.Now().UnixNano()
-	if *long {
-		rounds = 200
-	}
+	rounds, seed := tier.Size(12, 36, 200), time.Now().UnixNano()
 	for name, keys := range keyShapes {
 		t.Run(name, func(t *testing.T) {
 			t.Logf("seed %d", seed)

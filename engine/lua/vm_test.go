@@ -1,14 +1,13 @@
 package lua
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"strings"
 	"testing"
-)
 
-var long = flag.Bool("long", false, "spend whole budgets, and each twice")
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+)
 
 // plainHost answers every command with its arguments.
 type plainHost struct {
@@ -131,14 +130,14 @@ func TestBudgets(t *testing.T) {
 		{`local t=setmetatable({},{__tostring=function() while true do end end}) return tostring(t)`, steps},
 	} {
 		var host plainHost
-		if i > 0 && tt.want != memory && !*long {
+		if i > 0 && tt.want != memory && !testmain.IsLong() {
 			host.steps = stepsMax / 10
 		}
 		got := evalAt(host, vm, tt.src)
 		if !strings.HasPrefix(got, "-ERR") || !strings.Contains(got, tt.want) {
 			t.Errorf("%s\n got %.200s\nwant %s", tt.src, got, tt.want)
 		}
-		if i%4 != 0 && !*long {
+		if i%4 != 0 && !testmain.IsLong() {
 			continue
 		}
 		if again := evalAt(host, used, tt.src); again != got {

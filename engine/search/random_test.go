@@ -12,16 +12,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 var long = flag.Bool("long", false, "run the random tests with many seeds")
 
-func seeds() uint64 {
-	if *long {
-		return 200
-	}
-	return 4
-}
+func seeds() uint64 { return tier.Size[uint64](4, 16, 200) }
 
 // world makes random documents and requests for one of a few definitions.
 type world struct {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/server"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -77,11 +78,11 @@ func TestEveryDataCommandHasRows(t *testing.T) {
 	}
 }
 
-// Three passes on one key show a row that fails or that uses up its data. The large sizes need -thorough.
+// Three passes on one key show a row that fails or that uses up its data. The large sizes need the slow tier.
 func TestEveryRowRuns(t *testing.T) {
 	r := startNode(t)
 	for i, w := range workloads() {
-		if i%2 == 1 && !*harness.Thorough {
+		if i%2 == 1 && !testmain.IsLong() {
 			continue
 		}
 		w.keys = 1

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -169,9 +170,7 @@ func (c talk) awaits(line, part string) {
 // TestHardRequestsOnThreeNodes sends each hard request to a follower. There must be no election, every node must answer
 // PING in time and stay within its memory, and all must start again afterwards. The test needs a quiet machine.
 func TestHardRequestsOnThreeNodes(t *testing.T) {
-	if !*long {
-		t.Skip("takes minutes on a quiet machine: -long")
-	}
+	tier.Slow(t)
 	for name, prepare := range hardRequests {
 		t.Run(name, func(t *testing.T) {
 			c := harness.Start(t, 3, "--maxmemory", strconv.Itoa(boundsMaxMemory), "--busy-reply-threshold", "0")

@@ -74,7 +74,7 @@ func wantEverywhere(t *testing.T, c *harness.Cluster, value string) {
 	}
 }
 
-// inBothModes runs a test with durable nodes, and with -thorough also in memory.
+// inBothModes runs a test with durable nodes, and in the slow tier also in memory.
 func inBothModes(t *testing.T, test func(t *testing.T, appendonly string)) {
 	t.Parallel()
 	for _, appendonly := range []string{"yes", "no"}[:rounds(1, 2, 2)] {

@@ -83,7 +83,7 @@ func refill(t *testing.T, c *harness.Cluster, n *harness.Node) {
 	n.WaitReady()
 }
 
-// A damaged log (and, with -long, a damaged snapshot): the node does not start, names the
+// A damaged log (and, in the slow tier, a damaged snapshot): the node does not start, names the
 // file and says what to do, which then works.
 func TestDamagedNodeIsRefilled(t *testing.T) {
 	t.Parallel()
@@ -91,7 +91,7 @@ func TestDamagedNodeIsRefilled(t *testing.T) {
 	l := startLoad(t, c)
 	fill(t, c.Leader(), "lag", 500)
 	n := c.Followers()[0]
-	for _, pattern := range []string{"wal-*.seg", "snap-00000001-*"}[:rounds(1, 1, 2)] {
+	for _, pattern := range []string{"wal-*.seg", "snap-00000001-*"}[:rounds(1, 2, 2)] {
 		do(t, n, "RAFT", "SNAPSHOT", "NOW")
 		n.Kill()
 		file := flip(t, n, pattern)

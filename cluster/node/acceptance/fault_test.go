@@ -15,41 +15,33 @@ import (
 // gapLimits bounds the time for which writes stop when the leader ends.
 type gapLimits struct{ median, longest time.Duration }
 
-// endLeaders ends the leader of a cluster under load at least the given number of times. It checks the clients'
-// histories, and the gaps in the writes.
-//
-// A busy machine makes a gap longer, and never shorter. So the rounds go on until the median is within its limit, for
-// ten rounds at most, unless more were asked for. Without -thorough, only the shortest gap counts. With the race
-// detector, no gap counts, because the limits apply to the real binary: .ci/run runs these tests with and without the
-// race detector.
+// endLeaders ends the leader of a cluster under load the given number of times, and checks the clients' histories.
+// If the run judges time, the gaps in the writes of all rounds must be within the limits.
 func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Node)) {
 	t.Helper()
 	c := harness.Start(t, 3)
 	l := startLoad(t, c)
-	var gaps, counted []time.Duration
-	for len(gaps) < times || !hasRaceDetector() && median(counted) > limits.median && len(gaps) < 10 {
+	var gaps []time.Duration
+	for range times {
 		l.waitProgress(100)
 		leader := c.Leader()
 		l.TakeGap()
 		end(leader)
 		l.waitProgress(20)
 		gaps = append(gaps, l.TakeGap())
-		if counted = gaps; !isThorough() {
-			counted = []time.Duration{slices.Min(gaps)}
-		}
 		leader.Start()
 		c.WaitReady()
 	}
 	l.waitProgress(20)
 	l.end(c.Leader())
 	t.Logf("gaps: median %v, longest %v, all %v", median(gaps), slices.Max(gaps), gaps)
-	if hasRaceDetector() {
+	if !judgesTime() {
 		return
 	}
-	if g := median(counted); g > limits.median {
+	if g := median(gaps); g > limits.median {
 		t.Errorf("the median gap is %v, want at most %v", g, limits.median)
 	}
-	if g := slices.Max(counted); g > limits.longest {
+	if g := slices.Max(gaps); g > limits.longest {
 		t.Errorf("the longest gap is %v, want at most %v", g, limits.longest)
 	}
 }
@@ -59,7 +51,7 @@ func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Nod
 func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	limits := gapLimits{median: 800 * time.Millisecond, longest: 1500 * time.Millisecond}
-	endLeaders(t, rounds(1, 3, 30), limits, (*harness.Node).Kill)
+	endLeaders(t, rounds(1, 7, 30), limits, (*harness.Node).Kill)
 }
 
 // A leader that was paused for 3 s, and does not know that it was replaced, never serves
@@ -120,7 +112,7 @@ func TestGracefulStop(t *testing.T) {
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the
 	// clients and other tests. An election takes longer than this.
 	limits := gapLimits{median: 300 * time.Millisecond, longest: harness.WaitMax}
-	endLeaders(t, rounds(1, 3, 10), limits, func(leader *harness.Node) {
+	endLeaders(t, rounds(1, 7, 10), limits, func(leader *harness.Node) {
 		if err := leader.Stop(); err != nil {
 			t.Errorf("SIGTERM: %v", err)
 		}

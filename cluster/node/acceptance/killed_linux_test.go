@@ -11,6 +11,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // doomedMark is the variable that makes this program the test binary that is killed.
@@ -30,7 +31,7 @@ func TestDoomed(t *testing.T) {
 		_, err := harness.Ask("127.0.0.1:"+port, "PING")
 		return err
 	})
-	if *harness.Thorough { // chromedp has its own way to end it
+	if testmain.IsLong() { // chromedp has its own way to end it
 		startBrowser(t)
 	}
 	fmt.Println("ready")
@@ -46,7 +47,7 @@ func TestKilledTestLeavesNoProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	doomed := child.Command(os.Args[0], "-test.run=^TestDoomed$", fmt.Sprint("-thorough=", *harness.Thorough))
+	doomed := child.Command(os.Args[0], "-test.run=^TestDoomed$")
 	doomed.Env = append(os.Environ(), doomedMark+"=1", "TMPDIR="+dir)
 	_, inErr := doomed.StdinPipe() // it waits there
 	out, outErr := doomed.StdoutPipe()

@@ -7,15 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // Nodes on different processors make the same state of one log. They compare it themselves, and one
 // that differs stops.
 func TestMixedProcessors(t *testing.T) {
-	if !*long {
-		t.Skip("it builds for another processor, and emulates it: -long")
-	}
+	tier.Slow(t)
 	const emulator = "qemu-aarch64"
 	if _, err := exec.LookPath(emulator); err != nil {
 		t.Skip(emulator + " is not installed (Debian: qemu-user)")

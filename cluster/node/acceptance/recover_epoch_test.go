@@ -6,21 +6,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// withOldMembers runs a test with old members of this version and, with -long, of version 0.5, which does not decide
-// by itself whether to keep its data. The test gets a stopped cluster, whose first node was recovered by this version.
+// withOldMembers runs a test with old members of this version and, in the slow tier, of version 0.5, which does not
+// decide by itself whether to keep its data. The test gets a stopped cluster, whose first node was recovered by this
+// version.
 func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Node, old []*harness.Node)) {
 	for _, version := range []string{"current", "0.5"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := alike(t, 3)
 			if version == "0.5" {
-				if !*long {
-					t.Skip("it builds version 0.5, which takes a minute: -long")
-				}
+				tier.Slow(t)
 				exe := build(t, "3224819a")
 				for _, n := range c.Nodes {
 					n.Exe = exe

@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // cutWriter counts up in keys of its own, in all slots, and notes what each must have.
@@ -84,7 +85,7 @@ func TestSlotsMove(t *testing.T) {
 	}
 	do(t, c.Nodes[4], "FOXTAIL", "BALANCE", "CUT")
 	ranges := []string{"0-1023", "0-511"}
-	if isThorough() {
+	if testmain.IsLong() {
 		ranges = []string{"0-8191", "0-4095", "8192-16383", "0-16383"}
 	}
 	for i, slots := range ranges {

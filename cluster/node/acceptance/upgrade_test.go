@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -15,9 +16,7 @@ import (
 // Nodes are updated one after the other while the others go on, and can go back until the last one is
 // updated. What is new waits for that.
 func TestUpdate(t *testing.T) {
-	if !*long {
-		t.Skip("it builds the version before, which takes a minute: -long")
-	}
+	tier.Slow(t)
 	before := releases[len(releases)-1]
 	older, newer := build(t, before.commit), harness.Binary(t)
 	c := alike(t, 3)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -134,9 +135,7 @@ func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
 // The previous version keeps requirepass outside the log. The test changes other users only, so that the upgrade has to
 // move that password into the log while sessions are open.
 func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
-	if !*long {
-		t.Skip("it builds the version before, which takes a minute: -long")
-	}
+	tier.Slow(t)
 	before := releases[len(releases)-1]
 	older := build(t, before.commit)
 	c := alike(t, 3, "--requirepass", "secret")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -100,7 +101,7 @@ func TestLinksSurviveTheLeader(t *testing.T) {
 	backup, restored := filepath.Join(t.TempDir(), "backup"), harness.NewNode(t, "restored")
 	client.addVectors("v", 0, 200)
 	run("backup", "--from", leader.Addr(), backup)
-	size := rounds(2000, 5000, 20_000)
+	size := graphSize(2000, 20_000)
 	client.addVectors("v", 200, size)
 	leader.Kill()
 	c.Leader()
@@ -129,7 +130,7 @@ func TestVectorSetsMove(t *testing.T) {
 	for _, shard := range []string{"1", "2", "2"}[:rounds(2, 3, 3)] {
 		c.Add("--shard", shard, "--vector-set-links-from", "100")
 	}
-	size, client := rounds(400, 5000, 50_000), talkTo(t, c.Nodes[0].Addr())
+	size, client := graphSize(400, 50_000), talkTo(t, c.Nodes[0].Addr())
 	// move adds vectors all the while, and compares the replies with those of a set that stays in database 2.
 	stays := talkTo(t, c.Nodes[0].Addr())
 	stays.want("SELECT 2", "OK")
@@ -176,4 +177,13 @@ func TestVectorSetsMove(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+// graphSize returns the number of vectors for the default or the slow tier. Nodes with the race detector link vectors
+// too slowly for the large size.
+func graphSize(quick, slow int) int {
+	if hasRaceDetector() {
+		slow = 5000
+	}
+	return tier.Size(quick, slow, slow)
 }

@@ -80,7 +80,7 @@
 // A failing seed therefore becomes a scenario, in which a script makes
 // each step (scenario_test.go). Scenarios also measure the write rate while one node has a fault:
 //
-//	go test ./cluster/node/sim -run 'TestWriteRate|TestSlowMember' -long -v
+//	TEST_LONG=soak go test ./cluster/node/sim -run 'TestWriteRate|TestSlowMember' -v
 //
 // # Checks
 //
@@ -149,7 +149,7 @@
 // passed before. Package planted makes them for a test, which looks for each from three
 // first seeds, three minutes at most:
 //
-//	go test ./cluster/node/sim -run TestPlanted -long -timeout 1h
+//	TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted -timeout 1h
 //
 //	a new member serves before it has its vote              C9 126
 //	two nodes begin a cluster from one list                 C3   3

@@ -9,25 +9,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
-var (
-	long       = flag.Bool("long", false, "look for every planted mistake, from three first seeds")
-	plantedMax = flag.Duration("planted", 0, "look for the planted mistakes that seed 1 shows, each so long at most")
-)
+var plantedMax = flag.Duration("planted", 3*time.Minute, "the CPU time in which each planted mistake must be caught")
 
 // TestPlanted makes each mistake in a process of its own and looks for a seed
-// that fails.
+// that fails. A soak run adds the mistakes that take many seeds, and starts from three different seeds.
 func TestPlanted(t *testing.T) {
-	if *plantedMax == 0 && !*long {
-		t.Skip("takes minutes: -planted 30s, or -long")
-	}
+	tier.Slow(t)
 	bin := planted.Build(t, "./cluster/node/sim", "test", "-c")
 	firsts := []string{"1"}
-	if *long {
+	if tier.IsSoak() {
 		firsts = []string{"1", "1001", "2001"}
 	}
 	for _, m := range planted.Mistakes {
@@ -35,7 +31,7 @@ func TestPlanted(t *testing.T) {
 			t.Run(m.Name, func(t *testing.T) { catchStall(t, bin, m) })
 			continue
 		}
-		if !*long && !m.Seed1 {
+		if !tier.IsSoak() && !m.Seed1 {
 			continue
 		}
 		for _, first := range firsts {
@@ -76,10 +72,7 @@ func TestHunt(t *testing.T) {
 	isAudited := strings.Contains(os.Getenv("PLANT_MISTAKE"), "audit-")
 	focus := planted.Focuses[os.Getenv("PLANT_MISTAKE")]
 	debug.SetGCPercent(400)
-	longest := 3 * time.Minute
-	if *plantedMax > 0 {
-		longest = *plantedMax
-	}
+	longest := *plantedMax
 	began := time.Now()
 	for s := *seed; !isOver(time.Since(began), longest); s++ {
 		opt := Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited, Only: focus.Fault, Nodes: focus.Nodes}

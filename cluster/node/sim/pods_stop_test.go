@@ -58,7 +58,7 @@ func (x *podRun) shrink(size int) {
 
 // The hooks begin in the moment in which another pod fails without closing its connections.
 func TestHooksLetPodsShrink(t *testing.T) {
-	testPods(t, func(x *podRun) {
+	testPods(t, 4, func(x *podRun) {
 		x.scale(5)
 		down := x.pods[x.r.IntN(3)]
 		x.delete(down, false)
@@ -93,7 +93,7 @@ func (x *podRun) loseQuorum() *pod {
 // A rollout must not take the only copy of the data, either before a recovery or just after it. The volumes of members
 // that were removed before the recovery can join again afterwards.
 func TestHookKeepsTheSurvivingPod(t *testing.T) {
-	testPods(t, func(x *podRun) {
+	testPods(t, 4, func(x *podRun) {
 		x.scale(5)
 		x.shrink(3)
 		survivor := x.loseQuorum()
@@ -123,7 +123,7 @@ func TestHookKeepsTheSurvivingPod(t *testing.T) {
 }
 
 func TestHooksLetPodsWithoutAQuorumBeUninstalled(t *testing.T) {
-	testPods(t, func(x *podRun) {
+	testPods(t, 4, func(x *podRun) {
 		x.loseQuorum()
 		x.shrink(0)
 	})

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"flag"
 	"fmt"
@@ -14,18 +15,19 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var podRuns = flag.Int("pods", 4, "how many seeds TestPods runs, from -seed on")
+var podRuns = flag.Int("pods", 0, "how many seeds the tests of pods run, from -seed on; 0: the tier decides")
 
 // TestPods runs nodes as a StatefulSet does, and checks N1 to N5 of package cluster. Each start has another IP address,
 // which another pod may have had. DNS answers and copies of the wanted size reach each pod at a different time. Any
 // four consecutive seeds cover the durability modes.
-func TestPods(t *testing.T) { testPods(t, (*podRun).operate) }
+func TestPods(t *testing.T) { testPods(t, tier.Size(4, 24, 24), (*podRun).operate) }
 
-func testPods(t *testing.T, scenario func(*podRun)) {
-	for s := *seed; s < *seed+uint64(*podRuns); s++ {
+func testPods(t *testing.T, runs int, scenario func(*podRun)) {
+	for s := *seed; s < *seed+uint64(cmp.Or(*podRuns, runs)); s++ {
 		if r := runPods(s, scenario); r.Err != nil {
 			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
 				"-run %s$ -pods 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err, t.Name())

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -14,25 +15,26 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var recoveries = flag.Int("recoveries", 24, "how many seeds TestRecoveries runs, from -seed on")
+var recoveries = flag.Int("recoveries", 0, "how many seeds TestRecoveries runs, from -seed on; 0: the tier decides")
 
 // TestRecoveries recovers one node, and starts it and the old members in every order (C26 in doc.go). Any 24
 // consecutive seeds cover the six orders of three nodes, with and without a partition, and with and without clients at
 // the old members. Each further block of 24 seeds draws other times, modes and sizes.
 func TestRecoveries(t *testing.T) {
-	outcomes := map[string]int{}
-	for s := *seed; s < *seed+uint64(*recoveries); s++ {
+	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(24, 144, 144))
+	for s := *seed; s < *seed+uint64(runs); s++ {
 		outcome, r := runRecovery(s)
 		if outcomes[outcome]++; r.Err != nil {
 			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
 				"-run TestRecoveries -recoveries 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err)
 		}
 	}
-	if t.Log(outcomes); *recoveries >= 24 && len(outcomes) < 3 {
+	if t.Log(outcomes); runs >= 24 && len(outcomes) < 3 {
 		t.Errorf("the runs ended with %v, want a rejoin and a choice of each side", outcomes)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // faultsOfOneNode must not cost the other nodes their write rate.
@@ -23,10 +26,10 @@ var faultsOfOneNode = []struct {
 }
 
 // With a lasting fault at one node, the other nodes keep half of their write rate, apart from one election, and have
-// 90 % after a minute. Without -long, the test covers one mode and the first ten seconds.
+// 90 % after a minute. The default tier covers the first ten seconds, and only a soak run covers all modes.
 func TestWriteRateSurvivesOneNode(t *testing.T) {
 	modes := []Mode{Always}
-	if *long {
+	if tier.IsSoak() {
 		modes = []Mode{Always, EverySec, No, Memory}
 	}
 	for _, mode := range modes {
@@ -72,7 +75,7 @@ func (s scenario) requireRate(faulty *proc, value string, inject func(scenario, 
 	normal, leaders := measure(2*time.Second), len(s.checkers[0].leaders)
 	inject(s, faulty)
 	s.runFor(election)
-	for since := time.Duration(0); since == 0 || *long && since <= time.Minute; since += period {
+	for since := time.Duration(0); since == 0 || testmain.IsLong() && since <= time.Minute; since += period {
 		share, least := measure(period)/normal, 0.5
 		if since == time.Minute {
 			least = 0.9

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -29,7 +31,7 @@ var (
 	strike = flag.Bool("disaster", false, "a disaster comes in each run")
 	audits = flag.Bool("audit", false, "every fault of each run is audited")
 	prefer = flag.Bool("priorities", false, "the nodes have leader priorities")
-	repeat = flag.Int("repeat", 1, "how many more times TestSameSeedSameRun runs each seed")
+	repeat = flag.Int("repeat", 0, "how many more times TestSameSeedSameRun runs each seed; 0: the tier decides")
 	follow = flag.Bool("follow", false, "print the whole trace")
 )
 
@@ -42,13 +44,45 @@ func TestSeeds(t *testing.T) {
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
-	total := Seeds(opt, *seeds, *shrink, func(opt Options, r Result) bool {
+	runSeeds(t, opt, *seeds)
+}
+
+func TestAuditedSeeds(t *testing.T) {
+	tier.Slow(t)
+	runSeeds(t, Options{Seed: 1, Mode: Any, Audit: true}, 30)
+}
+
+func TestAuditedSeedsWithDisasters(t *testing.T) {
+	tier.Slow(t)
+	runSeeds(t, Options{Seed: 1, Mode: Any, Audit: true, Disaster: true}, 10)
+}
+
+func TestLeaderPrioritySeeds(t *testing.T) {
+	tier.Slow(t)
+	runSeeds(t, Options{Seed: 1, Mode: Any, Priorities: true}, 20)
+}
+
+// TestFreshSeeds takes its seeds from the clock, so that each run tries simulations that have never run before.
+func TestFreshSeeds(t *testing.T) {
+	tier.Slow(t)
+	const seedsPerMode = 3
+	next := uint64(time.Now().Unix()) * 100
+	for _, mode := range []Mode{Always, EverySec, No, Memory} {
+		t.Logf("-mode %v -seed %d -seeds %d", mode, next, seedsPerMode)
+		runSeeds(t, Options{Seed: next, Mode: mode}, seedsPerMode)
+		next += seedsPerMode
+	}
+}
+
+// runSeeds runs count simulations with consecutive seeds, starting at opt.Seed.
+func runSeeds(t *testing.T, opt Options, count int) {
+	total := Seeds(opt, count, *shrink, func(opt Options, r Result) bool {
 		report(t, opt, r)
 		return !*first || !t.Failed()
 	})
 	t.Logf("%v: %v; audits: %+v", total, total.Faults, total.Audits)
 	a := total.Audits
-	if *audits && *seeds >= 10 && (a.Failing < *seeds/2 || a.Steps < *seeds/2 || a.Unstable > *seeds) {
+	if opt.Audit && count >= 10 && (a.Failing < count/2 || a.Steps < count/2 || a.Unstable > count) {
 		t.Errorf("the audits have tested too little: %+v", a)
 	}
 }
@@ -83,10 +117,10 @@ func report(t *testing.T, opt Options, r Result) {
 	if *only != "" {
 		again += fmt.Sprintf(" -only %q", *only)
 	}
-	if *strike {
+	if opt.Disaster {
 		again += " -disaster"
 	}
-	if *audits {
+	if opt.Audit {
 		again += " -audit"
 	}
 	if opt.Priorities {
@@ -102,7 +136,7 @@ func report(t *testing.T, opt Options, r Result) {
 	t.Errorf("the end of the trace:\n%s\n%s\nseed %d: %v\nrepeat it with: %s", strings.Join(r.Tail, "\n"), r, r.Seed, r.Err, again)
 }
 
-// CI runs each seed several times, with -repeat: a map with two elements has its usual order more often
+// The slow tier runs each seed several times: a map with two elements has its usual order more often
 // than not.
 func TestSameSeedSameRun(t *testing.T) {
 	was := debug.SetGCPercent(400)
@@ -116,7 +150,7 @@ func TestSameSeedSameRun(t *testing.T) {
 		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {
 			t.Parallel()
 			first := Run(opt)
-			for range *repeat {
+			for range cmp.Or(*repeat, tier.Size(1, 5, 5)) {
 				if r := Run(opt); r.Hash != first.Hash {
 					t.Fatalf("two runs differ: %016x and %016x", first.Hash, r.Hash)
 				}

@@ -42,8 +42,8 @@
 //
 // Nodes make a mistake on purpose (package planted), and a run must find it:
 //
-//	go test ./cluster/node/torture -run TestPlanted/follower-read -long
-//	go test ./cluster/node/torture -run TestPlanted -long -timeout 1h
+//	TEST_LONG=soak go test ./cluster/node/torture -run TestPlanted/follower-read
+//	TEST_LONG=soak go test ./cluster/node/torture -run TestPlanted -timeout 1h
 //
 // # Structure
 //

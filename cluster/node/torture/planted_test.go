@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
 )
 
@@ -37,9 +38,7 @@ var visible = []struct {
 
 // Each mistake made in the nodes is found, by a check that is there for it.
 func TestPlanted(t *testing.T) {
-	if !*long {
-		t.Skip("takes minutes: -long")
-	}
+	tier.Slow(t)
 	bin := planted.Build(t, ".", "build")
 	for _, p := range visible {
 		for _, seed := range []uint64{1, 4, 5} { // in mode always, these lose with kill -9 what is not synced

@@ -1,22 +1,19 @@
 package torture_test
 
 import (
-	"flag"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
 )
 
-var long = flag.Bool("long", false, "longer runs, and on five nodes as well")
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if *harness.Thorough || *long { // each run keeps a core busy, and a starved node fails the audits
+	if testmain.IsLong() { // each run keeps a core busy, and a starved node fails the audits
 		os.Exit(testmain.Run(m))
 	}
 	os.Exit(testmain.RunWaiting(m, 4))
@@ -37,7 +34,7 @@ func TestShortRun(t *testing.T) {
 		{"--seed", "3", "--time", "3s", "--rate", "500", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
 		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "kill-leader", "--mode", "memory"},
 	}
-	if *harness.Thorough {
+	if testmain.IsLong() {
 		runs = [][]string{
 			{"--seed", "3", "--time", "6s", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
 			{"--seed", "3", "--time", "3s", "--faults", "kill-leader,rolling-restart", "--mode", "memory"},
@@ -49,7 +46,7 @@ func TestShortRun(t *testing.T) {
 			{"--seed", "4", "--time", "6s", "--faults", "kill-moving,move-database,kill-leader", "--shards", "2"},
 		}
 	}
-	if *long {
+	if tier.IsSoak() {
 		runs = [][]string{{"--seed", "4", "--time", "100s"}, {"--seed", "5", "--time", "100s", "--nodes", "5"}}
 	}
 	for _, args := range runs {
@@ -71,7 +68,7 @@ func TestNamespaces(t *testing.T) {
 		t.Skip(err)
 	}
 	runs := [][]string{{"--netns", "--seed", "6", "--time", "2s", "--faults", "reset,unplug"}}
-	if *long {
+	if tier.IsSoak() {
 		runs = [][]string{{"--netns", "--seed", "4", "--time", "100s"}, {"--netns", "--seed", "5", "--time", "100s", "--nodes", "5"}}
 	}
 	for _, args := range runs {

@@ -3,17 +3,15 @@ package bloom
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"math"
 	"runtime"
 	"strconv"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
-
-var long = flag.Bool("long", false, "measure the false-positive rate with a million items")
 
 func item(prefix string, i int) []byte { return strconv.AppendInt([]byte(prefix), int64(i), 10) }
 
@@ -80,7 +78,7 @@ func TestOldFiltersGrowByPowersOfTwo(t *testing.T) {
 
 func TestFalsePositiveRate(t *testing.T) {
 	items, lookups := 10_000, 100_000
-	if *long {
+	if testmain.IsLong() {
 		items, lookups = 1_000_000, 10_000_000
 	}
 	for _, rate := range []float64{0.01, 0.001} {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // TestAmplification sends requests that make much work or memory out of few bytes, for every row of the command table.
@@ -20,11 +22,11 @@ import (
 // of a command. A probe judges each one from outside the meters. The test does not run under the race detector, which
 // changes CPU times tenfold.
 //
-// With -long it runs at ten times the size, where a single walk through one key exceeds the time between two yields.
+// The slow tier adds ten times the size, where a single walk through one key exceeds the time between two yields.
 // One row runs by -run 'TestAmplification/1x/^sort$', and -seed chooses other options.
 func TestAmplification(t *testing.T) {
 	scales := []int{1}
-	if *long {
+	if testmain.IsLong() {
 		scales = append(scales, 10)
 	}
 	for _, scale := range scales {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // crowd is an engine with clients of several processes, whose late answers it
@@ -309,10 +310,7 @@ func (m *waitModel) returned(origin uint64) {
 
 func TestBlockedCallsMatchAModel(t *testing.T) {
 	r := testRand(t)
-	rounds := 20_000
-	if *long {
-		rounds = 1_000_000
-	}
+	rounds := tier.Size(20_000, 100_000, 1_000_000)
 	c := newCrowd(t)
 	m := &waitModel{lists: map[string][]string{}, absent: map[uint64]bool{}, answers: map[uint64]string{}}
 	key := func() string { return string(rune('a' + r.IntN(4))) }

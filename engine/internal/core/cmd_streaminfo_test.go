@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // The lag is the number of entries that a group will still get, and entries-read that of all that were added up to its
@@ -14,7 +16,7 @@ func TestLagIsTrue(t *testing.T) {
 	r := testRand(t)
 	progress := regexp.MustCompile(
 		`(\d+)-0\r\n\$12\r\nentries-read\r\n[:$](-?\d+)\r\n\$3\r\nlag\r\n([:$]-?\d+)`)
-	for round := range repeats(200, 20_000) {
+	for round := range tier.Size(200, 1000, 20_000) {
 		n, added, deletes := newNode(t), 0, round%2 == 0
 		history := []string{"XGROUP CREATE s g 0 MKSTREAM"}
 		n.do(args(history[0]))

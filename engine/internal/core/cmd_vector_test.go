@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
@@ -81,7 +82,7 @@ func TestVectorSetEqualsAMap(t *testing.T) {
 		command = argsOf("VSIM", "v", "FP32", fp32(query...), "TRUTH", "FILTER", fmt.Sprint(".g==", group))
 		return command, want[:min(len(want), 10)]
 	}
-	for round := range repeats(8, 200) {
+	for round := range tier.Size(8, 24, 200) {
 		view := n.e.ReadView(0)
 		command, want := search(randomVector(r, dim), 1+r.IntN(2))
 		if got := bulksOf(n.do(command)); !slices.Equal(got, want) {

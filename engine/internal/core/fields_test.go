@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // modelField is a field of the plain model of hashes.
@@ -117,10 +119,7 @@ func TestFieldsAgainstMap(t *testing.T) {
 	other := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
 	m := &fieldsModel{hashes: map[string]map[string]modelField{}}
 	n.do(args("DEL h0")) // new commands exist from the first batch on
-	rounds := 10_000
-	if *long {
-		rounds = 2_000_000
-	}
+	rounds := tier.Size(10_000, 50_000, 2_000_000)
 	var held *Snapshot
 	var heldBytes []byte
 	for i := range rounds {

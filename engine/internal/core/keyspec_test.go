@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // touches is a listener that has the keys of all events, and those of events that are changes.
@@ -91,7 +92,7 @@ func TestCommandsTouchOnlyTheKeysOfTheirRows(t *testing.T) {
 		if len(cmd.Keys) == 0 || cmd.Do == nil || cmd.Flags&CatScripting != 0 {
 			continue
 		}
-		rounds := repeats(10, 500)
+		rounds := tier.Size(10, 40, 500)
 		if cmd.Flags&MovableKeys != 0 {
 			rounds *= 20
 		}

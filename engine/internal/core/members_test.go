@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -95,7 +96,7 @@ func TestMembersAgainstMap(t *testing.T) {
 	n.do(args("DEL s0")) // new commands exist from the first batch on
 	var held *Snapshot
 	var heldBytes []byte
-	for i := range repeats(10_000, 1_000_000) {
+	for i := range tier.Size(10_000, 50_000, 1_000_000) {
 		n.nowMs += int64(r.IntN(3))
 		m.nowMs = n.nowMs
 		n.apply()

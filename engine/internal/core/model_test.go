@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -130,10 +131,7 @@ func TestAgainstMap(t *testing.T) {
 		"PERSIST k", "PTTL k",
 		"RENAME k k", "KEYS *",
 	}
-	rounds := 7000
-	if *long {
-		rounds = 2_000_000
-	}
+	rounds := tier.Size(7000, 35_000, 2_000_000)
 	for i := range rounds {
 		form := forms[r.IntN(len(forms))]
 		if r.IntN(2000) == 0 {

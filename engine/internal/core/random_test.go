@@ -8,17 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
-var (
-	long = flag.Bool("long", false, "run the long tests")
-	seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
-)
+var seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
 
-// repeats returns how often a test repeats itself: many times with -long.
+// repeats returns how often a test repeats itself: many times in the slow tier.
 func repeats(few, many int) int {
-	if *long {
+	if testmain.IsLong() {
 		return many
 	}
 	return few
@@ -99,7 +97,7 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 			key()
 		default:
 			word := words[r.IntN(len(words))]
-			if word == "1700000000" && c.Flags&CatBitmap != 0 && !*long {
+			if word == "1700000000" && c.Flags&CatBitmap != 0 && !testmain.IsLong() {
 				word = "1700000" // the other offset makes a string of 200 MB, which takes seconds to compare
 			}
 			add(word)

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // shape is a way to fill a database, and to remove most of it again.
@@ -17,7 +19,7 @@ type shape struct {
 	add, remove string // commands; K is the number of the key, I that of the item, V a value or vector
 	kept        int    // one of so many items is not removed
 	valueBytes  int
-	isQuick     bool // runs without -long
+	isQuick     bool // runs in the default tier
 }
 
 var shapes = []shape{
@@ -108,7 +110,7 @@ func (n *node) settle() {
 // The heap stays near the memory that maxmemory counts, also after most of a value has been removed.
 func TestHeapFollowsAccountedMemory(t *testing.T) {
 	for _, s := range shapes {
-		if !s.isQuick && !*long {
+		if !s.isQuick && !testmain.IsLong() {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {

@@ -11,12 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // largeKeyBytes is about the size of the keys of keysOfEachType.
 func largeKeyBytes() int {
-	if *long {
+	if testmain.IsLong() {
 		return 96 << 20
 	}
 	return 3 << 20

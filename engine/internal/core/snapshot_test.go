@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 func snapshotBytes(t testing.TB, e *Engine) []byte {
@@ -58,10 +60,7 @@ func TestSameLogSameState(t *testing.T) {
 	b := New(Options{})
 	var replyB wireReply
 	replyB.proto = 2
-	rounds := 3000
-	if *long {
-		rounds = 100_000
-	}
+	rounds := tier.Size(3000, 10_000, 100_000)
 	for i := range rounds {
 		a.randomEntry(r, all)
 		a.reply.out, replyB.out = a.reply.out[:0], replyB.out[:0]

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // server is what data is moved from and to. The tests pass with Redis 5.0 to 8.0, and with Valkey 8 and 9:
@@ -17,9 +18,9 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 var do, within = harness.Do, harness.Within
 
-// amount returns how much data a test uses: without a flag, and with -thorough or -long.
+// amount returns how much data a test uses: in the default tier, and in the slow tier.
 func amount(little, much int) int {
-	if *harness.Thorough || *long {
+	if testmain.IsLong() {
 		return much
 	}
 	return little

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -20,10 +21,7 @@ var long = flag.Bool("long", false, "restore 20 moments")
 // leader, which archives.
 func TestMomentsUnderLoad(t *testing.T) {
 	t.Parallel()
-	moments := amount(1, 3)
-	if *long {
-		moments = 20
-	}
+	moments := tier.Size(1, 3, 20)
 	dest, r := filepath.Join(t.TempDir(), "archive"), rand.New(rand.NewPCG(2, 2))
 	c := harness.Start(t, 4, "--archive", dest)
 	voters, reader := c.Nodes[:3], c.Nodes[3] // so the reader's entries have nothing of other clients

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // series has a value each minute for three hours, as promtool reads them: 5x9 is ten times 5, 5+1x9 counts up from 5,
@@ -193,9 +193,7 @@ func (s series) expand() series {
 
 func TestAlertsFireWhenSomebodyHasToAct(t *testing.T) {
 	need(t, "promtool")
-	if !*harness.Thorough && !*long {
-		t.Skip("promtool takes some seconds: run it with -thorough")
-	}
+	tier.Slow(t)
 	t.Parallel()
 	type object = map[string]any
 	var tests []object

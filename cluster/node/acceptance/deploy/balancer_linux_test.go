@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
@@ -71,9 +72,7 @@ func (b *balanced) heal() error { b.links.Heal(); return nil }
 // TestLoadBalancer checks the guarantee of docs/operate/load-balancer.md. The test measures time, so it does not run in
 // parallel with others.
 func TestLoadBalancer(t *testing.T) {
-	if !*harness.Thorough {
-		t.Skip("takes more than a minute: -thorough")
-	}
+	tier.Slow(t)
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
 	need(t, "haproxy")
 	t.Run("loopback", func(t *testing.T) {

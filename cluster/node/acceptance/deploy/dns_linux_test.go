@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
@@ -169,9 +170,7 @@ func dnsRecipe(t *testing.T) (name string) {
 // TestDNS checks the DNS table of docs/operate/load-balancer.md. The fault always hits the leader, which is the
 // client's node and the first address. The test replaces the process' resolver, so it must not run in parallel.
 func TestDNS(t *testing.T) {
-	if !*harness.Thorough {
-		t.Skip("takes more than a minute: -thorough")
-	}
+	tier.Slow(t)
 	if err := network.Supported(); err != nil {
 		t.Skip(err)
 	}

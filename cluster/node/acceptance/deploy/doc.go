@@ -2,13 +2,13 @@
 //
 // The image is a root directory that is made from the Dockerfile's lines, and so are the containers of compose.yaml
 // and of the chart. The unit runs under a real systemd. These tests need root, because each has namespaces of its
-// own for its network and its mounts, and -thorough, because they compile a static binary. With -long, .ci/release
+// own for its network and its mounts. They are in the slow tier, because they compile a static binary. .ci/release
 // builds the package that systemd gets. A test skips, and says why, where a tool or a privilege is missing.
 //
-// The tests of the Helm chart (-thorough) need helm on the PATH. kubernetes.yaml is generated from the chart:
-// -thorough -update writes the file.
+// The tests of the Helm chart (slow tier) need helm on the PATH. kubernetes.yaml is generated from the chart:
+// -update writes the file.
 //
-// TestKubernetes (-tags integration -thorough) installs the chart into a real control plane, in a network namespace
+// TestKubernetes (-tags integration, slow tier) installs the chart into a real control plane, in a network namespace
 // without a route out. The test also needs etcd, kube-apiserver, kube-controller-manager and kubectl. Its files are:
 //
 //	kube_scenarios  the procedures of docs/operate/kubernetes.md
@@ -20,5 +20,5 @@
 //	kube_sandbox    the network, the environment and the volumes of a pod
 //	kube_services   the stand-ins for DNS and kube-proxy
 //
-// TestLoadBalancer and TestDNS (-tags integration -thorough) follow the recipes of docs/operate/load-balancer.md.
+// TestLoadBalancer and TestDNS (-tags integration, slow tier) follow the recipes of docs/operate/load-balancer.md.
 package deploy

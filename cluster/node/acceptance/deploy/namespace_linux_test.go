@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -26,9 +27,7 @@ func isIsolated(t *testing.T, preparations ...func(*testing.T)) bool {
 		run(t, "ip", "link", "set", "lo", "up")
 		return true
 	}
-	if !*harness.Thorough && !*long {
-		t.Skip("it compiles a static binary: run it with -thorough")
-	}
+	tier.Slow(t)
 	need(t, "unshare", "ip")
 	t.Parallel()
 	isolated := func(args ...string) *exec.Cmd {
@@ -43,8 +42,7 @@ func isIsolated(t *testing.T, preparations ...func(*testing.T)) bool {
 		prepare(t)
 	}
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
-	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$/"+subtests,
-		fmt.Sprint("-long=", *long))
+	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$/"+subtests)
 	cmd.Env = append(os.Environ(), stagesVariable+"="+scratch, "TMPDIR="+t.TempDir())
 	out := output(t, cmd)
 	if t.Log(out); strings.Contains(out, "--- SKIP") {

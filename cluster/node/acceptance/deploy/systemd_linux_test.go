@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/internal/machine"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // server is a machine that has the network of the test.
@@ -65,7 +66,7 @@ func (m server) install(deb string) (remove string) {
 
 func TestUnitUnderSystemd(t *testing.T) {
 	need(t, "/usr/lib/systemd/systemd", "systemd-analyze", "nsenter", "useradd", "redis-cli")
-	if *long && os.Getenv(stagesVariable) == "" {
+	if testmain.IsLong() && os.Getenv(stagesVariable) == "" {
 		need(t, "dpkg")
 		t.Log(release(t))
 	}
@@ -73,7 +74,7 @@ func TestUnitUnderSystemd(t *testing.T) {
 		return
 	}
 	m, deb := boot(t), ""
-	if *long {
+	if testmain.IsLong() {
 		deb = releaseFile(t, "*.deb")
 	}
 	remove := m.install(deb)

@@ -17,10 +17,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// Thorough is the flag with which .ci/run adds what `go test ./...` has no time for: further rounds and variants of
-// the same checks.
-var Thorough = flag.Bool("thorough", false, "as many rounds and variants as CI runs")
-
 var build struct {
 	once sync.Once
 	bin  string

@@ -51,15 +51,8 @@ var parseAll = sync.OnceValues(func() (map[string]*ast.File, error) {
 
 func TestSourcesAreFormatted(t *testing.T) {
 	goFiles(t) // go test keeps a result until a file changes that the test itself has read
-	tools := [][]string{{"gofmt", "-l", "."}}
-	if *long { // as .ci/run does
-		tools = append(tools, []string{"go", "vet", "-tags", "integration", "./..."},
-			[]string{"go", "tool", "staticcheck", "-tags", "integration", "-checks", "inherit,-ST1005", "./..."})
-	}
-	for _, tool := range tools {
-		if out, err := exec.Command(tool[0], tool[1:]...).CombinedOutput(); err != nil || len(out) > 0 {
-			t.Errorf("%s: %v\n%s", strings.Join(tool, " "), err, out)
-		}
+	if out, err := exec.Command("gofmt", "-l", ".").CombinedOutput(); err != nil || len(out) > 0 {
+		t.Errorf("gofmt -l .: %v\n%s", err, out)
 	}
 }
 

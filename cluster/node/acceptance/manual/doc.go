@@ -1,8 +1,8 @@
 // Package manual tests README.md and the pages in docs/: their links, their vocabulary, and their examples.
 //
 //	go test ./cluster/node/acceptance/manual              links, vocabulary and redis blocks
-//	go test ./cluster/node/acceptance/manual -thorough    shell blocks too; takes Linux, root and systemd
-//	go test ./cluster/node/acceptance/manual -thorough -run 'TestShellBlocks/operate-tls$'
+//	TEST_LONG=1 go test ./cluster/node/acceptance/manual    shell blocks too; takes Linux, root and systemd
+//	TEST_LONG=1 go test ./cluster/node/acceptance/manual -run 'TestShellBlocks/operate-tls$'
 //
 // # Blocks
 //

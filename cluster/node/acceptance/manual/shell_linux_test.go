@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -21,9 +22,7 @@ const binaryVariable = "TEST_MANUAL_BINARY"
 const stepTimeMax = 5 * time.Minute
 
 func TestShellBlocks(t *testing.T) {
-	if !*harness.Thorough {
-		t.Skip("it boots machines for each page: run it with -thorough")
-	}
+	tier.Slow(t)
 	for _, p := range readPages(t) {
 		blocks := slices.DeleteFunc(p.blocks, func(b block) bool { return !b.needsMachine() })
 		if len(blocks) == 0 {
@@ -59,8 +58,7 @@ func runIsolated(t *testing.T, p page) {
 	if out, err := isolated("ip", "link", "add", "lab", "type", "bridge").CombinedOutput(); err != nil {
 		t.Skipf("it takes the permission to create namespaces and a bridge: %v %s", err, out)
 	}
-	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-thorough",
-		"-test.run=^TestShellBlocks$/^"+p.name()+"$")
+	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-test.run=^TestShellBlocks$/^"+p.name()+"$")
 	cmd.Env = append(os.Environ(), binaryVariable+"="+harness.Binary(t), "TMPDIR="+t.TempDir())
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -6,6 +6,7 @@ package testmain
 
 import (
 	"flag"
+	"os"
 	"runtime"
 	"strconv"
 	"testing"
@@ -16,7 +17,7 @@ const ballastBytes = 128 << 20
 
 // Run runs a package's tests with few garbage collections, and returns the exit code. Most tests have a small live heap
 // and create much garbage, so the default pacing spends up to 40 % of their CPU time in the collector. Benchmarks and
-// the tests of -long, which measure time at large sizes, keep the default pacing.
+// the slow tier, which measure time at large sizes, keep the default pacing.
 func Run(m *testing.M) int {
 	flag.Parse()
 	if flag.Lookup("test.bench").Value.String() == "" && !IsLong() {
@@ -40,8 +41,15 @@ func RunWaiting(m *testing.M, parallelMin int) int {
 	return Run(m)
 }
 
-// IsLong reports whether the package under test has a flag -long, and that flag is set. REQUIRES: the flags are parsed.
+// IsLong reports whether the slow tier of tests is selected. The environment variable TEST_LONG selects that tier in
+// all packages, with any value but 0. A package of another module may also declare a flag -long for that purpose.
+//
+// Call IsLong from the test, not from the initializer of a variable: the cache of `go test` notices only the
+// environment variables that are read while tests run.
 func IsLong() bool {
+	if value := os.Getenv("TEST_LONG"); value != "" && value != "0" {
+		return true
+	}
 	long := flag.Lookup("long")
 	return long != nil && long.Value.String() == "true"
 }

@@ -19,7 +19,7 @@ func TestRowsFit(t *testing.T) {
 	if err != nil {
 		t.Errorf("%v\nMend these rows in cluster/node/sim/planted: "+
 			"plant the mistake where the code does the same now. "+
-			"Then see that it is caught: go test ./cluster/node/sim -run TestPlanted/NAME -long", err)
+			"Then see that it is caught: TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted/NAME", err)
 	}
 	// A mistake chooses one body of a function, so that all of its changes there are in that one.
 	for path, text := range sources {

@@ -10,5 +10,5 @@
 // A change of the code may take a row's text away. TestRowsFit then fails and
 // names the row: plant the mistake in the new code, and see that it is caught:
 //
-//	go test ./cluster/node/sim -run TestPlanted/follower-read -long
+//	TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted/follower-read
 package planted

@@ -1,15 +1,13 @@
 package planted
 
 import (
-	"flag"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 )
-
-var long = flag.Bool("long", false, "build the tests of package resp with planted mistakes, and run them")
 
 // inFlow has a mistake in each state machine of requests. The tests of package resp catch these, not the simulator, so
 // Caught is the name of a test there.
@@ -35,9 +33,7 @@ var inFlow = []Mistake{
 }
 
 func TestMistakesInFlowAreCaught(t *testing.T) {
-	if !*long {
-		t.Skip("compiles the tests of package resp again: -long")
-	}
+	tier.Slow(t)
 	bin := build(t, inFlow, "./resp", "test", "-c")
 	for _, m := range inFlow {
 		cmd := child.Command(bin, "-test.run=^"+m.Caught+"$", "-test.failfast", "-test.timeout=2m")
