@@ -20,6 +20,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	nodeprocess "github.com/laurocaetano/foxtail/cluster/node/torture/process"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
@@ -28,7 +29,7 @@ import (
 
 var differFoxtail = flag.String("differ-foxtail", "", "the Foxtail binary that TestDifferFoxtail compares with")
 
-// TestDifferFoxtail compares this tree's engine with another Foxtail binary, such as the last release:
+// TestDifferFoxtail compares this tree's engine with another Foxtail binary, by default the last release:
 //
 //	go test ./resp -run DifferFoxtail -differ-foxtail PROGRAM -differ-commands 300000 -timeout 0
 //
@@ -39,7 +40,10 @@ var differFoxtail = flag.String("differ-foxtail", "", "the Foxtail binary that T
 func TestDifferFoxtail(t *testing.T) {
 	binary, left := *differFoxtail, *differCommands
 	if binary == "" {
-		t.Skip("needs -differ-foxtail")
+		if !testmain.IsLong() {
+			t.Skip("slow tier")
+		}
+		binary, left = buildLastRelease(t), max(left, 10_000)
 	}
 	const sessionLength = 5000
 	for seed := *differSeed; left > 0; seed, left = seed+1, left-sessionLength {
@@ -51,6 +55,22 @@ func TestDifferFoxtail(t *testing.T) {
 			replay.run(dir)
 		})
 	}
+}
+
+// buildLastRelease builds the program of the last release from git's history, and returns its path.
+func buildLastRelease(t *testing.T) string {
+	const commit = "3224819a"
+	dir := t.TempDir()
+	for _, args := range [][]string{
+		{"git", "-C", "..", "archive", "-o", dir + "/source.tar", commit},
+		{"tar", "-C", dir, "-xf", dir + "/source.tar"},
+		{"go", "build", "-C", dir, "-trimpath", "-o", "foxtail", "."},
+	} {
+		if out, err := child.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%q: %v\n%s", args, err, out)
+		}
+	}
+	return dir + "/foxtail"
 }
 
 // startFoxtailAt starts a node that writes its log without waiting for the disk, and connects to the node.

@@ -31,6 +31,8 @@ var (
 
 // TestDiffer runs sessions, each from a seed of its own and an empty state, on
 // as many pairs of servers as there are processors.
+//
+//ci:redis8
 func TestDiffer(t *testing.T) {
 	var mu sync.Mutex
 	left, seed, faults := *differCommands, *differSeed, 0

@@ -88,6 +88,8 @@ const (
 )
 
 // TestDifferEvents compares the events of many commands on each type of key. It needs Redis 8.8 as -differ-server.
+//
+//ci:redis8
 func TestDifferEvents(t *testing.T) {
 	if *differServer == "" {
 		t.Skip("needs -differ-server")

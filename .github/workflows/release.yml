@@ -3,7 +3,10 @@ on:
   push:
     tags: ["v*"]
 jobs:
+  check:
+    uses: ./.github/workflows/ci.yml
   publish:
+    needs: check
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions: {contents: write, packages: write}

@@ -14,6 +14,8 @@ import (
 )
 
 // TEST_LONG=1 go test -tags integration ./cluster/foxtailtest -run TestHowLong -v
+//
+//ci:quiet
 func TestHowLongItTakes(t *testing.T) {
 	tier.Slow(t)
 	for _, nodes := range []int{1, 3} {

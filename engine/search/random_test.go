@@ -363,6 +363,7 @@ func TestPartsAndShardsGiveTheSameResult(t *testing.T) {
 	}
 }
 
+//ci:race
 func TestFrozenCopiesNeverChange(t *testing.T) {
 	for seed := range seeds() {
 		w := newWorld(t, seed)

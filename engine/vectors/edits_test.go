@@ -26,6 +26,8 @@ func mustDecode(t testing.TB, x *Index) *Index {
 }
 
 // The set grows and shrinks, so that it gets links and loses them, while edits are chosen on another goroutine.
+//
+//ci:race
 func TestReplicasStayEqual(t *testing.T) {
 	g := newGroups(8, 4, 6, 0.5)
 	leader, replica := g.index(Bytes, 24), g.index(Bytes, 24)

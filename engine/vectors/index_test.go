@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -230,16 +229,16 @@ func TestLargeIndex(t *testing.T) {
 	t.Run("memory", func(t *testing.T) {
 		found := make([]Found, 0, 100)
 		search := func() { x.Search(&q, Search{Count: 10, Effort: 10}, found) }
-		if least := leastAllocated(search); least > 0 {
-			t.Errorf("a search allocates %d bytes", least)
+		if size := medianAllocated(search); size > 0 {
+			t.Errorf("a search allocates %d bytes", size)
 		}
-		if least := leastAllocated(func() { x.Clone() }); least > 4<<10 {
-			t.Errorf("a clone allocates %d bytes", least)
+		if size := medianAllocated(func() { x.Clone() }); size > 4<<10 {
+			t.Errorf("a clone allocates %d bytes", size)
 		}
 		one := g.fill(t, x.Clone(), 1)
 		e := one.Clone().Work(Limits{})
-		if least := leastAllocated(func() { one.Clone().Apply(e) }); least < 1<<10 || least > 48<<10 {
-			t.Errorf("the links of one vector copy %d bytes", least)
+		if size := medianAllocated(func() { one.Clone().Apply(e) }); size < 1<<10 || size > 48<<10 {
+			t.Errorf("the links of one vector copy %d bytes", size)
 		}
 	})
 	t.Run("work", func(t *testing.T) {
@@ -348,21 +347,25 @@ func TestEqualVectors(t *testing.T) {
 	check()
 }
 
-// leastAllocated returns the bytes that f allocates when pools have what it needs.
-func leastAllocated(f func()) uint64 {
-	least := uint64(math.MaxUint64)
-	for range 10 {
+// medianAllocated returns the median of the bytes that f allocates in 11 calls. Single calls allocate more, because a
+// pool may lose its memory at any time.
+func medianAllocated(f func()) uint64 {
+	sizes := make([]uint64, 11)
+	for i := range sizes {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		f()
 		runtime.ReadMemStats(&after)
-		least = min(least, after.TotalAlloc-before.TotalAlloc)
+		sizes[i] = after.TotalAlloc - before.TotalAlloc
 	}
-	return least
+	slices.Sort(sizes)
+	return sizes[len(sizes)/2]
 }
 
 // A script may store what it has found, so the sum of the results may change only together with that of the graph,
 // which is the leader's choice.
+//
+//ci:arm
 func TestSameResultsEverywhere(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 35))
 	next := func() []float32 {

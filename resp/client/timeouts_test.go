@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 func TestWaitOf(t *testing.T) {
@@ -48,29 +50,14 @@ func dialImpatient(t *testing.T, once bool, addrs ...string) *Client {
 	return c
 }
 
-// skipIfLate ends a test whose machine was too busy for its limits. Call the result when the call has failed.
-func skipIfLate(t *testing.T) func() {
-	var late atomic.Bool
-	go func() {
-		for t.Context().Err() == nil {
-			began := time.Now()
-			if time.Sleep(10 * time.Millisecond); time.Since(began) > testQuiet/2 {
-				late.Store(true)
-			}
-		}
-	}()
-	return func() {
-		if late.Load() {
-			t.Skip("the machine is too busy")
-		}
-	}
-}
-
+//ci:quiet
 func TestClientWaitsAsLongAsTheCommand(t *testing.T) {
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
+	}
 	t.Parallel()
 	var calls sync.WaitGroup
 	var failures sync.Map
-	excuse := skipIfLate(t)
 	for _, line := range []string{
 		"XREAD BLOCK 1000 STREAMS a $", "XREAD BLOCK 0 STREAMS a $", "XREADGROUP GROUP g c BLOCK 1000 STREAMS a >",
 		"BLPOP a 1", "BLPOP a 0", "LOCK a 5 BLOCK 1000", "WAIT 1 1000",
@@ -100,7 +87,6 @@ func TestClientWaitsAsLongAsTheCommand(t *testing.T) {
 	}
 	calls.Wait()
 	for call, err := range failures.Range {
-		excuse()
 		t.Errorf("%s is not sent once and as it is, or returns no nil: %v", call, err)
 	}
 }
@@ -147,31 +133,24 @@ func slowLink(t *testing.T, to string, bytes int) (addr string) {
 }
 
 // One value fits into the buffers of the system, and the other one does not.
+//
+//ci:quiet
 func TestClientWaitsForASlowLink(t *testing.T) {
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
+	}
 	t.Parallel()
 	for name, size := range map[string]int{"small": 100 << 10, "large": 12 << 20} {
 		for _, once := range []bool{false, true} {
 			t.Run(name+"/once="+strconv.FormatBool(once), func(t *testing.T) {
 				t.Parallel()
-				excuse := skipIfLate(t)
-				transfer := func() error {
-					link := slowLink(t, startPeer(t, newPeerStore(), nil).addr(), size)
-					c := dialImpatient(t, once, link, link)
-					err := c.Put(t.Context(), "a", make([]byte, size))
-					if err == nil && once {
-						_, err = c.Get(t.Context(), "a")
-					}
-					return err
-				}
-				// A busy machine can stall the link or the peer alone, which skipIfLate does not notice. A client
-				// that counts the transfer against its timeout fails every attempt, because the link takes longer.
-				err := transfer()
-				for retries := 0; err != nil && retries < 2; retries++ {
-					t.Log("retrying after:", err)
-					err = transfer()
+				link := slowLink(t, startPeer(t, newPeerStore(), nil).addr(), size)
+				c := dialImpatient(t, once, link, link)
+				err := c.Put(t.Context(), "a", make([]byte, size))
+				if err == nil && once {
+					_, err = c.Get(t.Context(), "a")
 				}
 				if err != nil {
-					excuse()
 					t.Error(err)
 				}
 			})
@@ -181,9 +160,13 @@ func TestClientWaitsForASlowLink(t *testing.T) {
 
 // A call that may be sent again leaves a node that has stopped, though silence would be in order. The next node gets
 // the rest of the time.
+//
+//ci:quiet
 func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
+	}
 	t.Parallel()
-	excuse := skipIfLate(t)
 	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
 	next := listen(t, func(c net.Conn) {
 		if v, err := ReadReply(bufio.NewReader(c), 0); err == nil && len(v.Elems) > 2 {
@@ -192,7 +175,6 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 	})
 	v, err := dialImpatient(t, false, stopped, next).Do(t.Context(), "XREAD", "BLOCK", 600_000, "STREAMS", "a", "$")
 	if err != nil || v.Int < 500_000 || v.Int > 600_000-testQuiet.Milliseconds() {
-		excuse()
 		t.Errorf("the next node waits for %d ms: %v", v.Int, err)
 	}
 }

@@ -130,16 +130,12 @@ func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 	second.want("q b")
 	third.want("q c")
 	// It times out by the log's clock at a follower, too.
-	followers[0].WaitFor("a timeout that is in time", func() error {
-		began := time.Now()
-		v, err := harness.Ask(followers[0].Addr(), "BLPOP", "q", "0.3")
-		if took := time.Since(began); err != nil || !v.Null || took < 300*time.Millisecond {
-			t.Fatalf("a timeout of 0.3 s: %v, %v after %v", v, err, took)
-		} else if took > 3*time.Second {
-			return fmt.Errorf("one of 0.3 s took %v", took)
-		}
-		return nil
-	})
+	began := time.Now()
+	v, err := harness.Ask(followers[0].Addr(), "BLPOP", "q", "0.3")
+	took := time.Since(began)
+	if err != nil || !v.Null || took < 300*time.Millisecond || judgesTime() && took > 3*time.Second {
+		t.Fatalf("a timeout of 0.3 s: %v, %v after %v", v, err, took)
+	}
 }
 
 // A node with waiting clients is killed: what is pushed afterwards stays for

@@ -48,6 +48,8 @@ func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Nod
 
 // kill -9 of the leader, again and again: nothing acknowledged is lost, every
 // history is linearizable, and a client that retries goes on within 1.5 s.
+//
+//ci:quiet
 func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	limits := gapLimits{median: 800 * time.Millisecond, longest: 1500 * time.Millisecond}
@@ -108,6 +110,8 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 }
 
 // SIGTERM hands the leadership over: clients hardly notice.
+//
+//ci:quiet
 func TestGracefulStop(t *testing.T) {
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the
 	// clients and other tests. An election takes longer than this.

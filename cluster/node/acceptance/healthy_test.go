@@ -7,6 +7,8 @@ import (
 )
 
 // Tests that hurt no node take turns on one cluster. Each finds it empty.
+//
+//ci:quiet
 func TestHealthyCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)

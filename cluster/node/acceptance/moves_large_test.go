@@ -11,6 +11,8 @@ import (
 )
 
 // A key moves in pieces. In thorough runs, the leader of the shard that gets it is killed meanwhile.
+//
+//ci:norace
 func TestLargeKeyMoves(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)

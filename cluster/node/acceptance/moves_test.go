@@ -196,17 +196,10 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// needsSpeed skips a test with the race detector: the shard that gets a database is so slow then that it takes minutes
-// to catch up with writers.
-func needsSpeed(t *testing.T) {
-	if hasRaceDetector() {
-		t.Skip("it takes minutes with the race detector")
-	}
-}
-
 // TestDatabaseMovesUnderLoad: a move ends however much is written, and its clients hardly notice.
+//
+//ci:norace The target shard would take minutes to catch up with the writers.
 func TestDatabaseMovesUnderLoad(t *testing.T) {
-	needsSpeed(t)
 	c := harness.Start(t, 1)
 	n := c.Add("--shard", "2")
 	keys := rounds(10_000, 40_000, 40_000)
@@ -286,8 +279,9 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 
 // TestDatabaseMovesWhileLeadersDie: a leader of either shard is killed at any point of a move. The move ends, and no
 // acknowledged write is lost.
+//
+//ci:norace The target shard would take minutes to catch up with the writers.
 func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
-	needsSpeed(t)
 	t.Parallel()
 	c := startShards(t)
 	const keys = 10_000

@@ -13,6 +13,8 @@ import (
 
 // Nodes on different processors make the same state of one log. They compare it themselves, and one
 // that differs stops.
+//
+//ci:norace
 func TestMixedProcessors(t *testing.T) {
 	tier.Slow(t)
 	const emulator = "qemu-aarch64"

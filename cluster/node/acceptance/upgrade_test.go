@@ -15,6 +15,8 @@ import (
 
 // Nodes are updated one after the other while the others go on, and can go back until the last one is
 // updated. What is new waits for that.
+//
+//ci:norace
 func TestUpdate(t *testing.T) {
 	tier.Slow(t)
 	before := releases[len(releases)-1]

@@ -134,6 +134,8 @@ func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
 
 // The previous version keeps requirepass outside the log. The test changes other users only, so that the upgrade has to
 // move that password into the log while sessions are open.
+//
+//ci:norace
 func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
 	tier.Slow(t)
 	before := releases[len(releases)-1]

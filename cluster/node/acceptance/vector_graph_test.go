@@ -86,6 +86,8 @@ func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (grap
 
 // The leader is killed right after many writes. The next one goes on with their links, and all nodes have one graph:
 // also the one that starts again, and one that is restored from the log of a backup.
+//
+//ci:quiet The large size, which runs without the race detector, keeps all cores busy.
 func TestLinksSurviveTheLeader(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3, "--vector-set-links-from", "100")
@@ -124,6 +126,8 @@ func TestLinksSurviveTheLeader(t *testing.T) {
 }
 
 // A set moves with its database, and another one with its slot. They are right at once, and get links at the new shard.
+//
+//ci:quiet The large size, which runs without the race detector, keeps all cores busy.
 func TestVectorSetsMove(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)

@@ -36,15 +36,30 @@ var visible = []struct {
 	{"disaster-audit-revives-old-cluster", `A4: `, "--mode always --faults old-member"},
 }
 
+// quicklyVisible has the mistakes of the slow tier, each with the duration of its run. A failed audit ends a run early.
+// The other mistakes depend on timing or take a minute each, so only a soak run looks for them.
+var quicklyVisible = map[string]string{
+	"follower-read": "15s", "audit-readyz-always": "60s", "audit-verdict-ignores-followers": "60s",
+	"audit-useless-first-step": "60s",
+}
+
 // Each mistake made in the nodes is found, by a check that is there for it.
 func TestPlanted(t *testing.T) {
 	tier.Slow(t)
 	bin := planted.Build(t, ".", "build")
 	for _, p := range visible {
-		for _, seed := range []uint64{1, 4, 5} { // in mode always, these lose with kill -9 what is not synced
+		// In mode always, the nodes of these seeds lose their unsynced writes at kill -9.
+		seeds, duration := []uint64{1, 4, 5}, "60s"
+		if !tier.IsSoak() {
+			seeds, duration = seeds[:1], quicklyVisible[p.mistake]
+		}
+		if duration == "" {
+			continue
+		}
+		for _, seed := range seeds {
 			t.Run(p.mistake+"/"+strconv.FormatUint(seed, 10), func(t *testing.T) {
 				t.Setenv("PLANT_MISTAKE", p.mistake)
-				args := []string{"--seed", strconv.FormatUint(seed, 10), "--time", "60s"}
+				args := []string{"--seed", strconv.FormatUint(seed, 10), "--time", duration}
 				out, err := torture(t, bin, append(args, strings.Fields(p.args)...)...)
 				if err == nil || !regexp.MustCompile(p.says).MatchString(out) {
 					t.Errorf("not caught, or not by %s: %v\n%s", p.says, err, out)

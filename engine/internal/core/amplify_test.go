@@ -75,12 +75,11 @@ type amplifier struct {
 	fixtures *fixtures
 	written  map[string][]request // by row
 	buffer   []byte
-	attempts int // in which a finding must come
 }
 
 func newAmplifier(t *testing.T, scale int) *amplifier {
 	a := &amplifier{sizes: sizes{scale: scale, elements: 10_000 * scale, repeats: 2000}, buffer: make([]byte, 64<<10)}
-	a.fixtures, a.attempts = newFixtures(t, a.sizes), 4
+	a.fixtures = newFixtures(t, a.sizes)
 	a.written = map[string][]request{}
 	for _, r := range writtenRequests(t, a) {
 		row, fault := a.fixtures.values.open(t, nil).Resolve(r.args)
@@ -156,24 +155,40 @@ func (tr *trial) sendWrapped(r request) {
 	}
 }
 
-// send judges a request, and reports whether the command has accepted its arguments. A finding counts only if it comes
-// in every attempt, because page faults and a hypervisor add CPU time now and then.
+// send judges a request, and reports whether the command has accepted its arguments.
 func (tr *trial) send(r request, m mode) (accepted bool) {
-	var found finding
-	for attempt := range tr.attempts {
-		var out outcome
-		if out, found = tr.attempt(r, m, attempt > 0, found.escape == escapesYield); found.escape != "" {
-			continue
-		}
-		if r.outgrows && !strings.Contains(string(out.err), "OOM") {
-			tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: got %q, want -OOM", describe(r.args), m, out.err))
-		}
-		tr.succeeded = tr.succeeded || m == alone && out.err == "" && !out.killed && tr.fixtures.isLarge(tr.row, r.args)
-		tr.lastError = cmp.Or(out.err, tr.lastError)
-		return out.err == "" || out.killed
+	out, found := tr.measure(r, m)
+	if found.escape != "" {
+		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describe(r.args), m, found.escape, found.detail))
+		return true
 	}
-	tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describe(r.args), m, found.escape, found.detail))
-	return true
+	if r.outgrows && !strings.Contains(string(out.err), "OOM") {
+		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: got %q, want -OOM", describe(r.args), m, out.err))
+	}
+	tr.succeeded = tr.succeeded || m == alone && out.err == "" && !out.killed && tr.fixtures.isLarge(tr.row, r.args)
+	tr.lastError = cmp.Or(out.err, tr.lastError)
+	return out.err == "" || out.killed
+}
+
+// measure returns the outcome of a request, and its escape if it has one. The first measurement is cheap and can only
+// overestimate, because it counts garbage and page faults. If that measurement exceeds a bound, the majority of five
+// exact measurements decides, because a hypervisor adds CPU time now and then.
+func (tr *trial) measure(r request, m mode) (outcome, finding) {
+	out, found := tr.attempt(r, m, false, false)
+	if found.escape == "" {
+		return out, found
+	}
+	const rounds = 5
+	votes, warms := map[escape]int{}, false
+	for range rounds {
+		warms = warms || found.escape == escapesYield
+		out, found = tr.attempt(r, m, true, warms)
+		if votes[found.escape]++; votes[found.escape] > rounds/2 {
+			return out, found // The remaining rounds cannot change the majority.
+		}
+	}
+	delete(votes, "")
+	return out, finding{"escapes in several ways:", fmt.Sprint(votes)}
 }
 
 // outcome is how a request has ended.
@@ -361,7 +376,6 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			c.ListOf(rec).PushBack(make([]byte, 1000)) // without EditList
 		},
 	}
-	a.attempts = 2
 	row := Lookup([]byte("ltrim"))
 	defer func(do func(*Call)) { row.Do = do }(row.Do)
 	runtime.LockOSThread()
@@ -374,12 +388,6 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 		}
 		tr := &trial{amplifier: a, t: t, row: row, succeeded: want != string(escapesMemory)} // else it has more time
 		tr.send(request{args: args("LTRIM list 0 1")}, alone)
-		// CPU time that a hypervisor adds can end a request as one that does not yield, before its own escape shows.
-		for retries := 0; retries < 4 && want != string(escapesYield) &&
-			strings.Contains(strings.Join(tr.failures, ""), string(escapesYield)); retries++ {
-			tr.failures = nil
-			tr.send(request{args: args("LTRIM list 0 1")}, alone)
-		}
 		if len(tr.failures) != 1 || !strings.Contains(tr.failures[0], want) {
 			t.Errorf("a command that %s: got %q", want, tr.failures)
 		}

@@ -243,6 +243,7 @@ func (w *pieceCounter) Write(p []byte) (int, error) {
 	return w.Buffer.Write(p)
 }
 
+//ci:race
 func TestLargeVectorSet(t *testing.T) {
 	const count, dim = 2400, 4096
 	n := vectorNode(t, count, dim)
@@ -329,17 +330,17 @@ func TestAFilterThatWouldTakeTooLongIsRefused(t *testing.T) {
 	}
 }
 
-// The least of several runs counts, as a pool may lose its memory at any time.
+// The median of 21 runs counts, because a pool may lose its memory at any time.
 func TestVsimDoesNotAllocate(t *testing.T) {
 	n := vectorNode(t, 100, 2)
 	for _, line := range []string{"ELE 1 WITHSCORES WITHATTRIBS", "VALUES 2 0.5 -1 EF 20", "FP32 abcdefgh"} {
-		search, least := args("VSIM v "+line), math.Inf(1)
+		search, counts := args("VSIM v "+line), make([]float64, 21)
 		view := func() { n.e.View(0, Lookup(search[0]), search, n.nowMs, Discard, ShortRead) }
-		for range 20 {
-			least = min(least, testing.AllocsPerRun(1, view))
+		for i := range counts {
+			counts[i] = testing.AllocsPerRun(1, view)
 		}
-		if least != 0 {
-			t.Errorf("%s allocates %v times", line, least)
+		if slices.Sort(counts); counts[len(counts)/2] != 0 {
+			t.Errorf("%s allocates %v times, want a median of 0", line, counts)
 		}
 	}
 }

@@ -2,27 +2,25 @@ package filter
 
 import (
 	"bufio"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-)
 
-var redisAddr = flag.String("redis", "", "the address of a Redis 8.2 or later, to compare filters with")
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/redistest"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+)
 
 // onPurpose finds what is a mistake in Redis: two negations in a row, null before a sign, escapes in an expression.
 var onPurpose = regexp.MustCompile(`(!|not) *(!|not)|null[-+*%/!()<>=|&]|\\`)
 
+//ci:redis8
 func TestBesideRedis(t *testing.T) {
-	if *redisAddr == "" {
-		t.Skip("needs -redis")
-	}
-	conn, err := net.Dial("tcp", *redisAddr)
+	tier.Slow(t)
+	conn, err := redistest.Start(t)()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +54,9 @@ func TestBesideRedis(t *testing.T) {
 		return slots, ""
 	}
 	const key, elements = "foxtail:filter-test", 100
-	defer do("DEL", key)
+	if _, refusal := do("VCARD", key); refusal != "" {
+		t.Skip("redis-server has no vector sets: ", refusal)
+	}
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var c Columns

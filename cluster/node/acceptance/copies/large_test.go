@@ -23,6 +23,8 @@ func mustAsk(t *testing.T, addr string, args ...string) client.Value {
 }
 
 // A key that is larger than an argument may be arrives in pieces: by foxtail import, in a full copy, and in the stream.
+//
+//ci:norace
 func TestLargeKeyArrivesInPieces(t *testing.T) {
 	t.Parallel()
 	from, dir := redisServer(t, "--appendonly", "no")

@@ -116,6 +116,8 @@ func redis8(t *testing.T, args ...string) (addr, dir string) {
 }
 
 // Redis searches along the links that it gets in a full copy and by RESTORE, and goes on with the stream.
+//
+//ci:redis8
 func TestVectorSetsGoToRedis(t *testing.T) {
 	t.Parallel()
 	addr, _ := redis8(t)
@@ -137,6 +139,7 @@ func TestVectorSetsGoToRedis(t *testing.T) {
 	}
 }
 
+//ci:redis8
 func TestVectorSetsComeFromRedis(t *testing.T) {
 	t.Parallel()
 	addr, dir := redis8(t)

@@ -41,6 +41,7 @@ func valueOf(t *testing.T, c *harness.Conn, args ...string) client.Value {
 	return v
 }
 
+//ci:redis8
 func TestEveryWriteGoesToRedis(t *testing.T) {
 	t.Parallel()
 	redis, _ := redis88(t, "--appendonly", "no", "--propagation-error-behavior", "panic")
@@ -51,6 +52,8 @@ func TestEveryWriteGoesToRedis(t *testing.T) {
 }
 
 // The effects also arrive by the AOF and by an RDB file.
+//
+//ci:redis8
 func TestEveryWriteComesFromRedis(t *testing.T) {
 	t.Parallel()
 	redis, dir := redis88(t, "--appendfsync", "no", "--aof-use-rdb-preamble", "no")
@@ -194,6 +197,8 @@ func describeStream(v client.Value) string {
 }
 
 // Without repl-redis-version, a replica shows by one full synchronization that it can follow.
+//
+//ci:redis8
 func TestNewRedisShowsItsVersionOnce(t *testing.T) {
 	t.Parallel()
 	redis, _ := redis88(t, "--appendonly", "no")
@@ -241,6 +246,8 @@ func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
 }
 
 // Redis 7.0 and 8.8 disagree on the encoding of an element of 16,378 bytes, and end their process at the other one.
+//
+//ci:redis8
 func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
 	t.Parallel()
 	redis, _ := redisServer(t, "--appendonly", "no")

@@ -22,6 +22,8 @@ const oldVersion, oldCommit = "0.5.0", "3224819a"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
+//
+//ci:kubernetes
 func TestKubernetes(t *testing.T) {
 	need(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "openssl", "git")
 	if !isIsolated(t, buildOldRelease) {

@@ -77,7 +77,7 @@ var buildStages = sync.OnceValue(func() error {
 		if in.name != "RUN" || !strings.Contains(in.rest, "/out/") {
 			continue
 		}
-		// With -trimpath, nothing in the cache of the other tests would be of use.
+		// GOFLAGS decides about -trimpath, so that the build uses the packages that the other tests have compiled.
 		script := strings.NewReplacer("/out/", filepath.Join(scratch, in.stage, "out")+"/", " -trimpath", "")
 		cmd := child.Command("sh", "-c", script.Replace(in.rest))
 		cmd.Dir = module

@@ -16,10 +16,6 @@ import (
 type packageFile struct {
 	Overrides map[string]struct{ Depends []string }
 	Scripts   map[string]string
-	Contents  []struct {
-		Src, Dst string
-		Info     struct{ Mode os.FileMode } `yaml:"file_info"`
-	}
 }
 
 func readPackage(t *testing.T) (p packageFile) {
@@ -82,10 +78,10 @@ func TestReleaseCompilesEachTargetOnce(t *testing.T) {
 }
 
 // release builds a real release for this machine, into dist/.
-func release(t *testing.T) string {
+func release(t *testing.T) {
 	cmd := child.Command(module + "/.ci/release")
 	cmd.Env = append(os.Environ(), "TARGETS=linux/"+runtime.GOARCH)
-	return output(t, cmd)
+	t.Log(output(t, cmd))
 }
 
 func releaseFile(t *testing.T, pattern string) string {

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/internal/machine"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // server is a machine that has the network of the test.
@@ -38,46 +36,14 @@ func (m server) put(from, to string, mode os.FileMode) {
 	output(m.t, cmd)
 }
 
-// install installs the package, and returns the command that removes it. Unless a release is built, it follows
-// nfpm.yaml itself.
-func (m server) install(deb string) (remove string) {
-	if deb != "" {
-		m.put(deb, "/tmp/foxtail.deb", 0o644)
-		m.do("touch /var/lib/dpkg/status; dpkg --force-depends -i /tmp/foxtail.deb") // dpkg knows of no package here
-		return "dpkg -r foxtail"
-	}
-	p := readPackage(m.t)
-	for _, f := range p.Contents {
-		from := filepath.Join(module, f.Src)
-		if built, ok := strings.CutPrefix(f.Src, "dist/build/"); ok {
-			from = filepath.Join(os.Getenv(stagesVariable), "build", strings.ReplaceAll(built, "${ARCH}", "arch"))
-		} else if strings.HasPrefix(f.Src, "dist/") {
-			continue
-		}
-		m.put(from, f.Dst, cmp.Or(f.Info.Mode, 0o644))
-		remove += "rm " + f.Dst + "; "
-	}
-	for name, path := range p.Scripts {
-		m.put(filepath.Join(module, path), "/tmp/"+name, 0o755)
-	}
-	m.do("/tmp/postinstall configure")
-	return "/tmp/preremove remove; " + remove + "/tmp/postremove remove"
-}
-
 func TestUnitUnderSystemd(t *testing.T) {
-	need(t, "/usr/lib/systemd/systemd", "systemd-analyze", "nsenter", "useradd", "redis-cli")
-	if testmain.IsLong() && os.Getenv(stagesVariable) == "" {
-		need(t, "dpkg")
-		t.Log(release(t))
-	}
-	if !isIsolated(t) {
+	need(t, "/usr/lib/systemd/systemd", "systemd-analyze", "nsenter", "useradd", "redis-cli", "dpkg")
+	if !isIsolated(t, release) {
 		return
 	}
-	m, deb := boot(t), ""
-	if testmain.IsLong() {
-		deb = releaseFile(t, "*.deb")
-	}
-	remove := m.install(deb)
+	m := boot(t)
+	m.put(releaseFile(t, "*.deb"), "/tmp/foxtail.deb", 0o644)
+	m.do("touch /var/lib/dpkg/status; dpkg --force-depends -i /tmp/foxtail.deb") // dpkg knows of no package here
 	if out := m.do("systemd-analyze verify foxtail.service"); out != "" {
 		t.Error(out)
 	}
@@ -119,7 +85,7 @@ func TestUnitUnderSystemd(t *testing.T) {
 	m.await("journalctl -u foxtail -p err", "SIGABRT")
 	m.await("redis-cli PING", "PONG")
 
-	m.do(remove)
+	m.do("dpkg -r foxtail")
 	state := m.do("systemctl show --value -p LoadState -p ActiveState foxtail; ls /var/lib/foxtail/LOCK")
 	if want := "not-found\ninactive\n/var/lib/foxtail/LOCK"; state != want {
 		t.Errorf("after the removal: got %q, want %q", state, want)

@@ -56,9 +56,9 @@ func buildBinary() error {
 	if err := testcache.DependOn(root, "."); err != nil {
 		return err
 	}
-	args := []string{"run", "-exec", "echo"}
+	args, env := []string{"run", "-exec", "echo"}, os.Environ()
 	if os.Getenv("TEST_RACE") == "1" {
-		args = append(args, "-race")
+		args, env = append(args, "-race"), append(env, "CGO_ENABLED=1") // The race detector needs cgo.
 		// A node with a data race ends, so that its test fails.
 		if err := os.Setenv("GORACE", "halt_on_error=1"); err != nil {
 			return err
@@ -69,7 +69,7 @@ func buildBinary() error {
 	for range 2 {
 		var complaints bytes.Buffer
 		cmd := exec.Command("go", append(args, ".")...)
-		cmd.Dir, cmd.Stderr = root, &complaints
+		cmd.Dir, cmd.Env, cmd.Stderr = root, append(env, "PWD="+root), &complaints
 		out, err := cmd.Output()
 		if err != nil {
 			return fmt.Errorf("go run: %w\n%s", err, complaints.Bytes())

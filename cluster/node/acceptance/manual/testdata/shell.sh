@@ -1,6 +1,7 @@
 # The shell of a machine. For each line of its input, it runs /lab/script and prints an exit code.
 export HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin:$GOROOT/bin TZ=UTC
-export GOPROXY=off GOTOOLCHAIN=local GOFLAGS=-buildvcs=false
+# The compiler's settings are those of .ci/run, so that the build cache has the packages already.
+export GOPROXY=off GOTOOLCHAIN=local GOFLAGS='-buildvcs=false -trimpath' CGO_ENABLED=0
 set -o physical
 cd
 
