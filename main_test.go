@@ -158,12 +158,12 @@ func TestSessionsAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	s := server(c, 2, func(string) *harness.Node { return c.Nodes[0] })
-	often, run := 40, quick
+	often, run := 160, quick
+	if testmain.IsLong() {
+		often, run = 40, every
+	}
 	if isSoak() {
 		often = 5
-	}
-	if testmain.IsLong() {
-		run = every
 	}
 	runSessions(t, s, run, func(b *transcript.Remote) func() error {
 		kills := 0

@@ -7,9 +7,13 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 func TestArchiveIsMeasured(t *testing.T) {
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
+	}
 	opt := smallest(t)
 	if err := measure(t.Context(), opt, []measurement{{name: "archive", run: measureArchive}}); err != nil {
 		t.Fatal(err)

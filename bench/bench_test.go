@@ -29,10 +29,11 @@ func smallest(t *testing.T) options {
 
 // One failed measurement, and real ones on a node built from this tree.
 func TestARunKeepsWhatItFound(t *testing.T) {
-	opt := smallest(t)
-	if testmain.IsLong() {
-		opt.foxtail = "" // it builds its own
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
 	}
+	opt := smallest(t)
+	opt.foxtail = "" // it builds its own
 	broken := measurement{name: "broken", run: func(context.Context, *bench) error { return errors.New("it is broken") }}
 	chosen := []measurement{broken}
 	for _, m := range measurements {
@@ -61,17 +62,17 @@ func TestARunKeepsWhatItFound(t *testing.T) {
 
 // Beside redis-server, rows are ratios, and charts have bars or lines.
 func TestComparisonsAreRatios(t *testing.T) {
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
+	}
 	if _, ok := server.Installed("redis-server"); !ok {
 		t.Skip("needs redis-server")
 	}
 	opt := smallest(t)
 	opt.alone = false
-	names, rows, charts := []string{"commands"}, []string{"MSET P16"}, []string{"commands-p16"}
-	if testmain.IsLong() {
-		names = append(names, "fsync", "latency", "clients")
-		rows = append(rows, "three nodes, at a follower: SET P64", "GET, 1000 clients")
-		charts = append(charts, "fsync", "latency-fsync", "clients")
-	}
+	names := []string{"commands", "fsync", "latency", "clients"}
+	rows := []string{"MSET P16", "three nodes, at a follower: SET P64", "GET, 1000 clients"}
+	charts := []string{"commands-p16", "fsync", "latency-fsync", "clients"}
 	var chosen []measurement
 	for _, m := range measurements {
 		if slices.Contains(names, m.name) {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // writeRate keeps two writes of a size in flight at a node for some time, and returns the applied writes per second.
@@ -21,6 +23,7 @@ func (c *testCluster) writeRate(d *testNode, size int, span time.Duration) float
 func (c *testCluster) term() uint64 { return c.leader().n.groups.all[1].term }
 
 func TestLeaderWithAPoorNetworkHandsOverOnce(t *testing.T) {
+	tier.Slow(t)
 	for name, degrade := range map[string]func(net *testNet, leader, follower string){
 		"narrow outbound link": func(net *testNet, leader, _ string) { net.rateFrom = map[string]int{leader: 20_000} },
 		"narrow inbound link":  func(net *testNet, leader, _ string) { net.rateTo = map[string]int{leader: 20_000} },

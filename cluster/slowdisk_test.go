@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 func (d *testNode) slowDisk(sync time.Duration) {
@@ -26,6 +28,7 @@ func (c *testCluster) load(d time.Duration) (calls []*call) {
 // Leadership leaves a node whose disk became slow, once, and is not given back
 // to it; the node says so, and says so again when the disk is quick.
 func TestLeadershipLeavesASlowDisk(t *testing.T) {
+	tier.Slow(t)
 	c := newTestCluster(t, 121, 3, nil)
 	for _, d := range c.nodes {
 		d.slowDisk(time.Millisecond)

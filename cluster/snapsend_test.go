@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // joinFilled returns a cluster whose first node has so many bytes of data and has begun to send them to a second one.
@@ -24,6 +26,7 @@ func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testC
 }
 
 func TestSnapshotFillsALongLink(t *testing.T) {
+	tier.Slow(t)
 	c, l, f := joinFilled(t, 16<<20, nil, func(c *testCluster) {
 		c.net.delay, c.net.rate, c.net.room = 40*time.Millisecond, 100<<20, 32<<20
 	})

@@ -9,12 +9,14 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // A node that is far behind is filled by a snapshot of several megabytes while
 // the others go on writing, although its link breaks on the way.
 func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	for _, inMemory := range []bool{false, true} {
 		t.Run(fmt.Sprint("inMemory", inMemory), func(t *testing.T) {
 			c := newTestCluster(t, 60, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.InMemory = 1<<20, inMemory })

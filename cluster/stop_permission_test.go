@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // stopTest is a cluster whose nodes ask for permission to stop, as foxtail control does.
@@ -152,6 +154,7 @@ func TestStopPermissionLetsFullNodesRestartOneAtATime(t *testing.T) {
 }
 
 func TestStopPermissionOfAFullNodeEnds(t *testing.T) {
+	tier.Slow(t)
 	c := newStopTest(t, 5, stopLevel)
 	c.want(1, 5)
 	c.fill(5)

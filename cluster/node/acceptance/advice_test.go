@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -33,6 +34,7 @@ func statusSays(t *testing.T, code int, pattern, password string, args ...string
 
 // The command for a node that was started by hand starts it again, and has no password in it.
 func TestStatusStartsANode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--masterauth", "sesame")
 	c.Nodes[2].Kill()
@@ -57,6 +59,7 @@ func TestStatusStartsANode(t *testing.T) {
 }
 
 func TestStatusKnowsAnotherPassword(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	first := harness.NewNode(t, "first", "--requirepass", "one")
 	second := harness.NewNode(t, "second", "--requirepass", "other")
@@ -70,6 +73,7 @@ func TestStatusKnowsAnotherPassword(t *testing.T) {
 
 // A node with a certificate of another authority runs: nobody is told to start it, or to go on without the others.
 func TestStatusKnowsAnotherAuthority(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	ours, theirs := newAuthority(t), newAuthority(t)
 	c := harness.Start(t, 3)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -141,6 +142,7 @@ func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 // A node with waiting clients is killed: what is pushed afterwards stays for
 // those who live.
 func TestDeadNodeSwallowsNothing(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()
@@ -160,6 +162,7 @@ func TestDeadNodeSwallowsNothing(t *testing.T) {
 // The leader dies with clients waiting at it. Those of the others wait on, and
 // are served; nothing is handed to those of the dead.
 func TestElectionKeepsBlockedClients(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()
@@ -181,6 +184,7 @@ func TestElectionKeepsBlockedClients(t *testing.T) {
 // A node that is only paused finds its clients' calls ended, or takes them up
 // again; no element is lost on the way.
 func TestPausedNodeLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()
@@ -197,6 +201,7 @@ func TestPausedNodeLosesNothing(t *testing.T) {
 
 // A node that stops in order lets its clients' calls end first.
 func TestStoppingNodeLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -13,6 +14,7 @@ import (
 // `go test` reuses a result while the files in the test's access log are unchanged. This test runs itself with such a
 // log, and checks that a test which only builds the program has the program's files there.
 func TestCachedResultsDependOnTheProgram(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const childVariable = "FOXTAIL_TEST_ONLY_BUILDS"
 	harness.Binary(t)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -78,6 +79,7 @@ func TestConsumer(t *testing.T) {
 // TestChangesArriveOnce kills consumers of a stream of changes, and leaders, while clients write: what was received is
 // what was written, in order, once.
 func TestChangesArriveOnce(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const writers = 8
 	writes, consumers, leaders := rounds(2_000, 6_000, 100_000), rounds(1, 3, 20), rounds(1, 2, 5)

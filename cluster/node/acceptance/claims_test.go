@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -54,6 +55,7 @@ func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 
 // If the status tolerates a failure, any node may fail: the others stay available, and name the missing node.
 func TestStatusIsTakenAtItsWord(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	for i, n := range c.Nodes[:rounds(1, 3, 3)] {
@@ -78,6 +80,7 @@ func TestStatusIsTakenAtItsWord(t *testing.T) {
 
 // A node whose process hangs has a vote and a connection, and can't take the place of another.
 func TestStatusKnowsAProcessThatHangs(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	says(t, c.Nodes[0], healthy)
@@ -89,6 +92,7 @@ func TestStatusKnowsAProcessThatHangs(t *testing.T) {
 }
 
 func TestStatusNamesAWrongClock(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--enable-debug-command", "yes")
 	l := c.Leader()
@@ -106,6 +110,7 @@ func TestStatusNamesAWrongClock(t *testing.T) {
 // What a node writes into a directory that was removed is gone at its next start. So it takes no writes, and the others
 // do.
 func TestDirectoryIsRemovedUnderANode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	l := c.Leader()
@@ -139,6 +144,7 @@ func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 
 // A single node keeps its data in memory then, until the directory is back or a backup has it.
 func TestDirectoryIsRemovedUnderASingleNode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1).Nodes[0]
 	do(t, n, "SET", "before", "1")

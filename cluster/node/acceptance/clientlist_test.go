@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -40,6 +41,7 @@ func workers(t *testing.T, n *harness.Node) (names []string) {
 //
 //ci:quiet
 func TestClientsOfAllNodes(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	var conns [3]*harness.Conn

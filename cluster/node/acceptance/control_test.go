@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -83,6 +84,7 @@ func inBothModes(t *testing.T, test func(t *testing.T, appendonly string)) {
 }
 
 func TestControlRecoversARunningSurvivor(t *testing.T) {
+	tier.Slow(t)
 	inBothModes(t, func(t *testing.T, appendonly string) {
 		c := launchControlled(t, 3, "--appendonly", appendonly)
 		c.WaitReady()
@@ -112,6 +114,7 @@ func TestControlRecoversARunningSurvivor(t *testing.T) {
 
 // With client certificates, foxtail recover cannot tell an empty node from a member. A running node can.
 func TestControlRecoversBesideEmptyNodesWithTLS(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c, _ := startTLS(t, newAuthority(t))
 	survivor := c.Nodes[0]
@@ -133,6 +136,7 @@ func TestControlRecoversBesideEmptyNodesWithTLS(t *testing.T) {
 }
 
 func TestControlRefillsAWaitingNode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := launchControlled(t, 3, "--await-refill", "yes")
 	c.WaitReady()
@@ -151,6 +155,7 @@ func TestControlRefillsAWaitingNode(t *testing.T) {
 
 // A node that waits for a refill counts as running, so the refills come first. They need no quorum.
 func TestControlRecoversBesideTwoCorruptedNodes(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := launchControlled(t, 3, "--await-refill", "yes")
 	c.WaitReady()
@@ -201,6 +206,7 @@ func backupWithPassword(t *testing.T, password string) string {
 }
 
 func TestControlRestoresOnceThoughTheDirectiveStays(t *testing.T) {
+	tier.Slow(t)
 	const advice = "run foxtail control restore"
 	inBothModes(t, func(t *testing.T, appendonly string) {
 		source := backupWithPassword(t, "")
@@ -237,6 +243,7 @@ func TestControlRestoresOnceThoughTheDirectiveStays(t *testing.T) {
 }
 
 func TestControlRestoreAppliesTheNewPassword(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	source := backupWithPassword(t, "former")
 	n := launchControlled(t, 1, "--await-restore", "yes", "--requirepass", "present").Nodes[0]

@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -86,6 +87,7 @@ func refill(t *testing.T, c *harness.Cluster, n *harness.Node) {
 // A damaged log (and, in the slow tier, a damaged snapshot): the node does not start, names the
 // file and says what to do, which then works.
 func TestDamagedNodeIsRefilled(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	l := startLoad(t, c)
@@ -109,6 +111,7 @@ func TestDamagedNodeIsRefilled(t *testing.T) {
 // again, and is refilled. It has the same log as the others but for the data of
 // one entry, as if it had been applied wrongly.
 func TestDivergedNodeIsRefilled(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--state-check-period", "1")
 	fill(t, c.Leader(), "lag", 500)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
@@ -38,6 +39,7 @@ func demoPorts(t *testing.T, nodes int) int {
 // The demo's client survives the death of its node, the demo says how to start that node again, and a second demo
 // does not take the first one's nodes for its own.
 func TestDemo(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	port := demoPorts(t, 6)
 	demo := func() *exec.Cmd {

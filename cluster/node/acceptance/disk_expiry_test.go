@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -60,6 +61,7 @@ func writeUntilFull(t *testing.T, n *harness.Node, bytes int) {
 }
 
 func TestExpiryAtTheQuota(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, test := range []struct{ nodes, bytes int }{{1, 1 << 20}, {1, 12 << 20}, {3, 1 << 20}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {

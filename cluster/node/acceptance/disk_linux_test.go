@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -29,6 +30,7 @@ func smallDisk(t *testing.T, megabytes int) string {
 // With a full disk writes are refused and leave nothing, reads are served, and writes work
 // again when there is space. The write that finds the disk full still fits into the log's grace.
 func TestFullDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	disk := smallDisk(t, 24)
 	ballast := filepath.Join(disk, "ballast")
@@ -103,6 +105,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestExpiryOnAFullDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	disk := smallDisk(t, 12)
 	n := harness.NewNode(t, "node")
@@ -114,6 +117,7 @@ func TestExpiryOnAFullDisk(t *testing.T) {
 
 // Without its files, a node cannot record an expiry.
 func TestOverdueKeyIsAnError(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := harness.NewNode(t, "node")
 	n.Dir = filepath.Join(n.Dir, "data")

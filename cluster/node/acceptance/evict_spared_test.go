@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -18,6 +19,7 @@ var evictingPolicies = strings.Fields(`allkeys-lru allkeys-lfu allkeys-lrm allke
 // A cache stays within its memory and refuses nothing, with each policy, beside all that eviction must leave. The
 // engine's tests have each of these kinds on its own.
 func TestCacheBesideSparedKeys(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := harness.Start(t, nodes, "--maxmemory", strconv.Itoa(cacheLimit), "--appendonly", "no")

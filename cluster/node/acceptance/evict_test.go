@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // In a full memory, keys that no node uses go, on all nodes alike. What is read at any node stays.
 func TestEviction(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const limit, hot = 8 << 20, 20
 	c := harness.Start(t, 3, "--maxmemory", fmt.Sprint(limit), "--maxmemory-policy", "allkeys-lru", "--state-check-period", "1")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -113,6 +114,7 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 //
 //ci:quiet
 func TestGracefulStop(t *testing.T) {
+	tier.Slow(t)
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the
 	// clients and other tests. An election takes longer than this.
 	limits := gapLimits{median: 300 * time.Millisecond, longest: harness.WaitMax}
@@ -169,6 +171,7 @@ func fill(t *testing.T, n *harness.Node, prefix string, keys int) {
 
 // A node without a majority replies to PING with an error, once requests have waited for a leader.
 func TestPingWithoutAMajority(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	last := c.Nodes[2]

@@ -8,10 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 func TestStatusNamesAMemberThatWasNeverReachable(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	first := harness.Start(t, 1).Nodes[0]
 	closed := strconv.Itoa(harness.NewNode(t, "never started").Bus)
@@ -50,6 +52,7 @@ func TestStatusNamesAnExpiredCertificate(t *testing.T) {
 
 // Shard 2 lacks the archive. Then a move from shard 2 gets stuck, because its only node is down.
 func TestStatusNamesAMissingArchiveAndAStuckMove(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 1, "--archive", t.TempDir())
 	first, second := c.Nodes[0], c.Add("--shard", "2")

@@ -3,6 +3,7 @@ package acceptance
 import (
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -10,6 +11,7 @@ import (
 //
 //ci:quiet
 func TestHealthyCluster(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	c.Run(t, "BlockedClientsOnAllNodes", testBlockedClientsOnAllNodes)

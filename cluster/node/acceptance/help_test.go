@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -31,6 +32,7 @@ func commandLine(t *testing.T, wantCode int, line string) (stdout, stderr string
 }
 
 func TestHelpHasEachSubcommand(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	names := map[string]bool{"serve": true, "version": true}
 	for _, m := range regexp.MustCompile(`(?m)^  foxtail ([a-z]+) `).FindAllStringSubmatch(config.Usage, -1) {
@@ -49,6 +51,7 @@ func TestHelpHasEachSubcommand(t *testing.T) {
 }
 
 func TestWrongUsageHasOneExitCode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	addr := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
 	for _, line := range []string{

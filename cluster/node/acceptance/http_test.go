@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -29,6 +30,7 @@ func page(url string, secure *tls.Config, status int, mention string) error {
 }
 
 func TestHTTPPages(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	port := harness.FreePort(t)
 	c := harness.Start(t, 1, "--http-port", fmt.Sprint(port), "--maxclients", "3")
@@ -65,6 +67,7 @@ func TestHTTPPages(t *testing.T) {
 }
 
 func TestNodeWithoutMajorityIsNotReady(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	cert, key := ca.issue("server")
@@ -87,6 +90,7 @@ func TestNodeWithoutMajorityIsNotReady(t *testing.T) {
 
 // A node with a full disk leaves its clients to one that has room. Alone, it goes on with reads.
 func TestReadinessWithFullDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	port := harness.FreePort(t)
 	at := fmt.Sprintf("http://127.0.0.1:%d/readyz", port)

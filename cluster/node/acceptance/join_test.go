@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -87,6 +88,7 @@ func TestNodeThatJoinsItself(t *testing.T) {
 // A node in memory replies to PING once it has the data and the vote of the one before. So
 // those who restart one node after the other lose nothing.
 func TestRollingRestartInMemory(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := alike(t, 3, "--appendonly", "no")
 	launch(t, c)
@@ -107,6 +109,7 @@ func TestRollingRestartInMemory(t *testing.T) {
 // Those who do not wait are made to: a node that the cluster needs stays until the one
 // before has its vote.
 func TestStopWaitsForTheNodeBefore(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := alike(t, 3, "--appendonly", "no")
 	launch(t, c)
@@ -148,6 +151,7 @@ func TestAllStopAtOnce(t *testing.T) {
 // If no member in memory is left, the data are gone. The cluster goes on without them, and
 // says so.
 func TestAllInMemoryRestarted(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, everyone := range []bool{true, false} {
 		c := alike(t, 3, "--appendonly", "no")
@@ -180,6 +184,7 @@ func TestAllInMemoryRestarted(t *testing.T) {
 // The first node, started without its disk and without --join, must not be a second, empty
 // cluster at the old address.
 func TestFirstNodeWithoutItsDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	do(t, c.Nodes[0], "SET", "k", "1")
@@ -204,6 +209,7 @@ func TestFirstNodeWithoutItsDisk(t *testing.T) {
 
 // Members find each other again if all have new addresses, by --join.
 func TestAllAddressesChange(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has all of 127.0.0.0/8")

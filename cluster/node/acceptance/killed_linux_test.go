@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
@@ -41,6 +42,7 @@ func TestDoomed(t *testing.T) {
 
 // After kill -9 of a test binary, its nodes are gone, paused ones too, and so are the children of its children.
 func TestKilledTestLeavesNoProcess(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "") // short, as the browser has a socket there
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -106,6 +107,7 @@ func (l *locker) once() {
 // TestLocksHold kills and pauses leaders while 50 clients take one lock. The log says who has held it: never two at a
 // time, and with tokens that rise.
 func TestLocksHold(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	do(t, c.Nodes[0], "FOXTAIL", "CHANGES", "changes", "MATCH", "lock", "MAXLEN", "10000000")

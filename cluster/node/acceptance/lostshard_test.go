@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -79,6 +80,7 @@ func recoverLast(t *testing.T, c *harness.Cluster) {
 // A database has moved while one node of its new shard heard nothing. That node is the only one left, and the database
 // returns with all keys.
 func TestDatabaseReturnsFromALostShard(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	const keys = 2000
@@ -121,6 +123,7 @@ func askMoving(n *harness.Node, args ...string) (v client.Value, err error) {
 // The only node that is left has all keys, and lacks the last step of the move. Nothing that the old shard has
 // acknowledged is lost.
 func TestNodeWithoutTheLastStepIsLeft(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	const keys = 5000

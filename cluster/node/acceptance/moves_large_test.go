@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -14,6 +15,7 @@ import (
 //
 //ci:norace
 func TestLargeKeyMoves(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 1)
 	for range rounds(1, 3, 3) {

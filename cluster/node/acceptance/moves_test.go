@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -153,6 +154,7 @@ func writeWhileMoving(c *harness.Cluster) (writers []movedWriter, stop func()) {
 // TestDatabaseMoves: a database moves to and fro while clients write to it at all nodes. No write is lost, and none is
 // refused.
 func TestDatabaseMoves(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	writers, stop := writeWhileMoving(c)
@@ -200,6 +202,7 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 //
 //ci:norace The target shard would take minutes to catch up with the writers.
 func TestDatabaseMovesUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	c := harness.Start(t, 1)
 	n := c.Add("--shard", "2")
 	keys := rounds(10_000, 40_000, 40_000)
@@ -282,6 +285,7 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 //
 //ci:norace The target shard would take minutes to catch up with the writers.
 func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	const keys = 10_000

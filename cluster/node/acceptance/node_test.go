@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // One, two, three: nodes join under load.
 func TestNodesJoinUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 1)
 	l := startLoad(t, c)
@@ -78,6 +80,7 @@ func TestBadDirectiveStopsTheStart(t *testing.T) {
 // In memory mode a node that ends has lost its log, and its vote: it comes back
 // as a new member, and gets everything from the others.
 func TestMemoryModeNodeComesBackAsNewMember(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no")
 	l := startLoad(t, c)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -68,6 +69,7 @@ func (r *retrier) leave() {
 // TestRetriesRunOnce kills leaders while clients count. Whoever gets no reply asks another node again, and all get the
 // same reply.
 func TestRetriesRunOnce(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	var wg sync.WaitGroup

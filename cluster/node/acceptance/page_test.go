@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/testcache"
@@ -14,6 +15,7 @@ import (
 
 // The Go program in docs/develop/retries.md runs unchanged, except for the address. bench/smoke runs the others.
 func TestProgramOfTheRetriesPage(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	root, err := harness.ModuleRoot()
 	if err != nil {
@@ -41,6 +43,7 @@ func TestProgramOfTheRetriesPage(t *testing.T) {
 
 // The Go code in docs/develop/clients.md compiles, and does not lose the error of a write.
 func TestProgramOfTheClientsPage(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	root, err := harness.ModuleRoot()
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -11,6 +12,7 @@ import (
 // writes may be gone, but what two disks had is there. All nodes come back by themselves,
 // with the same data.
 func TestPowerCutsWithEverysec(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendfsync", "everysec", "--kill-loses-unsynced", "yes")
 	cut := func(nodes ...*harness.Node) {

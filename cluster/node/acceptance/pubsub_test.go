@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -46,6 +47,7 @@ func (s subscriber) next() string {
 // Any node's message reaches the subscribers of all nodes, in the order of its
 // connection, from inside of MULTI as well.
 func TestPublishAcrossNodes(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	var subs []subscriber

@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // An operator follows the log line about an entry without an end. Of the other two nodes, one returns with an empty
 // directory as advised, and one with its old directory.
 func TestRecoverBeforeAnEntry(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--busy-reply-threshold", "1000")
 	s := c.Nodes[0]

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// withOldMembers runs a test with old members of this version and, in the slow tier, of version 0.5, which does not
+// withOldMembers runs a test with old members of this version and of version 0.5, which does not
 // decide by itself whether to keep its data. The test gets a stopped cluster, whose first node was recovered by this
 // version.
 func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Node, old []*harness.Node)) {
@@ -20,7 +20,6 @@ func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Nod
 			t.Parallel()
 			c := alike(t, 3)
 			if version == "0.5" {
-				tier.Slow(t)
 				exe := build(t, "3224819a")
 				for _, n := range c.Nodes {
 					n.Exe = exe
@@ -64,6 +63,7 @@ func awaitStatus(t *testing.T, n *harness.Node, text string, isWanted bool) {
 }
 
 func TestOldMembersRejoinARecoveredNode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
 		recovered.Start()
@@ -93,6 +93,7 @@ func TestOldMembersRejoinARecoveredNode(t *testing.T) {
 // The old members are started first, and accept a write. The recovered node then serves nothing until the operator has
 // followed one of the two steps in the status.
 func TestOldQuorumDoesNotYield(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
 		for _, n := range old {
@@ -127,6 +128,7 @@ func TestOldQuorumDoesNotYield(t *testing.T) {
 
 // The cluster works again after it has lost everything, so only the record of the loss tells an operator.
 func TestEmptyRestartIsReportedUntilAcknowledged(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const loss = "the data was lost in an empty restart"
 	c := alike(t, 3, "--appendonly", "no")

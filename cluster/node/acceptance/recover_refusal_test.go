@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // The command has no password, and no member replies while it is frozen. It must find the quorum all the same.
 func TestRecoverRefusesBesideAQuorum(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	s, other := c.Nodes[2], c.Nodes[0]
@@ -48,6 +50,7 @@ func TestRecoverRefusesBesideAQuorum(t *testing.T) {
 
 // The command has no client certificate either.
 func TestRecoverRefusesBesideAQuorumWithTLS(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c, ports := startTLS(t, newAuthority(t))
 	c.Nodes[2].Kill()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -83,6 +84,7 @@ func joinRecovered(t *testing.T, n, survivor *harness.Node) {
 
 // In memory, a survivor goes on without a restart.
 func TestSurvivorInMemoryIsRecovered(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no")
 	s := c.Followers()[0]
@@ -130,6 +132,7 @@ func TestRecoverRefusesWhatIsNoSurvivor(t *testing.T) {
 // shard. A node that had no vote in the one brings it back, and the last node of the shard the other, as
 // docs/operate/disaster-recovery.md says. A lost node that comes back is resynchronized.
 func TestSharedByAllShardsIsRecovered(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	do(t, c.Nodes[0], "SET", "precious", "1")
@@ -193,6 +196,7 @@ func TestSharedByAllShardsIsRecovered(t *testing.T) {
 
 // The only node of a shard has lost its disk. Clients are told which command helps, and it does.
 func TestShardWithoutDataIsAbandoned(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 1)
 	n := c.Add("--shard", "2")

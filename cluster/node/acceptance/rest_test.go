@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -66,6 +67,7 @@ func (n restNode) must(t *testing.T, status int, method, path, body string, fiel
 // Clients count at the followers while the leader is killed. No connection breaks, so a library would repeat nothing:
 // each request has counted, has not, or says that it does not know. With an Idempotency-Key, each counts once.
 func TestRESTWhileTheLeaderDies(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 0)
 	at := map[*harness.Node]restNode{}
@@ -151,6 +153,7 @@ func TestRESTWhileTheLeaderDies(t *testing.T) {
 
 // A blob goes by TLS, in chunks, through a node of another shard, as a user with a token and without a certificate.
 func TestRESTByTLSAtAnotherShard(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	cert, key := ca.issue("server")

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // The redis.conf of a package keeps the data, and the RDB file never takes the place of the newer log.
 func TestFileOfRedisKeepsTheData(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := harness.NewNode(t, "node")
 	n.Verb = filepath.Join(t.TempDir(), "redis.conf")
@@ -55,6 +57,7 @@ func TestFileOfRedisKeepsTheData(t *testing.T) {
 
 // A database that moves changes two files, without a write.
 func TestSavePointsFollowADatabase(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 1, "--save", "1 1")
 	from := c.Nodes[0]

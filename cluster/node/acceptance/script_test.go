@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // A script without an end stops no node: another leader takes over while it runs, and SCRIPT KILL at any
 // node undoes all that it has written.
 func TestScriptWithoutAnEnd(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--busy-reply-threshold", "200", "--failover-hold", "15000")
 	leader, at := c.Leader(), c.Followers()[0]

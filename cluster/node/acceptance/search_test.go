@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
@@ -17,6 +18,7 @@ import (
 
 // Queries at all nodes are as true as reads while the leader is killed, and a node that starts again has its indexes.
 func TestQueriesSurviveTheLeader(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	seed := rand.Uint64()
@@ -76,6 +78,7 @@ func (c talk) want(line, part string) {
 
 // Database 0 is cut while it has an index, and half of it moves. All nodes reply as before, meanwhile and afterwards.
 func TestSearchOnTwoShards(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 0)
 	var ports []string

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // CONFIG SET of what replies and events depend on holds for all nodes, and after their restart. A node
 // that starts with another value than before changes it for all.
 func TestSharedSettings(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	has := func(want string) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -33,6 +34,7 @@ func say(t *testing.T, n *harness.Node, args ...string) string {
 }
 
 func TestTwoShards(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	c.Run(t, "commands", testShardCommands)
@@ -113,6 +115,7 @@ func testShardCommands(t *testing.T, c *harness.Cluster) {
 
 // Databases spread over two shards while they are in use, and come back. Then the second shard's nodes can go.
 func TestBalanceAndDrain(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	conn, err := harness.Dial(c.Nodes[4].Addr())
@@ -181,6 +184,7 @@ func TestBalanceAndDrain(t *testing.T) {
 
 // Two nodes of a shard are lost for ever, with the only other copies of a database.
 func TestRecoverShard(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)
 	do(t, c.Nodes[0], "SET", "key", "value")

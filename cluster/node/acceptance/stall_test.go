@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -61,6 +62,7 @@ func sendSet(t *testing.T, n *harness.Node) (reply func() string) {
 
 // During a stall of all disks, nodes answer, writes wait and then succeed, and the leader stays.
 func TestSharedDiskStall(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, test := range []struct {
 		nodes int
@@ -95,6 +97,7 @@ func TestSharedDiskStall(t *testing.T) {
 
 // A leader whose own disk stays stalled hands over, and its client learns that the outcome is unknown.
 func TestLeaderWithAStalledDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := startStallable(t, 3)
 	old, follower := c.Leader(), c.Followers()[0]

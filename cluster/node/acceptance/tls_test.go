@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -257,6 +258,7 @@ func TestHangupOpensFilesAnew(t *testing.T) {
 
 // A node whose certificate has expired: the others say so in their logs.
 func TestExpiredCertificateIsNamed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	c, _ := startTLS(t, ca)

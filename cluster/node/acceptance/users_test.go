@@ -65,6 +65,7 @@ func TestSingleNodeFollowsItsRequirepass(t *testing.T) {
 
 // The cluster forms without the user default, and the operator gets that user back without knowing any password.
 func TestClusterWithDefaultOff(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users.acl")
 	const users = "user default off\nuser admin on >a ~* +@all\nuser node on >n +foxtail|found +foxtail|join\n"
@@ -110,6 +111,7 @@ func TestClusterWithDefaultOff(t *testing.T) {
 }
 
 func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n, backup := harness.NewNode(t, "original", "--requirepass", "one"), filepath.Join(t.TempDir(), "backup")
 	n.Launch()

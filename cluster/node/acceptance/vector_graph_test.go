@@ -89,6 +89,7 @@ func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (grap
 //
 //ci:quiet The large size, which runs without the race detector, keeps all cores busy.
 func TestLinksSurviveTheLeader(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--vector-set-links-from", "100")
 	leader, client := c.Leader(), talkTo(t, c.Followers()[0].Addr())
@@ -129,6 +130,7 @@ func TestLinksSurviveTheLeader(t *testing.T) {
 //
 //ci:quiet The large size, which runs without the race detector, keeps all cores busy.
 func TestVectorSetsMove(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 0)
 	for _, shard := range []string{"1", "2", "2"}[:rounds(2, 3, 3)] {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
@@ -95,6 +96,7 @@ func killWhenBusy(t *testing.T, n *harness.Node) {
 
 // Long queries in the log end by their time limit and by SCRIPT KILL at a follower, and do not return with a restart.
 func TestLongQueriesInTheLogEnd(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--failover-hold", "20000", "--busy-reply-threshold", "0") // for a busy machine
 	followers := c.Followers()

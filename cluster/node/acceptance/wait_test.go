@@ -6,12 +6,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // WAIT and WAITAOF tell, at any node, how many others hold a write: all while
 // all run, and only those that run while one is stopped.
 func TestWaitCountsNodes(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	ask := func(n *harness.Node, words ...string) (counts []int64) {

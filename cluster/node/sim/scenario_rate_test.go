@@ -26,8 +26,9 @@ var faultsOfOneNode = []struct {
 }
 
 // With a lasting fault at one node, the other nodes keep half of their write rate, apart from one election, and have
-// 90 % after a minute. The default tier covers the first ten seconds, and only a soak run covers all modes.
+// 90 % after a minute. Only a soak run covers all modes.
 func TestWriteRateSurvivesOneNode(t *testing.T) {
+	tier.Slow(t)
 	modes := []Mode{Always}
 	if tier.IsSoak() {
 		modes = []Mode{Always, EverySec, No, Memory}

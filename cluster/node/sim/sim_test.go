@@ -146,7 +146,7 @@ func TestSameSeedSameRun(t *testing.T) {
 		{Seed: 103, Faulty: 4 * time.Second},
 		{Seed: 104, Faulty: timePerAudit, Nodes: 3, Audit: true},
 		{Seed: 400004, Mode: Always}, // databases move in it
-	} {
+	}[:tier.Size(2, 4, 4)] {
 		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {
 			t.Parallel()
 			first := Run(opt)
@@ -177,6 +177,7 @@ func TestNothingIsLeft(t *testing.T) {
 
 // A failure that is there whatever is left out shrinks to a run without faults.
 func TestShrinkLeavesOutWhatIsNotNeeded(t *testing.T) {
+	tier.Slow(t)
 	opt := Options{Seed: 7, Nodes: 3, Faulty: 2 * time.Second, fail: func(w *world) bool { return w.stats.Acked > 50 }}
 	r := Run(opt)
 	if r.Err == nil || r.Faults == 0 {

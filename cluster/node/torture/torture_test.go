@@ -33,6 +33,7 @@ func TestShortRun(t *testing.T) {
 	runs := [][]string{
 		{"--seed", "3", "--time", "3s", "--rate", "500", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
 		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "kill-leader", "--mode", "memory"},
+		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "cut-leader"}, // a network partition
 	}
 	if testmain.IsLong() {
 		runs = [][]string{
@@ -63,6 +64,7 @@ func TestShortRun(t *testing.T) {
 
 // The same in network namespaces, for whom may make them.
 func TestNamespaces(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	if err := network.Supported(); err != nil {
 		t.Skip(err)
@@ -81,6 +83,7 @@ func TestNamespaces(t *testing.T) {
 }
 
 func TestSimulation(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	out, err := torture(t, harness.Binary(t), "--sim", "2", "--seed", "8")
 	if err != nil || !strings.Contains(out, "2 seeds: ") || !strings.Contains(out, "PASS") {

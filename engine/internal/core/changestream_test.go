@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -233,6 +234,7 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 
 // A stream has at least MAXLEN entries and not many more, and long keys do not make it take any memory.
 func TestChangeStreamIsBounded(t *testing.T) {
+	tier.Slow(t)
 	n := newNode(t)
 	f := n.consumer(t)
 	for i := range 1000 {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 func (n *node) doWords(words ...string) string {
@@ -59,6 +61,7 @@ func TestDocumentsAreSmallerThanTheirText(t *testing.T) {
 
 // Commands that would take too much time or memory end with an error, and change nothing.
 func TestJSONWorkIsBounded(t *testing.T) {
+	tier.Slow(t)
 	deep := strings.Repeat("[0,", 100) + "0" + strings.Repeat("]", 100)
 	n := jsonNode(t, `{"deep":`+deep+`,"s":"`+strings.Repeat("a", 1<<15)+`","a":[`+strings.Repeat("0,", 5000)+`0]}`)
 	before, long := n.doWords("JSON.GET", "d"), strings.Repeat("x", 1<<20)

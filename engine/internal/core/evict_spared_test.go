@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // eachPolicy runs a test with each maxmemory-policy that evicts.
@@ -129,6 +131,7 @@ func (c *cache) bless(keys int, expiry string) int {
 
 // A cache stays within its memory, uses it, and refuses nothing, whatever has to stay in it.
 func TestCacheStaysWithinMemory(t *testing.T) {
+	tier.Slow(t)
 	const limit, turns = 400_000, 12
 	eachPolicy(t, func(t *testing.T, p Eviction) {
 		for _, kind := range sparedKinds {
@@ -223,6 +226,7 @@ func TestEvictionSparesSwappedKeys(t *testing.T) {
 
 // Scripts can add more keys in an entry than an eviction usually removes.
 func TestEvictionKeepsUpWithScripts(t *testing.T) {
+	tier.Slow(t)
 	const perTurn = evictionsMax * 3 / 2
 	c := newLimitedCache(t, Eviction{By: EvictRandom}, 1<<20)
 	fill := [][]byte{[]byte("MSET")}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // judged is a node whose verdicts a test gives.
@@ -314,6 +316,7 @@ func TestScriptsPayForIndexes(t *testing.T) {
 
 // One entry removes only a limited number of expired fields. A write to their hash removes the rest, and yields.
 func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const fields = 200_000
 	n, set := newNode(t), args(fmt.Sprint("HSETEX h PX 10 FIELDS ", fields))

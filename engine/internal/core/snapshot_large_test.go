@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -132,6 +133,7 @@ func (r *heapAtEnd) Read(p []byte) (int, error) {
 }
 
 func TestLargeKeysTakeBoundedMemory(t *testing.T) {
+	tier.Slow(t)
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
 			n := k.build(t)

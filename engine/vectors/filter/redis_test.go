@@ -57,7 +57,7 @@ func TestBesideRedis(t *testing.T) {
 	if _, refusal := do("VCARD", key); refusal != "" {
 		t.Skip("redis-server has no vector sets: ", refusal)
 	}
-	for seed := range uint64(100) {
+	for seed := range tier.Size[uint64](25, 25, 100) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var c Columns
 		do("DEL", key)

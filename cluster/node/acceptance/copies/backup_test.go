@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -149,6 +150,7 @@ func (l *observed) checkRestored(backup string) {
 // Three nodes are backed up again and again while clients write. Each state that a client has seen since the first
 // backup can be restored.
 func TestBackupUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	l := startWriters(t, c.Nodes)
@@ -190,6 +192,7 @@ func TestBackupOfMemory(t *testing.T) {
 
 // The user that the deploy guide makes has all rights that a backup of several pieces needs.
 func TestBackupByItsUser(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1).Nodes[0]
 	do(t, n, strings.Fields("ACL SETUSER backup on >secret +dbsize +ping +raft|info +raft|status +raft|backup")...)

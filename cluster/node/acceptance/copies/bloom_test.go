@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // Bloom filters go from one cluster to another by export, import and REPLICAOF, whatever the defaults of the target.
 func TestBloomFiltersAreCopied(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, to := startOne(t), startOne(t)
 	do(t, to, "CONFIG", "SET", "bf-initial-size", "7", "bf-error-rate", "0.2", "bf-expansion-factor", "0")

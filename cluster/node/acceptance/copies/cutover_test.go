@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // REPLICAOF NO ONE replies OK when the cluster has the data of its source, or when nothing is there to have.
 func TestCutOverBeforeTheCopy(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, _ := redisServer(t, "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "1")
 	if v, err := harness.Ask(from, "SET", "k", "theirs"); err != nil || v.IsError() {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -39,6 +40,7 @@ func replicaOf(t *testing.T, replica, master string) {
 
 // Documents go from a cluster to another one by each way, and indexes by an import from the running one.
 func TestDocumentsAreCopied(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, to := startOne(t), startOne(t)
 	long := `{"n":2,"list":[` + strings.Repeat(`{"a":1.50},`, 2000) + `null]}`

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
@@ -44,6 +45,7 @@ func short(listing []string) (lines []string) {
 
 // Files of other servers hold what these have said.
 func TestFilesOfOthers(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	want := keptListing(t)
 	for dir, keys := range map[string]int{
@@ -147,6 +149,7 @@ var smallForms = strings.Fields(`--hash-max-ziplist-entries 8 --zset-max-ziplist
 
 // Each value in each form goes from a server into Foxtail by all ways, and back.
 func TestAllForms(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	addr, dir := redisServer(t, smallForms...)
 	aof := aofIn(dir)

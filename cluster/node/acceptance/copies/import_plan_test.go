@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -57,6 +58,7 @@ func startSecured(t *testing.T) string {
 }
 
 func TestImportDeliversOnlyWhatWasRequested(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, to := startSecured(t), startSecured(t)
 	fromURL, toURL := "redis://:"+toolSecret+"@"+from, "redis://:"+toolSecret+"@"+to
@@ -138,6 +140,7 @@ func TestImportOfFilesIsCompleteOrChangesNothing(t *testing.T) {
 
 // The kernel accepts connections for a frozen process, as it does for this listener.
 func TestToolsFailAtAFrozenNode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -54,6 +55,7 @@ func aofIn(dir string) string {
 
 // What redis-server has written, as an RDB file and as an AOF, is the same here afterwards.
 func TestImport(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	// The build can take minutes, which must not pass after the TTLs are set.
 	harness.Binary(t)
@@ -140,6 +142,7 @@ func TestImport(t *testing.T) {
 
 // A cluster that begins where Redis ran has its data from the start, and only then.
 func TestClusterBeginsWithDataOfRedis(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, dir := redisServer(t, "--appendfsync", "always") // else it may write later than it replies
 	for _, cmd := range [][]string{{"MSET", "a", "1", "b", "2"}, {"SAVE"}, {"SET", "c", "3"}} {

@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 func TestInMemoryNodeReportsDataThatItDoesNotLoad(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const warning = "the data in the directory is NOT loaded"
 	n := harness.NewNode(t, "durable")

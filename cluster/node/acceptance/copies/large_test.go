@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -26,6 +27,7 @@ func mustAsk(t *testing.T, addr string, args ...string) client.Value {
 //
 //ci:norace
 func TestLargeKeyArrivesInPieces(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, dir := redisServer(t, "--appendonly", "no")
 	values := make([]string, amount(5, 64))
@@ -77,6 +79,7 @@ func TestLargeKeyArrivesInPieces(t *testing.T) {
 }
 
 func TestKeyAboveTheArgumentLimitIsRestoredByName(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1, "--appendonly", "no", "--proto-max-bulk-len", "2mb").Nodes[0]
 	values, dest := make([]string, 5), filepath.Join(t.TempDir(), "backup")

@@ -11,7 +11,7 @@ import (
 
 // server is what data is moved from and to. The tests pass with Redis 5.0 to 8.0, and with Valkey 8 and 9:
 //
-//	go test ./cluster/node/acceptance/copies -server /usr/bin/valkey-server
+//	TEST_LONG=1 go test ./cluster/node/acceptance/copies -server /usr/bin/valkey-server
 var server = flag.String("server", "redis-server", "the program of a Redis or Valkey")
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }

@@ -20,6 +20,7 @@ var long = flag.Bool("long", false, "restore 20 moments")
 // Random moments are restored as a client saw them, while others wrote, and the nodes were killed: most often the
 // leader, which archives.
 func TestMomentsUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	moments := tier.Size(1, 3, 20)
 	dest, r := filepath.Join(t.TempDir(), "archive"), rand.New(rand.NewPCG(2, 2))

@@ -7,12 +7,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // redis-server follows a node while clients change data of all kinds, by commands whose outcome depends on the moment.
 // It goes on at another node after the first has died, without a new copy, and then has the same data.
 func TestRedisFollowsTheCluster(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no")
 	do(t, c.Nodes[0], "FUNCTION", "LOAD",

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/wire"
@@ -87,6 +88,7 @@ func waitForSource(t *testing.T, n *harness.Node) {
 // A cluster follows a redis-server under load through the death of its leader and broken connections, and takes over
 // with all that was written.
 func TestFollowRedis(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const password = "of the source"
 	addr, _ := redisServer(t)
@@ -193,6 +195,7 @@ func TestFollowRedis(t *testing.T) {
 // The session scripts of package engine are run at a redis-server. What they leave there is the same at a node that
 // follows.
 func TestFollowedCommands(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	addr, _ := redisServer(t)
 	n := harness.Start(t, 1, "--appendonly", "no").Nodes[0]
@@ -269,6 +272,7 @@ func words(args [][]byte) (out []string) {
 // A full copy goes on when its entries fail, as there was no leader for some seconds, and the next one knows nothing of
 // it.
 func TestCopySurvivesPause(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	keys := amount(100_000, 200_000)
 	addr, _ := redisServer(t)

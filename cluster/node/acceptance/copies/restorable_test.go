@@ -8,11 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // A user without RAFT STATUS can back up a cluster with one shard, but not one with two.
 func TestBackupThatLacksAShardFails(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c, password := harness.Start(t, 1), filepath.Join(t.TempDir(), "password")
 	n := c.Nodes[0]
@@ -32,6 +34,7 @@ func TestBackupThatLacksAShardFails(t *testing.T) {
 
 // An incremental backup depends on the files of earlier runs.
 func TestBackupOnCorruptedFilesFails(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1).Nodes[0]
 	for _, prefix := range []string{"snapshot-", "log-"} {
@@ -63,6 +66,7 @@ func TestBackupOnCorruptedFilesFails(t *testing.T) {
 }
 
 func TestArchiveLagSurvivesARestart(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dest := filepath.Join(t.TempDir(), "archive")
 	n := harness.Start(t, 1, "--archive", dest).Nodes[0]
@@ -101,6 +105,7 @@ func TestArchiveLagSurvivesARestart(t *testing.T) {
 }
 
 func TestAgeOfTheLastBackupReachesAllNodesAndSurvivesARestart(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	age := func(n *harness.Node) string { return field(do(t, n, "INFO", "persistence"), "backup_age_seconds") }

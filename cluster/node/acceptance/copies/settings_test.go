@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -82,6 +83,7 @@ func (p *bloomPrimary) reply(args []client.Value) string {
 }
 
 func TestMigrationAdoptsOrRefusesSettings(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	type settings = map[string]string
 	add := "BF.MADD seen"

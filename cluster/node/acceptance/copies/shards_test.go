@@ -16,6 +16,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
@@ -120,6 +121,7 @@ func startRestored(t *testing.T, n *harness.Node) {
 // Backups of two shards go through a bad S3, while a database moves to and fro and a client writes there. Each is
 // restored with all that was acknowledged before it, and the last one is equal to the cluster.
 func TestBackupWhileDatabaseMoves(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const moving, queue = 3, 20
 	c, bucket := harness.Start(t, 1), startFlakyBucket(t)
@@ -209,6 +211,7 @@ func TestCheckOfNothing(t *testing.T) {
 
 // A cluster that is restored, and then recovered, goes on in the old place without an option. A stranger is kept apart.
 func TestClustersInOnePlace(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dest, first := filepath.Join(t.TempDir(), "backup"), harness.Start(t, 1).Nodes[0]
 	do(t, first, "SET", "first", "1")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -50,6 +51,7 @@ func compact(t *testing.T, n *harness.Node) {
 }
 
 func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	n := startOne(t)
 	doAll(t, n, "HSET user:1 n 1", "HSET user:2 n 2", "SET other old",
@@ -77,6 +79,7 @@ func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
 
 // Only one node still has the history. The restore finds that node, also after the cluster has lost its quorum.
 func TestRestoreFindsTheNodeWithTheHistory(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, keeper, asked := c.Leader(), c.Followers()[0], c.Followers()[1]

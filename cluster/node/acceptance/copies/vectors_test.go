@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
@@ -81,6 +82,7 @@ func findsAlike(t *testing.T, copy, original string, size int) {
 
 // Vector sets go from a cluster to another one by each way.
 func TestVectorSetsAreCopied(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, to := startOne(t), startOne(t)
 	addVectors(t, from.Addr(), 0, 20)

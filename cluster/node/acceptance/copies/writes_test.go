@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine/transcript/writesamples"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -249,6 +250,7 @@ func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
 //
 //ci:redis8
 func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	redis, _ := redisServer(t, "--appendonly", "no")
 	replica := dial(t, redis)
