@@ -13,8 +13,11 @@ import (
 // its first byte, and the connection is closed before the first such value of the feed: the replica asks again, and is
 // told why.
 
+// moduleSearch is the engine's number of the module for suggestion dictionaries, which is the last module.
+const moduleSearch, moduleCount = engine.ModuleCount, engine.ModuleCount + 1
+
 // replicaModules says for each module how a replica comes to get its values.
-var replicaModules = [engine.ModuleCount]struct {
+var replicaModules = [moduleCount]struct {
 	capability, directive string
 	value, advice         string
 }{
@@ -24,12 +27,14 @@ var replicaModules = [engine.ModuleCount]struct {
 		"a vector set", "vector sets. If it has them, as Redis 8 does"},
 	engine.ModuleBloom: {"bloom", "repl-bloom",
 		"a Bloom filter", "Bloom filters. If it has the module bf, as Redis 8 mostly does"},
+	moduleSearch: {"search", "repl-search",
+		"a suggestion dictionary", "suggestions. If it has the module search, as Redis 8 mostly does"},
 }
 
 // noteCapability notes what a replica says by REPLCONF capa. Nodes of Foxtail name their modules. Redis 8 does not,
 // but has vector sets built in, and is the first with a channel for the file.
 func (f *replicaStream) noteCapability(word []byte) {
-	for m := range engine.ModuleCount {
+	for m := range moduleCount {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
 	if engine.EqualFold(word, "rdb-channel-repl") {
@@ -49,7 +54,7 @@ func (c *Conn) lacksModule(m engine.Module) bool {
 
 // lackedModules returns all for which lacksModule is true.
 func (c *Conn) lackedModules() (lacked []engine.Module) {
-	for m := range engine.ModuleCount {
+	for m := range moduleCount {
 		if c.lacksModule(m) {
 			lacked = append(lacked, m)
 		}
@@ -59,7 +64,7 @@ func (c *Conn) lackedModules() (lacked []engine.Module) {
 
 // feedObstacle returns why the connection may not get what the feed goes on with; "": it may.
 func (c *Conn) feedObstacle() string {
-	for m := range engine.ModuleCount {
+	for m := range moduleCount {
 		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.replicaStream.offset) && c.lacksModule(m) {
 			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +
 				" is set to no"

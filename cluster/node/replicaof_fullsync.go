@@ -16,14 +16,20 @@ import (
 // errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
 var errEmpty = errors.New("the primary has lost all its data")
 
+// newerTypes has the first feature level of the types that a cluster may lack during an upgrade, by their names.
+var newerTypes = map[string]struct {
+	level int
+	noun  string
+}{"MBbloom--": {5, "a Bloom filter"}, "trietype0": {6, "a suggestion dictionary"}}
+
 // checkLoadable returns why the cluster cannot load a record, or nil.
 func (l *sourceLink) checkLoadable(r *value.RDBRecord) error {
 	if r.Missing != "" {
 		return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
 	}
-	if !l.inPieces && r.Parsed.Type == value.TypeBloom { // both start at the same level
-		return fmt.Errorf("key %.200q in database %d is a Bloom filter, which requires a newer cluster "+
-			"feature level: finish the upgrade of all nodes", r.Key, r.DB)
+	if t := newerTypes[r.Parsed.Type.String()]; l.level < t.level {
+		return fmt.Errorf("key %.200q in database %d is %s, which requires a newer cluster "+
+			"feature level: finish the upgrade of all nodes", r.Key, r.DB, t.noun)
 	}
 	if !l.inPieces && r.Bytes+len(r.Key) > commandBytesMax {
 		return fmt.Errorf("key %.200q in database %d has %d MB, and more than %d MB requires a newer cluster "+

@@ -30,6 +30,7 @@ type sourceLink struct {
 	cancel    context.CancelCauseFunc
 	databases int
 	hasKeys   bool
+	level     int          // the feature level of the cluster when the link began
 	inPieces  bool         // the cluster's level lets a long payload go through the log in pieces
 	state     atomic.Value // string: as ROLE has it
 	received  atomic.Int64 // offset in the stream
@@ -77,7 +78,8 @@ const sourceBytesMax = 16 << 20
 
 func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
-	l.inPieces = f.node.Level() >= engine.PiecesLevel
+	l.level = f.node.Level()
+	l.inPieces = l.level >= engine.PiecesLevel
 	l.databases = int(f.cfg.Int("databases"))
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax

@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/bloom"
+	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 )
 
 // A Bloom filter in Redis' form. The numbers in parentheses are the first encodings that have a field.
@@ -14,8 +15,7 @@ import (
 //	filter = count layers flags(2) expansion(4) layer{layers}
 //	layer  = capacity errorRate hashes bitsPerItem bits(1) log2Bits(1) BITS count
 const (
-	moduleBloom       = "MBbloom--"
-	moduleValkeyBloom = "bloomfltr" // has another format and other hash functions
+	moduleBloom = "MBbloom--"
 
 	bloomWithBits      = 1
 	bloomWithFlags     = 2
@@ -26,8 +26,8 @@ const (
 
 // IsBloomRDB reports whether a value from OpenRDB is a Bloom filter of Redis or Valkey, in any encoding.
 func IsBloomRDB(p []byte) bool {
-	name := moduleOfRDB(p)
-	return name == moduleBloom || name == moduleValkeyBloom
+	name := rdbmodule.TypeOf(p)
+	return name == moduleBloom || name == rdbmodule.ValkeyBloom
 }
 
 func appendModuleDouble(dst []byte, x float64) []byte {
@@ -43,7 +43,7 @@ func appendRDBBloom(dst []byte, f *bloom.Filter, out rdbOutput) []byte {
 	if out.flush == nil && f.ArrayBytes() > lzfMax {
 		dst = slices.Grow(dst, f.Bytes()) // growing in steps would copy the payload several times
 	}
-	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleBloom, bloomWithExpansion))
+	dst = rdbmodule.AppendStart(dst, moduleBloom, bloomWithExpansion)
 	dst = appendModuleNumbers(dst, f.Count(), uint64(f.Layers()), f.Flags(), f.Expansion())
 	for i := range f.Layers() {
 		l := f.Layer(i)
@@ -67,7 +67,7 @@ func appendRDBBloom(dst []byte, f *bloom.Filter, out rdbOutput) []byte {
 
 // bloomFilter reads the value of a module, which must be a Bloom filter.
 func (d *rdbReader) bloomFilter() (v Stored, ok bool) {
-	_, encoding := moduleOf(d.number())
+	_, encoding := rdbmodule.Split(d.number())
 	count, layers, flags, expansion := d.moduleNumber(), d.moduleNumber(), uint64(0), uint64(bloomExpansionOld)
 	if encoding >= bloomWithFlags {
 		flags = d.moduleNumber()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/internal/bloom"
+	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 )
 
 func filledBloom(t testing.TB, capacity int64, items int) *bloom.Filter {
@@ -63,7 +64,7 @@ func TestBloomRoundTrips(t *testing.T) {
 
 // oldBloom returns a value of an encoding with one layer. bits is the stored string.
 func oldBloom(encoding uint64, l bloom.Layer, bits []byte) []byte {
-	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, moduleID(moduleBloom, encoding))
+	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, rdbmodule.ID(moduleBloom, encoding))
 	if p = appendModuleNumbers(p, l.Count, 1); encoding >= bloomWithFlags {
 		p = appendModuleNumbers(p, 5)
 	}

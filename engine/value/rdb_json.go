@@ -1,11 +1,11 @@
 package value
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
-	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
+	"github.com/laurocaetano/foxtail/engine/internal/suggest"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
@@ -34,38 +34,10 @@ const (
 	jsonAsCBOR         = 4 // since Redis 8.8
 )
 
-// The number of a module's type has nine of these letters, of six bits each, and ten bits for the encoding.
-const (
-	moduleLetters      = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	moduleEncodingBits = 10
-)
-
-func moduleID(name string, encoding uint64) (id uint64) {
-	for i := range len(name) {
-		id = id<<6 | uint64(strings.IndexByte(moduleLetters, name[i]))
-	}
-	return id<<moduleEncodingBits | encoding
-}
-
-func moduleOf(id uint64) (name string, encoding uint64) {
-	var letters [9]byte
-	for i := range letters {
-		letters[i] = moduleLetters[id>>(58-6*i)&63]
-	}
-	return string(letters[:]), id & (1<<moduleEncodingBits - 1)
-}
-
-// moduleTypes has what the other types hold that come with Redis 8, and with Valkey's bundle.
-var moduleTypes = map[string]string{
-	"TSDB-TYPE": "time series", moduleValkeyBloom: "Bloom filters in Valkey's format",
-	"MBbloomCF": "cuckoo filters", "CMSk-TYPE": "count-min sketches", "TopK-TYPE": "top-k lists",
-	"TDIS-TYPE": "t-digests",
-}
-
 // missingModule returns what the values are that begin with the number of a module's type; "": they can be read.
 func missingModule(p []byte) string {
 	d := rdbReader{decoder: decoderIn(p)}
-	switch name, encoding := moduleOf(d.number()); {
+	switch name, encoding := rdbmodule.Split(d.number()); {
 	case name == moduleJSON && encoding >= jsonAsTextAndIndex && encoding <= jsonAsCBOR:
 		return ""
 	case name == moduleJSON:
@@ -74,35 +46,28 @@ func missingModule(p []byte) string {
 		return ""
 	case name == moduleVectorSet:
 		return fmt.Sprintf("vector sets of encoding %d", encoding)
-	case name == moduleBloom && encoding <= bloomWithExpansion:
+	case name == moduleBloom && encoding <= bloomWithExpansion,
+		name == suggest.TypeName && encoding <= suggest.RDBEncodingMax:
 		return ""
 	case name == moduleBloom:
 		return fmt.Sprintf("Bloom filters of encoding %d", encoding)
-	case moduleTypes[name] != "":
-		return moduleTypes[name]
+	case rdbmodule.Unsupported[name] != "":
+		return rdbmodule.Unsupported[name]
 	}
 	return "modules"
 }
 
 // IsJSONRDB reports whether a value from OpenRDB is a document, in any encoding.
-func IsJSONRDB(p []byte) bool { return moduleOfRDB(p) == moduleJSON }
-
-// moduleOfRDB returns the name of the type of a value from OpenRDB; "" if it is not that of a module.
-func moduleOfRDB(p []byte) string {
-	d := rdbReader{decoder: decoderIn(p)}
-	if d.Byte() != rdbModule {
-		return ""
-	}
-	name, _ := moduleOf(d.number())
-	return name
-}
+func IsJSONRDB(p []byte) bool { return rdbmodule.TypeOf(p) == moduleJSON }
 
 // module reads the value of a module.
 func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok bool) {
 	ahead := *d
-	switch name, _ := moduleOf(ahead.number()); name {
+	switch name, _ := rdbmodule.Split(ahead.number()); name {
 	case moduleVectorSet:
 		return d.vectorSet(config)
+	case suggest.TypeName:
+		return d.suggestions()
 	case moduleBloom:
 		return d.bloomFilter()
 	}
@@ -110,7 +75,7 @@ func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok boo
 }
 
 func appendRDBJSON(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
-	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleJSON, jsonAsText))
+	dst = rdbmodule.AppendStart(dst, moduleJSON, jsonAsText)
 	dst = append(dst, moduleString)
 	doc := ReadJSON(rec)
 	if out.flush != nil && doc.Size() > pieceBytes {
@@ -138,7 +103,7 @@ const documentBytesPerText = 3
 
 // document reads the value of a module, which must be a document whose text has at most so many bytes.
 func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
-	name, encoding := moduleOf(d.number())
+	name, encoding := rdbmodule.Split(d.number())
 	if name != moduleJSON {
 		return v, false
 	}
@@ -202,7 +167,7 @@ func (f *RDBFile) skipModule() {
 
 // skipModuleData reads over what a module keeps beside all keys. That of search begins with the number of its indexes.
 func (f *RDBFile) skipModuleData() {
-	name, _ := moduleOf(f.d.number())
+	name, _ := rdbmodule.Split(f.d.number())
 	f.d.number() // the kind of the next number
 	f.d.number() // whether it stands before or after the keys
 	if ahead := f.d; name == moduleIndexes && ahead.number() == moduleUnsigned {

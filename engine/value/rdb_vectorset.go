@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 	"github.com/laurocaetano/foxtail/engine/vectors/hnsw"
 )
@@ -58,7 +59,7 @@ func (s *VectorSet) RDBBytes() int {
 }
 
 // IsVectorSetRDB reports whether a value from OpenRDB is a vector set, in any encoding.
-func IsVectorSetRDB(p []byte) bool { return moduleOfRDB(p) == moduleVectorSet }
+func IsVectorSetRDB(p []byte) bool { return rdbmodule.TypeOf(p) == moduleVectorSet }
 
 // AppendRDBVectorSet is AppendRDB for a vector set. It chooses links for Redis, which takes long: see RDBSteps. Without
 // links, the payload is only for Foxtail: Redis would load it, and find nothing.
@@ -167,7 +168,7 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 	if s.Columns().Len() > 0 {
 		flags |= vectorsHaveAttributes
 	}
-	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleVectorSet, 0))
+	dst = rdbmodule.AppendStart(dst, moduleVectorSet, 0)
 	options := uint64(o.M<<8 | slices.Index(vectorForms, o.Form))
 	dst = appendModuleNumbers(dst, uint64(o.Dim), uint64(s.Len()), options, flags)
 	if p == nil {
@@ -204,7 +205,7 @@ func (d *rdbReader) moduleNumber() uint64 {
 // vectorSet reads the value of a module. It refuses a set without elements, a name that comes twice, and numbers that
 // are not finite.
 func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
-	d.expect(moduleID(moduleVectorSet, 0))
+	d.expect(rdbmodule.ID(moduleVectorSet, 0))
 	dim, count, options, flags := d.moduleNumber(), d.moduleNumber(), d.moduleNumber(), d.moduleNumber()
 	form, m := options&0xff, options>>8 // an M of 0 stands for the default
 	if d.Failed || dim == 0 || dim > vectors.MaxDim || count == 0 || form >= uint64(len(vectorForms)) ||
@@ -321,7 +322,7 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 // can leave one in Redis.
 func isEmptyVectorSet(p []byte) bool {
 	d := rdbReader{decoder: decoderIn(p)}
-	d.expect(moduleID(moduleVectorSet, 0))
+	d.expect(rdbmodule.ID(moduleVectorSet, 0))
 	d.moduleNumber()
 	return d.moduleNumber() == 0 && !d.Failed
 }

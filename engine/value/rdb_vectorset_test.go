@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
@@ -110,7 +111,7 @@ func TestVectorSetWithoutLinksIsExact(t *testing.T) {
 
 // vectorPayload makes a value of numbers and strings.
 func vectorPayload(parts ...any) []byte {
-	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, moduleID(moduleVectorSet, 0))
+	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, rdbmodule.ID(moduleVectorSet, 0))
 	for _, part := range parts {
 		switch part := part.(type) {
 		case int:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/suggest"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -45,6 +46,8 @@ func appendRDBValue(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 		dst = appendRDBStreamAs(dst, s, rdbStreamKind(s), out)
 	case TypeJSON:
 		dst = appendRDBJSON(dst, rec, out)
+	case suggest.Type:
+		dst = appendRDBSuggestions(dst, rec.Object().(*suggest.Dictionary), out)
 	case TypeBloom:
 		dst = appendRDBBloom(dst, rec.Object().(*Bloom).Filter, out)
 	case TypeVectorSet:

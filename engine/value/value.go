@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 
+	"github.com/laurocaetano/foxtail/engine/internal/suggest"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -21,13 +22,14 @@ const (
 
 	TypeVectorSet Type = 8
 	TypeBloom     Type = 9
+	// The number 10 is suggest.Type.
 
 	TypeNone Type = 0xff // no value has it
 )
 
 var typeNames = map[Type]string{
 	TypeString: "string", TypeList: "list", TypeSet: "set", TypeZset: "zset", TypeHash: "hash", TypeStream: "stream",
-	TypeJSON: "ReJSON-RL", TypeVectorSet: "vectorset", TypeBloom: moduleBloom,
+	TypeJSON: "ReJSON-RL", TypeVectorSet: "vectorset", TypeBloom: moduleBloom, suggest.Type: suggest.TypeName,
 }
 
 // String returns the name of the type, as TYPE replies it.
@@ -92,7 +94,7 @@ func EncodingOf(rec keyspace.Record) string {
 	if TypeOf(rec) == TypeString {
 		return stringEncoding(rec)
 	}
-	if t := TypeOf(rec); t == TypeJSON || t == TypeVectorSet || t == TypeBloom {
+	if t := TypeOf(rec); t == TypeJSON || t == TypeVectorSet || t == TypeBloom || t == suggest.Type {
 		return "raw"
 	}
 	switch o := rec.Object().(type) {
@@ -135,6 +137,7 @@ var codecs = [...]Codec{
 	TypeList: codecFor(decodeList), TypeSet: codecFor(decodeSet), TypeHash: codecFor(decodeHash),
 	TypeZset: codecFor(decodeZset), TypeStream: codecFor(decodeStream), TypeJSON: codecFor(decodeJSON),
 	TypeVectorSet: codecFor(decodeVectorSet), TypeBloom: codecFor(decodeBloom),
+	suggest.Type: codecFor(decodeSuggestions),
 }
 
 func codecFor(decode func(d *decoder) (keyspace.Object, error)) Codec {

@@ -12,10 +12,11 @@ import (
 
 // index is the definition of a search index, as a running server tells it.
 type index struct {
-	db      int
-	name    string
-	args    []string // of FT.CREATE, after the name
-	aliases []string
+	db       int
+	name     string
+	args     []string // of FT.CREATE, after the name
+	aliases  []string
+	synonyms client.Value // the reply to FT.SYNDUMP: each term, followed by its groups
 
 	hidesAliases bool // the server has no command that lists them
 }
@@ -70,7 +71,7 @@ func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 
 // index reads one definition of the selected database; nil: there is none of this name.
 func (m *master) index(db int, name string) (*index, error) {
-	replies, err := m.ask([]string{"FT.INFO", name}, []string{"FT.ALIASLIST", name})
+	replies, err := m.ask([]string{"FT.INFO", name}, []string{"FT.ALIASLIST", name}, []string{"FT.SYNDUMP", name})
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +85,7 @@ func (m *master) index(db int, name string) (*index, error) {
 	}
 	x.args, x.aliases = createArgs(info), wordsOf(replies[1].Elems)
 	slices.Sort(x.aliases)
-	x.hidesAliases = replies[1].IsError()
+	x.hidesAliases, x.synonyms = replies[1].IsError(), replies[2]
 	return x, nil
 }
 
@@ -134,6 +135,33 @@ func (s *sender) index(x *index) error {
 			if err := s.leaveOut(fmt.Sprintf("alias %q of %s", alias, x), reply.Str); err != nil {
 				return err
 			}
+		}
+	}
+	if exists { // The synonyms belong to the definition, which the import has left unchanged.
+		return nil
+	}
+	return s.addSynonyms(x)
+}
+
+// addSynonyms copies the synonyms of an index that the import has created. REQUIRES: its database is selected.
+func (s *sender) addSynonyms(x *index) error {
+	if x.synonyms.IsError() && !strings.Contains(x.synonyms.Str, "unknown command") {
+		s.note(fmt.Sprintf("the synonyms of %s, if there are any, were skipped: %s", x, x.synonyms.Str))
+	}
+	var updates [][]string
+	for rest := x.synonyms.Elems; len(rest) >= 2; rest = rest[2:] {
+		for _, group := range wordsOf(rest[1].Elems) { // With the option, no term can be mistaken for that option.
+			updates = append(updates, []string{"FT.SYNUPDATE", x.name, group, "SKIPINITIALSCAN", rest[0].Str})
+		}
+	}
+	const pipelineMax = 1000
+	for some := range slices.Chunk(updates, pipelineMax) {
+		replies, err := s.asked.ask(some...)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(replies, client.Value.IsError); i >= 0 {
+			return s.leaveOut(fmt.Sprintf("the synonyms of %s", x), replies[i].Str)
 		}
 	}
 	return nil

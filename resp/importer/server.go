@@ -303,7 +303,8 @@ func (s *server) database(m *master, db int, to reader) error {
 }
 
 // loadableTypes are the replies of TYPE for the values that Foxtail has.
-var loadableTypes = []string{"string", "list", "set", "zset", "hash", "stream", "ReJSON-RL", "MBbloom--", "vectorset"}
+var loadableTypes = []string{"string", "list", "set", "zset", "hash", "stream", "ReJSON-RL", "MBbloom--", "vectorset",
+	"trietype0"}
 
 // names passes on the keys of known types without their values, which a plan does not need. It returns the other keys,
 // because only their payloads show whether they can be loaded.

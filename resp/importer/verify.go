@@ -192,7 +192,7 @@ func (c *comparer) read(payload []byte, counts bool) []byte {
 	reads := map[string][]string{
 		"string": {"GET", "k"}, "list": {"LRANGE", "k", "0", "-1"}, "set": {"SMEMBERS", "k"}, "hash": {"HGETALL", "k"},
 		"zset": {"ZRANGE", "k", "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", "k", "FULL", "COUNT", "0"},
-		"ReJSON-RL": {"JSON.GET", "k"}, "MBbloom--": {"DUMP", "k"},
+		"ReJSON-RL": {"JSON.GET", "k"}, "MBbloom--": {"DUMP", "k"}, "trietype0": {"DUMP", "k"},
 	}
 	v := c.view(reads[kind]...)
 	if !counts {

@@ -127,7 +127,7 @@ func TestContinue(t *testing.T) {
 			t.Errorf("%q: %+v", reply, l)
 		}
 		want := []string{"AUTH u p", "PING", "INFO", "AUTH u p", "PING", "REPLCONF listening-port 7000",
-			"REPLCONF capa eof capa psync2 capa json capa vectorset capa bloom capa foxtail",
+			"REPLCONF capa eof capa psync2 capa json capa vectorset capa bloom capa search capa foxtail",
 			"REPLCONF version 9.1.2", "PSYNC old 42"}
 		for _, w := range want {
 			if got := sent(); got != w {

@@ -92,6 +92,28 @@ var documentFamilies = []family{{
 		{send: "BF.LOADCHUNK k%k 9 abcdefgh"},
 	},
 }, {
+	fill:  "%N*( FT.SUGADD k%k item:%i %i PAYLOAD p%i ; )",
+	sizes: []size{{label: "10 items", n: 10, keys: 200}, {label: "5,000 items", n: 5000, keys: 1}},
+	rows: []row{
+		{send: "FT.SUGADD k%k item:%e 1 INCR"},
+		{name: "FT.SUGDEL after FT.SUGADD", send: "FT.SUGADD k%k new:%n 1; FT.SUGDEL k%k new:%n"},
+		{send: "FT.SUGGET k%k item:%e WITHPAYLOADS"},
+		{name: "FT.SUGGET FUZZY", send: "FT.SUGGET k%k itam:%e FUZZY"},
+		{send: "FT.SUGLEN k%k"},
+	},
+}, {
+	fill: "FT.CREATE articles PREFIX 1 article: SCHEMA title TEXT; " +
+		"%N*( HSET article:%i title word%i ; FT.SYNUPDATE articles g%i word%i other%i ; )",
+	sizes: []size{{label: "10 documents", n: 10, keys: 1}, {label: "5,000 documents", n: 5000, keys: 1}},
+	rows: []row{
+		{name: "FT.SEARCH of a synonym", send: "FT.SEARCH articles other%e"},
+		{send: "FT.SYNDUMP articles"},
+		{send: "FT.SYNUPDATE articles g%e third%e"},
+		{send: "FT.ADD articles article:%e 1 REPLACE FIELDS title word%n"},
+		{name: "FT.DEL after FT.ADD",
+			send: "FT.ADD articles article:new%n 1 REPLACE FIELDS title new; FT.DEL articles article:new%n"},
+	},
+}, {
 	fill: "FT.CREATE products PREFIX 1 product: SCHEMA title TEXT color TAG price NUMERIC SORTABLE; " +
 		"%N*( HSET product:%i " + product + " ; ) HSET product:0 title needle",
 	sizes: []size{{label: "index of 10", n: 10, keys: 1}, {label: "index of 5000", n: 5000, keys: 1}},

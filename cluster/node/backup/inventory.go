@@ -28,11 +28,33 @@ type inventory struct {
 // index is a search index of the state.
 type index struct {
 	*search.Definition
-	db      int
-	aliases []string
+	db       int
+	aliases  []string
+	synonyms []client.Value // the reply to FT.SYNDUMP: each term, followed by its groups
 }
 
 func (x *index) String() string { return fmt.Sprintf("%q in database %d", x.Name, x.db) }
+
+func (x *index) readSynonyms(e *engine.Engine) error {
+	const synonymsLevel = 6
+	if e.Level() < synonymsLevel {
+		return nil
+	}
+	elsewhere := []byte("-" + engine.ErrElsewhere)
+	reply := wire.Ask(e, x.db, "FT.SYNDUMP", x.Name)
+	if bytes.HasPrefix(reply, elsewhere) && x.db == 0 { // One of several shards answers only a relayed command.
+		reply = wire.Ask(e, 0, "FT._RELAY", fmt.Sprint(engine.PartsFrom), "", "FT.SYNDUMP", x.Name)
+	}
+	if bytes.HasPrefix(reply, elsewhere) { // Another shard owns the definition.
+		return nil
+	}
+	v, err := client.ReadReply(bufio.NewReader(bytes.NewReader(reply)), replyMax)
+	if err == nil && v.IsError() {
+		err = fmt.Errorf("FT.SYNDUMP of index %s: %s", x, v.Str)
+	}
+	x.synonyms = v.Elems
+	return err
+}
 
 // hasExpired reports whether the expiry time of a key has passed.
 func hasExpired(rec keyspace.Record, nowMs int64) bool {
@@ -56,8 +78,13 @@ func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inve
 		return true
 	})
 	frozen.EachIndex(func(db int, def *search.Definition, aliases []string) {
-		inv.indexes = append(inv.indexes, &index{def, db, aliases})
+		inv.indexes = append(inv.indexes, &index{Definition: def, db: db, aliases: aliases})
 	})
+	for _, x := range inv.indexes {
+		if err := x.readSynonyms(data.engine); err != nil {
+			return nil, err
+		}
+	}
 	var err error
 	inv.libraries, err = librariesOf(data.engine)
 	return inv, err

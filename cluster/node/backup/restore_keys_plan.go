@@ -162,7 +162,7 @@ func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
 	return some, all
 }
 
-// commands returns the commands that create an index and its aliases.
+// commands returns the commands that create an index, its aliases and its synonyms.
 func (x *index) commands() [][]string {
 	list := [][]string{{"FT.CREATE"}}
 	for _, arg := range x.Args() {
@@ -170,6 +170,11 @@ func (x *index) commands() [][]string {
 	}
 	for _, alias := range x.aliases {
 		list = append(list, []string{"FT.ALIASADD", alias, x.Name})
+	}
+	for pair := range slices.Chunk(x.synonyms, 2) {
+		for _, group := range pair[1].Elems { // With the option, no term can be mistaken for that option.
+			list = append(list, []string{"FT.SYNUPDATE", x.Name, group.Str, "SKIPINITIALSCAN", pair[0].Str})
+		}
 	}
 	return list
 }

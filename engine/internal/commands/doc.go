@@ -25,7 +25,7 @@
 //	              core.CountServingSteps, core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
 //	memory        Fits, core.NewResultSize, core.MemoryLeft, and the reusable buffers Scratch, Workspace and
 //	              core.FamilyBuffer
-//	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query
+//	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query; core.CatalogOf
 //
 // A family imports no other family, because shared code belongs in package elements. The exception is geo, which
 // imports zsets. familyImports in cluster/node/acceptance/lint lists the other packages that each family may import.
@@ -42,11 +42,13 @@ import (
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hashes"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hll"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hybrid"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/indexing"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/lists"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/sets"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/sorting"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/streams"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/strs"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/suggestions"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/vectorsets"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/zsets"
 )

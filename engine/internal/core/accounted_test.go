@@ -31,6 +31,7 @@ var sizedForms = []string{
 	"VREM v# @",
 	`VSETATTR v# @ {"n":%,"@":"@"}`, "VADD r# REDUCE 2 VALUES 4 % % % % $ NOQUANT", "VADD b# VALUES 2 % -% @ BIN",
 	"BF.INSERT f# CAPACITY 2 ITEMS @ $ %", "BF.ADD f# @",
+	"FT.SUGADD u# @ % INCR PAYLOAD $", "FT.SUGADD u# @ %", "FT.SUGDEL u# @",
 	"FOXTAIL CHANGES log MATCH [sj]* MAXLEN 20",
 }
 

@@ -21,7 +21,8 @@ var (
 		"stream":     "stream", "hyperloglog": "hyperloglog", "geo": "geo", "json": "json", "vectorset": "vectorset",
 		"bf": "bloom",
 	}
-	everyType = []string{"string", "list", "hash", "set", "sorted-set", "stream", "json", "vectorset", "bloom"}
+	everyType = []string{"string", "list", "hash", "set", "sorted-set", "stream", "json", "vectorset", "bloom",
+		"suggestions"}
 )
 
 // argumentValues has values for arguments, by name or else by type. The widest come first. All arguments of one request
@@ -41,7 +42,7 @@ var argumentValues = map[string][]string{
 	"milliseconds": {"1000000"},
 	"name":         {"index", "new"}, "query": {"a|b"}, "attribute": {"g"}, "alias": {"alias", "new"},
 	"library-name": {"lib"},
-	"item":         {"new#"}, "error-rate": {"0.01"}, "iterator": {"1", "0"},
+	"term":         {"w#"}, "item": {"new#"}, "error-rate": {"0.01"}, "iterator": {"1", "0"},
 	"type": {"string"}, "index2": {"0"},
 
 	"pattern": {"*?*?*?*z"}, "unix-time": {"4000000000000", "4000000000"}, "integer": {"1"}, "double": {"1"},

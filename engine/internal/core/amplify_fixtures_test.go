@@ -148,6 +148,7 @@ func (z sizes) values() [][][]byte {
 		commandLine("JSON.SET prose $", text(`["`, 64*n, "a", `"]`)),
 	}
 	for i := 1; i <= n; i++ {
+		list = append(list, commandLine("FT.SUGADD suggestions", fmt.Sprint("m", i), i, "PAYLOAD p"))
 		list = append(list, commandLine("XADD stream", fmt.Sprint(i, "-1"), "f v"))
 	}
 	list = append(list, commandLine("XGROUP CREATE stream g 0"),
@@ -201,7 +202,7 @@ func (z sizes) scripts() [][][]byte {
 
 func (f *fixtures) of(row *Command) *fixture {
 	switch {
-	case row.Flags&CatSearch != 0 || strings.HasPrefix(row.Name, "ft."):
+	case IsIndexCommand([]byte(row.Name)):
 		return f.search
 	case row.Flags&CatScripting != 0:
 		return f.scripts

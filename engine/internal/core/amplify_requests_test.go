@@ -18,6 +18,7 @@ var alwaysRefused = map[string]string{
 	"function|kill": "a session ends functions, and the engine has none to end",
 	"object|freq":   "no frequencies are kept",
 	"ft.cursor":     "cursors belong to the sessions",
+	"ft.synadd":     "Redis has removed the command",
 	"ft.profile":    "profiles are not supported",
 }
 
@@ -279,6 +280,15 @@ func (l *requestList) ofSearch(z sizes) {
 	l.add(hybrid, "LOAD 6000", repeated(2000, "@t AS t#"), "NOSORT")
 	l.add(hybrid, "LOAD 1 @t", repeated(900, "APPLY upper(@t) AS u#"))
 	l.add("FT.ALIASADD new index")
+	l.add("FT.SYNUPDATE index g", repeated(10_000, "w#"))
+	l.add("FT.SYNDUMP index")
+	l.after("FT.SYNUPDATE index g", repeated(10_000, "w#"))
+	l.add("FT.SEARCH index", text("", 2000, "w#|", "a"))
+	l.after("FT.SYNUPDATE index g", repeated(2000, "w#"))
+	l.add("FT.ADD index doc:1 0.5 REPLACE FIELDS t", text("", z.elements/4, "w# ", ""), repeated(z.elements, "f# v"))
+	l.add("FT.ADD index doc:1 1 REPLACE IF", text("", 100, "strlen(upper(@t))+", "1"), "FIELDS t a")
+	l.add("FT.DEL index doc:1")
+	l.add("FT.SUGGET suggestions x FUZZY WITHSCORES WITHPAYLOADS MAX 100000000")
 	for _, inner := range [][][]byte{args("FT.SEARCH index a|b LIMIT 0 10000"), args("FT.DROPINDEX index DD")} {
 		*l = append(*l, request{args: FirstHop(Lookup(inner[0])).Wrap(inner), inParts: true})
 	}

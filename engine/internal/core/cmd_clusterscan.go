@@ -38,7 +38,7 @@ func cmdClusterscan(c *Call) {
 		return
 	}
 	want := typeNamed(o.typeName)
-	if o.typeName != nil && (want == value.TypeNone || want == value.TypeBloom && c.Level() < 5) {
+	if o.typeName != nil && (want == value.TypeNone || c.Level() < typeLevels[want]) {
 		c.Err(Error(OneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
 		return
 	}

@@ -151,6 +151,10 @@ func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 		return v, false
 	}
 	head := pieces.Head()
+	if typeAboveLevel(head, c.Level()) != "" {
+		c.badPayload(head, version)
+		return v, false
+	}
 	if v, ok = price.meter().ReadPieces(c.Workspace(), pieces, version, c.e.opt.StringBytesMax); !ok && !price.refused {
 		c.badPayload(head, version)
 	}

@@ -14,11 +14,14 @@ import (
 // The definitions in its RDB file are not read here. So such a command may be about an index that is unknown, and its
 // failure must not keep the keys out.
 
-// IsIndexCommand reports whether a name is that of a command of Redis' search, in any of its forms.
+// IsIndexCommand reports whether a name is that of a command of Redis' search, in any of its forms. The commands for
+// suggestions are excluded: they write keys, so their failure must not be ignored.
 func IsIndexCommand(name []byte) bool {
-	name = bytes.TrimPrefix(name, []byte("_"))
-	return len(name) > len("ft.") && EqualFold(name[:len("ft.")], "ft.")
+	plain := bytes.TrimPrefix(name, []byte("_"))
+	return len(plain) > len("ft.") && EqualFold(plain[:len("ft.")], "ft.") && !isSuggestionCommand(name)
 }
+
+func isSuggestionCommand(name []byte) bool { return EqualFold(Truncate(name, len("ft.sug")), "ft.sug") }
 
 // IndexCommandFor returns the command that does here what one of IsIndexCommand did in Redis, or why there is none.
 func IndexCommandFor(args [][]byte) ([][]byte, error) {

@@ -314,7 +314,7 @@ var (
 	consumerTimes = regexp.MustCompile(`(?s)"(seen|active)-time"\n[^\n]*\n`)
 	reads         = map[string][]string{
 		"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"},
-		"ReJSON-RL": {"JSON.GET"}, "MBbloom--": {"DUMP"},
+		"ReJSON-RL": {"JSON.GET"}, "MBbloom--": {"DUMP"}, "trietype0": {"DUMP"},
 	}
 )
 

@@ -178,6 +178,7 @@ func (s *searching) changeIndex() string {
 			"$.v[*] AS v VECTOR HNSW"+vector,
 		"FT.CREATE "+index+" PREFIX 1 doc:1 SCHEMA color TAG n NUMERIC SORTABLE",
 		"FT.ALTER "+index+" SCHEMA ADD text TEXT", "FT.ALIASUPDATE alias "+index,
+		"FT.SYNUPDATE "+index+s.pick(" g ", " h ")+s.pick("fox hare", "owl fog", "wolf"),
 		s.pick("FT.ALIASDEL alias", "FT.DROPINDEX "+index, "FT.DROPINDEX "+index+" DD"))
 }
 
@@ -335,6 +336,11 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 	s.want(a, 0, "FT._RELAY 16 damaged FT.SEARCH colors *", "no command of another shard")
 	s.want(a, 0, `FT._RELAY 16 "" FT.DROPINDEX colors`, "no command of another shard")
 	s.want(a, 0, `FT._RELAYWRITE 16 "" FLUSHDB`, "no command of another shard")
+
+	// FT.ADD runs at the shard of its key, where it cannot change the definition.
+	s.want(b, 0, "FT.ADD colors key 1 REPLACE FIELDS color green", "OK")
+	s.want(b, 0, "FT.ADD colors key 0.5 REPLACE FIELDS color pink", "create the index with SCORE_FIELD __score")
+	s.want(b, 0, "HGET key color", "green")
 
 	// A copy that FLUSHDB has removed does not take the place of the definitions.
 	s.want(b, 0, "FLUSHDB", "OK")

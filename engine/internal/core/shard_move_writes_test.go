@@ -71,7 +71,7 @@ var indexName = regexp.MustCompile(`\d[)~] "?(\w+)`)
 func (s *shards) indexes(e *engine.Engine) map[string]string {
 	all := map[string]string{}
 	for _, name := range indexName.FindAllStringSubmatch(s.do(e, "FT._LIST"), -1) {
-		all[name[1]] = s.do(e, "FT.INFO", name[1]) + s.do(e, "FT.ALIASLIST", name[1])
+		all[name[1]] = s.do(e, "FT.INFO", name[1]) + s.do(e, "FT.ALIASLIST", name[1]) + s.do(e, "FT.SYNDUMP", name[1])
 	}
 	return all
 }

@@ -78,6 +78,24 @@ func TestDocumentsAreCopied(t *testing.T) {
 	waitForText(t, "[11]", replyOf(to.Addr(), "JSON.GET", "d:1", "$.n"))
 }
 
+func TestSuggestionsAndSynonymsAreCopied(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	from, to := startOne(t), startOne(t)
+	doAll(t, from, "FT.CREATE i SCHEMA t TEXT n NUMERIC", "FT.SYNUPDATE i g fox vixen", "FT.ADD i d 1 FIELDS t fox",
+		"FT.SUGADD s Lamp 1 PAYLOAD first")
+	foxtail(t, 0, "import", "--to", to.Addr(), "redis://"+from.Addr())
+	wantKeys(t, to, "i", "vixen", "d")
+	wantTexts(t, foxtail(t, 0, "import", "--to", to.Addr(), "--verify", "redis://"+from.Addr()), "the same: 3")
+
+	do(t, to, "FLUSHALL")
+	replicaOf(t, to.Addr(), from.Addr())
+	waitForText(t, "first", replyOf(to.Addr(), "FT.SUGGET", "s", "la", "WITHPAYLOADS"))
+	doAll(t, from, "FT.SUGADD s Ladder 1", "FT.ADD i d 1 REPLACE FIELDS t owl")
+	waitForText(t, "Ladder", replyOf(to.Addr(), "FT.SUGGET", "s", "la"))
+	waitForText(t, "owl", replyOf(to.Addr(), "HGET", "d", "t"))
+}
+
 // wantKeys compares the keys that a query finds, in their order.
 func wantKeys(t *testing.T, n *harness.Node, index, query, want string) {
 	t.Helper()

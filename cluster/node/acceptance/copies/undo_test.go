@@ -55,7 +55,8 @@ func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
 	t.Parallel()
 	n := startOne(t)
 	doAll(t, n, "HSET user:1 n 1", "HSET user:2 n 2", "SET other old",
-		"FT.CREATE people PREFIX 1 user: SCHEMA n NUMERIC", "FT.ALIASADD staff people")
+		"FT.CREATE people PREFIX 1 user: SCHEMA n NUMERIC", "FT.ALIASADD staff people",
+		"FT.SYNUPDATE people g fox vixen")
 	do(t, n, "FUNCTION", "LOAD", "#!lua name=tools\nredis.register_function('f', function() end)")
 	want, before := contents(t, n), pointInTime(t, n)
 	doAll(t, n, "FLUSHALL", "FUNCTION FLUSH", "SET other new")
@@ -71,6 +72,7 @@ func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
 	wantTexts(t, restore("--keys", "user:1"), "is NOT created", "FT.CREATE people PREFIX 1 user: SCHEMA n NUMERIC")
 	wantTexts(t, restore("--keys", "*"), "3 keys and 1 indexes")
 	wantKeys(t, n, "staff", "*", "user:1 user:2")
+	wantTexts(t, texts(mustAsk(t, n.Addr(), "FT.SYNDUMP", "people").Elems), "fox", "vixen")
 	if got := contents(t, n); got != want {
 		t.Errorf("the node has\n%s\nwant\n%s", got, want)
 	}

@@ -29,8 +29,10 @@ var familyImports = map[string][]string{
 	"geo":         {"internal/commands/zsets", "exactmath", "fpconv", "internal/radix"},
 	"hashes":      {"internal/longdouble"},
 	"hybrid":      {"internal/aggregate", "internal/expression", "search", "search/query", "search/words"},
+	"indexing":    {"internal/expression", "internal/synonyms", "search", "search/query", "search/words"},
 	"sorting":     {"internal/pieces", "internal/radix"},
 	"strs":        {"internal/longdouble"},
+	"suggestions": {"internal/suggest"},
 	"vectorsets":  {"vectors", "vectors/filter"},
 	"zsets":       {"fpconv"},
 }

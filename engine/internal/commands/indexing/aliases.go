@@ -1,0 +1,63 @@
+package indexing
+
+import "github.com/laurocaetano/foxtail/engine/internal/core"
+
+var _ = core.RegisterDefinition("ft.aliasadd", 3, grows, cmdAliasAdd)
+var _ = core.RegisterDefinition("ft._aliasaddifnx", 3, grows, cmdAliasAdd)
+
+func cmdAliasAdd(c *core.Call) {
+	catalog, x := core.CatalogOf(c), aliasTarget(c)
+	switch old := catalog.Aliased(c.Args[1]); {
+	case x == nil:
+	case old == nil:
+		confirm(c, catalog.SetAlias(c.Args[1], x))
+	case old == x && isConditional(c):
+		c.OK()
+	default:
+		c.Err("Alias already exists")
+	}
+}
+
+// aliasTarget returns the index that is to get an alias. If the result is nil, aliasTarget has replied.
+func aliasTarget(c *core.Call) core.Index {
+	catalog := core.CatalogOf(c)
+	switch x := catalog.Named(c.Args[2]); {
+	case x == nil:
+		c.Err(core.ErrNoAliasTarget)
+	case !catalog.MayUse(x):
+	case catalog.Named(c.Args[1]) != nil:
+		c.Err("Alias conflicts with an existing index name")
+	case len(c.Args[1]) > core.AliasBytesMax:
+		c.Err("An alias may have 1024 bytes")
+	default:
+		return x
+	}
+	return nil
+}
+
+var _ = core.RegisterDefinition("ft.aliasupdate", 3, grows, cmdAliasUpdate)
+
+func cmdAliasUpdate(c *core.Call) {
+	catalog := core.CatalogOf(c)
+	if old := catalog.Aliased(c.Args[1]); old != nil && !catalog.MayUse(old) {
+		return
+	}
+	if x := aliasTarget(c); x != nil {
+		confirm(c, catalog.SetAlias(c.Args[1], x))
+	}
+}
+
+var _ = core.RegisterDefinition("ft.aliasdel", 2, core.Write, cmdAliasDel)
+var _ = core.RegisterDefinition("ft._aliasdelifx", 2, core.Write, cmdAliasDel)
+
+func cmdAliasDel(c *core.Call) {
+	catalog, name := core.CatalogOf(c), c.Args[1]
+	switch x := catalog.Aliased(name); {
+	case x == nil && catalog.Named(name) != nil:
+		c.Err("Alias does not belong to provided spec")
+	case x == nil:
+		okIfConditional(c, "Alias does not exist")
+	case catalog.MayUse(x):
+		confirm(c, catalog.DeleteAlias(name))
+	}
+}

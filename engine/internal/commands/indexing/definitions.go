@@ -1,0 +1,74 @@
+package indexing
+
+import (
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/search"
+)
+
+const grows = core.Write | core.DenyOOM
+
+func replyError(c *core.Call, err error) { c.Err(core.Error(core.OneLine(err.Error()))) }
+
+// confirm replies to a change of the catalog, unless the catalog has refused the change and replied itself.
+func confirm(c *core.Call, changed bool) {
+	if changed {
+		c.OK()
+	}
+}
+
+// isConditional reports whether the command is one of the forms that Redis sends to replicas, which succeed if the
+// change has been made already.
+func isConditional(c *core.Call) bool { return strings.HasPrefix(c.Command().Name, "ft._") }
+
+func okIfConditional(c *core.Call, fault core.Error) {
+	if isConditional(c) {
+		c.OK()
+	} else {
+		c.Err(fault)
+	}
+}
+
+var _ = core.RegisterDefinition("ft.create", -5, grows, cmdCreate)
+var _ = core.RegisterDefinition("ft._createifnx", -5, grows, cmdCreate)
+
+func cmdCreate(c *core.Call) {
+	catalog := core.CatalogOf(c)
+	if catalog.Named(c.Args[1]) != nil {
+		okIfConditional(c, "Index already exists")
+		return
+	}
+	d, err := search.ParseCreate(c.Args[1:], core.IsJSONPath)
+	if err != nil {
+		replyError(c, err)
+		return
+	}
+	// The new name would hide an alias, so the user must also be allowed to use the index behind that alias.
+	hidden := catalog.Aliased(c.Args[1])
+	if c.Level() < 5 || catalog.MayDefine(d) && (hidden == nil || catalog.MayUse(hidden)) {
+		confirm(c, catalog.Define(d))
+	}
+}
+
+var _ = core.RegisterDefinition("ft.alter", -5, grows, cmdAlter)
+var _ = core.RegisterDefinition("ft._alterifnx", -5, grows, cmdAlter)
+
+func cmdAlter(c *core.Call) {
+	catalog, name := core.CatalogOf(c), c.Args[1]
+	if c.Level() < 5 && catalog.Named(name) == nil && catalog.Aliased(name) == nil {
+		c.Err(core.ErrUnknownIndex)
+		return
+	}
+	x := catalog.Find(name)
+	if x == nil {
+		return
+	}
+	if isConditional(c) && x.HasFirstAdded(c.Args[2:]) {
+		c.OK()
+	} else if altered, err := x.Alter(c.Args[2:], core.IsJSONPath); err != nil {
+		replyError(c, err)
+	} else {
+		confirm(c, catalog.Define(altered))
+	}
+}

@@ -1,0 +1,208 @@
+package indexing
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// As in Redis, FT.ADD and FT.DEL write an ordinary hash, which every index with a matching prefix follows. They run at
+// the shard of their key, and replicas get HSET and DEL, which need no index.
+
+// FiltersKeys brings the user's key patterns to the handler, which checks them against the prefixes of the index.
+const writesDocument = core.Write | core.CatSearch | core.FiltersKeys
+
+var _ = core.Register("ft.del", -3, writesDocument, cmdDel, core.KeyAt(2, core.KeyRM|core.KeyDelete)).SinceLevel(6)
+
+func cmdDel(c *core.Call) {
+	if len(c.Args) > 4 { // Redis ignores the fourth argument, which is DD in old clients.
+		c.Err(c.Command().ArityError())
+		return
+	}
+	switch {
+	case core.CatalogOf(c).Find(c.Args[1]) == nil:
+	case deleteDocument(c):
+		c.Int(1)
+	default:
+		c.Int(0)
+	}
+}
+
+func deleteDocument(c *core.Call) (existed bool) {
+	if existed = c.Delete(c.Args[2]); existed {
+		c.Notify(core.NotifyGeneric, "del", c.Args[2])
+		c.Replicate("DEL", c.Args[2])
+	}
+	return existed
+}
+
+var _ = core.Register("ft.add", -4, writesDocument|core.DenyOOM, cmdAdd,
+	core.KeyAt(2, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(6)
+
+// addition is a parsed FT.ADD.
+type addition struct {
+	replaces, isPartial, noCreate bool
+
+	// The positions of optional values among the arguments, or 0.
+	scoreAt, languageAt, payloadAt, conditionAt int
+
+	pairs [][]byte // fields and values
+}
+
+// property is a score, language or payload, which FT.ADD stores in a field of the hash.
+type property struct {
+	option, field string // the option of FT.CREATE that names the field
+	at            int    // as in addition
+	isDeclared    bool   // the index has the option
+}
+
+const scoreField = "__score"
+
+func (a *addition) properties(d *search.Definition) []property {
+	return slices.DeleteFunc([]property{
+		{"SCORE_FIELD", scoreField, a.scoreAt, d.ScoreField != ""},
+		{"LANGUAGE_FIELD", "__language", a.languageAt, d.LanguageField != ""},
+		{"PAYLOAD_FIELD", "__payload", a.payloadAt, d.PayloadField != ""},
+	}, func(p property) bool { return p.at == 0 })
+}
+
+func cmdAdd(c *core.Call) {
+	x := core.CatalogOf(c).Find(c.Args[1])
+	if x == nil {
+		return
+	}
+	var a addition
+	if fault := a.parse(c, x.Definition); fault != "" {
+		c.Err(fault)
+		return
+	}
+	old, ok := c.ReadHash(c.Args[2])
+	switch exists := old.Len() > 0; {
+	case !ok:
+	case !exists && a.noCreate:
+		c.Err("Document does not exist")
+	case exists && !a.replaces:
+		c.Err("Document already exists")
+	case exists && a.conditionAt != 0 && !meetsCondition(c, x.Definition, &old, c.Args[a.conditionAt]):
+	case a.declareProperties(c, x.Definition):
+		a.write(c, x.Definition)
+		c.OK()
+	}
+}
+
+func (a *addition) parse(c *core.Call, d *search.Definition) core.Error {
+	score, ok := value.ParseFloat(c.Args[3])
+	if !ok {
+		return "Could not parse document score"
+	}
+	if score < 0 || score > 1 {
+		return "Score must be between 0 and 1"
+	}
+	if fault := a.parseOptions(c); fault != "" {
+		return fault
+	}
+	if len(a.pairs)%2 != 0 {
+		return "Fields must be specified in FIELD VALUE pairs"
+	}
+	if a.languageAt != 0 {
+		if _, ok := words.ParseLanguage(string(core.Truncate(c.Args[a.languageAt], 64))); !ok {
+			return "Unsupported language"
+		}
+	}
+	// The default score needs no field, unless a partial update must overwrite an earlier score.
+	if score != 1 || a.isPartial && d.ScoreField == scoreField {
+		a.scoreAt = 3
+	}
+	return ""
+}
+
+func (a *addition) parseOptions(c *core.Call) core.Error {
+	for i := 4; i < len(c.Args); i++ {
+		option := "" // the name of an option that takes a value
+		switch c.CountSteps(1); {
+		case c.ArgIs(i, "fields"):
+			a.pairs = c.Args[i+1:]
+			return ""
+		case c.ArgIs(i, "nosave"): // An index needs the hash, so Redis ignores this option too.
+		case c.ArgIs(i, "replace"):
+			a.replaces = true
+		case c.ArgIs(i, "partial"):
+			a.isPartial = true
+		case c.ArgIs(i, "nocreate"):
+			a.noCreate = true
+		case c.ArgIs(i, "language"):
+			option, a.languageAt = "LANGUAGE", i+1
+		case c.ArgIs(i, "payload"):
+			option, a.payloadAt = "PAYLOAD", i+1
+		case c.ArgIs(i, "if"):
+			option, a.conditionAt = "IF", i+1
+		default:
+			return core.Error(core.OneLine(fmt.Sprintf("Unknown keyword `%.128s` provided", c.Args[i])))
+		}
+		if option != "" {
+			if i++; i == len(c.Args) {
+				return core.Error(option + ": Expected an argument, but none provided")
+			}
+		}
+	}
+	return "No field list found"
+}
+
+// declareProperties makes the index read the fields of the document's properties, as Redis does on their first use.
+// If the result is false, declareProperties has replied.
+func (a *addition) declareProperties(c *core.Call, d *search.Definition) bool {
+	var options [][]byte
+	for _, p := range a.properties(d) {
+		if !p.isDeclared && !d.JSON {
+			options = append(options, []byte(p.option), []byte(p.field))
+		}
+	}
+	if options == nil {
+		return true
+	}
+	if catalog := core.CatalogOf(c); !catalog.IsShared() {
+		args := slices.Insert(d.Args(), 1, options...)
+		c.SetSpent(len(args))
+		c.CountSteps(len(args))
+		next, err := search.ParseCreate(args, nil)
+		if err != nil {
+			replyError(c, err)
+			return false
+		}
+		// If FT.CREATE has set an option to the empty name, that later option overrides the inserted one.
+		if !slices.ContainsFunc(a.properties(next), func(p property) bool { return !p.isDeclared }) {
+			return catalog.Define(next)
+		}
+	}
+	c.Err(core.Error(fmt.Sprintf("FT.ADD cannot change the definition of this index: create the index with %s %s",
+		options[0], options[1])))
+	return false
+}
+
+func (a *addition) write(c *core.Call, d *search.Definition) {
+	key, pairs := c.Args[2], slices.Clip(a.pairs)
+	for _, p := range a.properties(d) {
+		pairs = append(pairs, []byte(p.field), c.Args[p.at])
+	}
+	if !a.isPartial {
+		deleteDocument(c)
+	}
+	if len(pairs) == 0 {
+		return
+	}
+	rec, found, _ := c.FindHash(key) // cmdAdd has checked the type
+	h := c.EditHash(key, rec, found)
+	for pair := range slices.Chunk(pairs, 2) {
+		h.Set(pair[0], pair[1])
+		c.CountSteps(core.StepsFor(len(pair[0]) + len(pair[1])))
+	}
+	c.Save(key, h.Stored())
+	c.Notify(core.NotifyHash, "hset", key)
+	if c.HasReplicas() {
+		c.Replicate("HSET", append([][]byte{key}, pairs...)...)
+	}
+}

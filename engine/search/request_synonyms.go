@@ -1,0 +1,60 @@
+package search
+
+import (
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/engine/internal/synonyms"
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+func init() {
+	synonyms.ParseSearch = func(d any, t synonyms.Table, args [][]byte, work func(steps int)) (any, error) {
+		return parseSearch(d.(*Definition), t, args, work)
+	}
+}
+
+// These limits bound the synonyms of all words of one query, and thus the memory that a short query can take.
+const (
+	maxSynonyms     = 65_536
+	maxSynonymBytes = 1 << 20
+)
+
+var errTooManySynonyms = fmt.Errorf("The words of the query have more than %d synonyms, or more than %d MiB of them",
+	maxSynonyms, maxSynonymBytes>>20)
+
+// expandSynonyms replaces each word that has synonyms by a union of the word and its synonyms. Matching, scoring and
+// highlighting then need no knowledge of synonyms.
+func (p *requestParser) expandSynonyms() (err error) {
+	// SBSTEM selects the stemmer alone, in Redis too.
+	if p.synonyms.Len() == 0 || p.options.Verbatim || p.given["EXPANDER"] == "SBSTEM" {
+		return nil
+	}
+	count, size := 0, 0
+	p.Query.Walk(func(n *query.Node) bool {
+		if err != nil || n.Verbatim || n.Exact || n.Kind == query.Tag {
+			return false
+		}
+		if n.Kind != query.Word {
+			return true
+		}
+		union, seen := plainNode(query.Or), map[string]bool{n.Text: true, "": true}
+		union.Mask, union.Children = n.Mask, []*query.Node{new(*n)}
+		p.c.work.Spend(4)
+		p.synonyms.EachSynonym(n.Text, func(term string) bool {
+			if count, size = count+1, size+len(term); count > maxSynonyms || size > maxSynonymBytes {
+				err = errTooManySynonyms
+			} else if !seen[term] {
+				synonym := *n
+				synonym.Text, synonym.Verbatim = term, true // Redis does not stem synonyms either
+				union.Children, seen[term] = append(union.Children, &synonym), true
+			}
+			p.c.work.Spend(4)
+			return err == nil
+		})
+		if len(union.Children) > 1 {
+			*n = *union
+		}
+		return false // the synonyms of a synonym do not match
+	})
+	return err
+}
