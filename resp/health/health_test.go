@@ -94,9 +94,10 @@ func TestWords(t *testing.T) {
 		"one of five":  {lines(up, up, up, up, down), Warning, but + "fox5 is down", "tolerates 1 failure"},
 		"learner down": {lines(all(""), down+"voter=0"), Warning, but + "fox4 is down", "tolerates 1 failure"},
 		"no quorum, in memory": {lines(leaderless+"aof_enabled=0", down, down), Failure,
-			"Reads and writes fail on fox1",
+			"The quorum is lost. Reads and writes fail on fox1",
 			"redis-cli -h fox1.example.org RAFT RECOVER"},
-		"no quorum, in a pod": {lines(leaderless+pod, down, down), Failure, "Reads and writes fail on fox1",
+		"no quorum, in a pod": {lines(leaderless+pod, down, down), Failure,
+			"The quorum is lost. Reads and writes fail on fox1",
 			"kubectl exec fox-0 -- foxtail control recover"},
 		"no leader": {lines(leaderless, leaderless, down), Failure, "Reads and writes fail on fox1 and fox2",
 			"RAFT INFO"},
@@ -167,10 +168,11 @@ func TestWords(t *testing.T) {
 			"2 of 3 up, no fault tolerance|Start fox3|redis-cli -h fox1.example.org RAFT SERVER REMOVE id3"},
 		"two of five": {lines(up, up, up, down, down), Warning, but + "fox4 and fox5 are down",
 			"Start fox4 and fox5|REMOVE id4|REMOVE id5"},
-		"no quorum": {lines(leaderless, down, down), Failure, "Reads and writes fail on fox1",
+		"no quorum": {lines(leaderless, down, down), Failure, "The quorum is lost. Reads and writes fail on fox1",
 			"fox2 and fox3 are not running|needs 2 of the 3 voters|a quorum needs 2|foxtail recover DIR"},
 		"one shard down": {lines(all("shard=1"), leaderless+"shard=2", down+"shard=2", down+"shard=2"), Failure,
-			"Reads and writes fail for shard 2 on fox4", "The quorum is lost (shard 2)|fox5 and fox6"},
+			"The quorum is lost (shard 2). Reads and writes fail for shard 2 on fox4",
+			"The quorum is lost (shard 2)|fox5 and fox6"},
 	} {
 		nodes, err := Read(reply(c.status))
 		if err != nil {

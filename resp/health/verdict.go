@@ -20,6 +20,10 @@ func (r *Report) verdict(s *serving, found []finding) {
 	switch {
 	case s.isFailure():
 		r.Level, r.Headline = Failure, s.whatFails()
+		// A lost quorum explains all other failures and needs the operator, so the headline begins with it.
+		if len(found) > 0 && found[0].Kind == "no-majority" {
+			r.Headline = found[0].Headline + ". " + r.Headline
+		}
 	case len(s.outages) > 0:
 		r.Level, r.Headline = Warning, s.whatWorks()
 	case len(problems) == 0:

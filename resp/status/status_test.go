@@ -89,7 +89,7 @@ func TestScreen(t *testing.T) {
 			"▲ Reads and writes are available, but 10.0.0.3 is down", "RAFT SERVER REMOVE cc", "\n10.0.0.3  down "}},
 		{"no majority", members(strings.ReplaceAll(first, " ok", " no-leader"),
 			strings.Replace(second, "state up", "state down", 1), gone), exitFailure,
-			[]string{"✕ Reads and writes fail on 10.0.0.1", "\n✕ The quorum is lost\n"}},
+			[]string{"✕ The quorum is lost. Reads and writes fail on 10.0.0.1", "\n✕ The quorum is lost\n"}},
 		{"no rights", "-NOPERM no\r\n", exitFailure, []string{"this user lacks permission\n", "NOPERM no\n"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

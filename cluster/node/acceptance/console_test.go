@@ -139,7 +139,7 @@ func TestConsole(t *testing.T) {
 	b.picture("real-phone", true)
 
 	c.Nodes[1].Kill()
-	b.until(`document.querySelector('h1').innerText.startsWith('Reads and writes fail') && document.title[0] === '✕'`)
+	b.until(`document.querySelector('h1').innerText.startsWith('The quorum is lost') && document.title[0] === '✕'`)
 	c.Nodes[0].Kill()
 	b.until(`document.querySelector('h1').innerText.endsWith('does not answer the console')`)
 	b.hasNoErrors()
