@@ -6,8 +6,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	_ "time/tzdata" // without it, TZ means UTC in an image that has no time zones
 
@@ -26,15 +30,16 @@ import (
 
 const version = node.Version
 
-// subcommands are what the program does beside running a node. They return the exit code, and say what they do when
-// they get --help.
+// subcommands maps the name of each subcommand that does not run a node to its function. A function returns the exit
+// code, and prints its usage if the argument is --help.
 var subcommands = map[string]func(args []string) int{
 	"demo": demo.Command, "torture": torture.Command, "import": importer.Command, "export": importer.Export, "status": status.Command,
 	"backup": backup.Backup, "restore": backup.Restore, "log": backup.Log, "check": node.Check, "recover": node.Recover,
 	"testserver": testserver.Command, "control": node.Control,
 }
 
-// holdsData has the subcommands that build the data in memory. They allow as little garbage as a node does.
+// holdsData lists the subcommands that load a data set into memory. They tune the garbage collector as a node does, so
+// that their memory stays close to the size of the data.
 var holdsData = map[string]bool{"restore": true, "check": true, "recover": true, "import": true, "export": true}
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -62,11 +67,48 @@ func run(args []string) int {
 		return 0
 	case name == "serve" || name == "refill":
 		return serve(rest, name == "refill")
+	case !strings.HasPrefix(name, "-") && isMissing(name):
+		if hint := suggestion(name, subcommandNames()); hint != "" {
+			fmt.Fprintf(os.Stderr, "foxtail: %q is neither a subcommand nor a configuration file.%s\n", name, hint)
+			return access.ExitUsage
+		}
 	}
 	return serve(args, false)
 }
 
 func isHelp(arg string) bool { return arg == "--help" || arg == "-h" }
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// suggestion returns a sentence that proposes the name which a mistyped word probably means, or "" if no name is
+// similar. The sentence begins with a space.
+func suggestion(word string, names []string) string {
+	if name := config.Nearest(strings.ToLower(strings.TrimLeft(word, "-")), names); name != "" {
+		return fmt.Sprintf(" Did you mean %q?", name)
+	}
+	return ""
+}
+
+func subcommandNames() []string {
+	return slices.Concat(slices.Sorted(maps.Keys(subcommands)), slices.Sorted(maps.Keys(topics)), []string{"help"})
+}
+
+// topicNames returns all topics of foxtail help: the subcommands, the Redis commands and the directives.
+func topicNames() []string {
+	names := append(subcommandNames(), "commands", "directives")
+	for _, doc := range engine.Docs() {
+		if doc.IsForUsers() {
+			names = append(names, strings.ReplaceAll(doc.Name, "|", " "))
+		}
+	}
+	for _, directive := range config.Table() {
+		names = append(names, directive.Name)
+	}
+	return names
+}
 
 // serve runs a node until it stops for good, and returns the exit code.
 func serve(args []string, refill bool) int {
@@ -113,8 +155,8 @@ func help(topic []string) int {
 		command, text := subcommands[name], engine.Help(strings.Fields(name))
 		directive := config.Help(name)
 		if command == nil && text == "" && directive == "" {
-			fmt.Fprintf(os.Stderr, "foxtail help: no such topic: %q. Try foxtail help, "+
-				"foxtail help commands or foxtail help directives\n", name)
+			fmt.Fprintf(os.Stderr, "foxtail help: no such topic: %q.%s Try foxtail help, "+
+				"foxtail help commands or foxtail help directives\n", name, suggestion(name, topicNames()))
 			return access.ExitUsage
 		}
 		if command != nil {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"math"
@@ -24,8 +25,13 @@ func limitClients(cfg *config.Config, log *slog.Logger) error {
 	}
 	most := int64(min(files.Cur-filesKept, math.MaxInt32))
 	if asked := cfg.Int("maxclients"); asked > most {
-		log.Warn("maxclients was lowered to fit the limit of open files; raise the limit (ulimit -n, "+
-			"LimitNOFILE) to allow more clients", "asked", asked, "maxclients", most)
+		// Many systems allow fewer files than the default needs, so only a value that the user chose is a warning.
+		level := slog.LevelWarn
+		if asked == config.New().Int("maxclients") {
+			level = slog.LevelInfo
+		}
+		log.Log(context.Background(), level, "maxclients was lowered to fit the limit of open files; "+
+			"raise the limit (ulimit -n, LimitNOFILE) to allow more clients", "asked", asked, "maxclients", most)
 		if err := cfg.Set([]config.Pair{{Name: "maxclients", Value: strconv.FormatInt(most, 10)}}); err != nil {
 			return err
 		}

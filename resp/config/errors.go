@@ -64,24 +64,33 @@ func unknown(name string) error {
 	return errors.New(text)
 }
 
-// nearest returns the directive that differs least from a name, and in two letters at most; "": there is none.
-func nearest(name string) (best string) {
+// nearest returns the directive that a mistyped name probably means, or "" if no directive is similar.
+func nearest(name string) string {
 	if byName[name] != nil {
 		return name
 	}
-	name = strings.ReplaceAll(name, "_", "-")
-	least := 3
+	names := make([]string, len(table))
 	for i := range table {
-		if other := table[i].Name; max(len(name)-len(other), len(other)-len(name)) < least {
-			if n := distance(name, other); n < least {
-				best, least = other, n
+		names[i] = table[i].Name
+	}
+	return Nearest(strings.ReplaceAll(name, "_", "-"), names)
+}
+
+// Nearest returns the name that a mistyped word probably means: the first of the names with the smallest edit distance
+// from the word. Nearest returns "" if every name needs more than two edits.
+func Nearest(word string, names []string) (best string) {
+	least := 3
+	for _, name := range names {
+		if max(len(word)-len(name), len(name)-len(word)) < least {
+			if n := distance(word, name); n < least {
+				best, least = name, n
 			}
 		}
 	}
 	return best
 }
 
-// distance is Levenshtein's.
+// distance returns the Levenshtein distance between two strings.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
