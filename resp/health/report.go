@@ -163,9 +163,12 @@ func newView(nodes []Node, groups []*group) view {
 				v.up++
 			}
 		}
-		if n.State == Up && v.host == "" {
-			v.host = n.Address
-		}
+	}
+	// Most of the suggested commands go through the log, so a node that reaches a quorum is preferred as their host.
+	running := v.where(func(n *Node) bool { return n.State == Up })
+	if len(running) > 0 {
+		served := slices.IndexFunc(running, func(n *Node) bool { return !n.observes(withoutQuorum...) })
+		v.host = running[max(served, 0)].Address
 	}
 	v.needed = v.voters/2 + 1
 	return v

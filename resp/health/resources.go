@@ -166,7 +166,8 @@ func (v *view) limitOfMemory() (steps []Step) {
 	}
 	raise := fmt.Sprintf("CONFIG SET maxmemory %dmb", (max(limit, used, 1)*3/2+1<<20-1)>>20)
 	return []Step{
-		step(RaiseMaxmemory, "If all machines and containers have more memory, raise the limit", cli(v.host, raise)),
+		step(RaiseMaxmemory, "If all machines and containers have more memory, raise the limit", cli(v.host, raise),
+			v.where(func(n *Node) bool { return n.Address == v.host })...),
 		step(FixConfig, "If the data is a cache, enable eviction",
 			cli(v.host, "CONFIG SET maxmemory-policy allkeys-lru")),
 		step(Inspect, "Find the largest keys", cli(v.host, "--memkeys")),
