@@ -274,7 +274,7 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 		c.trimmed++
 		c.after, c.copied = "", ""
 	case v.IsError() && !(name == "GET" && code == "WRONGTYPE"):
-		if !slices.Contains([]string{"UNCERTAIN", "MASTERDOWN", "LOADING", "BUSY", "NOSPACE", "OOM", "TRYAGAIN", "UNBLOCKED"}, code) {
+		if !isRefusal("-"+v.Str) && code != "UNCERTAIN" && code != "TRYAGAIN" {
 			c.w.failf("the consumer gets %q for %q", v.Str, c.asked)
 		}
 		return false

@@ -1,0 +1,16 @@
+package sim
+
+import (
+	"testing"
+
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// The simulator makes ordinary commands long work, so SCRIPT KILL can end a large XREAD of the consumer.
+func TestConsumerRepeatsAKilledRead(t *testing.T) {
+	c := consumer{asked: []string{"XREAD"}, after: "1-1"}
+	killed := respclient.Value{Kind: respclient.ErrorKind, Str: "ERR Command " + killedScript + "."}
+	if isTaken := c.take(killed); isTaken || c.after != "1-1" {
+		t.Errorf("the reply was taken: %v, and the position is %q; want false and 1-1", isTaken, c.after)
+	}
+}
