@@ -115,3 +115,15 @@ func TestLateReplyIsNoOtherHistory(t *testing.T) {
 		}
 	})
 }
+
+// One message needs longer on the narrow link than a link may stay silent, and the leader's pings wait behind that
+// message. If the leader closed the link, the follower would get the beginning of the same message forever.
+func TestFollowerCatchesUpWhenOneMessageOutlastsThePingTimeout(t *testing.T) {
+	play(t, layout{mode: EverySec, nodes: 3, isLarge: true}, func(s scenario) {
+		leader, follower, _ := s.voters(1)
+		s.faults.slowLinks(follower, 0, 8<<10)
+		s.connect(leader).expect(history.OK, "SET", "key", strings.Repeat("x", 100<<10))
+		want := leader.of(1).Applied
+		s.until("the follower has the write", time.Minute, func() bool { return follower.of(1).Applied >= want })
+	})
+}
