@@ -1,13 +1,18 @@
-package cluster
+// Package raftlogger connects the logging interface of the Raft library to log/slog.
+package raftlogger
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
+
+	"go.etcd.io/raft/v3"
 )
 
-// raftLogger passes raft's talk on at the debug level: in steady state, and in
-// an ordinary election, a node logs nothing of its own accord.
+// New returns a logger for the Raft library. The library's notices and warnings get the debug level, because they
+// describe ordinary events such as elections.
+func New(l *slog.Logger) raft.Logger { return raftLogger{l} }
+
 type raftLogger struct{ l *slog.Logger }
 
 func (r raftLogger) Debug(v ...any)              {}
