@@ -217,10 +217,11 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk == 0
 }
 
-// justFailedAt returns the tick of a node's last failure if the failure is recent, and otherwise 0.
+// justFailedAt returns the tick of a node's last failure if the failure is recent, and otherwise 0. A failure stays
+// recent for longer than the pause between two handovers, or the leader would choose the same node again and again.
 func (ls *leadership) justFailedAt(c *contest, number uint64) uint64 {
 	for _, b := range c.backoffs {
-		if b.number == number && ls.proc.ticks-b.at <= ls.timeouts(2) {
+		if b.number == number && ls.proc.ticks-b.at <= ls.timeouts(3*stableTimeouts) {
 			return b.at
 		}
 	}

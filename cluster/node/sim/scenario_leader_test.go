@@ -75,3 +75,16 @@ func TestHandoverOutlastsTheQueueOfANarrowLink(t *testing.T) {
 		})
 	}
 }
+
+// One follower refuses the leadership for a reason that it has not reported. The slow leader must offer the leadership
+// to another voter next, although a pause lies between the two attempts.
+func TestSlowLeaderTriesAnotherSuccessorAfterARefusal(t *testing.T) {
+	for refuser := range 2 {
+		play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
+			leader, followers := s.leader(1), s.nodesOf(1, "follower")
+			followers[refuser].node.Shutdown()
+			s.faults.slowLinks(leader, 100*time.Millisecond, 0)
+			s.until("the other one leads", 15*time.Second, func() bool { return s.leader(1) == followers[1-refuser] })
+		})
+	}
+}
