@@ -62,9 +62,13 @@ func TestCursorOfABackgroundRead(t *testing.T) {
 	}
 	b.runAll(h, c)
 	page, isInOrder := strings.CutSuffix(c.got(), "$5\r\nafter\r\n")
-	if id := pageOf(t, page, "d:1\r\n"); !isInOrder || h.srv.cursors.Bytes() == 0 {
+	id := pageOf(t, page, "d:1\r\n")
+	if !isInOrder || h.srv.cursors.Bytes() == 0 {
 		t.Errorf("got %q, and the cursors hold %d bytes", page, h.srv.cursors.Bytes())
-	} else if rest := c.do("FT.CURSOR", "READ", "i", id, "COUNT", "5000"); strings.Count(rest, "d:") != 2999 {
+	}
+	c.send("FT.CURSOR", "READ", "i", id, "COUNT", "5000")
+	b.runAll(h, c)
+	if rest := c.got(); strings.Count(rest, "d:") != 2999 {
 		t.Errorf("the second page has %d keys", strings.Count(rest, "d:"))
 	}
 }

@@ -50,7 +50,7 @@ var hardRequests = map[string]hardRequest{
 			for range 200 {
 				reply = c.say("FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1")
 			}
-			c.has(reply, "memory for cursors")
+			c.has(reply, text)
 		}
 	},
 	"query in a killed script": func(c talk, other *harness.Node) func() {

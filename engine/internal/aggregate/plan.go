@@ -19,6 +19,9 @@ type Input struct {
 
 	// Request is needed for Run.AddHit. Its distances and its score are then the given values.
 	Request *search.Request
+	// HidesScore keeps the score of Request from becoming the property __score.
+	HidesScore bool
+	Form       Form
 }
 
 // Pipeline is a compiled list of steps. Runs do not change it.
@@ -30,6 +33,7 @@ type Pipeline struct {
 	all        *field // of LOAD *, if it is part of the output
 	shown      map[string]bool
 	onlyCounts bool
+	isGrouped  bool
 	passes     int  // see expression.Node.Cost
 	multiplies bool // see there
 
@@ -85,8 +89,7 @@ func (s *scope) putOnce(name string) (slot int, err error) {
 
 type compiler struct {
 	*Pipeline
-	stage     *stage
-	isGrouped bool
+	stage *stage
 }
 
 // Compile resolves the names of the steps.
@@ -99,8 +102,12 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	}
 	c := &compiler{Pipeline: &Pipeline{input: in, onlyCounts: s.onlyCounts}}
 	c.beginStage(&scope{byName: map[string]int{}})
-	for _, name := range in.Given {
-		c.stage.scope.put(name, nil)
+	for i, name := range in.Given {
+		if in.HidesScore && i == len(in.Given)-1 {
+			c.stage.scope.width++
+		} else {
+			c.stage.scope.put(name, nil)
+		}
 	}
 	if r != nil {
 		if k, ok := r.Nearest(); ok {
@@ -142,6 +149,10 @@ func (c *compiler) endWith(s *sorting) {
 
 // chooseOutput leaves out the fields that are for the index itself, as FT.SEARCH does.
 func (c *compiler) chooseOutput() {
+	if c.input.Form.NoContent {
+		c.all = nil
+		return
+	}
 	d := c.input.Definition
 	c.shown = map[string]bool{d.LanguageField: true, d.ScoreField: true, d.PayloadField: true}
 	delete(c.shown, "")

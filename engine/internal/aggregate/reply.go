@@ -5,7 +5,54 @@ import "github.com/laurocaetano/foxtail/engine/internal/expression"
 // Result is the output of a pipeline.
 type Result struct {
 	Total int64 // the documents or groups that no FILTER has dropped, before LIMIT
-	Rows  [][]Pair
+	Rows  []Output
+	form  Form
+}
+
+// Output is a row of a result.
+type Output struct {
+	Pairs []Pair
+	Score float64 // is set for Form.WithScores. The score of a group is 0, as in Redis.
+}
+
+// Form says which parts of a row the reply has.
+type Form struct{ WithScores, NoContent bool }
+
+// Elements returns how many elements a row adds to the array of the rows.
+func (f Form) Elements(proto int) int {
+	switch {
+	case proto != 2 || f.WithScores == f.NoContent:
+		return 1
+	case f.WithScores:
+		return 2
+	}
+	return 0
+}
+
+// Write replies with one row of FT.AGGREGATE.
+func (f Form) Write(w Writer, row Output) {
+	isMap := w.Proto() != 2
+	if isMap {
+		w.Map(f.Elements(2) + 1)
+	}
+	if f.WithScores {
+		if isMap {
+			w.Status("score")
+		}
+		w.Double(row.Score)
+	}
+	if f.NoContent {
+		w.CountSteps(1)
+	} else {
+		if isMap {
+			w.Status("extra_attributes")
+		}
+		WriteRow(w, row.Pairs)
+	}
+	if isMap {
+		w.Status("values")
+		w.Array(0)
+	}
 }
 
 // Pair is a property of a row.
@@ -21,6 +68,7 @@ type Writer interface {
 	Null()
 	Status(s string)
 	Int(n int64)
+	Double(f float64)
 	Bulk(b []byte)
 	BulkString(s string)
 	Array(n int)
@@ -50,10 +98,10 @@ func (p *Pipeline) StreamedTotal(r *Result, proto int) int64 {
 // Write replies as FT.AGGREGATE does.
 func (r *Result) Write(w Writer) {
 	if w.Proto() == 2 {
-		w.Array(1 + len(r.Rows))
+		w.Array(1 + len(r.Rows)*r.form.Elements(2))
 		w.Int(r.Total)
 		for _, row := range r.Rows {
-			WriteRow(w, row)
+			r.form.Write(w, row)
 		}
 		return
 	}
@@ -65,11 +113,7 @@ func (r *Result) Write(w Writer) {
 	w.Status("results")
 	w.Array(len(r.Rows))
 	for _, row := range r.Rows {
-		w.Map(2)
-		w.Status("extra_attributes")
-		WriteRow(w, row)
-		w.Status("values")
-		w.Array(0)
+		r.form.Write(w, row)
 	}
 	w.Status("total_results")
 	w.Int(r.Total)

@@ -273,25 +273,32 @@ func normalize(rows []*Row, slot int) {
 
 // resultOf names the values of the rows that are not nil.
 func (r *Run) resultOf(rows []*Row, total int) *Result {
-	result := &Result{Total: int64(total)}
+	result := &Result{Total: int64(total), form: r.p.input.Form}
 	for i := 0; i < len(rows) && !r.p.onlyCounts && r.spend(unitsPerStep*len(r.p.output)); i++ {
-		if rows[i] == nil {
-			continue
+		if rows[i] != nil {
+			result.Rows, rows[i] = append(result.Rows, r.outputOf(rows[i])), nil
 		}
-		values, pairs := rows[i].Values, make([]Pair, 0, len(r.p.output))
-		for _, c := range r.p.output {
-			if values[c.slot].Kind != expression.Missing && r.hold(len(c.name)) {
-				pairs = append(pairs, Pair{c.name, values[c.slot]})
-			}
-		}
-		if r.p.all != nil {
-			for all := values[r.p.all.slot].Items(); len(all) >= 2 && r.spend(unitsPerStep); all = all[2:] {
-				if !r.p.shown[string(all[0].Text)] {
-					pairs = append(pairs, Pair{string(all[0].Text), all[1]})
-				}
-			}
-		}
-		result.Rows, rows[i] = append(result.Rows, pairs), nil
 	}
 	return result
+}
+
+// outputOf names the values of a row that has passed the last stage.
+func (r *Run) outputOf(row *Row) Output {
+	values, out := row.Values, Output{Pairs: make([]Pair, 0, len(r.p.output))}
+	if r.p.input.Form.WithScores && !r.p.isGrouped {
+		out.Score = values[len(r.p.input.Given)-1].Number
+	}
+	for _, c := range r.p.output {
+		if values[c.slot].Kind != expression.Missing && r.hold(len(c.name)) {
+			out.Pairs = append(out.Pairs, Pair{c.name, values[c.slot]})
+		}
+	}
+	if r.p.all != nil {
+		for all := values[r.p.all.slot].Items(); len(all) >= 2 && r.spend(unitsPerStep); all = all[2:] {
+			if !r.p.shown[string(all[0].Text)] {
+				out.Pairs = append(out.Pairs, Pair{string(all[0].Text), all[1]})
+			}
+		}
+	}
+	return out
 }

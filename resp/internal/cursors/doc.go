@@ -1,9 +1,14 @@
-// Package cursors keeps the rows of FT.AGGREGATE ... WITHCURSOR, and hands them out page by page.
+// Package cursors has the cursors of FT.AGGREGATE ... WITHCURSOR.
 //
-// The engine has no cursors: it replies with all rows and the cursor 0. The node of the client keeps that encoded reply
-// in its Store, so a cursor is a snapshot, is not replicated, and ends with its process. The last three digits of an ID
-// name the node, and package resp passes FT.CURSOR on to that node. The other digits are random, so an ID from before a
-// restart does not name a new cursor.
+// A cursor is a frozen view of the data and a position in the result. For each page, the Store runs the command on that
+// view again, in the background (fetch.go), and the engine continues at the position (page.go). Pages are therefore
+// consistent, and only their own documents are loaded.
+//
+// Two kinds of results have no view, and their cursors keep the encoded rows instead (rows.go): results that are small
+// enough for the event loop, which cost less than a view, and results that were joined from several shards.
+//
+// A cursor is not replicated, and ends with its process. The last three digits of an ID name the node, and package resp
+// passes FT.CURSOR on to that node (remote.go). ids.go explains the other digits.
 //
 // # No page is lost silently
 //
@@ -11,5 +16,5 @@
 // command again. Each page therefore comes with a new ID, and an earlier ID is an error. Redis keeps one ID, and some
 // programs rely on that. So the first ID stays valid on the connection that has received the latest page.
 //
-// A Store belongs to the event loop. It reads no clock and starts no goroutine.
+// A Store belongs to the event loop. Its clock and its goroutines come from its Env.
 package cursors

@@ -3,7 +3,6 @@ package cursors
 import (
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/wire"
@@ -33,10 +32,15 @@ func Question(args [][]byte, from Client) [][]byte {
 	return append(words, args[1:]...)
 }
 
-// Answer runs another node's Question. It returns nil if it cannot read the question.
-func (s *Store) Answer(words [][]byte, now time.Duration) []string {
+// IsQuestion reports whether another node's words come from Question.
+func IsQuestion(words [][]byte) bool { return string(words[0]) == "ft.cursor" }
+
+// Answer runs another node's Question, and calls send once, now or later. The answer is nil if Answer cannot read the
+// question. keepAlive is Waiter.KeepAlive.
+func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive func()) {
 	if len(words) < questionHead+3 || string(words[1]) != questionVersion {
-		return nil
+		send(nil)
+		return
 	}
 	from := Client{User: string(words[2]), Rights: string(words[3]), Connection: string(words[4]), IsRemote: true}
 	if from.Proto = 2; string(words[5]) == "3" {
@@ -44,11 +48,25 @@ func (s *Store) Answer(words [][]byte, now time.Duration) []string {
 	}
 	r, fault := Parse(words[questionHead-1:], from)
 	if fault != "" {
-		return nil
+		send(nil)
+		return
 	}
 	w := wire.NewWriter(nil, from.Proto)
-	s.Run(&r, now, &w)
-	reply := string(Collect(&w, bytesMax))
+	now, _ := s.Now()
+	s.Run(&r, now, &w, func() Waiter {
+		return Waiter{KeepAlive: keepAlive, Finish: func(reply func(Writer)) {
+			reply(&w)
+			send(answerOf(&w))
+		}}
+	})
+	if w.Len() > 0 {
+		send(answerOf(&w))
+	}
+}
+
+// answerOf takes the reply out of a writer.
+func answerOf(w *wire.Writer) []string {
+	reply := string(Collect(w, bytesMax))
 	answer := []string{strconv.Itoa(len(reply))}
 	for len(reply) > 0 {
 		n := min(len(reply), pieceBytes)

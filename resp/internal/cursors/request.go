@@ -63,6 +63,7 @@ type Client struct {
 	// Connection is the same only for commands whose sender has received all earlier pages. Empty: that is unknown.
 	Connection string
 	Proto      int
+	DB         int  // is needed only to open a cursor
 	IsRemote   bool // the client is connected to another node
 }
 

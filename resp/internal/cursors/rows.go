@@ -34,15 +34,22 @@ func Collect(w *wire.Writer, room int) []byte {
 type rows struct {
 	encoded []byte // may continue behind the last row
 	left    int
+	width   int  // elements of a row. In RESP2, WITHSCORES adds one, and NOCONTENT removes one
+	isPage  bool // encoded has only the rows, and they fit into one page
 }
 
 // readRows finds the rows and the total in the engine's reply, without scanning the rows. ok is false if the reply has
-// no cursor.
+// no cursor, or if another node has opened the cursor already.
 func readRows(reply []byte) (r rows, total int, ok bool) {
+	if r.width = 1; !bytes.HasSuffix(reply, []byte("\r\n:0\r\n")) {
+		return r, 0, false
+	}
 	if rest, is := bytes.CutPrefix(reply, []byte("*2\r\n*")); is {
 		r.left, rest = number(rest)
 		total, r.encoded = number(bytes.TrimPrefix(rest, []byte(":")))
-		r.left--
+		if r.left--; r.left >= 2 && r.encoded[0] == '$' && r.encoded[sizeOf(r.encoded, 1)] == '*' {
+			r.left, r.width = r.left/2, 2 // a score and the properties
+		}
 		return r, total, r.left >= 0
 	}
 	if !bytes.HasPrefix(reply, []byte("*2\r\n%")) {
@@ -70,25 +77,27 @@ func number(b []byte) (n int, rest []byte) {
 // cut returns up to count rows, and the others. The page ends early before it would exceed pageBytesMax, but has at
 // least one row.
 func (r rows) cut(count int) (page, rest rows) {
+	if r.left <= count && r.isPage {
+		return r, rows{}
+	}
 	size := 0
 	for page.left < min(count, r.left) {
-		var scanner wire.Scanner
-		n := scanner.End(r.encoded[size:])
+		n := sizeOf(r.encoded[size:], r.width)
 		if size > 0 && size+n > pageBytesMax {
 			break
 		}
 		size += n
 		page.left++
 	}
-	page.encoded = r.encoded[:size]
-	return page, rows{r.encoded[size:], r.left - page.left}
+	page.encoded, page.width = r.encoded[:size], r.width
+	return page, rows{encoded: r.encoded[size:], left: r.left - page.left, width: r.width}
 }
 
 // reply writes the rows as one page.
 func (r rows) reply(w Writer, total int, id uint64) {
 	w.Array(2)
 	if w.Proto() == 2 {
-		w.Array(1 + r.left)
+		w.Array(1 + r.left*r.width)
 		w.Int(int64(total))
 		w.Raw(r.encoded)
 	} else {

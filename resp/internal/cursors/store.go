@@ -2,32 +2,24 @@ package cursors
 
 import (
 	"bytes"
+	"container/list"
+	"math"
 	"math/rand/v2"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/share"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 const (
 	defaultCount = 1000
 	idleMax      = 5 * time.Minute
-	bytesMax     = 256 << 20 // of all cursors of a node
-	cursorBytes  = 16 << 10  // is charged for each cursor besides its rows, which also bounds their number
 	// pageBytesMax keeps a page from holding the event loop, and within what one node may answer to another.
 	pageBytesMax   = 8 << 20
 	remoteBytesMax = 15 << 20
 	sweepPause     = 100 * time.Millisecond
 
-	// NodeStep is the modulus of an ID that names its node.
-	NodeStep = 1000
-	// idMax keeps IDs exact in the client libraries that read them as floating-point numbers.
-	idMax = 1 << 53
-
-	errTooLarge engine.Error = "ERR The rows do not fit into the memory for cursors: load fewer fields, or narrow " +
-		"the query"
-	errFull engine.Error = "ERR The open cursors of this node have used up the memory for cursors: read them to " +
-		"the end, delete them with FT.CURSOR DEL, or lower MAXIDLE"
 	errProtocol engine.Error = "ERR The cursor was opened with another version of RESP"
 	errRights   engine.Error = "NOPERM The permissions of the user have changed since the cursor was opened: run " +
 		"FT.AGGREGATE again"
@@ -42,95 +34,129 @@ type Env struct {
 	Node func() uint64
 	// Room returns the bytes that the node's memory settings leave for all cursors.
 	Room func() int
+	// Now returns the time of the current turn.
+	Now func() (mono time.Duration, unixMs int64)
+	// Background runs work on another goroutine, and then done on the event loop. The work takes turns on CPUs.
+	Background func(work, done func())
+	CPUs       share.CPUs
 }
 
 // Store has the cursors of one node.
 type Store struct {
 	Env
-	bell  *turn.Bell
-	byID  map[uint64]*cursor // by first, previous and next
-	bytes int
-	due   time.Duration // no cursor expires earlier
+	bell    *turn.Bell
+	byID    map[uint64]*cursor // by first, previous and next
+	serials serials
+	due     time.Duration // no cursor expires earlier
+
+	bytes       int
+	unread      list.List // of the cursors that may be removed to make room, the oldest first
+	unreadBytes int
+
+	fetches     []*fetch // the oldest first
+	running     int      // the number of the first fetches that have started
+	keepAliveAt time.Duration
 }
 
 type cursor struct {
 	options
-	owner Client // its Connection is the one that has got the latest page
-	rows  rows
-	bytes int
-	until time.Duration
+	owner     Client // its Connection is the one that has got the latest page
+	until     time.Duration
+	endReason string // is set if the cursor was aborted
+
+	rows     rows                            // come before the rows of the view
+	run      func(engine.Reply, func() bool) // View.Run; nil if there is no view
+	release  func()
+	position any
+	fetch    *fetch // nil if no page is being loaded
+
+	fixedBytes, heldBytes int // see charge
+	bytes                 int // its part of Store.bytes
+	unread                *list.Element
 
 	first, previous, next uint64 // IDs
 }
 
 // New returns a Store that removes idle cursors as one of tasks.
 func New(env Env, tasks *turn.List) *Store {
-	s := &Store{Env: env, byID: map[uint64]*cursor{}, due: turn.Never}
+	_, nowMs := env.Now()
+	s := &Store{Env: env, serials: serials{lastMs: nowMs, random: env.Rand}, byID: map[uint64]*cursor{}, due: turn.Never}
 	s.bell = tasks.AddIdle(s.turn)
 	return s
 }
 
-// Bytes returns the memory that the cursors hold.
-func (s *Store) Bytes() int { return s.bytes }
-
-// Open writes the first page of the engine's reply to FT.AGGREGATE, and keeps the rest. Any other reply, such as an
-// error, is written unchanged. The Store copies the reply if it is borrowed.
-func (s *Store) Open(reply []byte, isBorrowed bool, args [][]byte, from Client, now time.Duration, w Writer) {
+// Open writes the first page of a reply to FT.AGGREGATE that has all rows, and keeps a copy of the other rows. Any
+// other reply, such as an error, is written unchanged.
+func (s *Store) Open(reply []byte, args [][]byte, from Client, now time.Duration, w Writer) {
 	all, total, ok := readRows(reply)
 	if !ok {
 		w.Raw(reply)
 		return
 	}
-	o := optionsOf(args)
-	page, rest := all.cut(o.Count)
-	if isLast(page, rest, o.Count) {
+	c := &cursor{options: optionsOf(args), owner: from, rows: all, heldBytes: len(reply)}
+	c.fixedBytes = cursorBytes + len(c.Index)
+	s.open(c, total, now, w)
+}
+
+// open writes the first page of a new cursor, and keeps the cursor if more pages follow.
+func (s *Store) open(c *cursor, total int, now time.Duration, w Writer) {
+	page, rest := c.rows.cut(c.Count)
+	if c.endsWith(page, rest) {
 		page.reply(w, total, 0)
 		return
 	}
-	c := &cursor{options: o, owner: from, rows: rest, bytes: cursorBytes + len(o.Index) + len(reply)}
-	switch room := min(s.Room(), bytesMax); {
-	case c.bytes > room:
-		w.Err(errTooLarge)
-	case s.bytes+c.bytes > room:
-		w.Err(errFull)
-	default:
-		if isBorrowed {
-			c.rows.encoded = bytes.Clone(rest.encoded)
-		}
-		s.bytes += c.bytes
-		s.renew(c, now)
-		c.first = c.next
-		page.reply(w, total, c.next)
+	if fault := s.charge(c); fault != "" {
+		c.dropView()
+		w.Err(fault)
+		return
 	}
+	c.rows = rest
+	c.rows.encoded = bytes.Clone(rest.encoded)
+	s.markUnread(c)
+	s.renew(c, now)
+	c.first = c.next
+	page.reply(w, total, c.next)
 }
 
-// isLast reports whether a page ends its cursor. As in Redis, a full page never does.
-func isLast(page, rest rows, count int) bool { return rest.left == 0 && page.left < count }
+// endsWith reports whether a page ends the cursor. As in Redis, a full page never does.
+func (c *cursor) endsWith(page, rest rows) bool {
+	return c.run == nil && rest.left == 0 && page.left < c.Count
+}
 
 // renew gives a cursor its next ID, and restarts its idle time.
 func (s *Store) renew(c *cursor, now time.Duration) {
 	if c.previous != c.first {
 		delete(s.byID, c.previous)
 	}
+	_, nowMs := s.Now()
 	for c.previous, c.next = c.next, 0; c.next == 0 || s.byID[c.next] != nil; {
-		c.next = (1+s.Rand.Uint64N(idMax/NodeStep-1))*NodeStep + s.Node()
+		c.next = s.serials.next(nowMs)*NodeStep + s.Node()
 	}
 	s.byID[c.next] = c
+	s.restartIdleTime(c, now)
+}
+
+func (s *Store) restartIdleTime(c *cursor, now time.Duration) {
 	if c.until = now + c.IdleMax; c.until < s.due {
 		s.due = c.until
 		s.bell.Ring()
 	}
 }
 
+// remove ends a cursor. It may be called again for the same cursor.
 func (s *Store) remove(c *cursor) {
 	delete(s.byID, c.first)
 	delete(s.byID, c.previous)
 	delete(s.byID, c.next)
+	c.dropView()
+	s.markRead(c)
 	s.bytes -= c.bytes
+	c.bytes, c.first, c.previous, c.next = 0, 0, 0, 0
 }
 
-// Run replies to FT.CURSOR from the cursors of this node.
-func (s *Store) Run(r *Request, now time.Duration, w Writer) {
+// Run replies to FT.CURSOR from the cursors of this node. If a page has to be loaded first, Run writes nothing to w,
+// and calls wait for the receiver of the reply.
+func (s *Store) Run(r *Request, now time.Duration, w Writer, wait func() Waiter) {
 	switch c := s.byID[r.id]; {
 	case r.action == actionCollect:
 		w.Int(int64(s.sweep(now)))
@@ -143,29 +169,50 @@ func (s *Store) Run(r *Request, now time.Duration, w Writer) {
 		w.Err(errRights)
 	case r.Proto != c.owner.Proto:
 		w.Err(errProtocol)
-	case r.id != c.next && (r.id != c.first || r.Connection == "" || r.Connection != c.owner.Connection):
+	case c.endReason != "":
+		w.Err(r.NotFound(c.endReason))
+	case c.fetch != nil, r.id != c.next && (r.id != c.first || r.Connection == "" || r.Connection != c.owner.Connection):
 		w.Err(r.NotFound("each page comes with a new ID, and the page of this ID was already sent"))
 	default:
-		s.read(c, r, now, w)
+		s.read(c, r, now, w, wait)
 	}
 }
 
-func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer) {
+func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer, wait func() Waiter) {
 	if r.count > 0 {
-		c.Count = r.count
+		c.Count = min(r.count, math.MaxInt32)
 	}
+	if s.markRead(c); c.rows.left > 0 || c.run == nil {
+		s.advance(c, r, now)(w)
+		return
+	}
+	if len(s.fetches) == 0 {
+		s.keepAliveAt = now + keepAlivePeriod
+		s.bell.Ring()
+	}
+	c.fetch, c.until = &fetch{Waiter: wait(), cursor: c, request: *r}, turn.Never
+	s.fetches = append(s.fetches, c.fetch)
+	s.startFetches()
+}
+
+// advance takes a page from the rows that the cursor has, and returns the function that writes the reply.
+func (s *Store) advance(c *cursor, r *Request, now time.Duration) (reply func(w Writer)) {
 	page, rest := c.rows.cut(c.Count)
 	switch {
 	case r.IsRemote && len(page.encoded) > remoteBytesMax:
-		w.Err(errRowTooLarge)
-	case isLast(page, rest, c.Count):
+		// The row stays for a read at this node, so its memory counts.
+		if c.heldBytes = max(c.heldBytes, len(page.encoded)); s.charge(c) != "" {
+			s.remove(c)
+			return func(w Writer) { w.Err(errTooLarge) }
+		}
+		return func(w Writer) { w.Err(errRowTooLarge) }
+	case c.endsWith(page, rest):
 		s.remove(c)
-		page.reply(w, page.left, 0)
-	default:
-		c.rows, c.owner.Connection = rest, r.Connection
-		s.renew(c, now)
-		page.reply(w, page.left, c.next)
+		return func(w Writer) { page.reply(w, page.left, 0) }
 	}
+	c.rows, c.owner.Connection = rest, r.Connection
+	s.renew(c, now)
+	return func(w Writer) { page.reply(w, page.left, c.next) }
 }
 
 // sweep removes the cursors that have been idle for too long, and returns their number.
@@ -186,5 +233,11 @@ func (s *Store) turn(now time.Duration) turn.Wake {
 	if now >= s.due {
 		s.sweep(now)
 	}
-	return turn.At(s.due)
+	if len(s.fetches) == 0 {
+		return turn.At(s.due)
+	}
+	if now >= s.keepAliveAt {
+		s.keepAlive(now)
+	}
+	return turn.At(min(s.due, s.keepAliveAt))
 }

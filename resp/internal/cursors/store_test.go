@@ -26,6 +26,7 @@ func newFixture(t *testing.T, proto int, seed uint64) *fixture {
 	f := &fixture{T: t, room: 1 << 30, from: Client{User: "ann", Rights: "~a*", Connection: "1", Proto: proto}}
 	f.store = New(Env{
 		Rand: rand.New(rand.NewPCG(seed, 0)), Node: func() uint64 { return 7 }, Room: func() int { return f.room },
+		Now: func() (time.Duration, int64) { return f.now, f.now.Milliseconds() },
 	}, &f.tasks)
 	return f
 }
@@ -63,9 +64,9 @@ func (f *fixture) open(options string, values ...string) page {
 		all.Array(1)
 		all.BulkString(v)
 	}
-	rows{Collect(&all, bytesMax), len(values)}.reply(&w, len(values), 0)
+	rows{encoded: Collect(&all, bytesMax), left: len(values), width: 1}.reply(&w, len(values), 0)
 	reply := Collect(&w, bytesMax)
-	f.store.Open(reply, true, bytes.Fields([]byte("FT.AGGREGATE i * WITHCURSOR "+options)), f.from, f.now, &w)
+	f.store.Open(reply, bytes.Fields([]byte("FT.AGGREGATE i * WITHCURSOR "+options)), f.from, f.now, &w)
 	clear(reply)
 	return f.parse(&w)
 }
@@ -74,7 +75,8 @@ func (f *fixture) open(options string, values ...string) page {
 func (f *fixture) run(format string, id int64) page {
 	w := wire.NewWriter(nil, f.from.Proto)
 	question := Question(bytes.Fields(fmt.Appendf(nil, "FT.CURSOR "+format, id)), f.from)
-	answer := f.store.Answer(question, f.now)
+	var answer []string
+	f.store.Answer(question, func(sent []string) { answer = sent }, nil)
 	if Relay(answer[:len(answer)-1], &w) || !Relay(answer, &w) {
 		f.Fatal("an answer must be relayed if and only if it is complete")
 	}
@@ -83,7 +85,7 @@ func (f *fixture) run(format string, id int64) page {
 
 func (f *fixture) expect(p page, text string, isOpen bool) int64 {
 	f.Helper()
-	if p.text != text || (p.id != 0) != isOpen || isOpen && (p.id%NodeStep != 7 || p.id >= idMax) {
+	if p.text != text || (p.id != 0) != isOpen || isOpen && (p.id%NodeStep != 7 || p.id >= 1<<31) {
 		f.Fatalf("got %.99q and the cursor %d, want %.99q", p.text, p.id, text)
 	}
 	return p.id
@@ -139,6 +141,21 @@ func TestRetryNeverSkipsAPage(t *testing.T) {
 	f.refuses(restarted.run("READ i %d", first), "Cursor not found")
 }
 
+func TestRestartedNodeIssuesOtherIDs(t *testing.T) {
+	seen, nowMs := map[uint64]bool{}, int64(serialsPerRange-5000)
+	for range 10 {
+		s := serials{lastMs: nowMs}
+		nowMs += 1000
+		for range 1000 {
+			serial := s.next(nowMs)
+			if seen[serial] || serial == 0 {
+				t.Fatalf("the serial %d is 0 or was issued before", serial)
+			}
+			seen[serial] = true
+		}
+	}
+}
+
 func TestCursorBelongsToItsUser(t *testing.T) {
 	f := newFixture(t, 2, 1)
 	id, owner := f.open("COUNT 1", "a", "b").id, f.from
@@ -175,8 +192,10 @@ func TestMemoryIsBounded(t *testing.T) {
 	f := newFixture(t, 2, 1)
 	f.room = 2*cursorBytes + 1000
 	f.refuses(f.open("COUNT 1", "a", strings.Repeat("b", 2*cursorBytes)), "do not fit")
-	id := f.expect(f.open("COUNT 1", "a"), "a", true)
-	f.expect(f.open("COUNT 1", "a"), "a", true)
+	id := f.expect(f.run("READ i %d", f.open("COUNT 1", "a", "b").id), "b", true)
+	abandoned := f.expect(f.open("COUNT 1", "a"), "a", true)
+	f.expect(f.run("READ i %d", f.open("COUNT 1", "a", "b").id), "b", true)
+	f.refuses(f.run("READ i %d", abandoned), "Cursor not found")
 	f.refuses(f.open("COUNT 1", "a"), "used up")
 	f.expect(f.run("DEL i %d", id), "OK", false)
 	f.expect(f.open("COUNT 1", "a"), "a", true)

@@ -19,6 +19,7 @@ var _ = core.RegisterQuery("ft.aggregate", -3, errBelowLevel, cmdAggregate)
 const compiledBytesPerStep = 4
 
 func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
+	page, wantsPage := c.Reply.(pageReply)
 	var o options
 	if v.Failed(o.parse(c)) {
 		return false
@@ -31,9 +32,15 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	if q == nil || v.Failed(q.Work(o.steps.Bytes()/compiledBytesPerStep)) {
 		return false
 	}
-	input := aggregate.Input{Definition: v.Definition, Dialect: request.Dialect, Request: request}
-	pipeline, err := o.steps.Compile(input)
+	pipeline, err := o.steps.Compile(aggregate.Input{
+		Definition: v.Definition, Dialect: request.Dialect, Request: request,
+		HidesScore: o.form.WithScores && !o.addsScores, Form: o.form,
+	})
 	if v.Failed(err) {
+		return false
+	}
+	if wantsPage && o.withCursor {
+		v.Failed(o.fill(page, c, q, request, pipeline))
 		return false
 	}
 	var state progress

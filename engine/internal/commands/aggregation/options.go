@@ -17,6 +17,8 @@ type options struct {
 	steps      aggregate.Steps
 	withCursor bool
 	withCount  bool
+	addsScores bool
+	form       aggregate.Form
 }
 
 func (o *options) parse(c *core.Call) error {
@@ -24,6 +26,9 @@ func (o *options) parse(c *core.Call) error {
 	o.query = append(o.query, args[0])
 	for at := 1; at < len(args); {
 		used, err := o.steps.Parse(args[at:])
+		if used == 0 && err == nil && c.Level() >= 6 {
+			used = o.parseForm(args[at])
+		}
 		if used == 0 && err == nil {
 			used, err = o.parseOption(args, at)
 		}
@@ -37,6 +42,19 @@ func (o *options) parse(c *core.Call) error {
 }
 
 func keyword(arg []byte) string { return strings.ToUpper(string(arg[:min(len(arg), 32)])) }
+
+// parseForm reads an option that changes the form of the rows. It returns 0 for any other argument.
+func (o *options) parseForm(arg []byte) (used int) {
+	switch keyword(arg) {
+	case "WITHSCORES":
+		o.query, o.form.WithScores = append(o.query, arg), true
+	case "NOCONTENT":
+		o.form.NoContent = true
+	default:
+		return 0
+	}
+	return 1
+}
 
 // parseOption reads an option that is no step. The parser of FT.SEARCH checks the arguments of the shared options.
 func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
@@ -62,7 +80,7 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 			}
 		}
 	case "ADDSCORES":
-		o.query = append(o.query, []byte("WITHSCORES"))
+		o.query, o.addsScores = append(o.query, []byte("WITHSCORES")), true
 		return 1, nil
 	case "WITHCURSOR":
 		o.withCursor = true
@@ -77,7 +95,7 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	return used, nil
 }
 
-// parseCursor only checks WITHCURSOR [COUNT n] [MAXIDLE ms], because the session makes the pages.
+// parseCursor only checks WITHCURSOR [COUNT n] [MAXIDLE ms], because the session chooses the size of the pages.
 func parseCursor(args [][]byte) (used int, err error) {
 	for used = 1; used < len(args); used += 2 {
 		option := keyword(args[used])

@@ -15,6 +15,7 @@ type fusion struct {
 	window      int
 	constant    float64 // of RRF
 	alpha, beta float64 // of LINEAR
+	invertsIP   bool    // below feature level 6, the score of an IP field grows with the distance
 }
 
 // A ranking is the best hits of a subquery, the best first. The Score of a hit of VSIM is its negated distance.
@@ -44,12 +45,13 @@ func within(hits []search.Hit, radius float64) ranking {
 	return slices.DeleteFunc(hits, func(h search.Hit) bool { return -h.Score > radius })
 }
 
-// similarity turns a distance into a score, by Redis' formulas. For IP, Redis' score grows with the distance.
-func similarity(metric string, distance float64) float64 {
-	switch metric {
-	case "L2":
+// similarity turns a distance into a score that is higher for a nearer vector. For COSINE and IP, 1 - distance is the
+// cosine or the inner product.
+func (f *fusion) similarity(metric string, distance float64) float64 {
+	switch {
+	case metric == "L2":
 		return 1 / (1 + distance)
-	case "IP":
+	case metric == "IP" && f.invertsIP:
 		return (1 + distance) / 2
 	}
 	return (1 + (1 - distance)) / 2
@@ -81,7 +83,7 @@ func (f *fusion) fuse(text, nearest ranking, metric string, work func(steps int)
 		if !isInBoth {
 			place, all = len(all), append(all, candidate{key: hit.Key, part: hit.Part})
 		}
-		score := similarity(metric, -hit.Score)
+		score := f.similarity(metric, -hit.Score)
 		all[place].vector = expression.NumberOf(score)
 		all[place].fused += f.term(rank, f.beta, score)
 		if err := work(1); err != nil {

@@ -1,0 +1,162 @@
+package aggregate
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+)
+
+// Cursor is a position in the result of a pipeline. The zero value is the position before the first row.
+//
+// A Cursor keeps only a window of the next rows, and scans the source again when the window is used up. The first
+// window is one page, so the first page costs as much as a LIMIT. Later windows grow with the number of rows that were
+// read, so a long export needs few scans, and a cursor that is abandoned early holds little memory.
+//
+// If each row follows from one document, the window has references (window.go), and a page loads only its own
+// documents. Otherwise, as after GROUPBY, the whole pipeline runs for each window, and the window has finished rows.
+type Cursor struct {
+	isStarted bool
+	at, end   int // the numbers of the next row and of the row after the last one
+	total     int
+
+	references []*Row
+	previous   *Row // the reference of the row before at
+	finished   []Output
+	bytes      int // of the window
+}
+
+// Page is a request for the next rows of a Cursor. All pages must have equal pipelines and the same documents.
+type Page struct {
+	Pipeline *Pipeline
+	Source   Source
+	Count    int // of rows
+	Room     int // in bytes, for a new window. A window has at least one row.
+	// Scan adds all documents to a run. Their keys must stay valid as long as the Cursor.
+	Scan func(run *Run) error
+	// Emit takes a row, which is valid during the call. If Emit returns false, the next page begins with that row.
+	Emit func(row Output) (fits bool)
+}
+
+// windowGrowth is the ratio of a new window to the rows before it.
+const windowGrowth = 32
+
+var errRowsGone = errors.New("The cursor cannot find its remaining rows")
+
+// IsExhausted reports whether no row is left.
+func (c *Cursor) IsExhausted() bool { return c.isStarted && c.at >= c.end }
+
+// Total is Result.Total, except that a FILTER behind SORTBY or LIMIT may not have seen the rows of later pages yet.
+func (c *Cursor) Total() int { return c.total }
+
+// Bytes returns the memory that the Cursor holds.
+func (c *Cursor) Bytes() int { return c.bytes }
+
+// Read emits the rows of a page. After an error, the Cursor cannot be used.
+func (c *Cursor) Read(page Page) error {
+	p := page.Pipeline
+	if len(p.stages) == 2 && !p.isGrouped && !p.stages[1].normalizes && !p.onlyCounts {
+		return c.readReferences(page)
+	}
+	return c.readFinished(page)
+}
+
+func (c *Cursor) readReferences(page Page) error {
+	run, offset := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting.offset
+	for page.Count > 0 && !c.IsExhausted() && run.spend(unitsPerStep) {
+		if len(c.references) == 0 {
+			if err := c.findReferences(page); err != nil {
+				return err
+			}
+			continue
+		}
+		if c.at >= offset {
+			switch out, passes, err := run.resolve(c.references[0]); {
+			case err != nil:
+				return err
+			case !passes:
+				c.total--
+			case !page.Emit(out):
+				return nil
+			default:
+				page.Count--
+			}
+		}
+		c.previous, c.references = c.references[0], c.references[1:]
+		c.at++
+	}
+	if len(c.references) == 0 && c.previous != nil {
+		c.references, c.bytes = nil, c.previous.size()
+	}
+	return run.err
+}
+
+// findReferences fills the window with the references that follow c.previous.
+func (c *Cursor) findReferences(page Page) error {
+	run, order := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting
+	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
+	w := newWindow(run, c.previous, max(min(wanted, order.offset+order.count-c.at), 1), page.Room)
+	c.references, run.collector = nil, w
+	if err := page.Scan(run); err != nil || run.failure != nil {
+		return cmp.Or(err, run.failure)
+	}
+	c.references = w.rows()
+	if c.bytes = w.bytes; !c.isStarted {
+		c.isStarted, c.total, c.end = true, run.passed, min(run.passed, order.offset+order.count)
+		if order.setsTotal {
+			c.total = c.end
+		}
+	}
+	if run.err == nil && len(c.references) == 0 && !c.IsExhausted() { // Rows must never be left out silently.
+		return errRowsGone
+	}
+	return run.err
+}
+
+func (c *Cursor) readFinished(page Page) error {
+	for page.Count > 0 && !c.IsExhausted() {
+		if len(c.finished) == 0 {
+			if err := c.findFinished(page); err != nil {
+				return err
+			}
+			continue
+		}
+		if !page.Emit(c.finished[0]) {
+			break
+		}
+		c.bytes -= c.finished[0].size()
+		c.finished[0] = Output{}
+		c.finished, c.at, page.Count = c.finished[1:], c.at+1, page.Count-1
+	}
+	return nil
+}
+
+// findFinished runs the whole pipeline, and fills the window with the rows from c.at on.
+func (c *Cursor) findFinished(page Page) error {
+	run := page.Pipeline.Start(page.Source)
+	if err := page.Scan(run); err != nil {
+		return err
+	}
+	result, err := run.Finish()
+	if err != nil {
+		return err
+	}
+	if c.isStarted && len(result.Rows) != c.end {
+		return errRowsGone
+	}
+	c.isStarted, c.total, c.end = true, int(result.Total), len(result.Rows)
+	rows, n := result.Rows[c.at:], 0
+	for ; n < min(len(rows), max(page.Count, windowGrowth*c.at)) && (n == 0 || c.bytes < page.Room); n++ {
+		c.bytes += rows[n].size()
+	}
+	c.finished = slices.Clone(rows[:n])
+	return nil
+}
+
+func (out *Output) size() int {
+	const nameOverhead = 16
+	size := rowOverhead
+	for i := range out.Pairs {
+		size += nameOverhead + len(out.Pairs[i].Name) + out.Pairs[i].Value.Size()
+	}
+	return size
+}

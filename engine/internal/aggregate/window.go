@@ -1,0 +1,78 @@
+package aggregate
+
+import "cmp"
+
+// window takes the place of the first sorter for a Cursor. It keeps references to the first rows behind a position, up
+// to a number of rows and a number of bytes. A reference is a Row with only the given values, which the document does
+// not have, followed by the sort keys.
+type window struct {
+	sorter
+	slots       []int // in the row, for each value of its reference
+	after       *Row  // nil: the window begins with the first row
+	bytes, room int
+	scratch     Row
+}
+
+func newWindow(r *Run, after *Row, count, room int) *window {
+	w := &window{sorter: sorter{sorting: &sorting{count: count}, meter: &r.meter}, after: after, room: room}
+	for slot := range r.p.input.Given {
+		w.slots = append(w.slots, slot)
+	}
+	for _, key := range r.p.stages[0].sorting.keys {
+		w.keys, w.slots = append(w.keys, sortKey{len(w.slots), key.descending}), append(w.slots, key.slot)
+	}
+	return w
+}
+
+func (w *window) add(row *Row) {
+	ref := &w.scratch
+	ref.Key, ref.Rank, ref.part, ref.Values = row.Key, row.Rank, row.part, ref.Values[:0]
+	for _, slot := range w.slots {
+		ref.Values = append(ref.Values, row.Values[slot])
+	}
+	if w.last != nil && w.compare(ref, w.last) > 0 || w.after != nil && w.compare(ref, w.after) <= 0 {
+		return
+	}
+	size := ref.size()
+	w.spend(unitsPerStep + size/unitBytes)
+	if w.kept, w.bytes = append(w.kept, ref.clone()), w.bytes+size; len(w.kept) >= 2*w.count || w.bytes > w.room {
+		w.shrink(w.room * 2 / 3)
+	}
+}
+
+// shrink sorts the references, and drops the last ones until the others fit.
+func (w *window) shrink(room int) {
+	w.sort(w.kept)
+	for n := len(w.kept) - 1; n > 0 && (n >= w.count || w.bytes > room); n-- {
+		w.bytes -= w.kept[n].size()
+		w.kept[n] = nil
+		// The window must have no gap, so no row behind a dropped row may enter it later.
+		w.kept, w.last = w.kept[:n], w.kept[n-1]
+	}
+}
+
+func (w *window) rows() []*Row {
+	w.shrink(w.room)
+	return w.kept
+}
+
+// resolve loads the document of a reference, and evaluates the expressions of all stages for it.
+func (r *Run) resolve(ref *Row) (out Output, passes bool, err error) {
+	row := &r.scratch
+	clear(row.Values)
+	copy(row.Values, ref.Values[:len(r.p.input.Given)])
+	row.Key, row.part, r.held = ref.Key, ref.part, 0
+	r.spend(len(r.p.fields) + unitsPerStep*len(r.p.output))
+	for _, when := range []need{early, late} {
+		if err := r.loadOwned(row, when); err != nil {
+			return out, false, err
+		}
+	}
+	for _, s := range r.p.stages {
+		if passes, err := r.evaluate(s, row); !passes {
+			return out, false, cmp.Or(r.err, err)
+		}
+	}
+	out = r.outputOf(row)
+	return out, true, r.err
+}

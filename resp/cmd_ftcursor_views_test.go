@@ -1,0 +1,136 @@
+package resp
+
+import (
+	"bufio"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// cursorClient reads cursors over 3,000 documents, which are too many for the event loop.
+type cursorClient struct {
+	*testConn
+	jobs *backgrounds
+}
+
+func newCursorClient(h *harness) cursorClient {
+	c := cursorClient{h.dial(), &backgrounds{}}
+	h.srv.background = func(work, done func()) { *c.jobs = append(*c.jobs, func() { work(); done() }) }
+	c.ask("FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
+	c.expect("$-1\r\n", "EVAL", `for i = 1, 3000 do
+		redis.call('HSET', 'd:' .. i, 'n', i * 7 % 1000, 't', ('fox '):rep(i % 5) .. 'den', 'v', 10 + i % 90) end`, "0")
+	for h.srv.engine().Maintain(16) {
+	}
+	return c
+}
+
+func (c cursorClient) ask(words ...any) wire.Value {
+	c.send(strings.Split(strings.TrimSpace(fmt.Sprintln(words...)), " ")...) // A tab does not end an argument.
+	c.jobs.runAll(c.h, c.testConn)
+	v, err := wire.ReadReply(bufio.NewReader(strings.NewReader(c.got())), 0)
+	if err != nil {
+		c.h.t.Fatal(words, err)
+	}
+	return v
+}
+
+func (c cursorClient) rowsOf(result wire.Value) []wire.Value {
+	if c.out.Proto() == 3 {
+		return result.Elems[5].Elems
+	}
+	return result.Elems[1:]
+}
+
+// readAll returns the rows of a page and of all later pages.
+func (c cursorClient) readAll(page wire.Value) (rows []wire.Value) {
+	for ; len(page.Elems) == 2; page = c.ask("FT.CURSOR READ i", page.Elems[1].Int, "COUNT 700") {
+		if rows = append(rows, c.rowsOf(page.Elems[0])...); page.Elems[1].Int == 0 {
+			return rows
+		}
+	}
+	c.h.t.Fatalf("after %d rows: %s", len(rows), page.Str)
+	return nil
+}
+
+func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
+	c := newCursorClient(newHarness(t))
+	c.h.srv.cursors.Room = func() int { return 1 << 20 } // so that a window cannot hold all rows
+	for i, query := range []string{
+		"* LOAD *",
+		"* LOAD 1 __key SORTBY 4 @t DESC @n ASC LIMIT 0 5000",
+		"* LOAD 1 __key SORTBY 2 @n DESC LIMIT 2500 333",
+		"* LOAD 2 __key n APPLY @n*2 AS m FILTER @m>500",
+		"* LOAD 2 __key t SORTBY 1 @n MAX 2000 FILTER @n>400 APPLY upper(@t) AS u",
+		"* GROUPBY 1 @n REDUCE COUNT 0 AS c",
+		"fox WITHSCORES LOAD 1 __key",
+		"fox WITHSCORES NOCONTENT ADDSCORES SORTBY 1 @__score MAX 900",
+		"@n:[1\t2] WITHSCORES LOAD 1 __key DIALECT 2",
+		"fox ADDSCORES SCORER BM25STD.NORM LOAD 1 __key",
+		"*=>[KNN\t900\t@v\t$q] LOAD 1 __key PARAMS 2 q 55 DIALECT 2",
+		"* LIMIT 0 0",
+		"* LIMIT 4000 1",
+	} {
+		c.ask("HELLO", 2+i%2)
+		whole := c.ask("FT.AGGREGATE i", query)
+		if len(whole.Elems) == 0 {
+			t.Fatal(query, whole.Str)
+		}
+		got, want := c.readAll(c.ask("FT.AGGREGATE i", query, "WITHCURSOR COUNT 3")), c.rowsOf(whole)
+		if len(got) != len(want) || len(got) > 0 && !reflect.DeepEqual(got, want) || c.h.srv.cursors.Bytes() != 0 {
+			t.Errorf("%s: %d rows differ from %d, or the cursor still holds memory", query, len(got), len(want))
+		}
+	}
+	if rows := c.rowsOf(c.ask("FT.AGGREGATE i * LOAD 1 WITHCURSOR")); len(rows) != 3000 {
+		t.Errorf("with a field named WITHCURSOR, the reply has %d rows", len(rows))
+	}
+}
+
+func TestCursorKeepsAViewInsteadOfRows(t *testing.T) {
+	c := newCursorClient(newHarness(t))
+	want := c.rowsOf(c.ask("FT.AGGREGATE i * LOAD *"))
+	c.ask("FT.AGGREGATE i * WITHCURSOR COUNT 3")
+	withoutFields := c.h.srv.cursors.Bytes()
+	first := c.ask("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 3")
+	if more := c.h.srv.cursors.Bytes() - 2*withoutFields; more > 100 || first.Elems[0].Elems[0].Int != 3000 {
+		t.Errorf("the fields take %d bytes, and the total is %d", more, first.Elems[0].Elems[0].Int)
+	}
+	expectPart(t, c.do("FT.INFO", "i"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:2\r\n")
+	c.ask("FT.CREATE other PREFIX 1 e: SCHEMA n NUMERIC")
+	expectPart(t, c.do("FT.INFO", "other"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:0\r\n")
+	for _, write := range []string{"HSET d:500 n 1 t x", "DEL d:600", "HSET d:7a n 1", "FT.DROPINDEX i", "FLUSHALL"} {
+		for c.ask(write); c.h.srv.engine().Maintain(16); {
+		}
+	}
+	if !reflect.DeepEqual(c.readAll(first), want) {
+		t.Error("later writes have changed the pages")
+	}
+}
+
+func TestCursorWhileItsPageIsLoaded(t *testing.T) {
+	l := newLinked(t, 2)
+	c, far := newCursorClient(l.nodes[0]), l.nodes[1].dial()
+	id := fmt.Sprint(c.ask(openCursor).Elems[1].Int)
+	l.expect(far, "", "FT.CURSOR", "READ", "i", id)
+	expectPart(t, c.do("FT.CURSOR", "READ", "i", id), "already sent")
+	for range 3 { // The other node keeps waiting for a slow page.
+		c.h.now.Mono += cursorWait / 2
+		far.h.now.Mono += cursorWait / 2
+		far.h.rest(far)
+		c.h.rest(c.testConn)
+		l.deliver()
+	}
+	c.jobs.runAll(c.h)
+	l.deliver()
+	id = pageOf(t, far.got(), "d:10\r\n")
+
+	l.expect(far, "", "FT.CURSOR", "READ", "i", id)
+	c.expect("+OK\r\n", "FT.CURSOR", "DEL", "i", id)
+	c.jobs.runAll(c.h)
+	l.deliver()
+	if expectPart(t, far.got(), "-Cursor not found"); c.h.srv.cursors.Bytes() != 0 {
+		t.Errorf("the deleted cursor holds %d bytes", c.h.srv.cursors.Bytes())
+	}
+}
