@@ -63,10 +63,13 @@ func (r *Run) resolve(ref *Row) (out Output, passes bool, err error) {
 	copy(row.Values, ref.Values[:len(r.p.input.Given)])
 	row.Key, row.part, r.held = ref.Key, ref.part, 0
 	r.spend(len(r.p.fields) + unitsPerStep*len(r.p.output))
-	for _, when := range []need{early, late} {
-		if err := r.loadOwned(row, when); err != nil {
-			return out, false, err
-		}
+	if err := r.loadOwned(row, early); err != nil {
+		return out, false, err
+	}
+	// The late fields need no copy, because the row is written before the loader is used again.
+	r.taken = 0
+	if err := r.loader.load(r.p.fields, late, row, nil); err != nil {
+		return out, false, cmp.Or(r.err, err)
 	}
 	for _, s := range r.p.stages {
 		if passes, err := r.evaluate(s, row); !passes {

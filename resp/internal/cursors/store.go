@@ -80,7 +80,8 @@ type cursor struct {
 // New returns a Store that removes idle cursors as one of tasks.
 func New(env Env, tasks *turn.List) *Store {
 	_, nowMs := env.Now()
-	s := &Store{Env: env, serials: serials{lastMs: nowMs, random: env.Rand}, byID: map[uint64]*cursor{}, due: turn.Never}
+	s := &Store{Env: env, byID: map[uint64]*cursor{}, due: turn.Never}
+	s.serials = serials{lastMs: nowMs, random: env.Rand}
 	s.bell = tasks.AddIdle(s.turn)
 	return s
 }
@@ -171,7 +172,8 @@ func (s *Store) Run(r *Request, now time.Duration, w Writer, wait func() Waiter)
 		w.Err(errProtocol)
 	case c.endReason != "":
 		w.Err(r.NotFound(c.endReason))
-	case c.fetch != nil, r.id != c.next && (r.id != c.first || r.Connection == "" || r.Connection != c.owner.Connection):
+	case c.fetch != nil,
+		r.id != c.next && (r.id != c.first || r.Connection == "" || r.Connection != c.owner.Connection):
 		w.Err(r.NotFound("each page comes with a new ID, and the page of this ID was already sent"))
 	default:
 		s.read(c, r, now, w, wait)
