@@ -79,6 +79,12 @@ func (n *network) areGood(p *proc, others ...*proc) bool {
 	})
 }
 
+// isUsable reports whether the only fault between two machines is a delay that still allows normal service.
+func (n *network) isUsable(p, o *proc) bool {
+	out, in := n.path(p, o), n.path(o, p)
+	return out.stalls+in.stalls == 0 && out.bytesPerS+in.bytesPerS == 0 && out.slow+in.slow <= 60*time.Millisecond
+}
+
 func (n *network) delay(from, to *proc) time.Duration {
 	d := n.w.cfg.netDelay
 	d += time.Duration(n.rand.Int64N(int64(d)))

@@ -116,11 +116,14 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 		if !slices.Contains(q.rest, l) || w.net.areGood(l, q.healed...) {
 			continue
 		}
+		// A slight delay is no reason for a handover, so such a path counts as good beside a path that is worse.
+		isWorse := func(p *proc) bool { return !w.net.isUsable(l, p) }
+		hasWorse := slices.ContainsFunc(q.healed, isWorse)
 		good, isSlow, hasSuccessor := 0, false, false
 		for _, p := range w.load.procs() {
 			isHealed := slices.Contains(q.healed, p)
 			isSlow = isSlow || isHealed && (w.net.path(l, p).isSlow() || w.net.path(p, l).isSlow())
-			if slices.Contains(voters, p.stats.Number) && w.net.areGood(l, p) {
+			if slices.Contains(voters, p.stats.Number) && (w.net.areGood(l, p) || hasWorse && !isWorse(p)) {
 				good++
 				hasSuccessor = hasSuccessor || isHealed && w.net.areGood(p, w.load.procs()...)
 			}

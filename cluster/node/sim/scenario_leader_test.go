@@ -88,3 +88,20 @@ func TestSlowLeaderTriesAnotherSuccessorAfterARefusal(t *testing.T) {
 		})
 	}
 }
+
+// The leader has a narrow link to one voter, and a slight delay to another voter. The leader still belongs to a healthy
+// quorum, so the liveness phase must demand service from that quorum, and not from the voter behind the narrow link.
+func TestLeaderWithOneNarrowAndOneDelayedLinkServesItsQuorum(t *testing.T) {
+	play(t, layout{mode: EverySec, nodes: 5}, func(s scenario) {
+		leader, followers := s.leader(1), s.nodesOf(1, "follower")
+		followers[0].crash(false)
+		narrow := s.net.path(leader, followers[1])
+		narrow.bytesPerS, narrow.segments = 8<<10, true
+		s.net.path(leader, followers[2]).slow = 48 * time.Millisecond
+		q := quorum{w: s.world, healed: followers[1:], rest: []*proc{leader, followers[0]}}
+		if len(q.rightfulLeaders()) == 0 {
+			s.failf("the liveness phase does not accept the leader")
+		}
+		s.requireService(leader, followers[2], followers[3])
+	})
+}

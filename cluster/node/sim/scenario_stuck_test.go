@@ -123,7 +123,11 @@ func TestFollowerCatchesUpWhenOneMessageOutlastsThePingTimeout(t *testing.T) {
 		leader, follower, _ := s.voters(1)
 		s.faults.slowLinks(follower, 0, 8<<10)
 		s.connect(leader).expect(history.OK, "SET", "key", strings.Repeat("x", 100<<10))
+		s.runFor(lookEvery) // The leader's status now includes the write.
 		want := leader.of(1).Applied
+		if follower.of(1).Applied >= want {
+			s.failf("the follower is not behind: nothing was tested")
+		}
 		s.until("the follower has the write", time.Minute, func() bool { return follower.of(1).Applied >= want })
 	})
 }
