@@ -36,12 +36,13 @@ func (g *group) resetTimeout() {
 
 func (g *group) tick() {
 	if g.isLeader() {
+		patience{g}.excuseSilentVoters()
 		g.rn.Tick()
 		g.refresh()
 		return
 	}
 	g.elapsed++
-	silence := g.elapsed - g.busyTicks()
+	silence := g.elapsed - max(g.busyTicks(), patience{g}.extraTicks())
 	if g.lead != raft.None && silence >= g.n.cfg.ElectionTicks {
 		g.forgetLeader()
 	}

@@ -6,10 +6,7 @@ import (
 	"runtime"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-
-	pb "go.etcd.io/raft/v3/raftpb"
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 )
 
 // bigMessage is a message that goes in pieces. It refers to the data of the
@@ -32,9 +29,6 @@ func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
 
 const pieceHeaderSize = 1 + 4
 
-// lentMin is the size from which a span is sent from its own memory.
-const lentMin = 32 << 10
-
 // appendPiece appends the frame of the next piece. If the frame ends with a large span, that part is returned as lent
 // instead.
 func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
@@ -42,7 +36,7 @@ func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 	b = append(beginFrame(b, fPiece), byte(m.t), 0, 0, 0, 0)
 	for room := pieceBytes; room > 0 && len(m.spans) > 0 && lent == nil; {
 		k := min(room, len(m.spans[0]))
-		if k >= lentMin {
+		if k >= raftwire.LentMin {
 			lent = m.spans[0][:k]
 		} else {
 			b = append(b, m.spans[0][:k]...)
@@ -72,50 +66,4 @@ func sumUncached(sum uint32, data []byte) uint32 {
 		sum = crc32.Update(sum, crcTable, block)
 	}
 	return sum
-}
-
-// Fields of raft's messages, by their numbers in raft.proto.
-const (
-	messageEntries = 7
-	entryData      = 4
-)
-
-// raftSpans encodes a message with entries for a group. The entries come last,
-// which protobuf allows; only their data is not copied.
-func raftSpans(group uint32, m *pb.Message) ([][]byte, error) {
-	entries := m.Entries
-	m.Entries = nil
-	b, err := proto.MarshalOptions{}.MarshalAppend(binary.LittleEndian.AppendUint32(nil, group), m)
-	m.Entries = entries
-	if err != nil {
-		return nil, err
-	}
-	var spans [][]byte
-	var header []byte
-	for _, e := range entries {
-		// e itself may be read by another goroutine, which writes it to the log.
-		header, err = proto.MarshalOptions{}.MarshalAppend(header[:0],
-			&pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type})
-		if err != nil {
-			return nil, err
-		}
-		data := e.GetData()
-		if data != nil {
-			header = protowire.AppendTag(header, entryData, protowire.BytesType)
-			header = protowire.AppendVarint(header, uint64(len(data)))
-		}
-		b = protowire.AppendTag(b, messageEntries, protowire.BytesType)
-		b = protowire.AppendVarint(b, uint64(len(header)+len(data)))
-		b = append(b, header...)
-		if len(data) < lentMin {
-			b = append(b, data...)
-			continue
-		}
-		spans = append(spans, b, data)
-		b = nil
-	}
-	if len(b) > 0 {
-		spans = append(spans, b)
-	}
-	return spans, nil
 }

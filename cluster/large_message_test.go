@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 )
 
 // A message in pieces is what came in, whatever its entries hold.
@@ -29,7 +31,7 @@ func TestBigMessages(t *testing.T) {
 			m.Entries = append(m.Entries, e)
 		}
 		want := proto.Clone(m)
-		spans, err := raftSpans(5, m)
+		spans, err := raftwire.Spans(5, m)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -89,7 +89,8 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 	}
 	c := ls.contest(g.id)
 	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
-	if own.handicaps == 0 && len(c.candidates) == 0 {
+	// While long turns are expected, late replies say nothing about fitness, so only urgent handicaps count.
+	if own.handicaps == 0 && len(c.candidates) == 0 || ls.proc.extraTimeout > 0 && own.handicaps < losesVote {
 		return false
 	}
 	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ls.peers.active(to) {

@@ -4,6 +4,8 @@ import "time"
 
 // process is one life of a node: its time, what is left for the next turn, and why it ends.
 type process struct {
+	extraTimeout time.Duration // replicas.extraTimeout at the last tick
+
 	incarnation uint64 // names this process
 
 	now                Instant // of the present turn

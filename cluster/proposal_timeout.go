@@ -8,7 +8,7 @@ const holdMaxFactor = 4
 
 // expire gives up proposals that have waited too long.
 func (g *group) expire() {
-	hold := time.Duration(g.n.cfg.HoldMs) * time.Millisecond
+	hold := time.Duration(g.n.cfg.HoldMs)*time.Millisecond + g.n.proc.extraTimeout
 	if g.n.writer.awaitsDisks(g) {
 		g.progressAt = g.n.proc.now.Mono // no other node would answer sooner
 	}

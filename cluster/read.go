@@ -193,7 +193,7 @@ func (g *group) finishReads() bool {
 
 // expireReads fails the reads of the rounds that have not finished in time.
 func (g *group) expireReads() {
-	now, hold, n := g.n.proc.now.Mono, time.Duration(g.n.cfg.HoldMs)*time.Millisecond, 0
+	now, hold, n := g.n.proc.now.Mono, time.Duration(g.n.cfg.HoldMs)*time.Millisecond+g.n.proc.extraTimeout, 0
 	if g.inFlight > 0 && g.n.writer.awaitsDisks(g) {
 		g.awaitedDisksAt = now // as for proposals: no other node would answer sooner
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
@@ -93,8 +93,8 @@ func unmarshalRaft(b []byte, m *pb.Message, o *offer) error {
 	if len(b) < sharedMin {
 		return proto.Unmarshal(b, m)
 	}
-	head, entry := lastField(b, messageEntries)
-	entryHead, data := lastField(entry, entryData)
+	head, entry := raftwire.LastField(b, raftwire.MessageEntries)
+	entryHead, data := raftwire.LastField(entry, raftwire.EntryData)
 	if o.take(len(data)) == nil {
 		return proto.Unmarshal(b, m)
 	}
@@ -102,22 +102,4 @@ func unmarshalRaft(b []byte, m *pb.Message, o *offer) error {
 	err := errors.Join(proto.Unmarshal(head, m), proto.Unmarshal(entryHead, e))
 	e.Data, m.Entries = data, []*pb.Entry{e}
 	return err
-}
-
-// lastField returns the bytes of the field with this number, and the fields before it. Both are nil unless the field
-// occurs once, at the end of b.
-func lastField(b []byte, number protowire.Number) (before, field []byte) {
-	for at := 0; at < len(b); {
-		n, t, size := protowire.ConsumeField(b[at:])
-		if size < 0 || n == number && (t != protowire.BytesType || at+size != len(b)) {
-			break
-		}
-		if n == number {
-			_, _, tagSize := protowire.ConsumeTag(b[at:])
-			field, _ = protowire.ConsumeBytes(b[at+tagSize:])
-			return b[:at], field[:len(field):len(field)]
-		}
-		at += size
-	}
-	return nil, nil
 }

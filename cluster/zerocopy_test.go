@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -88,7 +89,7 @@ func TestOnlyALoneEntryKeepsItsMessage(t *testing.T) {
 			data := bytes.Repeat([]byte{'v'}, size)
 			sent.Entries = append(sent.Entries, wal.NewEntry(3, uint64(8+i), pb.EntryNormal, data))
 		}
-		spans, err := raftSpans(1, sent)
+		spans, err := raftwire.Spans(1, sent)
 		if err != nil {
 			t.Fatal(err)
 		}

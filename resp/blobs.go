@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -21,7 +22,8 @@ type blobSource interface {
 
 // beginBlob gives the incoming argument a Blob, if it is large and the limits allow that. Otherwise the input buffer
 // grows with the bytes that arrive.
-func beginBlob(c *Conn) {
+func (a *upload) beginBlob() {
+	c := a.conn
 	size, arrived := c.in.Incoming()
 	if size < wire.BlobMin {
 		return
@@ -32,8 +34,7 @@ func beginBlob(c *Conn) {
 			return
 		}
 	}
-	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() ||
-		!c.srv.writes.uploads.admits(c, size) {
+	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() {
 		return
 	}
 	earlier := 0
@@ -55,7 +56,7 @@ func (l *clients) reserveMax() int64 {
 // keepArgs returns arguments that stay valid while the connection waits for their command. Those in Blobs or in a large
 // input buffer are not copied, because package wire never overwrites a buffer of that size.
 func keepArgs(in *wire.Input, args [][]byte) [][]byte {
-	if in.FrameBufferSize() < growInBackgroundMin {
+	if in.FrameBufferSize() < growInBackgroundMin || len(args) > input.ManyArgs {
 		return in.Keep(args)
 	}
 	return slices.Clone(args)

@@ -1,16 +1,17 @@
 package resp
 
-import "github.com/laurocaetano/foxtail/engine"
+import (
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/input"
+)
 
 // Under a memory limit, a request or a transaction that is larger than the limit's ceiling is refused as soon as its
 // size is known, because buffering it would take the node far above the limit. The connection stays open.
 
-const errOversized engine.Error = "OOM command not allowed: the request or transaction is too large for 'maxmemory'."
+const errOversized engine.Error = input.ErrOversized
 
 const (
-	// argBookkeeping is the memory that an argument takes besides its bytes, on its way from the parser to the engine.
-	argBookkeeping = 64
-	// stepBookkeeping is the same for a command of a transaction.
+	// stepBookkeeping is the memory that a command of a transaction takes besides its arguments.
 	stepBookkeeping = 128
 	// discardedSizeMin is the size up to which a request is always parsed, so that EXEC and DISCARD can end a
 	// transaction that has left no room.
@@ -34,10 +35,12 @@ func discardOversized(c *Conn) bool {
 		room -= c.multi.memory()
 	}
 	bytes, args := c.in.Announced()
-	if int64(bytes)+int64(args)*argBookkeeping <= int64(max(room, discardedSizeMin)) {
+	if int64(bytes)+int64(args)*input.ArgBytes <= int64(max(room, discardedSizeMin)) {
 		return false
 	}
-	c.in.Discard()
+	if c.in.Discard(); c.held.upload != nil {
+		c.held.upload.parsed()
+	}
 	if c.multi != nil {
 		c.multi.dropQueue()
 	}

@@ -9,6 +9,8 @@ type heldRequest struct {
 	size  int // the memory of args
 	place flow.Place
 	then  func() // takes the place of args for an HTTP request, which its front still has
+
+	upload *upload // the large request of the connection, whether it is held or not; may be nil
 }
 
 // hold keeps a request until its wait is over and all earlier requests have their replies. cmd and args are nil for

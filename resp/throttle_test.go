@@ -97,33 +97,6 @@ func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 	}
 }
 
-func TestUploadsTakeTurns(t *testing.T) {
-	const size = 17 << 20 // two exceed the free memory
-	h := newHarness(t, "--maxmemory", "1mb")
-	first, second, third := h.dial(), h.dial(), h.dial()
-	value := strings.Repeat("x", size)
-	var ends [][]byte
-	for _, c := range []*testConn{first, second, third} {
-		c.send("ECHO", value)
-		c.sock.in, ends = c.sock.in[:1<<20], append(ends, c.sock.in[1<<20:])
-		runTurns(h, c)
-	}
-	check := func(when string, want ...bool) {
-		t.Helper()
-		runTurns(h, first, second, third)
-		for i, c := range []*testConn{first, second, third} {
-			if has := c.in.BufferSize() >= size; has != want[i] {
-				t.Fatalf("%s, client %d has an input of %d bytes", when, i, c.in.BufferSize())
-			}
-		}
-	}
-	check("at first", true, false, false)
-	first.sock.in = ends[0]
-	check("after the first request", false, true, false)
-	h.now.Mono += 2 * uploadSilenceMax
-	check("after the second client was silent", false, true, true)
-}
-
 // An idle connection must not keep the value of its last write alive.
 func TestAnsweredWriteIsGarbage(t *testing.T) {
 	for _, inTransaction := range []bool{false, true} {

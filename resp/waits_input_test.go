@@ -247,7 +247,7 @@ func TestPausedUploadKeepsItsTurn(t *testing.T) {
 
 // Input that was read ahead takes the same memory as uploads do.
 func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
-	const size = 12 << 20 // Two fit into the free memory, but not beside the input of the blocked client.
+	const size = 7_800_000 // Two fit into the budget, but not beside the input of the blocked client.
 	h := newHarness(t, "--maxmemory", "1mb")
 	blocked, first, second := h.dial(), h.dial(), h.dial()
 	blocked.block("BLPOP", "jobs", "0")

@@ -26,6 +26,8 @@ type machine struct {
 	applyTime   time.Duration  // of all slices so far
 
 	beforeEntry func(*cluster.Entry) // BeforeEntry; may be nil
+
+	extraTimeout, extraUntil time.Duration // see replica.ExtendTimeout
 }
 
 // firstState returns the state with which the log of a shard begins. The first shard has all databases, until they
@@ -68,6 +70,19 @@ func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
 
 // Forecast tells package cluster whether an entry needs a checkpoint.
 func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) { return m.engine.Forecast(data) }
+
+// ExtendTimeout lets the server lengthen the election timeout by extra, until a time.
+func (r replica) ExtendTimeout(extra, until time.Duration) {
+	r.machine.extraTimeout, r.machine.extraUntil = extra, until
+}
+
+// ExtraTimeout tells package cluster by how much the election timeout is longer at present (cluster/patience.go).
+func (m *machine) ExtraTimeout(now time.Duration) time.Duration {
+	if now >= m.extraUntil {
+		return 0
+	}
+	return m.extraTimeout
+}
 
 // applyNow applies an entry. It runs in the coroutine.
 func (m *machine) applyNow(e *cluster.Entry) error {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/entrynames"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -118,7 +120,7 @@ func (w *watchdog) begin(e *cluster.Entry) {
 	w.mu.Unlock()
 	if e.Index == w.suspect {
 		w.log.Warn("the previous process ended while it was applying a log entry, which is now applied again",
-			"index", e.Index, "commands", commandsIn(e.Data),
+			"index", e.Index, "commands", entrynames.In(e.Data),
 			"next", "if the node runs out of memory or hangs in this entry again, "+w.wayOut(e.Index))
 	}
 }
@@ -162,12 +164,23 @@ func (w *watchdog) panicked(command string) {
 // describe returns the attributes that name the running entry. REQUIRES: mu is held, since the memory of the entry's
 // data may be used again when the entry has ended.
 func (w *watchdog) describe() []any {
-	attrs := []any{"index", w.index, "commands", commandsIn(w.data)}
+	data := w.data
+	if len(data) <= reuseMax {
+		data = bytes.Clone(data)
+	}
+	attrs := []any{"index", w.index, "commands", commandsOf(data)}
 	if w.command != "" {
 		attrs = append(attrs, "running", w.command)
 	}
 	return attrs
 }
+
+// commandsOf is the data of an entry as an attribute. The logger decodes the data, after the goroutine has released mu,
+// because the loop must not wait for a pass over millions of arguments.
+type commandsOf []byte
+
+// LogValue implements slog.LogValuer.
+func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(entrynames.In(data)) }
 
 // wayOut returns the last resort against an entry.
 func (w *watchdog) wayOut(index uint64) string {

@@ -3,6 +3,7 @@ package rest
 import (
 	"runtime"
 
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -21,6 +22,7 @@ type body struct {
 	pieces [][]byte
 	blob   wire.Blob // instead of pieces, if it has a Buf: the body may become an argument without a copy
 	size   int64
+	parsed int // the result of memory from the moment at which another goroutine owns pieces and blob; else 0
 
 	left  int64 // of the body, or of the present chunk
 	state chunkState
@@ -65,6 +67,25 @@ func (b *body) take(in []byte) (rest []byte, f fault) {
 	return in, ""
 }
 
+// isLarge reports whether the body, with fresh more bytes, needs the permission of the session to take memory.
+func (b *body) isLarge(fresh int) bool {
+	arrived := int(b.size) + fresh
+	return b.refusal == "" && (arrived > input.SmallMax || wire.DeservesBlob(int(b.head.length), arrived))
+}
+
+// request describes the body, with fresh more bytes, to the budget for input.
+func (b *body) request(fresh int) input.Request {
+	arrived := int(b.size) + fresh
+	size, copies := max(int(b.size+b.left), arrived), 1
+	if b.head.chunked { // The pieces are joined at the end.
+		copies++
+	}
+	if b.head.hasCommandsInBody() { // They are translated, read by the session, and copied into a log entry.
+		copies += 3
+	}
+	return input.Request{Memory: copies * size, Largest: size, Lacking: size - arrived}
+}
+
 // reserve moves a large body of known length to a Blob, once enough of it has arrived, including fresh bytes that take
 // has not got yet. room is the most that may be allocated for an announced length.
 func (b *body) reserve(fresh int, room int64) {
@@ -90,7 +111,12 @@ func (b *body) space() []byte {
 }
 
 // memory is what the body holds.
-func (b *body) memory() int { return max(int(b.size), len(b.blob.Buf)) }
+func (b *body) memory() int {
+	if b.parsed > 0 {
+		return b.parsed
+	}
+	return max(int(b.size), len(b.blob.Buf))
+}
 
 // keep copies data, unless it was read into space. Without a Blob, memory is allocated as the bytes arrive.
 func (b *body) keep(data []byte) {
@@ -117,7 +143,8 @@ func (b *body) bytes() []byte {
 	if len(b.pieces) == 1 {
 		return b.pieces[0]
 	}
-	all := make([]byte, 0, b.size)
+	b.blob = wire.NewBlob(int(b.size), len(b.head.path))
+	all := b.blob.Bytes()[:0]
 	for i, piece := range b.pieces {
 		all, b.pieces[i] = append(all, piece...), nil
 		runtime.Gosched()

@@ -22,7 +22,8 @@
 //
 //	H1 A connection has one request at a time. The next request is parsed when the response has been sent, and
 //	   the session is reset for it, because a platform may send several users over one connection.
-//	H2 The credentials are checked before a body is stored.
+//	H2 The credentials are checked before a body is stored, and a large body is read only as far as the
+//	   session admits it (package input).
 //	H3 An ambiguous request is refused, and closes the connection, because a proxy in front may have interpreted
 //	   it differently.
 //	H4 Each request gets a response, also when the session ends, because libraries resend a request, even a write,

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 )
 
 // Front is one connection. To the reactor it is the owner of a socket: Readable, Writable and Closed. To its session it
@@ -29,8 +31,9 @@ type Front struct {
 	asked, watched interest // of the session, and at the socket
 	held           int      // bytes, as the session knows them
 	isWoken        bool
-	awaitsLogin    bool   // The head of a request is in f.in, and the session cannot judge its login yet.
-	resume         func() // ends awaitsLogin
+	isHeld         bool          // The session cannot yet judge the login in f.in, or has no memory for the body.
+	resume         func()        // ends isHeld
+	upload         input.Session // the session, if it was asked to admit the present body
 	isOrphan       bool
 }
 
@@ -59,7 +62,7 @@ func (s *Site) Accept(sock Socket, begin func(*Front) Session) *Front {
 	}
 	f := &Front{Socket: sock, site: s, asked: interest{reads: true}, watched: interest{reads: true}}
 	f.resume = func() {
-		f.awaitsLogin = false
+		f.isHeld = false
 		f.wake()
 	}
 	f.session = begin(f)
@@ -72,12 +75,14 @@ func (f *Front) Readable() {
 		return
 	}
 	room := f.site.read
-	if f.phase != phaseBody {
+	if f.phase != phaseBody || f.upload == nil {
 		room = room[:gatherMax]
 	} else if space := f.body.space(); len(space) > 0 {
 		room = space
 	}
-	if f.awaitsLogin { // More input would need a later read of the users, so the request might never begin.
+	// More input would exceed the memory for a body. Behind a head, it would need a later read of the users, so the
+	// request might never begin.
+	if f.isHeld {
 		return
 	}
 	n, err := f.Socket.Read(room)
@@ -142,10 +147,10 @@ func (f *Front) goOn(fresh []byte) {
 	if isOwn {
 		in = append(f.in, fresh...)
 	}
-	if f.phase == phaseHead && !f.awaitsLogin {
+	if f.phase == phaseHead && !f.isHeld {
 		in = f.takeHead(in)
 	}
-	if f.phase == phaseBody {
+	if f.phase == phaseBody && !f.isHeld {
 		in = f.takeBody(in)
 	}
 	switch {
@@ -159,7 +164,7 @@ func (f *Front) goOn(fresh []byte) {
 	switch {
 	case f.phase == phaseRun:
 		f.feed()
-	case f.awaitsLogin:
+	case f.isHeld:
 	case f.phase == phaseHead && f.scanned < len(f.in):
 		f.wake()
 	case !f.eof || f.phase > phaseBody:
@@ -205,7 +210,7 @@ func (f *Front) watch(isActive bool) {
 	if f.phase == phaseClosed {
 		return
 	}
-	reads := !f.eof && !f.awaitsLogin && (f.phase <= phaseBody || f.phase == phaseEnd ||
+	reads := !f.eof && !f.isHeld && (f.phase <= phaseBody || f.phase == phaseEnd ||
 		len(f.in) < aheadMax || f.asked.reads && f.isBlocked())
 	if want := (interest{reads, f.asked.writes || f.unsent != nil}); want != f.watched {
 		f.watched = want
@@ -270,7 +275,10 @@ func (f *Front) endExchange() {
 	if f.x != nil {
 		f.site.endExchange(f.x)
 	}
-	f.x, f.body = nil, nil
+	if f.upload != nil {
+		f.upload.EndBody()
+	}
+	f.x, f.body, f.upload = nil, nil, nil
 }
 
 // end ends the connection after its last response.

@@ -110,7 +110,7 @@ func (f *Front) CloseWrite() error {
 // Close is called when the session has ended.
 func (f *Front) Close() error {
 	s := f.site
-	f.session, f.asked, f.awaitsLogin = nil, interest{}, false
+	f.session, f.asked, f.isHeld = nil, interest{}, false
 	if f.lastWord(); f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
 		f.Closed()
 		return nil

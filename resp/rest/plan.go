@@ -60,6 +60,12 @@ func (h *head) isEvents() bool {
 		engine.EqualFold(name, "ssubscribe") || engine.EqualFold(name, "monitor")
 }
 
+// hasCommandsInBody reports whether the body is JSON with commands. Any other body is one argument.
+func (h *head) hasCommandsInBody() bool {
+	path := string(bytes.TrimSuffix(h.path, []byte("/")))
+	return path == "" || path == "/pipeline" || path == "/multi-exec"
+}
+
 // methods returns those that the path of a request takes.
 func (h *head) methods() string {
 	switch key, isKV := h.key(); {

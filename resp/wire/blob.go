@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 )
 
 const (
@@ -57,6 +58,8 @@ type blobs struct {
 	lacking int          // of the last of these
 	done    []placedBlob // of the last command that had any
 	memory  int          // of open and done
+
+	ahead *splitFrame // the part of the incomplete command that Growth has split; may be nil
 
 	// nextRead is a shorter size for the first read after a command with a Blob; 0: none. The next command is probably
 	// similar, and bytes that are read together with its header must be copied.
@@ -117,11 +120,20 @@ func (s *blobs) filled(n int) (beyond []byte) {
 	return b.Buf[b.To:][:extra]
 }
 
-// cut splits a frame that is complete and valid.
-func (s *blobs) cut(args [][]byte, frame []byte) [][]byte {
-	count, i := length(frame, 0)
-	args = slices.Grow(args, count)
-	for open := s.open; i < len(frame); {
+// splitFrame is the first arguments of a frame.
+type splitFrame struct {
+	args [][]byte
+	next int // the offset of the next argument in the frame, if there are args
+}
+
+// cut continues to split a frame until it has count arguments. REQUIRES: these arguments are complete and valid.
+func (s *blobs) cut(from splitFrame, frame []byte, count int) splitFrame {
+	total, i := length(frame, 0)
+	args, open := slices.Grow(from.args, total-len(from.args)), s.open
+	for len(open) > 0 && open[0].arg < len(args) {
+		open = open[1:]
+	}
+	for i = max(i, from.next); len(args) < count; {
 		n, start := length(frame, i)
 		if len(open) > 0 && open[0].arg == len(args) {
 			args, open, n = append(args, open[0].Bytes()), open[1:], 0
@@ -130,7 +142,7 @@ func (s *blobs) cut(args [][]byte, frame []byte) [][]byte {
 		}
 		i = start + n + 2
 	}
-	return args
+	return splitFrame{args, i}
 }
 
 // finish ends the open command, and returns the size of its arguments in Blobs.
@@ -173,8 +185,12 @@ func (in *Input) InBlobs(args [][]byte) (large [][]byte) {
 	return large
 }
 
-// Keep is engine.CloneArgs, except that arguments in Blobs are not copied.
+// Keep is engine.CloneArgs, except that arguments in Blobs are not copied. Nor is a command with hundreds of thousands
+// of arguments, whose memory the Input never reuses.
 func (in *Input) Keep(args [][]byte) [][]byte {
+	if len(args) > input.ManyArgs {
+		return args
+	}
 	done := in.blobs.done
 	if len(done) == 0 {
 		return engine.CloneArgs(args)

@@ -3,6 +3,8 @@ package wire
 import (
 	"bytes"
 	"runtime"
+
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 )
 
 // Input is the unparsed input of one connection. An idle connection has no buffer,
@@ -230,14 +232,30 @@ const bigSizeMin = 1 << 20
 // Growth lets a large argument grow in the background, because a new buffer of many
 // megabytes takes long. If the next Space needs one, Growth returns a function that
 // makes it on any goroutine; pass the result to Grown. In between only Close may be
-// called.
+// called. Shortly before the end of a command with very many arguments, the function
+// splits those arguments instead, and returns the same buffer.
 func (in *Input) Growth() func() []byte {
 	rest, size := in.buf[in.head:], in.nextSize()
 	if in.shared.holder == in || size < bigSizeMin || in.blobs.lacking > 0 || !in.full() {
-		return nil
+		return in.splitAhead()
 	}
 	in.growing = true
 	return func() []byte { return enlarge(rest, size) }
+}
+
+// splitAhead is Growth for a buffer that is large enough. The arguments stay valid if the buffer is replaced later,
+// because a buffer with so many arguments is larger than appendOnlyMin.
+func (in *Input) splitAhead() func() []byte {
+	const leftMax = bigReadSizeMax / len("$0\r\n\r\n") // One read cannot bring more arguments.
+	if in.args <= input.ManyArgs || in.left == 0 || in.left > leftMax || in.blobs.ahead != nil || in.discarded != nil {
+		return nil
+	}
+	in.growing, in.blobs.ahead = true, new(splitFrame)
+	blobs, frame, count := in.blobs, in.buf[in.head:], in.args-in.left
+	return func() []byte {
+		*blobs.ahead = blobs.cut(splitFrame{}, frame, count)
+		return frame
+	}
 }
 
 // enlarge copies in pieces and yields after each. A goroutine that copies can't be

@@ -116,13 +116,22 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 		in.left--
 	}
 	if resumed {
-		if in.blobs.size > 0 { // the shared slots would keep the Blobs alive
-			return in.blobs.cut(nil, buf[in.head:in.pos]), true
-		}
-		args = in.blobs.cut(args, buf[in.head:in.pos])
+		return in.splitResumed(args), true
 	}
 	in.shared.args = args
 	return args, true
+}
+
+// splitResumed returns the arguments of a complete frame that has arrived in pieces.
+func (in *Input) splitResumed(slots [][]byte) [][]byte {
+	from, frame := splitFrame{}, in.buf[in.head:in.pos]
+	if in.blobs.ahead != nil {
+		from, in.blobs.ahead = *in.blobs.ahead, nil
+	} else if in.blobs.size == 0 && in.args <= argsKept { // Otherwise the shared slots would keep large buffers alive.
+		in.shared.args = in.blobs.cut(splitFrame{args: slots}, frame, in.args).args
+		return in.shared.args
+	}
+	return in.blobs.cut(from, frame, in.args).args
 }
 
 // slots returns the shared argument slots, empty. It replaces those of a huge command.

@@ -1,0 +1,78 @@
+// Package raftwire encodes and takes apart raft's messages without copying the data of large entries.
+package raftwire
+
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// LentMin is the size from which a span is sent from its own memory.
+const LentMin = 32 << 10
+
+// Fields of raft's messages, by their numbers in raft.proto.
+const (
+	MessageEntries = 7
+	EntryData      = 4
+)
+
+// Spans encodes a message with entries for a group. The entries come last,
+// which protobuf allows; only their data is not copied.
+func Spans(group uint32, m *pb.Message) ([][]byte, error) {
+	entries := m.Entries
+	m.Entries = nil
+	b, err := proto.MarshalOptions{}.MarshalAppend(binary.LittleEndian.AppendUint32(nil, group), m)
+	m.Entries = entries
+	if err != nil {
+		return nil, err
+	}
+	var spans [][]byte
+	var header []byte
+	for _, e := range entries {
+		// e itself may be read by another goroutine, which writes it to the log.
+		header, err = proto.MarshalOptions{}.MarshalAppend(header[:0],
+			&pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type})
+		if err != nil {
+			return nil, err
+		}
+		data := e.GetData()
+		if data != nil {
+			header = protowire.AppendTag(header, EntryData, protowire.BytesType)
+			header = protowire.AppendVarint(header, uint64(len(data)))
+		}
+		b = protowire.AppendTag(b, MessageEntries, protowire.BytesType)
+		b = protowire.AppendVarint(b, uint64(len(header)+len(data)))
+		b = append(b, header...)
+		if len(data) < LentMin {
+			b = append(b, data...)
+			continue
+		}
+		spans = append(spans, b, data)
+		b = nil
+	}
+	if len(b) > 0 {
+		spans = append(spans, b)
+	}
+	return spans, nil
+}
+
+// LastField returns the bytes of the field with this number, and the fields before it. Both are nil unless the field
+// occurs once, at the end of b.
+func LastField(b []byte, number protowire.Number) (before, field []byte) {
+	for at := 0; at < len(b); {
+		n, t, size := protowire.ConsumeField(b[at:])
+		if size < 0 || n == number && (t != protowire.BytesType || at+size != len(b)) {
+			break
+		}
+		if n == number {
+			_, _, tagSize := protowire.ConsumeTag(b[at:])
+			field, _ = protowire.ConsumeBytes(b[at+tagSize:])
+			return b[:at], field[:len(field):len(field)]
+		}
+		at += size
+	}
+	return nil, nil
+}

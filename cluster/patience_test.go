@@ -1,0 +1,39 @@
+package cluster
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+type patientRegister struct{ StateMachine }
+
+func (patientRegister) ExtraTimeout(time.Duration) time.Duration { return 3 * time.Second }
+
+func TestExtraTimeoutCoversLongTurns(t *testing.T) {
+	c := newTestCluster(t, 23, 3, nil)
+	lead := c.leader()
+	g := lead.n.groups.all[1]
+	term, metaTerm := g.term, lead.n.groups.all[0].term
+	for _, d := range c.nodes {
+		d.n.groups.all[1].sm = patientRegister{d.sm}
+	}
+	for _, pausesLeader := range []bool{true, false} {
+		for _, d := range c.nodes {
+			d.paused = (d == lead) == pausesLeader
+		}
+		write := lead.propose(fmt.Sprint(pausesLeader))
+		c.run(2500 * time.Millisecond)
+		for _, d := range c.nodes {
+			d.paused = false
+		}
+		if c.run(3 * time.Second); !g.isLeader() || g.term != term {
+			t.Fatalf("the term went from %d to %d; the leader was paused: %v", term, g.term, pausesLeader)
+		}
+		if now := lead.n.groups.all[0].term; write.applied != 1 || now != metaTerm {
+			t.Fatalf("the write was applied %d times; the metadata has term %d, want %d", write.applied, now, metaTerm)
+		}
+	}
+	lead.paused = true
+	c.until("a leader that stays silent is replaced", 6*time.Second, func() bool { return c.leader() != nil })
+}

@@ -1,0 +1,9 @@
+// Package input bounds the effect of large requests on a node, whatever their protocol is.
+//
+// A request takes its memory before maxmemory sees it, so every request above SmallMax needs a Claim on a Budget
+// (budget.go). The connection is not read until the claim is granted, so TCP slows the client down. A request with very
+// many arguments also makes some turns of the event loop long, which the other nodes must not mistake for a failure
+// (patience.go).
+//
+// The package reads no clock, and belongs to the goroutine of the event loop.
+package input

@@ -1,0 +1,101 @@
+package input
+
+import (
+	"slices"
+	"time"
+)
+
+// Client is a connection with an Upload.
+type Client interface {
+	// Resume is called when the connection may be read again, after Admits has returned false.
+	Resume()
+	// Progress returns a number that changes by one for each byte that the client moves, and whether the request can
+	// only continue through the action of a client.
+	Progress() (level int, awaitsClient bool)
+	// Evict closes the connection because it has stalled. It must call Uploads.End.
+	Evict()
+	// Counted returns the connection's part of Conditions.ClientBytes.
+	Counted() int
+}
+
+// Upload is a request above SmallMax, from its first bytes until its reply.
+type Upload struct {
+	Request
+	Args int // the arguments that have arrived, for Patience
+
+	client Client // nil after End
+	budget *Budget
+	claim  Claim
+	waits  bool
+}
+
+// Conditions is the state of the node that decides whether an upload is received.
+type Conditions struct {
+	Free        int // the resident memory that the data leaves free
+	ClientBytes int // the memory of all connections
+	LargestMax  int // A larger argument is not received for now, because the replica holds back writes.
+}
+
+// Uploads is the uploads of one node.
+type Uploads struct {
+	Patience
+
+	// A request of this node's client keeps its claim while it waits for another shard. Requests that other nodes have
+	// forwarded therefore queue separately, or two nodes could wait for each other. Both budgets share one room.
+	own, forwarded Budget
+
+	list     []*Upload // the oldest first
+	others   int       // the memory of the connections without an upload, at the last Turn
+	lastTurn time.Duration
+}
+
+// TurnPeriod is the longest time between two calls of Uploads.Turn while there are uploads.
+const TurnPeriod = 100 * time.Millisecond
+
+// Begin adds an upload, which has no memory yet.
+func (l *Uploads) Begin(u *Upload, c Client, isForwarded bool) {
+	if u.client, u.budget = c, &l.own; isForwarded {
+		u.budget = &l.forwarded
+	}
+	l.list = append(l.list, u)
+}
+
+// End releases the memory of an upload. It reports whether other uploads wait for the next Turn to get that memory.
+func (l *Uploads) End(u *Upload) (isAwaited bool) {
+	u.budget.Release(&u.claim)
+	u.client = nil
+	return len(l.own.waiting)+len(l.forwarded.waiting) > 0
+}
+
+// Len returns the number of uploads, including those that have ended since the last Turn.
+func (l *Uploads) Len() int { return len(l.list) }
+
+// Admits reports whether more of the upload's Request may be received now. Otherwise a later Turn resumes its client.
+// Uploads get half of the free memory, because the uploads before them remain as garbage until the next collection.
+func (l *Uploads) Admits(u *Upload, c Conditions) bool {
+	room := (c.Free-l.others)/2 - (l.own.Held() + l.forwarded.Held() - u.budget.Held())
+	u.waits = u.Lacking > 0 && u.Largest > c.LargestMax || !u.budget.Ask(&u.claim, u.Memory, room)
+	return !u.waits
+}
+
+// Turn evicts the clients that have stalled, and resumes those whose uploads are admitted now.
+func (l *Uploads) Turn(now time.Duration, c Conditions) {
+	elapsed := min(now-l.lastTurn, 2*TurnPeriod) // A longer time is a pause of this node, in which it has read nothing.
+	l.list = slices.DeleteFunc(l.list, func(u *Upload) bool { return u.client == nil })
+	l.lastTurn, l.others = now, c.ClientBytes
+	for _, u := range l.list {
+		l.others -= u.client.Counted()
+	}
+	for _, u := range l.list {
+		switch {
+		case u.client == nil:
+		case !u.waits:
+			l.Announce(u.Args, now)
+			if level, awaits := u.client.Progress(); awaits && u.budget.IsStalled(&u.claim, level, elapsed) {
+				u.client.Evict()
+			}
+		case l.Admits(u, c):
+			u.client.Resume()
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package resp
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/input"
+)
+
+// occupyBudget returns a client that holds the whole budget of a node with maxmemory 1mb, and has stopped sending.
+func occupyBudget(h *harness) *testConn {
+	c := h.dial()
+	c.sock.in = fmt.Appendf(nil, "*2\r\n$6\r\nEXISTS\r\n$%d\r\n%s", 17<<20, make([]byte, 256<<10))
+	h.rest(c)
+	return c
+}
+
+func passUploadTime(h *harness, d time.Duration, conns ...*testConn) {
+	for range d / input.TurnPeriod {
+		h.now.Mono += input.TurnPeriod
+		h.turn(conns...)
+	}
+}
+
+func chunkedRequest(line string, chunks int, chunk string) string {
+	return webRequest(line, "", "Transfer-Encoding: chunked") +
+		strings.Repeat(fmt.Sprintf("%x\r\n%s\r\n", len(chunk), chunk), chunks) + "0\r\n\r\n"
+}
+
+func TestEveryLargeRequestWaitsForTheBudget(t *testing.T) {
+	const pieces = 100
+	piece := strings.Repeat("x", 30_000)
+	value := strings.Repeat(piece, pieces)
+	exists := func(keys ...string) string {
+		return string(client.AppendCommand(nil, append([]string{"EXISTS"}, keys...)...))
+	}
+	for name, c := range map[string]struct{ request, reply string }{
+		"one argument":     {exists(value), ":0\r\n"},
+		"medium arguments": {exists(slices.Repeat([]string{piece}, pieces)...), ":0\r\n"},
+		"transaction":      {"MULTI\r\n" + strings.Repeat(exists(piece), pieces) + "EXEC\r\n", "*100\r\n"},
+		"HTTP with length": {webRequest("POST /exists", value), `{"result":0}`},
+		"HTTP chunks":      {chunkedRequest("POST /exists", pieces, piece), `{"result":0}`},
+		"HTTP JSON":        {webRequest("POST /pipeline", `[["EXISTS","`+value+`"]]`), `[{"result":0}]`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, "--maxmemory", "1mb")
+			holder, plain, web := occupyBudget(h), h.dial(), h.dialHTTP()
+			sock, run := plain.sock, func() { runTurns(h, plain) }
+			if strings.HasPrefix(name, "HTTP") {
+				sock, run = web.sock, func() { web.send("") }
+			}
+			sock.in = []byte(c.request)
+			if run(); len(sock.in) < len(value)/2 || h.srv.gate.Holds(flow.Upload) != 1 {
+				t.Fatalf("only %d bytes are unread", len(sock.in))
+			}
+			h.dial().expect(":0\r\n", "EXISTS", value[:500_000]) // A medium request overtakes.
+			holder.Closed()
+			if run(); !strings.Contains(sock.out.String(), c.reply) {
+				t.Errorf("got %.200q, want %q", sock.out.String(), c.reply)
+			}
+			if passUploadTime(h, time.Second); h.srv.writes.uploads.Len() > 0 {
+				t.Error("the request keeps its claim after its reply")
+			}
+		})
+	}
+}
+
+func TestStalledUploadEndsOnlyWhileOthersWait(t *testing.T) {
+	h := newHarness(t, "--maxmemory", "1mb")
+	holder, next := occupyBudget(h), h.dial()
+	passUploadTime(h, time.Minute, holder)
+	next.send("EXISTS", strings.Repeat("x", 3<<20))
+	for range 15 {
+		holder.sock.in = make([]byte, input.StrideBytes)
+		passUploadTime(h, input.StallTime-time.Second, holder, next)
+	}
+	if holder.sock.closed || !next.queue.Has(flow.Upload) {
+		t.Fatalf("a slow upload has lost its memory; its connection is closed: %v", holder.sock.closed)
+	}
+	for range 6 {
+		holder.sock.in = []byte("x")
+		passUploadTime(h, time.Second, holder, next)
+	}
+	if got := next.got(); !holder.sock.closed || got != ":0\r\n" {
+		t.Errorf("the waiting client got %q; the stalled connection is closed: %v", got, holder.sock.closed)
+	}
+}
+
+func TestOversizedHTTPBodyIsRefused(t *testing.T) {
+	for _, request := range []string{
+		webRequest("PUT /kv/k", "", "Content-Length: 40000000"),
+		webRequest("PUT /kv/k", "", "Transfer-Encoding: chunked") + "3000000\r\nx",
+	} {
+		c := newHarness(t, "--maxmemory", "1mb").dialHTTP()
+		if c.send(request); !strings.Contains(c.response("PUT"), input.ErrOversized) {
+			t.Errorf("%q was not refused", request)
+		}
+	}
+}
+
+func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
+	h := newHarness(t)
+	c, large := h.dial(), strings.Repeat("k", 300_000)
+	c.expect("+OK\r\n", "MSET", "k", "1", large, "2")
+	var jobs []func()
+	var extra time.Duration
+	h.srv.background = func(work, done func()) { jobs = append(jobs, work, done) }
+	h.srv.writes.uploads.Extend = func(d, _ time.Duration) { extra = d }
+	h.rep.atOnce = false // The read waits in the queue for its ticket.
+	c.send(slices.Concat([]string{"EXISTS", large}, slices.Repeat([]string{"k"}, input.ManyArgs), []string{large})...)
+	for range 200 {
+		h.rep.readsReady()
+		for h.turn(c); len(jobs) > 0; jobs = jobs[1:] {
+			jobs[0]()
+		}
+	}
+	if got, want := c.got(), fmt.Sprintf(":%d\r\n", input.ManyArgs+2); got != want || extra < time.Second/2 {
+		t.Errorf("got %q, want %q; the election timeout is longer by %v", got, want, extra)
+	}
+}
