@@ -38,7 +38,9 @@ const (
 	pingBurst   = 5 * time.Millisecond // replies within this time make one sample
 	endless     = time.Hour            // the delay to a node that is not reachable
 
-	trailedBytes = 512 // the least data that a ping trails, which is more than heartbeats and reports take
+	// trailedBytes is the least amount of sent data that an extra ping follows, to measure the delay of that data.
+	// Heartbeats and reports are smaller.
+	trailedBytes = 512
 )
 
 // pingTimer times the pings on one link. Replies arrive in the order of the pings.
@@ -50,10 +52,10 @@ type pingTimer struct {
 	samples    [pingSamples]time.Duration
 	answered   int // the number of samples so far
 	sampledAt  time.Duration
-	fastest    time.Duration // of all samples, which shows the distance to the peer
+	fastest    time.Duration // the shortest sampled round trip on this link, which shows the distance to the peer
 
-	mayTrail bool          // no ping has trailed data in this period
-	trailing time.Duration // the round trip of that ping
+	mayTrail bool          // the extra ping that follows data has not been sent in this period
+	trailing time.Duration // the round-trip time of the extra ping that followed data
 }
 
 type sentPing struct {
