@@ -13,25 +13,28 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// The members remember how far each other's logs and terms were, and say so when one comes back. If its disk was put
-// back from a copy, it can't know by itself what it has acknowledged and whom it has voted for. Then the rules of
-// log_loss.go hold for it, and it votes in no term of its former life.
+// highWaterMark is the highest term and log position that a node has stored for a group. Members remember each other's
+// marks and send them back to a returning node, because a node whose disk was restored from a copy cannot know which
+// entries it acknowledged or how it voted. Such a node follows the rules in log_loss.go, and does not vote in any term
+// of its earlier runs.
 //
 //	fReach = group 4 | whose 8 | term 8 | term of the last entry 8 | index of the last entry 8
 //
-// whose is 0 for the sender. Else it is the receiver's, in the life with this incarnation, or in one before.
+// The field "whose" is 0 if the mark describes the sender. Otherwise the mark describes the receiver, and the field is
+// the incarnation of the receiver's process, or formerLife for earlier runs.
 type highWaterMark struct {
-	term uint64  // the last one on its disk
-	end  wal.End // the same of its log
+	term uint64  // the last term stored on the node's disk
+	end  wal.End // the last durable entry of the node's log
 }
 
-// highWaterMarks is what is known of a peer, by group.
+// highWaterMarks holds the highest terms and log positions that a peer has reported, by group.
 type highWaterMarks struct {
-	now    map[uint32]highWaterMark // as it has said since it last started
-	before map[uint32]highWaterMark // the furthest that it ever was before
+	now    map[uint32]highWaterMark // reported since the peer last started
+	before map[uint32]highWaterMark // the highest marks of the peer's earlier runs
 }
 
-// formerLife is no incarnation, as those are odd.
+// formerLife stands for all earlier runs of a node in an fReach frame. It cannot collide with a real incarnation
+// number, because those numbers are odd.
 const formerLife = 2
 
 func (r highWaterMark) max(o highWaterMark) highWaterMark {
@@ -57,14 +60,15 @@ func (g *group) reach() highWaterMark {
 	return highWaterMark{g.savedTerm, wal.End{Term: term, Index: g.durable}}
 }
 
-// sendReach tells a peer how far this node is.
+// sendReach sends a peer this node's durable term and log position for each group.
 func (ls *lossDetector) sendReach(p *peer) {
 	for _, g := range ls.groups.all {
 		g.putReach(p, 0, g.reach())
 	}
 }
 
-// remind tells a peer how far it was.
+// remind sends a peer the highest terms and log positions that the peer has reported, so that the peer can detect a
+// loss of its own data.
 func (ls *lossDetector) remind(p *peer) {
 	for _, g := range ls.groups.all {
 		g.putReach(p, p.incarnation, p.highWaterMarks.now[g.id])
@@ -96,7 +100,9 @@ func (g *group) receivedReach(p *peer, f binread.Reader) error {
 	return nil
 }
 
-// wasAt compares how far this node was when it started with how far it had been in a former life, as a peer says.
+// wasAt detects a data directory that was rolled back. It compares this node's term and log end at startup with r,
+// which a peer remembers from an earlier run of this node. It records lost entries, and skips terms in which this node
+// may already have voted.
 func (g *group) wasAt(peer uint64, r highWaterMark) {
 	if g.began.end.Less(r.end) {
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
@@ -118,8 +124,9 @@ func (g *group) wasAt(peer uint64, r highWaterMark) {
 	}
 }
 
-// mayLeadAlone reports whether the only voter may lead without asking anyone. Its disk may be a copy from before others
-// joined, and then they have the votes. So it first asks those that it is configured with.
+// mayLeadAlone reports whether this node, the only voter in its stored membership, may become the leader. Its disk may
+// be a copy from before other voters joined, so the node must first probe the addresses in Config.Join for members
+// that it does not know.
 func (g *group) mayLeadAlone() bool {
 	n := g.n
 	if g.outgrown || n.cfg.Ask == nil || !slices.ContainsFunc(n.cfg.Join,

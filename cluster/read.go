@@ -23,14 +23,16 @@ type reads struct {
 	inFlight int                  // how many of rounds are under way
 
 	readIndex uint64        // the highest index of a confirmed round
-	roundTrip time.Duration // until a round is confirmed; recent rounds weigh more
+	roundTrip time.Duration // moving average of the time that the confirmation of a round takes
 
 	awaitedDisksAt time.Duration // when a round last waited for a stall of the quorum's disks
 
-	early []*pb.Message // what followers asked before this leader had applied an entry of its term: each one's last
+	// early holds each follower's latest ReadIndex request that arrived before this leader had applied an entry of its
+	// own term.
+	early []*pb.Message
 }
 
-// readRound is a round that is under way.
+// readRound is one ReadIndex request in progress, which is shared by a batch of reads.
 type readRound struct {
 	number  uint64
 	begun   time.Duration // time of the first attempt
@@ -50,8 +52,8 @@ const (
 	roundGapMin = 500 * time.Microsecond
 )
 
-// Read reports whether a linearizable read may run at once. If not, it may when
-// ReadsReady gets the ticket.
+// Read reports whether a linearizable read may run at once. If not, the read must wait until Config.ReadsReady is
+// called with the returned ticket or a later ticket.
 func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 	g := n.groups.byID(group)
 	if g == nil || g.removed {
@@ -73,7 +75,7 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 // alone decides what is committed, and has applied all of it.
 func (g *group) readable() bool { return g.leadsAndIsLevel() && g.isSoleVoter() }
 
-// leadsAndIsLevel reports whether this node takes itself for the leader, and has applied all that it has committed.
+// leadsAndIsLevel reports whether this node believes that it is the leader, and has applied all committed entries.
 func (g *group) leadsAndIsLevel() bool {
 	return g.leaderReady() && g.applied == g.commit && !g.isBehind()
 }
@@ -93,7 +95,7 @@ func (r *reads) nextRoundAt() (at time.Duration, ok bool) {
 	return last.begun + max(roundGapMin, r.roundTrip/roundsPerTrip), true
 }
 
-// startRead begins the next round, or asks again for the newest one under way.
+// startRead begins a ReadIndex round for the waiting reads, or repeats the request of the newest unconfirmed round.
 func (g *group) startRead() {
 	g.answerEarly()
 	now := g.n.proc.now.Mono
@@ -134,7 +136,8 @@ func (r *readRound) context(incarnation uint64) []byte {
 // isForClients reports whether clients wait for the round that a follower's MsgReadIndex asks for.
 func isForClients(m *pb.Message) bool { return len(m.GetEntries()[0].GetData()) == readContextSize }
 
-// readConfirmed notes raft's reply.
+// readConfirmed handles raft's reply to a ReadIndex request, which confirms that round of reads and all earlier
+// rounds.
 func (g *group) readConfirmed(rs raft.ReadState) {
 	if len(rs.RequestCtx) < readContextSize || binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation {
 		return
@@ -155,7 +158,8 @@ func (r *reads) noteRoundTrip(d time.Duration) {
 	r.roundTrip += (d - r.roundTrip) / 4
 }
 
-// confirmRounds confirms the rounds up to a number.
+// confirmRounds records the read index and the leader's term in all unconfirmed read rounds up to the given round
+// number.
 func (r *reads) confirmRounds(number, index, term uint64) {
 	for i := range r.inFlight {
 		if round := &r.rounds[i]; round.number <= number && !round.confirmed {

@@ -14,20 +14,21 @@ import (
 // for that Write while the disk is fast, and continues without it if the disk is slow or stalls (slowdisk.go). With
 // appendfsync everysec, the sync comes later (everysec.go).
 type writer struct {
-	updates     []wal.Update // of one append; used again
+	updates     []wal.Update // the updates of the current append; the slice is reused
 	loggedBytes uint64       // written to the log by the last tick
 	latency     latency
 	diskSpace
 
 	writing   bool       // a Write is under way, and nothing else is written meanwhile
-	write     *wal.Write // that one
-	chore     chore      // which has started it; the zero value for an append
-	chores    []chore    // they wait for their Write
+	write     *wal.Write // the current or most recent Write
+	chore     chore      // the chore that started the current Write; zero for an append
+	chores    []chore    // log writes other than appends that wait to start
 	unwritten []func()   // to be run when the Write has ended
 	syncing   bool       // a sync of everysec is under way in Background
-	removing  bool       // so is the removal of segments
+	removing  bool       // log segments are being removed in the background
 
-	run, ended func() // runWrite and endedLater, which would be allocated for each Write
+	// run and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
+	run, ended func()
 
 	cfg    *Config
 	proc   *process
@@ -43,8 +44,8 @@ type chore struct {
 	done  func(error)       // gets any error that is not fatal
 }
 
-// overlapBytes is the size from which an append runs in the background, so that the loop reads the next values while
-// the disk takes these. Copying them takes much longer than the change of goroutine.
+// overlapBytes is the size from which an append runs in the background, so that the event loop can read further
+// requests during the disk write. Copying this much data takes far longer than switching goroutines.
 const overlapBytes = 512 << 10
 
 // persist writes the updates of all groups with one append and one sync. It reports whether a Write has ended that may
@@ -166,9 +167,9 @@ func (w *writer) appended(err error, isSynced bool) error {
 	return w.storedAll()
 }
 
-// gatherUpdates makes w.updates of the messages that the groups have to write. After a failed append it takes only the
-// first of each group, which may fit. It reports whether the updates need a sync, or a commit index that is written
-// already does (I10).
+// gatherUpdates fills w.updates from the pending append requests of all groups. After a failed append it takes only
+// the first request of each group, which may still fit on the disk. It reports whether a sync is needed, either for
+// these updates or for earlier writes such as a commit index (I10).
 func (w *writer) gatherUpdates() (sync bool) {
 	w.updates = w.updates[:0]
 	for _, g := range w.groups.all {
@@ -244,12 +245,10 @@ func (g *group) lastWritten() uint64 {
 	return last
 }
 
-// update turns a MsgStorageAppend into what the store writes. Only entries, a
-// vote, a new term or a snapshot must be durable before the responses leave;
-// a commit index need not, and a message that only carries responses (to an empty
-// append) has nothing to write. With appendfsync everysec or no, the system decides
-// when entries become durable, but never when votes, terms, snapshots, changes of members and what Config.MustSync
-// names do.
+// update converts a MsgStorageAppend into a log update, and reports whether the update must be synced before the
+// responses are sent. Votes, new terms, snapshots, membership changes and entries selected by Config.MustSync always
+// need a sync. With appendfsync everysec or no, other data entries normally do not. A commit index needs no sync, and
+// a message that carries only responses has nothing to write.
 func (g *group) update(m *pb.Message, hardState *pb.HardState) (u wal.Update, mustSync bool) {
 	u.Group, u.Entries = g.id, m.GetEntries()
 	if len(u.Entries) > 0 { // they may replace entries that are durable
@@ -277,7 +276,7 @@ func (g *group) mustSync(e *pb.Entry) bool {
 		return isConfChange(e)
 	}
 	h, data, err := decodeEntry(e.GetData())
-	// A fragment of a large batch may begin anywhere in that.
+	// A fragment may begin in the middle of its batch, so MustSync cannot parse a fragment.
 	return err == nil && h.fragment.total == 0 && g.n.cfg.MustSync(data)
 }
 
@@ -308,8 +307,8 @@ func (w *writer) markLog() {
 	w.loggedBytes = written
 }
 
-// afterWrite runs f once no Write is under way: what f writes to the log would have to wait for that Write, and the
-// whole loop with it.
+// afterWrite runs f as soon as no log Write is in progress. If f wrote to the log during a Write, f would block the
+// event loop until that Write ended.
 func (w *writer) afterWrite(f func()) {
 	if w.writing {
 		w.unwritten = append(w.unwritten, f)
