@@ -72,6 +72,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 	b := c.srv.writes.batchAround(blob, size, func(b *Batch) {
 		b.enc.Admit(c.permit)
 		b.limitMemory()
+		b.markSender(&c.queue, c.id, cmd.row)
 		argsAt = b.enc.Size()
 		b.enc.Command(db, c.encodeAttributes(b, cmd, args))
 		if !b.large && c.srv.engine().ConcernsLock(cmd.row, args) {
@@ -122,7 +123,7 @@ func (b *Batch) encodeLarge(size int, encode func()) {
 	b.buffer = b.enc.Into(wire.NewBlob(b.Size()+size, 0).Buf, entryRoom, encode)
 }
 
-// submit proposes a batch from batchAround: at once if it may be overtaken, else behind the writes gathered so far.
+// submit proposes a batch that cannot grow: at once if it may be overtaken, else behind the writes gathered so far.
 func (w *writes) submit(b *Batch) {
 	if b.large {
 		w.propose(b)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
 
 // Over maxmemory, commands that need more of it are refused before they reach
@@ -29,9 +31,9 @@ func TestMaxMemory(t *testing.T) {
 func TestWritesAreRefusedWhileEvictionStalls(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru")
 	c := h.dial()
-	c.expect(fmt.Sprintf(":%d\r\n", 2*stallOverMin+1), "SETRANGE", "big", fmt.Sprint(2*stallOverMin), "x")
-	h.now.Mono += stallTime
-	for range stallEntries {
+	c.expect(fmt.Sprintf(":%d\r\n", 2*memory.StallOverMin+1), "SETRANGE", "big", fmt.Sprint(2*memory.StallOverMin), "x")
+	h.now.Mono += memory.StallTime
+	for range memory.StallEntries {
 		c.expect("+OK\r\n", "SET", "a", "1")
 	}
 	c.expect("-"+string(errOOM)+"\r\n", "SET", "a", "1")
@@ -81,7 +83,14 @@ func TestInfoHasWhatMaxMemoryCounts(t *testing.T) {
 		}
 		return n
 	}
-	if got, want := field("used_memory")-field("mem_not_counted_for_evict"), h.rep.eng.MemoryUsed(); got != want {
-		t.Errorf("%d bytes count, not %d", got, want)
+	used := field("used_memory")
+	if want := emptyBytes + h.rep.eng.MemoryUsed(); used != want || field("mem_not_counted_for_evict") != 0 {
+		t.Errorf("%d bytes count, not %d", used, want)
 	}
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", fmt.Sprint(used), "maxmemory-policy", "allkeys-lru")
+	h.lead(c)
+	c.expect(":1\r\n", "DBSIZE")
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", fmt.Sprint(used*99/100))
+	h.lead(c)
+	c.expect(":0\r\n", "DBSIZE")
 }

@@ -121,7 +121,7 @@ groups:
           description: The Raft log grows until a snapshot succeeds. The log file says why it fails; fix the cause, then send RAFT SNAPSHOT NOW.
       - alert: FoxtailMemoryIsNearlyFull
         expr: |
-          redis_memory_used_dataset_bytes{job=~"foxtail.*"} > 0.9 * (redis_memory_max_bytes > 0)
+          redis_memory_used_bytes{job=~"foxtail.*"} > 0.9 * (redis_memory_max_bytes > 0)
           and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
         for: 5m
         labels: {severity: warning}

@@ -27,11 +27,13 @@ func (s *Space) Bless(key []byte, blessed bool, version uint64) bool {
 	return true
 }
 
-// setBlessed sets the flag of a record that no snapshot sees.
+// setBlessed sets the flag of a live record that no snapshot sees.
 func (s *Space) setBlessed(r Record, blessed bool) {
+	s.count(r, -1)
 	s.blessed -= r.blessing()
 	if r.b[1] &^= flagBlessed >> 8; blessed {
 		r.b[1] |= flagBlessed >> 8
 		s.blessed++
 	}
+	s.count(r, 1)
 }

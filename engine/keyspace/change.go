@@ -4,7 +4,7 @@ import "bytes"
 
 // restate stores key's record again with the same value but another encoding, version and deadline.
 func (s *Space) restate(hash uint32, h handle, r Record, key []byte, encoding uint8, version uint64, deadline int64) Record {
-	if old := r.deadline(); !s.pinned(h, r) && (deadline == old || r.setDeadline(deadline)) {
+	if old := r.deadline(); !s.pinned(h, r) && (deadline == old || s.changeDeadline(r, deadline)) {
 		s.deadlines.change(hash, h, old, h, deadline)
 		version &= versionMax
 		s.latest = max(s.latest, version)
@@ -103,7 +103,11 @@ const roomyMin = 1 << 10
 func (s *Space) extendBig(hash uint32, h handle, r Record, key []byte, n int, encoding uint8, version uint64) []byte {
 	value := r.Value()
 	if r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) {
-		s.growBig(r.x, n)
+		if n > len(value) {
+			s.count(r, -1)
+			s.growBig(r.x, n)
+			s.count(r, 1)
+		}
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).x.data
 	}
 	data := grown(value, n)
@@ -141,7 +145,6 @@ func (s *Space) growBig(x *side, n int) {
 		x.data = x.data[:n]
 		clear(x.data[old:])
 	}
-	s.data += n - old
 }
 
 // Mutate returns the object of key for change in place, cloned first if a snapshot or savepoint has it, and sets the
@@ -159,7 +162,8 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 		clone := r.x.obj.Clone()
 		s.putSide(&l, h, r)
 		x := s.sides.entries[l.side]
-		x.obj, x.bytes, x.elementMs = clone, sizeOf(clone), r.x.elementMs
+		x.obj, x.elementMs = clone, r.x.elementMs
+		x.measure()
 		s.sides.objects += x.bytes
 		r = s.store(hash, &l, h, r)
 	}
@@ -196,7 +200,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 			r.x.shared = true
 		}
 		x.data, x.obj, x.bytes, x.elementMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
-		x.lacksRoom, r.x.lacksRoom = r.x.lacksRoom, true
+		x.heap, x.lacksRoom, r.x.lacksRoom = r.x.heap, r.x.lacksRoom, true
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes
 	}

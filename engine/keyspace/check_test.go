@@ -5,6 +5,8 @@ import (
 	"flag"
 	"math/bits"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 )
 
 var long = flag.Bool("long", false, "run the long tests")
@@ -54,6 +56,7 @@ func check(t *testing.T, s *Space) {
 		t.Fatalf("order: bytes %d counted %d, leaves %d counted %d, keys %d in index %d", order, s.order.bytes, leaves, s.order.leaves, len(seen), s.index.n)
 	}
 	n, slots, data, expires, elements := 0, 0, 0, 0, 0
+	var footprints footprint.Sums
 	var byType [16]int
 	s.recountDirty()
 	for d := 0; d < len(s.index.dir); {
@@ -72,6 +75,7 @@ func check(t *testing.T, s *Space) {
 			}
 			before = e >> 32
 			data += r.Size()
+			footprints[r.class()] += r.footprint()
 			if ms, ok := r.DeadlineMs(); ok {
 				expires++
 				if !s.deadlines.tree.has(deadlineItem{ms, hash, h}) {
@@ -95,6 +99,9 @@ func check(t *testing.T, s *Space) {
 		n += count
 		slots += len(g.slots)
 		d += 1 << (s.index.bits - g.depth)
+	}
+	if footprints != s.footprints {
+		t.Fatalf("footprints %v, counted %v", s.footprints, footprints)
 	}
 	if byType != s.withElements {
 		t.Fatalf("keys with elements that expire, by type: %v, counted %v", s.withElements, byType)

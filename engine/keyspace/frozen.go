@@ -24,7 +24,7 @@ const sharedMin = 16 << 10
 // retain keeps a record that is no longer live until the snapshot is released (K2).
 func (sn *Snapshot) retain(h handle, r Record) {
 	sn.limbo.add(h)
-	size := r.settledSize()
+	size, _ := r.sizes()
 	if r.x != nil && (r.x.refs > 1 || r.x.bytes >= sharedMin) {
 		sn.limbo.retained.Possible += size
 	} else {

@@ -55,7 +55,8 @@ func (b *loader) add(it *Item) {
 		l.sideFlags = flagObject
 		s.putSide(&l, 0, Record{})
 		x := s.sides.entries[l.side]
-		x.obj, x.bytes, x.elementMs = it.Object, sizeOf(it.Object), elementMs(it.Object)
+		x.obj, x.elementMs = it.Object, elementMs(it.Object)
+		x.measure()
 		s.sides.objects += x.bytes
 		if needsWork(it.Object) {
 			s.unfinished.add(string(it.Key))
@@ -72,12 +73,12 @@ func (b *loader) add(it *Item) {
 	}
 	h := s.arena.alloc(l.size())
 	l.write(s.arena.at(h), false)
+	s.count(s.record(h), 1)
 	if it.Blessed {
 		s.setBlessed(s.record(h), true)
 	}
 	hash := s.hashOf(it.Key)
 	s.latest = max(s.latest, l.version)
-	s.data += s.record(h).settledSize()
 	s.deadlines.change(hash, 0, 0, h, l.deadline)
 	s.changeElements(hash, 0, firstElement{}, h, s.record(h).firstElement())
 	b.append(it.Key, h)

@@ -1,10 +1,14 @@
 package keyspace
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/footprint"
+)
 
 // side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches
-// refs, bytes, elementMs and the flags; a snapshot's walker reads the others, which don't change while a snapshot may
-// see them (K2).
+// refs, the sizes, elementMs and the flags; a snapshot's walker reads the others, which don't change while a snapshot
+// may see them (K2).
 type side struct {
 	key   []byte // a long key, never changed
 	data  []byte // a big value
@@ -14,7 +18,9 @@ type side struct {
 	bytes int    // of obj, as last counted
 	// elementMs is when the first element of obj expires, as Space.elements has it; 0: none does.
 	elementMs int64
-	dirty     bool // in Space.dirty: obj may have changed since
+	heap      uint32          // the footprint of obj in units of heapUnit, as last counted
+	class     footprint.Class // of the live record
+	dirty     bool            // in Space.dirty: obj may have changed since
 
 	shared bool // others may refer to data or obj, so these must never change
 	// lacksRoom says that the spare capacity of data belongs to an entry that has succeeded this one.
@@ -92,10 +98,12 @@ func (s *Space) recountDirty() {
 			continue
 		}
 		x.dirty = false
-		n := sizeOf(x.obj)
-		s.data += n - x.bytes
-		s.sides.objects += n - x.bytes
-		if x.bytes = n; first > 0 {
+		bytes, heap := x.bytes, x.heap
+		x.measure()
+		s.data += x.bytes - bytes
+		s.sides.objects += x.bytes - bytes
+		s.footprints[x.class] += (int(x.heap) - int(heap)) * heapUnit
+		if first > 0 {
 			first--
 			held[first] = x
 		}

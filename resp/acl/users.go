@@ -38,8 +38,10 @@ func (u *Users) SetPassword(password string) {
 
 // Named finds a user; nil if there is none.
 func (u *Users) Named(name string) *engine.ACLUser {
-	if user := u.file[name]; user != nil && !engine.UsersAdministered(u.Engine()) {
-		return user
+	if user := u.file[name]; user != nil {
+		if isAdministered, _ := engine.UsersHistory(u.Engine()); !isAdministered {
+			return user
+		}
 	}
 	if user := u.Engine().User(name); user != nil || name != "default" {
 		return user

@@ -20,11 +20,13 @@ func Changes(data []byte) (list []Change, err error) {
 	r.begin(data)
 	for r.more() {
 		user, kind := "", r.kind()
-		for kind == opAs || kind == opFull || kind == opSoon || kind == opLimit {
+		for kind == opAs || kind == opFull || kind == opSoon || kind == opLimit || kind == opSender {
 			if kind == opAs {
 				user = string(r.bytes())
 			} else if kind == opLimit {
 				r.limit()
+			} else if kind == opSender {
+				r.sender()
 			}
 			if !r.more() {
 				r.fail("an attribute without an operation")

@@ -30,6 +30,8 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 			r.bytes()
 		case opLimit:
 			r.limit()
+		case opSender:
+			r.sender()
 		case opFull:
 		case opSoon:
 			f.soon = true

@@ -27,7 +27,7 @@ func mayTakeMany(call *blocking.Call, rec Record, found bool, level int) bool {
 }
 
 func namesKeysOnce(call *blocking.Call) bool {
-	return len(call.Args)-ParseBlockedRead(call.Args).KeysAt == 2*len(call.Keys)
+	return len(call.Args)-blocking.ParseRead(call.Args).KeysAt == 2*len(call.Keys)
 }
 
 // playTo hands the reply to its client. Only one reply of a blocked call depends on the protocol: that of XREAD and
@@ -45,30 +45,5 @@ func (r *servedReply) playTo(client Reply) {
 	replies.Play(recorded, client)
 }
 
-// BlockedRead has those arguments of XREAD or XREADGROUP that decide whether a blocked call can be served.
-type BlockedRead struct {
-	KeysAt int    // the index of the first key
-	Group  []byte // nil for XREAD
-	Claim  bool   // the option CLAIM is given, with IdleMs
-	IdleMs int64
-}
-
-// ParseBlockedRead reads the arguments of a blocked XREAD or XREADGROUP. REQUIRES: the handler has accepted them.
-func ParseBlockedRead(args [][]byte) (o BlockedRead) {
-	for i := 1; ; i++ {
-		switch {
-		case EqualFold(args[i], "streams"):
-			o.KeysAt = i + 1
-			return o
-		case EqualFold(args[i], "group"):
-			o.Group = args[i+1]
-			i += 2
-		case EqualFold(args[i], "claim"):
-			o.Claim = true
-			o.IdleMs, _ = value.ParseInt(args[i+1])
-			i++
-		case !EqualFold(args[i], "noack"):
-			i++ // all other options have one value
-		}
-	}
-}
+// ParseBlockedRead is blocking.ParseRead for the command families.
+func ParseBlockedRead(args [][]byte) blocking.Read { return blocking.ParseRead(args) }

@@ -106,6 +106,9 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 	}
 	ts, piece := &c.e.data.transfers, c.Args[3]
 	t := ts.take(p.name)
+	if t.received > 0 { // A refusal drops the earlier pieces, so this piece could not run again.
+		c.e.memory.postponer.cancel()
+	}
 	if t.received == 0 {
 		t.size = p.size
 	}

@@ -41,7 +41,7 @@
 //	scripting        script_run.go        compiled scripts and their Lua machines
 //	longScripts      long_*.go            asks the node for verdicts, which keep or kill long scripts and commands
 //	meter            meter.go             adds up the prices of an entry, so that a verdict can end a long command
-//	memory           memory*.go           decides on -OOM inside an entry, by accounted memory
+//	memory           memory*.go           decides by accounted memory whether a write is refused or postponed
 //	locks            cmd_lock.go          locks with fencing tokens
 //	lockDurability   lock_durability.go   holds back the reply that grants a lock until the entry is on disk
 //	once             once*.go             keeps replies, so that a retried command does not run twice

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/eviction"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
@@ -166,7 +167,10 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 // checkNothingCanGo lowers the limit to nothing. Then only the spared keys stay, and writes are refused.
 func (c *cache) checkNothingCanGo(what string, spared int) {
 	c.limit = -1
-	if c.turn(); !c.isFull() {
+	for range 20 { // Each step removes a few hundred keys.
+		c.turn()
+	}
+	if !c.isFull() {
 		c.t.Errorf("%s: nothing can go, and writes are not refused", what)
 	}
 	got, _, _ := strings.Cut(c.in(0, "KEYS spared:*"), " ")
@@ -175,7 +179,7 @@ func (c *cache) checkNothingCanGo(what string, spared int) {
 	}
 	c.want("SET key x PX 1000000", "+OK")
 	for calls := 0; c.isFull(); calls++ {
-		if calls > spared/searchKeys {
+		if calls > spared/eviction.SearchKeys {
 			c.t.Fatalf("%s: a key can go, and writes are refused", what)
 		}
 	}
@@ -227,7 +231,7 @@ func TestEvictionSparesSwappedKeys(t *testing.T) {
 // Scripts can add more keys in an entry than an eviction usually removes.
 func TestEvictionKeepsUpWithScripts(t *testing.T) {
 	tier.Slow(t)
-	const perTurn = evictionsMax * 3 / 2
+	const perTurn = 98_304
 	c := newLimitedCache(t, Eviction{By: EvictRandom}, 1<<20)
 	fill := [][]byte{[]byte("MSET")}
 	for turn := range 5 {

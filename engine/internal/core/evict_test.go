@@ -3,7 +3,12 @@ package core
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine/internal/eviction"
 )
 
 // newCache returns a node that notes the use of keys. Its hashes are as well mixed as in production.
@@ -115,22 +120,78 @@ func TestUseElsewhere(t *testing.T) {
 	}
 }
 
-// One entry frees as much as is asked for, however many keys that takes: clients can add as many in the
-// meantime.
+// A lower limit is reached in short steps, however many keys have to go.
+func TestEvictionGoesInSmallSteps(t *testing.T) {
+	eachPolicy(t, func(t *testing.T, p Eviction) {
+		c := newLimitedCache(t, p, 1<<30)
+		for i := range 20_000 {
+			c.add(0, "SET key:%d x PX 1000000", i)
+		}
+		c.turn()
+		for c.limit = c.e.MemoryUsed() / 2; c.e.MemoryUsed() > c.limit; {
+			before := c.e.data.lenOf(0)
+			c.turn()
+			if n := before - c.e.data.lenOf(0); n == 0 || n > 2*eviction.StepKeys {
+				t.Fatalf("a step has evicted %d keys", n)
+			}
+		}
+		if used := c.e.MemoryUsed(); used < c.limit*99/100 {
+			t.Errorf("%d bytes are left of %d", used, c.limit)
+		}
+	})
+}
+
+// Steps grow if writers displace more keys than short steps remove, steadily or in bursts.
 func TestEvictionKeepsUp(t *testing.T) {
+	const burst = 300_000 // bytes, for which about 4,000 keys must go
 	for _, policy := range []Eviction{{By: EvictLRU}, {By: EvictRandom}, {By: EvictLRU, Volatile: true},
 		{By: EvictTTL, Volatile: true}} {
-		n := newCache(t)
-		for i := range 60_000 {
-			n.batch.Command(0, args(fmt.Sprintf("SET key:%d x PX 1000000", i)))
+		for _, period := range []int{1, 3} {
+			c := newLimitedCache(t, policy, 1<<30)
+			for i := range 40_000 {
+				c.add(0, "SET key:%d x PX 1000000", i)
+			}
+			c.turn()
+			c.limit = c.e.MemoryUsed()
+			for turn := range 8 * period {
+				if turn%period == 0 {
+					c.add(0, "SET large:%d %s PX 2000000", turn, strings.Repeat("x", burst))
+				}
+				if c.turn(); c.e.MemoryUsed() > c.limit+3*burst {
+					t.Fatalf("%+v: %d bytes too many after %d turns", policy, c.e.MemoryUsed()-c.limit, turn)
+				}
+			}
 		}
-		n.apply()
-		before := n.e.MemoryUsed()
-		n.e.Evict(&n.batch, policy, before/20, 10, n.nowMs)
-		n.apply()
-		if freed := before - n.e.MemoryUsed(); freed < before/20*8/10 || freed > before/10 {
-			t.Errorf("%+v: %d of %d bytes are freed, want a twentieth", policy, freed, before)
+	}
+}
+
+// BenchmarkEvictionStep chooses and removes the keys of one step, among two million.
+func BenchmarkEvictionStep(b *testing.B) {
+	n := newNode(b)
+	n.e.TrackUse(true)
+	next := 0
+	fill := func() {
+		for ; n.e.data.lenOf(0) < 2_000_000; n.settle() {
+			for range eviction.StepKeys {
+				next++
+				n.batch.Command(0, args(fmt.Sprintf("SET key:%d x EX 9999", next*7919%100_000_007)))
+			}
 		}
+	}
+	for name, p := range map[string]Eviction{"allkeys": {By: EvictLRU}, "volatile": {By: EvictLRU, Volatile: true}} {
+		b.Run(name, func(b *testing.B) {
+			fill()
+			n.e.eviction.chooser = eviction.Chooser{}
+			var times []time.Duration
+			for b.Loop() {
+				began := time.Now()
+				n.e.Evict(&n.batch, p, n.e.MemoryUsed(), 10, n.nowMs)
+				n.apply()
+				times = append(times, time.Since(began))
+			}
+			slices.Sort(times)
+			b.ReportMetric(float64(times[len(times)/2].Microseconds()), "median-µs")
+		})
 	}
 }
 

@@ -28,7 +28,7 @@ func SetLFU(e *Engine, lfu LFU) {
 // used notes that a call looks a key up or changes it.
 func (c *Call) used(key []byte) {
 	if u := c.e.eviction.use; u != nil {
-		u.MakeRoom(c.space().Len())
+		u.MakeRoom(c.space().Len(), c.e.memory.ownLimit.Bytes)
 		u.Note(c.space().Hash(key), keyuse.Tick(max(c.nowMs, c.shownMs)), !c.applying)
 	}
 }
@@ -44,7 +44,7 @@ func (e *Engine) TakeUsed() (hashes []uint32) {
 // Used notes that another node has read keys.
 func (e *Engine) Used(hashes []uint32, nowMs int64) {
 	if e.eviction.use != nil {
-		e.eviction.use.MakeRoom(0)
+		e.eviction.use.MakeRoom(0, 0)
 		for _, h := range hashes {
 			e.eviction.use.Note(h, keyuse.Tick(nowMs), false)
 		}

@@ -30,8 +30,9 @@ type Gate struct {
 
 	// permits has the permits of existing users by name. Sessions of one user share a permit, so that a batch can
 	// compare permits by their addresses, and a request by HTTP need not allocate one.
-	permits   map[string]*Permit
-	onRefusal func(r Refusal, blockedID uint64, inExec bool)
+	permits     map[string]*Permit
+	onRefusal   func(r Refusal, blockedID uint64, inExec bool)
+	onPostponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))
 
 	entry   *currentEntry
 	users   *users
@@ -62,10 +63,18 @@ func (g *Gate) Permit(id Identity) *Permit {
 	return p
 }
 
-// OnRefusal sets the function that learns of each operation and blocked call that the gate refuses; nil: none does. The
-// function is called after Sink.Reply for an operation, with blockedID 0, and before Sink.Unblock for a blocked call.
-// The function never influences state.
-func (g *Gate) OnRefusal(f func(r Refusal, blockedID uint64, inExec bool)) { g.onRefusal = f }
+// Observe sets the functions that learn of operations which do not run. They may be nil, and never change state.
+//
+// refused learns of each operation and blocked call that the gate refuses. It is called after Sink.Reply for an
+// operation, with blockedID 0, and before Sink.Unblock for a blocked call.
+//
+// postponed is called instead of a reply for an operation that waits for eviction (memory_postpone.go). During the
+// call, encode adds the operation to another batch. For the first such operation of a session in an entry, usedMax is
+// the value of Engine.MemoryUsed at which to propose that batch. For the later ones, Sink.Reply is not called.
+func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
+	postponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))) {
+	g.onRefusal, g.onPostponed = refused, postponed
+}
 
 // renew decides whether the operations from here on must be checked again. It is called when the batch names another
 // admission, and when an operation has changed the users.

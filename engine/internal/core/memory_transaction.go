@@ -1,8 +1,6 @@
 package core
 
 import (
-	"slices"
-
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
 )
 
@@ -51,7 +49,9 @@ func (t transaction) plan() (p plan) {
 	if p.fault = m.admits(flags, input); p.fault != "" {
 		p.fault = errDiscarded + p.fault
 	}
-	p.guarded = writes > 1 && restorable && (p.guarded || growth > 0 && input+growth > m.room()/2)
+	// A single write is refused before it changes anything, but a postponed transaction must not have replied (A4).
+	p.guarded = (writes > 1 || m.postponer.isAllowed) && restorable &&
+		(p.guarded || growth > 0 && input+growth > m.room()/2)
 	return p
 }
 
@@ -68,17 +68,33 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 		to = Discard
 	}
 	to.Array(len(t.queued))
-	if slices.ContainsFunc(t.queued, func(q Queued) bool {
+	p, isRefused := &m.postponer, false
+	for _, q := range t.queued {
 		needsMemory := t.retain(q)
+		m.refused = false
 		e.execute(q.DB, q.Args, to, true)
 		e.pauses.ifDue(false)
-		return m.refused || needsMemory && m.retained > growthStep && m.room() < 0
-	}) {
+		hasOutgrown := !m.refused && needsMemory && m.retained > growthStep && m.room() < 0
+		// The commands after a refusal still run, so that the need of the whole transaction becomes known.
+		if isRefused = isRefused || m.refused || hasOutgrown; m.refused && p.isAllowed {
+			p.need.EndCommand(t.noteKeys(q))
+		}
+		if p.need.BeginCommand(); hasOutgrown || isRefused && !p.isAllowed {
+			break
+		}
+	}
+	if isRefused {
+		taken := p.taken()
 		e.restore(saved)
 		if m.discard != nil {
 			m.discard()
 		}
-		reply.Err(errDiscarded + errNoRoom)
+		for i := 0; p.isAllowed && i < len(t.queued); i++ {
+			t.noteKeys(t.queued[i])
+		}
+		if !p.isAllowed || !p.decide(taken) {
+			reply.Err(errDiscarded + errNoRoom)
+		}
 		return false
 	}
 	if held.TooLong {
@@ -100,4 +116,13 @@ func (t transaction) retain(q Queued) (needsMemory bool) {
 	c.applying = true
 	e.memory.retain(c)
 	return cmd.Flags&DenyOOM != 0
+}
+
+// noteKeys is postponer.noteKeys for a command of the transaction.
+func (t transaction) noteKeys(q Queued) (written []byte) {
+	if cmd, fault := t.e.resolve(q.Args); fault == "" && q.DB < t.e.data.selectable {
+		_, written = t.e.memory.postponer.noteKeys(q.DB, cmd, q.Args)
+	}
+	t.e.pauses.countSteps(len(q.Args))
+	return written
 }

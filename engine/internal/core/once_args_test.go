@@ -78,9 +78,9 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 	var got, want bytes.Buffer
 	writeCalls(newBlockWriter(&got), e.once.calls.Snapshot())
 	newBlockWriter(&want).database(Numbers, space.Snapshot())
-	if !bytes.Equal(got.Bytes(), want.Bytes()) || e.OnceBytes() != spaceUsed(space) || space.Len() != 2000 {
+	if !bytes.Equal(got.Bytes(), want.Bytes()) || e.OnceBytes() != spaceUsed(space, 5) || space.Len() != 2000 {
 		t.Errorf("%d calls are written as %d bytes and count %d, want %d and %d",
-			space.Len(), got.Len(), e.OnceBytes(), want.Len(), spaceUsed(space))
+			space.Len(), got.Len(), e.OnceBytes(), want.Len(), spaceUsed(space, 5))
 	}
 }
 

@@ -14,11 +14,11 @@ func TestStats(t *testing.T) {
 	if s.Hits != 4 || s.Misses != 2 {
 		t.Errorf("%d hits and %d misses, want 4 and 2", s.Hits, s.Misses)
 	}
-	want := []DBStats{{DB: 0, Keys: 3, Expires: 2, Bytes: 270, AvgTTLMs: 3000}, {DB: 3, Keys: 1, Bytes: 90}}
+	want := []DBStats{{DB: 0, Keys: 3, Expires: 2, Bytes: 184, AvgTTLMs: 3000}, {DB: 3, Keys: 1, Bytes: 40}}
 	if len(s.DBs) != 2 || s.DBs[0] != want[0] || s.DBs[1] != want[1] {
 		t.Errorf("databases %+v, want %+v", s.DBs, want)
 	}
-	if s.DataBytes+keyOverhead*n.e.Stats().DBs[0].Keys > n.e.MemoryUsed() || s.DataBytes == 0 || s.MemoryBytes == 0 {
+	if s.DataBytes > n.e.MemoryUsed() || s.DataBytes == 0 || s.MemoryBytes == 0 {
 		t.Errorf("%d bytes of data, %d used, %d of memory", s.DataBytes, n.e.MemoryUsed(), s.MemoryBytes)
 	}
 	n.nowMs += 3000

@@ -91,9 +91,11 @@ func (u *Table) TakeNews() (hashes []uint32) {
 }
 
 // MakeRoom keeps two to four times as many places as there are keys: where two keys share a place, the colder key
-// stays as well.
-func (u *Table) MakeRoom(keys int) {
-	if u.bits == 0 || keys>>(u.bits-1) > 0 && u.bits < bitsMax {
+// stays as well. The table is not accounted for, so it takes at most 24 MB and a tenth of memoryLimit, if that is set.
+func (u *Table) MakeRoom(keys, memoryLimit int) {
+	const placeBytes = 5
+	if u.bits == 0 || keys>>(u.bits-1) > 0 && u.bits < bitsMax &&
+		(memoryLimit == 0 || placeBytes<<(u.bits+1) <= memoryLimit/10+24<<20) {
 		u.grow(max(u.bits+1, bitsMin))
 	}
 }

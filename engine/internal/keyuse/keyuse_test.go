@@ -18,12 +18,22 @@ func TestCountFollowsTheDirectives(t *testing.T) {
 	} {
 		u := New()
 		u.Tune(test.logFactor, test.decayMinutes)
-		u.MakeRoom(1)
+		u.MakeRoom(1, 0)
 		for range 20 {
 			u.Note(hash, Tick(start), true)
 		}
 		if got, used := u.Of(hash, Tick(start+test.laterMs)); got != test.want || used != Tick(start) {
 			t.Errorf("%+v: count %d, used at %d", test, got, used)
 		}
+	}
+}
+
+func TestTableStaysWithinItsShareOfTheLimit(t *testing.T) {
+	u := New()
+	for range bitsMax {
+		u.MakeRoom(1<<30, 100<<20)
+	}
+	if bytes := 4*len(u.ticks) + len(u.counts); bytes != 20<<20 {
+		t.Errorf("the table has %d bytes", bytes)
 	}
 }

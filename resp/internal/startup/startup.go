@@ -147,10 +147,10 @@ type Node struct {
 func (r *Record) Propose(n Node, state *engine.Engine) (p engine.PasswordProposal, ok bool) {
 	p = engine.PasswordProposal{Node: n.ID, Hash: n.Password.Hash, Condition: engine.ProposeAlways, Since: r.revision}
 	user := state.User("default")
-	switch {
+	switch _, source := engine.UsersHistory(state); {
 	case r.password == restored:
 		return p, n.Password.IsGiven
-	case n.IsAlone && engine.PasswordSource(state) == n.ID:
+	case n.IsAlone && source == n.ID:
 		// A single node follows its configuration as Redis does, even if the line was removed. But a line that was
 		// removed while the node had other members must not remove the password when those members leave.
 		return p, !n.Password.IsAcceptedBy(user) && (n.Password.IsGiven || !r.isAbsent)

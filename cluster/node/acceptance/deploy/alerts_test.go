@@ -36,6 +36,7 @@ var goodDay = series{
 	"@abc redis_loading_dump_file":         "0x180",
 	"@abc redis_max_clients":               "10000x180",
 	"@abc redis_memory_max_bytes":          "0x180",
+	"@abc redis_memory_used_bytes":         "1e9x180",
 	"@abc redis_memory_used_dataset_bytes": "1e9x180",
 	"@abc redis_uptime_in_seconds":         "86400+60x180",
 

@@ -1,0 +1,153 @@
+package core
+
+import "github.com/laurocaetano/foxtail/engine/internal/eviction"
+
+// From level 6 on, a cache postpones a write that would pass the ceiling of memory, if the write's need is known and
+// the evictable keys suffice. Every node notes the need as a demand, the leader evicts for the demand in small steps,
+// and the client's node proposes the write again. Other clients are served in the meantime.
+//
+//   - A4 A postponed operation has changed nothing and has no reply, so proposing it again cannot apply it twice.
+//   - A5 The later operations of its connection in the same entry are postponed with it. The node puts no write of
+//     that connection into another entry meanwhile, so a pipeline keeps its order without any replicated state.
+//   - A6 An operation is postponed at most postponementsMax times for its own need. Then it is refused.
+
+// opSender is an attribute of an operation that may be postponed: session volatile postponements.
+const opSender = 19
+
+const postponementsMax = 8
+
+// sender is the content of opSender.
+type sender struct {
+	session       uint64   // the ID of the connection; 0: the operation cannot be postponed
+	policy        Eviction // only Volatile is set
+	postponements uint64   // so far
+	end           int      // the position of the rest of the operation in its batch
+}
+
+// MayPostpone lets the engine postpone the next operation if cmd is nil or can need far more memory than its arguments,
+// and reports whether it did so. Call it after Admit and LimitMemory, and before other attributes. REQUIRES: all nodes
+// use level 6. Until the operation has a reply, all writes of the session are in this batch, marked with a nil cmd.
+func (b *BatchWriter) MayPostpone(session uint64, p Eviction, cmd *Command) bool {
+	may := cmd == nil || cmd.mayMultiply != nil && cmd.Flags&DenyOOM != 0 || cmd.runs != 0 && cmd.Flags&ReadOnly == 0
+	if may {
+		b.sender(sender{session: session, policy: p})
+	}
+	return may
+}
+
+func (b *BatchWriter) sender(s sender) {
+	b.begin(opSender)
+	b.ops--
+	b.uint(s.session)
+	b.data = appendBool(b.data, s.policy.Volatile)
+	b.uint(s.postponements)
+}
+
+func (r *batchReader) sender() sender {
+	s := sender{session: r.uint(), policy: Eviction{Volatile: r.uint() != 0}, postponements: r.uint()}
+	s.end = r.pos
+	return s
+}
+
+// postponer postpones the operations of the current entry. It has no state that outlasts the entry.
+type postponer struct {
+	attempt
+	waiting map[uint64]bool // the sessions with a postponed operation in this entry
+
+	e *Engine
+}
+
+// attempt describes the current operation.
+type attempt struct {
+	isAllowed, isTransaction, isPostponed bool
+
+	need             eviction.Need
+	usedBefore       int // by the keys
+	evictTo, retryAt int // eviction.Need.Plan
+}
+
+// begin is called before an operation with a sender, whose kind r has just read. It returns false if it has skipped the
+// operation (A5).
+func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
+	e, s := p.e, p.e.entry.sender
+	if p.waiting[s.session] {
+		e.Gate.refused, p.isPostponed = Refusal{}, true
+		r.changes(kind)
+		return false
+	}
+	e.eviction.demands.End(e.entry.origin, s.session)
+	p.attempt = attempt{isAllowed: e.entry.limit.Evicts && s.postponements < postponementsMax,
+		isTransaction: kind == opExec, usedBefore: e.data.memoryUsed()}
+	return true
+}
+
+// end is called after an operation with a sender.
+func (p *postponer) end(r *batchReader, sink Sink, op int) {
+	e, s := p.e, p.e.entry.sender
+	if p.isPostponed && !p.waiting[s.session] {
+		p.waiting[s.session] = true
+		s.postponements++
+		e.eviction.demands.Add(eviction.Demand{Origin: e.entry.origin, Session: s.session, UsedMax: p.evictTo,
+			Limit: e.entry.limit.Bytes, SinceMs: e.entry.clockMs, Hashes: p.need.Hashes})
+	}
+	if p.isPostponed && r.err == nil && e.Gate.onPostponed != nil {
+		p.report(r, s, sink, op)
+	}
+	p.attempt, e.entry.sender = attempt{}, sender{}
+}
+
+// report hands the operation that r has just read to the node. The copy names the permit that has admitted the
+// operation, so that the gate notices a change of users during the wait (G1).
+func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
+	p.e.Gate.onPostponed(sink, op, p.retryAt, func(b *BatchWriter) {
+		if a := &p.e.Gate.admitted; a.holds {
+			b.begin(opAs)
+			b.data, b.ops = append(b.data, a.note...), b.ops-1
+		}
+		if b.sender(s); r.synced {
+			b.sync()
+		}
+		b.data, b.ops = appendLarge(b.data, r.data[s.end:r.pos]), b.ops+1
+	})
+}
+
+// noteKeys keeps the keys of a command from being evicted for the operation. It returns the size of the keys that the
+// command only reads, and the first key that the command writes.
+func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (read int, written []byte) {
+	for i := range cmd.Keys {
+		first, last, step, ok := cmd.Keys[i].find(args)
+		for at := first; ok && at <= last; at += step {
+			isRead, space := cmd.Keys[i].Flags&KeyRO != 0, p.e.data.dbs[p.e.data.numberOf(shown(db), args[at])].space
+			if !isRead && written == nil {
+				written = args[at]
+			}
+			// A key that is overwritten need not stay, and may be the very key whose eviction makes the room.
+			if space != nil && cmd.Keys[i].Flags&KeyOW == 0 {
+				p.need.Uses(space.Hash(args[at]), eviction.BytesOf(space, args[at], p.e.entry.sender.policy))
+				if rec, found := space.Get(args[at]); found && isRead {
+					read += rec.Size()
+				}
+			}
+		}
+	}
+	return read, written
+}
+
+// taken returns the memory that the operation has taken so far.
+func (p *postponer) taken() int {
+	return max(p.e.data.memoryUsed()-p.usedBefore+p.e.memory.retained, 0)
+}
+
+// decide reports whether the refused operation is postponed. If so, the caller must undo it and must not reply (A4).
+func (p *postponer) decide(taken int) bool {
+	e, limit := p.e, p.e.entry.limit
+	m := eviction.Memory{Limit: limit.Bytes, Ceiling: limit.Ceiling(), Used: e.memory.accounted(),
+		Keys: e.data.memoryUsed(), Indexes: e.memory.ofIndexes(),
+		Evictable: e.eviction.evictable(e.entry.sender.policy)}
+	p.evictTo, p.retryAt, p.isPostponed = p.need.Plan(m, taken)
+	return p.isPostponed
+}
+
+// cancel makes the current operation one that cannot be postponed. It must be called when a verdict has ended a part
+// of the operation, because nodes differ in whether they had come to a refusal by then (W2).
+func (p *postponer) cancel() { p.attempt = attempt{} }

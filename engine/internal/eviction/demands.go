@@ -1,0 +1,76 @@
+package eviction
+
+import "slices"
+
+// Demand is the room that a postponed write waits for. It lasts until the write is tried again, so that other writes
+// cannot use up the room in the meantime.
+type Demand struct {
+	Origin, Session uint64 // the process and the connection that have sent the write
+	Limit           int    // the memory limit by which the write was judged
+	UsedMax         int    // the accounted memory at which the write fits with a margin
+	SinceMs         int64
+	Hashes          []uint32 // of the keys that the write uses, which are not evicted
+}
+
+const (
+	// demandsMax and demandMs bound the demands of processes that have died. A live process renews a demand that was
+	// dropped, by trying its write again.
+	demandsMax = 64
+	demandMs   = 30_000
+)
+
+// Demands has the open demands. Every node keeps them, because any node may become the leader.
+type Demands struct {
+	list   []Demand
+	hashes map[uint32]bool // of all demands; nil until a step asks
+}
+
+// Add opens a demand.
+func (ds *Demands) Add(d Demand) {
+	if ds.expire(d.SinceMs); len(ds.list) < demandsMax {
+		ds.list, ds.hashes = append(ds.list, d), nil
+	}
+}
+
+// End closes the demand of a connection, if it has one.
+func (ds *Demands) End(origin, session uint64) {
+	ds.remove(func(d Demand) bool { return d.Origin == origin && d.Session == session })
+}
+
+func (ds *Demands) expire(nowMs int64) {
+	ds.remove(func(d Demand) bool { return max(nowMs-d.SinceMs, d.SinceMs-nowMs) > demandMs })
+}
+
+func (ds *Demands) remove(matches func(Demand) bool) {
+	if rest := slices.DeleteFunc(ds.list, matches); len(rest) < len(ds.list) {
+		ds.list, ds.hashes = rest, nil
+	}
+}
+
+// Excess returns the bytes that must be freed for the largest demand. Demands are not added up, because the writes run
+// one after the other, and a later write may displace the result of an earlier one.
+func (ds *Demands) Excess(used, limit int, nowMs int64) (bytes int) {
+	ds.expire(nowMs)
+	for _, d := range ds.list {
+		if d.Limit == limit {
+			bytes = max(bytes, used-d.UsedMax)
+		}
+	}
+	return bytes
+}
+
+// uses reports whether a postponed write uses a key with this hash. ds may be nil.
+func (ds *Demands) uses(hash uint32) bool {
+	if ds == nil || len(ds.list) == 0 {
+		return false
+	}
+	if ds.hashes == nil {
+		ds.hashes = map[uint32]bool{}
+		for _, d := range ds.list {
+			for _, h := range d.Hashes {
+				ds.hashes[h] = true
+			}
+		}
+	}
+	return ds.hashes[hash]
+}

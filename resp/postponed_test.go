@@ -1,0 +1,164 @@
+package resp
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/memory"
+)
+
+// A full cache of 64 MB has 40 MB left below its ceiling, so a string of 48 MB needs eviction.
+const (
+	growLarge  = "SETRANGE big 50331647 x"
+	largeReply = ":50331648 "
+	callLarge  = "call('setrange','big',50331647,'x')"
+)
+
+// fullCache returns a node with 63 keys of 1 MB, of which so many expire. Bloom filters allocate their pages on demand,
+// which keeps the tests quick.
+func fullCache(t *testing.T, policy string, expiring int) (*harness, *testConn) {
+	h := newHarness(t, "--maxmemory", "64mb", "--maxmemory-policy", policy)
+	h.rep.eng.OnLong(0, new(engine.Verdicts).Final) // Scripts then get savepoints, as on a real node.
+	c := h.dial()
+	c.expect(":0\r\n", "DEL", "big") // raises the level
+	for i := range 63 {
+		if addMegabyte(c, fmt.Sprint("old:", i)); i < expiring {
+			c.expect(":1\r\n", "EXPIRE", fmt.Sprint("old:", i), "1000")
+		}
+	}
+	return h, c
+}
+
+func addMegabyte(c *testConn, key string) { c.expect("+OK\r\n", "BF.RESERVE", key, "0.01", "755000") }
+
+// lead runs some turns of a leader, and returns the replies to c in one line.
+func (h *harness) lead(c *testConn) string {
+	for range 8 {
+		h.rest(c)
+		h.srv.EvictKeys()
+	}
+	h.rest(c)
+	return strings.ReplaceAll(c.got(), "\r\n", " ")
+}
+
+func TestFullCacheMakesRoomForALargeWrite(t *testing.T) {
+	for _, tt := range []struct{ name, requests, want string }{
+		{"string", growLarge, largeReply},
+		{"bit", "SETBIT big 402653183 1", ":0 "},
+		{"filter", "BF.RESERVE big 0.01 36000000", "+OK "},
+		{"pipeline", "INCR n|" + growLarge + "|STRLEN big|INCR n|PING|MULTI|DEL big|EXEC|EXISTS big",
+			":1 " + largeReply + largeReply + ":2 +PONG +OK +QUEUED *1 :1 :0 "},
+		{"transaction", "MULTI|INCR n|SETRANGE a 25165823 x|SETRANGE b 25165823 x|EXEC",
+			"+OK +QUEUED +QUEUED +QUEUED *3 :1 :25165824 :25165824 "},
+		{"transaction with one write", "MULTI|PING|" + growLarge + "|EXEC",
+			"+OK +QUEUED +QUEUED *2 +PONG " + largeReply},
+		{"script", "EVAL redis.call('incr','n');redis." + callLarge + ";return(redis.call('incr','n')) 0", ":2 "},
+		{"script that ignores errors", "EVAL redis.p" + callLarge + ";return(7) 0|STRLEN big", ":7 " + largeReply},
+		{"script in a transaction", "MULTI|EVAL return(redis." + callLarge + ") 0|EXEC",
+			"+OK +QUEUED *1 " + largeReply},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			h, c := fullCache(t, "volatile-lru", 63)
+			c.sendAll(tt.requests)
+			if got := h.lead(c); got != tt.want || h.srv.stats.Errors > 0 {
+				t.Errorf("got %q and %d errors, want %q", got, h.srv.stats.Errors, tt.want)
+			}
+			if n := h.rep.eng.Stats().EvictedKeys; n < 8 || n > 50 {
+				t.Errorf("%d keys of 1 MB were evicted for 48 MB", n)
+			}
+		})
+	}
+}
+
+func TestHopelessWriteEvictsNothing(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		expiring int
+		requests string
+	}{
+		{"too few keys expire", 30, growLarge},
+		{"larger than the limit", 63, "SETRANGE big 70000000 x"},
+		{"transaction", 63, "MULTI|" + growLarge + "|SETRANGE other 50000000 x|EXEC"},
+		{"loop", 63, "EVAL for\x00i=1,99\x00do\x00redis.call('bf.reserve',i,0.01,7000000)end 0"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			h, c := fullCache(t, "volatile-lru", tt.expiring)
+			c.sendAll(tt.requests + "|DBSIZE")
+			c.sock.in = []byte(strings.ReplaceAll(string(c.sock.in), "\x00", " ")) // sendAll splits words at blanks
+			if got := h.lead(c); !strings.Contains(got, "OOM ") || !strings.HasSuffix(got, " :63 ") {
+				t.Errorf("got %q", got)
+			}
+			c.expect(":63\r\n", "DBSIZE")
+		})
+	}
+}
+
+// Other clients are served during the wait, and cannot use up the room. Later writes of the same client wait.
+func TestRoomIsKeptForAPostponedWrite(t *testing.T) {
+	h, c := fullCache(t, "allkeys-lrm", 0)
+	other := h.dial()
+	c.sendAll(growLarge)
+	h.rest(c)
+	c.sendAll("DEL big")
+	h.rest(c)
+	h.srv.writes.isRetrying = true // stands for a slow follower
+	for i := range 60 {
+		addMegabyte(other, fmt.Sprint("new:", i))
+		h.lead(other)
+	}
+	h.srv.writes.isRetrying = false
+	h.commitAll(c)
+	if got := c.got(); got != ":50331648\r\n:1\r\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestPostponedWriteIsRefusedIfNothingIsEvicted(t *testing.T) {
+	h, c := fullCache(t, "allkeys-lru", 0)
+	c.sendAll(growLarge + "|INCR n")
+	for range 20 {
+		h.commitAll(c)
+		h.now.Mono += memory.StallTime
+	}
+	if got := h.lead(c); !strings.HasPrefix(got, "-OOM ") || !strings.HasSuffix(got, " :1 ") {
+		t.Errorf("got %q", got)
+	}
+	c.expect(":64\r\n", "DBSIZE")
+}
+
+func TestPostponedWriteIsCheckedAgainstNewPermissions(t *testing.T) {
+	h, admin := fullCache(t, "allkeys-lru", 0)
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+	c := h.dial()
+	c.expect("+OK\r\n", "AUTH", "app", "secret")
+	c.expect("", strings.Fields(growLarge)...)
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "-setrange")
+	if got := h.lead(c); !strings.HasPrefix(got, "-NOPERM ") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestPostponedWriteInsideOnceRunsOnce(t *testing.T) {
+	h, c := fullCache(t, "volatile-lru", 63)
+	request := "ONCE " + strings.Fields(c.do("ONCE", "NEW"))[1] + " 1 BF.RESERVE big 0.01 36000000"
+	c.sendAll(request + "|" + request)
+	if got := h.lead(c); got != "+OK +OK " {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestSourceOfAPostponedCopyIsNotEvicted(t *testing.T) {
+	h := newHarness(t, "--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lrm")
+	c := h.dial()
+	c.expect(":0\r\n", "DEL", "source")
+	c.expect("+OK\r\n", "BF.RESERVE", "source", "0.01", "53000000") // 70 MB, and the oldest key
+	for i := range 128 {
+		addMegabyte(c, fmt.Sprint("old:", i))
+	}
+	c.expect("", "COPY", "source", "copy")
+	if got := h.lead(c); got != ":1 " {
+		t.Errorf("got %q", got)
+	}
+}
