@@ -134,7 +134,10 @@ func recordSession(node *oracle, seed uint64, proto, length int) (record []recor
 	}
 	ask([]string{"FUNCTION", "LOAD", testLibrary}) // the first write also raises the level
 	for range length {
-		ask(g.words())
+		// The session answers FT.CURSOR, so the bare engine has no reply to compare.
+		if words := g.words(); !strings.EqualFold(words[0], cursorCommand) {
+			ask(words)
+		}
 	}
 	keys, _ := parseReply(node.do("KEYS", "*"))
 	for _, key := range keys.sub {

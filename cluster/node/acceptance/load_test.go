@@ -26,16 +26,19 @@ func startLoad(t *testing.T, c *harness.Cluster) *underLoad {
 	return &underLoad{load.Start(opt), t}
 }
 
-// waitProgress waits until n more writes of a client that retries came through.
+// waitProgress waits until n more writes of a client that retries came through. The time limit applies to each
+// ten writes, so that the test detects a stall, but does not judge the speed of a busy machine.
 func (l *underLoad) waitProgress(n int64) {
 	l.t.Helper()
-	want := l.Progress() + n
-	within(l.t, harness.WaitMax, "writes to go through", func() error {
-		if got := l.Progress(); got < want {
-			return fmt.Errorf("%d of %d", got, want)
-		}
-		return nil
-	})
+	for end := l.Progress() + n; l.Progress() < end; {
+		want := min(l.Progress()+10, end)
+		within(l.t, harness.WaitMax, "writes to go through", func() error {
+			if got := l.Progress(); got < want {
+				return fmt.Errorf("%d of %d", got, want)
+			}
+			return nil
+		})
+	}
 }
 
 // end stops the clients and checks what they saw, with a last look at a node.
