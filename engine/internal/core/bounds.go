@@ -1,9 +1,12 @@
 package core
 
+import "github.com/laurocaetano/foxtail/engine/internal/retention"
+
 // Bounds limits the work (meter.go) and the memory (memory.go) of log entries. Its methods are for the node.
 type Bounds struct {
 	meter  meter
 	memory memory
+	viewed retention.Snapshots // the keyspaces of all ReadViews
 }
 
 // Running returns the index of the entry that is being applied, and the name of its last command that was not of

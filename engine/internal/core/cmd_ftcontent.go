@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -35,7 +36,7 @@ type contentLoader struct {
 
 	distances [][]byte // the names of the request's distances; nil for one that RETURN leaves out
 
-	hit   *loadedHit
+	hit   loadedHit
 	text  []byte   // the value that is being made
 	room  []byte   // what is left of a block for texts
 	items [][]byte // of the hit
@@ -60,19 +61,38 @@ func (s *searchRun) documentWork(steps int) {
 // ones are parsed for each hit.
 const parsedPathsMax = 256 << 10
 
-// load returns the hits with their content.
-func (s *searchRun) load(request *search.Request, hits []search.Hit) ([]loadedHit, error) {
+// keptHitsMax is how many hits a streamed reply keeps loaded.
+const keptHitsMax = 32 << 10
+
+// load returns the hits with their content. If the reply is streamed, only the first hits are returned. The others are
+// loaded just to find errors, which replace the whole reply, and reload loads such a hit again when it is sent.
+func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed bool) (
+	loaded []loadedHit, reload func(i int) *loadedHit, err error) {
 	l := contentLoader{searchRun: s, request: request}
 	if l.err = s.work(len(hits)); l.err != nil {
-		return nil, l.err
+		return nil, nil, l.err
 	}
 	l.chooseFields()
-	loaded := make([]loadedHit, len(hits))
-	for i := 0; i < len(hits) && l.err == nil; i++ {
-		l.hit = &loaded[i]
-		l.loadHit(&hits[i])
+	size := len(hits)
+	if isStreamed {
+		size = min(size, keptHitsMax)
 	}
-	return loaded, l.err
+	loaded = make([]loadedHit, 0, size)
+	for i := 0; i < len(hits) && l.err == nil; i++ {
+		if l.loadHit(&hits[i]); i < size && (!isStreamed || l.bytes < replies.StreamedMin) {
+			loaded = append(loaded, l.hit)
+		}
+	}
+	if len(loaded) < len(hits) {
+		again := l
+		reload = func(i int) *loadedHit {
+			// Without a deadline and a sum of sizes, a hit that was loaded once cannot fail.
+			again.endMs, again.bytes = 0, 0
+			again.loadHit(&hits[i])
+			return &again.hit
+		}
+	}
+	return loaded, reload, l.err
 }
 
 // chooseFields puts the field of SORTBY first, as Redis does. Distances come before it.
@@ -127,7 +147,7 @@ func (l *contentLoader) isHidden(name []byte) bool {
 
 func (l *contentLoader) loadHit(hit *search.Hit) {
 	request := l.request
-	*l.hit = loadedHit{key: hit.Key, score: hit.Score}
+	l.hit = loadedHit{key: hit.Key, score: hit.Score}
 	if request.WithSortKeys {
 		l.hit.sortKey = l.sortKey(hit.Sort)
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/retention"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -45,6 +46,7 @@ func (cmd *Command) CanRunInBackground() bool { return cmd.Flags&CatScripting ==
 type ReadView struct {
 	e     Engine // with the fields that reads need
 	views []*keyspace.Snapshot
+	owner *retention.Snapshots
 	live  *indexes // of the engine that has made it
 
 	stopped bool // by the function of OnPause
@@ -53,7 +55,7 @@ type ReadView struct {
 // ReadView returns the current state of some databases, for reads that were too much for View. During
 // Apply, it may be called only between two operations.
 func (e *Engine) ReadView(dbs ...int) *ReadView {
-	v := &ReadView{e: Engine{opt: e.opt, config: e.config}, live: &e.indexes}
+	v := &ReadView{e: Engine{opt: e.opt, config: e.config}, owner: &e.viewed, live: &e.indexes}
 	v.e.connect()
 	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
@@ -64,7 +66,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 		v.e.data.dbs[of].catalog = e.data.dbs[of].catalog
 		for db, space := range e.data.spaces(of) {
 			if v.e.data.dbs[db].space == nil {
-				view := space.Snapshot()
+				view := v.owner.Take(space)
 				v.views = append(v.views, view)
 				v.e.data.dbs[db].space = view.View()
 			}
@@ -92,8 +94,4 @@ func (v *ReadView) OnPause(f func() (stop bool)) { v.e.pauses.stops = f }
 func (v *ReadView) UseClock(nowMs func() int64) { v.e.reads.nowMs = nowMs }
 
 // Release frees v after the last View. The engine's goroutine must call it.
-func (v *ReadView) Release() {
-	for _, s := range v.views {
-		s.Release()
-	}
-}
+func (v *ReadView) Release() { v.owner.Release(v.views) }

@@ -138,7 +138,8 @@ func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error
 		f.result.Hits = request.Page(f.result.Hits)
 	}
 	hits, before := f.result.Hits, f.loaded
-	here, err := s.load(request, slices.DeleteFunc(slices.Clone(hits), func(h search.Hit) bool { return h.Part < 0 }))
+	isElsewhere := func(h search.Hit) bool { return h.Part < 0 }
+	here, _, err := s.load(request, slices.DeleteFunc(slices.Clone(hits), isElsewhere), false)
 	if err != nil {
 		return err
 	}

@@ -3,24 +3,21 @@ package core
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/retention"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// Retained returns the memory that a snapshot keeps from being freed. It differs between replicas, so no result may
-// depend on it. Call it on the engine's goroutine.
+// Retained returns the memory that a snapshot keeps from being freed. If s is nil, the result is for all open ReadViews
+// together. It differs between replicas, so no result may depend on it. Call it on the engine's goroutine.
 func (b *Bounds) Retained(s *Snapshot) (r keyspace.Retained) {
-	live := b.memory.data.dbs
+	isLive := func(frozen *keyspace.Snapshot) bool {
+		return slices.ContainsFunc(b.memory.data.dbs, func(d database) bool { return frozen.IsOf(d.space) })
+	}
+	if s == nil {
+		return b.viewed.Retained(isLive)
+	}
 	for i := range s.dbs {
-		frozen := s.dbs[i].space
-		if frozen == nil {
-			continue
-		}
-		isOf := func(d database) bool { return frozen.IsOf(d.space) }
-		if i < len(live) && isOf(live[i]) || slices.ContainsFunc(live, isOf) {
-			r.Add(frozen.Retained())
-		} else { // flushed, or moved to another shard
-			r.Certain += frozen.Bytes()
-		}
+		r.Add(retention.Of(s.dbs[i].space, isLive))
 	}
 	if calls := s.once.frozenCalls; calls != nil {
 		r.Certain += calls.Retained()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
@@ -43,6 +44,9 @@ func cmdJSONGet(j *jsonCall) error {
 		err = j.printPaths(paths, isLegacy)
 	default:
 		if err = j.evaluate(paths[0]); err == nil {
+			if j.streamMatches(isLegacy) {
+				return nil
+			}
 			err = j.printMatches(isLegacy)
 		}
 	}
@@ -108,6 +112,40 @@ func (j *jsonCall) printMatches(onlyFirst bool) error {
 	}
 	p.Close(']')
 	return p.Err
+}
+
+// streamMatches replies with the text of printMatches without holding that text in memory, and reports whether it did.
+// Text that indentation or repeated matches multiply is left to the printer, whose budget bounds it.
+func (j *jsonCall) streamMatches(onlyFirst bool) bool {
+	s, isStreamed := j.Reply.(replies.Streamer)
+	if p := &j.printer; !isStreamed || len(p.Indent)+len(p.Newline)+len(p.Space) > 0 {
+		return false
+	}
+	matches, opener, closer, size := j.found.Matches, "[", "]", 0
+	if onlyFirst && !j.path.Computes() {
+		matches, opener, closer = matches[:min(len(matches), 1)], "", ""
+	}
+	for i := range matches {
+		size += matches[i].Value.Size()
+	}
+	if size < replies.StreamedMin || size > j.doc.Size() {
+		return false
+	}
+	replies.StreamBulk(s, func(bytes int) { j.CountSteps(1 + bytes/core.ElementBytes) }, func(emit func([]byte)) {
+		flush := func(piece []byte) []byte {
+			emit(piece)
+			return piece[:0]
+		}
+		text := []byte(opener)
+		for i := range matches {
+			if i > 0 {
+				text = append(text, ',')
+			}
+			text = flush(matches[i].Value.AppendTextPieces(text, flush))
+		}
+		emit([]byte(closer))
+	})
+	return true
 }
 
 // printPaths prints an object with a member for each path. As in Redis, it leaves out those that are not valid.
@@ -241,10 +279,10 @@ func cmdJSONMget(j *jsonCall) error {
 		return err
 	}
 	j.results = append(j.results, make([]jsonResult, len(keys))...)
-	for i, key := range keys {
+	printKey := func(i int) error {
 		j.CountSteps(1)
-		if found, _ := j.open(key); !found || invalid != nil { // a key of another type gives null, too
-			continue
+		if found, _ := j.open(keys[i]); !found || invalid != nil { // a key of another type gives null, too
+			return nil
 		}
 		if err := j.found.Find(&j.path, j.doc, &j.budget); err != nil {
 			return err
@@ -255,9 +293,38 @@ func cmdJSONMget(j *jsonCall) error {
 		} else if !errors.Is(err, errJSONNoPath) {
 			return err
 		}
+		return nil
+	}
+	// An error replaces the whole reply, so all keys are printed first. A large streamed reply drops that text, and
+	// prints each key again when the key is sent.
+	_, isStreamed := j.Reply.(replies.Streamer)
+	dropped := 0
+	dropText := func() {
+		dropped += len(j.printer.Text)
+		j.printer = jsondoc.Printer{Text: j.printer.Text[:0], Budget: &j.budget}
+	}
+	for i := range keys {
+		if err := printKey(i); err != nil {
+			return err
+		}
+		if isStreamed && len(j.printer.Text) >= replies.StreamedMin {
+			if dropText(); dropped > jsondoc.TextMax {
+				return jsondoc.ErrLongText
+			}
+		}
 	}
 	j.Array(len(keys))
+	if dropped > 0 {
+		j.settled, j.budget.Spent = true, 0 // The same work has fitted into the budgets once.
+	}
 	for i := range j.results {
+		if dropped > 0 {
+			dropText()
+			if err := printKey(i); err != nil {
+				j.Err(core.Error(err.Error()))
+				continue
+			}
+		}
 		j.replyPrinted(&j.results[i], jsonAsText)
 	}
 	return nil
