@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/rename"
 )
 
 var _ = sessionCommand("command", -1, anytime|engine.CatConnection|light, cmdCommand).atSentinel(forUsers)
@@ -21,7 +22,7 @@ func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 // but replies show the original name, because the new name may be a secret.
 type visibleCommands struct {
 	table   *table
-	renames *renames // nil: there are none
+	renames *rename.Table // nil: there are none
 }
 
 func (c *Conn) commands() visibleCommands { return visibleCommands{c.srv.table, c.renames} }
@@ -31,13 +32,13 @@ func (o visibleCommands) list() []*command {
 	if o.renames == nil {
 		return o.table.list
 	}
-	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.removes(c.name) })
+	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.Removes(c.name) })
 }
 
 // find returns the command that a client gets by a name, or nil.
 func (o visibleCommands) find(name []byte) *command {
 	request := [][]byte{name}
-	if o.renames != nil && !o.renames.apply(request) {
+	if o.renames != nil && !o.renames.Apply(request) {
 		return nil
 	}
 	return o.table.find(request[0])
