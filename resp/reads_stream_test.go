@@ -56,7 +56,7 @@ func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
 	}{
 		{"PING", "HSET k %d %s", []string{"HGETALL k", "DUMP k", "MULTI;HLEN k;PING;HVALS k;ECHO a;HLEN k;EXEC"}},
 		{"HELLO 3", "ZADD k 1.5 %d%s", []string{"ZRANGE k 0 -1 WITHSCORES"}},
-		{"PING", "XADD k 1-%d f %s", []string{"MULTI;XRANGE k - +;EXEC"}},
+		{"PING", "XADD k 1-%d f %s", []string{"MULTI;XRANGE k - +;EXEC", "DUMP k"}},
 		{"PING", "SET %d%s v", []string{"KEYS *x"}},
 		{"JSON.SET k $ []", `JSON.ARRAPPEND k $ {"%d":"%s"}`, []string{"JSON.GET k", "JSON.GET k $[*]",
 			"JSON.MGET k none k $"}},
