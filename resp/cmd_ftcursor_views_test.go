@@ -134,3 +134,15 @@ func TestCursorWhileItsPageIsLoaded(t *testing.T) {
 		t.Errorf("the deleted cursor holds %d bytes", c.h.srv.cursors.Bytes())
 	}
 }
+
+func TestCursorThatRetainsTooMuchEndsWithAnError(t *testing.T) {
+	c := newCursorClient(newHarness(t, "--maxmemory", "100mb"))
+	c.ask("SETRANGE ballast 20000000 x")
+	first := c.ask("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 3")
+	c.ask("FLUSHALL")
+	memory := &c.h.srv.replyMemory
+	if memory.free = 1 << 20; !memory.views.Enforce() || c.h.srv.engine().Retained(nil).Certain != 0 {
+		t.Error("the view was not released")
+	}
+	expectPart(t, c.ask("FT.CURSOR READ i", first.Elems[1].Int).Str, "changed too much")
+}
