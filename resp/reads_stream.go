@@ -47,7 +47,8 @@ func (f *forwardSession) beginRelay() bool {
 		return false
 	}
 	c, call := f.conn, f.calls[0]
-	isRewritten := call.hop != nil || len(call.after) > 0 || call.sofar != nil || call.cmd.needsCursors(c.sock, call.args)
+	isRewritten := call.hop != nil || len(call.after) > 0 || call.sofar != nil ||
+		call.cmd.needsCursors(c.sock, call.args)
 	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
 		return false
 	}
