@@ -24,7 +24,7 @@ var familyImports = map[string][]string{
 	"aggregation": {"internal/aggregate", "internal/expression", "search", "search/words"},
 	"bitmaps":     {"internal/bytekernel"},
 	"blooms":      {"internal/bloom"},
-	"documents":   {"jsondoc"},
+	"documents":   {"internal/replies", "jsondoc"},
 	"elements":    {"keyspace"},
 	"geo":         {"internal/commands/zsets", "exactmath", "fpconv", "internal/radix"},
 	"hashes":      {"internal/longdouble"},
