@@ -9,10 +9,14 @@ type compaction struct {
 	next    uint32 // page to look at
 	end     uint32 // pages that existed when it began (K7)
 	usedAt  int    // arena.used when the last pass ended: another one needs a change
+	deleted int    // keys since the last slice of a pass
 }
 
 // compactMin is the waste that is not worth a pass.
 const compactMin = 1 << 20
+
+// compactExtraMax is how many records one call of Maintain may move beyond its budget.
+const compactExtraMax = 1024
 
 // Maintain frees the records that only released snapshots needed, then compacts the arena, then sorts keys that wait.
 // It does work for about budget records, and reports whether there is more to do. It changes no state, so that each
@@ -41,6 +45,8 @@ func (s *Space) reclaim(budget int) bool {
 	if !s.compact.running && !s.beginCompaction() {
 		return false
 	}
+	// A busy cache frees slots faster than a fixed budget reclaims them, so deletions pay for moves.
+	budget, s.compact.deleted = budget+min(2*s.compact.deleted, compactExtraMax), 0
 	for budget > 0 {
 		used, more := s.compactSlice(budget)
 		if budget -= used; !more {
@@ -50,12 +56,14 @@ func (s *Space) reclaim(budget int) bool {
 	return true
 }
 
-// beginCompaction starts a pass if more than a quarter of the arena is free slots and that changed much since the last
+// beginCompaction starts a pass if more than an eighth of the arena is free slots and that changed much since the last
 // pass.
 func (s *Space) beginCompaction() bool {
 	waste := s.arena.bytes - s.arena.used
 	changed := max(s.arena.used, s.compact.usedAt) - min(s.arena.used, s.compact.usedAt)
-	if waste < compactMin || waste < s.arena.bytes/4 || changed < s.arena.bytes/16 {
+	// A full cache replaces keys without changing its size, so deletions count as a change too.
+	changed = max(changed, s.compact.deleted*(s.arena.used/max(s.index.n, 1)))
+	if waste < compactMin || waste < s.arena.bytes/8 || changed < s.arena.bytes/16 {
 		return false
 	}
 	s.compact = compaction{running: true, next: 1, end: uint32(len(s.arena.pages))}

@@ -168,13 +168,21 @@ func eachCandidate(space *keyspace.Space, p Policy, seed uint64, n int, f func(k
 	if n == 0 {
 		return
 	}
-	if p.Volatile {
+	// A random place in the tree of deadlines costs as much as reading several records, so that tree is sampled only if
+	// few keys expire.
+	onlyExpiring := p.Volatile
+	if onlyExpiring && (p.By == TTL || space.Expires() < space.Len()/4) {
 		eachExpiringCandidate(space, p.By, seed, n, f)
 		return
 	}
 	// Hashes are random, and their order is that of memory.
 	for cursor, more := seed>>32, true; more && n > 0; {
 		cursor = space.ScanRefs(cursor, min(n, sampleMin), func(r keyspace.Ref) {
+			if onlyExpiring && space.Expires() < space.Len() {
+				if _, expires := space.At(r).DeadlineMs(); !expires {
+					return
+				}
+			}
 			if more = more && n > 0 && f(r); more {
 				n--
 			}

@@ -71,7 +71,7 @@ var inEngine = []Mistake{
 
 	// Eviction
 	{"evicts-any-key", false, "is not linearizable", []change{
-		{"engine/internal/eviction", "eachCandidate", `if p.Volatile {`, `if false {`},
+		{"engine/internal/eviction", "eachCandidate", `onlyExpiring := p.Volatile`, `onlyExpiring := false`},
 	}},
 
 	// Locks

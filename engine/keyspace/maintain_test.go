@@ -1,0 +1,27 @@
+package keyspace
+
+import (
+	"fmt"
+	"testing"
+)
+
+// A full cache whose values become larger leaves free slots in the old size class, while its size stays the same.
+func TestCompactionKeepsUpWithABusyCache(t *testing.T) {
+	const keys = 60_000
+	s := New([4]uint64{1, 2, 3, 4})
+	small, large := make([]byte, 180), make([]byte, 380)
+	for i := range keys {
+		s.Set(fmt.Append(nil, "old:", i), small, SetOptions{Version: 1})
+	}
+	for i := range keys {
+		if s.Delete(fmt.Append(nil, "old:", i*7919%keys), 2); i%2 == 0 {
+			s.Set(fmt.Append(nil, "new:", i), large, SetOptions{Version: 2})
+		}
+		if i%500 == 0 {
+			s.Maintain(16)
+		}
+		if s.arena.bytes > s.arena.used*135/100 {
+			t.Fatalf("after %d evictions, %d bytes hold %d", i, s.arena.bytes, s.arena.used)
+		}
+	}
+}
