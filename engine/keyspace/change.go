@@ -199,7 +199,10 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 		if j := &s.journal; j.isOn() && (r.x.refs > 1 || j.keeps(h)) { // a rollback may bring the old entry back
 			r.x.shared = true
 		}
-		x.data, x.obj, x.bytes, x.elementMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
+		if l.sideFlags&flagValSide != 0 {
+			x.data = r.x.data
+		}
+		x.obj, x.bytes, x.elementMs, x.shared = r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
 		x.heap, x.lacksRoom, r.x.lacksRoom = r.x.heap, r.x.lacksRoom, true
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes

@@ -10,8 +10,7 @@ import (
 // refs, the sizes, elementMs and the flags; a snapshot's walker reads the others, which don't change while a snapshot
 // may see them (K2).
 type side struct {
-	key   []byte // a long key, never changed
-	data  []byte // a big value
+	*sideBytes
 	obj   Object
 	epoch uint32 // when it was made: a live snapshot as old or newer may see it
 	refs  int32  // records that hold its id; more than one only while a snapshot keeps an older record
@@ -25,6 +24,28 @@ type side struct {
 	shared bool // others may refer to data or obj, so these must never change
 	// lacksRoom says that the spare capacity of data belongs to an entry that has succeeded this one.
 	lacksRoom bool
+}
+
+// sideBytes has the parts of an entry that an object with a short key lacks. All such entries share noSideBytes, which
+// is never written, and so take half the memory.
+type sideBytes struct {
+	key  []byte // a long key, never changed
+	data []byte // a big value
+}
+
+var noSideBytes sideBytes
+
+// newSide returns an entry for a record with these flags.
+func newSide(flags uint64, epoch uint32) *side {
+	if flags&(flagKeySide|flagValSide) == 0 {
+		return &side{sideBytes: &noSideBytes, epoch: epoch}
+	}
+	both := new(struct {
+		entry side
+		bytes sideBytes
+	})
+	both.entry = side{sideBytes: &both.bytes, epoch: epoch}
+	return &both.entry
 }
 
 // sideOverhead is the memory of an entry without its key and value.

@@ -3,6 +3,7 @@ package value
 import (
 	"encoding/binary"
 	"math"
+	"sync/atomic"
 
 	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
@@ -25,8 +26,16 @@ func appendSeed(dst []byte, seed *[4]uint64) []byte {
 	return dst
 }
 
+// lastSeed lets the values of a snapshot share their seed, as they did before they were encoded.
+var lastSeed atomic.Pointer[[4]uint64]
+
 func (d *decoder) seed() *[4]uint64 {
-	return &[4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}
+	seed, shared := [4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}, lastSeed.Load()
+	if shared == nil || *shared != seed {
+		shared = &[4]uint64{seed[0], seed[1], seed[2], seed[3]}
+		lastSeed.Store(shared)
+	}
+	return shared
 }
 
 // EncodePieces implements Piecewise.
@@ -72,6 +81,13 @@ func decodeList(d *decoder) (keyspace.Object, error) {
 func (t *fieldTable) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	out := flusher(flush)
 	dst = appendSeed(append(dst, codecVersion), t.seed)
+	if t.isFlat() {
+		dst = appendLength(append(dst, 0), t.count)
+		t.each(func(field, value []byte) bool {
+			dst = out.bytes(out.bytes(dst, field), value)
+			return true
+		})
+	}
 	t.segments(func(s *segment) bool {
 		dst = appendLength(append(dst, s.depth), len(s.index))
 		for _, x := range s.index {
@@ -85,7 +101,7 @@ func (t *fieldTable) EncodePieces(dst []byte, flush func([]byte) []byte) []byte 
 
 func decodeTable(d *decoder) (keyspace.Object, error) {
 	d.version()
-	t := newFieldTable(d.seed())
+	t := &fieldTable{token: new(cowToken), seed: d.seed()}
 	var segments []*segment
 	var data []byte // segments are built here, so that each is allocated once and has no spare capacity
 	end := uint64(1) << 32
@@ -163,11 +179,14 @@ func (t *fieldTable) fillFrom(segments []*segment) {
 			t.dir = append(t.dir, s)
 		}
 	}
+	if t.fitsFlat() {
+		t.fold()
+	}
 }
 
 // EncodePieces implements Piecewise.
 func (z *bigZset) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
-	dst = appendLength(appendSeed(append(dst, codecVersion), z.index.seed), z.len())
+	dst = appendLength(appendSeed(append(dst, codecVersion), z.seed), z.len())
 	z.order.ascend(0, func(x Scored) bool {
 		dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(x.Score))
 		dst = flusher(flush).bytes(dst, stringBytes(x.Member))
@@ -185,11 +204,11 @@ func decodeZset(d *decoder) (keyspace.Object, error) {
 		d.Advance()
 		d.ReadInto(score[:])
 		x := Scored{scoreOf(score[:]), d.Text()}
-		if d.Failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) ||
-			!z.index.set(stringBytes(x.Member), score[:]) {
+		spot := z.find(x.Bytes())
+		if d.Failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) || spot.Found {
 			return nil, errMalformed
 		}
-		z.order.insert(x)
+		z.insert(spot, x)
 		last = x
 	}
 	return z, nil

@@ -6,14 +6,3 @@ package value
 // Readers don't look at tokens: one goroutine may read a snapshot while another
 // changes its clone.
 type cowToken struct{ _ byte }
-
-// spareBytes is the unused capacity that is never worth a copy.
-const spareBytes = 128
-
-// fitted returns b, or a copy if removals have left more than half of its capacity unused.
-func fitted(b []byte) []byte {
-	if cap(b) > 2*len(b)+spareBytes {
-		return append(make([]byte, 0, len(b)+len(b)/8), b...)
-	}
-	return b
-}

@@ -4,17 +4,19 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"sort"
 	"strconv"
 
+	"github.com/laurocaetano/foxtail/engine/internal/room"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
 // timedValue is how a key keeps a hash or a set once one of its fields has had a deadline. Most
 // never do, so their forms have no room for one. The fields of a set are its members.
 type timedValue struct {
-	pack      []byte      // as in Hash, or as a Set of the kind setPack has it
-	table     *fieldTable // nil: pack has the fields
-	deadlines Zset        // of fields, in unix milliseconds
+	pack      []byte         // as in Hash, or as a Set of the kind setPack has it
+	table     *fieldTable    // nil: pack has the fields
+	deadlines fieldDeadlines // of fields, in unix milliseconds
 
 	// A read hides fields past their deadline that no entry has removed yet. It sets these
 	// in a copy.
@@ -22,11 +24,17 @@ type timedValue struct {
 	due   int // how many fields are hidden
 }
 
-func newTimedValue() *timedValue { return &timedValue{deadlines: Zset{pack: packNew(nil)}} }
+func newTimedValue(isPacked bool) *timedValue {
+	if isPacked {
+		return &timedValue{deadlines: fieldDeadlines{listedBytes: packHead}}
+	}
+	return &timedValue{deadlines: fieldDeadlines{data: packNew(nil)}}
+}
 
 // Clone returns a copy that shares the parts of big tables until either side changes them.
 func (t *timedValue) Clone() keyspace.Object {
-	c := &timedValue{pack: bytes.Clone(t.pack), deadlines: Zset{pack: bytes.Clone(t.deadlines.pack)}}
+	c := &timedValue{pack: bytes.Clone(t.pack), deadlines: t.deadlines}
+	c.deadlines.data = bytes.Clone(t.deadlines.data)
 	if t.table != nil {
 		c.table = t.table.clone()
 	}
@@ -38,26 +46,37 @@ func (t *timedValue) Clone() keyspace.Object {
 
 // Bytes estimates the memory by lengths alone.
 func (t *timedValue) Bytes() int {
-	n := 192 + len(t.pack) + len(t.deadlines.pack)
+	n := 192 + len(t.pack) + t.deadlines.bytes()
 	if t.table != nil {
 		n += t.table.Bytes()
 	}
+	return n
+}
+
+// Footprint estimates the heap memory from the state that all replicas share.
+func (t *timedValue) Footprint() int {
+	n := 96 + room.Allocated(len(t.pack)) + room.Allocated(len(t.deadlines.data))
+	if t.table != nil {
+		n += t.table.Footprint()
+	}
 	if t.deadlines.z != nil {
-		n += t.deadlines.z.Bytes()
+		n += t.deadlines.z.Footprint()
 	}
 	return n
 }
 
 // NextDeadlineMs returns when the first field expires; 0: none does.
-func (t *timedValue) NextDeadlineMs() (ms int64) {
-	if p := t.deadlines.pack; t.deadlines.z == nil && len(p) > packHead {
-		return deadlineAt(p, packHead)
+func (t *timedValue) NextDeadlineMs() int64 {
+	switch d := &t.deadlines; {
+	case d.len() == 0:
+		return 0
+	case d.isList():
+		return d.list().Deadline(0)
+	case d.z == nil:
+		return deadlineAt(d.data, packHead)
+	default:
+		return int64(d.z.order.at(0).Score)
 	}
-	t.deadlines.Ascend(0, func(e ZsetEntry) bool {
-		ms = int64(e.Score)
-		return false
-	})
-	return ms
 }
 
 func (t *timedValue) hasDue(nowMs int64) bool {
@@ -72,16 +91,20 @@ func deadlineAt(p []byte, pos int) int64 {
 }
 
 // deadline returns when a field expires; 0: never. t may be nil.
-func (t *timedValue) deadline(field []byte, search *packSearch) int64 {
+func (t *timedValue) deadline(pack, field []byte, search *packSearch) int64 {
 	if t == nil {
 		return 0
 	}
-	if t.deadlines.z != nil {
-		ms, _ := t.deadlines.Score(field)
-		return int64(ms)
+	if d := &t.deadlines; d.z != nil {
+		return int64(d.z.find(field).Score)
+	} else if d.isList() {
+		if i := d.itemOf(pack, field, tagOf(field)); i >= 0 {
+			return d.list().Deadline(i)
+		}
+		return 0
 	}
-	if pos := search.find(t.deadlines.pack, 2, want(field)); pos >= 0 {
-		return deadlineAt(t.deadlines.pack, pos)
+	if pos := search.find(t.deadlines.data, 2, want(field)); pos >= 0 {
+		return deadlineAt(t.deadlines.data, pos)
 	}
 	return 0
 }
@@ -90,7 +113,7 @@ func (t *timedValue) isDue(field Element) bool {
 	if field.IsInt {
 		field.Str = field.Append(nil)
 	}
-	ms := t.deadline(field.Str, new(packSearch))
+	ms := t.deadline(t.pack, field.Str, new(packSearch))
 	return ms != 0 && ms <= t.nowMs
 }
 
@@ -101,32 +124,41 @@ func (t *timedValue) hiding(nowMs int64) *timedValue {
 	}
 	c := *t
 	c.nowMs = nowMs
-	c.due = c.deadlines.CountBelow(float64(nowMs), true)
+	if d := &t.deadlines; d.isList() {
+		c.due = sort.Search(d.len(), func(i int) bool { return d.list().Deadline(i) > nowMs })
+	} else {
+		c.due = d.zset().CountBelow(float64(nowMs), true)
+	}
 	return &c
 }
 
-// setDeadline sets when a field expires; 0: never.
+// moved notes that the packed fields after pos have moved by delta bytes. t may be nil.
+func (t *timedValue) moved(pos, delta int) {
+	if t != nil {
+		t.deadlines.list().Shift(pos, delta)
+	}
+}
+
+// setDeadline sets when a field of a table expires; 0: never.
 func (t *timedValue) setDeadline(w *Workspace, field []byte, unixMs int64, search *packSearch) {
 	d := &t.deadlines
 	if d.z == nil {
-		if pos := search.find(d.pack, 2, want(field)); pos >= 0 {
-			d.pack = packDelete(d.pack, pos, 2)
+		if pos := search.find(d.data, 2, want(field)); pos >= 0 {
+			d.data = packDelete(d.data, pos, 2)
 			search.moved(0)
-		} else if unixMs != 0 && (d.Len() >= w.Config.Limits.ZsetMaxListpackEntries ||
-			len(field) > w.Config.Limits.ZsetMaxListpackValue) {
-			d.work = w
-			d.spread()
-			d.pack = nil
+		} else if unixMs != 0 && d.outgrows(&w.Config.Limits, field) {
+			big := Zset{pack: d.data, work: w}
+			big.spread()
+			d.data, d.z = nil, big.z
 		}
 	}
 	switch {
 	case d.z != nil && unixMs == 0:
-		d.Delete(field)
+		d.z.delete(field)
 	case d.z != nil:
-		d.work = w
-		d.Set(field, float64(unixMs))
+		d.z.set(field, float64(unixMs))
 	case unixMs != 0:
-		d.pack = insertDeadline(d.pack, field, unixMs)
+		d.data = insertDeadline(d.data, field, unixMs)
 		search.moved(0)
 	}
 }
@@ -155,26 +187,30 @@ func insertDeadline(p, field []byte, unixMs int64) []byte {
 	}
 	var buf [96]byte
 	entry := appendIntElement(appendElement(buf[:0], field), unixMs)
-	p = openGap(p, pos, 0, len(entry))
+	p = room.OpenGap(room.GrowTightly(p, len(entry)), pos, 0, len(entry))
 	copy(p[pos:], entry)
 	packSetLen(p, packLen(p)+2)
 	return p
 }
 
 // popDue calls remove for at most limit fields that are past their deadline, the earliest first, and returns for how
-// many. remove must remove the field with its deadline.
-func (t *timedValue) popDue(nowMs int64, limit int, remove func(field []byte)) int {
+// many. remove must remove the field with its deadline, and keep *pack current.
+func (t *timedValue) popDue(pack *[]byte, nowMs int64, limit int, remove func(field []byte)) int {
 	var field []byte
 	for n := range limit {
-		due := false
-		t.deadlines.Ascend(0, func(e ZsetEntry) bool {
-			due = int64(e.Score) <= nowMs
-			field = e.Member.Append(field[:0])
-			return false
-		})
-		if !due {
+		if !t.hasDue(nowMs) {
 			return n
 		}
+		var name Element
+		switch d := &t.deadlines; {
+		case d.isList():
+			name, _ = elementAt(*pack, d.list().Pos(0))
+		case d.z == nil:
+			name, _ = elementAt(d.data, packHead)
+		default:
+			name.Str = d.z.order.at(0).Bytes()
+		}
+		field = name.Append(field[:0])
 		remove(field)
 	}
 	return limit
@@ -182,7 +218,10 @@ func (t *timedValue) popDue(nowMs int64, limit int, remove func(field []byte)) i
 
 // store takes the changed fields, and says in s how the key keeps t. kept: the key has t already.
 func (t *timedValue) store(s *Stored, pack []byte, table *fieldTable, kept bool) {
-	t.pack, t.table, t.deadlines.pack = fitted(pack), table, fitted(t.deadlines.pack)
+	if cap(pack) != cap(t.pack) { // append has doubled the buffer
+		pack = room.Trim(pack)
+	}
+	t.pack, t.table, t.deadlines.data = room.Fitted(pack), table, room.Fitted(t.deadlines.data)
 	if s.Timed = kept; !kept {
 		s.Object = t
 	}
@@ -206,7 +245,12 @@ func (t *timedValue) EncodePieces(dst []byte, flush func([]byte) []byte) []byte 
 	} else {
 		dst = appendLength(dst, 0)
 	}
-	if dst = out.bytes(dst, t.deadlines.pack); t.deadlines.z != nil {
+	if d := &t.deadlines; d.isList() && d.isBig() {
+		return out.bytes(appendLength(dst, 0), d.encodeList(t.pack))
+	} else if d.isList() {
+		return appendLength(out.bytes(dst, d.encodeList(t.pack)), 0)
+	}
+	if dst = out.bytes(dst, t.deadlines.data); t.deadlines.z != nil {
 		return out.nested(dst, t.deadlines.z)
 	}
 	return appendLength(dst, 0)
@@ -224,9 +268,9 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 	d.Byte()
 	t := &timedValue{pack: d.OwnBytes()}
 	t.table, _ = d.nested(decodeTable).(*fieldTable)
-	t.deadlines.pack = d.OwnBytes()
+	t.deadlines.data = d.OwnBytes()
 	t.deadlines.z, _ = d.nested(decodeZset).(*bigZset)
-	if d.Failed || !t.complete(width) {
+	if d.Failed || !t.complete(width) || t.table == nil && !t.deadlines.toList(t.pack, width) {
 		return nil, errMalformed
 	}
 	return t, nil
@@ -250,12 +294,12 @@ func (d *decoder) nested(decode func(*decoder) (keyspace.Object, error)) keyspac
 // complete reports whether t has one form of each part, and only fields that are there have
 // deadlines.
 func (t *timedValue) complete(width int) bool {
-	if (t.table == nil) != groupsCheck(t.pack, width) || (t.deadlines.z == nil) != groupsCheck(t.deadlines.pack, 2) {
+	if (t.table == nil) != groupsCheck(t.pack, width) || (t.deadlines.z == nil) != groupsCheck(t.deadlines.data, 2) {
 		return false
 	}
 	if t.deadlines.z == nil {
-		for pos := packHead; pos < len(t.deadlines.pack); {
-			ms, next := elementAt(t.deadlines.pack, elementSkip(t.deadlines.pack, pos))
+		for pos := packHead; pos < len(t.deadlines.data); {
+			ms, next := elementAt(t.deadlines.data, elementSkip(t.deadlines.data, pos))
 			if !ms.IsInt {
 				return false
 			}
@@ -263,12 +307,10 @@ func (t *timedValue) complete(width int) bool {
 		}
 	}
 	ok, last := true, 0.0
-	t.deadlines.Ascend(0, func(e ZsetEntry) bool {
-		field, has := e.Member.Append(nil), false
+	t.deadlines.zset().Ascend(0, func(e ZsetEntry) bool {
+		has := true // toList checks packed fields
 		if t.table != nil {
-			_, has = t.table.get(field)
-		} else {
-			has = packFind(t.pack, packHead, width, want(field)) >= 0
+			_, has = t.table.get(e.Member.Append(nil))
 		}
 		ok = has && e.Score >= max(last, 1) && e.Score <= deadlineMsMax && e.Score == math.Trunc(e.Score)
 		last = e.Score

@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 	"runtime"
 
+	"github.com/laurocaetano/foxtail/engine/internal/room"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// fieldTable maps fields to values: the big form of hashes and sets, and the
-// member index of sorted sets.
+// fieldTable maps fields to values: the big form of hashes and sets.
 //
 // It is an extendible hash table. The top depth bits of a field's keyed hash
 // choose a place in dir; neighbouring places may share a segment, which covers
@@ -23,10 +23,11 @@ import (
 type fieldTable struct {
 	token   *cowToken
 	seed    *[4]uint64
-	dir     []*segment // 1 << depth of them
+	dir     []*segment // 1 << depth of them; nil in a flat table
+	flat    room.Small // see fieldtable_flat.go
 	depth   uint8      // the greatest depth of a segment
 	staged  bool       // see fieldtable_build.go
-	deepest int        // how many segments have that depth
+	deepest int32      // how many segments have that depth
 	count   int
 	bytes   int // of all fields and values
 }
@@ -57,9 +58,7 @@ const (
 )
 
 func newFieldTable(seed *[4]uint64) *fieldTable {
-	t := &fieldTable{token: new(cowToken), seed: seed}
-	t.dir, t.deepest = []*segment{{token: t.token}}, 1
-	return t
+	return &fieldTable{seed: seed, deepest: 1}
 }
 
 // Clone returns a copy that shares all segments until either side changes them.
@@ -67,6 +66,10 @@ func (t *fieldTable) Clone() keyspace.Object { return t.clone() }
 
 func (t *fieldTable) clone() *fieldTable {
 	c := *t
+	if t.isFlat() {
+		c.flat = room.SmallOf(room.Copy(t.flat.Bytes(), 0))
+		return &c
+	}
 	c.dir = append([]*segment(nil), t.dir...)
 	c.token, t.token = new(cowToken), new(cowToken)
 	return &c
@@ -78,21 +81,41 @@ func (t *fieldTable) len() int { return t.count }
 // it is the same on every node.
 func (t *fieldTable) Bytes() int { return t.bytes + 16*t.count + 128 }
 
+// Footprint estimates the heap memory from the state that all replicas share. It assumes the average spare capacity.
+func (t *fieldTable) Footprint() int {
+	if t.fitsFlat() {
+		return 80 + room.Allocated(t.bytes+3*t.count)
+	}
+	if t.bytes > entryInlineMax*t.count {
+		return 200 + t.count*(80+room.Allocated(t.bytes/t.count))
+	}
+	return 200 + t.bytes + t.bytes/7 + 15*t.count
+}
+
 func (t *fieldTable) place(hash uint32) int {
 	return int(uint64(hash) >> (32 - t.depth))
 }
 
 // get returns the value of a field. It is valid until the table changes.
 func (t *fieldTable) get(field []byte) (value []byte, ok bool) {
+	if t.isFlat() {
+		value, _, end := t.flatFind(field)
+		return value, end > 0
+	}
 	hash := hashField(t.seed, field)
 	_, value, ok = t.dir[t.place(hash)].find(hash, field)
 	return value, ok
 }
 
-// set stores a value and reports whether the field is new.
+// set stores a value and reports whether the field is new. REQUIRES: field and value are not parts of t.
 func (t *fieldTable) set(field, value []byte) bool {
 	if t.staged {
 		t.settle()
+	}
+	if t.isFlat() {
+		if isNew, ok := t.flatSet(field, value); ok {
+			return isNew
+		}
 	}
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
@@ -116,6 +139,9 @@ func (t *fieldTable) set(field, value []byte) bool {
 func (t *fieldTable) insert(s *segment, i int, hash, offset uint32, size int) {
 	t.count++
 	t.bytes += size
+	if n := len(s.index); n == cap(s.index) && n >= segmentJoin && n <= segmentMax {
+		s.index = append(make([]uint64, 0, indexRoom(n+1)), s.index...)
+	}
 	if s.index = append(s.index, 0); i+1 < len(s.index) {
 		copy(s.index[i+1:], s.index[i:])
 	}
@@ -134,6 +160,9 @@ func (t *fieldTable) delete(field []byte) bool {
 	if t.staged {
 		t.settle()
 	}
+	if t.isFlat() {
+		return t.flatDelete(field)
+	}
 	hash := hashField(t.seed, field)
 	at := t.place(hash)
 	i, value, found := t.dir[at].find(hash, field)
@@ -148,6 +177,9 @@ func (t *fieldTable) delete(field []byte) bool {
 	s.tidy()
 	for t.join(hash) {
 	}
+	if t.count <= flatEntriesMax/2 && t.fitsFlat() { // well below the limit, so that the form does not alternate
+		t.fold()
+	}
 	return true
 }
 
@@ -155,7 +187,7 @@ func (t *fieldTable) delete(field []byte) bool {
 func (s *segment) put(field, value []byte) (offset uint32) {
 	if len(field)+len(value) <= entryInlineMax {
 		offset = uint32(len(s.data))
-		s.data = appendEntry(s.data, field, value)
+		s.data = appendEntry(room.Grow(s.data, inlineSize(field, value)), field, value)
 		return offset
 	}
 	both := append(append(make([]byte, 0, len(field)+len(value)), field...), value...)
@@ -176,6 +208,11 @@ func (s *segment) putBig(field, value []byte) (offset uint32) {
 	s.data = append(s.data, 0)
 	s.data = binary.LittleEndian.AppendUint32(s.data, uint32(n))
 	return offset
+}
+
+// inlineSize returns how many bytes appendEntry adds. REQUIRES: the entry has at most flatBytesMax bytes.
+func inlineSize(field, value []byte) int {
+	return len(field) + len(value) + 2 + min((len(field)+1)>>7, 1) + min(len(value)>>7, 1)
 }
 
 func appendEntry(b, field, value []byte) []byte {
@@ -285,15 +322,20 @@ func (t *fieldTable) part(s *segment, index []uint64) *segment {
 	p := &segment{token: t.token, depth: s.depth + 1}
 	p.index = append(make([]uint64, 0, indexRoom(len(index))), index...)
 	size := s.sizeOf(index)
-	p.data = make([]byte, 0, size+size/4)
+	p.data = room.Copy(nil, size+room.Spare(size))
 	for i, x := range p.index {
 		p.index[i] = x>>32<<32 | uint64(p.take(s, uint32(x)))
 	}
 	return p
 }
 
-// indexRoom is the capacity of the index of a new segment with n entries.
-func indexRoom(n int) int { return max(n+8, segmentMax*3/4) }
+// indexRoom is the capacity of an index with n entries. An index grows once between two splits.
+func indexRoom(n int) int {
+	if n <= segmentMax*3/4 {
+		return segmentMax * 3 / 4
+	}
+	return max(n, segmentMax+1)
+}
 
 // take copies an entry from another segment.
 func (s *segment) take(from *segment, offset uint32) uint32 {
@@ -353,7 +395,7 @@ func (t *fieldTable) halve() {
 	}
 }
 
-// segments calls f for each segment in hash order.
+// segments calls f for each segment in hash order. A flat table has none.
 func (t *fieldTable) segments(f func(*segment) bool) {
 	for i := 0; i < len(t.dir); i += 1 << (t.depth - t.dir[i].depth) {
 		if !f(t.dir[i]) {
@@ -364,6 +406,12 @@ func (t *fieldTable) segments(f func(*segment) bool) {
 
 // each calls f for each entry in hash order; REQUIRES: f does not change t.
 func (t *fieldTable) each(f func(field, value []byte) bool) {
+	for b, pos := t.flat.Bytes(), 0; pos < len(b); {
+		field, value, next := flatAt(b, pos)
+		if pos = next; !f(field, value) {
+			return
+		}
+	}
 	for i := 0; i < len(t.dir); i += 1 << (t.depth - t.dir[i].depth) {
 		s := t.dir[i]
 		for _, x := range s.index {
@@ -380,6 +428,9 @@ func (t *fieldTable) each(f func(field, value []byte) bool) {
 func (t *fieldTable) scan(cursor uint64, count int, f func(field, value []byte)) uint64 {
 	if cursor > 1<<32-1 {
 		return 0
+	}
+	if t.isFlat() {
+		return t.flatScan(cursor, count, f)
 	}
 	at := t.place(uint32(cursor))
 	i := t.dir[at].lower(uint32(cursor))
@@ -408,16 +459,20 @@ type Rand interface {
 	Uint64N(n uint64) uint64
 }
 
+const randomTriesMax, randomAtOnce = 1000, 4
+
 // random returns an entry, each with the same probability. REQUIRES: t is not empty.
 //
 // It draws a place of dir and a number below segmentMax until that is an entry. Of
 // a segment that covers many places, only one place counts. It draws four at a time
 // and takes the first hit, so that the cache misses of four segments overlap.
 func (t *fieldTable) random(r Rand) (field, value []byte) {
-	const triesMax, atOnce = 1000, 4
-	var draws [atOnce]uint64
-	var segments [atOnce]*segment
-	for range triesMax / atOnce {
+	if t.isFlat() {
+		return t.at(t.flatRandom(r))
+	}
+	var draws [randomAtOnce]uint64
+	var segments [randomAtOnce]*segment
+	for range randomTriesMax / randomAtOnce {
 		for k := range draws {
 			draws[k] = r.Uint64N(uint64(len(t.dir)) * segmentMax)
 			segments[k] = t.dir[draws[k]/segmentMax]
@@ -439,6 +494,9 @@ func (t *fieldTable) random(r Rand) (field, value []byte) {
 
 // at returns entry number n in hash order. It goes through all segments before it.
 func (t *fieldTable) at(n int) (field, value []byte) {
+	for pos := 0; t.isFlat() && n >= 0; n-- {
+		field, value, pos = flatAt(t.flat.Bytes(), pos)
+	}
 	t.segments(func(s *segment) bool {
 		if n < len(s.index) {
 			field, value = s.entry(uint32(s.index[n]))

@@ -1,6 +1,10 @@
 package value
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/room"
+)
 
 // A table that a command creates is staged first: its segments have their indexes, but share one run of entries in the
 // Workspace, so a split moves no entries. Reading a staged table is no different. Any change other than a new short
@@ -15,12 +19,19 @@ const (
 // newTable returns an empty table, for put. finishTable must follow.
 func (w *Workspace) newTable() *fieldTable {
 	t := newFieldTable(&w.Config.Seed)
-	t.staged, w.staged = true, w.staged[:0]
+	w.staged = w.staged[:0]
+	t.staged, t.flat = true, room.SmallOf(w.staged)
 	return t
 }
 
 // put is fieldTable.set, and is faster for a table from newTable.
 func (w *Workspace) put(t *fieldTable, field, value []byte) bool {
+	if t.staged && t.isFlat() {
+		if isNew, ok := t.flatSet(field, value); ok {
+			w.staged = t.flat.Bytes()
+			return isNew
+		}
+	}
 	if !t.staged || len(field)+len(value) > entryInlineMax ||
 		t.count >= stagedEntriesMax || len(w.staged) >= stagedBytesMax {
 		return t.set(field, value)
@@ -57,18 +68,14 @@ func splitStaged(s *segment, cut int) (low, high *segment) {
 	return s, high
 }
 
-// settle gives each segment of a staged table its own data, with the room that a split leaves.
+// settle gives a staged table its own data. It leaves no spare room there, because many tables never grow.
 func (t *fieldTable) settle() {
-	t.staged = false
+	t.staged, t.flat = false, room.SmallOf(room.Copy(t.flat.Bytes(), 0))
 	t.segments(func(s *segment) bool {
-		size := s.sizeOf(s.index)
-		if s.depth > 0 {
-			size += size / 4
+		if cap(s.index) > indexRoom(len(s.index)) {
+			s.index = slices.Clone(s.index)
 		}
-		if room := indexRoom(len(s.index)); s.depth > 0 && cap(s.index) > room+room/8 {
-			s.index = append(make([]uint64, 0, room), s.index...)
-		}
-		s.data = s.pack(slices.Grow([]byte(nil), size))
+		s.data, s.dead = s.pack(room.Copy(nil, s.sizeOf(s.index))), 0
 		return true
 	})
 }

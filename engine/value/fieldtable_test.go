@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/intset"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -38,7 +39,7 @@ func checkTable(t *testing.T, what string, table *fieldTable, want map[string]st
 			t.Fatalf("%s: get %.20q: %.20q %v, want %.20q", what, f, b, ok, v)
 		}
 	}
-	deepest := 0
+	deepest := int32(0)
 	table.segments(func(s *segment) bool {
 		if s.depth == table.depth {
 			deepest++
@@ -52,7 +53,7 @@ func checkTable(t *testing.T, what string, table *fieldTable, want map[string]st
 		}
 		return true
 	})
-	if deepest != table.deepest || len(table.dir) != 1<<table.depth {
+	if !table.isFlat() && (deepest != table.deepest || len(table.dir) != 1<<table.depth) {
 		t.Fatalf("%s: %d segments of depth %d, counts %d", what, deepest, table.depth, table.deepest)
 	}
 	checkCodec(t, what, table, encodeObject, codecFor(decodeTable).Decode)
@@ -196,7 +197,7 @@ func TestIntsetAgainstMap(t *testing.T) {
 	for seed := range uint64(10) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		model := map[int64]bool{}
-		p := intsetNew(nil)
+		p := intset.New(nil)
 		for range 2000 {
 			v := int64(r.Uint64()) >> r.IntN(64)
 			if seed%2 == 0 {
@@ -204,13 +205,13 @@ func TestIntsetAgainstMap(t *testing.T) {
 			}
 			var done bool
 			if r.IntN(3) > 0 {
-				p, done = intsetAdd(p, v)
+				p, done = intset.Add(p, v)
 				if done == model[v] {
 					t.Fatalf("seed %d: add %d: %v", seed, v, done)
 				}
 				model[v] = true
 			} else {
-				p, done = intsetRemove(p, v)
+				p, done = intset.Remove(p, v)
 				if done != model[v] {
 					t.Fatalf("seed %d: remove %d: %v", seed, v, done)
 				}
@@ -218,12 +219,12 @@ func TestIntsetAgainstMap(t *testing.T) {
 			}
 		}
 		want := slices.Sorted(maps.Keys(model))
-		if !intsetCheck(p) || intsetLen(p) != len(want) {
-			t.Fatalf("seed %d: %d numbers, want %d", seed, intsetLen(p), len(want))
+		if !intset.Check(p) || intset.Len(p) != len(want) {
+			t.Fatalf("seed %d: %d numbers, want %d", seed, intset.Len(p), len(want))
 		}
 		for i, v := range want {
-			if intsetAt(p, i) != v {
-				t.Fatalf("seed %d: number %d is %d, want %d", seed, i, intsetAt(p, i), v)
+			if intset.At(p, i) != v {
+				t.Fatalf("seed %d: number %d is %d, want %d", seed, i, intset.At(p, i), v)
 			}
 		}
 	}
@@ -301,7 +302,7 @@ func checkZset(t *testing.T, what string, z *bigZset, model map[string]float64) 
 		if got := z.order.rank(x); got != i {
 			t.Fatalf("%s: rank of %v: %d, want %d", what, x, got, i)
 		}
-		if s, ok := z.score([]byte(x.Member)); !ok || s != x.Score {
+		if s, ok := (&Zset{z: z}).Score([]byte(x.Member)); !ok || s != x.Score {
 			t.Fatalf("%s: score of %q: %v %v, want %v", what, x.Member, s, ok, x.Score)
 		}
 	}

@@ -14,7 +14,9 @@ func (h *Hash) Hide(nowMs int64) {
 }
 
 // Deadline returns when a field expires, in unix milliseconds; 0: never.
-func (h *Hash) Deadline(field []byte) int64 { return h.timed.deadline(field, &h.deadlineSearch) }
+func (h *Hash) Deadline(field []byte) int64 {
+	return h.timed.deadline(h.pack, field, &h.deadlineSearch)
+}
 
 // FindDeadline is Deadline that also reports whether Get finds the field. Only fields that exist have a deadline, so
 // one search is usually enough.
@@ -34,7 +36,12 @@ func (h *Hash) SetDeadline(field []byte, unixMs int64) {
 		return
 	case h.timed == nil:
 		h.pack = bytes.Clone(h.pack) // it is in the memory of h.work
-		h.timed, h.kept = newTimedValue(), false
+		h.timed, h.kept = newTimedValue(h.table == nil), false
+	}
+	if h.table == nil {
+		find := func() int { return h.search.find(h.pack, 2, want(field)) }
+		h.timed.deadlines.setListed(h.work.Config, h.pack, field, unixMs, find)
+		return
 	}
 	h.timed.setDeadline(h.work, field, unixMs, &h.deadlineSearch)
 }
@@ -42,7 +49,7 @@ func (h *Hash) SetDeadline(field []byte, unixMs int64) {
 // DeleteDue removes at most limit fields that are past their deadline, those with the earliest
 // first, and returns how many. gone gets each. REQUIRES: h is from Workspace.Hash.
 func (h *Hash) DeleteDue(nowMs int64, limit int, gone func(field []byte)) int {
-	return h.timed.popDue(nowMs, limit, func(field []byte) {
+	return h.timed.popDue(&h.pack, nowMs, limit, func(field []byte) {
 		h.Delete(field)
 		gone(field)
 	})

@@ -3,7 +3,7 @@ package value
 // SetImmutable is Set for a value whose bytes never change. A table refers to such a value instead of copying it. The
 // hash has the same state as after Set, because nodes differ in which of the two they call.
 func (h *Hash) SetImmutable(field, value []byte) bool {
-	if len(value) <= max(entryInlineMax, h.work.Config.Limits.HashMaxListpackValue) {
+	if len(value) <= max(flatBytesMax, h.work.Config.Limits.HashMaxListpackValue) {
 		return h.Set(field, value)
 	}
 	if h.timed != nil {
@@ -14,6 +14,9 @@ func (h *Hash) SetImmutable(field, value []byte) bool {
 	}
 	t := h.table
 	isNew := t.set(field, nil)
+	if t.isFlat() {
+		t.unfold()
+	}
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
 	i, _, _ := s.find(hash, field)

@@ -1,6 +1,9 @@
 package value
 
-import "github.com/laurocaetano/foxtail/engine/keyspace"
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/room"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
 
 // List is a sequence of strings: a deque of blocks, each with elements in the
 // encoding of listpack.go. Pushes and pops change the first or last block only. To
@@ -118,7 +121,7 @@ func (l *List) addBlock(i int, b *listBlock) {
 // soon be full, so it gets its memory at once: growing it step by step would copy
 // each element several times.
 func (l *List) newBlock(size int) *listBlock {
-	return &listBlock{token: l.token, buf: make([]byte, packHead, packHead+l.blockRoom(size)), head: packHead}
+	return &listBlock{token: l.token, buf: room.Copy(nil, packHead+l.blockRoom(size))[:packHead], head: packHead}
 }
 
 // newFront is newBlock for pushes at the head.
@@ -127,7 +130,29 @@ func (l *List) newFront(size int) *listBlock {
 	return &listBlock{token: l.token, buf: buf, head: len(buf)}
 }
 
-func (l *List) blockRoom(size int) int { return max(size, 120, min(l.limits.bytes, l.bytes/8)) }
+// blockRoom returns the room of a new block. A full block must not exceed the limit even with packHead, because the
+// allocator's next size is a sixth larger.
+func (l *List) blockRoom(size int) int {
+	n := max(size, 120, min(l.limits.bytes-packOverhead, l.bytes/8))
+	if size > n/8 { // the next elements are probably as long, and would leave the remainder unused
+		n -= n % size
+	}
+	return n
+}
+
+// growth returns the room that is added to a block of used bytes, for an element of that size.
+func (l *List) growth(used, size int) int {
+	return max(size, min(l.blockRoom(size), l.limits.bytes-packOverhead-used))
+}
+
+// trim frees the spare room of block i, if there is one, when pushes go on in a new block.
+func (l *List) trim(i int) {
+	if blocks := l.blocks(); len(blocks) > 0 && blocks[i].token == l.token {
+		if b := blocks[i]; cap(b.buf) > b.size()+b.size()/7+room.Negligible {
+			b.buf, b.head = room.Copy(b.buf[b.head-packHead:], 0), packHead
+		}
+	}
+}
 
 func (l *List) dropBlock(i int) {
 	if i == 0 {
@@ -151,11 +176,12 @@ func (l *List) dropBlock(i int) {
 func (l *List) PushBack(s []byte) {
 	size, last := elementSize(s), len(l.blocks())-1
 	if last < 0 || !l.fits(last, size) {
+		l.trim(last)
 		last++
 		l.addBlock(last, l.newBlock(size))
 	}
 	b := l.mutable(last)
-	b.openTail(size)
+	l.openTail(b, size)
 	b.buf = appendElement(b.buf, s)
 	b.n++
 	l.count++
@@ -165,20 +191,21 @@ func (l *List) PushBack(s []byte) {
 func (l *List) pushFront(s []byte) {
 	size := elementSize(s)
 	if len(l.blocks()) == 0 || !l.fits(0, size) {
+		l.trim(0)
 		l.addBlock(0, l.newFront(size))
 	}
 	b := l.mutable(0)
-	b.insert(b.head, s, size)
+	l.insertInto(b, b.head, s, size)
 	l.count++
 	l.bytes += size
 }
 
-// insert puts s at pos. It moves the elements before pos or those after it,
+// insertInto puts s at pos. It moves the elements before pos or those after it,
 // whichever are fewer and have room next to them.
-func (b *listBlock) insert(pos int, s []byte, size int) {
+func (l *List) insertInto(b *listBlock, pos int, s []byte, size int) {
 	before := pos - b.head
 	if b.head-packHead < size && before < len(b.buf)-pos {
-		b.openHead(size)
+		l.openHead(b, size)
 		pos = b.head + before
 	}
 	if b.head-packHead >= size {
@@ -186,7 +213,7 @@ func (b *listBlock) insert(pos int, s []byte, size int) {
 		b.head -= size
 		pos -= size
 	} else {
-		b.buf = openGap(b.buf, pos, 0, size)
+		b.buf = room.OpenGap(b.buf, pos, 0, size)
 	}
 	putElement(b.buf[pos:pos+size], s)
 	b.n++
@@ -196,13 +223,13 @@ func (b *listBlock) insert(pos int, s []byte, size int) {
 // last. If the other side of the buffer has much room, they slide the elements
 // there: so a queue stays in one buffer for ever. Else the buffer grows.
 
-func (b *listBlock) openHead(size int) {
+func (l *List) openHead(b *listBlock, size int) {
 	used := b.size()
 	free := cap(b.buf) - packHead - used
 	if free < 2*size+used/2 {
-		free = 2*size + used/2 + 60
-		buf := make([]byte, packHead+free+used)
-		head := packHead + free - free/8
+		buf := room.Copy(nil, cap(b.buf)+l.growth(used, size))
+		buf = buf[:cap(buf)]
+		head := len(buf) - used
 		copy(buf[head:], b.buf[b.head:])
 		b.buf, b.head = buf[:head+used], head
 		return
@@ -213,11 +240,15 @@ func (b *listBlock) openHead(size int) {
 	b.buf, b.head = buf[:head+used], head
 }
 
-func (b *listBlock) openTail(size int) {
+func (l *List) openTail(b *listBlock, size int) {
 	used := b.size()
 	free := cap(b.buf) - packHead - used
-	if len(b.buf)+size <= cap(b.buf) || free < 2*size+used/2 {
-		return // append grows it
+	if len(b.buf)+size <= cap(b.buf) {
+		return
+	}
+	if free < 2*size+used/2 {
+		b.buf = room.Copy(b.buf, l.growth(used, size))
+		return
 	}
 	head := packHead + free/4
 	copy(b.buf[head:], b.buf[b.head:])
@@ -336,7 +367,7 @@ func (l *List) Set(p ListPosition, s []byte) {
 	offset := p.pos - b.head
 	b = l.mutable(p.block)
 	pos := b.head + offset
-	b.buf = openGap(b.buf, pos, old, size)
+	b.buf = room.OpenGap(b.buf, pos, old, size)
 	putElement(b.buf[pos:pos+size], s)
 	if l.bytes += size - old; size < old && len(l.blocks()) > 1 {
 		l.fit(p.block, 0)
@@ -370,7 +401,7 @@ func (l *List) insertAt(p ListPosition, s []byte) {
 	}
 	offset := p.pos - l.blocks()[p.block].head
 	b := l.mutable(p.block)
-	b.insert(b.head+offset, s, size)
+	l.insertInto(b, b.head+offset, s, size)
 }
 
 func (l *List) openAt(p ListPosition, size int) ListPosition {
@@ -432,7 +463,7 @@ func (l *List) remove(p ListPosition) ListPosition {
 		b.head = next
 		return ListPosition{p.block, next}
 	}
-	b.buf = openGap(b.buf, pos, next-pos, 0)
+	b.buf = room.OpenGap(b.buf, pos, next-pos, 0)
 	if pos < len(b.buf) {
 		return ListPosition{p.block, pos}
 	}
@@ -469,7 +500,7 @@ func (l *List) RemoveRange(i, n int) {
 			if pos == b.head {
 				b.head = end
 			} else {
-				b.buf = openGap(b.buf, pos, end-pos, 0)
+				b.buf = room.OpenGap(b.buf, pos, end-pos, 0)
 			}
 			p.block++
 		}

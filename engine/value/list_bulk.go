@@ -1,7 +1,5 @@
 package value
 
-import "slices"
-
 // FillBack is PushBack for as many short values from the start of values as the last block has room for, and returns
 // their number. The block grows only once.
 func (l *List) FillBack(values [][]byte) (n int) {
@@ -23,8 +21,8 @@ func (l *List) FillBack(values [][]byte) (n int) {
 		return 0
 	}
 	b = l.mutable(last)
-	b.openTail(size)
-	buf := slices.Grow(b.buf, size)
+	l.openTail(b, size)
+	buf := b.buf
 	for _, v := range values[:n] {
 		buf = appendElement(buf, v)
 	}

@@ -84,11 +84,7 @@ func (w *workList) detach() *List {
 		if b == &w.block && cap(b.buf) > bufferBytesMax { // the workspace does not keep so large a buffer
 			b, w.block = new(w.block), listBlock{}
 		} else if b == &w.block {
-			room := 2 * w.block.size()
-			if len(w.list.blocks()) > 1 { // it rarely grows any more
-				room /= 2
-			}
-			b = l.newBlock(room)
+			b = l.newBlock(w.block.size())
 			b.buf = append(b.buf, w.block.buf[w.block.head:]...)
 			b.n = w.block.n
 		}

@@ -1,6 +1,10 @@
 package value
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/room"
+)
 
 // Removals leave unused memory in a list. These functions return it, and so invalidate all positions. Elements that
 // were popped stay valid. No reply and no snapshot shows a capacity.
@@ -22,7 +26,7 @@ func (l *List) fitEnds() {
 func (l *List) fit(i, spare int) {
 	b := l.blocks()[i]
 	size := b.size()
-	if cap(b.buf) <= size+size/2+spare+2*spareBytes {
+	if cap(b.buf) <= size+size/2+spare+2*room.Negligible {
 		return
 	}
 	buf := append(make([]byte, packHead, packHead+size+size/8), b.buf[b.head:]...)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/intset"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -76,41 +77,18 @@ func TestAddNewEqualsAdd(t *testing.T) {
 }
 
 func TestIntsetFindEqualsBinarySearch(t *testing.T) {
-	p, all := intsetNew(nil), []int64(nil)
+	p, all := intset.New(nil), []int64(nil)
 	for n := range int64(20) {
 		for v := int64(-22); v < 22; v++ {
 			want, wantFound := slices.BinarySearch(all, v)
 			for near := range len(all) + 3 {
-				if i, found := intsetFindNear(p, v, near); i != want || found != wantFound {
+				if i, found := intset.FindNear(p, v, near); i != want || found != wantFound {
 					t.Fatalf("%d near place %d of %v: %d, %v", v, near, all, i, found)
 				}
 			}
 		}
 		all = append(all, 2*n-20)
-		p, _ = intsetAdd(p, 2*n-20)
-	}
-}
-
-func TestDeadlinesEqualSortedSet(t *testing.T) {
-	r, w := rand.New(rand.NewPCG(1, 2)), &Workspace{Config: &Config{Limits: DefaultLimits()}}
-	for _, names := range [][][]byte{manyNames(20), manyNames(200), edgeElements()} {
-		timed, plain := newTimedValue(), Zset{pack: packNew(nil), work: w}
-		var search packSearch
-		for range 2000 {
-			name, ms := names[r.IntN(len(names))], int64(r.IntN(4))<<(20*r.IntN(3))
-			if want, _ := plain.Score(name); timed.deadline(name, &search) != int64(want) {
-				t.Fatalf("%.20q has another deadline than %v", name, want)
-			}
-			if timed.setDeadline(w, name, ms, &search); ms == 0 {
-				plain.Delete(name)
-			} else {
-				plain.Set(name, float64(ms))
-			}
-			got := &timed.deadlines
-			if (got.z == nil) != (plain.z == nil) || got.z == nil && !bytes.Equal(got.pack, plain.pack) {
-				t.Fatalf("the deadlines differ after %.20q has got %d", name, ms)
-			}
-		}
+		p, _ = intset.Add(p, 2*n-20)
 	}
 }
 

@@ -138,8 +138,8 @@ func tableBytes(table *fieldTable, timed *timedValue) (n int) {
 	if table != nil {
 		n = table.Bytes()
 	}
-	if timed != nil {
-		n += timed.deadlines.bigBytes()
+	if timed != nil && timed.deadlines.isBig() {
+		n += timed.deadlines.bytes()
 	}
 	return n
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/fpconv"
+	"github.com/laurocaetano/foxtail/engine/internal/intset"
 )
 
 // A payload mostly has its packed elements exactly as commands would have stored them. Such elements are checked in one
@@ -69,7 +70,7 @@ func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 		if !isPlainIntset(p, limits.SetMaxIntsetEntries) {
 			return v, 0
 		}
-		v = Stored{Type: TypeSet, Encoding: setInts, Len: intsetLen(p), Blob: w.Copy(p)}
+		v = Stored{Type: TypeSet, Encoding: setInts, Len: intset.Len(p), Blob: w.Copy(p)}
 		w.Keep(v.Blob)
 		return v, v.Len
 	}
@@ -101,10 +102,10 @@ func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 }
 
 func isPlainIntset(p []byte, entriesMax int) bool {
-	if !intsetCheck(p) || intsetLen(p) == 0 || intsetLen(p) > entriesMax {
+	if !intset.Check(p) || intset.Len(p) == 0 || intset.Len(p) > entriesMax {
 		return false
 	}
-	return intsetWidth(p) == max(intsetWidthOf(intsetAt(p, 0)), intsetWidthOf(intsetAt(p, intsetLen(p)-1)))
+	return intset.Width(p) == max(intset.WidthOf(intset.At(p, 0)), intset.WidthOf(intset.At(p, intset.Len(p)-1)))
 }
 
 // arePlain reports whether p has exactly n plain elements of at most textMax bytes, in entries of step elements whose

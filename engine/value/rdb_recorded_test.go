@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/intset"
 )
 
 // The digests in this file were recorded with code that reads and compresses one element or byte at a time.
@@ -90,11 +92,11 @@ func (m *payloadMaker) value(kind byte, n int) []byte {
 	case rdbListQuick2:
 		return m.pack(append(m.pack(append(p, 2, 2), n, m.name), 2), n, m.name)
 	case rdbSetIntset:
-		set := intsetNew(nil)
+		set := intset.New(nil)
 		for range n {
-			set, _ = intsetAdd(set, m.Int64()>>(63-n%63))
+			set, _ = intset.Add(set, m.Int64()>>(63-n%63))
 		}
-		return appendRDBRaw(p, intsetWiden(set, max(intsetWidth(set), 2<<m.IntN(3))))
+		return appendRDBRaw(p, intset.Widen(set, max(intset.Width(set), 2<<m.IntN(3))))
 	case rdbStream2:
 		s := NewStream()
 		node := newStreamNode(s.token, StreamID{1, 1}, [][]byte{{'f'}, nil}, nil)

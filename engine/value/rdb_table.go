@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/scoreindex"
 )
 
 // tableLoader collects the entries of a payload, and then builds a fieldTable with all segments in their final size.
@@ -81,11 +83,7 @@ func (l *tableLoader) add(field, value []byte) bool {
 // table returns the table that adding the entries one by one builds, even if the first reordered ones are added in
 // another order. It returns nil if the segments may depend on that order. No entry can be added after this.
 func (l *tableLoader) table(reordered int) *fieldTable {
-	n := 0
-	for _, slot := range l.slots {
-		l.slots[n] = slot
-		n += int((slot | -slot) >> 63) // no branch: half of the slots are free
-	}
+	n := l.closeGaps()
 	t := &fieldTable{token: new(cowToken), seed: l.seed, count: n, bytes: l.bytes}
 	ok := l.divide(t, l.slots[:n], 0, reordered)
 	if ok {
@@ -96,6 +94,15 @@ func (l *tableLoader) table(reordered int) *fieldTable {
 		return nil
 	}
 	return t
+}
+
+// closeGaps moves the used slots to the front, and returns their number.
+func (l *tableLoader) closeGaps() (n int) {
+	for _, slot := range l.slots {
+		l.slots[n] = slot
+		n += int((slot | -slot) >> 63) // no branch: half of the slots are free
+	}
+	return n
 }
 
 // divide makes the segments for the slots whose hashes are equal in their first depth bits.
@@ -133,18 +140,22 @@ func (l *tableLoader) segment(t *fieldTable, slots []uint64, depth uint8) *segme
 	return &segment{token: t.token, depth: depth, index: index, data: data}
 }
 
-// bigZset returns the sorted set for a table from members to scores, which this loader has built.
-func (l *tableLoader) bigZset(index *fieldTable) *bigZset {
+// bigZset returns the sorted set for entries whose values are scores. No entry can be added after this.
+func (l *tableLoader) bigZset() *bigZset {
 	members := l.members[:0]
 	for i := range l.len() {
 		member, score := l.entry(i)
 		members = append(members, Scored{scoreOf(score), string(member)})
 	}
+	index := scoreindex.Load(l.closeGaps(), func(i int) scoreindex.Entry {
+		m := &members[uint32(l.slots[i])-1]
+		return scoreindex.NewEntry(uint32(l.slots[i]>>32), m.Member, m.Score)
+	})
 	if members[len(members)-1].before(members[0]) { // Redis writes the greatest member first
 		slices.Reverse(members)
 	}
 	SortMembers(members, uncounted)
-	z := &bigZset{index: index, order: loadScoreTree(members, uncounted)}
+	z := &bigZset{seed: l.seed, bytes: l.bytes, index: index, order: loadScoreTree(members, uncounted)}
 	clear(members)
 	l.members = members
 	return z
@@ -162,10 +173,11 @@ type tableReader struct {
 	// spreads is told of each new entry, the n-th one, until it reports that set would have made a table by now.
 	spreads func(n int, field, value []byte) bool
 	bytes   func(t *fieldTable) int // the memory of a value with such a table
+	build   func(l *tableLoader)    // makes the value from the loader; nil if the value is a table
 }
 
 // entries reads a count and as many entries. It returns either a table of all entries, or nil after it has given them
-// to r.set. The meter cannot tell the difference.
+// to r.set or r.build. The meter cannot tell the difference.
 func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	n, l, size := d.number(), &d.scratch.loader, d.size
 	loads, isTable := n >= loadedMin && n <= uint64(min(loadedMax, d.Left())), false
@@ -199,6 +211,10 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 		}
 		return ok && r.set(field, value)
 	})
+	if ok && loads && r.build != nil {
+		r.build(l)
+		loads = false
+	}
 	if ok && loads && isTable {
 		t = l.table(r.reordered)
 	}
@@ -263,7 +279,7 @@ func (d *rdbReader) plainSet(v *Set) bool {
 func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
 	v.spread() // at once, as a set that grows from the packed form loses the sign of -0
 	longest := 0
-	t, ok := d.entries(&tableReader{
+	_, ok := d.entries(&tableReader{
 		seed: &v.work.Config.Seed,
 		next: func() (member, score []byte, ok bool) {
 			member = d.transient(0)
@@ -276,11 +292,9 @@ func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
 		},
 		set:     func(member, score []byte) bool { return v.Set(member, scoreOf(score)) },
 		spreads: func(int, []byte, []byte) bool { return true },
-		bytes:   func(t *fieldTable) int { return (&bigZset{index: t}).Bytes() },
+		bytes:   func(t *fieldTable) int { return bigZsetBytes(t.count, t.bytes) },
+		build:   func(l *tableLoader) { v.z = l.bigZset() },
 	})
-	if t != nil {
-		v.z = d.scratch.loader.bigZset(t)
-	}
 	limits := &v.work.Config.Limits
 	if v.Len() <= limits.ZsetMaxListpackEntries && longest <= limits.ZsetMaxListpackValue {
 		v.fold()

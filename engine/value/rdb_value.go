@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/intset"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -163,11 +164,11 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 func (d *rdbReader) set(kind byte, packed []byte, v *Set) bool {
 	switch kind {
 	case rdbSetIntset:
-		if !intsetCheck(packed) {
+		if !intset.Check(packed) {
 			return false
 		}
-		for i := range intsetLen(packed) {
-			if v.Add(d.intText(intsetAt(packed, i), 1)); !d.did(1) {
+		for i := range intset.Len(packed) {
+			if v.Add(d.intText(intset.At(packed, i), 1)); !d.did(1) {
 				return false
 			}
 		}

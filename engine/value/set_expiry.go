@@ -14,7 +14,9 @@ func (s *Set) Hide(nowMs int64) {
 }
 
 // Deadline returns when a member expires, in unix milliseconds; 0: never.
-func (s *Set) Deadline(member []byte) int64 { return s.timed.deadline(member, &s.deadlineSearch) }
+func (s *Set) Deadline(member []byte) int64 {
+	return s.timed.deadline(s.blob, member, &s.deadlineSearch)
+}
 
 // SetDeadline sets when a member expires; 0: never. REQUIRES: s is from Workspace.Set, and the member is there unless
 // unixMs is 0.
@@ -24,6 +26,11 @@ func (s *Set) SetDeadline(member []byte, unixMs int64) {
 		return
 	case s.timed == nil:
 		s.beginDeadlines()
+	}
+	if s.table == nil {
+		find := func() int { return s.search.find(s.blob, 1, want(member)) }
+		s.timed.deadlines.setListed(s.work.Config, s.blob, member, unixMs, find)
+		return
 	}
 	s.timed.setDeadline(s.work, member, unixMs, &s.deadlineSearch)
 }
@@ -40,13 +47,13 @@ func (s *Set) beginDeadlines() {
 	default:
 		s.spread()
 	}
-	s.timed, s.kept = newTimedValue(), false
+	s.timed, s.kept = newTimedValue(s.table == nil), false
 }
 
 // DeleteDue removes at most limit members that are past their deadline, those with the earliest first, and returns how
 // many. gone gets each. REQUIRES: s is from Workspace.Set, and has had a deadline.
 func (s *Set) DeleteDue(nowMs int64, limit int, gone func(member []byte)) int {
-	return s.timed.popDue(nowMs, limit, func(member []byte) {
+	return s.timed.popDue(&s.blob, nowMs, limit, func(member []byte) {
 		s.Remove(member)
 		gone(member)
 	})

@@ -1,5 +1,7 @@
 package value
 
+import "github.com/laurocaetano/foxtail/engine/internal/intset"
+
 // EachIn calls f for the members of s that are in all others, or in none of them if in is false, in the order of Each.
 // It returns false as soon as f does. It calls did with the steps since the last call.
 func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element) bool) bool {
@@ -7,10 +9,11 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 		return true
 	}
 	work := stepBatch{did: did}
-	alike, more := !s.hidesSome(), true
+	alike, more := !s.hidesSome() && (s.kind != setTable || !s.table.isFlat()), true
 	for i := 0; i < len(others) && alike; i++ {
 		o := &others[i]
-		alike = o.kind == s.kind && !o.hidesSome() && (s.kind != setTable || o.table.seed == s.table.seed)
+		alike = o.kind == s.kind && !o.hidesSome() &&
+			(s.kind != setTable || o.table.seed == s.table.seed && !o.table.isFlat())
 	}
 	switch work.add(len(others) / 16); {
 	case alike && s.kind == setInts:
@@ -51,12 +54,12 @@ func (b *stepBatch) add(steps int) {
 // filterInts is EachIn for intsets. They are all sorted, so each lookup continues where the last one has ended.
 func filterInts(p []byte, others []Set, in bool, work *stepBatch, f func(Element) bool) bool {
 members:
-	for i := range intsetLen(p) {
-		v := intsetAt(p, i)
+	for i := range intset.Len(p) {
+		v := intset.At(p, i)
 		work.add(1)
 		for j := range others {
 			o, found := &others[j], false
-			o.near, found = intsetFindNear(o.blob, v, o.near)
+			o.near, found = intset.FindNear(o.blob, v, o.near)
 			if work.add(1); found != in {
 				continue members
 			}

@@ -1,6 +1,10 @@
 package value
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/room"
+)
 
 // streamNode has up to stream-node-max-entries entries in the same form as a listpack of
 // a stream in Redis: where nodes end decides what XTRIM ~ removes. buf has the elements
@@ -58,6 +62,13 @@ func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable
 	n.buf = appendIntElement(n.buf, 0)
 	n.head = len(n.buf)
 	return n
+}
+
+// handOver frees the spare room of a full node. The next node probably becomes as large, so it gets that size at once.
+func (n *streamNode) handOver(next *streamNode) {
+	const reservedMax = 4096
+	n.buf = room.Trim(n.buf)
+	next.buf = room.Grow(next.buf, min(len(n.buf), reservedMax)-len(next.buf))
 }
 
 func (n *streamNode) clone(o *cowToken) *streamNode {

@@ -3,6 +3,7 @@ package value
 import (
 	"iter"
 
+	"github.com/laurocaetano/foxtail/engine/internal/nameindex"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 	"github.com/laurocaetano/foxtail/engine/vectors/filter"
@@ -30,26 +31,26 @@ type VectorSet struct {
 	added      uint64
 	index      *vectors.Index
 	projection *vectors.Projection // nil: none
-	names      nameIndex
+	names      nameindex.Index
 	attributes filter.Columns
 }
 
 // NewVectorSet returns an empty set. p is the projection of REDUCE, or nil.
 func NewVectorSet(id uint64, o vectors.IndexOptions, p *vectors.Projection) *VectorSet {
-	return &VectorSet{id: id, index: vectors.NewIndex(o), projection: p, names: newNameIndex()}
+	return &VectorSet{id: id, index: vectors.NewIndex(o), projection: p, names: nameindex.New()}
 }
 
 // Clone implements keyspace.Object. It takes about the same time at any size.
 func (s *VectorSet) Clone() keyspace.Object {
 	return &VectorSet{
 		id: s.id, added: s.added, index: s.index.Clone(), projection: s.projection,
-		names: s.names.clone(), attributes: s.attributes.Clone(),
+		names: s.names.Clone(), attributes: s.attributes.Clone(),
 	}
 }
 
 // Bytes implements keyspace.Object.
 func (s *VectorSet) Bytes() int {
-	n := vectorSetOverhead + int(s.index.Bytes()) + int(s.attributes.Bytes()) + s.names.bytes + s.Len()*nameOverhead
+	n := vectorSetOverhead + int(s.index.Bytes()) + int(s.attributes.Bytes()) + s.names.Bytes() + s.Len()*nameOverhead
 	if s.projection != nil {
 		n += s.projection.Bytes()
 	}
@@ -61,7 +62,7 @@ func (s *VectorSet) Bytes() int {
 func (s *VectorSet) Padding() int {
 	const bytesPerEnd = 4
 	free := s.index.Slots() - s.Len()
-	return vectorSetPadding + s.index.SpareBytes() + bytesPerEnd*min(free, (namesPerBlock-1)*s.Len())
+	return vectorSetPadding + s.index.SpareBytes() + bytesPerEnd*min(free, (nameindex.NamesPerBlock-1)*s.Len())
 }
 
 // NeedsWork implements keyspace.Unfinished.
@@ -92,13 +93,13 @@ func (s *VectorSet) Len() int { return s.index.Len() }
 func (s *VectorSet) Dim() int { return s.index.Store().Options().Dim }
 
 // Slot finds an element.
-func (s *VectorSet) Slot(name []byte) (slot uint32, found bool) { return s.names.find(name) }
+func (s *VectorSet) Slot(name []byte) (slot uint32, found bool) { return s.names.Find(name) }
 
 // Name returns the name of an element, to be read until the next change of s.
-func (s *VectorSet) Name(slot uint32) []byte { return s.names.names.get(slot) }
+func (s *VectorSet) Name(slot uint32) []byte { return s.names.Name(slot) }
 
 // NameBytes returns the length of all names.
-func (s *VectorSet) NameBytes() int { return s.names.bytes }
+func (s *VectorSet) NameBytes() int { return s.names.Bytes() }
 
 // Attributes returns those of an element; "" if it has none.
 func (s *VectorSet) Attributes(slot uint32) string { return s.attributes.Get(slot) }
@@ -117,21 +118,21 @@ func (s *VectorSet) AddWith(name []byte, set func(*vectors.Store, uint32) error)
 	if slot, err = s.index.AddWith(set); err != nil {
 		return 0, false, err
 	}
-	old, found := s.names.find(name)
+	old, found := s.names.Find(name)
 	if found {
 		if attributes := s.attributes.Get(old); attributes != "" {
 			s.attributes.Set(slot, attributes)
 		}
 		s.remove(name, old)
 	}
-	s.names.insert(name, slot)
+	s.names.Insert(name, slot)
 	s.added++
 	return slot, !found, nil
 }
 
 // Remove removes an element, and reports whether it was there.
 func (s *VectorSet) Remove(name []byte) bool {
-	slot, found := s.names.find(name)
+	slot, found := s.names.Find(name)
 	if found {
 		s.remove(name, slot)
 	}
@@ -139,17 +140,17 @@ func (s *VectorSet) Remove(name []byte) bool {
 }
 
 func (s *VectorSet) remove(name []byte, slot uint32) {
-	s.names.remove(name, slot)
+	s.names.Remove(name, slot)
 	s.attributes.Clear(slot)
 	s.index.Remove(slot)
 }
 
 // Rank returns how many names are below a name, and whether that is there itself.
-func (s *VectorSet) Rank(name []byte) (rank int, found bool) { return s.names.rank(name) }
+func (s *VectorSet) Rank(name []byte) (rank int, found bool) { return s.names.Rank(name) }
 
 // From returns the slots in the order of their names, but for the first rank ones.
 func (s *VectorSet) From(rank int) iter.Seq[uint32] {
-	return func(yield func(uint32) bool) { s.names.root.walk(rank, yield) }
+	return func(yield func(uint32) bool) { s.names.Walk(rank, yield) }
 }
 
 func (s *VectorSet) nameAt(rank int) (name []byte) {

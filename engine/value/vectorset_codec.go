@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/nameindex"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
@@ -58,7 +59,7 @@ func (s *VectorSet) ContentsPieces(dst []byte, flush func([]byte) []byte) []byte
 
 func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	d.version()
-	s := &VectorSet{id: d.Uvarint(), added: d.Uvarint(), names: newNameIndex()}
+	s := &VectorSet{id: d.Uvarint(), added: d.Uvarint(), names: nameindex.New()}
 	var err error
 	if s.index, err = vectors.ReadIndex(&d.Reader); err == nil {
 		s.projection, err = decodeProjection(d, s.Dim())
@@ -76,7 +77,7 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 			return nil, errMalformed
 		}
 		isNamed[slot], last = true, append(last[:0], name...)
-		s.names.insert(name, uint32(slot))
+		s.names.Insert(name, uint32(slot))
 		if attributes := d.Text(); attributes != "" {
 			s.attributes.Set(uint32(slot), attributes)
 		}

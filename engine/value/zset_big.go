@@ -4,29 +4,42 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/room"
+	"github.com/laurocaetano/foxtail/engine/internal/scoreindex"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// bigZset is a sorted set of many members: a tree in the order of scores, and a table
-// with the score of each member.
+// bigZset is a sorted set of many members: a tree in the order of scores, and an index with the score of each member.
+// Both refer to the same strings.
 type bigZset struct {
-	index *fieldTable // from member to score, in 8 bytes
-	order *scoreTree
+	seed  *[4]uint64
+	index scoreindex.Index
+	order scoreTree
+	bytes int // of all members, and scoreBytes for each
 }
 
+const scoreBytes = 8
+
 func newBigZset(seed *[4]uint64) *bigZset {
-	return &bigZset{index: newFieldTable(seed), order: newScoreTree()}
+	return &bigZset{seed: seed, index: scoreindex.Load(0, nil), order: newScoreTree()}
 }
 
 // Clone returns a copy that shares all nodes until either side changes them.
 func (z *bigZset) Clone() keyspace.Object {
-	return &bigZset{index: z.index.clone(), order: z.order.clone()}
+	return &bigZset{seed: z.seed, index: z.index.Clone(), order: z.order.clone(), bytes: z.bytes}
 }
 
 // Bytes estimates the memory by the lengths of the members alone.
-func (z *bigZset) Bytes() int { return 2*z.index.bytes + 56*z.index.count + 256 }
+func (z *bigZset) Bytes() int { return bigZsetBytes(z.len(), z.bytes) }
 
-func (z *bigZset) len() int { return z.index.count }
+func bigZsetBytes(count, bytes int) int { return 2*bytes + 56*count + 256 }
+
+// Footprint estimates the heap memory from the state that all replicas share. It assumes the average spare capacity.
+func (z *bigZset) Footprint() int {
+	return 240 + z.len()*(58+room.Allocated(z.bytes/max(z.len(), 1)-scoreBytes))
+}
+
+func (z *bigZset) len() int { return z.index.Len() }
 
 // least appends the members with the lowest scores to dst, up to its capacity.
 func (z *bigZset) least(dst []string) []string {
@@ -37,12 +50,12 @@ func (z *bigZset) least(dst []string) []string {
 	return dst
 }
 
-func (z *bigZset) score(member []byte) (float64, bool) {
-	b, ok := z.index.get(member)
-	if !ok {
-		return 0, false
+func (z *bigZset) find(member []byte) ZsetSpot {
+	at, e := z.index.Find(hashField(z.seed, member), member)
+	if e == nil {
+		return ZsetSpot{at: at}
 	}
-	return scoreOf(b), true
+	return ZsetSpot{Score: e.Score(), Found: true, at: at}
 }
 
 func scoreOf(value []byte) float64 {
@@ -51,57 +64,59 @@ func scoreOf(value []byte) float64 {
 
 // set stores the score of a member and reports whether the member is new.
 func (z *bigZset) set(member []byte, score float64) bool {
-	old, found := z.score(member)
-	z.put(ZsetSpot{Score: old, Found: found}, member, score)
-	return !found
+	old := z.find(member)
+	z.put(old, member, score)
+	return !old.Found
 }
 
 // put stores the score of a member that has been looked up.
 func (z *bigZset) put(old ZsetSpot, member []byte, score float64) {
-	name := ""
-	if old.Found {
-		if old.Score == score {
-			return
-		}
-		// The tree keeps the string that it has: no need for another copy.
-		name = z.order.take(Scored{old.Score, string(member)})
-	} else {
-		name = string(member)
+	if !old.Found {
+		z.insert(old, Scored{score, string(member)})
+	} else if old.Score != score {
+		name := z.index.Update(old.at, score)
+		z.order.delete(Scored{old.Score, name}, 1)
+		z.order.insert(Scored{score, name})
 	}
-	var value [8]byte
-	binary.LittleEndian.PutUint64(value[:], math.Float64bits(score))
-	z.index.set(member, value[:])
-	z.order.insert(Scored{score, name})
+}
+
+// insert adds a member that find has not found, and keeps its string.
+func (z *bigZset) insert(spot ZsetSpot, x Scored) {
+	z.index.Insert(spot.at, x.Member, x.Score)
+	z.order.insert(x)
+	z.bytes += len(x.Member) + scoreBytes
 }
 
 // delete removes a member and reports whether it was there.
 func (z *bigZset) delete(member []byte) bool {
-	score, found := z.score(member)
-	if !found {
+	at, e := z.index.Find(hashField(z.seed, member), member)
+	if e == nil {
 		return false
 	}
-	z.index.delete(member)
-	z.order.delete(Scored{score, string(member)})
+	z.order.delete(Scored{e.Score(), e.Member()}, 1)
+	z.index.Delete(at)
+	z.bytes -= len(member) + scoreBytes
 	return true
 }
 
 // deleteRange removes n members from a rank on.
 func (z *bigZset) deleteRange(rank, n int) {
 	if n == z.len() {
-		*z = *newBigZset(z.index.seed)
+		*z = *newBigZset(z.seed)
 		return
 	}
 	left := z.len() - n
-	reloads := n >= 16 && left <= 2*n && z.index.bytes <= 128*z.len() // a new index is cheaper than so many removals
+	reloads := n >= 16 && left <= 2*n && z.bytes <= 128*z.len() // a new index is cheaper than so many removals
 	for n > 0 {
 		run := z.order.removable(rank, n)
 		for i := 0; i < len(run) && !reloads; i++ {
-			z.index.delete(stringBytes(run[i].Member))
+			z.index.Delete(z.find(run[i].Bytes()).at)
+			z.bytes -= len(run[i].Member) + scoreBytes
 		}
-		z.order.takeRun(run[0], len(run))
+		z.order.delete(run[0], len(run))
 		n -= len(run)
 	}
 	if reloads {
-		z.index, _ = loadIndex(z.index.seed, (&Zset{z: z}).Range(0, left, uncounted), uncounted)
+		z.loadIndex((&Zset{z: z}).Range(0, left, uncounted), uncounted)
 	}
 }

@@ -1,12 +1,11 @@
 package value
 
 import (
-	"encoding/binary"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/radix"
+	"github.com/laurocaetano/foxtail/engine/internal/scoreindex"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -76,12 +75,12 @@ func (w *Workspace) BigZsetOf(members []Scored, did func(steps int)) (s Zset, ok
 		return s, false
 	}
 	dropZeroSigns(members[:fit])
-	index, ok := loadIndex(&w.Config.Seed, members, did)
-	if !ok {
+	z := &bigZset{seed: &w.Config.Seed}
+	if !z.loadIndex(members, did) {
 		return s, false
 	}
 	SortMembers(members[:fit], did)
-	z := &bigZset{index: index, order: loadScoreTree(members[:fit], did)}
+	z.order = loadScoreTree(members[:fit], did)
 	for _, m := range members[fit:] {
 		z.order.insert(m)
 		did(1 + len(m.Member)/stepBytes)
@@ -112,18 +111,20 @@ func dropZeroSigns(members []Scored) {
 
 // loadBigZset builds a bigZset of different members that are in order.
 func loadBigZset(seed *[4]uint64, members []Scored, did func(int)) *bigZset {
-	index, _ := loadIndex(seed, members, did)
-	return &bigZset{index: index, order: loadScoreTree(members, did)}
+	z := &bigZset{seed: seed}
+	z.loadIndex(members, did)
+	z.order = loadScoreTree(members, did)
+	return z
 }
 
-// loadIndex builds the index of a bigZset. ok is false if a member is given twice.
-func loadIndex(seed *[4]uint64, members []Scored, did func(int)) (index *fieldTable, ok bool) {
+// loadIndex replaces the index by one of these members. It returns false if a member is given twice.
+func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 	keys := radix.Keys(len(members), func(i int) uint64 {
 		name := members[i].Member
 		if len(name) >= stepBytes {
 			did(len(name) / stepBytes)
 		}
-		return uint64(hashField(seed, stringBytes(name)))
+		return uint64(hashField(z.seed, stringBytes(name)))
 	}, did)
 	for last := 1; last < len(keys); last++ { // equal hashes must be in the order of their members
 		if last%1024 == 0 {
@@ -132,72 +133,36 @@ func loadIndex(seed *[4]uint64, members []Scored, did func(int)) (index *fieldTa
 		for i := last; i > 0 && keys[i-1].Bits == keys[i].Bits; i-- {
 			switch strings.Compare(members[keys[i-1].At].Member, members[keys[i].At].Member) {
 			case 0:
-				return nil, false
+				return false
 			case 1:
 				keys[i-1], keys[i] = keys[i], keys[i-1]
 			}
 		}
 	}
-	index = &fieldTable{token: new(cowToken), seed: seed, count: len(members)}
-	l := indexLoader{table: index, members: members, did: did}
-	l.load(keys, 0)
-	index.fillFrom(l.segments)
-	return index, true
-}
-
-// indexLoader makes the segments of a bigZset's index in their final size. No reply depends on these segments,
-// because a sorted set picks random members by rank.
-type indexLoader struct {
-	table    *fieldTable
-	members  []Scored
-	segments []*segment
-	did      func(int)
-}
-
-// load adds the segments for the sorted hashes in keys, which are equal in their first depth bits.
-func (l *indexLoader) load(keys []radix.Key, depth uint8) {
-	if len(keys) > segmentMax && depth < depthMax && 1<<(depth+1) <= len(l.members) {
-		cut, _ := slices.BinarySearchFunc(keys, 1, func(k radix.Key, one int) int {
-			return int(k.Bits>>(31-depth)&1) - one
-		})
-		l.load(keys[:cut], depth+1)
-		l.load(keys[cut:], depth+1)
-		return
-	}
-	size, bytes := 0, 0
-	for _, k := range keys {
-		name := l.members[k.At].Member
-		if bytes += len(name) + 8; len(name)+8 <= entryInlineMax {
-			size += len(name) + 10 + min(len(name)/127, 1)
+	counted := 0
+	z.bytes = 0
+	z.index = scoreindex.Load(len(keys), func(i int) scoreindex.Entry {
+		m := &members[keys[i].At]
+		if z.bytes += len(m.Member) + scoreBytes; i%64 == 63 || i == len(keys)-1 {
+			did(i%64 + 1 + (z.bytes-counted)/stepBytes)
+			counted = z.bytes
 		}
-	}
-	s := &segment{token: l.table.token, depth: depth, index: make([]uint64, len(keys)), data: make([]byte, 0, size)}
-	for i, k := range keys {
-		m := &l.members[k.At]
-		var score [8]byte
-		binary.LittleEndian.PutUint64(score[:], math.Float64bits(m.Score))
-		s.index[i] = k.Bits<<32 | uint64(s.put(stringBytes(m.Member), score[:]))
-	}
-	l.table.bytes += bytes
-	l.segments = append(l.segments, s)
-	l.did(len(keys) + bytes/stepBytes)
+		return scoreindex.NewEntry(uint32(keys[i].Bits), m.Member, m.Score)
+	})
+	return true
 }
 
 // loadScoreTree builds the tree that inserting items in their order would build.
-func loadScoreTree(items []Scored, did func(int)) *scoreTree {
-	t := &scoreTree{token: new(cowToken)}
+func loadScoreTree(items []Scored, did func(int)) scoreTree {
+	t := scoreTree{token: new(cowToken)}
 	const leafFill = scoreLeafMax + 1 - scoreLeafEdge
 	nodes := make([]*scoreNode, 0, len(items)/leafFill+1)
-	room := scoreLeafMax + 1 // as after a split: an insertion would double a smaller capacity
-	if len(items) <= scoreLeafMax/2 {
-		room = len(items)
-	}
 	for len(nodes) == 0 || len(items) > 0 {
 		n := len(items)
 		if n > scoreLeafMax {
 			n = leafFill
 		}
-		leaf := append(make([]Scored, 0, room), items[:n]...)
+		leaf := leafOf(items[:n], n+n/8)
 		nodes = append(nodes, &scoreNode{token: t.token, count: n, items: leaf})
 		items = items[n:]
 		did(n)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/fpconv"
+	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
 // A packed sorted set has pairs of elements, a member and its score, in order. A position is that of a pair.
@@ -122,7 +123,7 @@ func placePair(p []byte, hint int, member []byte, score float64) int {
 func putPair(p []byte, old int, member []byte, score float64) []byte {
 	hint := len(p)
 	if old >= 0 {
-		p, hint = openGap(p, old, skipPairs(p, old, 1)-old, 0), old
+		p, hint = room.OpenGap(p, old, skipPairs(p, old, 1)-old, 0), old
 	} else {
 		packSetLen(p, packLen(p)+2)
 	}
@@ -130,9 +131,9 @@ func putPair(p []byte, old int, member []byte, score float64) []byte {
 	if at == len(p) {
 		return appendPair(p, member, score)
 	}
-	var room [128]byte
-	pair := appendPair(room[:0], member, score)
-	p = openGap(p, at, 0, len(pair))
+	var buf [128]byte
+	pair := appendPair(buf[:0], member, score)
+	p = room.OpenGap(p, at, 0, len(pair))
 	copy(p[at:], pair)
 	return p
 }

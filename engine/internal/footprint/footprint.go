@@ -12,7 +12,7 @@ const (
 	// DeadlineOverhead is the deadline in a record, and its entry in the tree of deadlines.
 	DeadlineOverhead = 32
 	// ObjectOverhead is the entry of the side table, by which a record refers to an object.
-	ObjectOverhead = 108
+	ObjectOverhead = 76
 )
 
 // OfBytes returns the footprint of a key without a deadline, whose name and value have n bytes together. The size

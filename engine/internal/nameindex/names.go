@@ -1,14 +1,16 @@
-package value
+package nameindex
 
 import (
 	"bytes"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
 const (
-	namesPerBlock = 64
+	NamesPerBlock = 64
 	blocksPerPage = 128
-	namesPerPage  = namesPerBlock * blocksPerPage
+	namesPerPage  = NamesPerBlock * blocksPerPage
 
 	// nameInlineMax is the length up to which a name is in the text of its block. It bounds what a change of a block
 	// copies.
@@ -29,8 +31,8 @@ type namePage struct {
 type nameBlock struct {
 	owner *cowToken
 	text  []byte
-	long  *[namesPerBlock][]byte // names above nameInlineMax, whose bytes never change; nil until there is one
-	ends  [namesPerBlock]uint16  // in text
+	long  *[NamesPerBlock][]byte // names above nameInlineMax, whose bytes never change; nil until there is one
+	ends  [NamesPerBlock]uint16  // in text
 }
 
 func (b *nameBlock) span(i uint32) (from, to int) {
@@ -42,7 +44,7 @@ func (b *nameBlock) span(i uint32) (from, to int) {
 
 // get returns the name of a slot, which is valid until the next set. REQUIRES: it has been set.
 func (t *slotNames) get(slot uint32) []byte {
-	b, i := t.pages[slot/namesPerPage].blocks[slot%namesPerPage/namesPerBlock], slot%namesPerBlock
+	b, i := t.pages[slot/namesPerPage].blocks[slot%namesPerPage/NamesPerBlock], slot%NamesPerBlock
 	if b == nil {
 		return nil
 	}
@@ -55,10 +57,10 @@ func (t *slotNames) get(slot uint32) []byte {
 
 // set gives a slot a copy of a name.
 func (t *slotNames) set(owner *cowToken, slot uint32, name []byte) {
-	b, i := t.ownBlock(owner, slot), slot%namesPerBlock
+	b, i := t.ownBlock(owner, slot), slot%NamesPerBlock
 	if len(name) > nameInlineMax {
 		if b.long == nil {
-			b.long = new([namesPerBlock][]byte)
+			b.long = new([NamesPerBlock][]byte)
 		}
 		b.long[i], name = bytes.Clone(name), nil
 	} else if b.long != nil {
@@ -67,12 +69,12 @@ func (t *slotNames) set(owner *cowToken, slot uint32, name []byte) {
 		}
 	}
 	from, to := b.span(i)
-	b.text = fitted(slices.Replace(b.text, from, to, name...))
-	for grown := uint16(len(name) - (to - from)); i < namesPerBlock; i++ {
+	b.text = room.Fitted(slices.Replace(b.text, from, to, name...))
+	for grown := uint16(len(name) - (to - from)); i < NamesPerBlock; i++ {
 		b.ends[i] += grown
 	}
 	if len(b.text) == 0 && b.long == nil {
-		t.pages[slot/namesPerPage].blocks[slot%namesPerPage/namesPerBlock] = nil
+		t.pages[slot/namesPerPage].blocks[slot%namesPerPage/NamesPerBlock] = nil
 	}
 }
 
@@ -84,7 +86,7 @@ func (t *slotNames) ownBlock(owner *cowToken, slot uint32) *nameBlock {
 	} else if (*page).owner != owner {
 		*page = &namePage{owner, slices.Clone((*page).blocks)}
 	}
-	block := place(&(*page).blocks, slot%namesPerPage/namesPerBlock)
+	block := place(&(*page).blocks, slot%namesPerPage/NamesPerBlock)
 	if old := *block; old == nil {
 		*block = &nameBlock{owner: owner}
 	} else if old.owner != owner {

@@ -1,4 +1,4 @@
-package value
+package nameindex
 
 import (
 	"maps"
@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func checkNames(t *testing.T, x *nameIndex, want map[string]uint32) {
+func checkNames(t *testing.T, x *Index, want map[string]uint32) {
 	t.Helper()
 	names, bytes, at := slices.Sorted(maps.Keys(want)), 0, 0
 	x.root.walk(0, func(slot uint32) bool {
@@ -24,9 +24,9 @@ func checkNames(t *testing.T, x *nameIndex, want map[string]uint32) {
 		t.Fatalf("%d names, %d counted, want %d; %d bytes, want %d", at, x.root.count(), len(names), x.bytes, bytes)
 	}
 	for i := 0; i < len(names); i += 7 {
-		slot, found := x.find([]byte(names[i]))
-		rank, ranked := x.rank([]byte(names[i]))
-		after, absent := x.rank([]byte(names[i] + "\x00"))
+		slot, found := x.Find([]byte(names[i]))
+		rank, ranked := x.Rank([]byte(names[i]))
+		after, absent := x.Rank([]byte(names[i] + "\x00"))
 		if !found || !ranked || absent || slot != want[names[i]] || rank != i || after != i+1 {
 			t.Fatalf("name %d: slot %d, want %d; ranks %d and %d", i, slot, want[names[i]], rank, after)
 		}
@@ -52,8 +52,8 @@ func TestNameIndexEqualsAMap(t *testing.T) {
 		}
 		return strconv.Itoa(i)
 	}
-	x, want := newNameIndex(), map[string]uint32{}
-	clone, cloneWant := x.clone(), map[string]uint32{}
+	x, want := New(), map[string]uint32{}
+	clone, cloneWant := x.Clone(), map[string]uint32{}
 	for _, order := range [][]int{r.Perm(size), r.Perm(size)[:size/2], r.Perm(size), nil} {
 		if order == nil { // the rest goes from the left
 			for _, name := range slices.Sorted(maps.Keys(want)) {
@@ -63,15 +63,15 @@ func TestNameIndexEqualsAMap(t *testing.T) {
 		for step, i := range order {
 			name := nameOf(i)
 			if _, has := want[name]; has {
-				x.remove([]byte(name), uint32(i))
+				x.Remove([]byte(name), uint32(i))
 				delete(want, name)
 			} else {
-				x.insert([]byte(name), uint32(i))
+				x.Insert([]byte(name), uint32(i))
 				want[name] = uint32(i)
 			}
 			if step == len(order)*7/8 {
 				checkNames(t, &clone, cloneWant)
-				clone, cloneWant = x.clone(), maps.Clone(want)
+				clone, cloneWant = x.Clone(), maps.Clone(want)
 				x, clone = clone, x // either side may go on
 			}
 		}

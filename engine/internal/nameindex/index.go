@@ -1,4 +1,5 @@
-package value
+// Package nameindex holds the names of the elements of a vector set, by slot and in their order.
+package nameindex
 
 import (
 	"bytes"
@@ -10,9 +11,9 @@ const (
 	nameInnerMax = 64  // children of another node
 )
 
-// nameIndex finds the slots of a vector set by name, and by their rank in the order of names. It is a copy-on-write
+// Index finds the slots of a vector set by name, and by their rank in the order of names. It is a copy-on-write
 // B-tree whose leaves have nothing but slots. Its shape depends on its history, and does not show.
-type nameIndex struct {
+type Index struct {
 	owner *cowToken
 	names slotNames
 	root  *nameNode
@@ -33,14 +34,28 @@ type nameChild struct {
 	count int // of slots below it
 }
 
-func newNameIndex() nameIndex {
+// cowToken marks the parts that belong to one Index alone, which may change them in place.
+type cowToken struct{ _ byte }
+
+// New returns an empty index.
+func New() Index {
 	owner := new(cowToken)
-	return nameIndex{owner: owner, root: &nameNode{owner: owner}}
+	return Index{owner: owner, root: &nameNode{owner: owner}}
 }
 
-func (x *nameIndex) clone() nameIndex {
+// Name returns the name of a slot, which is valid until the index changes. REQUIRES: the slot has a name.
+func (x *Index) Name(slot uint32) []byte { return x.names.get(slot) }
+
+// Bytes returns the length of all names.
+func (x *Index) Bytes() int { return x.bytes }
+
+// Walk calls yield for the slots from a rank on, until yield returns false.
+func (x *Index) Walk(rank int, yield func(uint32) bool) { x.root.walk(rank, yield) }
+
+// Clone returns a copy that shares all nodes and names until either side changes them.
+func (x *Index) Clone() Index {
 	x.owner = new(cowToken)
-	return nameIndex{owner: new(cowToken), names: slotNames{slices.Clone(x.names.pages)}, root: x.root, bytes: x.bytes}
+	return Index{owner: new(cowToken), names: slotNames{slices.Clone(x.names.pages)}, root: x.root, bytes: x.bytes}
 }
 
 func (n *nameNode) isLeaf() bool { return len(n.children) == 0 }
@@ -74,13 +89,14 @@ func (n *nameNode) childOf(name []byte) int {
 }
 
 // position returns how many names of a leaf are below name, and whether the next one is equal to it.
-func (x *nameIndex) position(leaf *nameNode, name []byte) (int, bool) {
+func (x *Index) position(leaf *nameNode, name []byte) (int, bool) {
 	return slices.BinarySearchFunc(leaf.slots, name, func(slot uint32, name []byte) int {
 		return bytes.Compare(x.names.get(slot), name)
 	})
 }
 
-func (x *nameIndex) find(name []byte) (slot uint32, found bool) {
+// Find returns the slot of a name.
+func (x *Index) Find(name []byte) (slot uint32, found bool) {
 	n := x.root
 	for !n.isLeaf() {
 		n = n.children[n.childOf(name)].node
@@ -91,8 +107,8 @@ func (x *nameIndex) find(name []byte) (slot uint32, found bool) {
 	return 0, false
 }
 
-// rank returns how many names are below name, and whether it is there itself.
-func (x *nameIndex) rank(name []byte) (rank int, found bool) {
+// Rank returns how many names are below name, and whether it is there itself.
+func (x *Index) Rank(name []byte) (rank int, found bool) {
 	n := x.root
 	for !n.isLeaf() {
 		i := n.childOf(name)
@@ -121,15 +137,15 @@ func (n *nameNode) walk(skip int, yield func(uint32) bool) bool {
 }
 
 // own makes *at a node that may be changed, and returns it.
-func (x *nameIndex) own(at **nameNode) *nameNode {
+func (x *Index) own(at **nameNode) *nameNode {
 	if n := *at; n.owner != x.owner {
 		*at = &nameNode{x.owner, slices.Clone(n.slots), slices.Clone(n.children)}
 	}
 	return *at
 }
 
-// insert adds a name. REQUIRES: neither the name nor the slot is there.
-func (x *nameIndex) insert(name []byte, slot uint32) {
+// Insert adds a name. REQUIRES: neither the name nor the slot is there.
+func (x *Index) Insert(name []byte, slot uint32) {
 	x.names.set(x.owner, slot, name)
 	x.bytes += len(name)
 	if right := x.insertBelow(x.own(&x.root), name, slot); right.node != nil {
@@ -138,7 +154,7 @@ func (x *nameIndex) insert(name []byte, slot uint32) {
 }
 
 // insertBelow returns the upper half of n if it had to be split.
-func (x *nameIndex) insertBelow(n *nameNode, name []byte, slot uint32) (right nameChild) {
+func (x *Index) insertBelow(n *nameNode, name []byte, slot uint32) (right nameChild) {
 	if n.isLeaf() {
 		i, _ := x.position(n, name)
 		n.slots = slices.Insert(n.slots, i, slot)
@@ -156,7 +172,7 @@ func (x *nameIndex) insertBelow(n *nameNode, name []byte, slot uint32) (right na
 	return x.split(n)
 }
 
-func (x *nameIndex) split(n *nameNode) (right nameChild) {
+func (x *Index) split(n *nameNode) (right nameChild) {
 	right.node = &nameNode{owner: x.owner}
 	if n.isLeaf() {
 		n.slots, right.node.slots = halves(n.slots)
@@ -183,8 +199,8 @@ func separator(low, high []byte) []byte {
 	return bytes.Clone(high[:i+1])
 }
 
-// remove removes a name. REQUIRES: it is there, with this slot.
-func (x *nameIndex) remove(name []byte, slot uint32) {
+// Remove removes a name. REQUIRES: it is there, with this slot.
+func (x *Index) Remove(name []byte, slot uint32) {
 	x.removeBelow(x.own(&x.root), name)
 	for len(x.root.children) == 1 {
 		x.root = x.root.children[0].node
@@ -193,7 +209,7 @@ func (x *nameIndex) remove(name []byte, slot uint32) {
 	x.names.set(x.owner, slot, nil)
 }
 
-func (x *nameIndex) removeBelow(n *nameNode, name []byte) {
+func (x *Index) removeBelow(n *nameNode, name []byte) {
 	if n.isLeaf() {
 		i, _ := x.position(n, name)
 		n.slots = slices.Delete(n.slots, i, i+1)
@@ -210,7 +226,7 @@ func (x *nameIndex) removeBelow(n *nameNode, name []byte) {
 }
 
 // joinIfSmall makes one node of children i and i+1, if that is at most half full.
-func (x *nameIndex) joinIfSmall(n *nameNode, i int) {
+func (x *Index) joinIfSmall(n *nameNode, i int) {
 	left, right := &n.children[i], n.children[i+1]
 	leftSize, sizeMax := left.node.fill()
 	if rightSize, _ := right.node.fill(); leftSize+rightSize > sizeMax/2 {

@@ -1,0 +1,168 @@
+package value
+
+import (
+	"bytes"
+
+	"github.com/laurocaetano/foxtail/engine/internal/room"
+)
+
+// One long value turns a hash of a few fields into a table, whose directory, segment and index would then take more
+// memory than the fields. Such a table is flat: it has no directory, and one buffer holds the entries in the table's
+// order, each after the first byte of its hash. A flat table behaves exactly like a table of one segment, also in
+// snapshots and random picks, so replicas may differ in which tables are flat.
+
+const (
+	flatEntriesMax = 8    // a linear search of so many entries is as fast as hashing the field
+	flatBytesMax   = 2048 // of all fields and values
+)
+
+func (t *fieldTable) isFlat() bool { return t.dir == nil }
+
+func (t *fieldTable) fitsFlat() bool {
+	return t.depth == 0 && t.count <= flatEntriesMax && t.bytes <= flatBytesMax
+}
+
+// flatAt returns the entry at a position of a flat table's buffer, and the position of the next entry.
+func flatAt(b []byte, pos int) (field, value []byte, next int) {
+	n, from := flatLength(b, pos+1)
+	end := from + n - 1
+	n, next = flatLength(b, end)
+	return b[from:end:end], b[next : next+n : next+n], next + n
+}
+
+// flatLength reads a varint, which flatBytesMax limits to two bytes.
+func flatLength(b []byte, pos int) (n, next int) {
+	if n = int(b[pos]); n < 0x80 {
+		return n, pos + 1
+	}
+	return n&0x7F | int(b[pos+1])<<7, pos + 2
+}
+
+// flatFind returns the value of a field and the bounds of its entry. end is 0 if the field is absent.
+func (t *fieldTable) flatFind(field []byte) (value []byte, pos, end int) {
+	for b := t.flat.Bytes(); pos < len(b); pos = end {
+		n, from := flatLength(b, pos+1)
+		size, at := flatLength(b, from+n-1)
+		// Fields of equal length usually differ in their last byte, which saves the call that compares them.
+		if end = at + size; n-1 == len(field) && (n == 1 || b[from+n-2] == field[n-2]) &&
+			string(b[from:from+n-1]) == string(field) {
+			return b[at:end:end], pos, end
+		}
+	}
+	return nil, 0, 0
+}
+
+// flatPlace returns the position where a new field belongs, and the first byte of its hash.
+func (t *fieldTable) flatPlace(field []byte) (pos int, lead byte) {
+	hash, b := hashField(t.seed, field), t.flat.Bytes()
+	for lead = byte(hash >> 24); pos < len(b) && b[pos] <= lead; {
+		other, _, next := flatAt(b, pos)
+		if b[pos] == lead {
+			if there := hashField(t.seed, other); there > hash || there == hash && bytes.Compare(other, field) > 0 {
+				break
+			}
+		}
+		pos = next
+	}
+	return pos, lead
+}
+
+// flatSet is set for a flat table. If the entry does not fit, flatSet only unfolds the table, and ok is false.
+func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
+	old, pos, end := t.flatFind(field)
+	count, size := t.count, t.bytes+len(value)-len(old)
+	if isNew = end == 0; isNew {
+		count, size = count+1, size+len(field)
+	} else if len(old) == len(value) {
+		copy(old, value)
+		return false, true
+	}
+	if count > flatEntriesMax || size > flatBytesMax {
+		t.unfold()
+		return false, false
+	}
+	b, lead, gap := t.flat.Bytes(), byte(0), 1+inlineSize(field, value)
+	if isNew {
+		pos, lead = t.flatPlace(field)
+		end = pos
+	} else {
+		lead = b[pos]
+	}
+	if more := gap - (end - pos); len(b)+more > cap(b) {
+		b = room.Copy(b, more)
+	}
+	b = room.OpenGap(b, pos, end-pos, gap)
+	appendEntry(append(b[:pos], lead), field, value) // fills the gap
+	if !t.staged {
+		b = room.Fitted(b)
+	}
+	t.flat, t.count, t.bytes = room.SmallOf(b), count, size
+	return isNew, true
+}
+
+func (t *fieldTable) flatDelete(field []byte) bool {
+	value, pos, end := t.flatFind(field)
+	if end > 0 {
+		t.count, t.bytes = t.count-1, t.bytes-len(field)-len(value)
+		t.flat = room.SmallOf(room.Fitted(room.OpenGap(t.flat.Bytes(), pos, end-pos, 0)))
+	}
+	return end > 0
+}
+
+func (t *fieldTable) flatScan(cursor uint64, count int, f func(field, value []byte)) (next uint64) {
+	last, all := uint64(0), cursor == 0 && count >= t.count
+	t.each(func(field, value []byte) bool {
+		if !all {
+			hash := uint64(hashField(t.seed, field))
+			if hash < cursor {
+				return true
+			}
+			if count <= 0 && hash != last {
+				next = hash
+				return false
+			}
+			last, count = hash, count-1
+		}
+		f(field, value)
+		return true
+	})
+	return next
+}
+
+// flatRandom draws the numbers that random draws for one segment, and returns the number of the chosen entry.
+func (t *fieldTable) flatRandom(r Rand) int {
+	for range randomTriesMax / randomAtOnce {
+		chosen := -1
+		for range randomAtOnce {
+			if i := int(r.Uint64N(segmentMax)); i < t.count && chosen < 0 {
+				chosen = i
+			}
+		}
+		if chosen >= 0 {
+			return chosen
+		}
+	}
+	return int(r.Uint64N(uint64(t.count)))
+}
+
+// unfold gives a flat table a segment. The segment takes over the buffer, in which the bytes of the hashes are dead.
+func (t *fieldTable) unfold() {
+	t.token = new(cowToken)
+	s := &segment{token: t.token, data: t.flat.Bytes(), dead: t.count, index: make([]uint64, 0, 2*t.count)}
+	for pos := 0; pos < len(s.data); {
+		field, _, next := flatAt(s.data, pos)
+		s.index = append(s.index, uint64(hashField(t.seed, field))<<32|uint64(pos+1))
+		pos = next
+	}
+	t.dir, t.flat = []*segment{s}, room.Small{}
+}
+
+// fold makes a table flat. REQUIRES: t.fitsFlat(), and t is not flat.
+func (t *fieldTable) fold() {
+	s, b := t.dir[0], room.Copy(nil, t.bytes+3*t.count+min(t.bytes/127, 2*t.count))
+	for _, x := range s.index {
+		field, value := s.entry(uint32(x))
+		b = appendEntry(append(b, byte(x>>56)), field, value)
+	}
+	t.token, t.dir, t.flat = nil, nil, room.SmallOf(b)
+}

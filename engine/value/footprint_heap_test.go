@@ -1,0 +1,128 @@
+package value
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
+
+// change is the state in which a command adds one element to a key.
+type change struct {
+	w     *Workspace
+	rec   keyspace.Record
+	found bool
+	obj   keyspace.Object
+	n     int
+	text  []byte // begins with 10 bytes that no other element has
+	score float64
+}
+
+// heapShapes have a bound on the heap: so many bytes for the key and for each element, besides 1.3 times the text.
+var heapShapes = []struct {
+	name               string
+	perKey, perElement int
+	add                func(c change) Stored
+}{
+	{"hash", 240, 32, func(c change) Stored {
+		h := c.w.Hash(c.rec, c.found, c.obj)
+		h.Set(c.text[:10], c.text)
+		return h.Stored()
+	}},
+	{"hash with deadlines", 400, 110, func(c change) Stored {
+		h := c.w.Hash(c.rec, c.found, c.obj)
+		h.SetUntil(c.text[:10], c.text, 1<<41+int64(c.n))
+		return h.Stored()
+	}},
+	{"set", 320, 20, func(c change) Stored {
+		s := c.w.Set(c.rec, c.found, c.obj)
+		s.Add(c.text)
+		return s.Stored()
+	}},
+	{"sorted set", 1000, 68, func(c change) Stored {
+		z := c.w.Zset(c.rec, c.found, c.obj)
+		z.Set(c.text, c.score)
+		return z.Stored()
+	}},
+	{"list from the tail", 300, 2, func(c change) Stored {
+		l := c.w.List(c.rec, c.found, c.obj)
+		l.PushBack(c.text)
+		return c.w.StoredList(l)
+	}},
+	{"list from the head", 300, 2, func(c change) Stored {
+		l := c.w.List(c.rec, c.found, c.obj)
+		l.pushFront(c.text)
+		return c.w.StoredList(l)
+	}},
+	{"stream", 3000, 12, func(c change) Stored {
+		stored := Stored{Type: TypeStream}
+		if !c.found {
+			c.obj = NewStream()
+			stored.Object = c.obj
+		}
+		c.obj.(*Stream).Append(StreamID{Ms: uint64(c.n + 1)}, [][]byte{c.text[:1], c.text}, &c.w.Config.Limits)
+		return stored
+	}},
+}
+
+func liveHeap() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
+}
+
+// heapPerKey builds collections element by element. It returns the heap of one with its key, and the last object.
+func heapPerKey(add func(change) Stored, count, length int) (int, keyspace.Object) {
+	c, r := change{w: &Workspace{Config: &Config{Limits: DefaultLimits()}}}, rand.New(rand.NewPCG(1, 2))
+	keys, space := 1+500_000/(count*(length+50)+100), keyspace.New([4]uint64{})
+	before, padding := 0, strings.Repeat("x", length-10)
+	for k := range 1 + keys {
+		if k == 1 { // the first key has filled the buffers that all keys use
+			before = liveHeap()
+		}
+		key := fmt.Appendf(nil, "key:%012d", k)
+		for c.n = range count {
+			c.text, c.score, c.obj = fmt.Appendf(c.text[:0], "f%09d%s", k*count+c.n, padding), r.Float64(), nil
+			if c.rec, c.found = space.Get(key); c.found && c.rec.Object() != nil {
+				c.obj, _ = space.Mutate(key, 1)
+			}
+			s := add(c)
+			if o := (keyspace.SetOptions{Type: uint8(s.Type), Encoding: s.Encoding}); s.Object != nil {
+				c.obj = s.Object
+				space.SetObject(key, s.Object, o)
+			} else if s.Blob != nil {
+				space.Set(key, s.Blob, o)
+			}
+		}
+	}
+	defer runtime.KeepAlive(space)
+	defer runtime.KeepAlive(c.w)
+	return (liveHeap() - before) / keys, c.obj
+}
+
+func TestCollectionsAreCompact(t *testing.T) {
+	counts, lengths := []int{4, 600, 1, 9, 20, 65, 130, 200, 400, 3000}, []int{100, 10, 36, 600}
+	for _, shape := range heapShapes {
+		for _, length := range lengths[:tier.Size(1, 4, 4)] {
+			line := ""
+			for _, count := range counts[:tier.Size(2, 10, 10)] {
+				heap, obj := heapPerKey(shape.add, count, length)
+				if limit := shape.perKey + count*(shape.perElement+length*13/10); heap > limit {
+					t.Errorf("%s, %d of %d bytes: %d bytes, at most %d", shape.name, count, length, heap, limit)
+				}
+				line += fmt.Sprintf(" %d:%d", count, heap/count)
+				if o, ok := obj.(interface{ Footprint() int }); ok {
+					const keyBytes = 125
+					line += fmt.Sprintf("(%d)", (keyBytes+o.Footprint())/count)
+				}
+			}
+			t.Logf("%s, length %d; count:heap(footprint) per element:%s", shape.name, length, line)
+		}
+	}
+}
