@@ -45,7 +45,8 @@ func measureBytes(ctx context.Context, b *bench) error {
 			}
 		}
 		fill := func(addr string) error { return shape.load(ctx, addr, keys) }
-		if err := b.weigh(ctx, &chart, shape.name, fmt.Sprintf("bytes a key at %s keys, %s", count, shape.name), atMost(0.65, 0.55), keys, nil, fill, ours, baseline); err != nil {
+		row := fmt.Sprintf("bytes a key at %s keys, %s", count, shape.name)
+		if err := b.weigh(ctx, &chart, shape.name, row, atMost(0.65, 0.55), keys, fill, ours, baseline); err != nil {
 			return err
 		}
 	}
@@ -54,16 +55,9 @@ func measureBytes(ctx context.Context, b *bench) error {
 }
 
 // weigh fills both servers and makes a row of their memory for each of n things.
-// prepare, if not nil, is done first, and what is resident then does not count.
-func (b *bench) weigh(ctx context.Context, chart *report.Chart, name, row string, goal report.Goal, n int, prepare, fill func(addr string) error, ours, baseline contender) error {
+func (b *bench) weigh(ctx context.Context, chart *report.Chart, name, row string, goal report.Goal, n int,
+	fill func(addr string) error, ours, baseline contender) error {
 	all := []contender{ours, baseline}
-	empty := make([]float64, len(all))
-	var err error
-	if prepare != nil {
-		if empty, err = resident(ctx, prepare, all); err != nil {
-			return err
-		}
-	}
 	full, err := resident(ctx, fill, all)
 	if err != nil {
 		return err
@@ -71,7 +65,7 @@ func (b *bench) weigh(ctx context.Context, chart *report.Chart, name, row string
 	weights := make([][]float64, len(all))
 	for i, who := range all {
 		if who.addr != "" {
-			weight := (full[i] - empty[i]) / float64(n)
+			weight := full[i] / float64(n)
 			weights[i] = []float64{weight}
 			b.book.Sample(report.Sample{Group: b.group, Cell: name, Who: who.name, Round: 1, Metric: "resident", Unit: "bytes", Value: weight})
 			chart.Bar(who.name, name, report.Point{Y: weight})
@@ -160,39 +154,4 @@ func deadlines(ctx context.Context, addr string, keys int) error {
 	return load.Each(ctx, addr, keys*3/10, func(buf []byte, i int) []byte {
 		return expire.Append(buf, func() int { return order(third + i) })
 	})
-}
-
-// measureCollections measures collections of five fields, members or elements.
-func measureCollections(ctx context.Context, b *bench) error {
-	count := b.size(100_000, 500_000)
-	chart := report.Chart{File: "collections", Title: "Memory of a collection of five", Y: "resident bytes"}
-	for _, kind := range []struct {
-		name, command string
-		args          []string
-	}{
-		{"hash", "HSET", []string{"name", "a fox", "age", "7", "colour", "red", "weight", "5200", "tail", "long"}},
-		{"set", "SADD", []string{"alpha", "beta", "gamma", "delta", "epsilon"}},
-		{"list", "RPUSH", []string{"alpha", "beta", "gamma", "delta", "epsilon"}},
-		{"zset", "ZADD", []string{"1", "alpha", "2", "beta", "3", "gamma", "4", "delta", "5", "epsilon"}},
-	} {
-		ours, baseline, err := b.pair(ctx)
-		if err != nil {
-			return err
-		}
-		add := load.NewRequest(append([]string{kind.command, load.Key}, kind.args...)...)
-		fill := func(n int) func(addr string) error {
-			return func(addr string) error {
-				return load.Each(ctx, addr, n, func(buf []byte, i int) []byte { return add.Append(buf, func() int { return i }) })
-			}
-		}
-		err = b.weigh(ctx, &chart, kind.name, "bytes a "+kind.name+" of five", atMost(1.0, 0.8), count, fill(1), fill(count), ours, baseline)
-		if err == nil {
-			err = b.fleet.Stop()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	b.book.Chart(chart)
-	return nil
 }
