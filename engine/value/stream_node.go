@@ -64,11 +64,12 @@ func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable
 	return n
 }
 
-// handOver frees the spare room of a full node. The next node probably becomes as large, so it gets that size at once.
-func (n *streamNode) handOver(next *streamNode) {
+// handOver frees the spare room of a full node. The next node probably becomes as large, so it gets that size at once,
+// unless the reserve would be a large share of the stream.
+func (n *streamNode) handOver(next *streamNode, streamBytes int) {
 	const reservedMax = 4096
 	n.buf = room.Trim(n.buf)
-	next.buf = room.Grow(next.buf, min(len(n.buf), reservedMax)-len(next.buf))
+	next.buf = room.Grow(next.buf, min(len(n.buf), reservedMax, streamBytes/5)-len(next.buf))
 }
 
 func (n *streamNode) clone(o *cowToken) *streamNode {
