@@ -6,6 +6,8 @@ import "time"
 type process struct {
 	extraTimeout time.Duration // replicas.extraTimeout at the last tick
 
+	hasFounded bool // this process has created the cluster
+
 	incarnation uint64 // names this process
 
 	now                Instant // of the present turn

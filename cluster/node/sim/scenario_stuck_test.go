@@ -131,3 +131,20 @@ func TestFollowerCatchesUpWhenOneMessageOutlastsThePingTimeout(t *testing.T) {
 		s.until("the follower has the write", time.Minute, func() bool { return follower.of(1).Applied >= want })
 	})
 }
+
+// A slow disk moves the first syncs of a new cluster to the background, so clients can arrive between those syncs.
+func TestFounderWithASlowDiskServesOnlyAtItsFeatureLevel(t *testing.T) {
+	w := newScenarioWorld(layout{mode: Always, nodes: 1})
+	w.cfg.syncCost = 100 * time.Millisecond
+	r := w.perform(func() {
+		p := w.procs[0]
+		p.start("")
+		w.until("the node serves", formLimit, func() bool { return p.node != nil && p.node.MayServe() })
+		if got := p.node.Level(); got != p.level {
+			w.failf("the node serves at level %d, want %d", got, p.level)
+		}
+	})
+	if r.Err != nil {
+		t.Fatal(r.Err)
+	}
+}

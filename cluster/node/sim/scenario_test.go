@@ -24,9 +24,8 @@ type layout struct {
 	isLarge bool // the sizes suit large values, and the nodes have a memory limit
 }
 
-// play forms a cluster and runs a script. The faults of the script last until the script calls faults.release.
-func play(t *testing.T, l layout, script func(s scenario)) {
-	t.Helper()
+// newScenarioWorld returns the machines of a layout, before any node has started.
+func newScenarioWorld(l layout) *world {
 	w := &world{opt: Options{Seed: *seed}, mode: l.mode, size: l.nodes, groups: 1, sessions: true, cfg: knobs{
 		snapshotBytes: 32 << 10, tailEntries: 8, segmentBytes: 128 << 10, sendBuffer: 64 << 10,
 		syncCost: time.Millisecond, netDelay: 5 * time.Millisecond, graceBytes: 16 << 10, partBytes: partBytes,
@@ -42,6 +41,13 @@ func play(t *testing.T, l layout, script func(s scenario)) {
 	}
 	w.load, w.lockers, w.faults = newLoad(w), &lockers{w: w}, newFaults(w)
 	w.faults.holding = true
+	return w
+}
+
+// play forms a cluster and runs a script. The faults of the script last until the script calls faults.release.
+func play(t *testing.T, l layout, script func(s scenario)) {
+	t.Helper()
+	w := newScenarioWorld(l)
 	r := w.perform(func() {
 		w.form()
 		w.placeAuditDatabase()
