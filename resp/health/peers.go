@@ -118,6 +118,9 @@ func cutOff(v *view) (found []finding) {
 	return found
 }
 
+// catchUpSeconds is how long a node may lag before the first advice is to look for a bottleneck instead of waiting.
+const catchUpSeconds = 10
+
 // behind finds voters that the leader sees lagging, and nodes that have observed their own lag.
 func behind(v *view) []finding {
 	lagging := v.faulty(isBehind)
@@ -141,14 +144,17 @@ func behind(v *view) []finding {
 		}
 	}
 	first := nodes[0]
+	steps := []Step{
+		v.watch("Wait while the lag falls", nodes...),
+		step(CheckNetwork, "If the lag does not fall, check the bandwidth, disk and CPU of "+first.Name, "", first),
+	}
+	if seconds >= catchUpSeconds {
+		steps = []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+names(nodes), "", nodes...), steps[0]}
+	}
 	return []finding{{
 		Kind: "behind", Headline: names(nodes) + verb(nodes, " is", " are") + " behind the leader", Seconds: seconds,
 		Detail: strings.Join(lags, " "), Nodes: ids(nodes),
-		Steps: []Step{
-			v.watch("Wait while the lag falls", nodes...),
-			step(CheckNetwork, "If the lag does not fall, check the bandwidth, disk and CPU of "+first.Name, "", first),
-			v.log(first),
-		},
+		Steps: append(steps, v.log(first)),
 	}}
 }
 
