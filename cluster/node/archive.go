@@ -15,7 +15,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
-// startArchive copies the log to where the directive archive says, on a goroutine of its own, until stop is called.
+// startArchive starts a goroutine that continuously copies the Raft log to the destination in the "archive" directive,
+// until stop is called. It does nothing if the directive is not set.
 func (db *Node) startArchive() (stop func(), err error) {
 	dest := db.cfg.Str("archive")
 	if dest == "" {
@@ -43,10 +44,12 @@ func (db *Node) startArchive() (stop func(), err error) {
 	}, nil
 }
 
-// archiveSource is this node as its archive sees it. It implements backup.Node.
+// archiveSource implements backup.Node for the local node, so that the archive's goroutine can read the node's log and
+// snapshots.
 type archiveSource struct{ db *Node }
 
-// onLoop has the loop do something, and waits for the result.
+// onLoop runs the function do on the event loop, and waits until that function reports a result or ctx ends. It fails
+// if the node has not opened its log yet.
 func onLoop[T any](ctx context.Context, db *Node, do func(op operator, done func(T, error))) (v T, err error) {
 	type result struct {
 		v   T
@@ -98,7 +101,8 @@ func (a archiveSource) OpenSnapshot(ctx context.Context) (backup.Snapshot, error
 	return a.open(ctx, operator.OpenSnapshot)
 }
 
-// OpenBase lets the archive begin with the history that the node has.
+// OpenBase opens the snapshot that the node's retained log follows, so that a new archive also covers the history that
+// the node still has.
 func (a archiveSource) OpenBase(ctx context.Context) (backup.Snapshot, error) {
 	return a.open(ctx, func(op operator, done func(resp.OpenSnapshot, error)) { done(op.OpenBase()) })
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// An entry may take long: a script runs as long as it needs. The engine applies entries in a
-// coroutine, so that the loop can go on in the middle of one, with heartbeats, elections and new
-// clients. The next turns resume it. What is committed meanwhile waits in the backlog, though
-// package cluster takes it for applied. So members and leaders change while a script runs.
+// backlog queues committed entries while the engine is busy with a slow entry, such as a long script.
+//
+// The engine applies entries in a coroutine, which can be suspended in the middle of an entry. The event loop then
+// handles heartbeats, elections and new clients, and resumes the entry in its next iterations. Package cluster already
+// counts the queued entries as applied, so members and leaders can change while a script runs.
 //
 //   - M1 While the machine is behind (an entry is suspended, or the backlog is not empty), no
 //     client reads keys, and the state is frozen only between two entries (BeforeEntry). Reads that were confirmed
@@ -24,46 +25,53 @@ type backlog struct {
 	items []backlogItem
 	size  int
 
-	unloaded bool // the machine has no state, and waits for that of a snapshot (unload.go)
+	// unloaded is set while the state has been freed to make room for a snapshot that is being loaded (unload.go).
+	unloaded bool
 
-	entry     cluster.Entry // the one in the coroutine
-	running   bool          // there is one
-	suspended bool          // it was suspended once
+	entry     cluster.Entry // the entry that the coroutine is applying
+	running   bool          // the coroutine has started an entry and has not finished it
+	suspended bool          // the current entry has been suspended at least once
 	resume    func() (struct{}, bool)
 	unwind    func()
 	yield     func(struct{}) bool
-	err       error         // of the entry that has ended
-	since     time.Duration // when the slice began, as seen by its first pause; 0: it had none
-	mustStop  func() bool   // CoreOptions.Pause
-	budget    int           // CoreOptions.ScriptSteps
+	err       error // the error from applying the entry that finished last
+	// since is the start of the current time slice, measured at the engine's first pause point. It is 0 before that
+	// point.
+	since    time.Duration
+	mustStop func() bool // overrides when to suspend an entry (CoreOptions.Pause)
+	budget   int         // steps after which a script counts as long (CoreOptions.ScriptSteps)
 
 	verdicts
 }
 
-// backlogItem is an entry, or what may run when all before it is applied.
+// backlogItem is one queued piece of work: a committed entry, a group of confirmed reads, or a callback. It runs after
+// all earlier items have finished.
 type backlogItem struct {
 	cluster.Entry
-	ticket uint64 // of reads
-	run    func() // between two entries
+	ticket uint64 // if not 0, identifies the confirmed reads to run
+	run    func() // if not nil, a callback to run between two entries
 }
 
 const (
-	// sliceMax is for how long a turn applies an entry that takes long. An operation that has ended
-	// lets the next ones follow for longer, since usually they are quick.
+	// sliceMax is how long one iteration of the event loop applies a slow entry before it suspends the entry. Between
+	// two operations of an entry, the longer limit quickRunsMax applies, because most operations are quick.
 	sliceMax     = 5 * time.Millisecond
 	quickRunsMax = 25 * time.Millisecond
 
-	// quickCommands is how many of them run before the clock is read.
+	// quickCommands is the number of quick commands that the engine runs before the node reads the clock to decide
+	// whether to suspend the entry.
 	quickCommands = 256
 
-	// backlogMax is how many bytes of entries may wait here. The others wait in the log.
+	// backlogMax limits the bytes of committed entries in the backlog. Further entries wait in the Raft log.
 	backlogMax = 64 << 20
 )
 
-// isBehind reports whether the engine has not finished what package cluster takes for applied.
+// isBehind reports whether the engine's state lags behind the index that package cluster counts as applied: an entry
+// is unfinished, work is queued, or the state is unloaded.
 func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 || b.unloaded }
 
-// isFull reports whether no more entries are wanted for now. A verdict that is waited for is.
+// isFull reports whether package cluster should stop delivering committed entries. The size limit is ignored while a
+// long script awaits the decision to keep or kill it, because that decision arrives in a later entry.
 func (b *backlog) isFull() bool { return b.size > backlogMax && !b.isLong }
 
 func (b *backlog) add(run []cluster.Entry) {
@@ -74,12 +82,12 @@ func (b *backlog) add(run []cluster.Entry) {
 	}
 }
 
-// entryBytes is about what an entry takes besides its data.
+// entryBytes is the approximate memory overhead of a queued entry, in addition to its data.
 const entryBytes = 128
 
 func (b *backlog) beginSlice() { b.since = 0 }
 
-// begin applies an entry as far as this slice goes.
+// begin starts to apply e in the coroutine. It returns when the entry is finished or suspended.
 func (m *machine) begin(e cluster.Entry) error {
 	if m.resume == nil {
 		m.resume, m.unwind = iter.Pull(m.work)
@@ -99,7 +107,8 @@ func (m *machine) goOn() error {
 	return err
 }
 
-// work is the coroutine. It yields in the middle of an entry, and after each.
+// work is the body of the coroutine that applies entries. It yields to the event loop after each entry, and whenever
+// an entry is suspended.
 func (m *machine) work(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
@@ -109,7 +118,8 @@ func (m *machine) work(yield func(struct{}) bool) {
 		}
 		switch r := r.(type) {
 		case nil, unwound:
-		case runtime.Error: // the loop panics with it, which would lose where it was
+		// The panic is raised again on the event loop, which would lose the coroutine's stack trace.
+		case runtime.Error:
 			panic(fmt.Errorf("%w\n%s", r, debug.Stack()))
 		default:
 			panic(r)
@@ -133,7 +143,8 @@ func (m *machine) work(yield func(struct{}) bool) {
 	}
 }
 
-// hookEngine lets the engine suspend its work, and ask for verdicts.
+// hookEngine installs the callbacks with which the engine suspends a slow entry and asks whether to keep or kill a
+// long script.
 func (m *machine) hookEngine() {
 	quick := quickCommands
 	if m.mustStop != nil {
@@ -143,17 +154,18 @@ func (m *machine) hookEngine() {
 	m.engine.OnLong(m.budget, m.decide)
 }
 
-// unwound is the panic that ends an entry of which nothing is left.
+// unwound is the panic value that unwinds the coroutine's stack when a suspended entry is abandoned.
 type unwound struct{}
 
-// pause suspends the entry that is being applied if this slice has taken long enough.
+// pause suspends the entry that is being applied if its time slice is used up. The argument between is true if the
+// engine is between two operations of the entry.
 func (m *machine) pause(between bool) {
 	if m.isSliceOver(between) {
 		m.suspend(between)
 	}
 }
 
-// suspend lets the loop go on in the middle of the entry that is being applied.
+// suspend yields to the event loop in the middle of the current entry, and returns when the loop resumes the entry.
 func (m *machine) suspend(between bool) {
 	var own *resp.Batch
 	if m.entry.Own != nil {
@@ -188,7 +200,8 @@ func (m *machine) isSliceOver(between bool) bool {
 	return now-m.since > limit
 }
 
-// catchUp goes on with the suspended entry and those after it, for a slice. REQUIRES: the machine is behind.
+// catchUp resumes the suspended entry and then processes the backlog, for at most one time slice. REQUIRES:
+// m.isBehind().
 func (m *machine) catchUp() error {
 	if m.unloaded || !m.mayGoOn() {
 		return nil
@@ -212,7 +225,8 @@ func (m *machine) catchUp() error {
 			next.run()
 			continue
 		}
-		m.forget(next.Index - 1) // each verdict that was noted comes by here, after its script
+		// A verdict follows its script in the log, so every recorded verdict is eventually dropped here.
+		m.forget(next.Index - 1)
 		m.size -= len(next.Data) + entryBytes
 		if err := m.begin(next.Entry); err != nil {
 			return err
@@ -225,7 +239,8 @@ func (m *machine) catchUp() error {
 	return nil
 }
 
-// between runs f when all that came before is applied.
+// between runs f between two entries, after all entries delivered so far have been applied. If none is pending, f runs
+// at once.
 func (m *machine) between(f func()) {
 	if m.isBehind() {
 		m.items = append(m.items, backlogItem{run: f})
@@ -234,7 +249,8 @@ func (m *machine) between(f func()) {
 	f()
 }
 
-// readsReady lets confirmed reads run, as soon as the engine is as far as they need.
+// readsReady runs the reads identified by ticket, whose read index has been confirmed. If the engine is behind, the
+// reads are queued after the pending entries, because they could otherwise miss acknowledged writes (M1).
 func (m *machine) readsReady(ticket uint64) {
 	if m.isBehind() {
 		m.items = append(m.items, backlogItem{ticket: ticket})
@@ -243,7 +259,7 @@ func (m *machine) readsReady(ticket uint64) {
 	m.core.server.ReadsReady(ticket)
 }
 
-// endEntry ends the coroutine, also in the middle of an entry.
+// endEntry terminates the coroutine that applies entries, even if an entry is suspended.
 func (m *machine) endEntry() {
 	if m.unwind != nil {
 		m.unwind()
@@ -251,7 +267,8 @@ func (m *machine) endEntry() {
 	}
 }
 
-// drop forgets the suspended entry and the backlog: a snapshot contains them.
+// drop discards the suspended entry and the backlog when a snapshot that includes those entries replaces the state.
+// Their clients are told that the outcome is unknown, and queued reads run.
 func (m *machine) drop() {
 	m.endEntry()
 	wasBehind, suspended, items := m.isBehind(), m.entry, m.items

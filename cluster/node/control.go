@@ -15,20 +15,22 @@ import (
 // Control runs foxtail control and returns the exit code.
 func Control(args []string) int { return control.Command(args) }
 
-// controlled is the state of foxtail control. It belongs to the process, because a repair outlives the Node that has
-// accepted it. A waiting request must not refer to that Node either, or the data would be in memory twice.
+// controlled holds the state of "foxtail control" requests. It is global because a repair restarts the node inside the
+// process, and so outlives the Node that accepted the request. A waiting request must not keep a pointer to the old
+// Node, or the data would be in memory twice.
 var controlled struct {
 	node   atomic.Pointer[Node]
-	repair atomic.Pointer[repair] // for the next Node
+	repair atomic.Pointer[repair] // the pending repair, which runs when the node has restarted
 	busy   sync.Mutex             // held during a recovery, a refill or a restore
 }
 
-// controlPoll is the time between two looks at the state that a request waits for.
+// controlPoll is the interval at which a waiting "foxtail control" request polls the node's state.
 const controlPoll = 50 * time.Millisecond
 
 var errNodeEnded = errors.New("the node has stopped or is restarting: its log has the reason")
 
-// serveControl serves the control-socket, if there is one, until the node is released.
+// serveControl listens for "foxtail control" requests on the socket in the control-socket directive, if it is set. The
+// socket is closed when the node stops.
 func (db *Node) serveControl() error {
 	path := db.cfg.Str("control-socket")
 	if path == "" {
@@ -72,7 +74,8 @@ func handleControl(ctx context.Context, r control.Request, out io.Writer) (err e
 	return err
 }
 
-// awaitLoop calls begin on the loop, and waits until done is called.
+// awaitLoop runs an asynchronous operation: it calls begin on the event loop, and waits until the operation calls
+// done. It returns errNodeEnded if the node stops first.
 func (db *Node) awaitLoop(begin func(done func(error))) error {
 	result := make(chan error, 1)
 	db.reactor.Post(func() { begin(func(err error) { result <- err }) })
@@ -92,7 +95,8 @@ func (db *Node) callOnLoop(f func() error) error {
 	return db.awaitLoop(func(done func(error)) { done(f()) })
 }
 
-// awaitStopPermission asks for permission to stop until the node has it, and reports each new reason to wait.
+// awaitStopPermission polls until the cluster permits this node to stop, or until ctx ends. It prints the reason for
+// waiting to out when that reason changes.
 func (db *Node) awaitStopPermission(ctx context.Context, withAll bool, out io.Writer) error {
 	reported, reportAt := "", time.Now().Add(time.Second)
 	for ; ctx.Err() == nil; time.Sleep(controlPoll) {

@@ -13,17 +13,19 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/internal/control"
 )
 
-// repair is work on the data directory that needs the log closed. The node restarts inside its process, so that a
-// container keeps running, and does the work before it opens the log. Probes are answered meanwhile.
+// repair is a recovery or refill of the data directory, which requires the Raft log to be closed. The node restarts
+// inside its process, so that its container keeps running, and runs the repair before it reopens the log. Health
+// probes are answered meanwhile.
 type repair struct {
 	run  func(next *Node) error
 	done chan error
 }
 
-// errRestart ends a node that is to start again at once (MustRestart).
+// errRestart is the fatal error that stops a node so that it restarts inside the same process. See MustRestart.
 var errRestart = errors.New("the node restarts for foxtail control")
 
-// restartFor ends this node, and leaves a repair to the next one.
+// restartFor restarts the node inside its process, and schedules the function run to repair the data directory before
+// the log is reopened.
 func (db *Node) restartFor(run func(next *Node) error) (*repair, error) {
 	r := &repair{run, make(chan error, 1)}
 	return r, db.callOnLoop(func() error {
@@ -37,8 +39,8 @@ func (db *Node) restartFor(run func(next *Node) error) (*repair, error) {
 	})
 }
 
-// runRepair does the repair that the previous node of this process has left, if there is one. After a failure, the
-// node starts from the directory as it is.
+// runRepair runs the repair of the data directory that restartFor scheduled before the restart, if any. If the repair
+// fails, the node starts from the directory as it is.
 func (db *Node) runRepair() {
 	r := controlled.repair.Swap(nil)
 	if r == nil {
@@ -62,7 +64,8 @@ func (db *Node) beginRefill(out io.Writer) (*repair, error) {
 	return db.restartFor(func(next *Node) error { return refill(next.cfg, out) })
 }
 
-// beginRecovery serves foxtail control recover. A node in memory needs no repair, and is recovered as it runs.
+// beginRecovery handles "foxtail control recover". A durable node restarts and returns the pending repair of its
+// directory. An in-memory node is recovered without a restart, and returns a nil repair.
 func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writer) (*repair, error) {
 	var report, dir string
 	var isDurable bool

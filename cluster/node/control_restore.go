@@ -13,10 +13,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/internal/control"
 )
 
-// restoreWait is how long a loaded backup waits for the other nodes to agree to the bootstrap.
+// restoreWait is how long a restore, after loading the backup, waits for the other nodes to agree that this node
+// bootstraps the cluster.
 const restoreWait = time.Minute
 
-// awaitRestore lets a node bootstrap a cluster only from a backup that restoreBackup offers.
+// awaitRestore changes cfg so that the node never bootstraps an empty cluster, but waits until restoreBackup supplies
+// a backup as the initial state.
 func (db *Node) awaitRestore(cfg *cluster.Config) {
 	db.log.Info("await-restore is set: this node bootstraps a cluster only by foxtail control restore")
 	cfg.HasBackup = func() bool { return db.offeredBackup.Load() != nil }
@@ -42,7 +44,8 @@ func (db *Node) mayRestore() error {
 	return nil
 }
 
-// restoreBackup serves foxtail control restore. The backup is on offer only while the request lasts.
+// restoreBackup handles "foxtail control restore": it loads a backup and waits until the node has bootstrapped a
+// cluster from it. If the request ends before the bootstrap begins, the backup is discarded.
 func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Writer) error {
 	if err := db.callOnLoop(db.mayRestore); err != nil {
 		return err
@@ -67,6 +70,7 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 	defer cancel()
 	for db.offeredBackup.Store(state); db.offeredBackup.Load() != nil; time.Sleep(controlPoll) {
 		err := cmp.Or(db.callOnLoop(db.mayRestore), context.Cause(ctx))
+		// The bootstrap takes the backup with Swap too, so the state is never released while the bootstrap uses it.
 		if err != nil && db.offeredBackup.Swap(nil) != nil {
 			state.State.Release()
 			return err

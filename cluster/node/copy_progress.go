@@ -17,11 +17,11 @@ type stallWatch struct {
 	fault string // Following.Fault at the last observation
 
 	failures int
-	reason   string        // of the last failure
-	failedIn copyStage     // how far that attempt got
+	reason   string        // the error text of the last failed attempt
+	failedIn copyStage     // the stage that the last failed attempt reached
 	firstAt  time.Duration // time of the first failure
 
-	stage      copyStage // of the current attempt
+	stage      copyStage // the stage of the current attempt
 	stageAt    time.Duration
 	position   copyPosition
 	progressAt time.Duration // when position last changed
@@ -34,7 +34,7 @@ type copyJob struct {
 	port int
 }
 
-// copyPosition changes whenever data is received or applied.
+// copyPosition measures the progress of a database move or REPLICAOF. It changes whenever data is received or applied.
 type copyPosition struct{ received, applied int64 }
 
 type copyStage int
@@ -47,20 +47,23 @@ const (
 )
 
 const (
-	// A copy is stuck after stallFailures failures, if the first one is stallAge ago. An election causes less.
+	// A move or REPLICAOF is reported as stuck after stallFailures failed attempts, if the first failure is at least
+	// stallAge old. An ordinary election stays below these thresholds.
 	stallFailures = 2
 	stallAge      = 3 * time.Second
 	// An attempt that has streamed for stallRecovered is no longer reported. The failures are forgotten only after
 	// stallForgotten, because an attempt may fail at a large key that takes long to arrive.
 	stallRecovered = 5 * time.Second
 	stallForgotten = time.Minute
-	// stallSilence is for how long an attempt may neither receive nor apply anything.
+	// stallSilence is how long an attempt may receive and apply no data before it is reported as stuck.
 	stallSilence = 30 * time.Second
-	// stallHandover is for how long a move may stream until the source shard hands the database over (lagWaitMs).
+	// stallHandover is how long a move may stream changes, without the source shard handing the database over, before
+	// the move is reported as stuck. See lagWaitMs.
 	stallHandover = 30 * time.Second
 )
 
-// attemptOf returns the stage of a link, which may be nil, and the bytes that it has received.
+// attemptOf returns the stage of the connection to the replication source, and the bytes received on it. A nil l gives
+// stageWaiting.
 func attemptOf(l *sourceLink) (stage copyStage, received int64) {
 	if l == nil {
 		return stageWaiting, 0
@@ -74,7 +77,8 @@ func attemptOf(l *sourceLink) (stage copyStage, received int64) {
 	return stageConnecting, l.counted
 }
 
-// observe records the state of the copy. It is called in each turn in which the shard follows a source.
+// observe records the current progress of a move or REPLICAOF. It is called in each iteration of the event loop while
+// the shard replicates from a source.
 func (w *stallWatch) observe(now time.Duration, state engine.Following, stage copyStage, received int64) {
 	if job := (copyJob{state.Move, state.Host, state.Port}); job != w.job {
 		*w = stallWatch{job: job}
@@ -94,7 +98,7 @@ func (w *stallWatch) observe(now time.Duration, state engine.Following, stage co
 	}
 }
 
-// failed records the end of an attempt.
+// failed records that an attempt to copy from the source has failed, and the reason.
 func (w *stallWatch) failed(now time.Duration, why error) {
 	if w.failures++; w.failures == 1 {
 		w.firstAt = now
@@ -120,7 +124,8 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 	return resp.StuckCopy{}
 }
 
-// stuck returns why the move to this shard, or the REPLICAOF, makes no progress.
+// stuck returns the reason why an incoming database move or REPLICAOF makes no progress, or the zero value if nothing
+// is stuck.
 func (f *replicator) stuck() resp.StuckCopy {
 	state := f.machine.engine.Followed()
 	if _, leads := f.node.Leads(f.node.DataGroup()); state.Began == 0 || !leads && f.link == nil {

@@ -86,12 +86,13 @@ const advice = "no node will serve the data in this directory. If other members 
 	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
 	"from the others. A single node must be restored from a backup."
 
-// isCorruption reports whether an error says that the data of this node must not be served.
+// isCorruption reports whether err means that the node's files are corrupted, or that its state has diverged from the
+// other nodes. Such data must not be served.
 func isCorruption(err error) bool {
 	return wal.IsDamage(err) || errors.As(err, new(*cluster.DivergedError))
 }
 
-// explain adds what to do to an error that keeps a node from starting.
+// explain appends recovery instructions for the operator to a corruption error. It returns other errors unchanged.
 func explain(err error) error {
 	if isCorruption(err) {
 		return fmt.Errorf("%w\n%s", err, advice)
@@ -99,16 +100,16 @@ func explain(err error) error {
 	return err
 }
 
-// MustRestart reports whether a node has stopped because the others have replaced entries that
-// were in its state, or because foxtail control has asked for a repair. The node can start again at once.
+// MustRestart reports whether the node that stopped with err should be started again at once. That is the case if the
+// cluster has overwritten log entries that the node had already applied, or if "foxtail control" has requested a
+// repair.
 func MustRestart(err error) bool {
 	var diverged *cluster.DivergedError
 	return errors.As(err, &diverged) && diverged.Replaced || errors.Is(err, errRestart)
 }
 
-// Refill sets the files of a damaged directory aside, so that Serve joins the
-// cluster again, as a new member in the place of the old one, and is filled by
-// the others.
+// Refill renames the files of a corrupted data directory to *.damaged. The next call of Serve then joins the cluster
+// as a new member that replaces the old one, and receives the data from the other nodes.
 func Refill(cfg *config.Config) error { return refill(cfg, os.Stdout) }
 
 func refill(cfg *config.Config, out io.Writer) error {

@@ -11,12 +11,13 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// logGrace is the space that the log keeps allocated for a full disk. It takes the writes that were under way, and then
-// the entries that expire keys, which need about 250 bytes each.
+// logGrace is the number of bytes that the log preallocates as a reserve for a full disk. The reserve holds the writes
+// that were in flight, and then the entries that expire keys, which need about 250 bytes each.
 const logGrace = 4 << 20
 
-// openDisk is the operating system's file system, or as much of it as
-// dir-quota grants, without what it does for a process that is killed.
+// openDisk returns the file system for the data directory. It wraps the operating system's file system as the
+// directives require: dir-quota limits the space, kill-loses-unsynced makes a kill lose unsynced writes, and
+// stall-fsync-file delays fsyncs.
 func openDisk(cfg *config.Config) (disk wal.FS, err error) {
 	if disk = wal.OS; cfg.Bool("kill-loses-unsynced") {
 		disk = wal.NewUnsynced(disk)
@@ -43,8 +44,9 @@ func openDisk(cfg *config.Config) (disk wal.FS, err error) {
 	return q, nil
 }
 
-// bootID returns another name after each time that the machine was started, and with it
-// lost what was not synced. Where the system has no such name, each process counts as a start.
+// bootID returns an identifier that changes at each reboot of the machine, which tells the node that unsynced writes
+// may be lost. If the system provides no such identifier, bootID returns a random one, so that every start counts as a
+// reboot.
 func bootID(cfg *config.Config) string {
 	if runtime.GOOS == "linux" && !cfg.Bool("kill-loses-unsynced") {
 		if id, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {

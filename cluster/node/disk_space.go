@@ -7,14 +7,15 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// spacePause is the time between two looks at the free space of the disk.
+// spacePause is the interval between measurements of the free disk space.
 const spacePause = 10 * time.Second
 
-// diskSpace is the room that is left on the disk. The loop never waits for the disk to tell.
+// diskSpace caches the free and total space of the disk. A background goroutine measures them, so that a slow disk
+// does not block the event loop.
 type diskSpace struct {
-	next      time.Duration // when to look again; the loop's
+	next      time.Duration // time of the next measurement; used only by the event loop
 	measuring atomic.Bool
-	free      atomic.Int64 // bytes, and one more; 0: unknown
+	free      atomic.Int64 // free bytes plus 1, so that 0 means unknown
 	size      atomic.Int64 // bytes of the disk, or of dir-quota if that is less; 0: unknown
 }
 

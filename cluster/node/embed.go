@@ -15,22 +15,25 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Host is what a program gives to the nodes that it embeds. Any goroutine may call its functions.
+// Host holds the services that a program provides to the nodes embedded in its process. Its functions must be safe to
+// call from any goroutine.
 type Host struct {
-	// Log gets the lines that a process writes to standard error.
+	// Log receives the log lines that a standalone node would write to standard error.
 	Log io.Writer
-	// Notes is where a node in memory keeps the addresses of the other members for its next start.
+	// Notes is the file system in which an in-memory node saves the other members' addresses for its next start.
 	Notes wal.FS
 	// Forwarded returns how far the wall clock of all nodes is ahead of the real one.
 	Forwarded func() time.Duration
-	// FastForward does what DEBUG FAST-FORWARD asks for.
+	// FastForward advances the wall clock of all embedded nodes by d. It implements DEBUG FAST-FORWARD.
 	FastForward func(ctx context.Context, d time.Duration) error
-	// Hurry is as in cluster.Config.
+	// Hurry returns the interval between the steps of forming a cluster, so that a test can form one quickly. If Hurry
+	// is nil or returns 0, the interval is one Raft tick.
 	Hurry func() time.Duration
 }
 
-// Embedded is a node in the process of another program, on a goroutine of its own. It takes no signals, changes nothing
-// that the process shares, and leaves neither goroutines nor descriptors. Any goroutine may call its methods.
+// Embedded is a node that runs inside another program's process, on its own goroutine. It handles no signals, changes
+// no process-wide settings, and leaks no goroutines or file descriptors when it stops. Its methods are safe for
+// concurrent use.
 type Embedded struct {
 	db    *Node
 	host  Host
@@ -38,15 +41,16 @@ type Embedded struct {
 	done  chan struct{}
 	err   error // set before done is closed
 
-	// The loop's.
+	// Only the event loop uses the following fields.
 	waits     []wait
 	waitsBell *turn.Bell
 }
 
-// errKilled ends the loop at once.
+// errKilled is the fatal error with which Embedded.Kill stops the event loop immediately.
 var errKilled = errors.New("the node was killed")
 
-// Embed starts a node, and returns when it listens. cfg belongs to it from then on.
+// Embed starts a node inside the calling process, and returns once the node listens on its ports. The node takes
+// ownership of cfg.
 func Embed(cfg *config.Config, host Host) (*Embedded, error) {
 	e := &Embedded{host: host, done: make(chan struct{})}
 	db := &Node{version: Version, embedded: e, forwardedMs: host.Forwarded().Milliseconds()}
@@ -90,7 +94,7 @@ func (e *Embedded) run(cfg cluster.Config) {
 	db.closeLog()
 }
 
-// withoutPanic returns a panic of f as an error.
+// withoutPanic calls f, and converts a panic into an error that includes the stack trace.
 func withoutPanic(f func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -100,12 +104,13 @@ func withoutPanic(f func() error) (err error) {
 	return f()
 }
 
-// Stop begins an orderly end, as SIGTERM does.
+// Stop begins a graceful shutdown, as SIGTERM does, and returns without waiting for it.
 func (e *Embedded) Stop() {
 	e.db.reactor.Post(func() { e.db.stop("the embedding program requested it", false) })
 }
 
-// Kill begins an end without a word to clients or other nodes, as if the process had died.
+// Kill stops the node as if its process had crashed, without notifying clients or other nodes. It does not wait for
+// the node to stop.
 func (e *Embedded) Kill() {
 	e.db.reactor.Post(func() {
 		if e.db.fatal == nil {
@@ -114,16 +119,18 @@ func (e *Embedded) Kill() {
 	})
 }
 
-// Done returns a channel that is closed when the node has ended, and nothing is left of it.
+// Done returns a channel that is closed when the node has stopped and released all its resources.
 func (e *Embedded) Done() <-chan struct{} { return e.done }
 
-// Wait waits for that. It returns why the node had to stop; nil after Stop, Kill and SHUTDOWN.
+// Wait blocks until the node has stopped, and returns the error that stopped it. The error is nil after Stop, Kill or
+// SHUTDOWN.
 func (e *Embedded) Wait() error {
 	<-e.done
 	return e.err
 }
 
-// FastForward implements resp.FastForwarder. Only a host can turn a clock, and no directive makes one.
+// FastForward implements resp.FastForwarder by asking the embedding program to advance the clock by d. A node that is
+// not embedded always fails with resp.ErrRealClock, whatever its configuration.
 func (o operator) FastForward(d time.Duration, done func(error)) {
 	db, ok := o.shutdown.(*Node)
 	if !ok || db.embedded == nil {

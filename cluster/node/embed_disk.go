@@ -9,8 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// openFiles is a disk that knows which files are open. A node that ends while it sends or receives a snapshot leaves
-// those to the end of its process, which an embedded one has not. Safe for concurrent use.
+// openFiles is a wal.FS that tracks its open files, so that they can be closed when an embedded node stops. A node
+// that stops during a snapshot transfer relies on process exit to close the files, but an embedded node's process
+// keeps running. It is safe for concurrent use.
 type openFiles struct {
 	wal.FS
 	mu   sync.Mutex

@@ -12,18 +12,18 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// ErrEnded is returned to who waits for an embedded node that has ended.
+// ErrEnded is returned by the Await methods of Embedded if the node has stopped.
 var ErrEnded = errors.New("the node has stopped")
 
-// wait is a goroutine that waits for a state of the node.
+// wait represents a caller that is blocked until an embedded node meets a condition.
 type wait struct {
 	ctx   context.Context
-	check func() error // says what is missing
+	check func() error // returns nil if the condition holds, or else the reason why it does not
 	ended chan<- error
 }
 
-// await returns when check, which the loop calls after each turn, returns nil. If ctx ends before, the error says what
-// was missing.
+// await blocks until check returns nil. The event loop calls check after each iteration. If ctx ends first, the
+// returned error includes the last error from check.
 func (e *Embedded) await(ctx context.Context, check func() error) error {
 	ended := make(chan error, 1)
 	look := func() { e.waitsBell.Ring() }
@@ -40,7 +40,8 @@ func (e *Embedded) await(ctx context.Context, check func() error) error {
 	}
 }
 
-// turn is a task that ends the waits whose time has come.
+// turn checks the condition of each caller that is blocked in await, and wakes the callers whose condition holds or
+// whose context has ended.
 func (e *Embedded) turn(time.Duration) turn.Wake {
 	if e.db.node == nil || e.db.fatal != nil { // the loop is about to end
 		return turn.Idle()
@@ -67,8 +68,8 @@ func (e *Embedded) AwaitOpen(ctx context.Context) error {
 	return e.await(ctx, func() error { return nil })
 }
 
-// AwaitReady returns when the node takes all commands, the members at some addresses serve as well, and all that are to
-// vote do. A node that was removed from its cluster has nothing to wait for.
+// AwaitReady blocks until this node accepts all commands, the members at addrs serve clients too, and no change of
+// voters is pending. It returns at once if the node was removed from its cluster.
 func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 	return e.await(ctx, func() error {
 		st := e.db.node.Status()
@@ -106,8 +107,8 @@ func (e *Embedded) AwaitLead(ctx context.Context) error {
 	})
 }
 
-// AwaitTime returns when all that was due at t has happened at this node: keys and fields are gone, and blocked calls
-// have ended. Unless a leader is expected, it also returns when there is none.
+// AwaitTime blocks until this node has processed all deadlines up to t: keys and hash fields have expired, and blocked
+// commands have timed out. If expectsLeader is false, it also returns when the shard has no leader.
 func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader bool) error {
 	var mark logMark
 	return e.await(ctx, func() error {
@@ -136,10 +137,11 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 	})
 }
 
-// logMark waits for an empty entry. A node that has applied it has all writes that were acknowledged before.
+// logMark tracks an empty entry that is proposed as a barrier. Once the node has applied that entry, it has also
+// applied all writes that were acknowledged before the proposal.
 type logMark struct {
 	isProposed, isApplied bool
-	err                   error // of the last proposal
+	err                   error // the reason why the last proposal failed
 }
 
 // Failed implements cluster.Proposer.

@@ -19,7 +19,7 @@ type entryMarker struct {
 	path  string
 	log   *slog.Logger
 	file  *os.File // opened by the first write
-	index uint64   // as this process has written it
+	index uint64   // the entry index that this process last wrote to the file
 }
 
 const (
@@ -37,7 +37,8 @@ func encodeMarker(index uint64) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// read returns the index that the previous process has left, or 0. A power loss can leave any bytes in the file.
+// read returns the index of the entry that the previous process was applying when it died. It returns 0 if there was
+// none, or if the file is invalid, as it can be after a power loss.
 func (m *entryMarker) read() uint64 {
 	if m.path == "" {
 		return 0
@@ -55,7 +56,8 @@ func (m *entryMarker) read() uint64 {
 	return 0
 }
 
-// set writes an index. A failure, as on a full disk, must not stop the node, and is reported by the log's own writes.
+// set records the index of the entry that is being applied, or 0 for none. A write error, as on a full disk, is only
+// logged at debug level: it must not stop the node, and writes to the Raft log report the same problem.
 func (m *entryMarker) set(index uint64) {
 	if m.path == "" || index == m.index {
 		return

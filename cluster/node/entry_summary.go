@@ -15,7 +15,7 @@ import (
 
 const (
 	summaryLines    = 50 // commands that the report of a recovery lists one by one
-	summaryKeys     = 4  // of one command
+	summaryKeys     = 4  // keys that are listed for one command
 	summaryKeyBytes = 64
 )
 

@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// filesKept are the files and connections that a node needs besides its clients: log, snapshots, other nodes.
+// filesKept is the number of file descriptors reserved for the log, snapshots and peer connections, and so not
+// available to clients.
 const filesKept = 64
 
 // limitClients lowers maxclients to what the system's limit of open files allows.

@@ -7,14 +7,15 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// timedFS is the disk. It measures the syncs of the log, and notices when its files lose their names. Safe for
-// concurrent use.
+// timedFS wraps the node's file system to measure the fsyncs of the Raft log, and to detect log files that are deleted
+// or renamed while the node runs. It is safe for concurrent use.
 type timedFS struct {
 	wal.FS
 	logFileWatch logFileWatch
 	syncUsec     atomic.Uint64
-	slow         atomic.Int64                        // latency-monitor-threshold in ns; 0: off
-	tell         func(event string, d time.Duration) // reports a sync that took so long; called on any goroutine
+	slow         atomic.Int64 // latency-monitor-threshold in ns; 0: off
+	// tell reports an fsync that reached the latency threshold. It may be called on any goroutine.
+	tell func(event string, d time.Duration)
 }
 
 func (f *timedFS) Open(name string) (wal.File, error) { return f.timed(name)(f.FS.Open(name)) }

@@ -49,7 +49,8 @@ func (db *Node) serveHTTP() (stop func(), err error) {
 	return func() { s.Close() }, nil
 }
 
-// web is TLS as for clients, but without a certificate they get as far as the probes.
+// web returns the TLS configuration of the HTTP port. It equals that of the client port, except that a client
+// certificate is optional, so that health probes work without one.
 func (s *security) web() *tls.Config {
 	return s.serve(func(t *config.TLS) *tls.Config {
 		c := t.Clients.Clone()
@@ -60,12 +61,14 @@ func (s *security) web() *tls.Config {
 	})
 }
 
-// mayScrape reports whether a request has the certificate that clients need.
+// mayScrape reports whether TLS allows r to read metrics: either client certificates are not required, or r has a
+// verified one.
 func (s *security) mayScrape(r *http.Request) bool {
 	return s.current.Load().Clients.ClientAuth != tls.RequireAndVerifyClientCert || len(r.TLS.VerifiedChains) > 0
 }
 
-// loopClient implements web.Node: other goroutines ask the loop, and wait for its reply.
+// loopClient implements web.Node for the HTTP handlers' goroutines. It posts each request to the event loop, and waits
+// for the reply.
 type loopClient struct{ db *Node }
 
 // Ready implements web.Node.
@@ -83,8 +86,9 @@ func (l loopClient) Ready(ctx context.Context) error {
 // DiskBytes implements web.Disk.
 func (l loopClient) DiskBytes() int64 { return l.db.space.size.Load() }
 
-// ready is Core.Readiness, but fails as soon as the node is asked to stop. The node then still serves the clients that
-// it has, and load balancers should send no new ones.
+// ready returns nil if load balancers should send clients to this node. In addition to the checks of Core.Readiness,
+// it fails while the node awaits a refill, and as soon as the node is asked to stop, although existing clients are
+// still served.
 func (db *Node) ready() error {
 	if db.stopBy != 0 {
 		// The HAProxy configuration of the manual recognizes a stopping node by this text, so the text must not change.
@@ -119,7 +123,7 @@ func (l loopClient) Ask(ctx context.Context, from string, commands ...[]string) 
 		if err != nil && i == 0 {
 			return nil, err
 		}
-		if err != nil { // the session has ended with the reply before, an error
+		if err != nil { // the previous reply was an error that closed the session, so repeat it
 			v = replies[i-1]
 		}
 		replies[i] = v
@@ -127,8 +131,8 @@ func (l loopClient) Ask(ctx context.Context, from string, commands ...[]string) 
 	return replies, nil
 }
 
-// session is a client inside the process. It implements resp.Socket. All but done belongs to the loop
-// until done is closed.
+// session is an in-memory resp.Socket through which an HTTP handler runs commands. Until the channel done is closed,
+// only the event loop may use the other fields.
 type session struct {
 	db                *Node
 	conn              *resp.Conn
@@ -146,7 +150,7 @@ func (s *session) begin() {
 	}
 }
 
-// read has the server read until it has everything, once a turn as from any socket.
+// read feeds the pending requests to the server, with one read per iteration of the event loop, as for a real socket.
 func (s *session) read() {
 	if !s.closed {
 		s.conn.Readable()

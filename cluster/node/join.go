@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// declareMembership sets the node's name and seed, and watches the file with the wanted size.
+// declareMembership copies the directives node-name and cluster-seed into cfg. If a seed is set, it also starts to
+// watch the file that holds the desired number of nodes.
 func (db *Node) declareMembership(cfg *cluster.Config) {
 	cfg.Name, cfg.Seed = db.cfg.Str("node-name"), db.cfg.Str("cluster-seed")
 	if cfg.Seed != "" {
@@ -24,8 +25,9 @@ func (db *Node) declareMembership(cfg *cluster.Config) {
 	}
 }
 
-// ask returns the function by which the cluster asks other nodes, as a client of theirs. It
-// is called on the loop, when that does not read the configuration any more.
+// ask returns the function with which package cluster sends requests, such as a join, to the client port of another
+// node. The credentials are read from the configuration once, here. The returned function is called on the event loop,
+// and does its I/O in the background.
 func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
 	user, password := db.cfg.Str("join-user"), db.cfg.Str("join-password")
 	if user == "" && password == "" {

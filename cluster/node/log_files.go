@@ -17,27 +17,28 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// namesPause is the time between two looks at the names of the log's files.
+// namesPause is the interval between checks that the Raft log's files are still in the data directory.
 const namesPause = time.Second
 
-// logFileWatch are those of the log's files, and which file each led to when the log was opened. A later look finds out
-// whether they still do. Safe for concurrent use.
+// logFileWatch detects Raft log files that are deleted, renamed or replaced while the node runs. It records the
+// identity of each file when the file is opened, and later checks that the path still refers to that file. It is safe
+// for concurrent use.
 type logFileWatch struct {
 	mu    sync.Mutex
-	dir   string // absolute: the working directory may be renamed as well
+	dir   string // the data directory as an absolute path, because the working directory may be renamed too
 	files map[string]os.FileInfo
 
 	looking atomic.Bool
-	lookAt  atomic.Int64 // when to look again, in ns since the process began to
+	lookAt  atomic.Int64 // time of the next check, in nanoseconds since namesEpoch
 	trouble atomic.Pointer[string]
 }
 
 var namesEpoch = time.Now()
 
-// isOfLog reports whether a file belongs to the log, whose end is in it.
+// isOfLog reports whether name is the path of one of the write-ahead log's files.
 func isOfLog(name string) bool { return strings.HasPrefix(filepath.Base(name), "wal-") }
 
-// note notes the file that a name leads to.
+// note records the identity of the file at the path name, so that a later check can detect its replacement.
 func (n *logFileWatch) note(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -53,9 +54,9 @@ func (n *logFileWatch) note(name string) {
 	}
 }
 
-// While there is no directory, the log must go on in memory: its process may have the only copy of the data. So a new
-// file of the log waits as if the disk were full, and what is to be removed is gone already. A snapshot makes the
-// directory anew, as a backup needs one.
+// If the data directory disappears, the node must keep running, because its memory may hold the only copy of the data.
+// Creating a log file therefore fails as on a full disk, and is retried. Removing a missing log file succeeds. Writing
+// a snapshot recreates the directory, because a backup needs a snapshot.
 
 // Create implements wal.FS.
 func (f *timedFS) Create(name string) (wal.File, error) {
@@ -97,7 +98,8 @@ func (f *timedFS) SyncDir(dir string) error {
 	return nil
 }
 
-// missing makes a missing directory a full disk for the log, which tries again then.
+// missing converts a "does not exist" error for a log file into wal.ErrNoSpace, so that the log retries the operation
+// as it does on a full disk. Other errors are returned unchanged.
 func missing(name string, err error) error {
 	if isOfLog(name) && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", wal.ErrNoSpace, err)
@@ -122,7 +124,8 @@ func (f *timedFS) Trouble() string {
 	return ""
 }
 
-// look says what has happened to the files.
+// look checks that the log's files are still in place on a writable volume. It returns a description of the first
+// problem, or "" if there is none.
 func (n *logFileWatch) look() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -147,5 +150,5 @@ func (n *logFileWatch) look() string {
 	return ""
 }
 
-// readOnly is the flag of a volume that takes no writes, in Linux, macOS and BSD.
+// readOnly is the statfs flag of a read-only volume. It has the same value on Linux, macOS and BSD.
 const readOnly = 1

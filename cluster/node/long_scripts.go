@@ -10,14 +10,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// verdicts is the node's part in deciding what becomes of long scripts and commands
-// (engine/internal/core/long_scripts.go, engine/internal/core/meter.go). The leader proposes to keep work that has
-// ended there, and to end work that takes too much memory or time. SCRIPT KILL proposes to end it at any node. The
-// verdict is an entry of the log, which this node sees when it comes into the backlog, long before its turn there.
+// verdicts tracks the decisions to keep or to kill long-running scripts and commands. Each decision, called a verdict,
+// is a log entry, so that all nodes reach the same result. The node reads a verdict as soon as the entry is committed,
+// while the script's own entry is still being applied.
+//
+// The leader proposes to keep work that has finished on the leader, and to kill work that takes too much memory or
+// time. Any node proposes a kill for SCRIPT KILL. See long_scripts.go and meter.go in engine/internal/core.
 type verdicts struct {
 	known engine.Verdicts
 
-	isLong bool // the engine has asked about work that has no verdict
+	isLong bool // a long script or command is running, and the log has not yet decided to keep or kill it
 	waits  bool // the entry cannot continue without the verdict: the work has ended, or is too large
 	asked  question
 	heap   heapWatch
@@ -28,7 +30,7 @@ type verdicts struct {
 	retryAt   time.Duration
 }
 
-// question is the work that the engine has asked about last.
+// question describes the long script, command or query for which the engine last asked whether to keep or kill it.
 type question struct {
 	work     engine.LongScript
 	since    time.Duration
@@ -39,29 +41,31 @@ type question struct {
 // heapWatch notices that a long script or command lets the live heap grow too far.
 type heapWatch struct {
 	work     engine.LongScript
-	began    uint64 // live bytes when the work became long
-	looks    int    // how often the engine has asked since
+	began    uint64 // the size of the live heap in bytes when the work became long-running
+	looks    int    // the number of calls of look for this work
 	tooLarge bool
 }
 
-// killRequest is what SCRIPT KILL has asked for. It ends one script or command. An entry may have thousands of them,
-// and a follower may always come too late for the one at hand. So if the entry still runs after killGrace, the node
-// proposes to end all its expensive work. Only the first script that is killed spares the rest, as it does in Redis.
+// killRequest is the state of a SCRIPT KILL request, which normally ends one script or command.
+//
+// An entry may contain thousands of scripts, and a follower's proposal may always arrive after the targeted script has
+// finished. If the entry still runs after killGrace, the node therefore proposes to end all its remaining expensive
+// work. The exception is the first script killed in an entry: the rest of the entry then continues, as in Redis.
 type killRequest struct {
-	entry    uint64        // 0: there is no request
-	at       time.Duration // when it was made
-	script   uint64        // Engine.RunningScript at that time; 0: a command was running
-	isOpen   bool          // no verdict has ended anything for it yet
-	proposed bool          // Kill is proposed for the work at hand
+	entry    uint64        // the index of the targeted entry, or 0 if there is no request
+	at       time.Duration // when the request was made
+	script   uint64        // Engine.RunningScript when the request was made, or 0 for a command
+	isOpen   bool          // the request has not ended a script or command yet
+	proposed bool          // a Kill verdict has been proposed for the running script or command
 
 	wantsRest    bool
 	restProposed bool
-	scripts      int // of this entry that requests have ended
+	scripts      int // the number of scripts in this entry that SCRIPT KILL has ended
 }
 
 const (
-	// heapShare is the part of the machine's memory by which long work may let the live heap grow without maxmemory,
-	// and heapMin is what it may take in any case.
+	// Without maxmemory, a long script or command may grow the live heap by 1/heapShare of the machine's memory, or by
+	// heapMin bytes if that is more.
 	heapShare = 8
 	heapMin   = 1 << 30
 
@@ -71,16 +75,20 @@ const (
 	queryTimeMin = 20 * time.Millisecond
 )
 
-// note takes the verdict in an entry that has been committed.
+// note records the decision to keep or kill a long script, if the data of a committed entry contains one.
 func (v *verdicts) note(data []byte) { v.known.Note(data) }
 
-// forget drops the verdicts on entries that are applied.
+// forget drops the keep-or-kill decisions about scripts in entries up to the applied index.
 func (v *verdicts) forget(applied uint64) { v.known.Forget(applied) }
 
-// mayGoOn reports whether the suspended entry has something to do.
+// mayGoOn reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
+// whether a long script is kept or killed.
 func (v *verdicts) mayGoOn() bool { return !v.waits || v.known.Of(v.asked.work) != engine.Undecided }
 
-// decide is for Engine.OnLong. It runs in the coroutine.
+// decide is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script s.
+// Without a decision, it returns Undecided so that the script continues. If the script has ended or uses too much
+// memory, decide instead suspends the entry until the decision is committed. It runs in the coroutine that applies
+// entries.
 func (m *machine) decide(s engine.LongScript, ended bool) engine.Verdict {
 	for {
 		if m.asked.work != s {
@@ -101,13 +109,15 @@ func (m *machine) decide(s engine.LongScript, ended bool) engine.Verdict {
 		if !ended && !m.isTooLarge() {
 			return engine.Undecided
 		}
+		// Only the log may decide. If this node kept or killed the work by itself, its state could differ from the
+		// state of the other nodes.
 		m.waits = true
 		m.suspend(false)
 		m.waits = false
 	}
 }
 
-// ask begins the question about other work.
+// ask starts to track s as the long script, command or query that awaits a keep-or-kill decision.
 func (m *machine) ask(s engine.LongScript) {
 	now := m.core.clock.turn
 	if m.asked.work.Entry != s.Entry {
@@ -127,8 +137,9 @@ func (m *machine) ringVerdicts() {
 
 func (m *machine) isTooLarge() bool { return m.heap.tooLarge && m.heap.work == m.asked.work.Whole() }
 
-// decided notes that the work at hand has its verdict. After a restart, work runs again that was decided before. A
-// client that kills such work wants to end what keeps the node busy, so its request stays open for later work.
+// decided updates the query time and any SCRIPT KILL request after the running work has received the decision v. A
+// kill request stays open if this node has not proposed a kill for that work. This happens when already decided work
+// is replayed after a restart, and the request then applies to the next work that keeps the node busy.
 func (m *machine) decided(v engine.Verdict) {
 	if m.asked.limit.Ms > 0 {
 		m.queryTime += m.core.clock.turn - m.asked.since
@@ -145,7 +156,8 @@ func (m *machine) decided(v engine.Verdict) {
 	}
 }
 
-// look measures the live heap now and then. With maxmemory, work may use the memory that the node has left.
+// look measures the live heap on every 16th call, and sets h.tooLarge if the running script or command has grown the
+// heap too far. With maxmemory, the work may use the memory that the node has left.
 func (h *heapWatch) look(work engine.LongScript, limit engine.MemoryLimit) {
 	if h.work != work {
 		*h = heapWatch{work: work, began: liveHeap()}
@@ -160,7 +172,8 @@ func (h *heapWatch) look(work engine.LongScript, limit engine.MemoryLimit) {
 	h.tooLarge = liveHeap() > most
 }
 
-// heapGrowthMin is by how much long work may let the live heap grow at a node whose memory is full.
+// heapGrowthMin is the number of bytes by which a long script or command may grow the live heap even if the node's
+// memory is full.
 const heapGrowthMin = 48 << 20
 
 func liveHeap() uint64 {
@@ -169,7 +182,8 @@ func liveHeap() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-// verdictTurn works in each turn while long work has no verdict, or while a client wants an entry to end.
+// verdictTurn is the task that proposes to keep or kill long scripts and commands. It runs in every iteration of the
+// event loop while such work is undecided or a SCRIPT KILL request is pending.
 func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 	if k := &m.kill; k.entry != 0 && (!m.isBehind() || !k.isOpen && k.entry != m.engine.Begun()) {
 		*k = killRequest{}
@@ -184,7 +198,8 @@ func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 	return turn.Each(turn.Never)
 }
 
-// proposeKill proposes what SCRIPT KILL has asked for.
+// proposeKill acts on a pending SCRIPT KILL request. It proposes to kill the running script or command or, after
+// killGrace, all remaining expensive work of the entry.
 func (m *machine) proposeKill(now time.Duration) {
 	k, work := &m.kill, m.asked.work.Whole()
 	switch {
@@ -201,7 +216,8 @@ func (m *machine) proposeKill(now time.Duration) {
 	}
 }
 
-// proposeAsLeader proposes the leader's verdict on the work at hand, if there is one yet.
+// proposeAsLeader proposes to keep the current long script or command if it has finished, or to end it if it has
+// exceeded its memory or time limit. It does nothing on a follower.
 func (m *machine) proposeAsLeader(now time.Duration) {
 	q := &m.asked
 	if !m.isLong || q.proposed || m.kill.isOpen || m.known.Of(q.work) != engine.Undecided {
@@ -224,7 +240,8 @@ func (m *machine) proposeAsLeader(now time.Duration) {
 	m.proposeVerdict(work, v, now, func() { q.proposed = false })
 }
 
-// timeLeft returns how long the query at hand may take.
+// timeLeft returns how long the current search query may run. The queries of one entry share the default timeout,
+// whereas an explicit timeout applies in full.
 func (m *machine) timeLeft(l engine.TimeLimit) time.Duration {
 	limit := time.Duration(l.Ms) * time.Millisecond
 	if l.IsDefault {
@@ -243,7 +260,8 @@ func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time
 	})})
 }
 
-// judge proposes a verdict, and is called if that fails. The first verdict counts, so a second one does no harm.
+// judge is the cluster.Proposer of a decision to keep or kill a script. The function is called if the proposal fails,
+// and arranges a retry. A duplicate is harmless, because only the first decision in the log counts.
 type judge func()
 
 // Failed implements cluster.Proposer.

@@ -6,25 +6,28 @@ import (
 	"time"
 )
 
-// takeover keeps the loop running while the disk stalls. The loop's goroutine calls the disk itself, because handing
-// each sync to another goroutine costs a fifth more CPU time for writes without a pipeline. A supervisor looks at the
-// call from time to time. If it finds the same call twice, it starts the loop on a new goroutine, with a new turn. The
-// old goroutine only completes the call, posts the result like any work in the background, and exits.
+// takeover keeps the event loop running while the disk stalls. The loop's goroutine does disk I/O itself, because
+// handing each fsync to another goroutine costs a fifth more CPU time for unpipelined writes. A supervisor goroutine
+// checks periodically whether a disk call is in progress. If two checks find the same call, the supervisor restarts
+// the loop on a new goroutine. The old goroutine completes the call, posts the result to the new loop, and exits.
 //
 // The exit would run deferred calls concurrently with the new loop, so no function between the loop and the call may
 // defer anything. TestNoDeferOnTheStackOfADiskCall checks that.
 type takeover struct {
-	// calls is odd during a call. The loop adds 1 before the call. Whoever adds 1 after it owns the loop.
+	// calls is a counter that is odd during a disk call. The event loop increments it before the call. The loop and
+	// the supervisor then race to increment it again, and the winner continues the loop.
 	calls  atomic.Uint64
 	asleep atomic.Bool // the supervisor waits for wake, so that an idle node has no timer
 	wake   chan struct{}
 	post   func(done func())
 }
 
-// takeoverPeriod is the time between two looks. The loop waits for the disk for one to two periods.
+// takeoverPeriod is the interval between checks for a stalled disk call. A stall blocks the event loop for one to two
+// periods before another goroutine continues the loop.
 const takeoverPeriod = 20 * time.Millisecond
 
-// inline implements cluster.Config.Inline. It does not return if the loop was taken over.
+// inline implements cluster.Config.Inline: it runs the disk operation work on the event loop's goroutine. If another
+// goroutine takes over the loop meanwhile, inline posts done to the loop and exits its goroutine instead of returning.
 func (t *takeover) inline(work, done func()) bool {
 	call := t.calls.Add(1)
 	if t.asleep.Load() && t.asleep.Swap(false) {
@@ -32,13 +35,15 @@ func (t *takeover) inline(work, done func()) bool {
 	}
 	work()
 	if !t.calls.CompareAndSwap(call, call+1) {
+		// Another goroutine runs the loop now. Returning would let two goroutines change the node's state.
 		t.post(done)
 		runtime.Goexit()
 	}
 	return true
 }
 
-// supervise runs loop until it returns, on goroutines that start creates.
+// supervise runs the event loop on a goroutine created by start, and restarts it on a new goroutine whenever a disk
+// call stalls. It returns the result of loop.
 func (t *takeover) supervise(start func(func()), loop func() error) error {
 	t.wake = make(chan struct{}, 1)
 	ended := make(chan error, 1)
@@ -65,7 +70,8 @@ func (t *takeover) supervise(start func(func()), loop func() error) error {
 	}
 }
 
-// fallAsleep reports whether the next call will wake the supervisor.
+// fallAsleep asks the event loop to wake the supervisor at the next disk call, and reports whether the supervisor may
+// stop its timer. It returns false if a call has begun since lastCall without seeing that request.
 func (t *takeover) fallAsleep(lastCall uint64) bool {
 	t.asleep.Store(true)
 	return t.calls.Load() == lastCall || !t.asleep.Swap(false)

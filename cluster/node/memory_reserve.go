@@ -8,13 +8,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/collector"
 )
 
-// A node may take a quarter more than maxmemory, and 128 MB. Garbage, the program and buffers need most of that margin.
-// The rest is the reserve for catching up and for snapshots.
+// A node's process may use 1.25 times maxmemory plus 128 MB. Garbage, the program and buffers need most of that
+// margin. These constants define the remainder, which is reserved for snapshots and for followers that catch up.
 const (
-	reserveShare = 10 // one part in so many of maxmemory
+	reserveShare = 10 // the reserve includes 1/reserveShare of maxmemory
 	reserveBytes = 32 << 20
 
-	unlimitedReserve = 512 << 20 // without maxmemory, or half of the data if that is more
+	// unlimitedReserve is the reserve in bytes if maxmemory is not set. Half the data size is used if that is larger.
+	unlimitedReserve = 512 << 20
 )
 
 // memoryBudget implements cluster.Config.Spare.
@@ -35,19 +36,20 @@ func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 	return spare.Unlimited || needed <= spare.Free+spare.Reserve/2 // the log has the other half
 }
 
-// frozenState implements cluster.Measured.
+// frozenState is a copy-on-write snapshot of the engine that can estimate how much extra memory it retains. It
+// implements cluster.Measured.
 type frozenState struct {
 	*engine.Snapshot
 	machine    *machine
 	used, heap int // Engine.MemoryUsed and the live heap when the state was frozen
-	size       int // about what will be written
+	size       int // the estimated number of bytes that will be written
 	retained   int // the last result of Retained
 }
 
 // Snapshot implements cluster.StateMachine.
 func (m *machine) Snapshot() (cluster.Snapshot, error) { return m.Checkpoint(), nil }
 
-// Checkpoint freezes the state between two entries.
+// Checkpoint returns a copy-on-write snapshot of the state. It must be called between two entries.
 func (m *machine) Checkpoint() cluster.Measured {
 	used := m.engine.MemoryUsed()
 	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used, 0}
@@ -63,7 +65,8 @@ func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (pr
 	return r.node.Serving().KeepView(frozen, giveUp)
 }
 
-// Release implements cluster.Snapshot. The old values become garbage at the moment when delayed writes resume.
+// Release implements cluster.Snapshot. It runs the garbage collector if memory is short, because the old values that
+// the snapshot retained become garbage just when delayed writes resume.
 func (s *frozenState) Release() {
 	s.Snapshot.Release()
 	collector.MakeRoom(s.retained)
@@ -72,8 +75,9 @@ func (s *frozenState) Release() {
 // Size implements cluster.Measured.
 func (s *frozenState) Size() int64 { return int64(s.size) }
 
-// Retained implements cluster.Measured. The engine cannot tell how much of a large collection was copied, so the growth
-// of the heap decides that. Without maxmemory there is no limit to keep.
+// Retained implements cluster.Measured: it estimates the bytes that only this snapshot keeps alive. The engine cannot
+// tell how much of a large collection was copied on write, so that part is estimated from the growth of the heap.
+// Without maxmemory, there is no limit to enforce, and the result is 0.
 func (s *frozenState) Retained() int64 {
 	if s.machine.core.cfg.Int("maxmemory") <= 0 {
 		return 0

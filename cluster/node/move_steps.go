@@ -10,17 +10,17 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// steps takes the steps of moves, in the shard's log and in group 0. The mover and the reconciler may ask for one in
-// each turn until it has its effect.
+// steps proposes the steps of database moves to the shard's log and to the cluster metadata. It limits how often each
+// step is repeated, so that callers can request a step in every iteration of the event loop until it takes effect.
 type steps struct {
 	node  *cluster.Node
 	log   *slog.Logger
 	toLog func(*cluster.Proposal)
 
-	taken map[string]time.Duration // when, by name
+	taken map[string]time.Duration // when each step was last attempted, by the step's name
 }
 
-// take takes a step, unless that was just done.
+// take calls step, unless a step with the same name was attempted within the last moveAgain.
 func (s *steps) take(now time.Duration, name string, step func()) {
 	if at, was := s.taken[name]; was && now < at+moveAgain {
 		return
@@ -30,7 +30,8 @@ func (s *steps) take(now time.Duration, name string, step func()) {
 	step()
 }
 
-// propose takes a step that is an entry of the shard's log.
+// propose proposes the entry that encode builds to the shard's log, unless a step with the same name was attempted
+// within the last moveAgain.
 func (s *steps) propose(now time.Duration, name string, encode func(b *engine.BatchWriter)) {
 	s.take(now, name, func() {
 		var b engine.BatchWriter
@@ -40,15 +41,16 @@ func (s *steps) propose(now time.Duration, name string, encode func(b *engine.Ba
 	})
 }
 
-// Failed implements cluster.Proposer. A later turn tries again, as the state has not changed.
+// Failed implements cluster.Proposer. It ignores the error: the state is unchanged, so the step will be requested
+// again.
 func (s *steps) Failed(error) {}
 
-// cancel makes the shard give up a move that comes here.
+// cancel proposes that this shard abort the incoming move of database db.
 func (s *steps) cancel(now time.Duration, move uint64, db int) {
 	s.propose(now, fmt.Sprint("cancel ", move), func(b *engine.BatchWriter) { b.CancelMove(move, db) })
 }
 
-// end tells group 0 that a move is over.
+// end records in the cluster metadata that a move has ended, and whether the database arrived at its destination.
 func (s *steps) end(now time.Duration, move cluster.Move, arrived bool) {
 	s.take(now, fmt.Sprint("end ", move.Number), func() {
 		s.node.Places().EndMove(move.Number, arrived, func(err error) {

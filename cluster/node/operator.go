@@ -31,7 +31,7 @@ func (r replica) Shutdown(now bool) { r.shutdown.stop("SHUTDOWN", now) }
 // AbortShutdown implements resp.Replica.
 func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 
-// forSession translates what the cluster says of an outcome.
+// forSession wraps the callback done so that it receives resp.ErrUncertain in place of cluster.ErrUncertain.
 func forSession(done func(error)) func(error) {
 	return func(err error) {
 		if errors.Is(err, cluster.ErrUncertain) {
@@ -155,7 +155,8 @@ func (o operator) ReadLog(cluster string, term, index uint64) ([]byte, error) {
 	return backup.AppendEntries(nil, ents)
 }
 
-// entriesAfter returns entries of a cluster for a backup. They never change.
+// entriesAfter returns the next committed entries after the position at, for a backup. It fails if the ID in cluster
+// does not match this node's cluster and shard. The returned entries are immutable.
 func (o operator) entriesAfter(cluster string, at wal.End) ([]*pb.Entry, error) {
 	if !strings.HasPrefix(o.dataID(), cluster) {
 		return nil, resp.Refusal(backup.Compacted + " this is another cluster, or another shard")
@@ -166,7 +167,8 @@ func (o operator) entriesAfter(cluster string, at wal.End) ([]*pb.Entry, error) 
 
 func (o operator) dataID() string { return backup.DataID(o.node.BackupID(), o.node.DataGroup()) }
 
-// forBackup marks an error after which a backup has to begin with another snapshot.
+// forBackup converts cluster.ErrCompacted into the error reply that tells a backup client to restart from a new
+// snapshot. It returns other errors unchanged.
 func forBackup(err error) error {
 	if errors.Is(err, cluster.ErrCompacted) {
 		return resp.Refusal(backup.Compacted + " " + err.Error())

@@ -9,7 +9,8 @@ const (
 		"while disks are stalled"
 )
 
-// refuseOverdue tells the engine which keys should have expired, in a turn at a time of the wall clock.
+// refuseOverdue makes the engine refuse reads of keys whose TTL has passed but whose expiry cannot be committed,
+// because disks are full or stalled. unixMs is the current wall-clock time.
 func (c *Core) refuseOverdue(unixMs int64) {
 	upToMs, isFull := c.node.Overdue(unixMs)
 	if c.overdue = (engine.Overdue{UpToMs: upToMs, Fault: errOverdueStalled}); isFull {

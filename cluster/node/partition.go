@@ -9,8 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// partitioner cuts database 0 when group 0 wants that. The leader of its shard proposes one step after the other, and
-// pauses in between while clients are at work. Any leader can go on, as the state says how many keys are left.
+// partitioner is the task that partitions database 0 into slot ranges when the cluster metadata requests it. The
+// shard's leader proposes one batch of keys at a time, and pauses between batches while clients are active. A new
+// leader can continue, because the replicated state records how many keys are left.
 type partitioner struct {
 	node       *cluster.Node
 	machine    *machine
@@ -18,7 +19,7 @@ type partitioner struct {
 	clock      *loopClock
 	propose    func(*cluster.Proposal)
 	pauseAfter func(took time.Duration) time.Duration
-	keys       int // as in CoreOptions
+	keys       int // keys per log entry (CoreOptions.DivideKeys)
 	bell       *turn.Bell
 
 	underWay bool
@@ -26,10 +27,12 @@ type partitioner struct {
 	nextAt   time.Duration
 }
 
-// divideKeys is how many keys a step puts into their parts. It takes about a millisecond.
+// divideKeys is the default number of keys that one log entry moves into slot ranges while database 0 is being
+// partitioned. Applying such an entry takes about a millisecond.
 const divideKeys = 1000
 
-// turn proposes the next step. It needs a turn when the view changes.
+// turn proposes the next step of partitioning database 0. It must be woken when the leader or the cluster metadata
+// changes.
 func (d *partitioner) turn(now time.Duration) turn.Wake {
 	e, node := d.machine.engine, d.node
 	wanted, divided := node.Places().Cut()
@@ -57,7 +60,7 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	return turn.Idle()
 }
 
-// applied is called when the entry was applied.
+// applied schedules the next step of partitioning after the entry of the previous step has been applied.
 func (d *partitioner) applied(uint64) {
 	if e := d.machine.engine; !e.IsCut() { // it has had no effect
 		if stream, has := e.ChangeStream(0); has {

@@ -15,73 +15,74 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// A pipe is a connection from one node to another that lies in the link between them, so that it needs no port, no
-// password and no certificate of its own. It is a socket for the sessions at both ends: that of a client at the node
-// which has accepted it, and the one that acts for it at a node of another shard.
+// A pipe is a byte stream that is multiplexed over the peer link between two nodes, so it needs no port, password or
+// certificate of its own. It acts as a socket at both ends, and connects a client's session to the proxy session that
+// runs the client's commands on another shard.
 //
-// What all pipes have for one node in a turn is one message of records:
+// In each iteration of the event loop, the output of all pipes to one node is sent as one message of records:
 //
 //	kind 1 | number 8 | size 4 | data
 //
-// The number is that of the node which has opened the pipe; the kind says which of the two that is.
+// The number is assigned by the node that opened the pipe. The byReceiver bit of the kind says which node that is.
 
 type pipeKind uint8
 
 const (
-	pipeOpen      pipeKind = iota // data: resp.Greeting
-	pipeData                      //
-	pipeCredit                    // size: so much has been read, and as much more may come
-	pipeInterrupt                 // size: an engine.UnblockMode
-	pipeEnd                       // nothing more comes, and nothing is read any more
+	pipeOpen      pipeKind = iota // opens a pipe; the data is a resp.Greeting
+	pipeData                      // carries bytes of the stream
+	pipeCredit                    // flow control: size bytes were read, and as many more may be sent
+	pipeInterrupt                 // unblocks a blocked command; size holds an engine.UnblockMode
+	pipeEnd                       // the sender has stopped writing and reading
 	byReceiver    pipeKind = 0x80 // the receiver of the record has opened the pipe
 )
 
 const (
 	pipeHead   = 13
-	pipeWindow = 256 << 10 // may be on its way, or unread at the other end
+	pipeWindow = 256 << 10 // flow control window: the most bytes in transit or unread per pipe
 )
 
 var errCut = errors.New("the peer connection has closed")
 
 type pipeID struct {
 	peer   uint64
-	here   bool // it was opened here
+	here   bool // this node opened the pipe
 	number uint64
 }
 
-// pipes are those of a node.
+// pipes manages all of a node's pipes, which are byte streams that carry client sessions over the links to other
+// nodes.
 type pipes struct {
 	node      *cluster.Node
 	acceptFar func(sock resp.Socket, greeting []byte) *resp.Conn
 	bell      *turn.Bell
 
-	isAsleep bool // it has no turn until the bell rings
+	isAsleep bool // the task is idle, and must be woken through bell
 	all      map[pipeID]*pipe
-	// last is the number of the last one that was opened here. The first comes after the process' own, so that none is
-	// like one of the process before.
+	// last is the number of the last pipe that this node opened. Numbering starts at the process's incarnation, so
+	// that numbers differ from those used before a restart.
 	last    uint64
 	ready   []*pipe
-	full    []*pipe // that wait for room in the link
+	full    []*pipe // pipes that wait for buffer space in their peer link
 	sending []sending
 }
 
-// sending is what a turn has for one node.
+// sending holds the encoded pipe records that wait to be sent to one peer.
 type sending struct {
 	peer uint64
 	data []byte
 }
 
-// pipe implements resp.Socket.
+// pipe is a flow-controlled byte stream over the link between two nodes. It implements resp.Socket.
 type pipe struct {
 	pipeID
 	of    *pipes
 	owner resp.SocketOwner
-	shard uint32 // of the other node, if the pipe was opened here
+	shard uint32 // the peer's shard; set only if this node opened the pipe
 
 	in                  []byte
-	read                int // of in
-	credit              int // read since the other end was told
-	room                int // that the other end has
+	read                int // the number of bytes at the start of the buffer in that were consumed
+	credit              int // bytes read since the last pipeCredit record was sent
+	room                int // bytes that may still be sent before the peer grants more credit
 	wantRead, wantWrite bool
 	isReady, isFull     bool
 	ended               bool // the other end is closed
@@ -103,7 +104,7 @@ func (t *pipes) add(id pipeID) *pipe {
 	return s
 }
 
-// put adds a record to what the turn sends.
+// put queues a record of pipe s, to be sent to the pipe's peer at the next flush.
 func (t *pipes) put(s *pipe, kind pipeKind, size int, data []byte) {
 	if !s.here {
 		kind |= byReceiver
@@ -119,9 +120,11 @@ func (t *pipes) put(s *pipe, kind pipeKind, size int, data []byte) {
 	t.sending[i].data = append(b, data...)
 }
 
-// flush sends what the turn has, or keeps it if the link is not open yet: the node that accepts a link uses it before
-// the one that dials it. sent: the node has messages to flush. own: something is for this node itself, which sessions
-// use whose database has come here.
+// flush sends the queued records of all pipes. Records stay queued if their link is not open yet, which can happen
+// because the accepting node starts to use a link before the dialing node does.
+//
+// The result sent is true if the caller must flush the node's messages. The result own is true if records were
+// delivered to this node itself, as happens when a session's database has moved to this shard.
 func (t *pipes) flush() (sent, own bool) {
 	for i := range t.sending {
 		if o := &t.sending[i]; len(o.data) > 0 {
@@ -142,14 +145,14 @@ func (t *pipes) flush() (sent, own bool) {
 	return sent, own
 }
 
-// loop hands to this node what it has sent to itself. REQUIRES: the turn ends.
+// loop delivers the records that this node has sent to itself. REQUIRES: the event loop is at the end of an iteration.
 func (t *pipes) loop(o *sending) {
 	data := o.data
 	o.data = nil
 	t.receive(o.peer, data)
 }
 
-// roomFor returns how much the link with a node takes in this turn.
+// roomFor returns how many more bytes of pipe data the link to peer accepts before the next flush.
 func (t *pipes) roomFor(peer uint64) int {
 	if peer == t.node.Number {
 		return pipeWindow
@@ -163,7 +166,7 @@ func (t *pipes) roomFor(peer uint64) int {
 	return size
 }
 
-// receive takes what another node has sent.
+// receive decodes the records in a message from another node, and dispatches each record to its pipe.
 func (t *pipes) receive(from uint64, b []byte) {
 	for len(b) >= pipeHead {
 		kind, number, size := pipeKind(b[0]), binary.LittleEndian.Uint64(b[1:]), int(binary.LittleEndian.Uint32(b[9:]))
@@ -179,7 +182,8 @@ func (t *pipes) receive(from uint64, b []byte) {
 		switch {
 		case kind == pipeOpen && s == nil && !id.here:
 			t.accept(id, data)
-		case s == nil && kind == pipeData: // it was closed here. The other end may not know, as the link was another one then.
+		// This node has closed the pipe. Repeat the notice, which may have been lost with an earlier link.
+		case s == nil && kind == pipeData:
 			t.put(&pipe{pipeID: id}, pipeEnd, 0, nil)
 		case s == nil:
 		case kind == pipeData:
@@ -206,8 +210,8 @@ func (t *pipes) accept(id pipeID, greeting []byte) {
 	}
 }
 
-// cut ends all pipes with a node, and tells it: it may have seen the link close earlier, and have opened pipes since
-// then.
+// cut closes all pipes to peer after the link to it has broken. It also sends an end record for each pipe, because the
+// peer may have noticed the break earlier and opened some of the pipes since then.
 func (t *pipes) cut(peer uint64) {
 	var of []*pipe
 	for s := range maps.Values(t.all) {
@@ -234,8 +238,9 @@ func b2i(b bool) int {
 	return 0
 }
 
-// turn serves the pipes that have news, or wait for room. It falls asleep only after a turn without any, so that a pipe
-// that finds the link full again and again does not keep the loop turning.
+// turn serves the pipes that are readable or that wait for buffer space. The task becomes idle only after a pass that
+// finds no such pipe. Otherwise, a pipe whose link stays full would wake the task repeatedly, and the event loop would
+// spin.
 func (t *pipes) turn(now time.Duration) turn.Wake {
 	if t.isAsleep = len(t.ready) == 0 && len(t.full) == 0; t.isAsleep {
 		return turn.Idle()
@@ -253,7 +258,8 @@ func (t *pipes) wakeUp() {
 	}
 }
 
-// deliver tells the sessions what has come, and where there is room again. It returns whether there is more to tell.
+// deliver notifies the sessions whose pipes have become readable or writable. It reports whether further notifications
+// are pending.
 func (t *pipes) deliver() (more bool) {
 	for _, s := range t.full {
 		if s.isFull = false; !s.closed {
@@ -295,7 +301,8 @@ func (s *pipe) wake() {
 	}
 }
 
-// waitForLink has the next turns look for room in the link.
+// waitForLink registers the pipe to be retried in later iterations of the event loop, because the buffer of its peer
+// link is full.
 func (s *pipe) waitForLink() {
 	if !s.isFull {
 		s.isFull = true
@@ -360,10 +367,11 @@ func (s *pipe) WantRead(on bool) {
 // WantWrite implements resp.Socket.
 func (s *pipe) WantWrite(on bool) { s.wantWrite = on }
 
-// Cork implements resp.Socket: what is written in one turn leaves together anyway.
+// Cork implements resp.Socket. It does nothing, because all writes in one iteration of the event loop are sent
+// together anyway.
 func (s *pipe) Cork(bool) {}
 
-// CloseWrite implements resp.Socket. The other end does not write any more either once it has read all.
+// CloseWrite implements resp.Socket. Unlike a TCP half-close, it also ends the peer's writing.
 func (s *pipe) CloseWrite() error {
 	s.of.put(s, pipeEnd, 0, nil)
 	return nil
@@ -387,5 +395,5 @@ func (s *pipe) RemoteAddr() string { return "" }
 // LocalAddr implements resp.Socket.
 func (s *pipe) LocalAddr() string { return "" }
 
-// SetKeepAlive implements resp.Socket: links look after themselves.
+// SetKeepAlive implements resp.Socket. It does nothing, because the underlying peer link detects dead peers itself.
 func (s *pipe) SetKeepAlive(int) error { return nil }

@@ -15,8 +15,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
-// Serve runs a node until a signal or SHUTDOWN stops it. The error says why it never served, or why it had to stop.
-// The node takes the process for its own: it handles signals, and sets the garbage collector. Embed does neither.
+// Serve runs a node until a signal or SHUTDOWN stops it, and returns an error if the node fails to start or to keep
+// running. Serve installs signal handlers and tunes the garbage collector for the whole process. Use Embed to avoid
+// both.
 func Serve(cfg *config.Config, version string) (err error) {
 	asked := make(chan os.Signal, 8)
 	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -32,7 +33,7 @@ func Serve(cfg *config.Config, version string) (err error) {
 		if db.release(); errors.Is(err, errRestart) { // no background work may touch the files during a repair
 			db.Core.Close()
 			db.others.Wait()
-			if db.signalled.Load() { // the next node would not hear of this request to stop
+			if db.signalled.Load() { // a restarted node would miss the stop signal, so do not restart
 				err = nil
 			}
 		}
@@ -63,8 +64,8 @@ func Serve(cfg *config.Config, version string) (err error) {
 	return db.closeNode()
 }
 
-// paceCollector tells the garbage collector of maxmemory. The heap needs no other tuning: backing all of it with
-// huge pages was measured, and does not pay off.
+// paceCollector makes the garbage collector's pacing follow maxmemory, also after CONFIG SET. The heap needs no other
+// tuning: backing all of it with huge pages was measured, and does not pay off.
 func paceCollector(cfg *config.Config) {
 	limit := func(string) error {
 		collector.SetMaxMemory(uint64(cfg.Int("maxmemory")))
@@ -75,8 +76,8 @@ func paceCollector(cfg *config.Config) {
 	collector.Pace()
 }
 
-// containerMemory returns how many bytes the system lets this process take, 0 if any number, and has the
-// garbage collector keep them.
+// containerMemory returns the cgroup memory limit of the process in bytes, or 0 if there is none. It also derives the
+// Go runtime's soft memory limit from that limit.
 func containerMemory(log *slog.Logger) int64 {
 	limit, err := memlimit.FromCgroup()
 	if err != nil {
@@ -90,7 +91,8 @@ func containerMemory(log *slog.Logger) int64 {
 	return int64(limit)
 }
 
-// signals does what signals ask for. After the second request to stop, the process ends at once.
+// signals handles the process's signals. SIGHUP reopens the log file and reloads the TLS certificates. The first
+// SIGINT or SIGTERM begins a graceful shutdown, and the second exits immediately.
 func (db *Node) signals(asked <-chan os.Signal) {
 	for s := range asked {
 		switch {

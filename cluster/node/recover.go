@@ -45,9 +45,9 @@ Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not 
 
 `
 
-// Recover is foxtail recover [--yes] DIR [--before INDEX | --new-cluster]. It reports what a stopped node has, asks,
-// and lets the data continue from that node alone. It returns the exit code: 0 if the node can start, 1 if it can't be
-// recovered, 2 if nothing was done.
+// Recover runs "foxtail recover". It describes the data in a stopped node's directory, asks for confirmation, and
+// makes the node able to continue without the other members. It returns the exit code: 0 if the node can start, 1 if
+// recovery is impossible, and 2 if nothing was done.
 func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
 	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
@@ -90,7 +90,7 @@ func Recover(args []string) int {
 
 var errNotConfirmed = errors.New("nothing was changed: without a terminal, give --yes")
 
-// confirmed asks for a yes.
+// confirmed prints a question, and reports whether the user answers "yes".
 func confirmed(terminal io.Reader, question string) bool {
 	fmt.Print(question, " (yes/no) ")
 	answer, err := bufio.NewReader(terminal).ReadString('\n')
@@ -100,14 +100,16 @@ func confirmed(terminal io.Reader, question string) bool {
 	return strings.TrimSpace(answer) == "yes"
 }
 
-// recovery has what is needed to open a stopped node's directory for foxtail recover.
+// recovery holds the configuration, state machine and watchdog with which "foxtail recover" opens a stopped node's
+// directory.
 type recovery struct {
 	config cluster.Config
 	state  *stopped // set when the directory is opened
 	watch  *watchdog
 }
 
-// prepareRecovery verifies a directory. Unless it fails, the caller stops the watchdog of the result.
+// prepareRecovery checks that dir holds intact data of a stopped cluster member, and returns the configuration for
+// opening it. On success, the caller must stop the result's watchdog.
 func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, error) {
 	found, err := inspect(dir, cluster.Addr{})
 	switch {
@@ -171,8 +173,8 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 	return nil
 }
 
-// recoverUnattended is recoverDir for a recovery that the operator has confirmed while the node ran. The members are
-// asked again, because one may have returned since.
+// recoverUnattended recovers the node in dir without prompting, because the operator confirmed through "foxtail
+// control" while the node was running. It probes the other members again, because one may have returned since then.
 func recoverUnattended(dir string, secure *tls.Config, out io.Writer) error {
 	prepared, err := prepareRecovery(dir, secure, out)
 	if err != nil {
@@ -194,10 +196,11 @@ func recoverUnattended(dir string, secure *tls.Config, out io.Writer) error {
 	return nil
 }
 
-// stopped is the state of a node that no client is connected to.
+// stopped is the state machine that replays a stopped node's log during a recovery. It has no clients.
 type stopped struct{ machine }
 
-// Foresee notes what was decided of long scripts, which stands behind them in the log.
+// Foresee records any decision to keep or kill a long script that an entry's data contains. Replay needs these
+// decisions in advance, because each one comes after its script in the log.
 func (m *stopped) Foresee(data []byte) { m.note(data) }
 
 // Apply implements cluster.StateMachine.
@@ -221,7 +224,8 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return nil
 }
 
-// describe says which groups continue from a survivor, what the survivor has, and what may be missing.
+// describe returns the recovery report for the operator: which Raft groups are recovered from the surviving node,
+// which data that node has, and which writes may be missing.
 func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, "node", r.NodeID)
@@ -251,7 +255,7 @@ func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	return b.String()
 }
 
-// nextSteps says how the cluster gets its other nodes back after a recovery.
+// nextSteps returns instructions for the operator on bringing the other nodes back after a recovery.
 func nextSteps(r cluster.SurvivorState) string {
 	if r.NewCluster {
 		return "To add other nodes, start them with --join and an empty directory."
@@ -289,7 +293,8 @@ func countKeys(e *engine.Engine) (keys int) {
 	return keys
 }
 
-// describeData says what a survivor has of its data.
+// describeData returns the part of the recovery report about the surviving node's data: the numbers of keys and users,
+// the end of its log, and the risks of lost writes.
 func describeData(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "it has %d keys and %d users\n", countKeys(e), max(len(e.Users()), 1))

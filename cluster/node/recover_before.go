@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// recoverBefore is foxtail recover DIR --before INDEX. It changes the directory only after confirmed has returned true.
+// recoverBefore implements "foxtail recover DIR --before INDEX", which drops the entry at index and all later entries.
+// It changes the directory only after confirmed has returned true.
 func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(question string) bool) error {
 	r, err := prepareRecovery(dir, nil, out)
 	if err != nil {
@@ -53,7 +54,8 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 	return nil
 }
 
-// describeRisks says what a recovery before an entry means beyond this node's own log.
+// describeRisks returns the part of the report of "foxtail recover --before" that explains the effects on other nodes
+// and on the cluster metadata.
 func describeRisks(r cluster.SurvivorState) string {
 	var b strings.Builder
 	if len(r.Others) > 0 {
@@ -72,8 +74,9 @@ func describeRisks(r cluster.SurvivorState) string {
 	return b.String()
 }
 
-// copyLog copies the log and the snapshots of dir into a new directory, and returns its path: to, or a similar path if
-// that exists. The copy gets its name only when it is complete and durable.
+// copyLog copies the log and snapshots in dir to a new directory, and returns that directory's path. The path is the
+// argument to, with a timestamp appended if that name is taken. The copy gets its final name only when it is complete
+// and durable.
 func copyLog(dir, to string) (path string, err error) {
 	partial := to + ".unfinished"
 	if err := os.RemoveAll(partial); err != nil {

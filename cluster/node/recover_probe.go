@@ -11,14 +11,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// A stopped node asks the other members who is there, before it is recovered. foxtail recover has no configuration,
-// and so no certificate.
+// Before a stopped node is recovered, it probes which other members are running. "foxtail recover" reads no
+// configuration, and therefore has no TLS certificate for these probes.
 
 // askFunc is the type of cluster.Config.Ask.
 type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
 
-// askBefore asks the nodes at these addresses who they are. It returns a function that has their replies. own is
-// the TLS configuration with which this node dials its peers, or nil.
+// askBefore asks the nodes at addrs for their identity in parallel, and returns an askFunc that answers from the
+// collected replies. The argument own is the TLS configuration for dialing peers, or nil.
 func askBefore(addrs []cluster.Addr, own *tls.Config) askFunc {
 	type reply struct {
 		said []byte

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/internal/userreset"
 )
 
-// requestUserReset is foxtail recover --reset-default-user.
+// requestUserReset implements "foxtail recover --reset-default-user": after confirmation, it marks dir so that the
+// node resets the default user at its next start.
 func requestUserReset(dir string, confirm func(question string) bool) error {
 	found, err := inspect(dir, cluster.Addr{})
 	if err != nil {

@@ -5,28 +5,31 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// linkFailures remembers why the links to a source fail. The next attempt may take long until it fails in the same way,
-// and an operator must see the reason all the time.
+// linkFailures remembers why connections to the replication source fail. The reason stays visible to operators during
+// the next attempt, which may run for a long time before it fails in the same way.
 type linkFailures struct {
-	count   int // since the shard last made progress
+	count   int // failures since the shard last made progress
 	text    string
 	hadData bool             // the last link failed after the source had begun to send
-	at      engine.Following // when that was
+	at      engine.Following // the replication state at the last failure
 }
 
-// failuresShown is after how many failures the reason is kept. A single one is normal when a leader changes.
+// failuresShown is the number of connection failures after which the replication status keeps showing the last error.
+// A single failure is normal when the leader changes.
 const failuresShown = 2
 
 func (f *linkFailures) note(text string, hadData bool, at engine.Following) {
 	*f = linkFailures{f.count + 1, text, hadData, at}
 }
 
-// noteFault is note for a fault, after which a move begins its copy again.
+// noteFault records the error at.Fault, which forces a database move to restart its copy. Unlike a connection failure,
+// such an error is shown from its first occurrence.
 func (f *linkFailures) noteFault(at engine.Following) {
 	*f = linkFailures{failuresShown, at.Fault, true, at}
 }
 
-// describe adds the reason to what is said about a link, unless the shard has got past the failure.
+// describe returns the connection status l with the last repeated error and the moving database added. It forgets the
+// error once replication has progressed past the failure, or the source has changed.
 func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.SourceLink {
 	isOther := now.Move != f.at.Move || now.Host != f.at.Host || now.Port != f.at.Port
 	hasData := l.Status == "sync" || l.Status == "connected"
@@ -43,7 +46,7 @@ func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.So
 	return l
 }
 
-// tell tells all nodes of the link.
+// tell publishes the status of the replication connection to all nodes.
 func (f *replicator) tell(l resp.SourceLink) {
 	f.server.SetSource(f.failures.describe(l, f.machine.engine.Followed()))
 }

@@ -13,10 +13,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
+// errEmpty stops replication when the primary comes back empty, as after a restart without persistence. The cluster
+// thereby keeps its data, which a Redis replica would lose.
 var errEmpty = errors.New("the primary has lost all its data")
 
-// newerTypes has the first feature level of the types that a cluster may lack during an upgrade, by their names.
+// newerTypes maps the names of recently added data types to the feature level that they require. A cluster cannot load
+// such a type until its upgrade has reached that level.
 var newerTypes = map[string]struct {
 	level int
 	noun  string
@@ -38,8 +40,9 @@ func (l *sourceLink) checkLoadable(r *value.RDBRecord) error {
 	return nil
 }
 
-// copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
-// is selected where the stream goes on. The cluster adopts the settings that the primary has reported.
+// copy performs a full synchronization: it receives the source's RDB file, and replaces the data with its contents. It
+// checks the whole file before it changes anything. The cluster also adopts the primary's settings in reported. The
+// result db is the database that is selected at the start of the command stream.
 func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err error) {
 	settings, err := l.adoptedSettings(reported)
 	if err != nil {
@@ -109,11 +112,13 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	return db, err
 }
 
-// commandBytesMax is the most that the arguments of a command, or of a transaction, may have to fit into a log entry.
+// commandBytesMax is the maximum total size of the arguments of a replicated command or transaction that fits into one
+// log entry.
 const commandBytesMax = 1020 << 20
 
-// load adds the records of a copy, and returns how many there are. Each command of a record that comes in pieces counts
-// as a record. db is as in copy.
+// load queues the records of the RDB file in data as commands for the Raft log, and returns the number of records. If
+// a large value is split into several commands, each counts as a record. db is the database that is selected at the
+// start of the command stream.
 func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 	if err := l.add(0, 0, db, false, nil); err != nil { // a copy without records has a database, too
 		return 0, err
@@ -146,10 +151,11 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 	return records, err
 }
 
-// spoolMax is how many bytes of the stream a node takes while the copy is loaded.
+// spoolMax is the maximum number of bytes of the replication stream that are buffered on disk while a full
+// synchronization is being loaded.
 const spoolMax = 1 << 30
 
-// tempFile returns a file without a name, which goes when it is closed.
+// tempFile creates an unlinked temporary file in dir. Its space is freed when it is closed.
 func tempFile(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -165,7 +171,8 @@ func tempFile(dir string) (*os.File, error) {
 	return file, nil
 }
 
-// receiveCopy returns the RDB file, mapped into memory.
+// receiveCopy downloads the source's RDB file to a temporary file in dir, and returns its memory-mapped contents. The
+// caller must unmap them.
 func receiveCopy(c SourceConn, dir string) ([]byte, error) {
 	file, err := tempFile(dir)
 	if err != nil {
@@ -182,7 +189,8 @@ func receiveCopy(c SourceConn, dir string) ([]byte, error) {
 	return syscall.Mmap(int(file.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_PRIVATE)
 }
 
-// eachRecord reads what receiveCopy has returned, and returns RDBFile.Unread.
+// eachRecord calls f for each record of the memory-mapped RDB file in data. The result unread describes any contents
+// that were skipped (see value.RDBFile.Unread).
 func eachRecord(data []byte, values value.RDBValues, longFrom int,
 	f func(r *value.RDBRecord) error) (unread string, err error) {
 	file, err := value.NewRDBFile(data)

@@ -17,29 +17,30 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// sourceLink is a connection to the source of REPLICAOF, or to a shard that has the database that moves here. Its
-// goroutine receives, and waits while much of that is not applied yet.
+// sourceLink is a replication connection to the primary of REPLICAOF, or to the source shard of a database move. Its
+// goroutine receives and queues data for the event loop to propose, and pauses while too much of that data is
+// unapplied.
 type sourceLink struct {
 	f       *replicator
 	addr    string
 	source  Source
-	from    engine.Following // at the beginning
-	endOnly bool             // it does not connect, and only ends the following
+	from    engine.Following // the replication state when the link was created
+	endOnly bool             // do not connect, and only propose the end of replication
 
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
 	databases int
 	hasKeys   bool
 	level     int          // the feature level of the cluster when the link began
-	inPieces  bool         // the cluster's level lets a long payload go through the log in pieces
-	state     atomic.Value // string: as ROLE has it
-	received  atomic.Int64 // offset in the stream
-	applied   atomic.Int64 // the same, as replicated; negative before the copy is complete
-	until     atomic.Int64 // where the stream ends for REPLICAOF NO ONE; 0: nowhere
-	grewMs    atomic.Int64 // when a turn last found that more has come, in unix milliseconds
-	mayLeave  atomic.Bool  // the other shard may leave its database to this one
-	enoughUp  atomic.Bool  // of the nodes here, for that
-	waitsUp   atomic.Bool  // all else is ready
+	inPieces  bool         // the feature level allows splitting a large value across log entries
+	state     atomic.Value // a string as in the reply to ROLE: connecting, sync or connected
+	received  atomic.Int64 // the replication offset up to which commands were received
+	applied   atomic.Int64 // the replication offset that is applied; negative until a full copy has arrived
+	until     atomic.Int64 // the offset at which REPLICAOF NO ONE stops reading; 0 if not set
+	grewMs    atomic.Int64 // when the event loop last saw new bytes arrive, in Unix milliseconds
+	mayLeave  atomic.Bool  // the source shard may now hand over the moving database
+	enoughUp  atomic.Bool  // enough nodes of this shard are up to take over the moving database
+	waitsUp   atomic.Bool  // the handover of the database waits only for enough nodes to be up
 
 	stretchMax int
 
@@ -47,33 +48,33 @@ type sourceLink struct {
 	settingsErr error        // why the primary has not reported its settings
 
 	mu        sync.Mutex
-	changed   *sync.Cond // something below, or the link is closed
+	changed   *sync.Cond // signalled when a field guarded by mu changes, or the link closes
 	conn      SourceConn
 	dialing   io.Closer
-	full      bool       // it begins with a full copy
-	waiting   []*stretch // to be proposed
-	bytes     int        // of these, and of those on their way
+	full      bool       // the connection starts with a full synchronization
+	waiting   []*stretch // entries that wait to be proposed
+	bytes     int        // the total size of the queued and in-flight entries
 	finishing bool       // REPLICAOF NO ONE was called
 	mustAck   bool
-	endKnown  bool // acknowledge has looked for the end
+	endKnown  bool // the search for the source's final offset has begun (findEnd)
 
-	// The loop's.
-	began         uint64 // Following.Began, as this link knows it
+	// Only the event loop uses the following fields.
+	began         uint64 // identifies the run of replication that the link belongs to (Following.Began)
 	inFlight      int
 	largeInFlight bool
-	proposed      int        // how many entries
-	failed        []*stretch // to be proposed again
+	proposed      int        // the number of proposals so far
+	failed        []*stretch // entries that must be proposed again
 	againAt       time.Duration
-	wasUp         bool // it has received the stream
+	wasUp         bool // the link has reached the state "connected"
 	isCounted     bool
-	counted       int64 // bytes
+	counted       int64 // received bytes that were already added to the statistics
 	finishAt      time.Duration
 	ackAt         time.Duration
 	copyAt        time.Duration
 	nextAt        time.Duration // when the next step of a copy may be proposed
 }
 
-// sourceBytesMax is how much a link may have received that is not applied.
+// sourceBytesMax is the number of received but unapplied bytes above which a replication connection stops reading.
 const sourceBytesMax = 16 << 20
 
 func newSourceLink(f *replicator, from engine.Following) *sourceLink {
@@ -99,7 +100,8 @@ func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	return l
 }
 
-// into returns the database here that gets what the source has in one of its own.
+// into maps the source's database number db to the local database that receives its data. The numbers can differ only
+// during a move between shards.
 func (l *sourceLink) into(db int) int {
 	if l.from.Move != 0 {
 		return l.from.Into
@@ -121,7 +123,7 @@ func (l *sourceLink) close(why error) {
 	l.changed.Broadcast()
 }
 
-// dials has close end a connection that is being made, too.
+// dials registers a connection that is still in its handshake, so that closing the link also closes that connection.
 func (l *sourceLink) dials(c io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,7 +135,8 @@ func (l *sourceLink) dials(c io.Closer) {
 // dialMax is how long REPLICAOF NO ONE waits for a source that does not reply.
 const dialMax = time.Second
 
-// finish ends the link when it has all that the source has written so far.
+// finish handles REPLICAOF NO ONE: it tells the link to stop after receiving all that the source has written so far. A
+// later call closes the link if it has not connected within dialMax.
 func (l *sourceLink) finish(now time.Duration) {
 	if !l.isFinishing() {
 		l.finishAt = now
@@ -163,7 +166,8 @@ func (l *sourceLink) status() resp.SourceLink {
 	return s
 }
 
-// count counts what has come since the last call.
+// count adds the bytes received from the source since the last call to the server's replication statistics. It also
+// counts the connection once as a full or partial synchronization.
 func (l *sourceLink) count() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -230,7 +234,8 @@ func (l *sourceLink) follow() error {
 	return l.end()
 }
 
-// continueAs takes over the new ID of the source's stream, which is valid only for the offset that the link asked for.
+// continueAs records the source's new replication ID in the Raft log after a partial resynchronization. The ID is
+// valid only for the offset that this connection requested.
 func (l *sourceLink) continueAs(id string) error {
 	return l.step(func(b *engine.BatchWriter, began uint64) {
 		if l.f.node.Level() >= engine.ContinueAtLevel {
@@ -249,7 +254,7 @@ func (l *sourceLink) dial() (SourceConn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, _, l.full = c.Stream()
-	if l.conn = c; l.ctx.Err() != nil { // close has not seen it
+	if l.conn = c; l.ctx.Err() != nil { // the link was closed before l.conn was set
 		c.Close()
 	}
 	return c, nil
@@ -264,20 +269,24 @@ func (l *sourceLink) connected(c SourceConn) {
 	l.acknowledgeNow()
 }
 
-// end makes the cluster take writes again, after all that has been received.
+// end proposes the end of replication after all received data, and waits until it is applied. The cluster then accepts
+// writes from clients again.
 func (l *sourceLink) end() error {
 	return l.step(func(b *engine.BatchWriter, began uint64) { b.EndFollowing(began) },
 		func(f engine.Following, _ uint64) bool { return f.Began == 0 })
 }
 
-// fail ends the following for a fault that trying again does not cure, and returns it.
+// fail stops replication because of an error that a reconnection would not fix. It records fault in the Raft log, and
+// returns it.
 func (l *sourceLink) fail(fault error) error {
 	err := l.step(func(b *engine.BatchWriter, began uint64) { b.StopFollowing(began, fault.Error()) },
 		func(f engine.Following, _ uint64) bool { return f.Fault != "" })
 	return errors.Join(fault, err)
 }
 
-// step proposes an operation of the link, and waits until it has its effect.
+// step queues the control operation that encode builds, such as the start of a full synchronization, for the Raft log.
+// It blocks until the callback worked confirms that the operation took effect, or until the link closes. Both
+// callbacks run on the event loop.
 func (l *sourceLink) step(encode func(b *engine.BatchWriter, began uint64),
 	worked func(f engine.Following, index uint64) bool) error {
 	s := &stretch{link: l, encode: encode, worked: worked}
@@ -294,10 +303,12 @@ func (l *sourceLink) step(encode func(b *engine.BatchWriter, began uint64),
 	return context.Cause(l.ctx)
 }
 
-// wake has the loop take a turn.
+// wake wakes the event loop, so that it proposes the queued data.
 func (l *sourceLink) wake() { l.f.sources.Post(func() {}) }
 
-// add adds commands, or nothing, which lead to an offset where db is selected. It waits while there is no room.
+// add queues a section of the replication stream for the Raft log. The arguments from and to are its offsets, and db
+// is the database that is selected at its end. The function encode writes its commands, and is nil if only the offset
+// advances. add blocks while more than sourceBytesMax bytes are unapplied.
 func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *engine.BatchWriter)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -308,6 +319,7 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 		return context.Cause(l.ctx)
 	}
 	var s *stretch
+	// An entry that is being retried must not grow, because its first proposal may still be applied.
 	if n := len(l.waiting); n > 0 && l.waiting[n-1].encode == nil && !l.waiting[n-1].again &&
 		l.waiting[n-1].Size() < l.stretchMax {
 		s = l.waiting[n-1]
@@ -326,7 +338,7 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 	return nil
 }
 
-// waitApplied waits until all but so many bytes of what has come are applied.
+// waitApplied blocks until at most the given number of received bytes remain unapplied, or until the link closes.
 func (l *sourceLink) waitApplied(but int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -336,7 +348,8 @@ func (l *sourceLink) waitApplied(but int) {
 	}
 }
 
-// canPropose reports whether the next entry may be on its way now. A large one must be alone, as others overtake it.
+// canPropose reports whether the next queued entry may be proposed now. A large entry must be the only one in flight,
+// because smaller entries could overtake it.
 func (l *sourceLink) canPropose() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -361,14 +374,14 @@ func (l *sourceLink) isBraked() bool {
 	return !l.mayLeave.Load() && node.InFlight(node.DataGroup()) == cluster.WritesHeld
 }
 
-// copiesShard reports whether a database that moves is being loaded. That goes on in small steps, with pauses while
-// clients are at work.
+// copiesShard reports whether the link is loading the initial copy of a database that moves from another shard. That
+// copy proceeds in small entries, with pauses while clients are active.
 //
 // Shorter pauses cost too much: with two thirds of the pauses, and none at a node whose clients' keys are all on other
 // shards, other clients keep only 0.6 to 0.7 of their throughput instead of 0.85.
 func (l *sourceLink) copiesShard() bool { return l.from.Move != 0 && l.state.Load() == "sync" }
 
-// take returns what is to be proposed next. REQUIRES: canPropose.
+// take removes the next entry to propose from the queue, and returns it. REQUIRES: canPropose returned true.
 func (l *sourceLink) take() *stretch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -381,7 +394,7 @@ func (l *sourceLink) take() *stretch {
 	return s
 }
 
-// done notes that an entry had its effect.
+// done records that the entry s took effect, and wakes the goroutines that wait for the entry or for queue space.
 func (l *sourceLink) done(s *stretch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -392,7 +405,8 @@ func (l *sourceLink) done(s *stretch) {
 	l.changed.Broadcast()
 }
 
-// acknowledgeEach is called in each turn, and acknowledges at intervals.
+// acknowledgeEach triggers an acknowledgement to the source if interval has passed since the last periodic one. The
+// event loop calls it in every iteration.
 func (l *sourceLink) acknowledgeEach(now, interval time.Duration) {
 	if now-l.ackAt >= interval {
 		l.ackAt = now
@@ -407,7 +421,8 @@ func (l *sourceLink) acknowledgeNow() {
 	l.changed.Broadcast()
 }
 
-// acknowledge tells the source what a majority of the nodes has, in the background.
+// acknowledge runs on its own goroutine until the link closes. On each request, it sends the source the applied
+// replication offset, which covers only data that a majority of the nodes stores.
 func (l *sourceLink) acknowledge(c SourceConn) {
 	for {
 		l.mu.Lock()
@@ -430,10 +445,12 @@ func (l *sourceLink) acknowledge(c SourceConn) {
 	}
 }
 
-// finishPause is how long the source may be silent before it has sent what it had written when REPLICAOF NO ONE came.
+// finishPause is how long REPLICAOF NO ONE tolerates silence from the source while it waits for the source's remaining
+// writes.
 const finishPause = 5 * time.Second
 
-// findEnd has the stream end where the source is now. If that does not say where, the stream ends when nothing comes.
+// findEnd asks the source for its current offset after REPLICAOF NO ONE, and makes the link stop at that offset. If
+// the source does not report it, the link stops after 100 ms without data.
 func (l *sourceLink) findEnd(c SourceConn) {
 	if l.state.Load() != "connected" {
 		l.close(errors.New("replication was stopped before the full synchronization was complete"))

@@ -11,8 +11,8 @@ import (
 // settingsTimeMax is how long a primary may take to report its settings when a link begins.
 const settingsTimeMax = 5 * time.Second
 
-// askSettings returns the settings of the primary that change replicated commands, as far as the primary reports them.
-// Managed services deny CONFIG, so replication continues without them. Another shard has none to report.
+// askSettings fetches the primary's settings that affect the results of replicated commands. A failure is only
+// recorded in l.settingsErr, because managed services deny CONFIG. The result is nil if the source is another shard.
 func (l *sourceLink) askSettings(limit time.Duration) map[string]string {
 	primary, isServer := l.source.(server)
 	if !isServer {
@@ -25,7 +25,8 @@ func (l *sourceLink) askSettings(limit time.Duration) map[string]string {
 	return reported
 }
 
-// noteSettings passes the replicated settings, which never change in place, from the loop to the link's goroutine.
+// noteSettings publishes the cluster's current replicated settings to the link's goroutine. It runs on the event loop.
+// Sharing the map is safe, because the map is never modified.
 func (l *sourceLink) noteSettings() {
 	settings, _ := l.f.machine.engine.Settings()
 	l.settings.Store(settings)
@@ -39,8 +40,8 @@ func (l *sourceLink) checkSettings(reported map[string]string) error {
 	return nil
 }
 
-// adoptedSettings returns the replicated settings that a full synchronization stores; nil unless the source is a
-// server.
+// adoptedSettings converts the settings that the primary has reported into the cluster settings that a full
+// synchronization stores. It returns nil if the source is another shard.
 func (l *sourceLink) adoptedSettings(reported map[string]string) (map[string]string, error) {
 	if _, isServer := l.source.(server); !isServer {
 		return nil, nil

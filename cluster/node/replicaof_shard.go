@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// shardSource is a shard that has the database that moves here.
+// shardSource implements Source for a database move: the primary is the shard that currently owns the database.
 type shardSource struct {
 	shard uint32
 	from  engine.Following
@@ -36,12 +36,13 @@ func (s shardSource) Dial(_ context.Context, id string, offset int64) (SourceCon
 	return movingConn{serverConn{l}, s}, nil
 }
 
-// End implements Source. REPLICAOF NO ONE does not concern a database that moves.
+// End implements Source. It always fails, because only REPLICAOF NO ONE calls it, and that command does not apply to
+// database moves.
 func (s shardSource) End(context.Context) (offset int64, err error) {
 	return 0, errors.New("the replication stream of a database ends only when the database leaves its shard")
 }
 
-// movingConn is a connection to a shard that has a database.
+// movingConn is the replication connection to the source shard of a database move.
 type movingConn struct {
 	serverConn
 	source shardSource
@@ -50,10 +51,12 @@ type movingConn struct {
 // Close implements SourceConn.
 func (c movingConn) Close() { c.Link.Close() }
 
-// HeardAt implements SourceConn by the time of turns, as a simulated move must not depend on the machine's clock.
+// HeardAt implements SourceConn: it returns when data last arrived, in Unix milliseconds. It uses the event loop's
+// time, because a simulated move must not depend on the real clock.
 func (c movingConn) HeardAt() int64 { return c.source.link.grewMs.Load() }
 
-// Next implements SourceConn. The offset follows what the stream leaves out.
+// Next implements SourceConn. If the source shard sends a marker for commands that it has omitted, Next advances the
+// replication offset past them.
 func (c movingConn) Next() ([][]byte, error) {
 	args, err := c.Link.Next()
 	if offset, _, skips := source.Skip(args); skips {
@@ -62,7 +65,8 @@ func (c movingConn) Next() ([][]byte, error) {
 	return args, err
 }
 
-// Acknowledge implements SourceConn. It asks the other shard to leave the database, again and again, once that may be.
+// Acknowledge implements SourceConn. Once this shard is ready to take over the database, every acknowledgement also
+// asks the source shard to hand it over.
 func (c movingConn) Acknowledge(offset int64) error {
 	err := c.Link.Acknowledge(offset)
 	if err == nil && c.source.link.mayLeave.Load() {

@@ -13,25 +13,26 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// stream makes operations of the source's commands.
+// stream converts the commands of a replication stream into operations for the Raft log.
 type stream struct {
 	link *sourceLink
 	conn SourceConn
 	db   int
 
-	begins int64 // where the transaction that is being received began
-	inside bool  // there is one
+	begins int64 // the stream offset of the current transaction's MULTI
+	inside bool  // MULTI has been received, and its EXEC has not
 	queued []engine.Queued
-	bytes  int                           // of the arguments in queued
-	then   []func(b *engine.BatchWriter) // what follows it: messages
+	bytes  int                           // the total size of the arguments in queued
+	then   []func(b *engine.BatchWriter) // operations to append after the transaction, such as PUBLISH
 
-	leftOut string // the last command that was, so that many of a kind are logged once
+	leftOut string // the name of the last skipped command, so that repeats are logged once
 
-	arrived bool  // the database that has moved here
-	sinceMs int64 // when it had been copied
+	arrived bool  // the moving database now belongs to this shard
+	sinceMs int64 // when the initial copy of the moving database ended, in Unix milliseconds
 }
 
-// receive goes on until REPLICAOF NO ONE ends it, or the other shard has left its database to this one.
+// receive reads commands from the source and queues them for the Raft log. It returns on an error, after REPLICAOF NO
+// ONE, or when the source shard has handed over the moving database.
 func (s *stream) receive() error {
 	l := s.link
 	for {
@@ -45,7 +46,7 @@ func (s *stream) receive() error {
 		args, err := s.conn.Next()
 		if err != nil {
 			if l.isFinishing() && errors.Is(err, os.ErrDeadlineExceeded) {
-				return nil // the source has said all
+				return nil // the source has nothing more to send
 			}
 			return err
 		}
@@ -68,20 +69,23 @@ func (s *stream) receive() error {
 	}
 }
 
-// isForOthers reports whether a command is none of the database that moves here.
+// isForOthers reports whether a command from the source shard must be skipped because it does not affect the database
+// that is being moved.
 func (s *stream) isForOthers(args [][]byte) bool {
 	from := &s.link.from
 	return from.Move != 0 && (!engine.Concerns(from.Into, s.db, args) || engine.EqualFold(args[0], "function"))
 }
 
-// Clients of a database wait while it leaves the other shard until all of the stream is applied here. So it leaves when
-// little is left to be done, or after some time if that never happens, as too much is written.
+// A moving database is handed over when the replication lag is at most lagMin bytes, because its clients are blocked
+// until the destination has applied the rest of the stream. If heavy writes keep the lag higher, the handover begins
+// after lagWaitMs anyway.
 const (
 	lagMin    = 64 << 10
 	lagWaitMs = 10_000
 )
 
-// prepareArrival has the other shard leave its database if it is time for that.
+// prepareArrival asks the source shard to hand over the moving database, once enough nodes of this shard are up and
+// the replication lag is small or lagWaitMs has passed.
 func (s *stream) prepareArrival() error {
 	l := s.link
 	if l.from.Move == 0 || l.mayLeave.Load() || s.inside {
@@ -99,9 +103,11 @@ func (s *stream) prepareArrival() error {
 		return nil
 	}
 	if !l.enoughUp.Load() {
-		l.waitsUp.Store(true) // follower.work ends the link when they are
+		l.waitsUp.Store(true) // replicator.work reconnects once enough nodes are up
 		return nil
 	}
+	// The intent is committed before the source shard is asked, so that a later leader of this shard knows that the
+	// source may already have given up the database.
 	err := l.step(func(b *engine.BatchWriter, _ uint64) { b.MustArrive(l.from.Move, l.from.Into) },
 		func(f engine.Following, _ uint64) bool { return f.MustArrive })
 	l.mayLeave.Store(err == nil)
@@ -109,7 +115,8 @@ func (s *stream) prepareArrival() error {
 	return err
 }
 
-// arrive makes the database one of this shard: the stream has the mark of the other one.
+// arrive makes this shard the owner of the moving database. It is called when the replication stream delivers the
+// source shard's handover marker.
 func (s *stream) arrive(from, to, unixMs int64) error {
 	l := s.link
 	err := l.add(from, to, s.db, false, nil)
@@ -123,8 +130,8 @@ func (s *stream) arrive(from, to, unixMs int64) error {
 	return err
 }
 
-// translate replaces a command of search by the one that does the same here, and reports whether there is one. Keys
-// matter more than indexes, so that the cluster goes on without it.
+// translate replaces a search index command from the primary with Foxtail's equivalent, and reports whether one
+// exists. If none does, it logs a warning and replication continues, because keys matter more than indexes.
 func (s *stream) translate(args *[][]byte) bool {
 	here, err := engine.IndexCommandFor(*args)
 	if err != nil {
@@ -138,7 +145,8 @@ func (s *stream) translate(args *[][]byte) bool {
 	return true
 }
 
-// take adds a command to what is to be proposed. It leads from one offset to another.
+// take processes one command of the replication stream, and queues its effect for the Raft log. The arguments from and
+// to are the stream offsets before and after the command.
 func (s *stream) take(from, to int64, args [][]byte) error {
 	l, name := s.link, args[0]
 	is := func(word string) bool { return engine.EqualFold(name, word) }
@@ -196,7 +204,8 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	return l.add(from, to, s.db, wantsAck, encode)
 }
 
-// takeWrite is take for a command that the engine runs.
+// takeWrite queues an ordinary write command from the replication stream for the Raft log, or adds it to the open
+// transaction. It stops replication if the write is too large for a log entry.
 func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
 	l, db := s.link, s.link.into(s.db)
 	if s.inside {
@@ -230,8 +239,8 @@ func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
 	})
 }
 
-// sendAhead proposes a piece of a payload, and waits until it is applied. The stream stays at its offset until the last
-// piece, so another leader can continue from there.
+// sendAhead proposes one piece of a large RESTORE payload, and waits until it is applied. The replicated offset does
+// not advance until the last piece, so that another leader can resume from the start of the command.
 func (s *stream) sendAhead(offset int64, db int, piece [][]byte) error {
 	l := s.link
 	piece = engine.CloneArgs(piece) // the loop may use it after the link has ended

@@ -63,7 +63,8 @@ func (r replica) RoundTrip() time.Duration {
 // IsCutOff implements resp.Replica.
 func (r replica) IsCutOff(time.Duration) bool { return r.server.Ready() != nil }
 
-// Readiness returns why clients should use another node, or nil. It decides /readyz, and agrees with PING.
+// Readiness returns nil if the node can serve clients, or else the reason why they should use another node. The result
+// determines the answer of /readyz, and agrees with the reply to PING.
 func (c *Core) Readiness() error {
 	if c.node == nil {
 		return errors.New("the node is reading its log")

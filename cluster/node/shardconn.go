@@ -12,23 +12,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// shardConn is a session at a node of another shard that may do everything. It is for goroutines other than the loop,
-// as any net.Conn.
+// shardConn is a blocking net.Conn to a session with full permissions on a node of another shard. Its Read and Write
+// must not be called on the event loop, which does the actual I/O.
 type shardConn struct {
-	sock    resp.Socket // the loop's
-	sources Sources     // whose goroutines use it
+	sock    resp.Socket // used only by the event loop
+	sources Sources     // lets the connection's goroutines wait, and post to the event loop
 
 	mu       sync.Mutex
 	changed  *sync.Cond
 	in       bytes.Buffer
 	out      []byte
-	err      error     // the end
-	deadline time.Time // zero: none
+	err      error     // the error that ended the connection, or nil
+	deadline time.Time // the deadline of reads and writes; zero means none
 	timer    *time.Timer
-	full     bool // the loop reads no more for now
+	full     bool // the input buffer is full, so the event loop has paused reading
 }
 
-// shardConnMax is how much may lie here, for each direction.
+// shardConnMax is the number of bytes that a shardConn buffers in each direction.
 const shardConnMax = 1 << 20
 
 var errNoNode = errors.New("no node of the shard can be reached")
@@ -73,7 +73,7 @@ func (s *shardConn) Readable() {
 func (s *shardConn) Writable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.out) > 0 && s.err == nil { // there is a socket
+	for len(s.out) > 0 && s.err == nil { // without a socket, s.err is set
 		n, err := s.sock.Write(s.out)
 		s.out = s.out[:copy(s.out, s.out[n:])]
 		if s.err = err; n == 0 {
@@ -171,7 +171,7 @@ func (s *shardConn) SetDeadline(t time.Time) error {
 	return nil
 }
 
-// SetReadDeadline implements net.Conn: there is one deadline for both.
+// SetReadDeadline implements net.Conn. It also sets the write deadline, because reads and writes share one deadline.
 func (s *shardConn) SetReadDeadline(t time.Time) error { return s.SetDeadline(t) }
 
 // SetWriteDeadline implements net.Conn.

@@ -27,7 +27,8 @@ func (s shards) All() (list []resp.Shard) {
 	return list
 }
 
-// waiting returns the moves from a shard that need an operator, or a node that is down.
+// waiting returns the database moves out of the given shard that are blocked until an operator acts or a node comes
+// back.
 func (s shards) waiting(from uint32) (list []resp.WaitingMove) {
 	for i, moves := range [][]cluster.Move{s.node.Places().Moves(), s.node.Places().Kept()} {
 		for _, m := range moves {
@@ -63,7 +64,7 @@ func (s shards) Move(db int, to uint32, done func(error)) {
 // Cut implements resp.Shards.
 func (s shards) Cut(done func(error)) { s.node.Places().WantCut(forSession(done)) }
 
-// member is what sessions need of a member.
+// member converts a member's status from the type of package cluster to the type of package resp.
 func member(m *cluster.MemberStatus) resp.MemberStatus {
 	return resp.MemberStatus{
 		ID: m.ID, Number: m.Number, Host: m.Addr.Host, Port: m.Addr.Port, BusPort: m.Addr.BusPort, ClusterPort: m.Addr.ClusterPort, SentinelPort: m.Addr.SentinelPort,

@@ -12,31 +12,32 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// machine is the engine as the replicated state machine of group 1.
+// machine adapts the engine to cluster.StateMachine, as the replicated state machine of this node's shard.
 type machine struct {
 	core    *Core
 	engine  *engine.Engine
-	level   int  // as in CoreOptions
-	opening bool // restored in the background: the sessions don't see the engine yet
+	level   int  // the highest supported feature level (CoreOptions.Level)
+	opening bool // the state is being loaded in the background, and sessions cannot see it yet
 	backlog
 
-	sizes       engine.Options // those that CoreOptions has
-	verdictBell *turn.Bell     // nil while opening
+	sizes       engine.Options // the engine's tuning options, taken from CoreOptions
+	verdictBell *turn.Bell     // wakes verdictTurn; nil until the log is open
 	watch       *watchdog      // nil in the simulator
-	applyTime   time.Duration  // of all slices so far
+	applyTime   time.Duration  // the total time spent applying entries
 
-	beforeEntry func(*cluster.Entry) // BeforeEntry; may be nil
+	beforeEntry func(*cluster.Entry) // called before each entry is applied; may be nil
 
 	extraTimeout, extraUntil time.Duration // see replica.ExtendTimeout
 }
 
-// firstState returns the state with which the log of a shard begins. The first shard has all databases, until they
-// move.
+// firstState returns the empty state to which a shard's first log entry is applied. Shard 1 starts as the owner of all
+// databases, and other shards start with none.
 func firstState(shard uint32, level int) *engine.Engine {
 	return engine.New(engine.Options{Level: level, NoDatabases: shard > 1})
 }
 
-// options returns those of the machine's engines.
+// options returns the options for a new or restored engine. If noDatabases is true, the engine initially owns no
+// database.
 func (m *machine) options(noDatabases bool) engine.Options {
 	opt := m.sizes
 	opt.Level, opt.NoDatabases = m.level, noDatabases
@@ -59,16 +60,20 @@ func (m *machine) Apply(run []cluster.Entry) error {
 	return nil
 }
 
-// countSlice adds the time since a slice began to ApplyTime. Without a clock, as in the simulator, that time is 0.
+// countSlice adds the time elapsed since began to the total time spent applying entries. Without a clock, as in the
+// simulator, it adds 0.
 func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.now() - began }
 
-// ApplyTime tells package cluster how much work a restart would repeat.
+// ApplyTime returns the total time spent applying entries. Package cluster uses it to estimate how long replaying the
+// log would take after a restart.
 func (m *machine) ApplyTime() time.Duration { return m.applyTime }
 
-// BeforeEntry lets package cluster take checkpoints (cluster/checkpoint.go).
+// BeforeEntry registers f to be called just before each entry is applied, so that package cluster can take a
+// checkpoint of the state there (cluster/checkpoint.go).
 func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
 
-// Forecast tells package cluster whether an entry needs a checkpoint.
+// Forecast reports whether applying an entry with this data may have to wait for a decision to keep or kill long work,
+// and whether that is likely. Package cluster uses the result to decide whether to take a checkpoint first.
 func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) { return m.engine.Forecast(data) }
 
 // ExtendTimeout lets the server lengthen the election timeout by extra, until a time.
@@ -84,7 +89,8 @@ func (m *machine) ExtraTimeout(now time.Duration) time.Duration {
 	return m.extraTimeout
 }
 
-// applyNow applies an entry. It runs in the coroutine.
+// applyNow applies e to the engine, and routes the results to the proposer if this node proposed the entry. It runs in
+// the coroutine, so it can be suspended.
 func (m *machine) applyNow(e *cluster.Entry) error {
 	if e.Immutable {
 		collector.NoteLarge(len(e.Data))
@@ -120,7 +126,8 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	return nil
 }
 
-// reuseMax is the size up to which the memory of an entry may be used again. Large values stay in their entries.
+// reuseMax is the size in bytes of the largest entry whose buffer may be reused. Larger entries are immutable, so that
+// the engine can keep large values in them without copying.
 const reuseMax = 512 << 10
 
 func engineEntry(e *cluster.Entry) engine.Entry {
@@ -139,7 +146,8 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	return func() { m.use(e) }, nil
 }
 
-// use makes another state this machine's.
+// use replaces the machine's engine with e, which was loaded from a snapshot, a backup or an import. Pending entries
+// of the old state are discarded.
 func (m *machine) use(e *engine.Engine) {
 	if m.unloaded {
 		m.reloaded(e)
@@ -152,7 +160,8 @@ func (m *machine) use(e *engine.Engine) {
 	}
 }
 
-// Deadline implements cluster.StateMachine. While the engine is behind, what is due waits, too.
+// Deadline implements cluster.StateMachine: it returns the time of the next expiry or timeout. It reports none while
+// the engine still has entries to finish.
 func (m *machine) Deadline() (unixMs int64, ok bool) {
 	if m.isBehind() {
 		return 0, false
@@ -160,7 +169,8 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 	return m.engine.Deadline()
 }
 
-// maintain reclaims some memory between two entries, and reports whether the machine has work for the next turn.
+// maintain does a bounded amount of the engine's housekeeping between entries, such as reclaiming memory and building
+// indexes. It reports whether the event loop should run again at once.
 func (m *machine) maintain() (more bool) {
 	if m.isBehind() {
 		return !m.unloaded && m.mayGoOn()
@@ -176,8 +186,8 @@ func (m *machine) maintain() (more bool) {
 	return more || m.isBehind()
 }
 
-// indexSlice stands in the coroutine for a slice of an index build with a large document, which is suspended like an
-// entry. No entry has its index.
+// indexSlice is a placeholder entry that makes the coroutine continue a search index build, so that indexing a large
+// document can be suspended like a slow entry. Its log index is 0, which no real entry has.
 var indexSlice = cluster.Entry{}
 
 // reload writes a snapshot of the state and replaces the state by it (DEBUG RELOAD).
@@ -224,7 +234,8 @@ func (m *machine) LogLevel() int { return m.engine.Level() }
 // LevelEntry implements cluster.Leveled.
 func (m *machine) LevelEntry(level int) []byte { return engine.LevelBatch(level) }
 
-// Disown lets go of what other shards may have. The cluster calls it when it makes this node the only one of its shard.
+// Disown gives up ownership of the databases that may have moved to other shards, as reported by the callback of.
+// Package cluster calls it when a recovery makes this node the only member of its shard.
 func (m *machine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
 	m.between(func() { m.engine.Disown(cut, of) })
 }

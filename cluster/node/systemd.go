@@ -10,19 +10,19 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// supervisor tells systemd how the node is, as sd_notify(3) describes it. It belongs to the loop.
+// supervisor reports the node's state to systemd with the sd_notify(3) protocol. Only the event loop uses it.
 type supervisor struct {
 	state func() string
 	log   *slog.Logger
 
 	on     bool
-	said   string        // the last message
-	every  time.Duration // between two signs of life
-	watch  bool          // systemd waits for signs of life
+	said   string        // the last state that was sent to systemd
+	every  time.Duration // the interval between state checks and watchdog keep-alives
+	watch  bool          // the systemd watchdog is enabled and expects keep-alives
 	failed bool          // the last message was not sent
 }
 
-// statusPause is the time between two looks at what a node waits for.
+// statusPause is the longest interval between checks for a state change to report to systemd.
 const statusPause = time.Second
 
 func (db *Node) startSupervisor() {
@@ -42,7 +42,8 @@ func (db *Node) startSupervisor() {
 	}
 }
 
-// turn sends the state if that has changed, or else a sign of life. Its bell rings when the node is ready, or leaves.
+// turn sends the node's state to systemd if it has changed, or else a watchdog keep-alive if one is expected. It runs
+// periodically, and also when the node becomes ready or begins to shut down.
 func (s *supervisor) turn(now time.Duration) turn.Wake {
 	if !s.on {
 		return turn.Idle()
@@ -61,13 +62,13 @@ func (s *supervisor) turn(now time.Duration) turn.Wake {
 		s.log.Warn("cannot notify systemd of the node's state; retrying", "error", err)
 	}
 	if s.failed = err != nil; s.failed {
-		s.said = "" // the next message has it
+		s.said = "" // forces the state to be sent again
 	}
 	return turn.At(now + s.every)
 }
 
-// systemdState returns the node's state. systemd takes nothing back: STOPPING=1 waits until the shutdown can't be
-// aborted any more.
+// systemdState returns the sd_notify message for the node's current state. STOPPING=1 cannot be retracted, so it is
+// sent only when the shutdown can no longer be aborted.
 func (db *Node) systemdState() string {
 	err := db.ready()
 	switch {

@@ -9,15 +9,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// security is TLS as the configuration has it; CONFIG SET replaces it for the
-// connections to come. Any goroutine may use it.
+// security holds the node's current TLS configuration. CONFIG SET replaces the configuration, which affects only new
+// connections. It is safe for concurrent use.
 type security struct {
 	cfg     *config.Config
-	current atomic.Pointer[config.TLS] // nil inside: nothing uses TLS
+	current atomic.Pointer[config.TLS] // holds nil if the node does not use TLS
 	peers   bool                       // nodes speak TLS with each other
 }
 
-// configure reads the directives, now and whenever one of them changes.
+// configure loads the TLS configuration from cfg, and arranges to reload it whenever a TLS directive changes.
 func (s *security) configure(cfg *config.Config) error {
 	s.cfg, s.peers = cfg, cfg.PeersUseTLS()
 	for _, name := range config.TLSDirectives {
@@ -34,8 +34,8 @@ func (s *security) read() error {
 	return err
 }
 
-// reread takes the files for new connections, as they may have changed. If they don't fit, the old ones stay
-// in use.
+// reread reloads the certificate and key files for new connections. If the files are invalid, it logs a warning and
+// keeps the old certificates.
 func (s *security) reread(log *slog.Logger) {
 	if s.current.Load() == nil {
 		return
@@ -47,8 +47,8 @@ func (s *security) reread(log *slog.Logger) {
 	log.Info("TLS certificates were reloaded")
 }
 
-// watch calls changed when it finds other files than before at a tick, and logs certificates that are due for renewal.
-// It returns when done is closed.
+// watch checks the certificate files at each tick, and calls changed if they were modified. It also logs certificates
+// that are due for renewal. It returns when done is closed.
 func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed func(), log *slog.Logger) {
 	tried, expiry := "", expiryLog{log: log}
 	for {
@@ -65,7 +65,8 @@ func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed f
 	}
 }
 
-// serve makes each handshake ask for the configuration as it is then.
+// serve returns a server TLS configuration that looks up the current settings at each handshake, so that listeners use
+// reloaded certificates. The callback selects the settings for the listener's kind of connection.
 func (s *security) serve(which func(*config.TLS) *tls.Config) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return which(s.current.Load()), nil
@@ -76,7 +77,7 @@ func (s *security) clients() *tls.Config {
 	return s.serve(func(t *config.TLS) *tls.Config { return t.Clients })
 }
 
-// listenPeers is nil where nodes don't speak TLS with each other.
+// listenPeers returns the TLS configuration for accepting connections from other nodes, or nil if they do not use TLS.
 func (s *security) listenPeers() *tls.Config {
 	if !s.peers {
 		return nil
@@ -84,7 +85,7 @@ func (s *security) listenPeers() *tls.Config {
 	return s.serve(func(t *config.TLS) *tls.Config { return t.Peers })
 }
 
-// dialPeers is nil where nodes don't speak TLS with each other.
+// dialPeers returns the TLS configuration for connecting to other nodes, or nil if they do not use TLS.
 func (s *security) dialPeers() *tls.Config {
 	if !s.peers {
 		return nil

@@ -5,8 +5,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// Unload implements cluster.Unloader. The machine counts as behind until it has a state again, so no task and no
-// session reads keys (M1).
+// Unload implements cluster.Unloader: it frees the data to make room for loading a snapshot, and fails the pending
+// reads and writes. isBehind returns true until a new state is installed, so that no task or session reads keys
+// (invariant M1 in backlog.go).
 func (m *machine) Unload() {
 	m.endEntry()
 	suspended, items := m.entry, m.items
@@ -24,7 +25,7 @@ func (m *machine) Unload() {
 	m.engine.DropData()
 }
 
-// reloaded makes a state the machine's after Unload.
+// reloaded installs e as the state after Unload has freed the previous state, and resumes serving clients.
 func (m *machine) reloaded(e *engine.Engine) {
 	wentBack, items := e.Applied() < m.engine.Applied(), m.items
 	m.engine, m.backlog = e, backlog{mustStop: m.mustStop, budget: m.budget}

@@ -18,7 +18,7 @@ import (
 // process died. It has a goroutine of its own, so it also reports an entry that never yields to the loop. The loop only
 // tells it when an entry begins and ends, without reading a clock.
 //
-// The loop may call the methods of a nil watchdog, which the simulator has.
+// The methods that track an entry do nothing on a nil watchdog, which the simulator uses.
 type watchdog struct {
 	log       *slog.Logger
 	dir       string       // empty if the log is in memory
@@ -29,11 +29,11 @@ type watchdog struct {
 	logEnd  uint64 // the last entry of the log when the node started
 
 	mu      sync.Mutex
-	index   uint64 // of the entry that began last
+	index   uint64 // the index of the entry that began last
 	running bool
 	data    []byte
-	command string // the one that ran when the entry was suspended last; empty: unknown
-	waits   bool   // the entry is suspended until the log has a decision
+	command string // the command that was running when the entry was last suspended; empty if unknown
+	waits   bool   // the entry waits for a committed decision to keep or kill long work
 	marker  entryMarker
 	asleep  bool // the goroutine waits for wake, so that an idle node has no timer
 
@@ -49,8 +49,9 @@ const (
 	reportDefault  = 5 * time.Second
 	reportPauseMax = 10 * time.Minute
 
-	// An entry that kills the process before the goroutine has seen it is near the end of the log at the next start.
-	// So the loop itself writes the marker for the last markedEntries entries of the replay.
+	// markedEntries is the number of entries at the end of the log for which replay writes the index to the marker
+	// file before applying them. This identifies an entry that crashes the process too quickly for the watchdog's
+	// goroutine to notice, because such an entry is near the end of the log at the next start.
 	markedEntries = 256
 )
 
@@ -94,7 +95,7 @@ func (w *watchdog) stop() {
 	w.marker.close()
 }
 
-// opened tells the watchdog where the log ends that is about to be replayed.
+// opened records the last index of the shard's log, before that log is replayed at startup.
 func (w *watchdog) opened(groups []cluster.GroupStatus) {
 	for _, g := range groups {
 		if g.Group != 0 {
@@ -125,7 +126,8 @@ func (w *watchdog) begin(e *cluster.Entry) {
 	}
 }
 
-// suspended notes the command in which the entry is suspended, and whether the entry waits for a decision.
+// suspended records which command was running when the current entry was suspended, and whether the entry waits for
+// the decision to keep or kill that command.
 func (w *watchdog) suspended(command string, waits bool) {
 	if w == nil {
 		return
@@ -182,7 +184,8 @@ type commandsOf []byte
 // LogValue implements slog.LogValuer.
 func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(entrynames.In(data)) }
 
-// wayOut returns the last resort against an entry.
+// wayOut returns last-resort instructions for the operator on getting past the entry at index, if that entry hangs or
+// crashes the node.
 func (w *watchdog) wayOut(index uint64) string {
 	if w.dir == "" {
 		return "stop all nodes of this shard and start them again, which loses the data, as it is in memory only"
@@ -191,7 +194,7 @@ func (w *watchdog) wayOut(index uint64) string {
 		"(it lists this entry and the later writes, and asks before it drops them)", launch.Quote(w.dir), index)
 }
 
-// sighting is the entry that the goroutine has seen last.
+// sighting records which entry the watchdog's goroutine saw at its last check, and since when.
 type sighting struct {
 	index    uint64
 	since    time.Time
@@ -215,7 +218,8 @@ func (w *watchdog) run() {
 	}
 }
 
-// inspect compares the running entry with the one seen before. It returns true if no entry has run since then.
+// inspect performs one watchdog check: it logs a warning if the entry in seen is still running and a report is due,
+// and updates seen. It returns true if no entry is running and none has begun since the last check.
 func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 	before, age := *seen, now.Sub(seen.since)
 	due := max(time.Duration(w.threshold.Load()), seen.reported+min(seen.reported, reportPauseMax))
