@@ -11,47 +11,52 @@ import (
 	"time"
 )
 
-// Archive copies the log of a node into a store while it grows, so that any moment can be restored.
+// Archive continuously copies a node's Raft log into a store, for point-in-time recovery.
 //
-// All nodes run one, and that of the leader works. After an election, the next one goes on where the store ends. For a
-// moment, two may work: files may overlap (B2).
+// Every node runs an Archive, but only the leader's is active. After an election, the new leader continues where the
+// stored log ends. Two nodes may briefly archive at once, which is safe because log files may overlap (invariant B2 in
+// doc.go).
 type Archive struct {
-	// Address is that of the node for clients, by which users know the cluster in the store. It is set before Run.
+	// Address is the node's client address. It is recorded in the store, so that users can recognize the cluster. Set
+	// it before Run.
 	Address string
-	// Completed, if it is set before Run, is called whenever the store has all that was committed at a time.
+	// Completed, if set before Run, is called after each successful pass. The store then contains every write that was
+	// committed before the given time.
 	Completed func(at time.Time)
 
 	copier
 	leads func(context.Context) bool
 	log   *slog.Logger
 
-	next      *logFile // nil: it does not know where the store ends
+	next      *logFile // the next log file to write; nil if the end of the stored log must be looked up
 	newest    file     // the last snapshot
-	logged    int64    // bytes since then
+	logged    int64    // the bytes of log archived since the newest snapshot
 	copying   chan error
-	lacksBase bool   // nothing that is copied can be restored before that snapshot has arrived
-	baseErr   error  // why the last such snapshot has not
-	marks     []file // those in the store
+	lacksBase bool   // the initial snapshot is not stored yet, so the archived log cannot be restored
+	baseErr   error  // why the snapshot that the archived log depends on is missing
+	marks     []file // the marker files in the store that the next marker file replaces
 	markAt    time.Time
 	parts     []*logFile // small files that are to be merged
 	thinAt    time.Time
-	trouble   atomic.Pointer[string] // nil: there is none
+	trouble   atomic.Pointer[string] // the current archiving error, or nil
 	reported  time.Time
-	wholeMs   atomic.Int64 // when the store had all that was committed; 0: another node archives
+	wholeMs   atomic.Int64 // the Unix time up to which the archive is complete; 0 if another node archives
 }
 
 const (
-	archivePause = 700 * time.Millisecond // between two looks at the log; after errors, it gets longer
+	archivePause = 700 * time.Millisecond // the interval between polls of the log; it doubles after each error
 	pauseMax     = time.Minute
-	markPause    = 10 * time.Second // the latest writes of other shards can be restored only after an idle shard's mark
-	thinPause    = time.Hour
-	reportPause  = time.Minute
-	mergeParts   = 16                        // so many small files become one
-	mergeBytes   = logFileBytes / mergeParts // a file of this size is not small
+	// markPause is the interval between marker files, which record that the archive is complete. A restore can include
+	// the latest writes of other shards only after an idle shard has written its marker file.
+	markPause   = 10 * time.Second
+	thinPause   = time.Hour
+	reportPause = time.Minute
+	mergeParts  = 16                        // the number of small log files that are merged into one
+	mergeBytes  = logFileBytes / mergeParts // log files of at least this size are not merged
 )
 
-// NewArchive returns the archive of a node in the store dest, which works while leads says so. keep is as for `foxtail
-// backup`, or empty.
+// NewArchive returns an Archive that copies the node's log to dest, a directory or an s3:// URL, whenever the callback
+// leads returns true. The argument keep is a retention period such as "7d", or empty to keep all files.
 func NewArchive(node Node, dest, keep string, leads func(context.Context) bool, log *slog.Logger) (a *Archive, err error) {
 	a = &Archive{copier: copier{node: node}, leads: leads, log: log}
 	a.wrote = a.merge
@@ -87,7 +92,8 @@ func (a *Archive) Run(ctx context.Context) {
 	}
 }
 
-// report logs an error when it is new, and each minute.
+// report records the result of an archiving pass for Trouble. It logs an error when its text changes, and then once a
+// minute.
 func (a *Archive) report(err error) {
 	before := a.Trouble()
 	if err = cmp.Or(err, a.baseErr); err == nil {
@@ -107,7 +113,8 @@ func (a *Archive) report(err error) {
 // Destination names the store, without credentials. It may be called on any goroutine.
 func (a *Archive) Destination() string { return a.to.String() }
 
-// Trouble returns why the archive does not get what is written now, or nothing. It may be called on any goroutine.
+// Trouble returns the error that currently prevents archiving, or "" if there is none. It may be called on any
+// goroutine.
 func (a *Archive) Trouble() string {
 	if text := a.trouble.Load(); text != nil {
 		return *text
@@ -115,14 +122,15 @@ func (a *Archive) Trouble() string {
 	return ""
 }
 
-// Lag returns for how long something that is committed could not have been restored from the store: until that has a
-// snapshot, since this node began to archive. ok is false if another node archives. It may be called on any goroutine.
+// Lag returns the time since the archive was last known to contain all committed writes. Until the first snapshot is
+// stored, that is the time since this node began to archive. ok is false if another node archives. Lag may be called
+// on any goroutine.
 func (a *Archive) Lag() (lag time.Duration, ok bool) {
 	ms := a.wholeMs.Load()
 	return max(time.Since(time.UnixMilli(ms)), 0), ms != 0
 }
 
-// step copies what is new.
+// step runs one archiving pass: if this node is the leader, it copies the entries committed since the previous pass.
 func (a *Archive) step(ctx context.Context) error {
 	began := time.Now().UnixMilli()
 	if !a.leads(ctx) {
@@ -142,7 +150,7 @@ func (a *Archive) step(ctx context.Context) error {
 	before := a.next.last
 	next, err := a.copyLog(ctx, a.next, 0)
 	if err != nil {
-		a.next = nil // what was written is in the store
+		a.next = nil // the next pass finds out from the store how far the copy got
 		if isCompacted(err) {
 			a.log.Warn("the archive has a gap, because the log was compacted before its entries were archived",
 				"archive", a.to, "after", before.Index)
@@ -162,8 +170,9 @@ func (a *Archive) step(ctx context.Context) error {
 	return a.renew(ctx)
 }
 
-// mark notes now and then that the store had all at a time. It looks first whether the snapshot is still there: after
-// somebody has emptied the store, the log alone is worth nothing.
+// mark writes a marker file, at most once per markPause, to record that the archive was complete at the given time. It
+// first checks that the newest snapshot still exists, because the log alone cannot be restored if someone has emptied
+// the store.
 func (a *Archive) mark(ctx context.Context, at time.Time) error {
 	if at.Before(a.markAt) {
 		return nil
@@ -178,14 +187,15 @@ func (a *Archive) mark(ctx context.Context, at time.Time) error {
 	}
 	mark := newMark(a.next.cluster, a.next.last, at, a.Address)
 	if err := writeMark(ctx, a.to, mark, a.marks); err != nil {
-		a.next = nil // a list tells which marks there are now
+		a.next = nil // makes the next pass list the store's marker files again
 		return err
 	}
 	a.marks, a.markAt = []file{mark}, at.Add(markPause)
 	return nil
 }
 
-// begin finds out where the store ends. If the node has not all that follows, it copies a snapshot.
+// begin finds the end of the stored log, so that archiving resumes there. If the node's log does not continue from
+// that point, archiving restarts with a snapshot.
 func (a *Archive) begin(ctx context.Context) error {
 	list, err := a.list(ctx)
 	if err != nil {
@@ -221,8 +231,8 @@ func (a *Archive) begin(ctx context.Context) error {
 	return nil
 }
 
-// beginHistory copies the log that the node has, and then its base in the background. If the node has no base, the
-// archive begins with a new snapshot.
+// beginHistory starts an archive with the node's existing log, and then copies the snapshot that precedes that log in
+// the background. If the node has no such snapshot, the archive starts with a new one.
 func (a *Archive) beginHistory(ctx context.Context, stored []*history) error {
 	if a.copying == nil {
 		goal, err := a.node.Applied(ctx) // without a goal, a steady stream of writes would delay the base for ever
@@ -246,7 +256,7 @@ func (a *Archive) beginHistory(ctx context.Context, stored []*history) error {
 	return nil
 }
 
-// beginSnapshot copies a snapshot in the background, as the log must not wait for it.
+// beginSnapshot starts to copy a new snapshot in the background, so that archiving of the log continues meanwhile.
 func (a *Archive) beginSnapshot(ctx context.Context) error {
 	if a.copying != nil {
 		return nil // the one before is still under way
@@ -285,7 +295,8 @@ func (a *Archive) endSnapshot() error {
 	}
 }
 
-// renew begins another snapshot if it is time, and removes what is old.
+// renew starts to copy a new snapshot if one is due, and periodically deletes the files that are past the retention
+// period.
 func (a *Archive) renew(ctx context.Context) error {
 	if a.copying == nil && a.isSnapshotDue(&a.newest, a.logged) {
 		if err := a.beginSnapshot(ctx); err != nil {
@@ -300,7 +311,8 @@ func (a *Archive) renew(ctx context.Context) error {
 	return err
 }
 
-// merge makes one file of many small ones, once there are enough of about the same size.
+// merge is called after each log file is written. Once mergeParts small files of the same merge level have
+// accumulated, it replaces them in the store with one combined file.
 func (a *Archive) merge(ctx context.Context, written *logFile) error {
 	a.logged += int64(len(written.data))
 	if len(written.data) >= mergeBytes {
@@ -331,6 +343,7 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 		if err := a.to.Write(ctx, all.name(), bytes.NewReader(all.data), int64(len(all.data))); err != nil {
 			return err
 		}
+		// The small files are deleted only after the combined file is durable, so that a crash leaves no gap.
 		for _, p := range list {
 			if err := a.to.Remove(ctx, p.name()); err != nil && err != errKept {
 				return err

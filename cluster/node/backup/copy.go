@@ -19,33 +19,37 @@ import (
 )
 
 const (
-	// PieceBytes is how much of a snapshot, or of a log, a node returns at a time.
+	// PieceBytes is the size of the chunks in which a backup reads a node's snapshot or log.
 	PieceBytes = 1 << 20
-	// Compacted begins the error for entries that a node does not have any more.
+	// Compacted is the prefix of the error that a node returns when it no longer has the requested log entries.
 	Compacted = "COMPACTED"
 
-	behindPause = 10 * time.Millisecond // until a node that lacks entries is asked again
+	behindPause = 10 * time.Millisecond // the delay before a lagging node is asked for entries again
 
-	logFileBytes  = 16 << 20 // a log file may have one piece more
-	logFactor     = 4        // so much longer than the snapshot before it is a log that is worth another one
-	snapshotLeast = 64 << 20 // as if a snapshot had at least this size
+	logFileBytes  = 16 << 20 // the target size of a log file, which the last chunk may exceed
+	logFactor     = 4        // a new snapshot is due when the log is this many times the last snapshot's size
+	snapshotLeast = 64 << 20 // the minimum snapshot size assumed when deciding whether a new one is due
 )
 
-// Node is a running node. Its errors begin with Compacted if it does not have any more what is asked for.
+// Node is the interface through which a backup reads from a running node. An error starts with Compacted if the node
+// no longer has the requested entries or snapshot.
 type Node interface {
-	// Applied returns the last entry that the node has applied, after all that clients know to be written.
+	// Applied returns the node's applied index, which covers all writes that were acknowledged before the call.
 	Applied(ctx context.Context) (index uint64, err error)
-	// Log returns entries of a cluster after one of them, or none if there are no more.
+	// Log returns the next chunk of entries past the given position, or an empty Piece at the end of the log. The
+	// argument cluster is the expected cluster ID.
 	Log(ctx context.Context, cluster string, after wal.End) (Piece, error)
 	// OpenSnapshot has the node open a snapshot of the present state for ReadSnapshot.
 	OpenSnapshot(ctx context.Context) (Snapshot, error)
-	// CPU returns the processor time that the node has used.
+	// CPU returns the total CPU time that the node has used.
 	CPU(ctx context.Context) (time.Duration, error)
-	// ReadSnapshot returns a piece of its file, an empty one at the end.
+	// ReadSnapshot returns the chunk at offset of the open snapshot that ends at the entry last. The chunk is empty at
+	// the end of the file.
 	ReadSnapshot(ctx context.Context, last wal.End, offset int64) (piece string, err error)
 }
 
-// Piece is entries: those of this process, or what AppendEntries has made of them.
+// Piece is a chunk of consecutive log entries. A node in the same process sets Entries. A remote node sets Encoded, in
+// the format of AppendEntries.
 type Piece struct {
 	Entries []*pb.Entry
 	Encoded string
@@ -53,7 +57,8 @@ type Piece struct {
 
 func (p *Piece) isEmpty() bool { return len(p.Entries) == 0 && p.Encoded == "" }
 
-// decode returns the entries of a piece that follows an entry, and verifies those that were encoded.
+// decode returns the entries in p. If they are encoded, it verifies their checksums and that they directly follow the
+// given position.
 func (p *Piece) decode(after wal.End) ([]*pb.Entry, error) {
 	if p.Encoded == "" {
 		return p.Entries, nil
@@ -73,25 +78,25 @@ func (p *Piece) decode(after wal.End) ([]*pb.Entry, error) {
 
 // Snapshot describes a snapshot that a node has opened.
 type Snapshot struct {
-	Cluster string // its ID
+	Cluster string // the cluster's ID
 	Last    wal.End
 	UnixMs  int64 // the time of the last entry
 	Bytes   int64
 }
 
-// copier brings what a node has, and a store lacks, into the store.
+// copier incrementally copies one node's snapshots and log entries into a backup store.
 type copier struct {
 	node Node
 	to   Store
-	keep time.Duration // of what is older, only what newer moments need stays; 0: all stays
+	keep time.Duration // the retention period; 0 keeps all files
 
-	isCatchingUp bool // it copies a snapshot only if the log does not reach back
+	isCatchingUp bool // copy a snapshot only if the node's log cannot continue the backup
 
 	waiting *file // an open snapshot that is copied after its log; nil: none
 
-	snapshots int                                   // copied
-	bytes     int64                                 // copied
-	wrote     func(context.Context, *logFile) error // gets each log file that is written; may be nil
+	snapshots int                                   // the number of snapshots copied
+	bytes     int64                                 // the number of bytes copied
+	wrote     func(context.Context, *logFile) error // called after each log file is written; may be nil
 }
 
 // isCompacted reports whether a node lacks the entries that are asked for.
@@ -99,7 +104,8 @@ func isCompacted(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), Compacted)
 }
 
-// run copies all that was acknowledged before the call. It returns the cluster's history after that.
+// run backs up all writes that the node's shard acknowledged before the call. It returns the shard's files in the
+// store afterwards.
 func (c *copier) run(ctx context.Context) (*history, error) {
 	goal, err := c.node.Applied(ctx)
 	if err != nil {
@@ -131,7 +137,7 @@ func (c *copier) run(ctx context.Context) (*history, error) {
 	return list[slices.IndexFunc(list, func(h *history) bool { return h.cluster == of })], nil
 }
 
-// list returns what the store has. It refuses one that is for something else.
+// list returns the store's backup files, grouped by shard. It fails if the store holds only unrelated files.
 func (c *copier) list(ctx context.Context) ([]*history, error) {
 	stored, err := c.to.List(ctx)
 	if err != nil {
@@ -145,15 +151,15 @@ func (c *copier) list(ctx context.Context) ([]*history, error) {
 	return list, nil
 }
 
-// resume copies what follows the newest entries of a history, up to the one wanted, and another snapshot if
-// it is time. done is false if the node does not have what follows.
+// resume extends the existing backup h with the node's log up to the index goal, and copies a new snapshot if one is
+// due. done is false if the node's log does not continue h.
 func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool, err error) {
 	spans := h.spans()
 	if len(spans) == 0 {
 		return false, nil
 	}
 	last := spans[len(spans)-1]
-	if last.end.Index >= goal { // is it that of this shard at all?
+	if last.end.Index >= goal { // nothing to copy, but check that h belongs to this node's shard
 		if _, err := c.node.Log(ctx, h.cluster, last.end); isCompacted(err) {
 			return false, nil
 		} else if err != nil {
@@ -172,7 +178,7 @@ func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool
 		return true, nil
 	}
 	f, err := c.copySnapshot(ctx)
-	if err == nil { // the moments up to the snapshot
+	if err == nil { // also copy the entries up to the new snapshot, so that the backup has no gap
 		if _, err = c.copyLog(ctx, b, f.last.Index); isCompacted(err) {
 			err = nil
 		}
@@ -188,14 +194,15 @@ func (h *history) loggedSince(snapshot file) (bytes int64) {
 	return bytes
 }
 
-// isSnapshotDue reports whether another snapshot is worth its size: what follows the newest one is much longer, which
-// makes restoring slow, or the newest one keeps old files from being removed.
+// isSnapshotDue reports whether to copy a new snapshot. One is due if the bytes logged since the newest snapshot far
+// exceed its size, which makes a restore slow. One is also due after half the retention period, so that old files can
+// be deleted.
 func (c *copier) isSnapshotDue(newest *file, logged int64) bool {
 	return logged >= logFactor*max(newest.Size, snapshotLeast) || c.keep != 0 && time.Since(time.UnixMilli(newest.toMs)) > c.keep/2
 }
 
-// copyLog copies the entries after those of a log file, up to the one wanted, or all that there are if that is 0. It
-// returns the file for those that follow.
+// copyLog copies the node's entries that follow b into the store, up to the index goal, or to the end of the log if
+// goal is 0. It returns an empty logFile for the entries that come next.
 func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *logFile, err error) {
 	for heard := time.Now(); goal == 0 || b.last.Index < goal; {
 		piece, err := c.node.Log(ctx, b.cluster, b.last)
@@ -210,7 +217,7 @@ func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *lo
 		}
 		if !piece.isEmpty() {
 			heard = time.Now()
-		} else if time.Since(heard) < patience { // another node of its shard is ahead of it
+		} else if time.Since(heard) < patience { // the node lags behind another node of its shard
 			time.Sleep(behindPause)
 		} else {
 			return nil, fmt.Errorf("the node has no entries after %d, and there were some up to %d", b.last.Index, goal)
@@ -224,11 +231,11 @@ func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *lo
 	return c.writeLog(ctx, b)
 }
 
-// logFile is a log file that is not written yet.
+// logFile holds the contents of a backup log file in memory.
 type logFile struct {
 	file
 	data   []byte
-	merged int // how often it was made of smaller ones
+	merged int // the number of rounds of merging small files that produced this file
 }
 
 func newLogFile(cluster string, after wal.End, ms int64) *logFile {
@@ -237,7 +244,7 @@ func newLogFile(cluster string, after wal.End, ms int64) *logFile {
 	return b
 }
 
-// add adds a piece that a node has sent, or the entries of this one, which need no check.
+// add appends a chunk of entries to the log file. Entries from a remote node are verified first.
 func (b *logFile) add(piece Piece) error {
 	entries, err := piece.decode(b.last)
 	if err != nil {
@@ -251,7 +258,7 @@ func (b *logFile) add(piece Piece) error {
 	return err
 }
 
-// note notes the time of an entry.
+// note extends the file's time range to include the timestamp of e.
 func (b *logFile) note(e *pb.Entry) {
 	if ms := cluster.EntryTime(e); ms != 0 {
 		b.toMs = ms
@@ -261,7 +268,7 @@ func (b *logFile) note(e *pb.Entry) {
 	}
 }
 
-// writeLog writes a log file, unless it has no entries, and returns the next one.
+// writeLog writes b to the store unless it is empty, and returns an empty logFile for the entries that follow.
 func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err error) {
 	if b.last == b.before {
 		return b, nil
@@ -279,7 +286,7 @@ func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err e
 		}
 	}
 	next = newLogFile(b.cluster, b.last, b.toMs)
-	if len(b.data) >= mergeBytes { // nobody needs it any more
+	if len(b.data) >= mergeBytes { // large files are not kept for merging, so the buffer can be reused
 		next.data = append(b.data[:0], next.data...)
 	}
 	return next, c.keepOpen(ctx)
@@ -302,7 +309,7 @@ func (c *copier) openSnapshot(ctx context.Context) (f file, err error) {
 	return fileOf(s)
 }
 
-// fileOf returns the file in which a store keeps a snapshot.
+// fileOf validates a node's description of a snapshot, and converts it into the description of a backup file.
 func fileOf(s Snapshot) (f file, err error) {
 	if len(s.Cluster) < clusterChars || s.Last.Index == 0 || s.Bytes == 0 && s.Last.Index > 1 {
 		return f, errors.New("the node does not describe its snapshot")
@@ -324,7 +331,7 @@ func (c *copier) copyOpened(ctx context.Context, f *file) error {
 	return err
 }
 
-// pieces reads the file of a snapshot that a node has opened.
+// pieces is an io.Reader that downloads a node's open snapshot in chunks.
 type pieces struct {
 	ctx  context.Context
 	node Node
@@ -335,22 +342,24 @@ type pieces struct {
 	pace pace
 }
 
-// pace leaves a busy node to its clients.
+// pace throttles the download of a snapshot while the node's CPU is busy, so that the backup does not slow the node's
+// clients.
 type pace struct {
-	at     time.Time // when cpu was asked for
+	at     time.Time // when the node's CPU time was last sampled
 	cpu    time.Duration
 	isBusy bool
-	due    time.Time // when a busy node is asked for the next piece
+	due    time.Time // the earliest time at which to ask a busy node for the next chunk
 }
 
 const (
-	paceTime  = 200 * time.Millisecond // over which the use of the processor is measured
-	busyShare = 0.5                    // of a processor: a node does most of its work with one
-	busyRate  = 150e6                  // bytes a second that a busy node is asked for
-	catchUp   = time.Second            // so much of a delay is made up for, as when the store has waited for its disk
+	paceTime  = 200 * time.Millisecond // the interval between samples of the node's CPU time
+	busyShare = 0.5                    // a node is busy above this share of one core, as it mostly uses only one
+	busyRate  = 150e6                  // the download rate from a busy node, in bytes per second
+	catchUp   = time.Second            // the longest stall, as of the store's disk, that a burst may make up for
 )
 
-// pause returns for how long to wait after a piece of some bytes. The time that the piece has taken counts as waiting.
+// pause returns how long to sleep after downloading a chunk of the given size, so that a busy node is read at
+// busyRate. Time spent downloading counts toward the delay. The result is 0 if the node is not busy.
 func (p *pace) pause(ctx context.Context, node Node, now time.Time, bytes int) (time.Duration, error) {
 	if now.Sub(p.at) >= paceTime {
 		cpu, err := node.CPU(ctx)
@@ -394,10 +403,11 @@ func (p *pieces) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// checkedSnapshot hands on the bytes of a snapshot file, and an error instead of its end if it is damaged.
+// checkedSnapshot is an io.Reader that passes a snapshot file through unchanged while verifying it. If the file is
+// corrupted, Read returns an error instead of io.EOF.
 type checkedSnapshot struct {
 	snap *wal.SnapReader
-	raw  bytes.Buffer // read, and not handed on yet
+	raw  bytes.Buffer // file bytes that were read but not yet returned to the caller
 	data []byte
 	err  error
 }

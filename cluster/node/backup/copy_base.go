@@ -17,8 +17,8 @@ import (
 // begins with the base, and not with a new snapshot, for two reasons. The backup then has all the history that the node
 // has. And a new snapshot would make the node compact its log, which may be the only way back after a mistake.
 
-// baseOpener is a Node that can open its base. The method is not a part of Node, because other modules may implement
-// that interface.
+// baseOpener is implemented by a Node that can open its base snapshot, the oldest snapshot from which its log
+// continues. The method is not part of Node, because adding it would break implementations in other modules.
 type baseOpener interface {
 	// OpenBase opens the base for ReadSnapshot. If Bytes is 0, the base is the empty state, which has no file.
 	OpenBase(ctx context.Context) (Snapshot, error)
@@ -26,13 +26,15 @@ type baseOpener interface {
 
 var errOldNode = errors.New("versions before 0.6 do not serve their history")
 
-// base is a base that a node has opened.
+// base describes the oldest snapshot from which a node's log continues, after the node has opened it for copying.
 type base struct {
 	file
-	startIndex uint64 // the entry whose time the file has in its name; 0: the last entry of the snapshot
+	// startIndex is the entry whose timestamp appears in the file's name, or 0 if that is the snapshot's last entry.
+	startIndex uint64
 }
 
-// openBase opens the base of a node. lacksBase reports whether the error means that there is none.
+// openBase opens the oldest snapshot from which the node's log continues. If the node cannot provide one, the error
+// satisfies lacksBase.
 func openBase(ctx context.Context, node Node) (b base, err error) {
 	opener, ok := node.(baseOpener)
 	if !ok {
@@ -58,10 +60,12 @@ func openBase(ctx context.Context, node Node) (b base, err error) {
 	return b, err
 }
 
-// lacksBase reports whether an error of openBase or copyLogOfBase means that a new snapshot has to serve instead.
+// lacksBase reports whether err means that the node cannot provide its existing snapshot and log, so that the backup
+// must start from a new snapshot.
 func lacksBase(err error) bool { return isCompacted(err) || errors.Is(err, errOldNode) }
 
-// firstTimedEntry returns the first entry with a time that follows another entry, or nil if there is none.
+// firstTimedEntry returns the node's first log entry past the given position that has a timestamp, or nil if there is
+// none. The argument of is the cluster's ID.
 func firstTimedEntry(ctx context.Context, node Node, of string, after wal.End) (*pb.Entry, error) {
 	for {
 		piece, err := node.Log(ctx, of, after)
@@ -80,8 +84,8 @@ func firstTimedEntry(ctx context.Context, node Node, of string, after wal.End) (
 	}
 }
 
-// copyHistory copies the base of the node and the log after it, up to the entry goal. If the node has no base, the
-// copy is a new snapshot. stored is the content of the store.
+// copyHistory copies the node's oldest usable snapshot, and its log up to the index goal. If the node has no such
+// snapshot, it copies a new one instead. The argument stored lists the store's existing files.
 func (c *copier) copyHistory(ctx context.Context, stored []*history, goal uint64) (f file, err error) {
 	f, _, err = c.copyLogOfBase(ctx, stored, goal)
 	if lacksBase(err) {
@@ -94,8 +98,9 @@ func (c *copier) copyHistory(ctx context.Context, stored []*history, goal uint64
 	return f, err
 }
 
-// copyLogOfBase opens the base of the node, and copies the log after it, up to the entry goal. The caller copies the
-// base afterwards. In the other order, an interrupted copy would look like a complete backup of an old state.
+// copyLogOfBase opens the node's oldest usable snapshot, and copies the log that follows it, up to the index goal. The
+// caller copies the snapshot afterwards. In the other order, an interrupted copy would look like a complete backup of
+// an old state.
 func (c *copier) copyLogOfBase(ctx context.Context, stored []*history, goal uint64) (file, *logFile, error) {
 	b, err := openBase(ctx, c.node)
 	if err != nil {
@@ -109,7 +114,7 @@ func (c *copier) copyLogOfBase(ctx context.Context, stored []*history, goal uint
 		// The node's log does not continue the store, so it may conflict with the entries that the store has.
 		return b.file, nil, errors.New(Compacted + " the store has entries that the node lacks")
 	}
-	copied := h.spanFrom(b.file) // by an attempt that was interrupted
+	copied := h.spanFrom(b.file) // log files that an interrupted attempt has already copied
 	if _, err := c.node.Log(ctx, b.cluster, copied.end); err != nil {
 		return b.file, nil, err
 	}
@@ -119,8 +124,8 @@ func (c *copier) copyLogOfBase(ctx context.Context, stored []*history, goal uint
 	return b.file, next, err
 }
 
-// keepOpen reads from a snapshot that waits for the copy of its log, because a node closes a snapshot that nobody
-// reads.
+// keepOpen sends a keep-alive read for the snapshot that will be copied after the log, because a node closes a
+// snapshot that is not being read.
 func (c *copier) keepOpen(ctx context.Context) (err error) {
 	if f := c.waiting; f != nil && f.Size > 0 {
 		_, err = c.node.ReadSnapshot(ctx, f.last, f.Size)

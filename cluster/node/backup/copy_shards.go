@@ -9,20 +9,22 @@ import (
 	"time"
 )
 
-// shardCopy is what `foxtail backup` has copied of a shard.
+// shardCopy is the result of backing up one shard.
 type shardCopy struct {
 	node    *remote
 	history *history
-	whole   time.Time // it has all that was acknowledged until then
+	whole   time.Time // the copy contains all writes acknowledged before this time
 	bytes   int64
 	took    time.Duration
-	copier  *copier // of the first round
+	copier  *copier // the copier of the first pass over this shard
 }
 
-// roundsMost bounds the rounds of a backup whose nodes drop their logs faster than it copies them.
+// roundsMost limits the passes over all shards that a backup makes while databases move. The limit is reached only if
+// nodes compact their logs faster than the backup copies them.
 const roundsMost = 5
 
-// backUp copies all shards, verifies and marks the copies, and removes old files.
+// backUp copies all shards into a store, verifies the copies, records them as complete, and deletes the files that are
+// past the retention period keep.
 func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) error {
 	began := time.Now()
 	copies, failed := copyShards(ctx, nodes, to, keep)
@@ -44,11 +46,11 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 	return tidy(ctx, to, copies[0].history, keep)
 }
 
-// copyShards copies all shards. Those that can be copied are, even if others can't.
+// copyShards copies all shards into a store. A failure of one shard does not stop the others.
 //
-// While one shard is copied, a database may move to one that is done. Then the logs of all are copied again, until
-// nothing has moved during a round, or a round has needed no snapshot. After that, each history has the instant at
-// which the round began, and so one of them has each database.
+// While one shard is being copied, a database may move to a shard that is already done. The logs of all shards are
+// then copied again, until a pass sees no move or needs no snapshot. All copies then cover the instant at which that
+// pass began, so every database is in one of them.
 func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration) (copies []*shardCopy, failed error) {
 	_, isForRestore := to.(*layeredStore) // another snapshot would be of no use, and would compact the log
 	for round, again := 0, true; again; round++ {
@@ -95,13 +97,13 @@ func (s *shardCopy) mark(ctx context.Context, to Store) error {
 	return writeMark(ctx, to, newMark(s.history.cluster, last.end, s.whole, s.node.address), s.history.marksOf(last))
 }
 
-// finish marks the copy as whole, and says so.
+// finish writes the marker file that records the shard's copy as complete, and prints a summary.
 func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error {
 	h := s.history
 	spans := h.spans()
 	last := spans[len(spans)-1]
 	err := s.mark(ctx, to)
-	if errors.Is(err, errOldMark) { // a login for backups may not be allowed to remove anything
+	if errors.Is(err, errOldMark) { // the backup's credentials may lack permission to delete
 		fmt.Fprintln(os.Stderr, err)
 	} else if err != nil {
 		return err
@@ -115,7 +117,8 @@ func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error 
 	return nil
 }
 
-// tidy removes what is older than keep, unless that is 0, and names the other clusters that use the store.
+// tidy deletes the files that are past the retention period keep, unless keep is 0. It also prints which other
+// clusters use the store.
 func tidy(ctx context.Context, to Store, own *history, keep time.Duration) error {
 	if keep != 0 {
 		removed, err := thinOut(ctx, to, own.cluster, time.Now().Add(-keep))

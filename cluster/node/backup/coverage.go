@@ -10,7 +10,7 @@ import (
 // is such a proof, and so is a marker file (markers.go). The absence of entries proves nothing, because a cluster
 // without writes and a backup that has stopped leave the same log.
 
-// These errors say why a history does not cover a point in time.
+// These errors say why a shard's backup cannot restore a requested point in time.
 var (
 	errTooEarly = errors.New("the backup begins")
 	errGap      = errors.New("the backup lacks the entries")
@@ -45,7 +45,8 @@ func find(h *history, at pointInTime) (s span, err error) {
 	return s, fmt.Errorf("%w before %s: it covers %s. %s", errTooLate, at, h.periods(), h.whyEnds())
 }
 
-// coveredMs returns the time up to which a span is known to have all acknowledged writes.
+// coveredMs returns the Unix time up to which the snapshot and log files in s are known to contain all acknowledged
+// writes.
 func (h *history) coveredMs(s span) int64 {
 	ms := s.endMs
 	for _, f := range h.marksOf(s) {
@@ -65,13 +66,13 @@ func (h *history) wholeMs() int64 {
 	return h.coveredMs(spans[len(spans)-1])
 }
 
-// period describes the points in time that a span covers.
+// period formats the range of times and log indexes that can be restored from s.
 func (h *history) period(s span) string {
 	return fmt.Sprintf("from %s (entry %d) to %s (entry %d)",
 		showTime(s.base.toMs), s.base.last.Index, showTime(h.coveredMs(s)), s.end.Index)
 }
 
-// periods describes all points in time that a history covers.
+// periods formats all time ranges that can be restored from a shard's backup.
 func (h *history) periods() string {
 	var list []string
 	for _, s := range h.spans() {
@@ -83,7 +84,7 @@ func (h *history) periods() string {
 	return "the periods\n  " + strings.Join(list, "\n  ")
 }
 
-// whyEnds explains why a history may end earlier than a user expects.
+// whyEnds returns a hint for the user on why a shard's backup may end earlier than expected.
 func (h *history) whyEnds() string {
 	if f, ok := h.unreachable(); ok {
 		return "After that period, " + h.whyUnreachable(f)

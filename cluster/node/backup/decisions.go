@@ -7,16 +7,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// decisions finds the decision on a long script or command, which is a later entry of the log, possibly after the point
-// in time that is restored. Most logs have no long work, so the log is read a second time only when some is met.
+// decisions looks up whether the cluster kept or killed a long-running script or command. That decision is a later log
+// entry, possibly after the point in time that is being restored. Most logs have no long scripts, so the extra pass
+// over the log is made only when replay meets one.
 type decisions struct {
-	readLog func(each func(*pb.Entry) error) error // reads the whole log; nil: there is none, or it has been read
+	readLog func(each func(*pb.Entry) error) error // reads the whole log; nil after use, or without a log
 	known   engine.Verdicts
-	err     error // of readLog
+	err     error // the error that readLog returned
 }
 
-// verdict is for Engine.OnLong. Work without a decision in the log is undone: no client had seen its result when the
-// log ended, and the work may have no end.
+// verdict is the callback for Engine.OnLong, and returns the logged decision to keep or kill the long script s.
+// Without a logged decision, the script is killed and undone: no client had seen its result when the log ended, and it
+// might never finish.
 func (d *decisions) verdict(s engine.LongScript, _ bool) engine.Verdict {
 	if read := d.readLog; read != nil {
 		d.readLog = nil

@@ -28,12 +28,12 @@ const (
 	logVersion    = 1
 	logHeader     = 12
 	entryHeader   = 8
-	entryBytesMax = 1<<30 + 1<<10 // what the log of a node can have
+	entryBytesMax = 1<<30 + 1<<10 // the size of the largest entry that a node's log can hold
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendEntries appends entries to b, as a log file has them.
+// AppendEntries appends ents to b in the format of backup log files, each entry with its length and checksum.
 func AppendEntries(b []byte, ents []*pb.Entry) ([]byte, error) {
 	size := 0
 	for _, e := range ents {
@@ -57,9 +57,9 @@ func AppendEntries(b []byte, ents []*pb.Entry) ([]byte, error) {
 // entryReader reads entries, and checks that each follows the one before.
 type entryReader struct {
 	from *bufio.Reader
-	name string // for errors
+	name string // the file name for error messages
 	off  int64
-	at   wal.End // the last entry read; zero: any may come
+	at   wal.End // the position of the last entry read; if zero, any index may come next
 }
 
 func (r *entryReader) damage(reason string) error {
@@ -102,7 +102,8 @@ func (r *entryReader) next() (*pb.Entry, error) {
 	return e, nil
 }
 
-// readLog hands the entries of a log file to each, which may end it with an error.
+// readLog reads and verifies the backup log file f, and calls the callback for every entry. It stops at the callback's
+// first error.
 func readLog(ctx context.Context, from Store, f *file, each func(*pb.Entry) error) error {
 	in, err := from.Open(ctx, f.Name)
 	if err != nil {

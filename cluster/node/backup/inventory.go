@@ -17,15 +17,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// inventory is the content of a state, for the plan of a restore.
+// inventory summarizes the keys, search indexes and function libraries that a restore would deliver, for the plan that
+// is shown to the user.
 type inventory struct {
 	keys      map[int]int // the selected keys that have not expired, by database
 	expired   int         // the selected keys whose expiry time has passed
 	indexes   []*index
-	libraries []string // of functions
+	libraries []string // the names of the function libraries
 }
 
-// index is a search index of the state.
+// index describes a search index in the data that is being restored.
 type index struct {
 	*search.Definition
 	db       int
@@ -62,7 +63,8 @@ func hasExpired(rec keyspace.Record, nowMs int64) bool {
 	return expires && until <= nowMs
 }
 
-// takeInventory lists the content of a state. Of the keys, only the selected ones count.
+// takeInventory lists the search indexes and function libraries in data, and counts the keys for which isSelected
+// returns true.
 func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inventory, error) {
 	frozen, nowMs := data.engine.Snapshot(), time.Now().UnixMilli()
 	defer frozen.Release()
@@ -106,7 +108,8 @@ func libraryNames(list client.Value) (names []string) {
 	return names
 }
 
-// addKeyRows adds the keys of each database to the plan. remark returns the rest of a database's row.
+// addKeyRows adds a line with each database's key count to the printed restore plan. The callback remark returns text
+// to append to that line.
 func (inv *inventory) addKeyRows(p *plan, remark func(db int) string) {
 	for _, db := range slices.Sorted(maps.Keys(inv.keys)) {
 		p.row(fmt.Sprint("database ", db), "%d keys%s", inv.keys[db], remark(db))
@@ -119,7 +122,7 @@ func (inv *inventory) addKeyRows(p *plan, remark func(db int) string) {
 	}
 }
 
-// listOrNone joins the items of a row of the plan.
+// listOrNone joins items with separator, or returns "none" if there are no items.
 func listOrNone(items []string, separator string) string {
 	return cmp.Or(strings.Join(items, separator), "none")
 }

@@ -67,7 +67,7 @@ func Log(args []string) int {
 	})
 }
 
-// printNode prints what a running node has.
+// printNode prints the writes that are still in the Raft log of a running node.
 func (p *printer) printNode(ctx context.Context, at *access.Node) error {
 	node := &remote{Node: at}
 	defer node.close()
@@ -91,8 +91,8 @@ func (p *printer) printNode(ctx context.Context, at *access.Node) error {
 	}
 }
 
-// follow returns a function that takes entries one after the other, wherever they begin. begin prepares the Replay, and
-// may be nil.
+// follow returns a function that prints consecutive log entries, starting at any index. If begin is not nil, it is
+// called before the first entry to initialize the cluster.Replay that decodes the entries.
 func (p *printer) follow(ctx context.Context, begin func(*cluster.Replay) error) func(*pb.Entry) error {
 	var r *cluster.Replay
 	return func(e *pb.Entry) error {
@@ -132,7 +132,7 @@ func (p *printer) print(ctx context.Context, source string) error {
 		return fmt.Errorf("%s has neither a backup nor the data of a node", source)
 	}
 	for _, h := range list {
-		if len(list) > 1 { // each has its own numbers of entries
+		if len(list) > 1 { // each shard and cluster has its own log indexes
 			fmt.Fprintf(p.out, "-- cluster %s, shard %d --\n", h.clusterID(), h.shard())
 		}
 		for i, s := range h.spans() {
@@ -152,10 +152,11 @@ func (p *printer) print(ctx context.Context, source string) error {
 	return nil
 }
 
-// largeMs is how long before a time its large batches may have begun.
+// largeMs is how many milliseconds of log before the --since time are also read, so that a large batch that spans
+// several entries is seen from its start.
 const largeMs = 60_000
 
-// skipUntil drops the logs that end before a time, and reports whether there were any.
+// skipUntil removes from s the log files that end before the Unix time ms, and reports whether it removed any.
 func (s *span) skipUntil(ms int64) (skipped bool) {
 	for len(s.logs) > 0 && s.logs[0].toMs < ms {
 		s.base.last, s.logs, skipped = s.logs[0].last, s.logs[1:], true
@@ -169,8 +170,8 @@ func IsNode(dir string) bool {
 	return err == nil && slices.ContainsFunc(names, wal.IsDataFile)
 }
 
-// LockNode keeps a node from starting in a directory while that is read, and makes no file there. It fails only if a
-// node runs there: the directory may be read only.
+// LockNode locks a data directory, so that no node starts there while the caller reads it. It creates no file. It
+// fails only if another process holds the lock, and ignores other errors because the directory may be read-only.
 func LockNode(dir string) (unlock func(), err error) {
 	if _, err := os.Stat(filepath.Join(dir, wal.LockName)); err != nil {
 		return func() {}, nil
@@ -189,7 +190,7 @@ func LockNode(dir string) (unlock func(), err error) {
 type printer struct {
 	out     io.Writer
 	sinceMs int64
-	pattern []byte // of keys; empty: all
+	pattern []byte // the glob pattern of the keys to list; empty lists all writes
 }
 
 // Apply implements cluster.StateMachine.
@@ -213,17 +214,18 @@ func (p *printer) Apply(run []cluster.Entry) error {
 	return nil
 }
 
-// logTime shows the time of a line, without the zone: programs count the columns.
+// logTime formats the timestamp of a line of "foxtail log". It omits the time zone, because scripts rely on the column
+// positions.
 func logTime(unixMs int64) string { return time.UnixMilli(unixMs).Format(shownTime) }
 
-// cut prints a large batch that the log lacks a part of.
+// cut prints a placeholder for a large batch of commands whose first entries precede the available log.
 func (p *printer) cut(index uint64, unixMs int64, size uint64) {
 	if unixMs >= p.sinceMs {
 		fmt.Fprintf(p.out, "%s %d (%d bytes of commands, which began before this log)\n", logTime(unixMs), index, size)
 	}
 }
 
-// concerns reports whether a command may change a key that is looked for.
+// concerns reports whether the command c may change a key that matches the --keys pattern.
 func (p *printer) concerns(c *engine.Change) bool {
 	if len(p.pattern) == 0 || len(c.Args) == 0 {
 		return len(c.Args) > 0
@@ -256,7 +258,8 @@ const (
 	argsMax     = 16
 )
 
-// describe returns a command in the form of redis-cli, without what would make it long.
+// describe formats a command in the syntax of redis-cli. It shortens long arguments and long argument lists, and hides
+// passwords.
 func describe(c *engine.Change) string {
 	if c.Copy {
 		return "(a full copy begins: of a database that moves here, or after REPLICAOF in the place of all data)"
@@ -294,7 +297,8 @@ func describe(c *engine.Change) string {
 	return string(b)
 }
 
-// secretArguments returns the test for the secret arguments of a command in the log, or nil if the command has none.
+// secretArguments returns a predicate that reports whether argument i of the command is a secret, such as a password.
+// It returns nil if the command has no secret arguments.
 func secretArguments(args [][]byte) (isSecret func(args [][]byte, i int) bool) {
 	for n := 1; n <= min(2, len(args)) && isSecret == nil; n++ { // the command, and then its subcommand
 		var words []string

@@ -11,11 +11,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A mark is an empty file whose name says: at this time, the store had all that the shard had acknowledged, and ended
-// at this entry. Without it, the backup of a cluster that nobody writes to would look as if it had stopped, and nobody
-// would miss the newest log file if it were lost.
+// A marker file (a "mark") is an empty file whose name records a time and a log position. It states that the backup,
+// up to that position, contains every write that the shard had acknowledged by that time. Without marker files, the
+// backup of an idle cluster would look stalled, and the loss of the newest log file would go unnoticed.
 
-// newMark returns the mark of a node with an address for clients.
+// newMark describes a marker file, which records that the backup ended at the entry last and was complete at the given
+// time. address is the client address of the node that was copied.
 func newMark(cluster string, last wal.End, at time.Time, address string) file {
 	return file{cluster: cluster, last: last, toMs: at.UnixMilli(), isMark: true, address: address}
 }
@@ -33,12 +34,13 @@ func addressInName(address string) string {
 	}, address[:min(len(address), addressChars)])
 }
 
-const addressChars = 150 // a name may have 255
+const addressChars = 150 // limits the address in a file name, which may have at most 255 bytes in all
 
-// errOldMark is the error for a mark that is written, and has not replaced the older ones.
+// errOldMark means that a new marker file was written, but an older one could not be deleted.
 var errOldMark = errors.New("cannot delete an old marker file")
 
-// writeMark writes a mark, and removes older ones.
+// writeMark writes the empty marker file that records until when a backup is complete, and deletes the older marker
+// files that it replaces.
 func writeMark(ctx context.Context, to Store, mark file, older []file) error {
 	if err := to.Write(ctx, mark.name(), strings.NewReader(""), 0); err != nil {
 		return err
@@ -63,14 +65,14 @@ func (h *history) lastMark() (mark file, ok bool) {
 	return mark, ok
 }
 
-// marksOf returns the marks from the beginning of a span on, which a new mark at its end replaces. The marks before
-// the span stay, because they prove until when the spans before a gap are complete.
+// marksOf returns the marker files at or after the snapshot that starts s. A new marker file replaces only these.
+// Earlier ones must stay, because they prove until when the backup was complete before a gap in its log.
 func (h *history) marksOf(s span) []file {
 	return slices.DeleteFunc(slices.Clone(h.marks), func(f file) bool { return compareEnds(f.last, s.base.last) < 0 })
 }
 
-// unreachable returns the newest file, if the last moment that can be restored is before it: a file between them is
-// lost, or the snapshot before it has not arrived.
+// unreachable returns the newest log or marker file that lies beyond the last restorable entry, if there is one. Such
+// a file means that a log file is lost, or that a snapshot has not been copied yet.
 func (h *history) unreachable() (newest file, ok bool) {
 	if spans := h.spans(); len(spans) > 0 {
 		newest.last = spans[len(spans)-1].end
@@ -85,7 +87,7 @@ func (h *history) unreachable() (newest file, ok bool) {
 	return newest, ok
 }
 
-// whyUnreachable explains what unreachable has found.
+// whyUnreachable returns a message that explains why the entries up to the file newest cannot be restored.
 func (h *history) whyUnreachable(newest file) string {
 	spans := h.spans()
 	if len(spans) == 0 {

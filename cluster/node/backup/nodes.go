@@ -15,19 +15,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// finder finds a node of each shard of a cluster.
+// finder chooses, for each shard of a running cluster, the node from which a backup copies.
 type finder struct {
-	near    *remote // the node that the user has named, or the one on this machine
-	isNamed bool    // then all is read through it: the others may have addresses that only nodes can reach
+	near *remote // the node that the user has named, or the one on this machine
+	// isNamed is true if the user gave the node's address. All shards are then read through that node, because the
+	// other nodes may be reachable only inside the cluster.
+	isNamed bool
 
 	leaderWait time.Duration // leaderWaitMax, except in tests
 
 	only int64 // the only shard that is wanted; 0: all
-	// pick is set for the restore of a point in the past, which needs a node with the right history, but no leader.
+	// pick, if set, chooses the node to copy a shard from. A point-in-time restore sets it, because it needs a node
+	// whose log covers that time, and needs no leader.
 	pick func(ctx context.Context, shard int64, candidates []*remote) (*remote, error)
 
-	chosen map[int64]*remote // by shard
-	moves  map[int64]int64   // by shard: its field of RAFT STATUS that rises when a database comes or goes
+	chosen map[int64]*remote // the node chosen for each shard number
+	// each shard's "moves" field of RAFT STATUS, which rises when a database moves in or out
+	moves map[int64]int64
 }
 
 func newFinder(reach *access.Flags, addr string) (*finder, error) {
@@ -38,9 +42,9 @@ func newFinder(reach *access.Flags, addr string) (*finder, error) {
 	}, err
 }
 
-// find returns a node of each shard, which knows up to where it must be copied to have all that was acknowledged
-// before the call. With an error, it still returns those that it has found. moved says that a database may have
-// changed its shard since the last call.
+// find returns one node of each shard to copy from. Each node's Applied method returns an index that covers all writes
+// acknowledged before this call. On an error, find still returns the nodes that it has found. The result moved is true
+// if a database may have changed shards since the previous call.
 func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err error) {
 	id, err := f.near.info(ctx, "raft_node_id")
 	if err != nil {
@@ -97,7 +101,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	return list, moved, err
 }
 
-// nodeOf returns the node from which a shard is copied, which is the same in every round.
+// nodeOf returns the node from which to copy a shard. A node that was chosen in an earlier pass of the same backup is
+// used again.
 func (f *finder) nodeOf(ctx context.Context, shard int64, members []health.Node, nearID string) (*remote, error) {
 	node := f.chosen[shard]
 	if node == nil && f.pick != nil {
@@ -117,8 +122,8 @@ func (f *finder) nodeOf(ctx context.Context, shard int64, members []health.Node,
 // leaderWaitMax bounds the wait for the leaders of all shards.
 const leaderWaitMax = 5 * time.Second
 
-// status returns the nodes in RAFT STATUS. The request is repeated while a shard's leader is expected, because one
-// reply can fall into an election, and has no details of a node that is busy for a moment.
+// status returns the nodes listed by RAFT STATUS. It retries for up to f.leaderWait while a running shard shows no
+// leader, because a single reply may come during an election, or lack the details of a briefly busy node.
 func (f *finder) status(ctx context.Context) ([]health.Node, error) {
 	for began := time.Now(); ; {
 		v, err := f.near.Ask(ctx, "RAFT", "STATUS")
@@ -161,8 +166,8 @@ func byShard(nodes []health.Node) map[int64][]health.Node {
 	return shards
 }
 
-// choose returns a node of a shard, or nil if none can be reached. Unless the user has named one, it is a follower, as
-// the leader has more to do.
+// choose returns the node from which to copy a shard, or nil if none is reachable. Unless the user has named a node,
+// it prefers a follower, to spare the leader.
 func (f *finder) choose(ctx context.Context, shard int64, members []health.Node, nearID string) *remote {
 	if len(members) == 0 {
 		return nil
@@ -187,11 +192,11 @@ func (f *finder) choose(ctx context.Context, shard int64, members []health.Node,
 	return f.firstReached(ctx, members, "leader")
 }
 
-// reachMost is how long a node may take to show that it can be reached.
+// reachMost is the timeout for checking that a node is reachable.
 const reachMost = 5 * time.Second
 
-// firstReached returns a member with a role that can be reached from here; nil: there is none. From here, its address
-// may lead nowhere, or to a node of another cluster.
+// firstReached returns the first reachable member with the given role, or nil. It verifies the node's ID, because from
+// this machine a member's address may lead to a node of another cluster.
 func (f *finder) firstReached(ctx context.Context, members []health.Node, role string) *remote {
 	for _, n := range members {
 		at, err := f.near.At(n.Address)

@@ -10,17 +10,18 @@ import (
 	"syscall"
 )
 
-// serviceUser is the user that the packages make.
+// serviceUser is the system user that Foxtail's installation packages create.
 const serviceUser = "foxtail"
 
-// owner is who gets a directory that root restores. No node should run as root, and no other user could read it.
+// owner is the user to whom a data directory is assigned after root has restored it. A node should not run as root,
+// and could not read root's files otherwise.
 type owner struct {
 	uid, gid int
-	top      string // the first directory that is made on the way to it, or itself
+	top      string // the topmost directory that the restore creates, or the target if it exists
 }
 
-// ownerFor returns who is to have a directory: who has it now, or the one above it, or else a user of this name. ok is
-// false if that is root.
+// ownerFor chooses the owner of a restored directory: the owner of dir or of its nearest existing parent or, if that
+// is root, the user called name. ok is false if that user is needed but does not exist.
 func ownerFor(dir, name string) (o owner, ok bool, err error) {
 	if o.top, err = filepath.Abs(dir); err != nil {
 		return o, false, err
@@ -47,7 +48,8 @@ func ownerFor(dir, name string) (o owner, ok bool, err error) {
 	return o, err == nil, err
 }
 
-// give gives all that was restored to the owner. It follows no link out of there, as the owner may be able to make one.
+// give recursively changes the owner of the restored directory to o. It does not follow symbolic links out of that
+// directory, because the unprivileged owner may be able to create them.
 func (o owner) give() error {
 	root, err := os.OpenRoot(o.top)
 	if err != nil {

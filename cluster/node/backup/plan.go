@@ -15,21 +15,22 @@ import (
 // prints the plan. Only the second phase changes the target, and --dry-run omits it. Every difference between the
 // request and the state passes through plan.deviate, so no restore delivers other data without the user's consent.
 
-// plan is the histories from which what a user wants is built.
+// plan describes one restore: the backup files or node directory to read, the point in time, and the report for the
+// user.
 type plan struct {
 	shardMerger
 	cluster *clusterBackup
 	shards  []*history
-	isAlone bool // a single shard is wanted, whatever the others have
+	isAlone bool // only one shard is restored (--shard)
 
 	nodeDir string // the directory of a stopped node, which is the source instead of a backup; empty: none
 
 	allowsPartial bool
 	isDryRun      bool
 
-	out   io.Writer // gets the plan and the result; nil: nobody reads them
-	rows  []string  // of the plan, until show has printed them
-	notes []string  // what the user should know of the result, a line each
+	out   io.Writer // receives the printed plan and result; nil suppresses them
+	rows  []string  // the lines of the plan, which show prints
+	notes []string  // remarks for the user, which are printed with the result
 }
 
 // row adds a line to the plan.
@@ -57,8 +58,8 @@ func (p *plan) print(format string, args ...any) {
 	}
 }
 
-// deviate returns the refusal for a state that differs from the request, or nil if the user accepts such a state.
-// instead describes the data that the restore can deliver.
+// deviate handles a restore that cannot deliver exactly the requested state. It returns an error that wraps cause or,
+// with --allow-partial, adds a warning and returns nil. The argument instead describes the data that can be delivered.
 func (p *plan) deviate(cause error, instead string) error {
 	if !p.allowsPartial {
 		return fmt.Errorf("%w\nNothing was changed. --allow-partial restores %s", cause, instead)
@@ -67,7 +68,8 @@ func (p *plan) deviate(cause error, instead string) error {
 	return nil
 }
 
-// requireCovered checks that the history of a shard has the requested state.
+// requireCovered returns an error if the shard backup h does not cover the requested point in time, unless
+// --allow-partial accepts an older state.
 func (p *plan) requireCovered(h *history) error {
 	s, err := find(h, p.at)
 	hasOlder := err == nil || errors.Is(err, errTooLate) || errors.Is(err, errGap)
@@ -86,7 +88,8 @@ func (p *plan) requireCovered(h *history) error {
 	return p.deviate(err, fmt.Sprintf("the state of %s (entry %d)", showTime(h.coveredMs(s)), s.end.Index))
 }
 
-// build builds the state in r, which applies entries to data. It says whose that is, and as of when.
+// build rebuilds the requested state in data, from a backup or a stopped node's directory. It returns a description of
+// the state's source and time. REQUIRES: data is the state machine of r.
 func (p *plan) build(ctx context.Context, data *state, r *cluster.Replay) (said string, err error) {
 	if p.nodeDir != "" {
 		said, err = p.buildFromNode(ctx, data, r)

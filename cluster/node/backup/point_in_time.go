@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// pointInTime is after an entry, or after all entries up to a time. Its zero value is the end of the backup.
+// pointInTime selects the state to restore: the state after the entry at index, or after all entries up to the time
+// unixMs. The zero value selects the end of the backup.
 type pointInTime struct {
 	index  uint64
 	unixMs int64
@@ -18,7 +19,7 @@ type pointInTime struct {
 
 func (m pointInTime) isEnd() bool { return m == pointInTime{} }
 
-// includes reports whether an entry belongs to the state at this moment.
+// includes reports whether the log entry with this index and timestamp is at or before the point in time m.
 func (m pointInTime) includes(index uint64, unixMs int64) bool {
 	return (m.index == 0 || index <= m.index) && (m.unixMs == 0 || unixMs <= m.unixMs)
 }
@@ -36,7 +37,7 @@ const (
 	day       = 24 * time.Hour
 )
 
-// showTime shows a time in the local zone, so that parseTime reads it.
+// showTime formats a Unix time in the local time zone, in a form that parseTime accepts.
 func showTime(unixMs int64) string {
 	if unixMs == 0 { // nothing was written yet
 		return "its beginning"
@@ -53,7 +54,7 @@ func sayTime(text string, t time.Time) {
 	fmt.Fprintf(os.Stderr, "%q is taken as %s, %s\n", text, t.Local().Format(shownTime+" MST (-07:00)"), age)
 }
 
-// showAge shows a period as parsePeriod reads it.
+// showAge formats a duration for the user, such as "5m0s" or "3d4h". parsePeriod accepts the result.
 func showAge(d time.Duration) string {
 	if d >= 2*day {
 		return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
@@ -61,7 +62,7 @@ func showAge(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// parseMoment reads what a user gives as --at.
+// parseMoment parses the value of --at, which is a log index or a time. An empty value selects the end of the backup.
 func parseMoment(text string, now time.Time) (at pointInTime, err error) {
 	if text == "" {
 		return at, nil
@@ -76,8 +77,8 @@ func parseMoment(text string, now time.Time) (at pointInTime, err error) {
 var timePattern = regexp.MustCompile(
 	`^(?:(\d{4}-\d\d?-\d\d?)[Tt _])?(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?([A-Za-z+-][\w/:+-]*)?$`)
 
-// parseTime reads a time that is past. One without a zone is in that of now. One without a date is of today, or of
-// yesterday if that is nearer: 23:50, typed at 00:10.
+// parseTime parses an absolute time, or a relative one such as "5m ago". The time zone defaults to that of now. A time
+// without a date means today, or yesterday if that is closer, as when 23:50 is typed at 00:10.
 func parseTime(text string, now time.Time) (t time.Time, err error) {
 	typed := strings.Join(strings.Fields(text), " ")
 	if ago, ok := parsePeriod(strings.TrimPrefix(strings.TrimSuffix(typed, " ago"), "-")); ok {
@@ -119,13 +120,14 @@ func parseTime(text string, now time.Time) (t time.Time, err error) {
 	}
 }
 
-// wallClock returns the time in UTC that reads as another one does in its zone.
+// wallClock returns t with its time zone replaced by UTC, keeping the same date and clock reading.
 func wallClock(t time.Time) time.Time {
 	_, offset := t.Zone()
 	return t.Add(time.Duration(offset) * time.Second).UTC()
 }
 
-// timesAt returns the times at which the clocks of a zone show a wall clock, the earlier one first.
+// timesAt returns, in order, the instants at which clocks in zone show the date and time of wall. Around a daylight
+// saving change, there can be two such instants or none.
 func timesAt(wall time.Time, zone *time.Location) (times []time.Time) {
 	for _, near := range []time.Duration{-day, day} {
 		_, offset := wall.Add(near).In(zone).Zone()
@@ -137,8 +139,8 @@ func timesAt(wall time.Time, zone *time.Location) (times []time.Time) {
 	return times
 }
 
-// parseZone reads UTC, an offset, a name such as Europe/Berlin, or an abbreviation that the zone of now uses. Other
-// abbreviations mean different things in different countries.
+// parseZone parses a time zone: UTC, an offset, a name such as Europe/Berlin, or an abbreviation used by
+// now.Location(). Other abbreviations are rejected, because they are ambiguous between countries.
 func parseZone(text string, now time.Time) (zone *time.Location, ok bool) {
 	switch strings.ToUpper(text) {
 	case "":
@@ -172,7 +174,7 @@ var (
 	}
 )
 
-// parsePeriod reads 90s, 5m, 1h30m, 7d, 4w or "5 minutes". It is longer than nothing.
+// parsePeriod parses a positive duration such as 90s, 5m, 1h30m, 7d, 4w or "5 minutes".
 func parsePeriod(text string) (d time.Duration, ok bool) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, d > 0

@@ -16,29 +16,29 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// remote is a Node at the other end of a connection. If that breaks, it connects again.
+// remote implements Node over a client connection to a running node. It reconnects if the connection breaks.
 type remote struct {
 	*access.Node
-	conn net.Conn // nil: none
+	conn net.Conn // nil while disconnected
 	in   *bufio.Reader
 
-	known bool // it has replied once: its address and the login are right
+	known bool // the node has replied at least once, so its address and the credentials are valid
 
-	shard   int64  // the other shard that the node asks for the backup; 0: it is about the node's own
-	address string // of the node whose data are read, as the cluster knows it
-	goal    uint64 // what Applied returns; 0: the node is asked
+	shard   int64  // the shard to which the node relays backup requests; 0 for the node's own shard
+	address string // the advertised address of the node whose data is read
+	goal    uint64 // the log index that Applied returns; if 0, Applied asks the node
 	mayLag  bool   // the shard has no leader, so goal may be before the last acknowledged write
 }
 
 const (
-	patience  = 30 * time.Second // for a node that does not reply
+	patience  = 30 * time.Second // how long failing requests to a node or to S3 are retried
 	retryWait = 200 * time.Millisecond
-	replyMax  = 2 << 30 // an entry may be large
+	replyMax  = 2 << 30 // the maximum reply size in bytes, enough for the largest log entry
 )
 
 // Applied implements Node.
 func (r *remote) Applied(ctx context.Context) (uint64, error) {
-	if r.goal != 0 { // with several shards, DBSIZE may be replied to by another one
+	if r.goal != 0 { // with several shards, another shard might answer the DBSIZE below
 		return r.goal, nil
 	}
 	if _, err := r.Ask(ctx, "DBSIZE"); err != nil { // a read, which waits for all writes before it
@@ -137,7 +137,8 @@ func (r *remote) open(ctx context.Context, subcommand string) (s Snapshot, err e
 	return s, nil
 }
 
-// Ask sends a command and returns the reply. All commands of a backup can be sent twice.
+// Ask sends a command and returns the reply. After a connection failure, it reconnects and retries, which is safe
+// because all backup commands are idempotent.
 func (r *remote) Ask(ctx context.Context, command ...string) (v client.Value, err error) {
 	began := time.Now()
 	for {

@@ -14,7 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
-// keyPlan is the part of a plan that compares the state with the running cluster into which --keys restores.
+// keyPlan plans a restore with --keys, by comparing the backed-up data with the running target cluster.
 type keyPlan struct {
 	*inventory
 	data   *state
@@ -42,8 +42,9 @@ func (k *keyPlan) each(do func(db int, rec keyspace.Record) error) (err error) {
 	return err
 }
 
-// compare reads the target, and adds the rows about it to the plan. The user who restores may lack the permission to
-// read, so a refused command makes the plan less exact, but does not prevent the restore.
+// compare queries the target cluster for existing keys, indexes and functions, and adds the findings to the printed
+// plan. The user may lack permission to read, so a refused command only makes the plan less exact, and does not
+// prevent the restore.
 func (k *keyPlan) compare(ctx context.Context, p *plan) error {
 	p.row("target", "the running cluster at %s; keys that match %q", k.target.to.Addr, k.glob)
 	existing, err := k.countExisting(ctx)
@@ -143,8 +144,8 @@ func (k *keyPlan) compareIndexes(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// selectsDocuments reports whether the pattern selects some and all of the keys that have the prefixes of an index.
-// The pattern * also selects an index without keys.
+// selectsDocuments reports whether the --keys pattern matches at least one of the keys that index x covers, and
+// whether it matches all of them. The pattern * gives true for both, even if the index is empty.
 func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
 	if string(k.glob) == "*" {
 		return true, true
@@ -179,7 +180,7 @@ func (x *index) commands() [][]string {
 	return list
 }
 
-// script returns the commands as arguments of redis-cli, each on a line of its own.
+// script returns the redis-cli command lines that create the index, one per line.
 func (x *index) script() (lines string) {
 	for _, command := range x.commands() {
 		lines += fmt.Sprintf("\n  redis-cli -n %d", x.db)
@@ -208,7 +209,8 @@ func (k *keyPlan) createIndexes(ctx context.Context) (refused error) {
 	return refused
 }
 
-// compareLibraries names the function libraries that the target lacks. A pattern of keys selects no library.
+// compareLibraries adds to the printed plan which of the backup's function libraries the target cluster lacks. A
+// restore with --keys does not restore them.
 func (k *keyPlan) compareLibraries(ctx context.Context, p *plan) error {
 	if len(k.libraries) == 0 {
 		p.row("functions", "none")

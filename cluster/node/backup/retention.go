@@ -17,8 +17,9 @@ func parseKeep(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// thinOut removes the files of a cluster that no moment since a time needs, and those of clusters that it has replaced
-// before then. What is newest always stays, and so does all of other clusters.
+// thinOut enforces the retention period that begins at the time since. It deletes the files of the cluster with the ID
+// own that no restore within that period needs, and the files of that cluster's expired predecessors. The latest state
+// and unrelated clusters are always kept.
 func thinOut(ctx context.Context, from Store, own string, since time.Time) (removed int, err error) {
 	list, err := listClusters(ctx, from, "")
 	if err != nil {
@@ -34,7 +35,8 @@ func thinOut(ctx context.Context, from Store, own string, since time.Time) (remo
 			if c == list[i] {
 				files = append(files, h.unneeded(since.UnixMilli())...)
 			} else if c.isGone(list[i], since) {
-				files = slices.Concat(files, h.marks, h.logs, h.snapshots) // these last, as they tell the lineage
+				// Snapshots are deleted last, because they identify the cluster as a predecessor.
+				files = slices.Concat(files, h.marks, h.logs, h.snapshots)
 			}
 		}
 	}
@@ -48,7 +50,7 @@ func thinOut(ctx context.Context, from Store, own string, since time.Time) (remo
 	return removed, nil
 }
 
-// unneeded returns the files that no moment since a time needs.
+// unneeded returns the files that are not needed to restore any point in time from sinceMs onward.
 func (h *history) unneeded(sinceMs int64) (list []file) {
 	base := 0
 	for i, f := range h.snapshots {

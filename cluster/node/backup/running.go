@@ -21,12 +21,13 @@ import (
 // The nodes of a shard take their snapshots at different times, so each has another part of the history. The restore
 // copies from a node whose part has the requested point in time.
 
-// layeredStore is a temporary directory on top of a backup that is only read.
+// layeredStore is a Store that overlays a writable temporary directory on a read-only backup. A restore from a running
+// cluster copies the cluster's files into that directory.
 type layeredStore struct {
 	dirStore
 	name   string
-	backup Store           // nil: there is none
-	hidden map[string]bool // the histories of the backup that a node's own history replaces
+	backup Store           // the user's existing backup, or nil
+	hidden map[string]bool // IDs of shards whose files in backup are ignored in favor of a node's own files
 }
 
 // newLayeredStore returns a store for a copy of the cluster at an address. The caller calls remove.
@@ -69,7 +70,8 @@ func (s *layeredStore) Open(ctx context.Context, name string) (io.ReadCloser, er
 	return in, err
 }
 
-// planOfCluster finds what is wanted in a running cluster, and in the backup below the store.
+// planOfCluster returns the restore plan for a running cluster. It copies the cluster's snapshots and logs into the
+// temporary store, unless the user's existing backup already covers the requested point in time.
 func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layeredStore) (*plan, error) {
 	if to.backup != nil {
 		if _, err := listClusters(ctx, to.backup, ""); err != nil { // a mistyped path must not pass unnoticed
@@ -108,8 +110,8 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 	return w.plan(ctx, to)
 }
 
-// isOf reports whether the node confirms that it belongs to a cluster of a backup. Otherwise the backup alone must not
-// answer a request for the running cluster, which may have had other data at the same point in time.
+// isOf reports whether the node confirms that it belongs to the backed-up cluster c. If it does not, the backup cannot
+// stand in for the running cluster, which may have had other data at the same time.
 func (r *remote) isOf(ctx context.Context, c *clusterBackup) bool {
 	_, err := r.Log(ctx, c.id, wal.End{})
 	return err == nil
@@ -127,9 +129,9 @@ type candidate struct {
 	address string
 }
 
-// pick returns the position of the candidate from which a shard is copied for a point in time. A shard that is not
-// required may be newer than that point in time, which only the merge of all shards can tell.
-// REQUIRES: there is a candidate.
+// pick returns the index in list of the node to copy a shard from, preferring a node whose snapshot and log cover the
+// point in time. If isRequired is false, a lack of coverage is not an error: the shard may have been created later,
+// which only merging all shards can reveal. REQUIRES: list is not empty.
 func (s *layeredStore) pick(ctx context.Context, list []candidate, at pointInTime, isRequired bool) (int, error) {
 	var reasons []string
 	replied := -1
@@ -176,7 +178,8 @@ func (s *layeredStore) continuing(ctx context.Context, list []candidate) (int, e
 	return -1, err
 }
 
-// picked returns the node of a shard that finder.pick chooses of all members that can be reached.
+// picked connects to all reachable members of a shard, returns the one that the callback f.pick chooses, and closes
+// the unneeded connections. It returns nil if no member is reachable.
 func (f *finder) picked(ctx context.Context, shard int64, members []health.Node, nearID string) (*remote, error) {
 	var candidates []*remote
 	for i, n := range members {

@@ -23,7 +23,7 @@ import (
 const (
 	s3LoginTime  = 8 * time.Second
 	s3LoginTries = 3
-	s3LoginPause = 10 * time.Second // after a renewal that has failed while the old login holds
+	s3LoginPause = 10 * time.Second // the retry delay after a failed renewal, while the old credentials are valid
 )
 
 // s3Credentials finds credentials where AWS' tools do: in environment variables, the profile, a web identity, at a
@@ -39,10 +39,10 @@ type s3Credentials struct {
 
 	current atomic.Pointer[credentials.Value]
 	isStale atomic.Bool            // the next request must look the credentials up
-	tried   atomic.Pointer[string] // the sources that had no credentials; nil: one had
+	tried   atomic.Pointer[string] // lists the sources that were tried in vain; nil if credentials were found
 
 	lock    chan struct{} // held during refresh; a channel, so that a waiter can be canceled
-	renewAt time.Time     // zero: when the server refuses the credentials. Guarded by lock
+	renewAt time.Time     // when to renew; if zero, only after the server rejects them. Guarded by lock
 }
 
 func newS3Login(transport *http.Transport) *s3Credentials {
@@ -88,7 +88,8 @@ func (l *s3Credentials) refresh(ctx context.Context) error {
 	return nil
 }
 
-// lookUp reads the files again each time, because tools renew the credentials in them.
+// lookUp searches for credentials, and returns them with the time at which to renew them. It rereads the AWS files on
+// every call, because other tools rotate the credentials in them.
 func (l *s3Credentials) lookUp(request context.Context) (v credentials.Value, renewAt time.Time, err error) {
 	ctx, cancel := context.WithTimeoutCause(request, l.limit, fmt.Errorf("no reply within %v", l.limit))
 	defer cancel()
@@ -114,18 +115,18 @@ func (l *s3Credentials) lookUp(request context.Context) (v credentials.Value, re
 	return v, renewAt, errors.New(search.tell(err)) // not wrapped, so that the request is not retried
 }
 
-// loginSearch is one search for a login.
+// loginSearch holds the state of one pass through the chain of AWS credential sources.
 type loginSearch struct {
 	*awsSettings
 	ctx       context.Context
 	transport *http.Transport
-	empty     []string // places that have none
-	hasEnded  bool     // it has come to the last place, which nobody has to set up
+	empty     []string // descriptions of the sources that had no credentials
+	hasEnded  bool     // the search reached the last source, instance metadata, which needs no configuration
 }
 
 var errNoLogin = errors.New("it has no credentials")
 
-// tell says what was tried.
+// tell returns an error message that lists the credential sources that were tried, followed by the last error.
 func (s *loginSearch) tell(last error) string {
 	return "no credentials for S3: " + strings.Join(append(s.empty, last.Error()), "; ")
 }
@@ -154,7 +155,8 @@ func keysInVariables() (credentials.Value, error) {
 	return checkKeys(v, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 }
 
-// checkKeys returns errNoLogin if there are no keys, and another error if there is one of the two.
+// checkKeys trims and validates credentials. It returns errNoLogin if both the access key ID and the secret key are
+// empty, and another error if only one is set.
 func checkKeys(v credentials.Value, names string) (credentials.Value, error) {
 	v.AccessKeyID, v.SecretAccessKey = strings.TrimSpace(v.AccessKeyID), strings.TrimSpace(v.SecretAccessKey)
 	if v.SessionToken = strings.TrimSpace(v.SessionToken); v.AccessKeyID == "" && v.SecretAccessKey == "" {
@@ -166,7 +168,8 @@ func checkKeys(v credentials.Value, names string) (credentials.Value, error) {
 	return v, nil
 }
 
-// ofProfile returns the login of a profile, which is the source of the roles of other ones.
+// ofProfile returns the credentials of the named AWS profile. sourceOf lists the profiles whose source_profile
+// settings led here, so that cycles are detected.
 func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Value, error) {
 	p := s.sections["profile "+name]
 	v, err := checkKeys(credentials.Value{AccessKeyID: p["aws_access_key_id"],
@@ -193,7 +196,8 @@ func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Val
 	return v, err
 }
 
-// ofRole takes the role of a profile, with the login of its source.
+// ofRole assumes the IAM role of profile p through STS, using the credentials from the profile's source_profile or
+// credential_source.
 func (s *loginSearch) ofRole(p awsSection, sourceOf []string) (v credentials.Value, err error) {
 	switch {
 	case p["mfa_serial"] != "":
@@ -223,7 +227,8 @@ func (s *loginSearch) ofRole(p awsSection, sourceOf []string) (v credentials.Val
 	return s.ask("the role "+p["role_arn"]+" at "+sts.String(), role, s.transport)
 }
 
-// ofWebIdentity changes the token in a file for a login. The role is that of a profile, or of AWS_ROLE_ARN.
+// ofWebIdentity exchanges the web identity token in file for credentials through STS. The role comes from profile p or
+// from AWS_ROLE_ARN.
 func (s *loginSearch) ofWebIdentity(file string, p awsSection) (credentials.Value, error) {
 	sts, err := s.endpoint("sts")
 	if err != nil {
@@ -235,7 +240,8 @@ func (s *loginSearch) ofWebIdentity(file string, p awsSection) (credentials.Valu
 	return s.ask("the web identity "+file+" at "+sts.String(), iam, s.transport)
 }
 
-// containerAgent returns the variable that says where a container gets its login, with its value, or nothing.
+// containerAgent returns the environment variable that configures a container credentials endpoint, as "NAME=value",
+// or "" if none is set.
 func containerAgent() string {
 	for _, name := range []string{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
 		if value := os.Getenv(name); value != "" {
@@ -272,7 +278,8 @@ func containerProvider(ctx context.Context) (*credentials.IAM, error) {
 	return iam, err
 }
 
-// ofMachine asks a container's agent, or without one the metadata of the machine.
+// ofMachine fetches credentials from the container credentials endpoint if one is configured, and otherwise from the
+// EC2 instance metadata service.
 func (s *loginSearch) ofMachine() (credentials.Value, error) {
 	direct := s.transport.Clone()
 	direct.Proxy, direct.DisableKeepAlives = nil, true
@@ -294,7 +301,8 @@ func (s *loginSearch) ofMachine() (credentials.Value, error) {
 	return s.ask("the machine's metadata at "+address, &credentials.IAM{Endpoint: address}, direct)
 }
 
-// ask gets a login from a server.
+// ask fetches credentials from the provider p, with up to s3LoginTries attempts. The argument who names the provider
+// in errors.
 func (s *loginSearch) ask(who string, p credentials.Provider, by *http.Transport) (v credentials.Value, err error) {
 	cc := &credentials.CredContext{Client: &http.Client{Transport: by}, Context: s.ctx}
 	for try := range s3LoginTries {
@@ -312,7 +320,8 @@ func (s *loginSearch) ask(who string, p credentials.Provider, by *http.Transport
 	return s.received(who, v, err)
 }
 
-// ofProcess runs a command that prints a login. Only quotes need a shell, which an image may lack.
+// ofProcess runs a credential_process command, and parses the credentials that it prints. It uses a shell only if the
+// command has quotes or backslashes, because a container image may have no shell.
 func (s *loginSearch) ofProcess(command string) (credentials.Value, error) {
 	args := strings.Fields(command)
 	if strings.ContainsAny(command, `"'\`) || len(args) == 0 {
@@ -334,7 +343,8 @@ func (s *loginSearch) ofProcess(command string) (credentials.Value, error) {
 		SecretAccessKey: login.SecretAccessKey, SessionToken: login.SessionToken, Expiration: login.Expiration}, err)
 }
 
-// received checks what a server or a process has given, and names it in an error.
+// received checks that fetched credentials contain both keys. It prefixes any error with who, the name of their
+// source.
 func (s *loginSearch) received(who string, v credentials.Value, err error) (credentials.Value, error) {
 	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
 		err = errors.New("its reply has no keys")

@@ -12,20 +12,23 @@ import (
 
 const (
 	s3CleanPause = time.Hour
-	s3CleanTime  = 5 * time.Second // a write waits for it; what is left is for the next time
+	// s3CleanTime limits one cleanup of abandoned uploads, because a write waits for it. The next cleanup does the
+	// rest.
+	s3CleanTime = 5 * time.Second
 )
 
-// rateLimit lets something happen once in a while. It may be used on any goroutine.
+// rateLimit allows an action at most once per interval. It is safe for concurrent use.
 type rateLimit struct{ nextMs atomic.Int64 }
 
-// isDue reports true to one caller, and then false for a pause.
+// isDue reports whether the rate-limited action may run now. After it has returned true, it returns false to all
+// callers for the duration pause.
 func (s *rateLimit) isDue(pause time.Duration) bool {
 	now, next := time.Now(), s.nextMs.Load()
 	return now.UnixMilli() >= next && s.nextMs.CompareAndSwap(next, now.Add(pause).UnixMilli())
 }
 
-// clean removes the parts that killed processes have left: they cost money, and no list of objects shows them. A backup
-// is as good without that, so a failure is only a warning.
+// clean aborts the multipart uploads that killed processes have left, at most once per s3CleanPause. Such uploads cost
+// money, and do not appear in object listings. A failure does not affect the backup, so it only causes a warning.
 func (s *s3Store) clean(ctx context.Context) {
 	if !s.cleaning.isDue(s3CleanPause) {
 		return
@@ -38,7 +41,7 @@ func (s *s3Store) clean(ctx context.Context) {
 	}
 }
 
-// abortAbandoned aborts the uploads of this store's files that have got no part for a day.
+// abortAbandoned aborts the multipart uploads of backup files that have been inactive for a day.
 func (s *s3Store) abortAbandoned(ctx context.Context) error {
 	since := time.Now().Add(-unfinishedMost)
 	for key, id := "", ""; ; {
@@ -47,7 +50,7 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 			page, err = c.ListMultipartUploads(ctx, s.bucket, s.prefix, key, id, "/", 0)
 			return err
 		})
-		if s3Code(err) == minio.NoSuchUpload { // as some servers say that there is none
+		if s3Code(err) == minio.NoSuchUpload { // some servers report an empty list in this way
 			return nil
 		} else if err != nil {
 			return err
@@ -73,7 +76,8 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 	}
 }
 
-// lastActive returns when an upload has begun, or got its newest part. It is zero if the server tells no times.
+// lastActive returns the time of a multipart upload's newest part, or of its start if it has no parts. The result is
+// zero if the server reports no timestamps.
 func (s *s3Store) lastActive(ctx context.Context, u minio.ObjectMultipartInfo) (last time.Time, err error) {
 	last = u.Initiated
 	for after := 0; ; {

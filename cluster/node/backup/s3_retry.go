@@ -19,13 +19,16 @@ import (
 )
 
 const (
-	s3PauseFirst  = 25 * time.Millisecond // before the second try; it doubles with each one
-	s3PauseMost   = 3 * time.Second
-	s3DialAtFirst = 2 * time.Second // for a server that has never replied: its address may be wrong
+	s3PauseFirst = 25 * time.Millisecond // the delay before the first retry; it doubles with each retry
+	s3PauseMost  = 3 * time.Second
+	// s3DialAtFirst limits how long connection failures are retried if the server has never replied, because its
+	// address may be wrong.
+	s3DialAtFirst = 2 * time.Second
 )
 
-// retry makes a request, and makes it again while it fails in a way that passes. The library's own retries are off:
-// they end after a few seconds, and leave out replies that break off and the question for a bucket's region.
+// retry runs an S3 request, and retries transient failures with exponential backoff. The library's own retries are
+// disabled, because they give up after a few seconds, and cover neither truncated responses nor the lookup of a
+// bucket's region.
 func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) error {
 	var failedAt time.Time
 	for pause := s3PauseFirst; ; pause = min(2*pause, s3PauseMost) {
@@ -54,7 +57,8 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 	}
 }
 
-// try makes a request, and once more at once if the server wants another region, or a newer login.
+// try runs an S3 request. It repeats the request once, without delay, if the server requires another region or a fresh
+// session token.
 func (s *s3Store) try(ctx context.Context, request func(*minio.Core) error) error {
 	send := func() error {
 		if err := s.login.refresh(ctx); err != nil {
@@ -87,24 +91,26 @@ func isLoginRefused(err error) bool {
 		strings.Contains(reply.Code, "Token") // ExpiredToken, InvalidToken, TokenRefreshRequired
 }
 
-// retentionWords finds a retention in an error. Servers have no common code for it.
+// retentionWords matches the S3 error messages that indicate an object lock or a retention policy. Servers have no
+// common error code for these.
 var retentionWords = regexp.MustCompile(`(?i)retention|object.?lock|\bWORM\b|immutab|legal.?hold|\blocked\b`)
 
-// isRetained reports whether a server refuses to remove or replace an object because it is to be kept. Some say no more
-// than AccessDenied, and so does a policy that forbids it.
+// isRetained reports whether err may mean that an object is protected from deletion or replacement. AccessDenied
+// counts too, because some servers report an object lock in that way, as do bucket policies.
 func isRetained(err error) bool {
 	reply, _ := errors.AsType[minio.ErrorResponse](err)
 	return reply.Code == minio.AccessDenied ||
 		reply.StatusCode/100 == 4 && retentionWords.MatchString(reply.Code+" "+reply.Message)
 }
 
-// s3Code returns the code of an error that the server has replied with, or nothing.
+// s3Code returns the S3 error code in err, or "" if err is not an error response from the server.
 func s3Code(err error) string {
 	reply, _ := errors.AsType[minio.ErrorResponse](err)
 	return reply.Code
 }
 
-// passingCodes are errors that pass whatever their status: the end of an upload fails with 200.
+// passingCodes lists the S3 error codes that are transient regardless of the HTTP status. The status alone is not
+// enough, because completing a multipart upload can fail with status 200.
 var passingCodes = []string{
 	"SlowDown", "SlowDownRead", "SlowDownWrite", "Throttling", "ThrottlingException", "RequestLimitExceeded",
 	"RequestThrottled", "InternalError", "ServiceUnavailable", "RequestTimeout", "OperationAborted", "IncompleteBody",

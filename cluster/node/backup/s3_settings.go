@@ -14,17 +14,20 @@ import (
 	"syscall"
 )
 
-// awsSection is the settings of a section of AWS' files. One that is indented below "s3 =" is named "s3.NAME".
+// awsSection holds the settings of one section of an AWS configuration file. A setting that is nested under "s3 =" has
+// the key "s3.NAME".
 type awsSection map[string]string
 
-// awsSettings is what the variables and the files of AWS' tools say.
+// awsSettings gives access to the AWS configuration from environment variables and from the shared config and
+// credentials files.
 type awsSettings struct {
-	name     string                // of the profile that is chosen
-	sections map[string]awsSection // "profile NAME", "services NAME"
-	files    []string              // where they were looked for, as errors name them
+	name     string                // the name of the selected profile
+	sections map[string]awsSection // keyed by "profile NAME" or "services NAME"
+	files    []string              // the paths that were searched, for error messages
 }
 
-// readAWS reads the files config and credentials. It fails if a profile is asked for that they don't have.
+// readAWS reads the AWS config and credentials files. It fails if the environment selects a profile that neither file
+// contains.
 func readAWS() (*awsSettings, error) {
 	a := &awsSettings{sections: map[string]awsSection{}}
 	a.name = cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
@@ -65,7 +68,8 @@ func inHome(path string) string {
 
 var awsComment = regexp.MustCompile(`(^|\s)[#;].*`)
 
-// add adds the sections of a file. Its errors don't show a line, which may have a secret.
+// add parses an AWS configuration file, and merges its sections into the settings. Errors never quote a line, because
+// it may contain a secret.
 func (a *awsSettings) add(path, text string, isCredentials bool) error {
 	if strings.Contains(text, "\x00") {
 		return fmt.Errorf("%s seems to be in UTF-16: save it as UTF-8", path)
@@ -108,14 +112,16 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 
 func (a *awsSettings) profile() awsSection { return a.sections["profile "+a.name] }
 
-// get returns a setting: that of the variable AWS_NAME, or else of the profile.
+// get returns the setting called name from the environment variable AWS_<NAME> or, if that is empty, from the selected
+// profile.
 func (a *awsSettings) get(name string) string {
 	return cmp.Or(strings.TrimSpace(os.Getenv("AWS_"+strings.ToUpper(name))), a.profile()[name])
 }
 
 func (a *awsSettings) isOn(name string) bool { return strings.EqualFold(a.get(name), "true") }
 
-// region returns the region, or nothing: then the server is asked for it.
+// region returns the configured AWS region. If the result is empty, the S3 client asks the server for the bucket's
+// region.
 func (a *awsSettings) region() string {
 	return strings.TrimSpace(cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), a.profile()["region"]))
 }

@@ -18,14 +18,14 @@ import (
 const (
 	s3WholeMost   = logFileBytes + 2*PieceBytes // a file up to this size takes one request
 	s3PartBytes   = 8 << 20                     // all parts but the last have one size, as some servers demand
-	s3PartsMost   = 10_000                      // of an upload
+	s3PartsMost   = 10_000                      // the maximum number of parts in a multipart upload
 	s3PartsAtOnce = 4
-	s3UnknownSize = 256 << 30 // parts are chosen for this if the size is not known
+	s3UnknownSize = 256 << 30 // the file size assumed for choosing a part size, if the real size is unknown
 	s3AbortTime   = 5 * time.Second
 )
 
-// Write implements Store. What a request sends is in memory, so that it can be sent again. It has a Content-MD5, which
-// buckets with Object Lock demand, and which all servers know.
+// Write implements Store. Each request body is buffered in memory, so that it can be retried. Each upload has a
+// Content-MD5 header, which buckets with Object Lock require and all servers support.
 func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size int64) error {
 	write := s.writeParts
 	if size >= 0 && size <= s3WholeMost {
@@ -43,15 +43,15 @@ func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size i
 	return s.explain(name, err)
 }
 
-// sized reads a file whose size was announced, and fails if it has another.
+// sized wraps a reader, and fails if the data's length differs from the expected size.
 type sized struct {
 	from      io.Reader
 	size, got int64 // size is -1 if it is unknown
 	ended     bool
 }
 
-// fill fills a buffer, or its beginning at the end of the file. Only the reader's io.EOF is an end: after the last byte
-// it may still find that the file is damaged.
+// fill reads until b is full or the file ends, and returns the filled part. Only io.EOF counts as the end, not the
+// expected size, because the reader may still report corruption after the last byte.
 func (r *sized) fill(b []byte) ([]byte, error) {
 	n := 0
 	for n < len(b) && !r.ended {
@@ -170,7 +170,8 @@ func (s *s3Store) sendPart(ctx context.Context, key, id string, n int, data []by
 	return part, err
 }
 
-// lent is the body of a request, in a buffer that is used again. net/http may read a body after the reply has come.
+// lent is a request body whose buffer can be revoked before it is reused. This is necessary because net/http may still
+// read a body after the response has arrived.
 type lent struct {
 	mu      sync.Mutex
 	data    []byte
@@ -198,7 +199,8 @@ func (l *lent) takeBack() {
 	l.isTaken = true
 }
 
-// has reports whether an object is known to be there, with a size. A file's name tells what is in it.
+// has reports whether the object key exists with the given size. The contents need no comparison, because a backup
+// file's name determines them.
 func (s *s3Store) has(ctx context.Context, key string, size int64) bool {
 	var info minio.ObjectInfo
 	err := s.retry(ctx, func(c *minio.Core) (err error) {

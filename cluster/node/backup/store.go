@@ -13,16 +13,17 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// Store keeps the files of backups. Its methods may be called at any time, by several processes.
+// Store is a location that holds backup files, such as a directory or an S3 prefix. It may be used concurrently, also
+// by several processes.
 type Store interface {
 	List(ctx context.Context) ([]Stored, error)
 	// Open reads a file from its beginning.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// Write makes a file of what comes. It is there when all of it is, durably, and never a part of it.
-	// size is -1 if it is unknown.
+	// Write creates a file with the reader's contents. The file appears atomically, once it is complete and durable.
+	// The size is -1 if it is unknown.
 	Write(ctx context.Context, name string, from io.Reader, size int64) error
 	Remove(ctx context.Context, name string) error
-	// String names the store as users do.
+	// String returns the store's path or URL.
 	String() string
 }
 
@@ -32,7 +33,7 @@ type Stored struct {
 	Size int64
 }
 
-// openStore returns the store that a user names.
+// openStore returns the Store for a directory path or an s3:// URL.
 func openStore(name string) (Store, error) {
 	if rest, ok := strings.CutPrefix(name, s3Scheme); ok {
 		return openS3(rest)
@@ -44,12 +45,13 @@ func openStore(name string) (Store, error) {
 	return dirStore{filepath.Clean(name)}, nil
 }
 
-// dirStore is a directory.
+// dirStore is a Store that keeps backup files in a local directory.
 type dirStore struct{ dir string }
 
 const syncBytes = 8 << 20
 
-// unfinishedSuffix is that of files that are being written. After a day, their process was killed.
+// A file has unfinishedSuffix while it is being written. If it is not modified for unfinishedMost, its writer is
+// assumed to have been killed.
 const (
 	unfinishedSuffix = ".unfinished"
 	unfinishedMost   = 24 * time.Hour
@@ -89,7 +91,7 @@ func (s dirStore) Write(ctx context.Context, name string, from io.Reader, _ int6
 	if err := wal.OS.MkdirAll(s.dir); err != nil {
 		return err
 	}
-	if !strings.HasPrefix(name, logPrefix) { // these are too many
+	if !strings.HasPrefix(name, logPrefix) { // log files are written too often to scan the directory each time
 		if err := s.removeUnfinished(ctx); err != nil {
 			return err
 		}
@@ -107,7 +109,7 @@ func (s dirStore) Write(ctx context.Context, name string, from io.Reader, _ int6
 	return wal.OS.SyncDir(s.dir)
 }
 
-// removeUnfinished removes what killed processes have left.
+// removeUnfinished deletes the partly written files that killed backup processes left more than a day ago.
 func (s dirStore) removeUnfinished(ctx context.Context) error {
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
@@ -121,8 +123,8 @@ func (s dirStore) removeUnfinished(ctx context.Context) error {
 	return err
 }
 
-// copySynced copies all, and syncs it little by little: a node may use the same disk, and its syncs must not wait
-// for gigabytes. The next bytes are copied while the disk works.
+// copySynced copies the reader's contents to the file, with an fsync after every syncBytes. A node may share the disk,
+// and its fsyncs must not wait behind gigabytes of dirty data. Each fsync overlaps with copying the next chunk.
 func copySynced(to *os.File, from io.Reader) error {
 	synced := make(chan error, 1)
 	synced <- nil
