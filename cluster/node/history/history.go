@@ -19,7 +19,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Type is what a key holds. Each has its own kinds of calls.
+// Type is the data type of a test key. It determines which kinds of calls may be used on the key.
 type Type byte
 
 const (
@@ -31,7 +31,7 @@ const (
 	Queue    Type = 'q' // Read, Push, Pop, BlockingPop, BlockingMove
 )
 
-// Kind is what a call does.
+// Kind identifies the operation that a Call performs.
 type Kind int
 
 const (
@@ -39,13 +39,13 @@ const (
 	Exec              // a write that fails if the key changed after the client's last Watch
 	Recreate          // DEL and SET in one transaction, also to the same value
 	Replace           // a script that writes if the value is Old
-	Add               // Arg is a number
-	Append            // to a text
-	Push              // to the end of a queue
-	Pop               // from its front
-	BlockingPop       // Arg is the timeout
+	Add               // increments a counter by Arg
+	Append            // appends Arg to a string
+	Push              // adds Arg to the end of a queue
+	Pop               // removes the first element of a queue
+	BlockingPop       // BLPOP with the timeout Arg
 	BlockingMove      // moves the first element of a queue to its end; Arg is the timeout
-	Read              // from here on: calls that change nothing
+	Read              // reads the value; this kind and the following ones change no data
 	Watch
 )
 
@@ -53,38 +53,39 @@ var kindNames = [...]string{"write", "exec", "recreate", "replace", "add", "appe
 
 func (k Kind) String() string { return kindNames[k] }
 
-// Key is a key that is used for calls of its type only.
+// Key describes a key under test. Only the calls that suit its Type may be used on it.
 type Key struct {
 	Type  Type
 	Name  string
-	Moves bool // between shards: an Exec may then do nothing, as if the key had changed
+	Moves bool // the key may move between shards, so an Exec may abort although the key is unchanged
 }
 
 // Call is one call on a key, and its reply.
 type Call struct {
 	Client     int
-	Seq        int // order among the client's calls, for a client that does not wait for replies; 0: it waits
+	Seq        int // the call's position in its client's pipeline; 0 if the client does not pipeline
 	Kind       Kind
-	Arg        string        // without spaces; in a queue, each is unique
-	Old        string        // of Replace
-	TTL        time.Duration // of a Write to an Expiring key
-	Other      bool          // use other commands for the same: a script, or a transaction for a Read
+	Arg        string        // the argument, without spaces; queue elements must be unique
+	Old        string        // the value that a Replace expects to find
+	TTL        time.Duration // the time to live, for a Write to an Expiring key
+	Other      bool          // use an equivalent script, or for a Read a transaction, instead of the command
 	Watches    bool          // this Read is a Watch, too
-	Begin, End time.Duration // since some common moment
+	Begin, End time.Duration // when the call was sent and answered, on a clock that all clients share
 	Reply      string        // see ReplyText
-	Unknown    bool          // the outcome is unknown: it has happened before End, or never
+	Unknown    bool          // the outcome is unknown: the call took effect before End, or not at all
 }
 
-// Never is the End of a call that may still happen.
+// Never is the End time of an unanswered call that may still take effect at any time.
 const Never = time.Duration(math.MaxInt64)
 
-// Replies as ReplyText writes them.
+// OK and Null are the results of ReplyText for an OK status reply and a null reply.
 const (
 	OK   = "+OK"
 	Null = "(nil)"
 )
 
-// ReplyText writes a reply on one line. Bulk strings stand for themselves.
+// ReplyText formats a RESP reply as one line of text for comparison. A bulk string is returned as it is, without
+// quotes or a prefix.
 func ReplyText(v client.Value) string {
 	switch {
 	case v.Null:
@@ -110,8 +111,8 @@ const (
 	scriptPop     = `return redis.call('LPOP', KEYS[1])`
 )
 
-// Commands returns the commands of a call. multi: they belong between MULTI and EXEC,
-// and the reply to EXEC is that of the call.
+// Commands returns the Redis commands that perform call c on key k. If multi is true, the caller must wrap them in
+// MULTI and EXEC, and record the reply to EXEC as the call's reply.
 func (k Key) Commands(c *Call) (multi bool, commands [][]string) {
 	command := func(words ...string) (bool, [][]string) { return false, [][]string{words} }
 	script := func(text string, args ...string) (bool, [][]string) {

@@ -11,7 +11,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Verdict on a history.
+// Verdict is the result of a linearizability check: Legal, Illegal or Undecided.
 type Verdict = porcupine.CheckResult
 
 const (
@@ -20,12 +20,12 @@ const (
 	Undecided = porcupine.Unknown // the search took too long
 )
 
-// Check looks for an order of a key's calls that explains all replies.
+// Check tests whether the calls on key k are linearizable. It returns Undecided if the search takes longer than limit.
 func (k Key) Check(calls []*Call, limit time.Duration) Verdict {
 	return porcupine.CheckOperationsTimeout(k.model(calls), operations(calls), limit)
 }
 
-// Draw writes the calls, and how far an order was found, as an HTML page.
+// Draw writes an HTML page to path that visualizes the calls and their longest partial linearizations.
 func (k Key) Draw(path string, calls []*Call, limit time.Duration) error {
 	m := k.model(calls)
 	_, info := porcupine.CheckOperationsVerbose(m, operations(calls), limit)
@@ -39,32 +39,34 @@ func operations(calls []*Call) (ops []porcupine.Operation) {
 	return ops
 }
 
-// clientsMax bounds the clients that watch a key, or do not wait for replies.
+// clientsMax is the maximum number of clients that may use WATCH or pipelining on one key.
 const clientsMax = 16
 
-// state of a key. porcupine compares states, so there is no slice or map in it.
+// state is the state of one key in the sequential model. It contains no slice or map, because porcupine compares
+// states with ==.
 type state struct {
-	value   string // of a queue: its elements, each followed by a space; "": absent
+	value   string // the key's value, or "" if absent; in a queue, a space follows each element
 	watched [clientsMax]watched
-	replied [clientsMax]uint16 // calls with Seq that have happened, without unknown ones
+	replied [clientsMax]uint16 // per client, the number of linearized pipelined calls with a known outcome
 }
 
-// watched is the state of a key for one client.
+// watched records whether a client watches the key, and whether the key has changed since the client's WATCH.
 type watched byte
 
 const (
 	not       watched = iota
-	unchanged         // since the client's Watch
+	unchanged         // the key has not changed since the client's WATCH
 	changed
 )
 
-// hints shorten the search: they rule out orders early that must fail later.
+// hints holds facts that are precomputed from the whole history. They speed up the search for a linearization by
+// rejecting orders that would fail later.
 type hints struct {
 	key     Key
-	client  map[int]int     // places in state.watched and state.replied
-	order   map[*Call]int   // place of a call among the replies to its client, from 1
-	longest string          // longest text that was read: all others are its beginnings
-	missing map[string]bool // elements of a queue that only unknown calls can have taken
+	client  map[int]int     // maps a client to its index in state.watched and state.replied
+	order   map[*Call]int   // each pipelined call's position among its client's replies, from 1
+	longest string          // the longest value read; with only appends, all other reads are its prefixes
+	missing map[string]bool // queue elements that only a call of unknown outcome can have popped
 }
 
 func (k Key) model(calls []*Call) porcupine.Model {
@@ -110,7 +112,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 	}
 }
 
-// step changes the state as the call does, and reports whether its reply is possible.
+// step applies call c to the model state s, and reports whether the call's recorded reply is possible in that state.
 func (h *hints) step(s *state, c *Call) bool {
 	at := h.client[c.Client]
 	if order := h.order[c]; order > 0 {
@@ -171,7 +173,8 @@ func (h *hints) step(s *state, c *Call) bool {
 	return h.take(s, c)
 }
 
-// take is the step of calls that take the first element of a queue.
+// take applies a Pop, BlockingPop or BlockingMove call to the model of a queue, and reports whether its recorded reply
+// is possible.
 func (h *hints) take(s *state, c *Call) bool {
 	first, rest, ok := strings.Cut(s.value, " ")
 	switch {
@@ -190,7 +193,7 @@ func (h *hints) take(s *state, c *Call) bool {
 	return c.says(first)
 }
 
-// says reports whether the reply is the one that is expected, or unknown.
+// says reports whether the call's reply equals want. A call of unknown outcome matches any reply.
 func (c *Call) says(want string) bool { return c.Unknown || c.Reply == want }
 
 func (s *state) set(value string) {
@@ -202,7 +205,7 @@ func (s *state) set(value string) {
 	}
 }
 
-// read returns the reply to a Read.
+// read returns the expected reply to a Read of a key of type t that holds value.
 func (t Type) read(value string) string {
 	switch t {
 	case Queue:

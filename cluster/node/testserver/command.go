@@ -42,7 +42,7 @@ func Command(args []string) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	signal.Ignore(syscall.SIGPIPE) // a line of the log after the parent's end must not keep files from being removed
+	signal.Ignore(syscall.SIGPIPE) // logging after the parent has exited must not prevent the cleanup
 	opt, err := parseArgs(args)
 	if err == nil {
 		err = run(ctx, opt, parent)
@@ -80,8 +80,8 @@ func parseArgs(args []string) (opt Options, err error) {
 	return opt, nil
 }
 
-// parentPause is the time between two looks at the parent. Linux can send a signal at its end, but does so when one of
-// its threads ends, too; and macOS can't.
+// parentPause is the interval at which the test server checks whether its parent process has exited. It polls because
+// Linux's parent-death signal also fires when only a thread of the parent exits, and macOS has no such signal.
 const parentPause = 50 * time.Millisecond
 
 // run serves until ctx, the parent or the last node ends.
@@ -104,7 +104,8 @@ func run(ctx context.Context, opt Options, parent int) error {
 	return s.Close()
 }
 
-// addresses returns what the command prints.
+// addresses returns the startup output of "foxtail testserver": a line with the nodes' client addresses, and a line
+// for each other kind of port in use.
 func (s *Server) addresses() string {
 	list := func(addr func(*Node) string) string {
 		var all []string

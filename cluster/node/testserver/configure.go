@@ -13,14 +13,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// ErrOptions is in the error of Start if the options are wrong.
+// ErrOptions is wrapped by the error that Start returns for invalid options.
 var ErrOptions = errors.New("wrong options")
 
-// defaults come before Options.Directives, which can change each of them.
+// defaults lists the default command-line arguments of a test node. Options.Directives can override each of them.
 var defaults = []string{
 	"--bind", loopback, "--port", "free", "--cluster-port", "free", "--appendonly", "no",
 	"--enable-debug-command", "local",
-	"--io-uring", "no", // a ring has locked memory, of which there is too little for hundreds
+	"--io-uring", "no", // each ring needs locked memory, which would run out with hundreds of nodes
 }
 
 const loopback = "127.0.0.1"
@@ -69,7 +69,7 @@ func isPort(directive string) bool {
 	return directive == "port" || strings.HasSuffix(directive, "-port")
 }
 
-// choosePorts puts a port in the place of each "free" in the command line.
+// choosePorts replaces each port value "free" in the node's command line with a newly reserved port number.
 func (n *Node) choosePorts() error {
 	for i, arg := range n.args {
 		flag, value, isJoined := strings.Cut(arg, "=")
@@ -89,8 +89,8 @@ func (n *Node) choosePorts() error {
 	return nil
 }
 
-// port is a port that the system has chosen, and gives to no other while a connection to it is open. A node can listen
-// there all the same, and while none does, clients are refused. So no other test takes the port of a stopped node.
+// port reserves a TCP port by keeping a connection to it open, so that the system does not assign it to another test
+// while its node is stopped. The node can still listen on the port, and clients are refused while it does not.
 type port struct {
 	number int
 	ends   [2]*net.TCPConn
@@ -116,11 +116,11 @@ func reservePort() (*port, error) {
 			p.ends[1] = c
 			return p, nil
 		}
-		c.Close() // a client of who had the port before
+		c.Close() // a stray client of the port's previous owner
 	}
 }
 
-// free gives the port back. The connection is reset, so that the system need not remember it.
+// free releases the reserved port. It resets the connection that held the port, to avoid the TIME_WAIT state.
 func (p *port) free() error {
 	return errors.Join(p.ends[0].SetLinger(0), p.ends[0].Close(), p.ends[1].Close())
 }

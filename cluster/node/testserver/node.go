@@ -15,25 +15,25 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// Node is one node of a Server. It keeps its ports and its directory from one life to the next.
+// Node is one node of a Server. It keeps its ports and its directory across restarts.
 type Node struct {
 	server    *Server
-	number    int            // from 1
+	number    int            // the node's number, starting at 1
 	args      []string       // its command line
-	cfg       *config.Config // as that has it; each life changes a copy of its own
-	announced string         // where the other nodes find it
+	cfg       *config.Config // the parsed command line; each start loads its own copy
+	announced string         // the address that the node advertises to the other nodes
 	ports     []*port
 	notes     wal.FS
 
-	life atomic.Pointer[node.Embedded] // the last one; nil: it never had one
+	life atomic.Pointer[node.Embedded] // the most recently started instance; nil before the first start
 
-	buried *node.Embedded // the last life whose error was noted; guarded by server.mu
+	buried *node.Embedded // the last instance whose exit error was recorded; guarded by server.mu
 }
 
-// String names the node as its lines in the log do.
+// String returns the name that prefixes the node's log lines, such as "node 2".
 func (n *Node) String() string { return "node " + strconv.Itoa(n.number) }
 
-// Addr returns HOST:PORT for clients: that of port, or of tls-port if there is no other.
+// Addr returns the node's client address as HOST:PORT. It uses the TLS port only if the plain port is disabled.
 func (n *Node) Addr() string {
 	if addr := n.AddrOf("port"); addr != "" {
 		return addr
@@ -41,7 +41,7 @@ func (n *Node) Addr() string {
 	return n.AddrOf("tls-port")
 }
 
-// AddrOf returns HOST:PORT of a directive such as "sentinel-port"; "": the node has no such port.
+// AddrOf returns the HOST:PORT for a port directive such as "sentinel-port", or "" if that port is not enabled.
 func (n *Node) AddrOf(directive string) string {
 	for _, p := range n.cfg.Get(func(name string) bool { return name == directive && isPort(name) }) {
 		if p.Value != "0" {
@@ -78,7 +78,7 @@ func (n *Node) end(how func(*node.Embedded)) {
 	n.bury()
 }
 
-// bury waits until the node has ended, and notes why, if it had to.
+// bury waits until the node has stopped, and records its fatal error, if any, for Server.Close to return.
 func (n *Node) bury() {
 	if e := n.life.Load(); e != n.buried {
 		if err := e.Wait(); err != nil {
@@ -88,9 +88,9 @@ func (n *Node) bury() {
 	}
 }
 
-// Restart starts the node again at its address, after Kill if it is running. It returns when the node takes writes
-// and votes, or else as soon as it listens if that may need a node that is stopped. A node in memory comes back empty,
-// and the others fill it.
+// Restart starts the node again at the same address, killing it first if it is running. It returns when the node
+// accepts writes and votes. If that could require another node that is stopped, it returns as soon as the node
+// listens. An in-memory node restarts empty, and receives the data from the other nodes.
 func (n *Node) Restart() error {
 	s := n.server
 	s.mu.Lock()
@@ -108,7 +108,7 @@ func (n *Node) Restart() error {
 	return err
 }
 
-// start begins a life, and returns when the node has read its log.
+// start launches a new instance of the node, and returns when the node has read its Raft log.
 func (n *Node) start(ctx context.Context) error {
 	s := n.server
 	host := node.Host{Log: nodeLog{n}, Notes: n.notes, Forwarded: s.ahead, FastForward: s.fastForward, Hurry: s.hurry}

@@ -18,14 +18,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node"
 )
 
-// Options say what Start starts. The zero value is one node in memory.
+// Options configures Start. The zero value selects a single in-memory node.
 type Options struct {
-	// Nodes is the size of the cluster, up to NodesMax; 0: one.
+	// Nodes is the number of nodes, up to NodesMax. Zero means one node.
 	Nodes int
-	// Directives are those of each node, as on the command line: "--maxmemory", "10mb". With "--appendonly", "yes",
-	// the data is in a temporary directory, or below "--dir". A directive for a port can have the value "free".
+	// Directives holds the command-line arguments for every node, such as "--maxmemory", "10mb". With "--appendonly",
+	// "yes", the data is stored in a temporary directory, or under "--dir". The value "free" for a port selects an
+	// unused port.
 	Directives []string
-	// Log gets the lines of all nodes, one at a time; nil: they are dropped.
+	// Log receives the log lines of all nodes, and is never called concurrently. If it is nil, the lines are
+	// discarded.
 	Log io.Writer
 }
 
@@ -33,25 +35,27 @@ const (
 	// NodesMax is the size of the largest cluster.
 	NodesMax = 9
 
-	waitMax      = 30 * time.Second // for what takes milliseconds unless the machine is very busy
+	waitMax      = 30 * time.Second // the timeout for waiting on nodes, which normally takes milliseconds
 	forwardedMax = 100 * 365 * 24 * time.Hour
 )
 
-// Server is one node, or a cluster. Any goroutine may call its methods, and those of its nodes.
+// Server is a test cluster of one or more nodes that run inside this process. Its methods, and those of its nodes, are
+// safe for concurrent use.
 type Server struct {
 	nodes   []*Node
-	tempDir string // it is made when a node has something to write
+	tempDir string // created only when a node writes a file
 	durable bool
 
-	forwarded  atomic.Int64              // a time.Duration of whole milliseconds
-	hurrySince atomic.Pointer[time.Time] // nil: no node is waited for
+	// forwarded is how far the clock was advanced, as a time.Duration of whole milliseconds.
+	forwarded  atomic.Int64
+	hurrySince atomic.Pointer[time.Time] // when the current start of nodes began; nil if none is starting
 
 	logMu sync.Mutex
 	log   io.Writer
 
 	mu     sync.Mutex // held while nodes start or end
 	closed bool
-	failed error // why nodes had to stop in their earlier lives
+	failed error // the fatal errors with which nodes have stopped so far
 }
 
 // Start starts the nodes, and returns when each takes writes. The caller calls Close.
@@ -65,7 +69,7 @@ func Start(opt Options) (*Server, error) {
 		err = s.start(s.nodes...)
 	}
 	if err != nil {
-		if closing := s.Close(); closing != nil { // which knows why a node has ended
+		if closing := s.Close(); closing != nil { // this error says why a node has stopped
 			err = closing
 		}
 		return nil, err
@@ -73,7 +77,8 @@ func Start(opt Options) (*Server, error) {
 	return s, nil
 }
 
-// start starts some nodes, and waits until the cluster is as ready as it can be with those that run.
+// start starts the given nodes. If enough nodes are then running for the cluster to serve, it waits until all running
+// nodes are ready.
 func (s *Server) start(nodes ...*Node) error {
 	s.hurrySince.Store(new(time.Now()))
 	defer s.hurrySince.Store(nil)
@@ -86,7 +91,7 @@ func (s *Server) start(nodes ...*Node) error {
 	}
 	running := s.running()
 	if len(running) <= len(s.nodes)/2 || !s.durable && len(running) < len(s.nodes) {
-		return nil // a node in memory may need each of the others to begin anew
+		return nil // an in-memory cluster may need all its nodes to bootstrap again
 	}
 	var addrs []string
 	for _, n := range running {
@@ -102,8 +107,8 @@ func (s *Server) start(nodes ...*Node) error {
 	return nil
 }
 
-// hurry returns the pause between two steps of nodes that are waited for. It grows, so that a machine that is too busy
-// for them gets less to do.
+// hurry returns the interval between the steps of forming the cluster while nodes are starting, or 0 at other times.
+// The interval grows with the elapsed time, to reduce the load on a busy machine.
 func (s *Server) hurry() time.Duration {
 	since := s.hurrySince.Load()
 	if since == nil {
@@ -146,7 +151,8 @@ func (s *Server) Leader() (*Node, error) {
 	return nil, err
 }
 
-// each waits for something at all running nodes at once. One that ends meanwhile is no error.
+// each calls await for all running nodes concurrently, and returns the joined errors. A node that stops meanwhile does
+// not cause an error.
 func (s *Server) each(await func(*Node, *node.Embedded) error) error {
 	var all sync.WaitGroup
 	running := s.running()
@@ -162,14 +168,14 @@ func (s *Server) each(await func(*Node, *node.Embedded) error) error {
 	return errors.Join(errs...)
 }
 
-// Now returns the time of the nodes: the real one, and all that FastForward has added.
+// Now returns the time on the nodes' clock, which is the real time plus all durations passed to FastForward.
 func (s *Server) Now() time.Time { return time.Now().Add(s.ahead()) }
 
 func (s *Server) ahead() time.Duration { return time.Duration(s.forwarded.Load()) }
 
-// FastForward turns the clock of all nodes ahead by d, rounded up to milliseconds. When it returns, what was due has
-// happened at every running node: keys, fields and locks have expired, and blocked calls have timed out. Without a
-// majority, that follows when there is one again. The clock goes on from there.
+// FastForward advances the clock of all nodes by d, rounded up to milliseconds. The clock keeps running afterwards.
+// When FastForward returns, every running node has expired the keys, fields and locks that became due, and has timed
+// out the blocked calls. Without a quorum, these effects are delayed until the quorum returns.
 func (s *Server) FastForward(d time.Duration) error { return s.fastForward(context.Background(), d) }
 
 func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
@@ -189,8 +195,8 @@ func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
 	return s.each(func(_ *Node, e *node.Embedded) error { return e.AwaitTime(ctx, now, hasMajority) })
 }
 
-// Close ends all nodes at once, frees their ports, and removes the temporary directory. Its error says if a node has
-// ever had to stop by itself. It may be called twice.
+// Close kills all nodes, frees their ports, and removes the temporary directory. It returns an error if any node has
+// ever stopped with a fatal error. Further calls do nothing.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,19 +13,20 @@ import (
 // An aggregation asks for the same documents as a search. Its reply is turned into hits, and then checked like the
 // reply to a search.
 
-// form says which command a query is.
+// form selects how a query is sent: as FT.SEARCH, or as a variant of FT.AGGREGATE.
 type form int
 
 const (
 	bySearch form = iota
 	byRows        // FT.AGGREGATE with a row for each document
-	byCursor      // the same rows, in pages
-	byGroups      // FT.AGGREGATE of the firm keys, with a row for each color
+	byCursor      // FT.AGGREGATE with a row for each document, paged through a cursor
+	byGroups      // FT.AGGREGATE grouped by color, over the keys whose writes are tracked
 )
 
 const pageRows = 2
 
-// aggregation returns the steps of FT.AGGREGATE. by is the property that orders the rows.
+// aggregation returns the pipeline arguments of the query's FT.AGGREGATE command. The argument by names the property
+// to sort on.
 func (q *query) aggregation(by string) []string {
 	steps := "LOAD 5 @__key @color @n @text @id"
 	if q.kind == jsons {
@@ -45,14 +46,15 @@ func (q *query) aggregation(by string) []string {
 	return strings.Fields(steps)
 }
 
-// readRows takes the hits of an aggregation without groups.
+// readRows converts the rows of an ungrouped FT.AGGREGATE reply into q.hits.
 func (q *query) readRows(rows []client.Value) {
 	for _, row := range rows {
 		q.hits = append(q.hits, hit{row.Field("__key").Str, hashes.parse(row)})
 	}
 }
 
-// readGroups takes the hits that the groups list, and returns what is wrong with the reducers.
+// readGroups converts the documents listed in a GROUPBY reply into q.hits, and checks each group's count, sum and
+// maximum. It returns a description of the first mismatch, or "".
 func (q *query) readGroups(groups []client.Value, written []*write) (fault string) {
 	colors := map[string]bool{}
 	for _, group := range groups {
@@ -79,8 +81,9 @@ func (q *query) readGroups(groups []client.Value, written []*write) (fault strin
 	return ""
 }
 
-// Continues takes a page of a cursor. If it returns true, more pages follow: Commands is now the request for the next
-// one, which may be sent to any node, any number of times. Otherwise the reply is for IsResult.
+// Continues reports whether v is a cursor page that more pages follow. If so, it records the page, and sets r.Commands
+// to the request for the next page, which may be sent to any node, any number of times. Otherwise the caller passes v
+// to IsResult.
 func (r *Request) Continues(v client.Value, now time.Duration) bool {
 	q := r.query
 	if q == nil || q.form != byCursor || len(v.Elems) != 2 || v.Elems[1].Int == 0 {
@@ -94,11 +97,12 @@ func (r *Request) Continues(v client.Value, now time.Duration) bool {
 // HasCursor reports whether the request is for a further page of a cursor.
 func (r *Request) HasCursor() bool { return r.query != nil && r.query.pages != nil }
 
-// addPage adds a page to the earlier ones. All rows must be from before the first page.
+// addPage appends the rows of a cursor page to q.pages. The first page fixes the query's end time, because all pages
+// must show a state from before that page arrived.
 func (q *query) addPage(v client.Value, now time.Duration) {
 	switch {
 	case len(v.Elems) != 2 || len(v.Elems[0].Elems) == 0:
-		q.pages = nil // which is no result
+		q.pages = nil // makes the reply count as malformed
 	case q.pages == nil:
 		q.pages, q.end = v.Elems[0].Elems, now
 	default:

@@ -9,38 +9,43 @@ import (
 	"time"
 )
 
-// History is the requests of all clients. It is not safe for concurrent use, nor are its requests.
+// History records the writes and queries of all clients, so that Check can verify the replies. Neither a History nor
+// its requests are safe for concurrent use.
 type History struct {
-	// Cut says that the database may be cut. Then a query has a moment for each hash tag, and no transaction.
+	// Cut is set if the database may be partitioned across shards. A query may then see each hash tag at a different
+	// time, and no query runs in a transaction.
 	Cut bool
 	// Aggregates makes some queries aggregations. The caller must then pass each reply to Request.Continues first.
 	Aggregates bool
 	// Answered counts the queries that have found their index.
 	Answered int
 
-	made    int      // documents
-	written []*write // in the order of their beginnings
-	queries []*query // that have a reply
+	made    int      // the number of documents generated
+	written []*write // all tracked writes, ordered by start time
+	queries []*query // the queries that received a reply
 }
 
 const never = time.Duration(math.MaxInt64)
 
-// write sets a firm key, or says whether an index exists.
+// write records a request that replaces or deletes a whole document, or that creates or drops an index.
 type write struct {
 	key string
 	document
-	begin, end time.Duration // it has happened in between; never: it may happen at any later time, or not at all
+	// The write took effect between begin and end. If end equals never, it may take effect at any later time, or not
+	// at all.
+	begin, end time.Duration
 	refused    bool
 }
 
-// period is when a key can have had a document.
+// period is the time interval during which a key may have held a given document.
 type period struct {
 	document
 	from, to time.Duration
 }
 
-// Check returns an error for the first query that has no moment. Writes that began before lost may have been lost, and
-// the queries of that time are not looked at.
+// Check returns an error for the first query whose reply matches no state that was possible while the query ran. The
+// argument lost is the time of a permitted data loss, or 0: writes that began earlier may be missing, and earlier
+// queries are skipped.
 func (h *History) Check(lost time.Duration) error {
 	queries := slices.DeleteFunc(slices.Clone(h.queries), func(q *query) bool { return q.begin < lost })
 	slices.SortStableFunc(queries, func(a, b *query) int { return cmp.Compare(a.begin, b.begin) })
@@ -57,10 +62,11 @@ func (h *History) Check(lost time.Duration) error {
 	return nil
 }
 
-// timeline has the periods of each key and index, in the order of their beginnings.
+// timeline maps each key and index to its possible values and their time intervals, ordered by start time.
 type timeline map[string][]period
 
-// timeline ends each period when a write has happened that began after the period's own had.
+// timeline computes the interval in which each written value may have been visible. A value is certainly overwritten
+// once another write, which began after the first had finished, has itself finished.
 func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 	seen := map[hit]time.Duration{} // a write has happened when a query has shown it
 	for _, q := range queries {
@@ -71,7 +77,7 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 	writes := map[string][]write{}
 	for _, w := range h.written {
 		if writes[w.key] == nil {
-			writes[w.key] = []write{{begin: -1, end: -1}} // nothing was there
+			writes[w.key] = []write{{begin: -1, end: -1}} // the key is initially absent
 		}
 		if !w.refused {
 			writes[w.key] = append(writes[w.key], *w)
@@ -79,7 +85,8 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 	}
 	t := timeline{}
 	for key, list := range writes {
-		firstEnd := slices.Repeat([]time.Duration{never}, len(list)+1) // of the writes from each one on
+		// firstEnd[i] is the earliest end in list[i:]
+		firstEnd := slices.Repeat([]time.Duration{never}, len(list)+1)
 		for i := len(list) - 1; i >= 0; i-- {
 			w := &list[i]
 			if w.begin >= 0 && w.begin < lost {
@@ -101,7 +108,8 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 	return t
 }
 
-// during returns the periods of a key while a query ran. It forgets earlier ones, so queries must come in their order.
+// during returns the values that key may have held while q ran. It discards older values, so it must be called in the
+// order of the queries' start times.
 func (t timeline) during(key string, q *query) (found []period) {
 	list, written := t[key]
 	if !written {
@@ -118,7 +126,8 @@ func (t timeline) during(key string, q *query) (found []period) {
 	return found
 }
 
-// unexplained returns keys that have no moment in common at which they fit the reply; nil: there are none.
+// unexplained returns a group of keys whose possible values do not match the reply of q at any single instant, or nil
+// if the reply is consistent. If cut is true, each hash tag is checked separately.
 func (t timeline) unexplained(q *query, cut bool) []string {
 	groups := make([][]string, 1+hashTags)
 	groups[0] = []string{q.index}
@@ -156,7 +165,7 @@ func (t timeline) haveMoment(keys []string, q *query) bool {
 	})
 }
 
-// allows reports whether the reply can be that of a state in which a key has a document.
+// allows reports whether the query's reply is consistent with key holding the document d.
 func (q *query) allows(key string, d document) bool {
 	if key == q.index {
 		return q.noIndex == (d == document{})

@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// IsResult reports whether a reply is a result of the request. Other errors are the caller's to judge.
+// IsResult reports whether v should be passed to Done: it is a success, or an error that the workload expects, such as
+// a missing index. The caller must handle all other errors.
 func (r *Request) IsResult(v client.Value) bool {
 	switch {
 	case !v.IsError():
@@ -32,14 +33,15 @@ func isNoIndex(v client.Value) bool {
 	return v.IsError() && (strings.Contains(text, "no such index") || strings.Contains(text, "unknown index name"))
 }
 
-// Refused notes that the request has done nothing.
+// Refused records that the request was rejected and had no effect.
 func (r *Request) Refused() {
 	if r.write != nil {
 		r.write.refused = true
 	}
 }
 
-// Done notes the result, in RESP2: that of EXEC for a transaction. The error says why it can't be right.
+// Done records the request's RESP2 reply, which for a transaction is the reply to EXEC. It returns an error if the
+// reply is invalid regardless of concurrent requests.
 func (r *Request) Done(v client.Value, now time.Duration) error {
 	if r.write != nil {
 		r.write.end = now
@@ -78,7 +80,8 @@ func isOverdue(v client.Value) bool {
 	return v.IsError() && strings.Contains(v.Str, "the log cannot record the expiry")
 }
 
-// read takes the hits of a reply, and returns what is wrong with its form.
+// read parses a query's reply into q.total and q.hits. It returns a description of the problem if the reply is
+// malformed, or "".
 func (q *query) read(v client.Value, written []*write) (fault string) {
 	if len(v.Elems) == 0 || q.form == bySearch && len(v.Elems)%2 != 1 {
 		return "that is no result: " + v.Str
@@ -101,7 +104,8 @@ func (q *query) read(v client.Value, written []*write) (fault string) {
 	return ""
 }
 
-// checkHits returns what is wrong with the hits whatever the keys have.
+// checkHits checks that the query's results match its filter, agree with the total, and are unique and sorted. It
+// returns a description of the first violation, or "".
 func (q *query) checkHits() (fault string) {
 	if len(q.hits) != min(max(q.total-q.offset, 0), q.limit) {
 		return "the total does not fit the hits"
@@ -124,7 +128,8 @@ func (q *query) checkHits() (fault string) {
 
 func compareHits(a, b hit) int { return cmp.Or(cmp.Compare(a.N, b.N), strings.Compare(a.key, b.key)) }
 
-// parse returns the zero value for all but a document of the kind.
+// parse decodes a reply that holds a hash or a JSON document, according to k. It returns the zero document for any
+// other reply.
 func (k kind) parse(v client.Value) (d document) {
 	if k == hashes {
 		n, _ := strconv.Atoi(v.Field("n").Str) // absent: 0
@@ -136,7 +141,8 @@ func (k kind) parse(v client.Value) (d document) {
 	return d
 }
 
-// compare compares the hits with a scan of what the transaction has read, if there is one.
+// compare checks the query's results against the documents that were read in the same transaction. It returns a
+// description of the difference, or "" if they agree or the query had no transaction.
 func (q *query) compare(read []client.Value) (fault string) {
 	if !q.scans {
 		return ""

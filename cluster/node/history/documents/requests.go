@@ -1,5 +1,5 @@
-// Package documents makes the requests of clients that write hashes and JSON documents, create and drop indexes over
-// them and query these, and checks the replies. It knows no network and no clock.
+// Package documents generates a test workload for search, and checks the replies. Its requests write hashes and JSON
+// documents, and create, drop and query indexes over them. The caller provides the network and the clock.
 //
 //	h := &documents.History{}
 //	r := h.Next(random, now)    // send r.Commands; several are a transaction
@@ -29,7 +29,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// kind is that of the keys of an index, and their prefix.
+// kind is the type of a test document, hash or JSON. Its value is the prefix of the document's key.
 type kind string
 
 const (
@@ -37,13 +37,13 @@ const (
 	jsons  kind = "json:"
 )
 
-// IsKey reports whether a key is one of the documents.
+// IsKey reports whether key is a hash or JSON document of this workload.
 func IsKey(key string) bool {
 	return strings.HasPrefix(key, string(hashes)) || strings.HasPrefix(key, string(jsons))
 }
 
 const (
-	firmKeys  = 12 // of each kind
+	firmKeys  = 12 // the number of keys per document type that are only replaced or deleted as a whole
 	looseKeys = 3
 	hashTags  = 6
 	numberMax = 8
@@ -54,12 +54,13 @@ var (
 	words  = []string{"fox", "owl", "hare", "wolf"}
 )
 
-// firm returns a key and its hash tag.
+// firm returns the name and hash tag of the i-th "firm" key, which the workload only replaces or deletes as a whole.
 func (k kind) firm(i int) (key string, tag int) {
 	return fmt.Sprintf("%s{%d}%d", k, i%hashTags, i), i % hashTags
 }
 
-// loose returns a key. All have one hash tag, so that they can be renamed to each other.
+// loose returns the name of the i-th "loose" key, which may expire, change field by field, or be renamed. All such
+// keys share one hash tag, so that RENAME works between them.
 func (k kind) loose(i int) string { return fmt.Sprintf("%s{0}loose%d", k, i) }
 
 func (k kind) index(i int) string { return fmt.Sprintf("%sindex%d", k, i) }
@@ -75,11 +76,12 @@ func (k kind) keys() (all []string) {
 	return all
 }
 
-// document is what a key has, and whether an index exists. The zero value is none.
+// document is the value of a test key, and the zero value means that the key is absent. The existence of an index is
+// modelled in the same way, with the value anIndex.
 type document struct {
-	ID    string `json:"id"` // of the write
+	ID    string `json:"id"` // identifies the write that stored the document
 	Color string `json:"color"`
-	N     int    `json:"n"` // from 1 on
+	N     int    `json:"n"` // a number that is at least 1
 	Text  string `json:"text"`
 }
 
@@ -90,8 +92,8 @@ type Request struct {
 	Commands [][]string
 
 	history *History
-	write   *write // nil: it changes no firm key and no index
-	query   *query // nil: it is none
+	write   *write // nil unless the request changes an index or a key whose writes are tracked
+	query   *query // nil if the request is not a query
 }
 
 // Writes reports whether the request may change something.
@@ -99,7 +101,7 @@ func (r *Request) Writes() bool { return r.query == nil }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// Next returns a request that is sent now.
+// Next generates a random request, and records now as the time at which it is sent.
 func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	k := pick(r, hashes, jsons)
 	index := k.index(r.IntN(2))
@@ -172,7 +174,7 @@ func (k kind) set(key string, d document) []string {
 	if k == hashes {
 		return []string{"HSET", key, "id", d.ID, "color", d.Color, "n", strconv.Itoa(d.N), "text", d.Text}
 	}
-	text, _ := json.Marshal(struct { // it has texts and numbers
+	text, _ := json.Marshal(struct { // strings and integers cannot fail to encode
 		document
 		V [1]int `json:"v"`
 	}{d, [1]int{'0' + d.N}})
@@ -202,19 +204,19 @@ type query struct {
 	form          form
 	kind          kind
 	index         string
-	color, word   string // "": any
+	color, word   string // filters on the tag and the text; "" matches any
 	least, most   int
-	sorted        bool // by n; else by score, which is not checked
-	byRadius      bool // a range of vectors stands for most
-	nearest       bool // it is a KNN for offset+limit documents, sorted by distance
+	sorted        bool // sort by the field n; otherwise the order is by score, and is not checked
+	byRadius      bool // express the upper bound on n as a VECTOR_RANGE query
+	nearest       bool // use a KNN query for offset+limit documents, sorted by distance
 	offset, limit int
-	scans         bool // its transaction reads all keys
+	scans         bool // run in a transaction that also reads all keys, for comparison
 
 	begin, end time.Duration
 	noIndex    bool
 	total      int
 	hits       []hit
-	pages      []client.Value // of a cursor so far: the total, and then the rows
+	pages      []client.Value // the cursor's results so far: the total, followed by the rows
 }
 
 type hit struct {

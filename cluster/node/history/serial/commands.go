@@ -15,12 +15,13 @@ type Form int
 const (
 	Block  Form = iota // MULTI ... EXEC
 	Script             // EVAL
-	Single             // its only operation, as a command
+	Single             // a plain command, for a transaction with only one operation
 )
 
 const opsMax = 5
 
-// Draw returns a transaction on one to four of the keys. Its elements begin with a name that no other transaction has.
+// Draw returns a random transaction on one to four of the keys. The elements that it appends are prefixed with name,
+// which must be unique among all transactions.
 func Draw(r *rand.Rand, keys []string, name string) *Transaction {
 	t := &Transaction{}
 	some := r.Perm(len(keys))[:1+r.IntN(min(4, len(keys)))]
@@ -54,7 +55,7 @@ func (t *Transaction) Keys() (keys []string) {
 	return keys
 }
 
-// DrawForm returns a form that the transaction can have.
+// DrawForm randomly chooses a valid way to send the transaction: MULTI/EXEC, a script, or a single command.
 func (t *Transaction) DrawForm(r *rand.Rand) Form {
 	if len(t.Ops) == 1 && t.Watched == 0 {
 		return Form(r.IntN(3))
@@ -79,8 +80,9 @@ func (op Op) Command() []string {
 	return []string{"RPUSH", op.Key, op.Append}
 }
 
-// Commands returns what a client sends. once is empty, or ONCE, a session and a number. The last reply is that of the
-// transaction.
+// Commands returns the commands that send the transaction in the given form. The argument once is empty, or holds the
+// deduplication prefix: "ONCE", a session and a sequence number. The reply to the last command is the transaction's
+// result.
 func (t *Transaction) Commands(form Form, once []string) (commands [][]string) {
 	ops := t.Ops[t.Watched:]
 	switch form {
@@ -106,7 +108,8 @@ func (t *Transaction) Commands(form Form, once []string) (commands [][]string) {
 	return append(commands, []string{"EXEC"})
 }
 
-// Replied notes the last reply of a transaction that has happened.
+// Replied stores the results of a successful transaction in its operations. v is the reply to the last command from
+// Commands. Replied fails if v is malformed.
 func (t *Transaction) Replied(form Form, once []string, v client.Value) error {
 	ops, replies := t.Ops[t.Watched:], v.Elems
 	if form == Single {
@@ -125,7 +128,8 @@ func (t *Transaction) Replied(form Form, once []string, v client.Value) error {
 	return nil
 }
 
-// Unanswered notes that the transaction has no reply, and never will: it may still happen.
+// Unanswered records that the transaction's reply will never arrive, although the transaction may still take effect.
+// It drops the reads whose results are unknown.
 func (t *Transaction) Unanswered() {
 	t.Outcome, t.End = Unknown, Never
 	reads := func(op Op) bool { return op.Append == "" }

@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// Kinds of dependencies.
+// These constants name the reasons why a transaction A must precede a transaction B.
 const (
-	sees    = "sees"    // a read has what the other one has appended
-	misses  = "misses"  // a read does not have it
-	follows = "follows" // an append stands behind the other one's
-	earlier = "earlier" // the other one was over before it began
-	line    = "line"    // the other one was sent before, over the same connection
+	sees    = "sees"    // B read an element that A appended
+	misses  = "misses"  // A read a list without an element that B appended
+	follows = "follows" // B's element comes after A's in a list
+	earlier = "earlier" // A finished before B began
+	line    = "line"    // A was sent before B on the same connection
 )
 
-// contradictions name cycles by the kinds of their dependencies, in the order of the alphabet.
+// contradictions maps a dependency cycle to a description of its anomaly. The key lists the kinds of the cycle's
+// dependencies in alphabetical order.
 var contradictions = map[string]string{
 	"misses sees":     "a read has a part of a transaction without the rest",
 	"earlier misses":  "a read lacks what was appended before it began",
@@ -26,10 +27,10 @@ var contradictions = map[string]string{
 	"earlier follows": "an append stands before one that was over when it began",
 }
 
-// reason why <a> came before <b>.
+// reason explains why one transaction must precede another. Its text refers to them by the placeholders <a> and <b>.
 type reason struct{ kind, text string }
 
-// why returns why a came before b; nil: nothing that they have done says so directly.
+// why returns the reason why transaction a must precede transaction b, or nil if there is no direct dependency.
 func (h *history) why(a, b int) *reason {
 	if !h.happened[a] || !h.happened[b] {
 		return nil
@@ -52,7 +53,8 @@ func (h *history) why(a, b int) *reason {
 	return nil
 }
 
-// compareOps returns why x came before y, if they say so. Both concern one key.
+// compareOps returns the reason why operation x must precede operation y on the same key, or nil if their results do
+// not imply that order.
 func (h *history) compareOps(x, y Op) *reason {
 	key := x.Key
 	switch {
@@ -72,7 +74,7 @@ func (h *history) compareOps(x, y Op) *reason {
 	return nil
 }
 
-// describe writes a transaction on one line.
+// describe returns a one-line description of transaction i.
 func (h *history) describe(i int) string { return h.all[i].String() }
 
 // String describes a transaction for people.

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// graph has an edge to each transaction that came later. Nodes behind those of the transactions join many edges into
-// one: each stands for a moment, or for the longest read of a key.
+// graph is the dependency graph, in which an edge from A to B means that A must precede B. The first nodes are the
+// transactions. The others are auxiliary nodes that reduce the number of edges, each representing a point in time or
+// the longest read of a key.
 type graph struct {
 	transactions int
 	next         [][]int32
@@ -26,7 +27,8 @@ func (g *graph) add() int {
 	return len(g.next) - 1
 }
 
-// order fails if a transaction came before itself.
+// order builds the dependency graph of the transactions. If the graph has a cycle, it returns an error that describes
+// the shortest cycle found.
 func (h *history) order() error {
 	g := &graph{transactions: len(h.all), next: make([][]int32, len(h.all), 2*len(h.all)+len(h.keys))}
 	for _, k := range h.keys {
@@ -47,7 +49,7 @@ func (h *history) order() error {
 	return h.explain(smallest)
 }
 
-// linkKey adds the order of the appends to a key.
+// linkKey adds edges between the transactions that appended to one list, in the order of their elements.
 func (h *history) linkKey(g *graph, k *versions) {
 	last := -1
 	for _, a := range k.order {
@@ -61,7 +63,8 @@ func (h *history) linkKey(g *graph, k *versions) {
 	}
 }
 
-// linkReads adds that a read came after the last append that it has, and before the next one.
+// linkReads adds edges that order each read after the last append that it saw, and before the first append that it
+// missed.
 func (h *history) linkReads(g *graph) {
 	after := map[*versions]int{} // nodes that come after the longest reads
 	following := map[*versions][]int{}
@@ -104,7 +107,8 @@ func (h *history) linkReads(g *graph) {
 	}
 }
 
-// linkTimes adds that a transaction came after those that were over when it began. One chain of moments has them all.
+// linkTimes adds the real-time order: each transaction follows all those that finished before it began. A chain of
+// auxiliary nodes, one per end time, keeps the number of edges linear.
 func (h *history) linkTimes(g *graph) {
 	ends := h.byTime(func(t *Transaction) time.Duration { return t.End })
 	moment := -1
@@ -123,8 +127,8 @@ func (h *history) linkTimes(g *graph) {
 	}
 }
 
-// linkLines adds the order of the requests of a connection. One of unknown outcome may happen later than those behind
-// it.
+// linkLines adds edges between consecutive successful transactions of each connection. It skips those of unknown
+// outcome, because they may take effect after later requests.
 func (h *history) linkLines(g *graph) {
 	last := map[int]int{}
 	for i, t := range h.all {
@@ -138,7 +142,7 @@ func (h *history) linkLines(g *graph) {
 	}
 }
 
-// components returns the sets of nodes that can reach each other, of two or more nodes: Tarjan's algorithm.
+// components returns the strongly connected components with at least two nodes, using Tarjan's algorithm.
 func (g *graph) components() (found [][]int) {
 	index, low := make([]int, len(g.next)), make([]int, len(g.next)) // 0: not visited
 	var stack []int
@@ -178,9 +182,10 @@ func (g *graph) components() (found [][]int) {
 	return found
 }
 
-const startsMax = 200 // from which a cycle is searched, so that it takes linear time
+const startsMax = 200 // limits the starting points of the search for a short cycle, to keep its time linear
 
-// smallest returns the smallest cycle that it finds in a component. There is one.
+// smallest returns the shortest cycle of transactions that a bounded search finds in a strongly connected component.
+// It always finds one.
 func (h *history) smallest(g *graph, component []int) (cycle []int) {
 	inside := map[int]bool{}
 	for _, n := range component {
@@ -191,7 +196,7 @@ func (h *history) smallest(g *graph, component []int) (cycle []int) {
 		if n >= g.transactions {
 			continue
 		}
-		for _, m := range g.next[n] { // most have two transactions
+		for _, m := range g.next[n] { // most cycles have only two transactions
 			if m := int(m); m < g.transactions && inside[m] && h.why(m, n) != nil {
 				return []int{n, m}
 			}
@@ -206,7 +211,8 @@ func (h *history) smallest(g *graph, component []int) (cycle []int) {
 	return cycle
 }
 
-// cycle returns a shortest way from a transaction back to itself, without the other nodes.
+// cycle returns a shortest path from the transaction start back to itself, using only the nodes in the set inside.
+// Auxiliary nodes are omitted from the result.
 func (g *graph) cycle(start int, inside map[int]bool) (cycle []int) {
 	from := map[int]int{}
 	for queue := []int{start}; ; queue = queue[1:] {
@@ -233,7 +239,7 @@ func (g *graph) cycle(start int, inside map[int]bool) (cycle []int) {
 	}
 }
 
-// shorten leaves out transactions whose neighbours depend on each other.
+// shorten removes from a dependency cycle each transaction whose successor also depends directly on its predecessor.
 func (h *history) shorten(cycle []int) []int {
 	for i := 0; i < len(cycle) && len(cycle) > 2; {
 		if before, after := cycle[(i+len(cycle)-1)%len(cycle)], cycle[(i+1)%len(cycle)]; h.why(before, after) != nil {
@@ -246,7 +252,8 @@ func (h *history) shorten(cycle []int) []int {
 	return cycle
 }
 
-// explain says why a cycle can't be.
+// explain returns an error that names the anomaly of a dependency cycle, and lists its transactions and the reason for
+// each edge.
 func (h *history) explain(cycle []int) error {
 	var s strings.Builder
 	var kinds []string

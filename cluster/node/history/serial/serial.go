@@ -28,37 +28,41 @@ import (
 	"time"
 )
 
-// Outcome of a transaction, as far as its client knows.
+// Outcome says whether a transaction took effect, as far as its client knows.
 type Outcome byte
 
 const (
 	Done    Outcome = iota
-	Unknown         // it has happened between Begin and End, or never
-	Refused         // it has not happened
+	Unknown         // the transaction took effect between Begin and End, or not at all
+	Refused         // the transaction certainly did not take effect
 )
 
-// Never is the End of a transaction that may still happen.
+// Never is the End time of an unanswered transaction that may still take effect at any time.
 const Never = time.Duration(math.MaxInt64)
 
-// Transaction is some operations that happen at one moment.
+// Transaction records a group of list operations that must take effect atomically, with its timing and outcome.
 type Transaction struct {
-	Client     int
-	Line       int           // those with the same one, which is not 0, happen in their order in the history: they were sent over one connection
-	Begin, End time.Duration // since some common moment
+	Client int
+	// Line, if not 0, identifies the connection. Transactions of one connection must take effect in their recorded
+	// order.
+	Line       int
+	Begin, End time.Duration // when it was sent and answered, on a clock that all clients share
 	Outcome    Outcome
 	Ops        []Op
-	Watched    int // so many reads come first, and were made before: EXEC says that they still hold
+	// Watched is the number of leading Ops that are reads made under WATCH. A successful EXEC confirms their results.
+	Watched int
 }
 
 // Op appends to a list, or reads it.
 type Op struct {
 	Key    string
-	Append string   // a unique element; "": it reads
-	Len    int      // of the list after Append; 0: unknown
-	List   []string // what it read. A transaction of unknown outcome has no reads but the watched ones
+	Append string // the unique element to append, or "" for a read
+	Len    int    // the list's length after the append, or 0 if unknown
+	// List is the result of a read. A transaction of unknown outcome keeps only its reads made under WATCH.
+	List []string
 }
 
-// Check returns an error if the transactions can't have happened one after the other.
+// Check returns an error that describes an anomaly if the transactions are not strictly serializable.
 func Check(all []*Transaction) error {
 	h := &history{all: all, appends: map[string]*appended{}, keys: map[string]*versions{}}
 	if err := h.collect(); err != nil {
@@ -73,7 +77,8 @@ func Check(all []*Transaction) error {
 	return h.order()
 }
 
-// history is what is known of the transactions.
+// history is the checker's working state: the transactions, which of them took effect, and the inferred order of each
+// list's elements.
 type history struct {
 	all      []*Transaction
 	happened []bool
@@ -81,20 +86,21 @@ type history struct {
 	keys     map[string]*versions
 }
 
-// versions of a key: version n has the first n elements.
+// versions holds the inferred order of the appends to one list. Version n of the list consists of its first n
+// elements.
 type versions struct {
 	name  string
-	order []*appended // the elements that were read, and later ones whose place is known from replies; nil: unknown
+	order []*appended // the elements by position, as known from reads and RPUSH replies; nil where unknown
 	read  int         // length of the longest read
-	by    int         // who made it
+	by    int         // the transaction that made the longest read
 	later []int       // transactions with an append that came after the longest read, at an unknown place
 }
 
-// appended is an element of a list.
+// appended records which transaction appended a list element, and the element's position.
 type appended struct {
 	element, key string
-	by           int // transaction
-	at           int // place in the list; -1: unknown, and not in the longest read
+	by           int // the index of the appending transaction
+	at           int // the position in the list, or -1 if no read or reply reveals it
 }
 
 func (h *history) key(name string) *versions {
@@ -143,8 +149,8 @@ func (h *history) collect() error {
 	return nil
 }
 
-// arrange finds out which transactions have happened, and adds the appends that nobody has read to the order of their
-// keys.
+// arrange determines which transactions took effect. It then positions the elements that no read has returned, using
+// the list lengths in the replies to RPUSH.
 func (h *history) arrange() error {
 	h.happened = make([]bool, len(h.all))
 	for i, t := range h.all {
@@ -177,7 +183,8 @@ func (h *history) arrange() error {
 	return nil
 }
 
-// compare compares each read with the longest one of its key, and the operations of each transaction with each other.
+// compare checks that every read is a prefix of the longest read of its key, and that the operations within each
+// transaction are consistent with each other.
 func (h *history) compare() error {
 	for i, t := range h.all {
 		if !h.happened[i] {
@@ -204,7 +211,8 @@ func (h *history) compare() error {
 	return nil
 }
 
-// compareOwn says what is wrong with two operations on one key, if a transaction has made them in this order.
+// compareOwn checks two operations of one transaction on the same key, given in program order. It returns a
+// description of their inconsistency, or "" if there is none.
 func (h *history) compareOwn(first, second Op) (fault string) {
 	place := func(op Op) int {
 		if a := h.appends[op.Append]; a != nil && a.at >= 0 {
@@ -229,7 +237,7 @@ func (h *history) compareOwn(first, second Op) (fault string) {
 	return ""
 }
 
-// byTime returns the transactions that have happened, sorted by a time.
+// byTime returns the indexes of the transactions that took effect, sorted by the time that the callback returns.
 func (h *history) byTime(of func(*Transaction) time.Duration) []int {
 	var sorted []int
 	for i := range h.all {

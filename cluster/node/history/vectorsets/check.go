@@ -10,27 +10,30 @@ import (
 	"time"
 )
 
-// History is the requests of all clients. It is not safe for concurrent use, nor are its requests.
+// History records the writes and queries of all clients, so that Check can verify the replies. Neither a History nor
+// its requests are safe for concurrent use.
 type History struct {
 	// Answered counts the queries that have found something.
 	Answered int
 
-	written []*write // in the order of their beginnings
-	queries []*query // that have a reply
+	written []*write // all writes, ordered by start time
+	queries []*query // the queries that received a reply
 }
 
 const never = time.Duration(math.MaxInt64)
 
-// place is an element of a set.
+// place identifies one element of one vector set by their numbers.
 type place struct{ set, element int }
 
 func (p place) name() string { return "e" + strconv.Itoa(p.element) }
 
-// write stores a vector, or removes one.
+// write records a VADD or VREM request, and the interval in which it took effect.
 type write struct {
 	place
-	vector     vector        // zero: it removes
-	begin, end time.Duration // it has happened in between; never: it may happen at any later time, or not at all
+	vector vector // the stored vector, or zero for a removal
+	// The write took effect between begin and end. If end equals never, it may take effect at any later time, or not
+	// at all.
+	begin, end time.Duration
 	refused    bool
 }
 
@@ -42,7 +45,7 @@ type query struct {
 	set     int
 	vector  vector
 	count   int
-	mayLack bool // it has too little effort to find all
+	mayLack bool // the search effort (EF) is so low that the reply may miss elements
 
 	begin, end time.Duration
 	hits       []*write
@@ -81,7 +84,7 @@ func (q *query) hit(at place) *write {
 	return nil
 }
 
-// allows reports whether the reply can be that of a set in which w is the last write of its element.
+// allows reports whether the query's reply is consistent with w being the latest write to its element.
 func (q *query) allows(w *write) bool {
 	if hit := q.hit(w.place); hit != nil {
 		return hit == w
@@ -89,14 +92,15 @@ func (q *query) allows(w *write) bool {
 	return q.mayLack || w.vector == vector{} || len(q.hits) == q.count && q.vector.score(w.vector) <= q.least+tolerance
 }
 
-// period says until when a write can have been the last one of its element.
+// period is a write together with the latest time at which it may still have been its element's current value.
 type period struct {
 	*write
 	to time.Duration
 }
 
-// Check returns an error for the first query that no scan explains. Writes that began before lost may have been lost,
-// and the queries of that time are not looked at.
+// Check returns an error for the first query whose reply is inconsistent with the recorded writes. The argument lost
+// is the time of a permitted data loss, or 0: writes that began earlier may be missing, and earlier queries are
+// skipped.
 func (h *History) Check(lost time.Duration) error {
 	queries := slices.DeleteFunc(slices.Clone(h.queries), func(q *query) bool { return q.begin < lost })
 	slices.SortStableFunc(queries, func(a, b *query) int { return cmp.Compare(a.begin, b.begin) })
@@ -124,7 +128,8 @@ func (h *History) Check(lost time.Duration) error {
 	return nil
 }
 
-// periods ends the time of each write when one has happened that began after it had.
+// periods computes, for each write to one element, until when its value may have been visible. A value is certainly
+// overwritten once another write, which began after the first had finished, has itself finished.
 func periods(writes []*write, lost time.Duration) (all []period) {
 	endOf := func(w *write) time.Duration {
 		if w.begin >= 0 && w.begin < lost {
@@ -132,7 +137,8 @@ func periods(writes []*write, lost time.Duration) (all []period) {
 		}
 		return w.end
 	}
-	firstEnd := slices.Repeat([]time.Duration{never}, len(writes)+1) // of the writes from each one on
+	// firstEnd[i] is the earliest end in writes[i:]
+	firstEnd := slices.Repeat([]time.Duration{never}, len(writes)+1)
 	for i, w := range slices.Backward(writes) {
 		firstEnd[i] = min(endOf(w), firstEnd[i+1])
 	}

@@ -1,5 +1,5 @@
-// Package vectorsets makes the requests of clients that add, replace and remove vectors and ask for the nearest ones,
-// and checks the replies. It knows no network and no clock.
+// Package vectorsets generates a test workload for vector sets, and checks the replies. Its requests add, replace and
+// remove vectors, and query for nearest neighbours. The caller provides the network and the clock.
 //
 //	h := &vectorsets.History{}
 //	r := h.Next(random, now)    // send r.Command
@@ -26,16 +26,17 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// LinksFrom is a value of vector-set-links-from with which the sets get links soon.
+// LinksFrom is a low value for the directive vector-set-links-from, so that even the small test sets build a search
+// graph.
 const LinksFrom = 8
 
-// Keys are those of the sets.
+// Keys lists the keys of the vector sets that the workload uses.
 var Keys = []string{"vectors:{0}", "vectors:{1}"}
 
 const (
-	elements   = 40 // names in each set
+	elements   = 40 // the number of distinct element names in each set
 	dimensions = 6
-	// tolerance is more than a score changes when components are rounded to bytes.
+	// tolerance is the allowed error of a similarity score. It exceeds the error from quantizing components to bytes.
 	tolerance = 0.01
 )
 
@@ -58,7 +59,8 @@ func (v vector) words() []string {
 	return words
 }
 
-// score is 1 for the same direction, and 0 for the opposite one.
+// score returns the cosine similarity of v and w, scaled so that the same direction gives 1 and the opposite direction
+// gives 0.
 func (v vector) score(w vector) float64 {
 	var vw, vv, ww int
 	for i := range v {
@@ -67,25 +69,26 @@ func (v vector) score(w vector) float64 {
 	return (1 + float64(vw)/math.Sqrt(float64(vv*ww))) / 2
 }
 
-// Request is one command.
+// Request is one generated command for the caller to send. The caller reports its outcome with Done or Refused.
 type Request struct {
 	Command []string
 
 	history *History
-	write   *write // nil: it changes no element
-	query   *query // nil: it is none
+	write   *write // nil if the command changes no element
+	query   *query // nil if the command is not a query
 }
 
 // Writes reports whether the request may change something.
 func (r *Request) Writes() bool { return r.query == nil }
 
-// copies are scripts that put a copy in the place of a set: with its links, and without them.
+// copies lists Lua scripts that replace a vector set with a copy of itself. The first keeps the set's search graph,
+// and the second drops it.
 var copies = []string{
 	"if redis.call('COPY', KEYS[1], KEYS[2], 'REPLACE') == 1 then redis.call('RENAME', KEYS[2], KEYS[1]) end",
 	"local d = redis.call('DUMP', KEYS[1]) if d then redis.call('RESTORE', KEYS[1], 0, d, 'REPLACE') end",
 }
 
-// Next returns a request that is sent now.
+// Next generates a random request, and records now as the time at which it is sent.
 func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	set := r.IntN(len(Keys))
 	key, at := Keys[set], place{set, r.IntN(elements)}
@@ -97,7 +100,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	case n < 60:
 		w := &write{place: at, vector: newVector(r), begin: now}
 		command := append([]string{"VADD", key}, w.vector.words()...)
-		links := strconv.Itoa(4 + 12*set) // the lists of the first set are soon full
+		links := strconv.Itoa(4 + 12*set) // a low M makes the first set's neighbour lists fill up quickly
 		return h.writes(w, append(command, at.name(), "M", links, "SETATTR", attributes(len(h.written)))...)
 	}
 	q := &query{set: set, vector: newVector(r), count: []int{1, 5, elements}[r.IntN(3)], begin: now}
@@ -134,19 +137,21 @@ func (h *History) asks(q *query, options ...string) *Request {
 	return &Request{Command: q.command, history: h, query: q}
 }
 
-// IsResult reports whether a reply is for Done. Other errors are those of a node in trouble.
+// IsResult reports whether v is an expected reply that should be passed to Done. It is false for errors that indicate
+// a failing node.
 func (r *Request) IsResult(v respclient.Value) bool {
 	return !v.IsError() || r.Command[0] == "EVAL" && strings.Contains(v.Str, "Script killed")
 }
 
-// Refused says that the request has had no effect, and will have none.
+// Refused records that the request was rejected and will never take effect.
 func (r *Request) Refused() {
 	if r.write != nil {
 		r.write.refused = true
 	}
 }
 
-// Done takes the reply. It returns an error if that is wrong whatever others have done.
+// Done records the reply to the request. It returns an error if the reply is invalid regardless of concurrent
+// requests.
 func (r *Request) Done(v respclient.Value, now time.Duration) error {
 	if r.write != nil {
 		r.write.end = now

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// advice is a step of the status, in terms of the cluster under test.
+// advice is a repair step that "foxtail status" recommends, translated into remedies and the test nodes to apply them
+// to.
 type advice struct {
 	text     string
 	nodes    []int
@@ -17,7 +18,8 @@ type advice struct {
 
 func (a advice) String() string { return a.text }
 
-// remedies are what an operator does for each action. Other actions, such as inspect and wait, change nothing.
+// remedies maps each action that "foxtail status" can recommend to the repairs that the test performs. Actions that
+// change nothing, such as inspect and wait, are not listed.
 var remedies = map[health.Action][]Remedy{
 	health.StartNode:      {Start},
 	health.RestartNode:    {Unblock, Start},

@@ -11,7 +11,8 @@ import (
 type Options struct {
 	// Operator is the node whose status the operator reads. If that node has no advice, another node is asked.
 	Operator int
-	// Patience is how long a contradiction must persist. It must exceed the time that a node needs to notice a change.
+	// Patience is how long the reported health must contradict the results of GET and SET before the audit fails. It
+	// must exceed the time that a node needs to notice a change.
 	Patience time.Duration
 	// ServiceLimit is how long service may take to return after the last step that changed something.
 	ServiceLimit time.Duration
@@ -19,13 +20,13 @@ type Options struct {
 
 // Result shows whether an audit has tested anything.
 type Result struct {
-	Compared bool     // the outcomes under the fault were stable, so the statements were compared with them
+	Compared bool     // GET and SET gave stable results, so the reported health was compared with them
 	Failing  bool     // GET or SET failed at a running node in that comparison
-	Steps    []string // that were carried out
+	Steps    []string // the repairs that were carried out
 }
 
 const (
-	roundsMin  = 3 // in which a contradiction must persist
+	roundsMin  = 3 // the number of consecutive checks that must find a contradiction
 	roundPause = 250 * time.Millisecond
 )
 
@@ -35,14 +36,16 @@ type auditor struct {
 	result Result
 }
 
-// observation is a set of statements with the outcomes around them.
+// observation combines the nodes' health reports with the results of GET and SET at the same time.
 type observation struct {
 	outcomes
 	statements []statement
 	isStable   bool // the outcomes were the same before and after, and agree with the statements
 }
 
-// Run audits a cluster whose faults hold until Repair ends them. The caller repairs the remaining faults afterwards.
+// Run checks that a cluster with injected faults reports its health truthfully, and that the recommended repairs
+// restore service. The faults must persist until c.Repair ends them. The caller repairs any remaining faults
+// afterwards.
 func Run(c Cluster, opt Options) (Result, error) {
 	a := &auditor{Cluster: c, opt: opt}
 	seen, err := a.observe()
@@ -53,7 +56,8 @@ func Run(c Cluster, opt Options) (Result, error) {
 	return a.result, err
 }
 
-// observe compares statements with outcomes until they agree (A1, A2), and then checks A4.
+// observe polls until the nodes' health reports agree with the results of GET and SET (invariants A1 and A2), and then
+// checks for split brain (A4). It fails if a contradiction persists.
 func (a *auditor) observe() (seen observation, err error) {
 	seen.outcomes = try(a)
 	begin := a.Now()
@@ -79,8 +83,9 @@ func (a *auditor) observe() (seen observation, err error) {
 	return seen, nil
 }
 
-// followAdvice carries out the first step of the status, and reads the status again, until service has returned (A3).
-// Only the first step counts, so a step that changes nothing must be followed by service without further help.
+// followAdvice repeatedly performs the first repair that the cluster's status recommends, until service returns
+// (invariant A3). Later recommendations are ignored, so if the first one changes nothing, service must return without
+// help.
 func (a *auditor) followAdvice(seen observation) (err error) {
 	for changedAt := a.Now(); ; {
 		advice := a.chooseAdvice(seen)
@@ -106,10 +111,12 @@ func (a *auditor) followAdvice(seen observation) (err error) {
 	}
 }
 
-// unreachableRemedies are for a cluster in which no node replies, so that status cannot advise anything.
+// unreachableRemedies lists the repairs to try on every node when no node replies, so that there is no status to take
+// advice from.
 var unreachableRemedies = []Remedy{Start, Unblock, FixDisk, FixNetwork}
 
-// chooseAdvice returns the advice of the operator's node, or else of another node.
+// chooseAdvice returns the first repair that the status at the node Options.Operator recommends or, if it recommends
+// none, the status at another node.
 func (a *auditor) chooseAdvice(seen observation) advice {
 	count := len(seen.statements)
 	for i := range count {

@@ -12,20 +12,22 @@ type Cluster interface {
 	Nodes() []Node
 	// Ask sends all requests concurrently, each on a new connection, and sets their results.
 	Ask(timeout time.Duration, requests []*Request)
-	// Repair does what an operator would do to a node. It returns false if the node did not need this remedy.
+	// Repair applies a remedy to a node, as an operator would. It returns false if the node did not need this remedy.
 	Repair(node int, remedy Remedy) (changed bool, err error)
 	Now() time.Duration
 	Sleep(d time.Duration)
 }
 
-// Node is what the test knows about a node.
+// Node describes the true state of one node, as the test harness knows it.
 type Node struct {
 	Name    string
-	Address string // for clients
+	Address string // the node's client address
 	// FormerAddress is the address before the fault, which the other nodes may still report.
 	FormerAddress string
-	Shard         int  // from 1. Database Shard must be placed on this shard, and the audit writes only there
-	Runs          bool // a process exists, even a paused one
+	// Shard is the node's shard number, from 1. The database with the same number must be placed on that shard,
+	// because the audit reaches the shard through it.
+	Shard int
+	Runs  bool // a process exists, even a paused one
 	// Lossy says that a fault affects the auditor's own connections to the node, so a missing reply proves nothing.
 	Lossy bool
 }
@@ -33,13 +35,13 @@ type Node struct {
 // Request is a pipeline of commands for one node, or a request for /readyz.
 type Request struct {
 	Node     int
-	Commands [][]string // nil: /readyz
+	Commands [][]string // the commands to send, or nil to request /readyz
 
-	Reply client.Value // to the last command; for /readyz, an error reply unless the node is ready
-	Err   error        // there was no reply
+	Reply client.Value // the reply to the last command; for /readyz, an error unless the node is ready
+	Err   error        // set if no reply arrived
 }
 
-// NotReady is the Reply for a request to /readyz that the node refuses.
+// NotReady returns the value of Request.Reply that represents a failed /readyz check with the reason why.
 func NotReady(why string) client.Value { return client.Value{Kind: client.ErrorKind, Str: why} }
 
 func (r *Request) succeeded() bool { return r.Err == nil && !r.Reply.IsError() }
@@ -55,7 +57,7 @@ func (r *Request) String() string {
 	return "success"
 }
 
-// Remedy is an act of an operator.
+// Remedy is a repair that the simulated operator can apply to a node, such as starting it or freeing its disk.
 type Remedy string
 
 // The remedies.

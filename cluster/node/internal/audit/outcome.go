@@ -19,7 +19,7 @@ type access struct {
 
 func (a access) isServed() bool { return a.get.succeeded() && a.set.succeeded() }
 
-// outcomes are the accesses to every shard at every node, at about the same time.
+// outcomes holds the results of one round of GET and SET probes, sent to every node for every shard.
 type outcomes struct {
 	nodes []Node
 	all   []access
@@ -57,7 +57,7 @@ func (o outcomes) equal(other outcomes) bool {
 	})
 }
 
-// own returns a node's access to its own shard.
+// own returns the results of GET and SET at a node for that node's own shard.
 func (o outcomes) own(node int) access {
 	return o.all[node*shardCount(o.nodes)+o.nodes[node].Shard-1]
 }

@@ -13,7 +13,8 @@ import (
 // statusTimeout exceeds the time for which RAFT STATUS PROBE waits for other nodes.
 const statusTimeout = 3 * time.Second
 
-// statement is what one node says about itself and the cluster.
+// statement holds one node's claims about its own and the cluster's health: its replies to PING, /readyz and RAFT
+// STATUS PROBE.
 type statement struct {
 	ping, readyz, status *Request
 
@@ -21,7 +22,7 @@ type statement struct {
 	report  health.Report
 }
 
-// interview asks every node for its statement.
+// interview sends PING, /readyz and RAFT STATUS PROBE to every node, and returns each node's replies.
 func interview(c Cluster, nodes []Node) ([]statement, error) {
 	all := make([]statement, len(nodes))
 	var requests []*Request
@@ -47,7 +48,8 @@ func interview(c Cluster, nodes []Node) ([]statement, error) {
 	return all, nil
 }
 
-// contradiction returns the first statement that the outcomes contradict, or nil.
+// contradiction returns an error for the first node whose reported health disagrees with the observed results of GET
+// and SET, or nil if all agree.
 func contradiction(o outcomes, statements []statement) error {
 	for i, s := range statements {
 		if err := checkReadiness(o, i, s); err != nil {
@@ -69,7 +71,8 @@ func contradiction(o outcomes, statements []statement) error {
 	return nil
 }
 
-// checkReadiness checks A1 for one node.
+// checkReadiness checks that a node's PING and /readyz agree with each other, and with the results of GET and SET
+// there (invariant A1).
 func checkReadiness(o outcomes, node int, s statement) error {
 	own, isReady := o.own(node), s.ping.succeeded()
 	othersWrite := slices.ContainsFunc(o.all, func(a access) bool {

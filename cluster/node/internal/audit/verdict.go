@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// indexOf returns the node that a member is, or -1. A node that has not joined yet reports itself without an address.
+// indexOf returns the index in nodes of a member listed by RAFT STATUS, or -1. A member without an address is the
+// asked node itself, which has not joined a cluster yet.
 func indexOf(nodes []Node, asked int, member *health.Node) int {
 	if member.Address == "" {
 		return asked
@@ -19,7 +20,8 @@ func indexOf(nodes []Node, asked int, member *health.Node) int {
 	})
 }
 
-// checkVerdict checks A2 for the status of one node. The verdict must cover every node that has replied to that node.
+// checkVerdict checks that the cluster status from the asked node agrees with the results of GET and SET at every node
+// that it lists as up (invariant A2).
 func checkVerdict(o outcomes, asked int, s statement) error {
 	anyFails, isCovered := false, false
 	for i := range s.members {
@@ -51,7 +53,7 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 	return nil
 }
 
-// checkAccess compares the verdict on one node and shard with GET and SET.
+// checkAccess checks that the status report r correctly says whether GET and SET work for one shard at one member.
 func checkAccess(r *health.Report, member *health.Node, a access) error {
 	isMentioned, readsFail, writesFail := slices.Contains(r.Serving, member.ID), false, false
 	for _, outage := range r.Outages {

@@ -26,9 +26,9 @@ import (
 const (
 	version         = 1
 	requestBytesMax = 64 << 10
-	requestsMax     = 16 // further connections wait
+	requestsMax     = 16 // the maximum number of concurrent requests; further connections wait
 	ioTimeout       = 10 * time.Second
-	acceptPause     = 100 * time.Millisecond // after an error, such as too many open files
+	acceptPause     = 100 * time.Millisecond // the delay after a failed accept, as with too many open files
 )
 
 // The actions of a Request.

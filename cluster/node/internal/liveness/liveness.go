@@ -12,14 +12,15 @@ import (
 	"time"
 )
 
-// Bounds define normal service.
+// Bounds holds the latency limits that define normal service, and the time for which they must hold.
 type Bounds struct {
 	Window time.Duration // for how long service must be normal without a break
 	Mean   time.Duration // the highest mean latency of each client
 	Worst  time.Duration // the highest latency of any request
 }
 
-// Watch looks for a window of normal service. Its methods must not be called concurrently.
+// Watch monitors clients' requests to detect an unbroken period without errors or excessive latency. Its methods must
+// not be called concurrently.
 type Watch struct {
 	Bounds
 	clients []*Client
@@ -37,7 +38,7 @@ type Client struct {
 	total   time.Duration // the sum of the latencies
 }
 
-// Add adds a client, and begins a new window.
+// Add registers a client to monitor, and restarts the period for which service must be normal.
 func (w *Watch) Add(now time.Duration, name string) *Client {
 	c := &Client{watch: w, name: name}
 	w.clients = append(w.clients, c)
@@ -45,7 +46,8 @@ func (w *Watch) Add(now time.Duration, name string) *Client {
 	return c
 }
 
-// Disturb begins a new window, because the service in the present window was not normal.
+// Disturb records an interruption of normal service with a formatted reason, and restarts the period for which service
+// must be normal.
 func (w *Watch) Disturb(now time.Duration, format string, args ...any) {
 	w.since, w.cause = now, fmt.Errorf(format, args...)
 	for _, c := range w.clients {

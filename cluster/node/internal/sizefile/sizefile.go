@@ -15,12 +15,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/internal/ordinal"
 )
 
-// File is a node's copy of the wanted size: a file that contains one number.
+// File tracks the desired number of nodes in the cluster, which it reads from a file that contains one number.
 type File struct {
 	path    string
 	log     *slog.Logger
 	size    atomic.Int64
-	problem string // as last logged
+	problem string // the last logged error, so that it is not logged repeatedly
 }
 
 // Open reads the file for the first time. A bad file is only logged, because a member can run without it.
