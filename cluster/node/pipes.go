@@ -80,7 +80,7 @@ type pipe struct {
 	shard uint32 // the peer's shard; set only if this node opened the pipe
 
 	in                  []byte
-	read                int // the number of bytes at the start of the buffer in that were consumed
+	read                int // the offset of the first unread byte in the input buffer
 	credit              int // bytes read since the last pipeCredit record was sent
 	room                int // bytes that may still be sent before the peer grants more credit
 	wantRead, wantWrite bool

@@ -234,8 +234,8 @@ func (m *machine) LogLevel() int { return m.engine.Level() }
 // LevelEntry implements cluster.Leveled.
 func (m *machine) LevelEntry(level int) []byte { return engine.LevelBatch(level) }
 
-// Disown gives up ownership of the databases that may have moved to other shards, as reported by the callback of.
-// Package cluster calls it when a recovery makes this node the only member of its shard.
+// Disown gives up ownership of the databases that, according to the callback, may have moved to other shards. Package
+// cluster calls it when a recovery makes this node the only member of its shard.
 func (m *machine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
 	m.between(func() { m.engine.Disown(cut, of) })
 }

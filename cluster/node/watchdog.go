@@ -55,7 +55,8 @@ const (
 	markedEntries = 256
 )
 
-// startWatchdog starts a watchdog for the log in dir, which is empty if the log is in memory. The caller calls stop.
+// startWatchdog starts the goroutine that reports log entries that hang. dir is the data directory, or "" for an
+// in-memory node. The caller must call stop on the result.
 func startWatchdog(log *slog.Logger, dir string, marker entryMarker) *watchdog {
 	w := &watchdog{
 		log: log, dir: dir, marker: marker, suspect: marker.read(),

@@ -64,8 +64,8 @@ func openBase(ctx context.Context, node Node) (b base, err error) {
 // must start from a new snapshot.
 func lacksBase(err error) bool { return isCompacted(err) || errors.Is(err, errOldNode) }
 
-// firstTimedEntry returns the node's first log entry past the given position that has a timestamp, or nil if there is
-// none. The argument of is the cluster's ID.
+// firstTimedEntry reads the node's log from the given position, and returns the first entry that has a timestamp, or
+// nil if there is none. The string argument is the cluster's ID.
 func firstTimedEntry(ctx context.Context, node Node, of string, after wal.End) (*pb.Entry, error) {
 	for {
 		piece, err := node.Log(ctx, of, after)
