@@ -96,11 +96,11 @@ func (m *machine) begin(e cluster.Entry) error {
 	if m.beforeEntry != nil && e.Index != indexSlice.Index {
 		m.beforeEntry(&m.entry)
 	}
-	return m.goOn()
+	return m.resumeEntry()
 }
 
-// goOn resumes the coroutine until it has applied the entry, or is suspended.
-func (m *machine) goOn() error {
+// resumeEntry resumes the coroutine until it has applied the entry, or is suspended.
+func (m *machine) resumeEntry() error {
 	m.resume()
 	err := m.err
 	m.err = nil
@@ -175,7 +175,7 @@ func (m *machine) suspend(between bool) {
 	}
 	m.suspended = true
 	_, command := m.engine.Running()
-	m.watch.suspended(command, !m.mayGoOn())
+	m.watch.suspended(command, !m.canResume())
 	m.core.server.Suspend(own, between)
 	if !m.yield(struct{}{}) {
 		panic(unwound{})
@@ -203,13 +203,13 @@ func (m *machine) isSliceOver(between bool) bool {
 // catchUp resumes the suspended entry and then processes the backlog, for at most one time slice. REQUIRES:
 // m.isBehind().
 func (m *machine) catchUp() error {
-	if m.unloaded || !m.mayGoOn() {
+	if m.unloaded || !m.canResume() {
 		return nil
 	}
 	m.beginSlice()
 	defer m.countSlice(m.core.clock.now())
 	if m.running {
-		if err := m.goOn(); err != nil {
+		if err := m.resumeEntry(); err != nil {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ func (f *timedFS) Open(name string) (wal.File, error) { return f.timed(name)(f.F
 
 func (f *timedFS) timed(name string) func(wal.File, error) (wal.File, error) {
 	return func(file wal.File, err error) (wal.File, error) {
-		if err != nil || !isOfLog(name) {
+		if err != nil || !isLogFile(name) {
 			return file, err
 		}
 		f.logFileWatch.note(name)

@@ -35,8 +35,8 @@ type logFileWatch struct {
 
 var namesEpoch = time.Now()
 
-// isOfLog reports whether name is the path of one of the write-ahead log's files.
-func isOfLog(name string) bool { return strings.HasPrefix(filepath.Base(name), "wal-") }
+// isLogFile reports whether name is the path of one of the write-ahead log's files.
+func isLogFile(name string) bool { return strings.HasPrefix(filepath.Base(name), "wal-") }
 
 // note records the identity of the file at the path name, so that a later check can detect its replacement.
 func (n *logFileWatch) note(name string) {
@@ -61,7 +61,7 @@ func (n *logFileWatch) note(name string) {
 // Create implements wal.FS.
 func (f *timedFS) Create(name string) (wal.File, error) {
 	file, err := f.FS.Create(name)
-	if errors.Is(err, fs.ErrNotExist) && !isOfLog(name) && f.FS.MkdirAll(filepath.Dir(name)) == nil {
+	if errors.Is(err, fs.ErrNotExist) && !isLogFile(name) && f.FS.MkdirAll(filepath.Dir(name)) == nil {
 		file, err = f.FS.Create(name)
 	}
 	return f.timed(name)(file, missing(name, err))
@@ -84,7 +84,7 @@ func (f *timedFS) Remove(name string) error {
 	f.logFileWatch.mu.Lock()
 	defer f.logFileWatch.mu.Unlock()
 	delete(f.logFileWatch.files, filepath.Base(name))
-	if err := f.FS.Remove(name); !isOfLog(name) || !errors.Is(err, fs.ErrNotExist) {
+	if err := f.FS.Remove(name); !isLogFile(name) || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -101,7 +101,7 @@ func (f *timedFS) SyncDir(dir string) error {
 // missing converts a "does not exist" error for a log file into wal.ErrNoSpace, so that the log retries the operation
 // as it does on a full disk. Other errors are returned unchanged.
 func missing(name string, err error) error {
-	if isOfLog(name) && errors.Is(err, fs.ErrNotExist) {
+	if isLogFile(name) && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", wal.ErrNoSpace, err)
 	}
 	return err

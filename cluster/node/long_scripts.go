@@ -81,9 +81,9 @@ func (v *verdicts) note(data []byte) { v.known.Note(data) }
 // forget drops the keep-or-kill decisions about scripts in entries up to the applied index.
 func (v *verdicts) forget(applied uint64) { v.known.Forget(applied) }
 
-// mayGoOn reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
+// canResume reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
 // whether a long script is kept or killed.
-func (v *verdicts) mayGoOn() bool { return !v.waits || v.known.Of(v.asked.work) != engine.Undecided }
+func (v *verdicts) canResume() bool { return !v.waits || v.known.Of(v.asked.work) != engine.Undecided }
 
 // decide is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script s.
 // Without a decision, it returns Undecided so that the script continues. If the script has ended or uses too much

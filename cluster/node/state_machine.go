@@ -173,7 +173,7 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 // indexes. It reports whether the event loop should run again at once.
 func (m *machine) maintain() (more bool) {
 	if m.isBehind() {
-		return !m.unloaded && m.mayGoOn()
+		return !m.unloaded && m.canResume()
 	}
 	if m.resume == nil {
 		m.hookEngine() // so that an index build leaves large documents to the coroutine

@@ -123,7 +123,7 @@ func (w *watchdog) begin(e *cluster.Entry) {
 	if e.Index == w.suspect {
 		w.log.Warn("the previous process ended while it was applying a log entry, which is now applied again",
 			"index", e.Index, "commands", entrynames.In(e.Data),
-			"next", "if the node runs out of memory or hangs in this entry again, "+w.wayOut(e.Index))
+			"next", "if the node runs out of memory or hangs in this entry again, "+w.lastResort(e.Index))
 	}
 }
 
@@ -160,7 +160,7 @@ func (w *watchdog) panicked(command string) {
 	defer w.mu.Unlock()
 	w.command = command
 	w.marker.set(w.index)
-	next := "please report this bug. If the node panics in this entry again after a restart, " + w.wayOut(w.index)
+	next := "please report this bug. If the node panics in this entry again after a restart, " + w.lastResort(w.index)
 	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
 }
 
@@ -185,9 +185,9 @@ type commandsOf []byte
 // LogValue implements slog.LogValuer.
 func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(entrynames.In(data)) }
 
-// wayOut returns last-resort instructions for the operator on getting past the entry at index, if that entry hangs or
-// crashes the node.
-func (w *watchdog) wayOut(index uint64) string {
+// lastResort returns instructions for the operator on getting past the entry at index, if that entry keeps hanging or
+// crashing the node.
+func (w *watchdog) lastResort(index uint64) string {
 	if w.dir == "" {
 		return "stop all nodes of this shard and start them again, which loses the data, as it is in memory only"
 	}
@@ -247,7 +247,7 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 			append(attrs, "next", "check with foxtail status that this shard has a leader and a quorum")...)
 	case attrs != nil:
 		w.log.Warn("a log entry is still being applied, and all later commands wait for it", append(attrs, "next",
-			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+w.wayOut(seen.index))...)
+			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+w.lastResort(seen.index))...)
 	case !isRunning && before.reported > 0:
 		w.log.Info("the long log entry has ended", "index", before.index, "after", age.Round(time.Second))
 	}

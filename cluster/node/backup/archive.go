@@ -307,7 +307,7 @@ func (a *Archive) renew(ctx context.Context) error {
 		return nil
 	}
 	a.thinAt = time.Now().Add(thinPause)
-	_, err := thinOut(ctx, a.to, a.newest.cluster, time.Now().Add(-a.keep))
+	_, err := prune(ctx, a.to, a.newest.cluster, time.Now().Add(-a.keep))
 	return err
 }
 

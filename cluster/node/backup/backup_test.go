@@ -120,7 +120,7 @@ func TestBackupOfShards(t *testing.T) {
 			}
 		}
 	}
-	if _, err := thinOut(t.Context(), to, first.n.ClusterID, time.Now()); err != nil {
+	if _, err := prune(t.Context(), to, first.n.ClusterID, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	for shard, want := range map[int]string{1: "a0 a1 a2", 12: "b0 b1 b2"} {
@@ -266,7 +266,7 @@ func TestThinOut(t *testing.T) {
 		return len(stored)
 	}
 	before := count()
-	if n, err := thinOut(t.Context(), to, d.n.ClusterID, time.UnixMilli(times[3]+10)); n == 0 || err != nil ||
+	if n, err := prune(t.Context(), to, d.n.ClusterID, time.UnixMilli(times[3]+10)); n == 0 || err != nil ||
 		count() != before-n {
 		t.Errorf("%d removed, %v", n, err)
 	}
@@ -276,7 +276,7 @@ func TestThinOut(t *testing.T) {
 			t.Errorf("as of the write %d: %q, %v", i, got, err)
 		}
 	}
-	if n, err := thinOut(t.Context(), to, d.n.ClusterID, time.Now()); count() != 1 || err != nil {
+	if n, err := prune(t.Context(), to, d.n.ClusterID, time.Now()); count() != 1 || err != nil {
 		t.Errorf("all is old: %d removed, %d left, %v, want the last snapshot", n, count(), err)
 	}
 	for text, want := range map[string]time.Duration{"7d": 168 * time.Hour, "2w": 336 * time.Hour, "90m": 90 * time.Minute, "": 0, "7": 0, "-3d": 0, "0h": 0} {

@@ -121,7 +121,7 @@ func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error 
 // clusters use the store.
 func tidy(ctx context.Context, to Store, own *history, keep time.Duration) error {
 	if keep != 0 {
-		removed, err := thinOut(ctx, to, own.cluster, time.Now().Add(-keep))
+		removed, err := prune(ctx, to, own.cluster, time.Now().Add(-keep))
 		if removed > 0 {
 			fmt.Printf("removed %d old files\n", removed)
 		}

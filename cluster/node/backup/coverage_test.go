@@ -46,7 +46,7 @@ func TestIdleTimeBeforeAGapStaysCovered(t *testing.T) {
 	backUpAt(t, d, to, last+500)
 	expectKeys(t, to, atTime(written+500), "a")
 	expectRefusal(t, to, atTime(written+501), "lacks the entries")
-	if _, err := thinOut(t.Context(), to, d.n.ClusterID, time.UnixMilli(last)); err != nil {
+	if _, err := prune(t.Context(), to, d.n.ClusterID, time.UnixMilli(last)); err != nil {
 		t.Fatal(err)
 	}
 	if stored, err := to.List(t.Context()); len(stored) != 2 || err != nil {

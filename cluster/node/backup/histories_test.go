@@ -107,9 +107,9 @@ func (w *world) archiveOnce() {
 	w.backedUp = append(w.backedUp, [2]int64{w.nodeFrom, w.latest().fromMs})
 }
 
-func (w *world) thinOut() {
+func (w *world) prune() {
 	since := w.randomTime()
-	_, err := thinOut(w.t.Context(), w.store, w.node.n.ClusterID, time.UnixMilli(since))
+	_, err := prune(w.t.Context(), w.store, w.node.n.ClusterID, time.UnixMilli(since))
 	if err != nil && !errors.Is(err, errNoBackup) {
 		w.t.Fatal(err)
 	}
@@ -222,7 +222,7 @@ func TestRandomHistories(t *testing.T) {
 			idle := func() { w.node.now.UnixMs += w.rand.Int64N(5000) }
 			steps := slices.Concat(
 				slices.Repeat([]func(){w.write, w.request}, 8), slices.Repeat([]func(){idle, w.backUp, w.compact}, 2),
-				[]func(){w.archiveOnce, w.thinOut, w.replaceCluster})
+				[]func(){w.archiveOnce, w.prune, w.replaceCluster})
 			for range 100 {
 				steps[w.rand.IntN(len(steps))]()
 			}

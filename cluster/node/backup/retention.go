@@ -17,10 +17,10 @@ func parseKeep(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// thinOut enforces the retention period that begins at the time since. It deletes the files of the cluster with the ID
+// prune enforces the retention period that begins at the time since. It deletes the files of the cluster with the ID
 // own that no restore within that period needs, and the files of that cluster's expired predecessors. The latest state
 // and unrelated clusters are always kept.
-func thinOut(ctx context.Context, from Store, own string, since time.Time) (removed int, err error) {
+func prune(ctx context.Context, from Store, own string, since time.Time) (removed int, err error) {
 	list, err := listClusters(ctx, from, "")
 	if err != nil {
 		return 0, err

@@ -36,7 +36,7 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 		if err == nil || s3Code(err) != "" {
 			s.known.Store(true)
 		}
-		if err == nil || ctx.Err() != nil || !isPassing(err) {
+		if err == nil || ctx.Err() != nil || !isTransient(err) {
 			return err
 		}
 		if failedAt.IsZero() {
@@ -109,20 +109,20 @@ func s3Code(err error) string {
 	return reply.Code
 }
 
-// passingCodes lists the S3 error codes that are transient regardless of the HTTP status. The status alone is not
+// transientCodes lists the S3 error codes that are transient regardless of the HTTP status. The status alone is not
 // enough, because completing a multipart upload can fail with status 200.
-var passingCodes = []string{
+var transientCodes = []string{
 	"SlowDown", "SlowDownRead", "SlowDownWrite", "Throttling", "ThrottlingException", "RequestLimitExceeded",
 	"RequestThrottled", "InternalError", "ServiceUnavailable", "RequestTimeout", "OperationAborted", "IncompleteBody",
 	"BadDigest",
 }
 
-// isPassing reports whether a request that has failed may succeed if it is made again.
-func isPassing(err error) bool {
+// isTransient reports whether a request that has failed may succeed if it is made again.
+func isTransient(err error) bool {
 	if reply, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		status := reply.StatusCode
 		return status >= 500 && status != http.StatusNotImplemented || status == http.StatusRequestTimeout ||
-			status == http.StatusTooManyRequests || slices.Contains(passingCodes, reply.Code)
+			status == http.StatusTooManyRequests || slices.Contains(transientCodes, reply.Code)
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || errors.Is(err, http.ErrSchemeMismatch) {
 		return false
