@@ -2,7 +2,8 @@ package cluster
 
 import "time"
 
-// ArchiveProgress says since when the archive of a shard may lack writes. The zero value means unknown.
+// ArchiveProgress records the time up to which a shard's log archive is known to be current. Later writes may be
+// missing from the archive. The zero value means that the time is unknown.
 type ArchiveProgress struct {
 	UnixMs int64 `json:"ms"`
 	// Complete says that the archive had all committed writes at that time. Otherwise the archive has never been
@@ -24,15 +25,16 @@ func (p ArchiveProgress) supersedes(other ArchiveProgress) bool {
 }
 
 const (
-	// archiveLagSaved is the lag from which the progress is saved on disk. A healthy archive thus causes no writes.
+	// archiveLagSaved is the minimum archive lag at which the node saves the archive's progress on disk. A healthy
+	// archive stays below this lag, and thus causes no disk writes.
 	archiveLagSaved = 5 * time.Second
-	// archiveClockSkew is how far in the future a time may be. A later time comes from a wrong clock, and would hide
-	// the lag.
+	// archiveClockSkew is how far in the future a reported archive or backup time may be. A later time is ignored,
+	// because it comes from a wrong clock and would hide the lag.
 	archiveClockSkew = 5 * time.Second
 )
 
-// ArchiveTracker keeps the progress of a shard's archive across elections and restarts, because a new leader cannot
-// read the progress from an archive that is unreachable. The nodes of a shard exchange it with every ping (news).
+// ArchiveTracker remembers how current a shard's log archive is, across elections and restarts, because a new leader
+// cannot read that from an unreachable archive. The nodes of a shard exchange this progress with every ping.
 type ArchiveTracker struct {
 	progress ArchiveProgress
 
@@ -46,7 +48,7 @@ type ArchiveTracker struct {
 // ArchiveTracker returns the node's tracker, which is idle until the first Update.
 func (n *Node) ArchiveTracker() *ArchiveTracker { return &n.readiness.archive }
 
-// Completed records that the archive had all writes that were committed at a time.
+// Completed records that the archive contains all writes that were committed up to the time unixMs.
 func (t *ArchiveTracker) Completed(unixMs int64) {
 	t.progress = ArchiveProgress{UnixMs: unixMs, Complete: true}
 }
@@ -85,9 +87,10 @@ func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
 	}
 }
 
-// BackedUp records that a backup of all shards, which began at a time, is complete. The time is not in the log, because
-// a backup needs no permission to write, and must also work while the cluster refuses writes. Instead, all nodes
-// exchange the latest time with their pings, and keep it on disk. A time in the future comes from a wrong clock.
+// BackedUp records the start time, unixMs, of a completed backup of all shards. The time is not stored in the Raft
+// log, because a backup needs no permission to write, and must also work while the cluster refuses writes. Instead,
+// all nodes exchange the latest backup time with their pings, and keep it on disk. A time in the future comes from a
+// wrong clock, and is ignored.
 func (t *ArchiveTracker) BackedUp(unixMs, nowMs int64) {
 	limit := nowMs + archiveClockSkew.Milliseconds()
 	if unixMs != 0 && unixMs <= limit && (unixMs > t.id.BackupMs || t.id.BackupMs > limit) && t.id.Number != 0 {

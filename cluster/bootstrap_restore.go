@@ -13,7 +13,7 @@ func (f *bootstrapper) awaitsRestore() bool { return f.cfg.HasBackup != nil && !
 
 // markRestored notes that the data of a new cluster is from a backup, and may lack later entries of its source.
 func (id *identity) markRestored(groups uint32) {
-	id.Started = "restored" // by this word, the first start knows that its requirepass applies
+	id.Started = "restored" // this value tells the first start to apply its requirepass setting
 	for group := uint32(1); group <= groups; group++ {
 		id.noteGap(group, bootstrapTerm)
 	}

@@ -10,20 +10,23 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// bootstrapVote asks a node without data to agree that another begins their cluster. A node agrees
-// to one founder at a time. It is free again if that one gives up, or is gone.
+// bootstrapVote is a request from the founder, which is the node that wants to bootstrap a cluster, for the consent of
+// another empty node. A node agrees to one founder at a time. The agreement ends if the founder gives up or no longer
+// exists.
 type bootstrapVote struct {
-	Founder string            `json:"founder"` // node id
-	At      string            `json:"at"`      // its address for clients
+	Founder string            `json:"founder"` // the founder's node ID
+	At      string            `json:"at"`      // the founder's client address
 	Round   uint64            `json:"round"`   // counts the founder's attempts
 	Present map[string]string `json:"present,omitempty"`
 	GivenUp bool              `json:"given_up,omitempty"`
 }
 
-// Present, of a founder that has a reply from every address it knows, has the node id at
-// each. If another node is at a former founder's address now, then that founder is gone.
+// bootstrapVote.Present maps each address to the ID of the node there. It is set only if the founder has a reply from
+// every address that it knows. If a different node is now at a former founder's address, that founder no longer
+// exists.
 
-// agree replies to a ballot.
+// agree handles a node's request for consent to bootstrap the cluster, or the withdrawal of such a request. It returns
+// nil if this node agrees and has stored its decision.
 func (f *bootstrapper) agree(b bootstrapVote) error {
 	now := f.id.Agreed
 	switch {
@@ -47,6 +50,8 @@ func (f *bootstrapper) agree(b bootstrapVote) error {
 	}
 	b.Present = nil
 	f.id.Agreed = b
+	// The agreement must be durable before the reply. Otherwise this node could agree to a second founder after a
+	// restart, and two clusters could form.
 	err := f.store.saveIdentity()
 	if err != nil {
 		f.id.Agreed = now
@@ -60,12 +65,12 @@ func (f *bootstrapper) agree(b bootstrapVote) error {
 // bootstrapAttempt says whom this node must ask before it begins a cluster.
 type bootstrapAttempt struct {
 	others  []probeResult
-	need    int // of them must agree
+	need    int // how many of the others must agree
 	present map[string]string
 }
 
-// tryToFound begins a cluster if this node may, as doc.go says. All addresses were asked,
-// and no node there is a member.
+// tryToFound asks the other nodes for consent and bootstraps a cluster, if the rules in doc.go allow this node to do
+// so. The caller has probed all known addresses and found no cluster member.
 func (s *discovery) tryToFound() {
 	f, err := s.mayFound()
 	if err == nil && s.bootstrapper.awaitsRestore() {
@@ -122,7 +127,7 @@ func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 	lost, first, missing := []string{}, "", []string{}
 	ids := map[string]bool{s.id.NodeID: true}
 	f.present = map[string]string{}
-	total := 0 // addresses in Join of other nodes
+	total := 0 // counts the addresses of other nodes in Config.Join
 	if len(s.store.savedMembers) > 0 {
 		lost = append(lost, s.id.NodeID)
 	}
@@ -187,8 +192,8 @@ func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 	return f, nil
 }
 
-// mayRestartEmpty says whether this node begins a cluster after all members have lost their
-// data, which those in memory do if none of them is left.
+// mayRestartEmpty decides whether this node may bootstrap an empty cluster after all members have lost their data, as
+// happens when all in-memory members stop at once. The error says why the node must not.
 func (s *discovery) mayRestartEmpty(f bootstrapAttempt, lost, missing []string) (bootstrapAttempt, error) {
 	f.need = len(f.others)
 	founder := slices.Min(lost)

@@ -5,14 +5,16 @@ import (
 	"time"
 )
 
-// demand is a request for slower writes, by work that holds more memory than its allowance (backpressure.go).
+// demand is a request to throttle client writes. It comes from background work, such as a snapshot or a follower's
+// catch-up, that retains more memory than it is allowed (backpressure.go).
 type demand struct {
-	member uint64 // for which the work is done, and whose budget pays
+	member uint64 // the member for which the work is done; its throttling budget is charged
 	cause  brakeCause
 	isFast bool // the work runs at the speed of a healthy machine (progressWatch)
 }
 
-// brakeCause is the kind of work for which writes are slowed. The numbers are part of fBrake.
+// brakeCause is the kind of background work for which client writes are throttled. The numeric values are sent to
+// peers in fBrake messages.
 type brakeCause byte
 
 const (
@@ -29,21 +31,27 @@ func (c brakeCause) String() string {
 	return [brakeCauses]string{"none", "snapshot", "catch-up", "backup", "export"}[c]
 }
 
-// grant says how much a demand may slow the writers. The numbers are part of fBrake.
+// grant is the degree to which a background task may throttle client writes. The numeric values are sent to peers in
+// fBrake messages.
 type grant byte
 
 const (
-	// refused work does not slow writes. It falls behind or fails when it has used its memory budget.
+	// refused means that the task may not throttle writes. The task falls behind or fails when it has used its memory
+	// budget.
 	refused grant = iota
-	// shared work holds writes for brakeHold in each brakePeriod, so the writers keep more than half of their rate. It
-	// still falls behind or fails if that is not enough.
+	// shared means that the task pauses writes for brakeHold in each brakePeriod, so the writers keep more than half
+	// of their rate. The task still falls behind or fails if that is not enough.
 	shared
-	// paced work holds writes whenever it is above its allowance, and pays twice as much as shared work, so the writers
-	// keep half of their rate on average over the member's minute. Without this grant, a node near maxmemory could
-	// neither make a backup nor fill a new member under load, however fast the network is: its budget has room for
-	// overwriting only a twentieth of the data while all data is copied.
+	// paced means that the task pauses writes whenever it retains more memory than it is allowed. This uses up the
+	// member's throttling budget (brakeTimePerHour) twice as fast as shared does, so the writers keep half of their
+	// rate on average over the budgeted minute.
+	//
+	// Without this grant, a node near maxmemory could neither make a backup nor fill a new member under load, however
+	// fast the network is: its memory budget has room for overwriting only a twentieth of the data while all data is
+	// copied.
 	paced
-	// needed work is paced without a time limit, because the quorum cannot continue without that work.
+	// needed means that the task pauses writes whenever it retains too much memory, without a time limit, because the
+	// quorum cannot continue without the task.
 	needed
 )
 
@@ -51,12 +59,12 @@ const (
 	brakePeriod = 100 * time.Millisecond
 	brakeHold   = 40 * time.Millisecond
 
-	// brakeTimePerHour is each member's budget. It is a little below the documented minute, which also includes
-	// the time until a fault begins to slow writes.
+	// brakeTimePerHour is how long per hour writes may be throttled for the sake of one member. It is a little below
+	// the documented minute, which also includes the time until a fault begins to slow writes.
 	brakeTimePerHour = 50 * time.Second
 )
 
-// price returns by how much one brakePeriod with this grant reduces a member's budget.
+// price returns the time that is charged to a member's hourly throttling budget for one brakePeriod under this grant.
 func (gr grant) price() time.Duration {
 	switch gr {
 	case shared:
@@ -67,7 +75,8 @@ func (gr grant) price() time.Duration {
 	return 0
 }
 
-// grantFor decides how much a demand may slow the writers. This is the only place that does so.
+// grantFor decides how much a background task's request d may throttle client writes. This is the only place that
+// makes this decision.
 func (b *backpressure) grantFor(d demand) grant {
 	switch {
 	case d.cause == forSnapshot && b.quorumNeeds(d.member):
@@ -81,7 +90,8 @@ func (b *backpressure) grantFor(d demand) grant {
 	return shared
 }
 
-// quorumNeeds reports whether a member is the leader, or a voter without which too few working voters are left.
+// quorumNeeds reports whether the group cannot commit without a member: the member is the leader, or the other
+// available voters are not a majority.
 func (b *backpressure) quorumNeeds(member uint64) bool {
 	g := b.g
 	works := func(v uint64) bool {
@@ -90,15 +100,15 @@ func (b *backpressure) quorumNeeds(member uint64) bool {
 	return member == g.lead || slices.Contains(g.conf.GetVoters(), member) && !g.hasQuorumOf(works)
 }
 
-// accountOf returns the name of a member's account. The member's number is unsuitable, because an in-memory node would
-// get a new budget with each restart.
+// accountOf returns the key under which a member's write-throttling time is recorded, which is the member's address.
+// The Raft ID is unsuitable, because an in-memory node gets a new ID, and would get a new budget, with each restart.
 func (b *backpressure) accountOf(member uint64) string { return b.g.n.memberLog.address(member) }
 
-// brakeAccounts records, oldest first, for how long each member has slowed writes in the last hour. The leader
-// announces each charge, so that the next leader continues with the same accounts.
+// brakeAccounts records, oldest first, how long writes were throttled for each member in the last hour. The leader
+// sends each addition to its peers, so that the next leader enforces the same hourly budgets.
 type brakeAccounts []brakeCharge
 
-// brakeCharge is the sum of the charges to an account in one minute.
+// brakeCharge is the total write-throttling time that was charged to one member in one minute.
 type brakeCharge struct {
 	account   string
 	minuteEnd time.Duration

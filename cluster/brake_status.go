@@ -2,15 +2,16 @@ package cluster
 
 import "time"
 
-// brakeRecord sums up the time for which the leader has held writes.
+// brakeRecord accumulates, by cause, the time for which the leader has paused client writes.
 type brakeRecord struct {
-	last   demand        // for which writes have last waited
-	lastAt time.Duration // the last time at which they were known to wait
+	last   demand        // the throttling request that paused writes most recently
+	lastAt time.Duration // the last time at which writes were known to be paused
 	isHeld bool
 	totals [brakeCauses]time.Duration
 }
 
-// note records the demand for which writes wait from now on. The zero demand says that writes run.
+// note records that writes are paused from now on because of the throttling request heldFor. A zero heldFor means that
+// writes are not paused.
 func (r *brakeRecord) note(heldFor demand, now time.Duration) {
 	if r.isHeld {
 		r.totals[r.last.cause] += now - r.lastAt
@@ -21,7 +22,7 @@ func (r *brakeRecord) note(heldFor demand, now time.Duration) {
 	}
 }
 
-// describe fills in the fields of a status that concern the brake.
+// describe fills in the fields of s that report write throttling.
 func (r *brakeRecord) describe(s *GroupStatus, now time.Duration) {
 	s.BrakeCause, s.BrakeTimes = forNothing.String(), map[string]time.Duration{}
 	if now-r.lastAt <= time.Second { // the brake is applied and released many times per second

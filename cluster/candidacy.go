@@ -8,8 +8,9 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// candidacy is what a node tells its peers for the choice of a preferred leader (preference.go). It travels as JSON
-// at the end of the node's disk report (fDisk), where older versions ignore it. A zero candidacy is not sent.
+// candidacy is the information that a node sends to its peers so that they can choose the preferred leader
+// (preference.go). It is encoded as JSON at the end of the node's disk status message (fDisk), where older versions
+// ignore it. A zero candidacy is not sent.
 type candidacy struct {
 	Priority int      `json:"priority,omitempty"`
 	Fit      []uint32 `json:"fit,omitempty"`     // the groups that the node could lead now
@@ -17,14 +18,14 @@ type candidacy struct {
 	Choice   choice   `json:"choice,omitzero"`   // the last transfer that an operator requested at the node
 }
 
-// choice names the term of a leader that an operator has chosen.
+// choice records that an operator has chosen a group's leader by a manual transfer. The term identifies the leader.
 type choice struct {
 	Group uint32 `json:"group"`
 	Term  uint64 `json:"term"`
 	Tick  uint64 `json:"tick"` // distinguishes two choices of the same leader
 }
 
-// appendCandidacy appends this node's candidacy to a disk report.
+// appendCandidacy appends this node's leader priority and its ability to lead, as JSON, to the disk status message b.
 func (ls *leadership) appendCandidacy(b []byte) []byte {
 	own := candidacy{Priority: ls.cfg.Priority(), Choice: ls.choice}
 	if own.Priority == 0 && own.Choice == (choice{}) {
@@ -47,7 +48,8 @@ func (ls *leadership) appendCandidacy(b []byte) []byte {
 	return append(b, text...)
 }
 
-// receivedCandidacy takes the end of a peer's disk report, which is empty for a zero candidacy.
+// receivedCandidacy decodes and records a peer's leader priority and its ability to lead. text is the JSON at the end
+// of the peer's disk status message, and is empty if the peer has nothing to report.
 func (ls *leadership) receivedCandidacy(p *peer, text []byte) error {
 	var said candidacy
 	if len(text) > 0 {
@@ -106,12 +108,13 @@ func (ls *leadership) isHealthy(g *group, number uint64) bool {
 // lagTracker measures in ticks how far a log position trails the commit index. It does not count entries, because the
 // same count means a different delay at each write rate.
 type lagTracker struct {
-	goal  uint64 // the commit index at the tick since
+	goal  uint64 // the commit index to reach, sampled at the tick in the field since
 	since uint64
 	took  uint64 // ticks until the previous goal was reached
 }
 
-// measure returns how long the present goal has been pursued. A goal that was reached is replaced by commit.
+// measure returns the number of ticks since the tracker sampled the commit index that it is waiting for. If isReached
+// is true, the tracker starts to wait for commit instead, and returns 0.
 func (p *lagTracker) measure(isReached bool, commit, now uint64) (lag uint64) {
 	if isReached {
 		p.goal, p.since, p.took = commit, now, now-p.since

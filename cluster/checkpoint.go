@@ -7,10 +7,11 @@ import (
 )
 
 // An entry is open while the state machine has begun the entry and has not finished it. The entry may stay open until
-// a verdict is committed, and that commit may need a follower that needs a snapshot. The state in the middle of an
-// entry cannot be written, so the group freezes the state before the entry. This checkpoint, with its position in the
-// log, is the source of every snapshot while the state machine is behind. The receiver applies the open entry from its
-// beginning. The snapshot is therefore an ordinary one, whatever the entry contains.
+// a verdict is committed, which is a later entry that decides its outcome. That commit may need a follower that needs
+// a snapshot. The state in the middle of an entry cannot be written, so the group freezes the state before the entry.
+// This checkpoint, with its position in the log, is the source of every snapshot while the state machine is behind.
+// The receiver applies the open entry from its beginning. The snapshot is therefore an ordinary one, whatever the
+// entry contains.
 //
 // A checkpoint makes writes copy the values that they change, so it is taken only in these cases:
 //
@@ -22,58 +23,65 @@ import (
 //     admitted, gets a snapshot while the script runs. No quorum depends on this precaution, which is skipped beyond
 //     precautionBytes.
 
-// checkpointMachine is a state machine that can be behind (Config.Behind), and still provides snapshots.
+// checkpointMachine is a state machine that can provide snapshots even while it has not finished executing the entries
+// that it was given (Config.Behind). It does so by freezing its state between two entries.
 type checkpointMachine interface {
 	// BeforeEntry makes the state machine call f on the loop before it begins an entry, when all earlier entries have
 	// ended. Only f calls the other two methods.
 	BeforeEntry(f func(*Entry))
-	// Forecast reports whether an entry can stay open until a later entry is committed, and whether that is likely.
+	// Forecast reports whether the execution of an entry may have to wait until a later entry is committed, and
+	// whether such a wait is likely.
 	Forecast(data []byte) (mayWait, isLikely bool)
 	// Checkpoint freezes the state.
 	Checkpoint() Measured
 }
 
 const (
-	// precautionBytes is how many bytes of entries are inspected per tick while no member lags, and a checkpoint counts
-	// as checkpointBytes. So the cost of the precaution does not grow with the load.
+	// precautionBytes limits the bytes of entries that are inspected for long-running scripts per tick while no member
+	// lags. Each checkpoint that is taken counts as checkpointBytes against this limit. So the cost of precautionary
+	// checkpoints does not grow with the load.
 	precautionBytes = 16 << 10
 	checkpointBytes = 4 << 10
 
-	// checkpointShare is the part of MemoryBudget.Reserve that a checkpoint may retain and still serve the next entry.
+	// checkpointShare limits the reuse of a checkpoint: it is kept for the next entry only while it retains at most
+	// 1/checkpointShare of MemoryBudget.Reserve.
 	checkpointShare = 8
 )
 
-// predecessor is the part of the position before an entry that the log does not tell.
+// predecessor holds a group's membership, time and incomplete large batches as they were just before an entry. A
+// snapshot at that position needs these values, and cannot look them up in the log.
 type predecessor struct {
 	conf       *pb.ConfState
 	unixMs     int64
 	unfinished *[]partialBatch // nil: no batch is unfinished
 }
 
-// checkpoints takes and releases the checkpoints of a group.
+// checkpoints manages a group's frozen copy of the state before a long-running entry, so that snapshots can be taken
+// while that entry executes.
 type checkpoints struct {
 	g       *group
 	machine checkpointMachine // nil: snapshots wait until the state machine is not behind
 
-	kept      *checkpoint // nil: there is none
+	kept      *checkpoint // the current checkpoint, or nil
 	begun     uint64      // the entry that the state machine began last
 	wanted    uint64      // a snapshot waits for a checkpoint that includes this entry; 0: none waits
-	inspected int         // bytes in this tick, for precautionBytes
+	inspected int         // the bytes counted against precautionBytes in this tick
 
-	// A member lags if an entry is beyond lagIndex, or if catchUp.appliedBytes is beyond lagBytes.
+	// Some member may need a snapshot once the log index exceeds lagIndex, or catchUp.appliedBytes exceeds lagBytes.
 	lagIndex uint64
 	lagBytes int64
 	reported uint64 // the last entry that this node has reported to its peers
 }
 
-// checkpoint is a frozen state that the group and any number of views share. Each of them releases it once.
+// checkpoint is a copy-on-write image of the state machine between two entries. It is reference-counted: the group and
+// each snapshot reader release it once.
 type checkpoint struct {
 	Measured
 	owner     *checkpoints
 	at        position
 	applyTime time.Duration // timedMachine.ApplyTime at that position
 	users     int
-	until     uint64 // the tick from which only an open entry keeps the checkpoint
+	until     uint64 // from this tick on, the checkpoint is kept only while an entry is still executing
 }
 
 // Release implements Snapshot.
@@ -83,7 +91,8 @@ func (k *checkpoint) Release() {
 	}
 }
 
-// Retained implements Measured. A view costs nothing while the group keeps the same state anyway.
+// Retained implements Measured. It returns 0 while the group itself keeps the checkpoint, because a snapshot reader
+// then retains no additional memory.
 func (k *checkpoint) Retained() int64 {
 	if k.owner.kept == k {
 		return 0
@@ -98,8 +107,9 @@ func (c *checkpoints) connect(g *group) {
 	}
 }
 
-// beforeEntry decides whether the entry needs a checkpoint. While a member lags, one checkpoint serves many entries,
-// so that a large value is not copied for each of them.
+// beforeEntry is called before the state machine executes e. It freezes the state as a checkpoint if a snapshot may be
+// needed while e is executing. While a member lags, one checkpoint is kept for many entries, so that a large value is
+// not copied for each of them.
 func (c *checkpoints) beforeEntry(e *Entry) {
 	g := c.g
 	c.begun = e.Index
@@ -126,7 +136,8 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 	}
 }
 
-// take replaces the checkpoint by the state before an entry, and keeps that state for at least so many ticks.
+// take replaces the checkpoint with the state just before entry e, and keeps it for at least the given number of
+// ticks.
 func (c *checkpoints) take(e *Entry, ticks int) {
 	c.drop()
 	term, err := c.g.st.Term(e.Index - 1)
@@ -151,8 +162,9 @@ func (c *checkpoints) drop() {
 	}
 }
 
-// request returns the position of the newest state that can be frozen now. If the state machine is behind, and no
-// checkpoint includes the entry least, request returns false, and such a checkpoint is taken as soon as possible.
+// request returns the log position of the newest state that can be snapshotted now. While the state machine is still
+// executing entries, that state is the current checkpoint. If the checkpoint is missing or older than index least,
+// request returns false, and schedules a new checkpoint.
 func (c *checkpoints) request(least uint64) (at position, ok bool) {
 	switch c.wanted = 0; {
 	case !c.g.isBehind():
@@ -164,7 +176,8 @@ func (c *checkpoints) request(least uint64) (at position, ok bool) {
 	return at, false
 }
 
-// newest returns the last entry that a snapshot could include without waiting for the open entry.
+// newest returns the index of the last entry that a snapshot could include without waiting for the entry that the
+// state machine is executing.
 func (c *checkpoints) newest() uint64 {
 	if c.begun == 0 || !c.g.isBehind() {
 		return c.g.applied
@@ -172,7 +185,8 @@ func (c *checkpoints) newest() uint64 {
 	return c.begun - 1
 }
 
-// freeze returns the state at the position that request returns.
+// freeze returns the state to write as a snapshot: the current checkpoint if the state machine is still executing
+// entries, and otherwise a new snapshot of the state machine. The method request returns the matching log position.
 func (c *checkpoints) freeze() (Snapshot, error) {
 	if c.kept == nil || !c.g.isBehind() {
 		return c.g.sm.Snapshot()
@@ -181,8 +195,8 @@ func (c *checkpoints) freeze() (Snapshot, error) {
 	return c.kept, nil
 }
 
-// compactable returns the last entry, up to index, that a snapshot could replace now. The checkpoint ends with the open
-// entry, so that the next compaction can go further.
+// compactable returns the highest log index, at most index, that a snapshot could cover now. It also makes the current
+// checkpoint expire as soon as the executing entry has finished, so that the next compaction can go further.
 func (c *checkpoints) compactable(index uint64) uint64 {
 	switch {
 	case !c.g.isBehind():
@@ -214,9 +228,11 @@ func (c *checkpoints) tick() {
 	}
 }
 
-// measureLag computes lagIndex and lagBytes from the ends of the logs that the members have reported (highwater.go).
-// The limits are those of the tail that every node keeps, not those of this node's log, because a member may release
-// its log for the snapshot of another node (reload.go). An old report only makes a member seem to lag earlier.
+// measureLag computes lagIndex and lagBytes, the thresholds beyond which the slowest member may need a snapshot. It
+// uses the log ends that the members have reported (highwater.go). An outdated report only lowers the thresholds.
+//
+// The thresholds assume the minimum log tail that every node keeps, not the actual length of this node's log, because
+// a member may discard its log to receive a snapshot from another node (reload.go).
 func (c *checkpoints) measureLag() {
 	g, has := c.g, c.g.applied
 	for _, number := range g.members() {

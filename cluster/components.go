@@ -2,7 +2,7 @@ package cluster
 
 import pb "go.etcd.io/raft/v3/raftpb"
 
-// newNode returns a node whose components know each other. It has not touched its disk yet.
+// newNode creates a node and wires its components together. It does not access the disk.
 func newNode(cfg Config) *Node {
 	n := &Node{cfg: cfg}
 	n.meta = newMeta(cfg.Level, &n.Number)

@@ -6,10 +6,13 @@ import (
 	"time"
 )
 
-// A leader with a narrow inbound link still commits quickly, because acknowledgements are small, but the writes that a
-// follower forwards queue up. If each connection has its own queue, only the pings of that follower show the delay, and
-// the delay to the nearest quorum (quorumDelay) stays short. Distance delays the pings of both nodes alike, so a path
-// from one node to another is congested if the first node's pings take much longer than the second node's pings.
+// congestion records the network paths on which messages to a leader have recently queued up.
+//
+// A leader with little inbound bandwidth still commits quickly, because acknowledgements are small, but the writes
+// that a follower forwards queue up. If each connection has its own queue, only the pings of that follower show the
+// delay, and the delay to the nearest quorum (quorumDelay) stays short. Distance delays the pings of both nodes alike,
+// so a path from one node to another is congested if the first node's pings take much longer than the second node's
+// pings.
 //
 // The bottleneck may also be the sender's outbound link, and only a handover can tell. The sender therefore never
 // becomes the successor, and all nodes remember the congested paths, so that the leadership does not return.
@@ -21,7 +24,8 @@ type netPath struct{ from, to uint64 }
 // congestionTimeouts is the number of election timeouts for which a congested path is remembered.
 const congestionTimeouts = 600
 
-// queueingDelay returns the delay of a path if that delay is factor times that of the opposite path, and otherwise 0.
+// queueingDelay returns the ping time that p.from measures to p.to, if it is more than factor times the ping time
+// measured in the opposite direction. Such an asymmetry indicates queueing. Otherwise the result is 0.
 func (ls *leadership) queueingDelay(p netPath, factor time.Duration) time.Duration {
 	if p.from == p.to {
 		return 0
@@ -44,8 +48,9 @@ func (ls *leadership) watchCongestion(g *group, c *contest) {
 	}
 }
 
-// delaysForwarding reports whether the writes of some voter queue up on their way to this leader, and would not reach
-// the given node any sooner. That node may be the leader itself.
+// delaysForwarding reports whether the node with the given number would, as the leader, receive forwarded writes
+// slowly. That is the case if some voter's writes queue up on their way to the current leader, which is this node, and
+// would not reach the given node any sooner. number may be this node's own.
 func (ls *leadership) delaysForwarding(g *group, number uint64) bool {
 	c := ls.contest(g.id)
 	return slices.ContainsFunc(g.conf.GetVoters(), func(sender uint64) bool {

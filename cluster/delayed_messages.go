@@ -10,20 +10,20 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// A write is committed when a majority has it, and a read is confirmed when a
-// majority has replied, so a leader needs only its quickest followers at once.
-// Small messages to the others wait for more: these followers then read, sync and
-// reply once for several turns, which saves up to a third of the time where nodes
-// share a disk or processors. A message that has only a new commit index may
-// wait for any follower: the next append has it, too.
+// These constants limit how a node delays and merges Raft messages that no client is waiting for.
 //
-// No client waits for longer because of it, unless a needed follower has just
-// stopped. For a moment, the leader then needs one whose messages it delays. Messages to a node
-// whose clients write, read or listen (blocked calls, subscriptions, tracking) go
-// at once.
+// A write is committed when a majority has it, and a read is confirmed when a majority has replied, so a leader needs
+// only its fastest followers at once. It delays small messages to the other followers. Those followers then read, sync
+// and reply once for several messages, which saves up to a third of the time if nodes share a disk or processors. A
+// message that carries only a new commit index may be delayed for any follower, because the next append carries the
+// index too.
 //
-// In a chain of single requests, each is complete before the next begins. The delay then starts again with each
-// request, up to delayChainMax, because no client waits for the earlier messages.
+// The delay adds no client latency, except briefly after a needed follower has stopped, when the leader depends on a
+// follower whose messages it delays. Messages are sent at once to a node whose clients write, read or listen (blocked
+// calls, subscriptions, tracking).
+//
+// If each request completes before the next one begins, no client waits for the earlier messages. The delay then
+// restarts with each request, up to a total of delayChainMax.
 //
 // A follower delays its reply to an append that has only a new commit index: the leader learns nothing from that reply.
 //
@@ -31,13 +31,13 @@ import (
 const (
 	delayMax          = 4 * time.Millisecond
 	delayChainMax     = 20 * time.Millisecond
-	delayedBytesMax   = 128 << 10 // of one link
-	delayableBytesMax = 16 << 10  // a larger message is sent at once, as the first of two replies comes sooner
+	delayedBytesMax   = 128 << 10 // the limit on delayed bytes per connection
+	delayableBytesMax = 16 << 10  // larger messages go to all followers at once, so that the faster reply counts
 )
 
 // delayedMessages are the Raft messages held back on a link: for each group, at most one of each type.
 type delayedMessages struct {
-	since    time.Duration // 0: none waits
+	since    time.Duration // when the oldest message was delayed; 0: no message is delayed
 	due      time.Duration
 	bytes    int64
 	messages []groupMessage
@@ -51,9 +51,8 @@ type groupMessage struct {
 	m *pb.Message
 }
 
-// delay keeps m for later, and returns true, if no client waits for what it brings to
-// p. Otherwise it puts the messages that were kept for p on the link, and the caller
-// must send m after them.
+// delay holds back the message m to peer p, and returns true, if no client is waiting for m. Otherwise it queues all
+// messages that were held back for p on the connection and returns false, and the caller must send m after them.
 func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	d := &p.link.delayed
 	size := entriesBytes(m.GetEntries())
@@ -80,10 +79,11 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	return true
 }
 
-// isAwaited reports whether a client may still need the reply to a delayed message, when a new request begins.
+// isAwaited reports whether an earlier client request may still be waiting for the reply to this delayed message. It
+// is called when the message of a new request is about to be delayed.
 func (e groupMessage) isAwaited() bool {
 	if e.m.GetType() == pb.MsgHeartbeat {
-		return e.g.inFlight != 1 // else the only read round is the new one
+		return e.g.inFlight != 1 // a single read round in flight belongs to the new request
 	}
 	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
 }
@@ -104,10 +104,11 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 	return false
 }
 
-// join adds the content of old to m, and reports whether it could.
+// join merges the delayed Raft message old into the newer message m of the same type. It reports whether m now makes
+// old unnecessary.
 func join(old, m *pb.Message) bool {
 	if m.GetType() == pb.MsgHeartbeat {
-		return len(m.GetContext()) > 0 // a reply to it confirms all reads before
+		return len(m.GetContext()) > 0 // the reply to m also confirms all earlier reads
 	}
 	if m.GetType() == pb.MsgAppResp {
 		return !m.GetReject() && m.GetTerm() == old.GetTerm() && m.GetIndex() >= old.GetIndex()
@@ -119,7 +120,7 @@ func join(old, m *pb.Message) bool {
 	return true
 }
 
-// release puts the delayed messages on the link to p.
+// release sends all Raft messages that were being held back for p.
 func (o *outbox) release(p *peer) {
 	if !p.up() || p.link.delayed.since == 0 {
 		return
@@ -133,7 +134,8 @@ func (o *outbox) release(p *peer) {
 	d.messages = d.messages[:0]
 }
 
-// releaseDue releases the messages to p that are due, or notes in releaseAt when they will be.
+// releaseDue sends the delayed messages to p if their delay has expired. Otherwise it makes sure that o.releaseAt, the
+// next wake-up time, is no later than their due time.
 func (o *outbox) releaseDue(p *peer) {
 	switch due := p.link.delayed.due; {
 	case p.link.delayed.since == 0:
@@ -144,13 +146,15 @@ func (o *outbox) releaseDue(p *peer) {
 	}
 }
 
-// clientsWait notes that clients of p wait for entries, or did a moment ago.
+// clientsWait records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are then not
+// delayed for clientsWaitingTicks.
 func (o *outbox) clientsWait(p *peer) {
 	p.clientsWaitingUntil = o.proc.ticks + clientsWaitingTicks
 	o.release(p)
 }
 
-// chooseDelayable chooses, once per tick, the followers that no majority needs.
+// chooseDelayable marks the followers whose messages may be delayed, because no group that this node leads needs them
+// for a quorum. It runs once per tick.
 func (o *outbox) chooseDelayable() {
 	needed := map[*peer]bool{}
 	for _, g := range o.groups.all {
@@ -164,9 +168,10 @@ func (o *outbox) chooseDelayable() {
 	}
 }
 
-// chooseQuorum adds as many followers as a majority needs: those that reply, and
-// quickly, then those that have all at once anyway, then those it had before. To a
-// follower whose log raft does not know yet, nothing is delayed either.
+// chooseQuorum adds to needed the followers whose messages the leader must not delay. It picks just enough voters for
+// a majority. In order of importance, it prefers voters that have replied recently, that have all committed entries,
+// that have waiting clients and so get messages at once anyway, and that were chosen before. It also adds every
+// follower that raft is still probing or sending a snapshot.
 func (g *group) chooseQuorum(needed map[*peer]bool) {
 	type voter struct {
 		p    *peer

@@ -2,7 +2,7 @@ package cluster
 
 import "time"
 
-// Backlogged is a StateMachine whose entries can take long (Config.Behind).
+// Backlogged is a StateMachine that may still be executing entries after Apply has returned (Config.Behind).
 //
 // Deprecated: A Node uses ApplyTime if the state machine has that method, and no longer calls AfterEntry.
 type Backlogged interface {
@@ -14,7 +14,7 @@ type Backlogged interface {
 // Places is the name that released versions have for Placement.
 type Places = Placement
 
-// Owner waits for a proposal.
+// Owner is the former name of Proposer, which is notified when a proposal fails.
 //
 // Deprecated: Use [Proposer].
 type Owner = Proposer
@@ -38,7 +38,7 @@ func OpenRemains(cfg Config) (*Node, SurvivorState, error) { return OpenSurvivor
 // Deprecated: Use [Placement.ShardOf].
 func (n *Node) ShardOf(db int) uint32 { return n.Places().ShardOf(db) }
 
-// Moves returns the moves that are wanted and have not ended.
+// Moves returns the database moves between shards that were requested and have not finished.
 //
 // Deprecated: Use [Placement.Moves].
 func (n *Node) Moves() []Move { return n.Places().Moves() }
@@ -48,29 +48,29 @@ func (n *Node) Moves() []Move { return n.Places().Moves() }
 // Deprecated: Use [Placement.HasEnded].
 func (n *Node) HasEnded(number uint64) bool { return n.Places().HasEnded(number) }
 
-// WantMove notes that a database is to go to another shard.
+// WantMove requests that a database be moved to another shard.
 //
 // Deprecated: Use [Placement.WantMove].
 func (n *Node) WantMove(db int, to uint32, done func(Move, error)) { n.Places().WantMove(db, to, done) }
 
-// EndMove notes that a database has arrived, or stays where it was.
+// EndMove records that a database move has finished. If arrived is false, the database stays on its old shard.
 //
 // Deprecated: Use [Placement.EndMove].
 func (n *Node) EndMove(number uint64, arrived bool, done func(error)) {
 	n.Places().EndMove(number, arrived, done)
 }
 
-// WantCut notes that database 0 is to be cut.
+// WantCut requests that database 0 be partitioned by hash slot.
 //
 // Deprecated: Use [Placement.WantCut].
 func (n *Node) WantCut(done func(error)) { n.Places().WantCut(done) }
 
-// EndCut notes that all keys of database 0 are in its parts.
+// EndCut records that the partitioning of database 0 by hash slot has finished.
 //
 // Deprecated: Use [Placement.EndCut].
 func (n *Node) EndCut(done func(error)) { n.Places().EndCut(done) }
 
-// Cut reports whether database 0 is to be cut, and whether that is done.
+// Cut reports whether the partitioning of database 0 by hash slot was requested, and whether it has finished.
 //
 // Deprecated: Use [Placement.Cut].
 func (n *Node) Cut() (wanted, divided bool) { return n.Places().Cut() }

@@ -9,12 +9,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// election times a group's elections. The raft library draws its timeouts from a
-// global source of randomness, which a simulation can't control, so its followers and
-// candidates get no ticks. Instead, the node counts them here. When the leader has
-// been silent for an election timeout, the node forgets it, and may vote for another.
-// After a further random time it campaigns. Raft's "in lease" check sees a leader
-// until it is forgotten, which gives the same promise.
+// election holds a group's election timer, which replaces the timer of the raft library. The library draws its
+// timeouts from a global source of randomness that a simulation cannot control, so only leaders call its Tick.
+//
+// When the leader has been silent for an election timeout, the node forgets the leader (ForgetLeader), and may then
+// vote for another node. After a further random time, the node campaigns. Until the leader is forgotten, raft's "in
+// lease" check rejects vote requests, as it would with the library's own timer.
 type election struct {
 	elapsed int // ticks since a leader was heard, a vote was given or a campaign began
 	timeout int // ticks after which to campaign
@@ -22,7 +22,7 @@ type election struct {
 	fastAt  time.Duration // when to campaign early, unless a leader is heard; 0: never
 	fastTry int
 
-	yielded int // elections left to others because of this node's clock
+	yielded int // the number of campaigns skipped because this node's clock is wrong
 }
 
 // fastTries is how often a node campaigns early after the leader's process died. The
@@ -78,11 +78,13 @@ func (g *group) campaignAlone() {
 	}
 }
 
-// muted reports whether the node must ignore m. A restarted voter does not know which
-// leader it has promised to support, so it takes part in no election for one election
-// timeout (I4), unless the leader that it has heard since transfers leadership to it, or
-// asks for its vote. A node that was removed gets no vote: it may not know of it, and would lead
-// for ever.
+// muted reports whether the node must ignore the election message m.
+//
+// A restarted voter does not know which leader it has promised to support, so it takes part in no election for one
+// election timeout (invariant I4). The exceptions are a leadership transfer and a vote request from a leader that the
+// voter has heard since the restart.
+//
+// A removed node gets no vote, because it may not know of its removal, and would then lead forever.
 func (g *group) muted(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgTimeoutNow:

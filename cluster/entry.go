@@ -18,19 +18,19 @@ import (
 //
 //	version 3 | incarnation 8 | seq 8 | unixMs 8 | seed 8
 //
-// Version 3 sets the time (clock.go). Version 2 is a fragment of a large batch (fragments.go). Version 1 is a batch, of
-// any size: programs before version 2 wrote large ones like that, too.
+// Version 1 holds a whole batch. The batch may have any size, because releases without version 2 wrote large batches
+// in this form too. Version 2 holds a fragment of a large batch (fragments.go). Version 3 sets the time (clock.go).
 //
-// incarnation is drawn by each process at its start, so that (incarnation,
-// seq) names a proposal for ever. It begins as the node's ID (Proposed). 0, 0 is an entry that no client waits for. An
-// entry with no bytes at all is raft's own, written by a new leader.
+// Each process chooses a random incarnation at startup, so the pair (incarnation, seq) identifies a proposal uniquely.
+// The upper half of incarnation is a prefix of the node's ID (see Proposed). The pair (0, 0) marks an entry that no
+// client waits for. An entry without any bytes is the empty entry that raft appends for a new leader.
 const (
 	entryVersion         = 1
 	fragmentEntryVersion = 2
 	timeEntryVersion     = 3
 )
 
-// The sizes of the shortest header and of the longest.
+// entryHeaderMin and entryHeaderMax are the sizes in bytes of the shortest and the longest entry header.
 const (
 	entryHeaderMin = 1 + 4*8
 	entryHeaderMax = 1 + 7*8
@@ -62,10 +62,10 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	return append(b, data...)
 }
 
-// decodeEntry splits an entry. An entry that this version cannot read must
-// stop the node: skipping it would let the replicas drift apart.
+// decodeEntry splits a log entry into its header and its data. An error must stop the node, because skipping an
+// unreadable entry would make the replicas diverge.
 func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
-	if len(b) >= entryHeaderMin && b[0] == entryVersion { // as nearly all are
+	if len(b) >= entryHeaderMin && b[0] == entryVersion { // the common case
 		le := binary.LittleEndian
 		h.incarnation, h.seq = le.Uint64(b[1:]), le.Uint64(b[9:])
 		h.unixMs, h.seed = int64(le.Uint64(b[17:])), le.Uint64(b[25:])
@@ -91,7 +91,7 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 	return h, f.Rest, nil
 }
 
-// entry returns what the state machine gets for e, which has this header.
+// entry builds the Entry that the state machine receives for the Raft entry e, whose decoded header is h.
 func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal, before predecessor) Entry {
 	return Entry{
 		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data,

@@ -27,10 +27,12 @@ import (
 //
 // No rule can help while a partition hides the two sides from each other: both then serve.
 
-// conflictLevel is the level from which on all members decline epochs by themselves (E3).
+// conflictLevel is the first feature level at which every member rejects a recovery that would discard its later
+// writes (invariant E3).
 const conflictLevel = 6
 
-// memberWaitMs limits the wait of E5.
+// memberWaitMs is the longest time for which a restarted node abstains from elections while it waits to learn from the
+// other members whether the cluster was recovered (invariant E5).
 const memberWaitMs = 1000
 
 // recoveryPoint says when a recovery happened, and where the recovered log ended. It is encoded in the name of the
@@ -38,7 +40,7 @@ const memberWaitMs = 1000
 type recoveryPoint struct {
 	unixMs   int64
 	last     writePosition
-	backupID string // replaces the cluster's ID in the names of backup files; noBackupID: nothing does
+	backupID string // replaces the cluster's ID in the names of backup files, unless it is noBackupID
 }
 
 const (
@@ -46,8 +48,8 @@ const (
 	noBackupID          = "-"
 )
 
-// recoveryPoint decodes the name of an epoch. It fails for the epochs of older versions, and for those of shards that
-// restarted empty. No member declines such an epoch.
+// recoveryPoint decodes the time and the log position of a recovery from the epoch's name. ok is false for epochs that
+// older versions created, and for epochs of shards that restarted empty. Members never reject such an epoch.
 func (e epoch) recoveryPoint() (p recoveryPoint, ok bool) {
 	_, err := fmt.Sscanf(e.Name, recoveryPointFormat, &p.unixMs, &p.last.unixMs, &p.last.index, &p.backupID,
 		new(string))
@@ -92,7 +94,8 @@ func (rs *replicas) lastWrite(group uint32) (writePosition, error) {
 	}
 }
 
-// declineOutlived applies E3 to the newest epochs that this node has heard of.
+// declineOutlived rejects the newest recovery epoch of a data group if this node has a write that the recovered log
+// lacks, and either that write is later than the recovery or the group still has a leader (invariant E3).
 func (es *epochs) declineOutlived() {
 	for _, g := range es.groups.all {
 		e, isNew := es.newest(g.id)
@@ -111,8 +114,8 @@ func (es *epochs) declineOutlived() {
 	}
 }
 
-// decline makes this node ignore the newest epoch of a data group. A cluster with one shard is recovered as a whole, so
-// the node then ignores the epochs of all groups.
+// decline makes this node refuse the latest recovery of a data group and keep its own data. A cluster with one shard
+// is recovered as a whole, so the node then refuses the recovery of all groups.
 func (es *epochs) decline(data uint32) {
 	es.cfg.Log.Error("another node was recovered, but this node has writes that the recovered node lacks. This node " +
 		"keeps its data, and the recovered nodes stop serving. Run foxtail status to choose one side")
@@ -125,7 +128,8 @@ func (es *epochs) decline(data uint32) {
 	es.addDeclined(declined)
 }
 
-// addDeclined stores that this node or another member of its epoch has declined epochs, and tells the peers.
+// addDeclined records recovery epochs that this node, or another member in the same epoch, has refused to adopt. If
+// any of them is new, it saves the identity and informs the peers.
 func (es *epochs) addDeclined(declined map[uint32]epoch) {
 	changed := false
 	for group, e := range declined {
@@ -142,19 +146,21 @@ func (es *epochs) addDeclined(declined map[uint32]epoch) {
 	}
 }
 
-// isOutdated reports whether a peer has this node's data in an older epoch.
+// isOutdated reports whether p replicates the same data group as this node, but in an older recovery epoch.
 func (es *epochs) isOutdated(p *peer) bool {
 	data, r := es.groups.dataID(), es.meta.byNumber(p.number)
 	return (r == nil || r.Shard == es.id.Shard) && p.epochs[data].before(es.id.Epochs[data])
 }
 
-// hasLeft reports whether a peer has a newer epoch of a group. Its log is then another history, and an old quorum must
-// not wait for that peer in an election, however long that log is. p may be nil.
+// hasLeft reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's log then
+// belongs to a different history, so an election among the old members must not wait for that peer, however long its
+// log is. p may be nil.
 func (es *epochs) hasLeft(p *peer, group uint32) bool {
 	return p != nil && es.id.Epochs[group].before(p.epochs[group])
 }
 
-// hearNews applies E4 and E6 to what a peer says of itself.
+// hearNews checks a peer's status message for a conflict between recovered nodes and old members that have kept
+// accepting writes (invariants E4 and E6).
 func (es *epochs) hearNews(p *peer, say *gossip) {
 	data := es.groups.dataID()
 	switch own := es.id.Epochs[data]; {
@@ -170,7 +176,8 @@ func (es *epochs) hearNews(p *peer, say *gossip) {
 	}
 }
 
-// conceals reports whether E6 forbids telling a peer the epochs of this node.
+// conceals reports whether this node must hide its recovery epochs from p. A peer older than version 0.6 would give up
+// its data for any newer epoch, even if it has later writes (invariant E6).
 func (es *epochs) conceals(p *peer) bool {
 	if p.mayHearEpochs || es.meta.Known >= conflictLevel {
 		return false
@@ -181,12 +188,14 @@ func (es *epochs) conceals(p *peer) bool {
 	return ok && recovered.backupID != noBackupID
 }
 
-// errConcealed ends a link whose handshake has concealed the epochs, because the peer would take its messages for those
-// of the old epoch. The handshake has still made the peer dial this node.
+// errConcealed closes a connection on which this node has hidden its recovery epochs from a peer of an older version.
+// The peer would otherwise treat this node's messages as part of the old epoch. The handshake is still useful, because
+// it makes the peer dial this node.
 var errConcealed = errors.New("it has an older version, and may have data from before the recovery")
 
-// judgeOlderVersion applies E3 in the place of a member that does not report its last write. The member counts as
-// having later writes if it serves, or if its log has a term that began after the recovery (dateTerm).
+// judgeOlderVersion decides whether a peer has writes that this recovered node lacks (invariant E3), for a peer whose
+// version is too old to decide that itself. The peer counts as having such writes if it serves clients, or if its log
+// has a term that began after the recovery (dateTerm). This node then stops serving.
 func (es *epochs) judgeOlderVersion(p *peer, say *gossip) {
 	data := es.groups.dataID()
 	recovered, _ := es.id.Epochs[data].recoveryPoint()
@@ -199,7 +208,8 @@ func (es *epochs) judgeOlderVersion(p *peer, say *gossip) {
 	}
 }
 
-// enterConflict notes that the members at these addresses have declined this node's epoch, and stops serving (E4).
+// enterConflict records that the old members at the given addresses have refused to adopt this node's recovery, and
+// makes this node stop serving (invariant E4).
 func (es *epochs) enterConflict(rivals ...string) {
 	all := slices.Concat(es.id.Rivals, rivals)
 	slices.Sort(all)
@@ -221,7 +231,8 @@ func (es *epochs) logConflict() {
 		"serves nothing until an operator chooses one side: run foxtail status", "old members", es.id.Rivals)
 }
 
-// restarted begins the wait of E5.
+// restarted starts the period in which a restarted node abstains from elections, so that it first learns from the
+// other members whether the cluster was recovered (invariant E5).
 func (es *epochs) restarted() {
 	es.waitTicks = uint64(memberWaitMs / es.cfg.TickMs)
 	if len(es.id.Rivals) > 0 {
@@ -229,7 +240,9 @@ func (es *epochs) restarted() {
 	}
 }
 
-// barsElection reports whether this node must neither campaign nor vote in a group (E2, E4 and E5).
+// barsElection reports whether this node must neither campaign nor vote in a group because of a disaster recovery. The
+// group was recovered elsewhere (invariant E2), this node's recovery was rejected (E4), or the node has just restarted
+// and is still waiting to hear whether either has happened (E5).
 func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 	if es.isSuspended(group) {
 		return true
@@ -238,7 +251,8 @@ func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 		slices.ContainsFunc(es.peers.order, func(number uint64) bool { return es.awaits(es.peers.byNumber[number]) })
 }
 
-// awaits reports whether a peer may be about to tell of another epoch, or to decline the epoch of this node.
+// awaits reports whether a restarted node should delay elections for p, because p may still announce another recovery
+// epoch or reject this node's epoch.
 func (es *epochs) awaits(p *peer) bool {
 	if es.peers.hears(p) {
 		return es.isOutdated(p)

@@ -2,9 +2,9 @@ package cluster
 
 import "errors"
 
-// Errors of proposals, reads and operators' requests. After ErrDropped, ErrNoSpace,
-// ErrTooBig and ErrNoLeader, nothing was or will be applied. After
-// ErrUncertain, the write may be applied or not, so no program may repeat it without asking.
+// These are the errors of proposals, reads and operator requests. After ErrDropped, ErrNoSpace, ErrTooBig and
+// ErrNoLeader, the write was not applied and never will be. After ErrUncertain, the write may or may not be applied,
+// so it must not be retried automatically.
 var (
 	ErrDropped    = errors.New("the write was not applied")
 	ErrUncertain  = errors.New("the write may have been applied")

@@ -5,41 +5,46 @@ import (
 	"time"
 )
 
-// With appendfsync everysec, a node confirms entries before they are on disk. A power loss takes only entries written
-// within unsyncedAgeMax: once the oldest unsynced entry is older, further confirmations wait for an fsync. So a stalled
-// disk stops writes, while reads, heartbeats and elections continue, as with any slow disk (slowdisk.go).
+// These constants bound the data loss with appendfsync everysec, where a node confirms entries to the leader before
+// they are on disk. Once the oldest unsynced entry is older than unsyncedAgeMax, further confirmations wait for an
+// fsync, so a power loss affects only entries written within that time. A stalled disk therefore stops writes, while
+// reads, heartbeats and elections continue, as with any slow disk (slowdisk.go).
 //
-// A write is acknowledged when a majority has confirmed it, so what all machines lose together was acknowledged within
-// a second: the rest of it is for the way of the confirmations. If the network holds one up for longer, its write is
-// acknowledged later, and is still among those that were written in that second.
+// A write is acknowledged when a majority has confirmed it. So if all machines lose power together, the lost writes
+// were acknowledged within one second. unsyncedAgeMax is shorter than a second to allow for the network delay of the
+// confirmations. A write whose confirmation is delayed for longer is acknowledged later, but was still written within
+// that second.
 const (
-	syncPause      = 500 * time.Millisecond // from the first entry that is not on disk to the next sync
+	syncPause      = 500 * time.Millisecond // the time from the first unsynced write to the start of the next fsync
 	unsyncedAgeMax = 900 * time.Millisecond
 )
 
 // unsyncedSince holds the times of the oldest log writes that have not been fsynced. Zero means that there are none.
 type unsyncedSince struct {
-	since   time.Duration // written after the present sync has begun, if there is one
-	syncing time.Duration // before that
-	began   time.Duration // the present sync; 0: there is none
+	since   time.Duration // the oldest write that no running fsync covers
+	syncing time.Duration // the oldest write that the running fsync covers
+	began   time.Duration // when the running fsync began; 0: no fsync is running
 }
 
-// noteUnsynced notes that there is something to sync.
+// noteUnsynced records the current time as the time of the oldest unsynced log write, unless an older write is already
+// recorded.
 func (w *writer) noteUnsynced() { w.latency.since = cmp.Or(w.latency.since, max(w.proc.now.Mono, 1)) }
 
-// isSyncOverdue reports whether no entry may be confirmed before a sync.
+// isSyncOverdue reports whether, with appendfsync everysec, the oldest unsynced write is older than unsyncedAgeMax.
+// The node must then confirm no more entries until an fsync has finished.
 func (w *writer) isSyncOverdue() bool {
 	a := &w.latency.unsyncedSince
 	oldest := cmp.Or(a.syncing, a.since)
 	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > unsyncedAgeMax
 }
 
-// syncSometimes syncs the log in the background, some time after the first write that needs that.
+// syncSometimes implements appendfsync everysec. It starts a background fsync of the log once syncPause has passed
+// since the first unsynced write.
 func (w *writer) syncSometimes() {
 	if w.cfg.Sync != EverySec || w.syncing || w.writing || !w.store.log.Unsynced() {
 		return
 	}
-	w.noteUnsynced() // also what is no entry has to be on disk some time
+	w.noteUnsynced() // records other than entries must reach the disk too
 	a := &w.latency.unsyncedSince
 	if w.proc.now.Mono-a.since < syncPause {
 		return

@@ -2,8 +2,8 @@ package cluster
 
 import "time"
 
-// deadlinePause is the least time between two entries for deadlines on a full disk. They use up the log's grace, and
-// keys may expire in every millisecond.
+// deadlinePause is the minimum interval, while a disk is full, between the empty entries that advance the time for
+// expiry. These entries use up the log's reserved space, and keys may expire in every millisecond.
 const deadlinePause = 100 * time.Millisecond
 
 // proposeDeadline proposes the empty entry that advances the time of the state once its next deadline is due.
@@ -13,7 +13,8 @@ func (g *group) proposeDeadline() {
 		return
 	}
 	if w := &g.n.writer; w.refusesWrites(g) {
-		// The last bytes of the reserve are left to verdicts, without which no read would run.
+		// The last bytes of the log's reserve are kept for entries that decide the outcome of an open entry
+		// (unblocking.go). Without those entries, no read could run.
 		if w.isExhausted || g.n.proc.now.Mono < g.deadlineAfter {
 			return
 		}
@@ -22,8 +23,9 @@ func (g *group) proposeDeadline() {
 	g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)
 }
 
-// Overdue returns the time up to which deadlines of the data group have passed although disks keep the entry for them
-// out of the log, or 0 if no disk does. isFull distinguishes full disks from stalled ones. unixMs is the wall clock.
+// Overdue returns the time up to which the data group's deadlines, such as key expiries, should count as passed while
+// full or stalled disks keep the leader from logging the entry that advances the time. It returns 0 if no disk is full
+// or stalled. isFull distinguishes full disks from stalled ones. unixMs is the current wall clock time.
 func (n *Node) Overdue(unixMs int64) (upToMs int64, isFull bool) {
 	w := &n.writer
 	isFull = w.noSpace || n.peers.anyIsFull

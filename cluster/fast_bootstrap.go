@@ -7,11 +7,11 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// fastBootstrap takes the steps towards a whole cluster more often than once per tick, while Config.Hurry asks for
-// that: a cluster takes some ten ticks to begin, which is long for one that a test starts. Each step is safe at any
-// time. Timeouts stay as they are, so that a busy machine causes no election.
+// fastBootstrap makes test clusters form quickly. Forming a cluster normally takes some ten ticks. While Config.Hurry
+// returns an interval, the steps (discovery, dialling, membership changes) run at that interval instead. Each step is
+// safe at any time. Timeouts are unchanged, so that a busy machine causes no election.
 type fastBootstrap struct {
-	nextAt time.Duration // of the next step; 0: there is no hurry
+	nextAt time.Duration // the time of the next step; 0: fast bootstrap is off
 
 	cfg       *Config
 	proc      *process
@@ -51,10 +51,10 @@ func (h *fastBootstrap) turn() {
 	}
 }
 
-// beat has a leader send heartbeats now. Their replies make it try again to fill a new member.
+// beat makes a leader send heartbeats now. The replies make raft retry replication to a new member.
 func (g *group) beat() {
 	if g.isLeader() && !g.isSoleMember() {
-		// Raft takes this message only from what is a part of the node. It has no error.
+		// Raft accepts MsgBeat only from a local sender, and returns no error for it.
 		_ = g.rn.Step(&pb.Message{Type: pb.MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
 	}
 }

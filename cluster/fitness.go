@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// fitness ranks a voter as the leader of a group. Handicaps decide first, and the priority decides among voters with
-// the same handicaps. A leader hands over whenever another voter has a higher rank (leadership.go).
+// fitness ranks a voter as a candidate for the leadership of a group. Handicaps, such as a slow disk or network, are
+// compared first. The configured priority decides among voters with the same handicaps. A leader transfers its
+// leadership whenever another voter has a higher rank (leadership.go).
 //
 // The rank has hysteresis: the leader gets a handicap only for a large and lasting disadvantage (ownHandicaps), while
 // a follower gets the same handicap for a smaller or momentary disadvantage (peerHandicaps). Two similar nodes
@@ -23,30 +24,31 @@ func (f fitness) compare(other fitness) int {
 	return cmp.Or(cmp.Compare(other.handicaps, f.handicaps), cmp.Compare(f.priority, other.priority))
 }
 
-// handicaps is a set of reasons why a voter should not lead. Each reason outweighs all earlier reasons together.
+// handicaps is a bit set of reasons why a voter should not lead. Each bit outweighs all lower bits together, so sets
+// are compared as numbers.
 type handicaps uint16
 
 const (
-	slowForwarding handicaps = 1 << iota // the writes of a follower queue up on their way to it (congestion.go)
-	missesLearner                        // it cannot reach a learner that another voter reaches
-	missesVoter                          // the same for a voter
+	slowForwarding handicaps = 1 << iota // forwarded writes queue up on their way to the node (congestion.go)
+	missesLearner                        // the node cannot reach a learner that another voter reaches
+	missesVoter                          // the node cannot reach a voter that another voter reaches
 	slowNetwork
 	slowDisk
 	wrongClock
-	longLag // writes would wait until it has caught up
+	longLag // the node's log is so far behind that writes would wait for it to catch up
 
 	// The remaining handicaps are urgent: a leader that has one cannot continue.
 	losesVote
 	stalledDisk
 	stopsSoon
 	fullDisk
-	exhaustedDisk // the log's reserve is used up too, so it cannot even store a verdict (unblocking.go)
+	exhaustedDisk // the log's reserve is used up too, so the node cannot store any entry (unblocking.go)
 	stopsNow
 	deposed // an operator wants any other leader
 )
 
-// advantages describes, for the log, a successor that does not have a handicap of the leader. A handover that an
-// operator or a membership change has caused needs no explanation.
+// advantages maps a leader's handicap to the phrase with which the server log explains why the successor is better.
+// Transfers that an operator or a membership change has caused need no explanation, and have no phrase.
 var advantages = map[handicaps]string{
 	0:              "a higher leader-priority",
 	slowForwarding: "a faster inbound link",
@@ -62,7 +64,7 @@ var advantages = map[handicaps]string{
 
 func (h handicaps) isUrgent() bool { return h >= losesVote }
 
-// worst returns the handicap of the set that weighs most, or 0 for an empty set.
+// worst returns the most severe handicap in the set, which is its highest bit, or 0 for an empty set.
 func (h handicaps) worst() handicaps { return handicaps(1 << bits.Len16(uint16(h)) >> 1) }
 
 // when returns h if the condition holds, and otherwise the empty set.
@@ -88,7 +90,8 @@ const (
 	retryTimeouts = 120
 )
 
-// ownHandicaps judges this node, which leads the group.
+// ownHandicaps returns the reasons why this node, the current leader of g, should not lead, such as a slow disk or
+// network.
 func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	w := ls.writer
 	disk := stalledDisk.when(w.stalled() >= paceHangs) | slowDisk.when(w.staysSlow())
@@ -112,7 +115,8 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 		slowForwarding.when(ls.delaysForwarding(g, ls.id.Number)) | exhaustedDisk.when(w.isExhausted)
 }
 
-// peerHandicaps judges a follower that has the log up to match, at a leader whose handicaps are own.
+// peerHandicaps returns the reasons why follower p should not lead g. match is the follower's match index, and own
+// holds the handicaps of this node, which is the leader.
 func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handicaps) handicaps {
 	ownDelay, delay := ls.quorumDelay(g, ls.id.Number), ls.quorumDelay(g, p.number).shortest
 	isFar := delay >= ls.toleratedDelay(p.candidacy.Priority > 0)/followerFactor && delay < endless &&
@@ -144,8 +148,9 @@ func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
 	})
 }
 
-// toleratedDelay returns the delay to a quorum below which a leader's network is never called slow. A leader that an
-// operator prefers may be far from the other voters on purpose, in order to be near the clients.
+// toleratedDelay returns the round-trip time to a quorum below which a leader's network never counts as slow. The
+// limit is higher for a leader that an operator prefers, which may be far from the other voters on purpose, in order
+// to be near the clients.
 func (ls *leadership) toleratedDelay(isPreferred bool) time.Duration {
 	syncs := 2 * ls.writer.latency.mean // a ping can wait for a sync at both nodes
 	if isPreferred {
@@ -154,8 +159,9 @@ func (ls *leadership) toleratedDelay(isPreferred bool) time.Duration {
 	return syncs + ls.tickLength()/4
 }
 
-// mayBeDistant reports whether this leader may be far from its quorum on purpose. An operator who has chosen a node
-// near the quorum has not accepted a delay that began later.
+// mayBeDistant reports whether this leader may be far from its quorum on purpose: it has a leader priority, or an
+// operator chose it although it has always been distant. If the chosen node once had fast round trips to a quorum, a
+// later delay is not considered intentional.
 func (ls *leadership) mayBeDistant(g *group, c *contest) bool {
 	isNear := func(v uint64) bool {
 		p := ls.peers.byNumber[v]
@@ -171,18 +177,18 @@ func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time
 	return p != nil && max(ls.quorumDelay(g, number).longest, p.network.asLeader)*leaderFactor < leaderDelay
 }
 
-// missedMembers returns the handicaps of a node that cannot reach members which another voter reaches steadily. The
-// clients of those members get no service while that node leads. A learner of group 0 may also be the leader of a
-// shard, which then learns of no move.
+// missedMembers returns missesVoter or missesLearner, or both, if the given node cannot reach members that another
+// voter reaches steadily. The clients of those members would get no service while that node leads. An unreachable
+// learner of group 0 may also be the leader of a shard, which would then not learn of database moves.
 func (ls *leadership) missedMembers(g *group, number uint64) handicaps {
 	isMissed := func(member uint64) bool { return ls.misses(g, number, member) }
 	return missesVoter.when(slices.ContainsFunc(g.conf.GetVoters(), isMissed)) |
 		missesLearner.when(slices.ContainsFunc(g.conf.GetLearners(), isMissed))
 }
 
-// misses reports whether a node cannot reach a member that another voter reaches steadily. A leader knows nothing about
-// the disk of a member that it misses, and must presume that the disk works: that member may complete a healthy quorum
-// for a successor.
+// misses reports whether the node with the given number cannot reach member, although another voter reaches member
+// steadily. A leader knows nothing about the disk of such a member, and must presume that the disk works, because the
+// member may complete a healthy quorum for a successor.
 func (ls *leadership) misses(g *group, number, member uint64) bool {
 	isReachedBy := func(v uint64) bool {
 		if v == member {
@@ -209,7 +215,8 @@ func (ls *leadership) isConnected(from, to uint64) bool {
 	return isReached
 }
 
-// noteDelayAsLeader records the delay for which this node gives up the leadership.
+// noteDelayAsLeader records the round-trip time to a quorum that makes this node give up the leadership. The node
+// reports this time to its peers for a while, so that the leadership does not return at once.
 func (ls *leadership) noteDelayAsLeader(delay time.Duration) {
 	if ls.delayAsLeader == 0 {
 		ls.retryAt = ls.proc.ticks + ls.timeouts(retryTimeouts)<<min(ls.slowTenures, doublingsMax)
@@ -218,8 +225,9 @@ func (ls *leadership) noteDelayAsLeader(delay time.Duration) {
 	ls.delayAsLeader, ls.slowLeaderAt = delay, ls.proc.ticks
 }
 
-// forgetDelayAsLeader clears networkReport.asLeader once the network of the data group's leader has been fast for a
-// while. The load that saturated the links has then ended, or the fault was in the links of this node only.
+// forgetDelayAsLeader discards the slow round-trip time that this node measured when it last led, so that the node may
+// lead again. It does so at the tick retryAt, or once the data group's current leader has had a fast network for a
+// while. In the second case, the load that saturated the links has ended, or the fault was only in this node's links.
 func (ls *leadership) forgetDelayAsLeader(g *group) {
 	if ls.proc.ticks >= ls.retryAt {
 		ls.delayAsLeader = 0

@@ -2,12 +2,13 @@ package cluster
 
 import "slices"
 
-// awaitsOthers reports whether the next fragment has to wait for the large batches of other nodes. Every replica holds
-// all unfinished batches, so under a memory limit, batches that do not fit together pass through the log one at a time.
-// The log orders them by their first fragments, and a replica allocates a batch only at its second fragment.
+// awaitsOthers reports whether this proposal's second fragment must wait for the large batches of other nodes. Every
+// replica holds all incomplete batches in memory, so under a memory limit, batches that do not fit together pass
+// through the log one at a time. The log orders them by their first fragments, and a replica allocates a batch's
+// memory only at its second fragment.
 //
-// The wait ends when fragments stop arriving, and long before P3 would drop the batch, so a dead or slow node only
-// delays the large writes of the others.
+// The wait ends when fragments stop arriving, and long before the waiting batch would time out (invariant P3). So a
+// dead or slow node only delays the large writes of the others.
 func (l *largeProposal) awaitsOthers() bool {
 	g, cfg, now := l.g, &l.g.n.cfg, l.g.n.proc.now.Mono
 	if l.cut != cfg.PartBytes {

@@ -14,42 +14,45 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// The dialling node proves first that it knows the cluster's secret. The proof covers
-// random numbers of both sides. Before it, the accepting node reveals nothing. Then both
-// prove with their own keys (member_keys.go) that they are the members they say they are.
+// These are field sizes of the handshake between two nodes. The dialling node first proves that it knows the cluster's
+// secret, with a MAC over nonces from both sides. The accepting node reveals nothing before that proof. Both nodes
+// also prove their member identities with their own keys (member_keys.go).
 //
 //	dialler   fHello      nonce 16
 //	acceptor  fChallenge  nonce 16
 //	dialler   fAuth       from 8 | to 8 | incarnation 8 | mac 32 | signature 64 | announcement (JSON)
 //	acceptor  fWelcome    verdict 1 | mac 32 | signature 64 | admissions (JSON)
 //
-// A mac covers its role, the cluster, both nonces and all other fields. The signature is that of the mac.
+// Each MAC covers the sender's role, the cluster, both nonces and all other fields. The signature signs the MAC.
 const (
 	nonceBytes = 16
 	macBytes   = sha256.Size
 )
 
-// announcement is what a node says of itself.
+// announcement is the description of itself that the dialling node sends in the handshake: its address, its
+// credentials and the state of its logs.
 type announcement struct {
 	Addr
 	ClusterID string             `json:"cluster_id,omitempty"`
-	Ends      []wal.End          `json:"ends"` // of its log, by group
-	Lost      map[uint32]wal.End `json:"lost"` // what the log may lack (log_loss.go)
+	Ends      []wal.End          `json:"ends"` // the last entry of the node's log, by group
+	Lost      map[uint32]wal.End `json:"lost"` // the entries that the node may have lost, by group (log_loss.go)
 
 	Admissions []admission `json:"admissions"`
 
-	Epochs map[uint32]epoch  `json:"epochs,omitempty"` // that it knows, by group (epoch.go)
-	Gaps   map[uint32]uint64 `json:"gaps,omitempty"`   // as in identity
+	Epochs map[uint32]epoch  `json:"epochs,omitempty"` // the node's recovery epochs, by group (epoch.go)
+	Gaps   map[uint32]uint64 `json:"gaps,omitempty"`   // the node's identity.Gaps
 
-	// Declines says that the node knows the rules of epoch_conflict.go. Concealed takes the place of Epochs if the
-	// receiver may not know these rules, because older versions ignore this field.
+	// Declines says that the node refuses a recovery that would discard its later writes (epoch_conflict.go). A
+	// receiver of an older version would discard such writes, so the epochs are then sent in Concealed, which older
+	// versions ignore, instead of Epochs.
 	Declines  bool             `json:"declines,omitempty"`
 	Concealed map[uint32]epoch `json:"concealed,omitempty"`
 }
 
-// shownAdmission is an admission in fWelcome. The first one also carries the acceptor's epochs, where older versions
-// ignore them. Old members that joined after a recovery can hear of it only there, because the recovered side does not
-// know them, and does not dial them.
+// shownAdmission is a membership certificate that the accepting node sends in its handshake reply (fWelcome). The
+// first certificate also carries the acceptor's recovery epochs, in a field that older versions ignore. A node that
+// joined the old side of the cluster after a recovery can learn of the recovery only from this field, because the
+// recovered side does not know that node and never dials it.
 type shownAdmission struct {
 	admission
 	Epochs map[uint32]epoch `json:"epochs,omitempty"`
@@ -61,8 +64,8 @@ const (
 	welcome      verdict = iota
 	wrongNode            // another member has this address now
 	removedNode          // the dialler was removed from the cluster
-	unprovenNode         // the dialler has not the key of that member, or the acceptor does not know the member yet
-	secondNode           // another process of that member has a link to the acceptor
+	unprovenNode         // the dialler lacks the member's key, or the acceptor does not know the member yet
+	secondNode           // another process is already connected to the acceptor as the same member
 )
 
 type linkState byte
@@ -76,7 +79,7 @@ const (
 	linkClosed
 )
 
-// shake takes one frame of the handshake.
+// shake processes one received frame of the connection handshake.
 func (l *Link) shake(t frameType, payload []byte) error {
 	switch {
 	case l.state == linkHello && t == fHello && len(payload) == nonceBytes:
@@ -166,8 +169,8 @@ func (l *Link) verify(payload []byte) error {
 	return nil
 }
 
-// checkPeer decides whether a node that knows the secret may be linked to this one, if it is
-// the member that it says it is.
+// checkPeer decides whether to accept a connection from a node that has proved that it knows the cluster's secret.
+// from and to are the Raft IDs that the dialler states. The caller still has to verify the dialler's signature.
 func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 	switch {
 	case to != t.id.Number:

@@ -44,7 +44,8 @@ func (r highWaterMark) max(o highWaterMark) highWaterMark {
 	return r
 }
 
-// restarted notes that the peer is another process now.
+// restarted is called when the peer has restarted. It merges the marks of the peer's last run into those of its
+// earlier runs.
 func (r *highWaterMarks) restarted() {
 	if r.before == nil {
 		r.before = map[uint32]highWaterMark{}
@@ -139,8 +140,9 @@ func (g *group) mayLeadAlone() bool {
 	})
 }
 
-// hasAdmitted reports whether this node knows a member, or is that itself. If the last process ended right after an
-// admission, that is in the log, and only a leader finds out that it is committed.
+// hasAdmitted reports whether o is this node, or a current or removed member that this node knows. It also searches
+// the unapplied metadata entries for o's admission. If this node stopped right after that admission, the entry is in
+// the log, but is not known to be committed until a leader is elected.
 func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 	g, knows := rs.byID(0), o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
 	knows = knows || slices.Contains(rs.meta.RemovedIDs, o.NodeID) // a node may not have heard of its removal

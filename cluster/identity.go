@@ -9,45 +9,52 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// identity says who the node is. The log's metadata hold it.
+// identity is the node's persistent state apart from its Raft groups, such as its IDs, its keys and the addresses of
+// its peers. It is stored in the metadata record of the write-ahead log.
 type identity struct {
-	NodeID    string          `json:"node_id"` // 40 hex digits, for ever
-	Number    uint64          `json:"number"`  // its raft id in all groups; 0: not a member yet
-	ClusterID string          `json:"cluster_id"`
-	Secret    string          `json:"secret"`            // hex; proves membership on the peers' port
-	Groups    uint32          `json:"groups"`            // data groups of the creation
-	Shard     uint32          `json:"shard,omitempty"`   // the data group that this node has instead; 0: none
-	Founded   bool            `json:"founded,omitempty"` // the shard has begun: never again here
-	Peers     map[uint64]Addr `json:"peers"`             // last known addresses
+	NodeID    string `json:"node_id"` // 40 hex digits; never changes
+	Number    uint64 `json:"number"`  // its raft id in all groups; 0: not a member yet
+	ClusterID string `json:"cluster_id"`
+	Secret    string `json:"secret"` // hex; proves membership on the peers' port
+	Groups    uint32 `json:"groups"` // the number of data groups when the cluster was created
+	// this node's only data group; 0: it has the original groups
+	Shard   uint32          `json:"shard,omitempty"`
+	Founded bool            `json:"founded,omitempty"` // the shard exists, so this node must never bootstrap it
+	Peers   map[uint64]Addr `json:"peers"`             // last known addresses
 
-	Epochs map[uint32]epoch `json:"epochs,omitempty"` // of this node's copies, by group (epoch.go)
-	Former []byte           `json:"former,omitempty"` // the last state of group 0, until that of a new epoch is here
+	// the recovery epochs of this node's replicas, by group (epoch.go)
+	Epochs map[uint32]epoch `json:"epochs,omitempty"`
+	Former []byte           `json:"former,omitempty"` // group 0's old state, used until that of a new epoch arrives
 
-	// Declined has the newer epochs that this node does not adopt, by group. Rivals are the client addresses of the
-	// members that have declined the epoch of this node (epoch_conflict.go).
+	// Declined holds, by group, the newer recovery epochs that this node refuses to adopt, because they would discard
+	// writes. Rivals holds the client addresses of the members that have refused this node's own recovery
+	// (epoch_conflict.go).
 	Declined map[uint32]epoch `json:"declined,omitempty"`
 	Rivals   []string         `json:"rivals,omitempty"`
 
 	PrivateKey ed25519.PrivateKey `json:"private_key"`
-	Keys       map[uint64][]byte  `json:"keys"`       // public ones, of the members as last known
-	Admissions []admission        `json:"admissions"` // this node's own first (member_keys.go)
+	Keys       map[uint64][]byte  `json:"keys"`       // the members' last known public keys
+	Admissions []admission        `json:"admissions"` // the certificate chain, this node's first (member_keys.go)
 
-	Quarantined *DivergedError  `json:"quarantined,omitempty"` // the state here must not be served
-	Elsewhere   *ElsewhereError `json:"elsewhere,omitempty"`   // so must that of a cluster that should not have begun
-	Recovery    *recovery       `json:"recovery,omitempty"`    // has begun, and is to be completed
-	Started     string          `json:"password,omitempty"`    // what sessions keep of the last start (SaveStart)
-	Filling     bool            `json:"filling,omitempty"`     // a new member that has not served yet
-	Restoring   bool            `json:"restoring,omitempty"`   // Restore has not ended here
-	// to whom this node has left it to begin a cluster
+	Quarantined *DivergedError `json:"quarantined,omitempty"` // set if this node's data must not be served
+	// set if another cluster has claimed this node's address
+	Elsewhere *ElsewhereError `json:"elsewhere,omitempty"`
+	// a disaster recovery that has begun but not finished
+	Recovery  *recovery `json:"recovery,omitempty"`
+	Started   string    `json:"password,omitempty"`  // the value last passed to SaveStart
+	Filling   bool      `json:"filling,omitempty"`   // a new member that has not served yet
+	Restoring bool      `json:"restoring,omitempty"` // Restore has not finished in this directory
+	// Agreed names the node that this node has allowed to bootstrap the cluster.
 	Agreed bootstrapVote `json:"agreed,omitzero"`
 
-	// Boot is the Config.Boot at which the log may lack a sync; empty: all is on disk. Lost
-	// is what each group may have lost (log_loss.go): entries up to this one.
+	// Boot is the Config.Boot of the run that may have left unsynced writes in the log. It is empty if everything is
+	// on disk. Lost holds, by group, the last entry that this node may have lost (log_loss.go).
 	Boot string             `json:"boot,omitempty"`
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
-	// By group: up to this term, committed entries may be missing (gap.go).
+	// Gaps holds, by group, the highest term from which committed entries may be missing (gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
-	// RecoveredTerm is the highest gap that a recovery has caused, and that is therefore no further loss.
+	// RecoveredTerm is the highest term in Gaps that a disaster recovery has caused. Gaps up to this term are not
+	// reported as an additional data loss.
 	RecoveredTerm uint64 `json:"recovered_term,omitempty"`
 	Unreported    []Loss `json:"unreported,omitempty"` // losses that group 0 does not have yet (losses.go)
 
@@ -56,7 +63,8 @@ type identity struct {
 	BackupMs int64 `json:"backup_ms,omitempty"`
 }
 
-// The identity is a version byte and JSON, in the log's own checked record.
+// identityVersion is the format version of the stored identity, which consists of this byte followed by JSON. The log
+// record that holds the identity provides the checksum.
 const identityVersion = 1
 
 func (st *store) loadIdentity() (err error) {
@@ -78,8 +86,8 @@ func readIdentity(log *wal.Log) (id identity, err error) {
 	return id, nil
 }
 
-// SaveStart keeps in the node's identity with what it was started. Started, its field, has it after the next
-// start.
+// SaveStart stores a string that describes the settings with which the node was started. After the next start, the
+// string is available in the field Started.
 func (n *Node) SaveStart(with string) {
 	n.Started = with
 	n.store.keepIdentity()
@@ -102,7 +110,8 @@ func (st *store) saveIdentity() error {
 	return nil
 }
 
-// keepIdentity is saveIdentity for what is not needed at once: while the disk is full, the next one has it.
+// keepIdentity saves the node's identity asynchronously, for changes that need not be durable at once. If the disk is
+// full, the changes are left to the next save.
 func (st *store) keepIdentity() { st.keepIdentityOr(func() {}) }
 
 // keepIdentityOr saves the identity with the log's next Write, so that the loop does not wait for a stalled disk. It

@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// Directory is what a stopped node's directory holds.
+// Directory describes the data directory of a stopped node, as Inspect found it.
 type Directory struct {
 	Log         *wal.Report
 	NodeID      string // empty if the log has none, or is too damaged
@@ -27,10 +27,10 @@ type Directory struct {
 	local Addr
 }
 
-// Inspect verifies a directory and changes nothing. It checks each record of the log and
-// each block of each snapshot, that the snapshot before the log's first entry exists, and
-// that state machines can read the snapshots. newMachine returns a state machine for a
-// data group; own is the node's address. Damage is in the result, not in the error.
+// Inspect verifies a data directory without changing it. It checks each log record and each snapshot block, that the
+// snapshot before the log's first entry exists, and that the state machines can load the snapshots. newMachine returns
+// a state machine for a data group, and own is the node's address. Corruption is reported in the returned Directory,
+// not as an error.
 func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) StateMachine) (*Directory, error) {
 	rep, err := wal.Check(fsys, dir)
 	if err != nil {
@@ -39,7 +39,8 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 	d := &Directory{Log: rep, fs: fsys, dir: dir, local: own}
 	for i := range rep.Snapshots {
 		s := &rep.Snapshots[i]
-		var sm StateMachine = newMeta(math.MaxInt, new(uint64)) // it is only read
+		// accepts any feature level, because the snapshot is only read
+		var sm StateMachine = newMeta(math.MaxInt, new(uint64))
 		if s.Info.Group != 0 {
 			sm = newMachine(s.Info.Group)
 		}
@@ -73,8 +74,8 @@ func tryState(fsys wal.FS, file string, sm StateMachine) error {
 	return err
 }
 
-// readIdentity reads the node's identity. If that does not name the other members, they
-// come from the file that lists them.
+// readIdentity fills in d from the node's stored identity, meta. If the identity lists no other members, their
+// addresses are read from the members file.
 func (d *Directory) readIdentity(meta []byte) error {
 	var id identity
 	if len(meta) > 0 && meta[0] == identityVersion {
@@ -111,12 +112,12 @@ var ErrNotDamaged = errors.New("nothing is wrong with the data directory; start 
 var ErrNoOthers = errors.New("no other member of the cluster is known, so this node cannot be resynchronized; " +
 	"restore a backup instead")
 
-// asideSuffix is added to the names of files that are kept and never read.
+// asideSuffix is appended to the names of damaged log and snapshot files, so that they are kept but never read again.
 const asideSuffix = ".damaged"
 
-// SetAside prepares a damaged directory for a new start. It renames logs and snapshots,
-// and returns their new names. It also writes down the other members, so that the node
-// then asks them to admit it, as a new member that replaces the old one (I9).
+// SetAside prepares a damaged directory so that the node can resynchronize from the other members. It renames the log
+// and snapshot files, and returns their new names. It also saves the addresses in others. At its next start, the node
+// asks those members to admit it as a new member that replaces the old one (invariant I9).
 func (d *Directory) SetAside(others []Addr) (names []string, err error) {
 	switch {
 	case !d.Damaged():
@@ -160,7 +161,7 @@ func (d *Directory) SetAside(others []Addr) (names []string, err error) {
 	return names, nil
 }
 
-// String returns the findings, for people, in lines.
+// String returns a human-readable, multi-line report of the inspection.
 func (d *Directory) String() string {
 	var b strings.Builder
 	if d.NodeID != "" {

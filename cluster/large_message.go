@@ -9,13 +9,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 )
 
-// bigMessage is a message that goes in pieces. It refers to the data of the
-// entries in it rather than holding a copy, and each piece is made when the
-// socket has room for it: so a value of 500 MB is never copied in one go, which
-// would take the better span of an election timeout, for every peer.
+// bigMessage is a large message that is sent as a series of smaller frames, called pieces. It refers to the entries'
+// data instead of holding a copy, and each piece is built when the socket has room for it. So a value of 500 MB is
+// never copied at once, which would take most of an election timeout for every peer.
 type bigMessage struct {
 	t     frameType
-	spans [][]byte // still to go; immutable
+	spans [][]byte // the data that is still unsent; immutable
 	left  int      // bytes in spans
 }
 
@@ -29,8 +28,8 @@ func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
 
 const pieceHeaderSize = 1 + 4
 
-// appendPiece appends the frame of the next piece. If the frame ends with a large span, that part is returned as lent
-// instead.
+// appendPiece appends the next frame of the message to b. If the frame ends with a large slice of the message's data,
+// that slice is not copied but returned as lent, and the caller must send it directly after b.
 func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 	at := len(b)
 	b = append(beginFrame(b, fPiece), byte(m.t), 0, 0, 0, 0)

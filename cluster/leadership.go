@@ -13,13 +13,13 @@ import (
 // failover never waits for a particular node. The elected leader hands over later, by an ordinary transfer, during
 // which proposals wait and none fails (I5).
 type leadership struct {
-	priority int                 // of this node at the last tick
-	choice   choice              // see candidacy
+	priority int                 // this node's leader priority at the last tick
+	choice   choice              // the last leadership transfer that an operator requested at this node
 	contests map[uint32]*contest // by group
 
-	delayAsLeader time.Duration // see networkReport.asLeader
+	delayAsLeader time.Duration // this node's slow round trip as the leader (networkReport.asLeader)
 	slowLeaderAt  uint64        // the last tick at which the leader's network was slow
-	slowTenures   int           // how often this node was a slow leader since the network was last calm
+	slowTenures   int           // how often this node gave up leading for a slow network; doubles retryAt's delay
 	retryAt       uint64        // the tick at which delayAsLeader is forgotten at the latest
 
 	cfg       *Config
@@ -33,23 +33,24 @@ type leadership struct {
 	memberLog *memberLog
 }
 
-// contest is the state of the choice of a leader in one group.
+// contest holds the per-group state that a node needs to decide whether the leadership should move, and to which
+// voter.
 type contest struct {
 	preference
 
-	term        uint64 // in which this node, as the leader, has watched the other voters
-	connectedAt uint64 // the last tick at which this node missed no member, or did not lead
+	term        uint64 // the term in which this node, as the leader, has watched the other voters
+	connectedAt uint64 // the last tick at which this node reached all reachable members, or did not lead
 	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
 	handover    handover
 	congestion  congestion
 }
 
-// handover is a transfer that this node began in a term, and that has failed at the tick until. to is 0 if no transfer
-// is under way.
+// handover is an automatic leadership transfer that this node has started. The field to is the target's Raft ID, or 0
+// if no transfer is in progress. The transfer counts as failed if it has not finished by the tick in the field until.
 type handover struct {
 	to, term, until uint64
-	reason          handicaps // 0 stands for a higher priority
-	began           uint64    // the tick
+	reason          handicaps // this leader's handicap; 0 if the target merely has a higher priority
+	began           uint64    // the tick at which the transfer began
 }
 
 func (ls *leadership) timeouts(n int) uint64 { return uint64(n * ls.cfg.ElectionTicks) }
@@ -67,7 +68,8 @@ func (ls *leadership) contest(group uint32) *contest {
 	return ls.contests[group]
 }
 
-// tick runs once per tick for each group.
+// tick follows up on a running leadership transfer, and starts a transfer if another voter is better suited to lead.
+// It runs once per tick for each group.
 func (ls *leadership) tick(g *group) {
 	c := ls.contest(g.id)
 	if c.term != g.term || !g.leaderReady() {
@@ -81,8 +83,9 @@ func (ls *leadership) tick(g *group) {
 	ls.handOver(g, 0)
 }
 
-// handOver begins a transfer if this node leads the group and another voter is fitter. known are handicaps of this node
-// that only the caller knows. The result says whether a transfer is under way or due.
+// handOver starts a leadership transfer if this node leads the group and another voter ranks higher. The argument
+// known adds reasons against this node that only the caller is aware of. handOver reports whether a transfer is in
+// progress or due.
 func (ls *leadership) handOver(g *group, known handicaps) bool {
 	if !g.isLeader() || g.isSoleVoter() {
 		return false
@@ -106,9 +109,9 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 	return true
 }
 
-// fittest returns the voter with the highest rank above the leader's own rank, or 0. Among those voters, one that has
-// just failed to take over comes last, because it may have a fault that it cannot report. Among equals, the longest log
-// wins.
+// fittest returns the best successor among the voters that rank higher than this leader, or 0 if there is none. A
+// voter that has recently failed to take over comes last, because it may have a fault that it cannot report. Otherwise
+// the highest rank wins, and then the longest log.
 func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, bestRank fitness) {
 	progress := g.rn.Status().Progress
 	for _, v := range g.conf.GetVoters() {
@@ -129,7 +132,8 @@ func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, b
 	return best, bestRank
 }
 
-// mayBegin reports whether a handover for a reason can begin in this tick.
+// mayBegin reports whether a leadership transfer to the given voter may start now. reason is the leader's handicap
+// that motivates the transfer, or 0 if the voter merely has a higher priority.
 func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps) bool {
 	// A new leader serves no reads until a quorum has stored its first entry. A handover without such a quorum would
 	// therefore stop the reads that still work.
@@ -206,7 +210,8 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 	}
 }
 
-// drainTimeouts is the number of election timeouts for which a handover waits for a slow link.
+// drainTimeouts is the maximum number of election timeouts for which a leadership transfer waits while queued entries
+// cross the leader's slow network link.
 const drainTimeouts = 30
 
 // isDraining reports whether a working successor and the quorum still wait for entries that are queued on this leader's
@@ -218,8 +223,9 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk == 0
 }
 
-// justFailedAt returns the tick of a node's last failure if the failure is recent, and otherwise 0. A failure stays
-// recent for longer than the pause between two handovers, or the leader would choose the same node again and again.
+// justFailedAt returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed
+// recently. A failure stays recent for longer than the pause between two transfers, because the leader would otherwise
+// choose the same node again and again.
 func (ls *leadership) justFailedAt(c *contest, number uint64) uint64 {
 	for _, b := range c.backoffs {
 		if b.number == number && ls.proc.ticks-b.at <= ls.timeouts(3*stableTimeouts) {

@@ -11,27 +11,31 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// Version 0.1 has a handshake without signatures, and can't work with later ones. It hangs up on them without a word,
-// as a node of another cluster does. But the operator must update the one, and may be told to remove a directory for
-// the other. So after two refusals, the next link is a probe with the old handshake. It names node 0 at both ends, so
-// that nobody takes the link. Only a member with version 0.1 replies, and proves with that that it knows the secret.
+// Version 0.1 has a handshake without signatures, and cannot work with later versions. It closes their connections
+// without a reply, as a node of another cluster does. The two cases must be told apart, because the operator must
+// upgrade an old node, but may be told to remove a directory in the other case. So after two refusals, the next
+// connection is a probe that uses the old handshake. The probe names node 0 at both ends, so no node accepts it as a
+// link. Only a member with version 0.1 replies, and its reply proves that it knows the cluster's secret.
 //
 //	dialler   fAuth     from 8 | to 8 | incarnation 8 | mac 32 | address (JSON)
 //	acceptor  fWelcome  verdict 1 | mac 32
 
-// errUnsigned is for a member with version 0.1.
+// errUnsigned reports that a peer runs version 0.1, whose handshake has no signatures.
 var errUnsigned = errors.New("it has an older version: update it. Its data stays")
 
-// olderTime is for how long a peer counts as older after it has shown that. It does so again with each attempt to link.
+// olderTime is how long a peer counts as running version 0.1 after it has used that version's handshake. Each
+// connection attempt renews the period.
 const olderTime = 4 * redialMax
 
-// noteOlder notes that a peer has shown the handshake of version 0.1, and returns why its link ends.
+// noteOlder records that a peer has used the handshake of version 0.1, and returns the error with which to close the
+// connection.
 func (t *transport) noteOlder(p *peer) error {
 	p.olderUntil = t.proc.now.Mono + olderTime
 	return errUnsigned
 }
 
-// onRefused notes that the peer has hung up instead of replying to this node's proof.
+// onRefused handles a peer that closed the connection instead of answering this node's authentication message. After
+// the second refusal, this node probes whether the peer runs version 0.1.
 func (l *Link) onRefused() {
 	switch p := l.peer; {
 	case l.isProbe:
@@ -44,13 +48,14 @@ func (l *Link) onRefused() {
 	}
 }
 
-// probe sends the proof of version 0.1.
+// probe sends an authentication message in the format of version 0.1, to detect whether the peer runs that version.
 func (l *Link) probe() {
 	ids, address := make([]byte, 3*8), []byte("{}")
 	l.put(fAuth, ids, l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
 }
 
-// onProbed takes the reply to a probe, and returns why the link ends.
+// onProbed checks the reply to a version 0.1 handshake that was sent to detect an old peer. It always returns an
+// error, with which the connection is closed.
 func (l *Link) onProbed(payload []byte) error {
 	if len(payload) == 0 || !hmac.Equal(payload[1:], l.t.keys.mac("acceptor", l.nonces, payload[:1])) {
 		return errStranger
@@ -58,7 +63,8 @@ func (l *Link) onProbed(payload []byte) error {
 	return l.t.noteOlder(l.peer)
 }
 
-// whyUnanswered returns why a node has not said who it is. Version 0.1 does not know the question.
+// whyUnanswered translates the error of a failed Who request. If the peer does not know the request, it runs version
+// 0.1, and the result is errUnsigned. Other errors are returned unchanged.
 func whyUnanswered(err error) error {
 	if strings.Contains(err.Error(), "unknown subcommand '"+string(Who)) {
 		return errUnsigned
@@ -66,7 +72,7 @@ func whyUnanswered(err error) error {
 	return err
 }
 
-// unsigned returns the peer that dials if its handshake is that of version 0.1; nil: it is not.
+// unsigned returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise nil.
 func (l *Link) unsigned(payload []byte) *peer {
 	f := binread.Reader{Rest: payload}
 	ids, mac := f.Take(3*8), f.Take(macBytes)

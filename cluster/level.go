@@ -2,49 +2,48 @@ package cluster
 
 import "slices"
 
-// Nodes of several versions of the program work together: what is new is used when all members
-// know it. Group 0 has the level that each member's program knows (Config.Level), and the lowest
-// of them (metaState.Known), which never falls. So nodes are updated one after the other while the
-// others go on. Until the last one, each can go back to the version before. After that, an older
-// program refuses to start.
+// Nodes of different versions work together, because a new feature is used only when all members support it. Group 0
+// records the feature level that each member supports (Config.Level), and the lowest of these levels
+// (metaState.Known), which never decreases. So nodes are upgraded one at a time while the others keep serving. Until
+// the last node is upgraded, any node can be downgraded again. After that, an older version refuses to start.
 //
-// Then the log of each group rises to that level by an entry of its own, first that of group 0. Everybody
-// writes with the level that the log has reached, and so behind this entry. Only the group's leader
-// adds it, and only when its own configuration has no node with an older program: one that was removed
-// may stay there for a while. Such a node never gets the entry, whoever leads next: what brings the entry to a node
-// also says that the removal before it is committed, and raft lets no node lead that knows of a change of members and
-// has not applied it.
+// A special entry then raises each group's log to the new level, starting with group 0. Nodes write at the level that
+// the log has reached, so new formats appear only after that entry. Only the group's leader proposes the entry, and
+// only when its Raft configuration contains no node of an older version; a removed node may stay in the configuration
+// for a while. Such a node never gets the entry, whoever leads next: the message that carries the entry also says that
+// the earlier removal is committed, and raft lets no node campaign while it has an unapplied committed membership
+// change.
 
-// From these levels on, group 0 heeds fields of metaOp.
+// These are the feature levels from which the metadata group (group 0) honors certain fields of metaOp.
 const (
-	replacesLevel = 2 // Replaces
-	memoryLevel   = 2 // Memory
-	zoneLevel     = 2 // Zone, and who gets a vote
-	portsLevel    = 2 // Addr's further ports
-	shardLevel    = 2 // Shard, and the kinds "move", "moved", "cut" and "divided"
+	replacesLevel = 2 // enables metaOp.Replaces
+	memoryLevel   = 2 // enables metaOp.Memory
+	zoneLevel     = 2 // enables metaOp.Zone, and the choice of voters by zone
+	portsLevel    = 2 // enables Addr.ClusterPort and Addr.SentinelPort
+	shardLevel    = 2 // enables metaOp.Shard, and the kinds "move", "moved", "cut" and "divided"
 )
 
-// entryLevel is the first level that group 0 uses after an entry of kind "level". The versions that know the levels
-// before use them as soon as all members do.
+// entryLevel is the first feature level that the metadata group activates only through a log entry of kind "level".
+// Lower levels take effect as soon as all members support them.
 const entryLevel = 3
 
-// Leveled is a StateMachine whose log rises to new levels by entries.
+// Leveled is a StateMachine whose feature level is raised by a special log entry.
 type Leveled interface {
 	StateMachine
-	// LogLevel returns the level that the log has reached.
+	// LogLevel returns the feature level that the applied log has reached.
 	LogLevel() int
-	// LevelEntry returns the data of an entry that raises it.
+	// LevelEntry returns the data of an entry that raises the feature level to level.
 	LevelEntry(level int) []byte
 }
 
 // levelRaise is this node's latest proposal to raise a group's feature level.
 type levelRaise struct {
 	raisedTo int
-	raisedIn uint64 // the term: what is proposed there comes into the log, or the term ends
+	raisedIn uint64 // the proposal's term; a proposal is lost only if its term ends, so one per term is enough
 }
 
-// Level returns the level in use: that of whatever this node writes. It is the lowest that the log of one of its groups
-// has reached.
+// Level returns the feature level in use, at which this node writes all new entries. It is the lowest level that the
+// logs of this node's groups have reached.
 func (n *Node) Level() int {
 	if n.level < n.meta.Known {
 		level, empty := n.meta.Known, false
@@ -64,7 +63,7 @@ func (n *Node) Level() int {
 	return max(n.level, 1)
 }
 
-// raiseLevels raises the level of the groups that this node leads, when all members know a higher one.
+// raiseLevels proposes a higher feature level in the groups that this node leads, once all members support that level.
 func (n *Node) raiseLevels() {
 	if n.level == n.meta.Known || n.Level() == n.meta.Known {
 		return
@@ -92,13 +91,15 @@ func (g *group) raiseLevel(sm Leveled, to int) {
 	}
 }
 
-// hasReached reports whether the log has a level already, so that no older program can read it.
+// hasReached reports whether the group's log is already at the given feature level or above, in which case older
+// versions cannot read it.
 func (g *group) hasReached(level int) bool {
 	sm, ok := g.sm.(Leveled)
 	return ok && sm.LogLevel() >= level
 }
 
-// hasOlder reports whether a member of the group may have a program that does not know a level.
+// hasOlder reports whether any node in the group's Raft configuration may run a version that does not support the
+// given feature level.
 func (g *group) hasOlder(level int) bool {
 	for _, numbers := range [...][]uint64{g.conf.GetVoters(), g.conf.GetVotersOutgoing(), g.conf.GetLearners(), g.conf.GetLearnersNext()} {
 		for _, number := range numbers {
@@ -110,7 +111,8 @@ func (g *group) hasOlder(level int) bool {
 	return false
 }
 
-// isOlder reports whether a node may have a program that does not know a level. That of a removed one is unknown.
+// isOlder reports whether a node may run a version that does not support the given feature level. It returns true for
+// a removed node, whose version is unknown.
 func (m *meta) isOlder(number uint64, level int) bool {
 	if number == *m.self {
 		return m.knows < level
@@ -119,8 +121,9 @@ func (m *meta) isOlder(number uint64, level int) bool {
 	return r == nil || r.Level < level
 }
 
-// WaitingLevel returns a level that all members know and that is not in use yet, and the numbers of the nodes that it
-// waits for: a group still has them, and they were removed, or have gone back to an older program. 0: no level waits.
+// WaitingLevel returns a feature level that all members support but that is not in use yet, or 0 if there is none. It
+// also returns the Raft IDs of the nodes that block the level. These nodes were removed or downgraded, but are still
+// in a group's Raft configuration.
 func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 	if n.Level() >= n.meta.Known {
 		return 0, nil
@@ -136,7 +139,7 @@ func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 	return n.meta.Known, nodes
 }
 
-// knownAddr returns what all members know of an address.
+// knownAddr returns the address without the ports that the cluster's current feature level does not support.
 func (ro *roster) knownAddr(a Addr) Addr {
 	if ro.meta.Level < portsLevel {
 		a.ClusterPort, a.SentinelPort = 0, 0
@@ -144,13 +147,14 @@ func (ro *roster) knownAddr(a Addr) Addr {
 	return a
 }
 
-// isTooNew reports whether a state needs a newer program. A removed node does not: its level has
-// not counted.
+// isTooNew reports whether the metadata s requires a higher feature level than this program supports. It returns false
+// if this node was removed, because the cluster's level was then raised without regard to this node.
 func (m *meta) isTooNew(s *metaState) bool {
 	return s.Known > m.knows && !slices.Contains(s.Removed, *m.self)
 }
 
-// raiseLevel notes which level all members know, and which is in use in group 0.
+// raiseLevel recomputes m.Known, the feature level that all members support, and m.Level, the level that the metadata
+// group uses.
 func (m *meta) raiseLevel() {
 	if len(m.Nodes) > 0 {
 		lowest := slices.MinFunc(m.Nodes, func(a, b NodeRecord) int { return a.Level - b.Level })

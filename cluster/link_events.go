@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// linkEvents is what happens on links. Node hands each event to the components and groups that it concerns, in order.
+// linkEvents receives the events of peer connections from the transport. Node implements it, and passes each event to
+// the components and groups concerned, in a fixed order.
 type linkEvents interface {
 	onDialled(l *Link)
 	onAccepted(l *Link, from, incarnation uint64, a announcement)
@@ -21,12 +22,13 @@ type linkEvents interface {
 	onMessage(p *peer, t frameType, payload []byte) error
 }
 
-// onDialled handles a new link to a peer. Pending proposals are its first messages.
+// onDialled is called when an outgoing connection to a peer has completed its handshake. It sends this node's status,
+// and resends the pending proposals before any new ones.
 func (n *Node) onDialled(l *Link) {
 	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
 	l.peer.heardTick, l.peer.olderUntil, l.peer.hasRefused = n.proc.ticks, 0, false
-	n.lossDetector.remind(l.peer)                  // it must know before this node asks for its vote
-	n.writer.sendSyncLatency(l, n.clocks.toldMs()) // its clock must be known before it is elected
+	n.lossDetector.remind(l.peer)                  // the peer must learn of lost entries before it is asked to vote
+	n.writer.sendSyncLatency(l, n.clocks.toldMs()) // peers must know this node's clock before it is elected
 	n.readiness.sendNewsTo(l.peer)
 	l.peer.castMissed = true
 	n.broadcasts.castAgain(l.peer)
@@ -37,8 +39,8 @@ func (n *Node) onDialled(l *Link) {
 	}
 }
 
-// onAccepted handles a new link from a peer. The address that the peer announces is newer
-// than the one in group 0.
+// onAccepted is called when an incoming connection from a peer has completed its handshake. It records the peer's
+// announcement. The announced address takes precedence over the one in the cluster metadata, because it is newer.
 func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	addr := a.Addr
 	delete(n.transport.unauthenticated, l)
@@ -53,7 +55,9 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	n.peers.inbound[l] = struct{}{}
 	for _, o := range inOrder(n.peers.inbound) {
 		if o != l && o.peer == p {
-			o.close(nil) // p has given it up. What comes on the new link must not be cut when that is seen here
+			// p has abandoned the old link. If that link were closed later, Config.Cut would also affect the messages
+			// on the new link.
+			o.close(nil)
 		}
 	}
 	if p.incarnation != incarnation {
@@ -67,7 +71,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	n.lossDetector.checkEnds(p)
 	for _, o := range n.peers.byNumber {
 		if o != p && !o.up() && o.addr.Bus() == addr.Bus() {
-			n.lossDetector.lostAll(o) // p has replaced it there
+			n.lossDetector.lostAll(o) // p now runs at the address of o
 		}
 	}
 	if addr.Bus() != p.addr.Bus() && addr.BusPort != 0 {
@@ -81,7 +85,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	}
 }
 
-// onPinged sends what a peer is told with every ping.
+// onPinged sends the status messages that accompany every ping to a peer.
 func (n *Node) onPinged(l *Link) {
 	p := l.peer
 	n.readiness.sendNewsTo(p)
@@ -124,7 +128,8 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 	}
 }
 
-// onDied lets the followers of p campaign soon: its port refuses connections.
+// onDied is called when the port of p refuses connections, which means that its process is gone. This node then
+// campaigns early in the groups that p led.
 func (n *Node) onDied(p *peer) {
 	for _, g := range n.groups.all {
 		if g.lead == p.number {
@@ -133,7 +138,7 @@ func (n *Node) onDied(p *peer) {
 	}
 }
 
-// onRemoved notes that this node was removed from the cluster, as a member says.
+// onRemoved marks all groups as removed, after a member has reported that this node was removed from the cluster.
 func (n *Node) onRemoved() {
 	for _, g := range n.groups.all {
 		g.removed = true
@@ -205,7 +210,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	return nil // a type of a later version, which may be ignored
 }
 
-// receivedRaft hands a message of a peer's raft to this node's.
+// receivedRaft decodes and validates a Raft message from a peer, and passes it to group g.
 func (n *Node) receivedRaft(p *peer, g *group, f binread.Reader) error {
 	m := &pb.Message{}
 	if err := unmarshalRaft(f.Rest, m, &n.transport.offer); err != nil {

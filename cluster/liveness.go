@@ -1,12 +1,12 @@
 package cluster
 
-// Incarnation returns the number of this process, which its entries carry as their
-// Origin.
+// Incarnation returns the random number that identifies this run of the node. The entries that this process proposes
+// carry it as Entry.Origin.
 func (n *Node) Incarnation() uint64 { return n.proc.incarnation }
 
-// Alive reports whether a process is this one, or has sent this node a message within
-// the last election timeout. At a leader, which hears from all members, false means
-// that the process is dead, cut off or just starting.
+// Alive reports whether the process with the given Incarnation is this process, or has sent this node a message within
+// the last election timeout. A leader hears from all members, so on a leader, false means that the process is dead,
+// partitioned or just starting.
 func (n *Node) Alive(incarnation uint64) bool {
 	if incarnation == n.proc.incarnation {
 		return true

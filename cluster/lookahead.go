@@ -6,7 +6,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// lookaheadMachine is a state machine that must know what later entries say before it applies one.
+// lookaheadMachine is a state machine that must see later entries before it applies an earlier entry, because a later
+// entry can decide the earlier entry's outcome.
 type lookaheadMachine interface {
 	Foresee(data []byte)
 }
@@ -27,7 +28,8 @@ func WholeBatch(e *pb.Entry) ([]byte, error) {
 	return data, nil
 }
 
-// lookAhead shows a state machine all entries that it is about to get, up to one.
+// lookAhead passes the unapplied entries up to index last to the state machine's Foresee method, if it has that
+// method. It applies nothing.
 func (g *group) lookAhead(last uint64) error {
 	f, ok := g.sm.(lookaheadMachine)
 	for next := g.applied + 1; ok && next <= last; {

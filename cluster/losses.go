@@ -12,18 +12,18 @@ import (
 // The node that knows of a loss first stores it in its identity, and proposes it until group 0 has it. So a loss
 // survives a restart, and waits while group 0 has no leader, or has members that are too old to know such entries.
 
-// lossLevel is the level from which on group 0 keeps losses.
+// lossLevel is the first feature level at which the cluster metadata records data loss events.
 const lossLevel = 6
 
-// lossesMax bounds a list of losses. Acknowledged ones are kept as long as there is room, so that a repeated proposal
-// does not bring one back.
+// lossesMax is the maximum length of a list of data loss events. Events that an operator has acknowledged stay in the
+// list while there is room, so that a repeated proposal does not report them again.
 const lossesMax = 32
 
 // Loss is an event in which a shard has lost acknowledged writes, or may have lost some.
 type Loss struct {
 	Kind         string `json:"kind"` // recovery, empty-restart or unsynced
 	Shard        uint32 `json:"shard"`
-	UnixMs       int64  `json:"unix_ms"` // when a node noticed it
+	UnixMs       int64  `json:"unix_ms"` // when a node noticed the loss
 	Acknowledged bool   `json:"acknowledged,omitempty"`
 }
 
@@ -54,17 +54,19 @@ func mergeLosses(list, more []Loss) []Loss {
 	return list
 }
 
-// noteLoss adds a loss that this node has to report. The caller saves the identity.
+// noteLoss records a data loss event that this node must still report to the metadata group. The caller must save the
+// identity.
 func (id *identity) noteLoss(kind string, shard uint32, unixMs int64) {
 	id.Unreported = mergeLosses(id.Unreported, []Loss{{Kind: kind, Shard: shard, UnixMs: unixMs}})
 }
 
-// losses returns the losses that no operator has acknowledged, oldest first.
+// losses returns the data loss events that no operator has acknowledged, oldest first.
 func (ro *roster) losses() []Loss {
 	return slices.DeleteFunc(mergeLosses(ro.meta.Losses, ro.id.Unreported), func(l Loss) bool { return l.Acknowledged })
 }
 
-// reportLosses proposes the losses that group 0 lacks, and forgets those that it has. It runs once per tick.
+// reportLosses proposes this node's unreported data loss events to the metadata group, and forgets the events that the
+// metadata already contains. It runs once per tick.
 func (ro *roster) reportLosses() {
 	if len(ro.id.Unreported) == 0 {
 		return
@@ -79,7 +81,8 @@ func (ro *roster) reportLosses() {
 	}
 }
 
-// AcknowledgeLosses removes the losses that this node knows now from the status of all nodes.
+// AcknowledgeLosses marks all data loss events that this node knows of as acknowledged by the operator, which removes
+// them from the status of all nodes.
 func (n *Node) AcknowledgeLosses(done func(error)) {
 	known := n.roster.losses()
 	for i := range known {

@@ -8,18 +8,19 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// A further shard that has lost all its data begins anew, empty, in a new epoch (epoch.go). Its databases then work
-// again. It must never do so while a node with data may come back. So each node whose copy is empty says so in group 0:
+// A shard other than the first that has lost all its data restarts empty, in a new epoch (epoch.go), so that its
+// databases work again. This must never happen while a node with data may come back. So each node with an empty
+// replica reports that to group 0:
 //
 //   - In memory, nothing is left when all members have said it: the shard begins anew by itself, as a whole cluster
 //     does (bootstrap_vote.go).
 //   - On disk, the data may still be somewhere. An operator says that it is lost (Abandon).
 //
-// A member could say that it is empty, and then get the data from another one, which then loses it. So what was said
-// counts only until another node is admitted (NextNumber): whoever has data after that is a member that has not said
-// so.
+// A member could report that it is empty, and then get the data from another member, which then loses it. So the
+// reports count only until another node is admitted (NextNumber). Any member that has data after that has not reported
+// an empty replica.
 
-// emptyCopy is a member of a shard without any of its data.
+// emptyCopy records that a member of a shard has reported that it has none of the shard's data.
 type emptyCopy struct {
 	Number   uint64 `json:"number"`
 	InMemory bool   `json:"in_memory,omitempty"`
@@ -29,13 +30,14 @@ func (g *GroupRecord) isEmptyAt(number uint64) bool {
 	return slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return c.Number == number })
 }
 
-// isLost reports whether all members of a shard are there, and none has any data.
+// isLost reports whether every member of shard g has reported that it has none of the shard's data.
 func (m *meta) isLost(g *GroupRecord) bool {
 	return len(g.Empty) > 0 && !slices.ContainsFunc(m.Nodes,
 		func(r NodeRecord) bool { return g.isFor(&r) && !g.isEmptyAt(r.Number) })
 }
 
-// LostShards returns the shards whose members are all there without any data. They wait for Abandon.
+// LostShards returns the shards whose members have all reported that they have no data. These shards stay unavailable
+// until an operator calls Abandon.
 func (n *Node) LostShards() (list []uint32) {
 	for i := range n.meta.Groups {
 		if g := &n.meta.Groups[i]; n.meta.isLost(g) {
@@ -45,7 +47,8 @@ func (n *Node) LostShards() (list []uint32) {
 	return list
 }
 
-// sayEmpty tells group 0 that this node has nothing of its shard, and finds no leader that would fill it.
+// sayEmpty reports to the metadata group that this node has none of its shard's data, and knows no leader that could
+// send the data.
 func (f *bootstrapper) sayEmpty(g *group, record *GroupRecord) {
 	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || g.applied != 0 || g.lead != raft.None ||
 		record.Founder == 0 || record.Founder == f.id.Number || record.isEmptyAt(f.id.Number) ||
@@ -65,7 +68,8 @@ func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
 	return nil
 }
 
-// beginLost lets shards begin anew that can't have any data.
+// beginLost restarts a shard empty if all its members are in-memory nodes that have reported that they have no data.
+// No copy of such a shard's data can exist.
 func (m *meta) beginLost() {
 	for i := range m.Groups {
 		g := &m.Groups[i]
@@ -77,16 +81,17 @@ func (m *meta) beginLost() {
 	}
 }
 
-// restartEmpty lets a node begin a shard; 0: the next one that has none of its data. It wins over a survivor that was
-// recovered at the same time, whose epoch is named by hexadecimal digits.
+// restartEmpty starts a new recovery epoch in which shard g is bootstrapped empty by the node founder. If founder is
+// 0, the next node without data bootstraps the shard. The epoch's name, "new", sorts after the digits in other epoch
+// names, so the restart wins over a recovery with the same epoch number.
 func (m *meta) restartEmpty(g *GroupRecord, founder uint64) {
 	g.Epoch = epoch{max(g.Epoch.Number+1, uint64(max(m.now, 0))), "new"}
 	g.Founder, g.Empty = founder, nil
 }
 
-// Abandon gives up what a further shard had, as an operator says that it is lost. The shard begins anew if one of its
-// nodes is there, and keeps its databases. Else they go to the first shard. done is called with the shard that has
-// them, empty.
+// Abandon gives up the data of a shard that an operator has declared lost. The first shard cannot be abandoned. If one
+// of the shard's nodes is reachable, the shard restarts empty and keeps its databases. Otherwise the databases are
+// assigned to the first shard. done receives the shard that now holds the empty databases.
 func (n *Node) Abandon(shard uint32, done func(at uint32, err error)) {
 	founder, err := n.roster.mayAbandon(shard)
 	if err != nil {
@@ -149,7 +154,8 @@ func (m *meta) wantAbandon(op metaOp) error {
 	return nil
 }
 
-// tellEpoch notes in group 0 that this shard goes on from here, so that all nodes tell it to those that come back.
+// tellEpoch makes the leader of a recovered shard record the new epoch in the cluster metadata, so that old members of
+// the shard learn of the recovery from any node when they return.
 func (f *bootstrapper) tellEpoch(g *group, record *GroupRecord) {
 	if e := f.id.Epochs[g.id]; f.meta.Level >= epochLevel && g.leaderReady() && record.Epoch.before(e) &&
 		f.proc.every(lostTicks) {

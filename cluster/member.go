@@ -7,16 +7,19 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// A learner gets its vote when it is at most so many entries behind.
+// A learner is promoted only when it is at most caughtUpEntries entries behind the leader. A leader waits
+// confWaitTicks for a membership change to be applied before it proposes another.
 const (
 	caughtUpEntries = 1024
 	confWaitTicks   = 20
 )
 
-// reconcile brings a group's members one safe step closer to what group 0 wants, and what nodes that stop need
-// (vote_handover.go). It runs at the group's leader, once per tick. Each step can be repeated after a crash, and by
-// another leader. This node's copy of group 0 may be old, so a node that is absent from it stays: only one that is
-// listed as removed, which is permanent, is removed here.
+// reconcile moves a group's Raft configuration one safe step closer to the desired membership in the cluster metadata,
+// taking stopping nodes into account (vote_handover.go). It runs on the group's leader, once per tick. Each step can
+// be repeated after a crash or by another leader.
+//
+// This node's copy of the metadata may be stale, so a node is not removed merely because the copy lacks it. A node is
+// removed only if the metadata shows that it is gone permanently.
 func (g *group) reconcile() {
 	m := g.n.meta
 	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < g.confWait {
@@ -48,9 +51,9 @@ func (g *group) reconcile() {
 	}
 }
 
-// changeVoters changes the voters in one joint step. It takes votes away from members only
-// when all wanted voters have theirs after the step, from removed nodes as soon as others
-// get theirs, and only if a majority of the new voters is alive and keeps up.
+// changeVoters proposes one joint configuration change that moves the group's voters toward want. Members are demoted
+// only if all wanted nodes are voters after the change. Removed nodes lose their votes earlier, one for each promoted
+// node. No change is proposed unless a majority of the resulting voters is alive and caught up.
 func (g *group) changeVoters(want []uint64) {
 	voters := g.conf.GetVoters()
 	progress := g.rn.Status().Progress
@@ -78,7 +81,7 @@ func (g *group) changeVoters(want []uint64) {
 			}
 		}
 		if (len(voters)+len(add)-len(drop))%2 == 0 && len(add) > len(drop) {
-			add = add[:len(add)-1] // an even number of voters would survive no more
+			add = add[:len(add)-1] // an even number of voters would tolerate no additional failure
 		}
 	}
 	if len(add)+len(drop) == 0 {
@@ -89,7 +92,7 @@ func (g *group) changeVoters(want []uint64) {
 			return // the next leader goes on
 		}
 		if len(add) > 0 {
-			drop = slices.Delete(drop, i, i+1) // first there must be one that can lead
+			drop = slices.Delete(drop, i, i+1) // a possible successor must become a voter first
 		}
 	}
 	alive, next := 0, 0
@@ -101,6 +104,7 @@ func (g *group) changeVoters(want []uint64) {
 			}
 		}
 	}
+	// Without a working majority of the new voters, the joint configuration could commit nothing.
 	if alive <= next/2 {
 		return
 	}
@@ -127,8 +131,8 @@ func single(t pb.ConfChangeType, number uint64) *pb.ConfChangeSingle {
 	return &pb.ConfChangeSingle{Type: t.Enum(), NodeId: &number}
 }
 
-// change proposes one step. Raft accepts one at a time, and leaves a joint
-// configuration without being asked.
+// change proposes one Raft configuration change. Raft accepts one change at a time, and leaves a joint configuration
+// automatically.
 func (g *group) change(changes ...*pb.ConfChangeSingle) {
 	defer g.guard("change members")
 	cc := &pb.ConfChangeV2{Changes: changes}
@@ -136,7 +140,7 @@ func (g *group) change(changes ...*pb.ConfChangeSingle) {
 		return // a transfer of leadership is under way
 	}
 	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))
-	g.confWait = g.n.proc.ticks + confWaitTicks // unless it is applied before
+	g.confWait = g.n.proc.ticks + confWaitTicks // applying the change ends the wait earlier
 }
 
 // Idle reports whether every proposal of this node was applied or has failed.

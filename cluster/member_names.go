@@ -13,7 +13,8 @@ import (
 //	N3  Only a lower wanted size, or an operator, removes a member without replacing it. No member is admitted beyond
 //	    the wanted size.
 
-// namesLevel is the level from which on group 0 has names and a wanted size.
+// namesLevel is the first feature level at which the cluster metadata records member names and the desired cluster
+// size.
 const namesLevel = 6
 
 // nameBytesMax is the length of the longest DNS name.
@@ -40,8 +41,8 @@ func (m *meta) predecessor(name string, a Addr) uint64 {
 	return 0
 }
 
-// checkWanted refuses a new member beyond the wanted size (N3). Otherwise a removed node that still runs, with a stale
-// copy of the size, would join again.
+// checkWanted refuses a new member if the ordinal in its name is beyond the desired cluster size (invariant N3).
+// Otherwise a node that was removed by a scale-down, and still runs with the old size, would join again.
 func (m *meta) checkWanted(name string) error {
 	if m.Wanted.Excludes(name) {
 		return fmt.Errorf("%w: the cluster size is %d, which does not include %s; the node joins when most members "+
@@ -50,8 +51,9 @@ func (m *meta) checkWanted(name string) error {
 	return nil
 }
 
-// declare applies the name and the copy of the wanted size that a member has reported, and removes the members beyond
-// the resulting size. The groups' leaders then take the votes away in safe steps (member.go).
+// declare records the name and the desired cluster size that member r has reported. It recomputes the cluster's size
+// from all members' reports, and removes the members beyond that size from the metadata. The groups' leaders then
+// change their Raft configurations in safe steps (member.go).
 func (m *meta) declare(r *NodeRecord, op metaOp) {
 	if m.byName(op.Name) == nil { // N1
 		r.Name = op.Name
@@ -78,7 +80,8 @@ func (m *meta) declare(r *NodeRecord, op metaOp) {
 	}
 }
 
-// declaration returns the name and the size that this node's record in group 0 should have.
+// declaration returns the member name and the desired cluster size that this node should report to the metadata group.
+// own is the node's current record.
 func (ro *roster) declaration(own *NodeRecord) (name string, size int) {
 	if ro.meta.Level < namesLevel {
 		return "", 0

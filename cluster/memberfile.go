@@ -12,30 +12,32 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A node without a log (it was in memory, or damaged) has no identity and starts as a
-// new member. It must not start a new cluster, since clients expect the data of the old
-// one at its address. So each node keeps the addresses of the other members in a small
-// file. A node without a log reads them and asks these members to admit it, as with
-// --join.
+// membersMagic starts the members file, in which each node keeps the addresses of the other members.
+//
+// A node without a log, because the log was in memory or damaged, has no identity and starts as a new member. It must
+// not bootstrap a new cluster, because clients expect the old cluster's data at its address. So the node reads the
+// members file, and asks those members to admit it, as with --join.
 const membersMagic = "foxtail members "
 
-// membersFile returns the file's name, which contains the node's configured address: nodes in
-// memory may share a directory, and must not join each other's clusters.
+// membersFile returns the name of the file that lists the other members' addresses. The name contains this node's
+// configured address, because in-memory nodes may share a directory, and must not join each other's clusters.
 func membersFile(own Addr) string {
 	return "members-" + strings.ReplaceAll(own.Bus(), ":", "_")
 }
 
-// SavedMembers returns the client addresses of the members that a node without a log
-// knew before, by number.
+// SavedMembers returns the client addresses of the other members, ordered by Raft ID, that this node saved in an
+// earlier run. The list is loaded only if the node starts without a log.
 func (n *Node) SavedMembers() []string { return n.store.savedMembers }
 
-// saveMembers writes the file, or removes it if the node is alone or was removed.
+// saveMembers writes the other members' addresses to the members file. It deletes the file if the node is alone or was
+// removed from the cluster.
 func (st *store) saveMembers() error {
-	st.log.Wait() // its Write may be at the same file
+	st.log.Wait() // a background log write may be writing the same file
 	return st.membersSaver()()
 }
 
-// membersSaver returns the work of saveMembers for the present members. It may run on any goroutine.
+// membersSaver captures the current member list, and returns a function that writes or deletes the members file
+// accordingly. The function may run on any goroutine.
 func (st *store) membersSaver() func() error {
 	if st.id.Number == 0 || st.cfg.Dir == "" {
 		return func() error { return nil }
@@ -58,7 +60,8 @@ func (st *store) membersSaver() func() error {
 	}
 }
 
-// loadMembers reads the file. Without one it returns no members and no error.
+// loadMembers reads the other members' addresses from the members file in dir. If the file does not exist, it returns
+// no members and no error.
 func loadMembers(disk wal.FS, dir string, own Addr) (members []Addr, err error) {
 	name := filepath.Join(dir, membersFile(own))
 	err = readNote(disk, name, membersMagic, &members)
@@ -75,7 +78,8 @@ func parseMembers(b []byte) (members []Addr, err error) {
 	return members, parseNote(b, membersMagic, &members)
 }
 
-// forgetIfRemoved removes the file once this node knows that it was removed from its cluster.
+// forgetIfRemoved deletes the file with the other members' addresses once this node knows that it was removed from its
+// cluster.
 func (st *store) forgetIfRemoved() {
 	if st.groups.removedAnywhere() && !st.forgot {
 		st.forgot = true
@@ -85,8 +89,8 @@ func (st *store) forgetIfRemoved() {
 	}
 }
 
-// forgetMembers removes the files that list other members. Their names contain the address
-// that the node is started with, which foxtail recover does not know.
+// forgetMembers deletes all members files in the data directory. It matches them by prefix, because their names
+// contain the node's configured address, which foxtail recover does not know.
 func (st *store) forgetMembers() error {
 	names, err := st.cfg.FS.List(st.cfg.Dir)
 	for _, name := range names {

@@ -2,8 +2,8 @@ package cluster
 
 // MemoryBudget is the memory, in bytes, that a node may use for snapshots and for followers that are catching up.
 type MemoryBudget struct {
-	Reserve int64 // beyond the limit of the data
-	Free    int64 // by which the data is below its limit
+	Reserve int64 // the memory that is set aside in addition to the data's limit
+	Free    int64 // the unused part of the data's limit
 	// Unlimited says that the data has no limit. Reserve is then only a guideline, for which writes never slow down.
 	Unlimited bool
 }
@@ -17,9 +17,10 @@ func (b *backpressure) memoryBudget() MemoryBudget {
 	return b.g.n.cfg.Spare()
 }
 
-// allowance returns how much of its budget some work may use before it asks for slower writes. share is the part of
-// the work that is done, from 0 to 1. The first half of the budget is free. The rest is handed out in proportion to the
-// progress, so that writes slow down and do not stop, except for an eighth for the writes that are already under way.
+// allowance returns how many bytes of its memory budget a background task, such as a snapshot, may use before writes
+// are throttled. share is the task's progress, from 0 to 1. Half of the budget is available at once. Three eighths
+// become available in proportion to the progress, so that writes slow down instead of stopping. The last eighth is
+// reserved for the writes that are already in flight.
 func allowance(budget int64, share float64) int64 {
 	return budget/2 + int64(float64(budget/2-budget/8)*min(share, 1))
 }
@@ -32,14 +33,15 @@ const (
 	fastStrides = 32
 )
 
-// progressWatch measures the speed of some work, such as a snapshot transfer. New work counts as fast for one election
-// timeout, so that a short pause of a healthy node does not end that node's work.
+// progressWatch tracks whether a background task, such as a snapshot transfer, is advancing, and whether it is fast. A
+// new task counts as fast for one election timeout, so that a short pause of a healthy node does not get the task
+// aborted.
 type progressWatch struct{ stride, fastStride milestone }
 
-// milestone records when some work has last advanced by a fixed number of bytes.
+// milestone records when a background task, such as a snapshot transfer, last completed a fixed number of bytes.
 type milestone struct {
-	bytes int64  // since then
-	at    uint64 // the tick
+	bytes int64  // the bytes processed since the last milestone
+	at    uint64 // the tick at which the last milestone was reached
 }
 
 func newProgressWatch(tick uint64) progressWatch {
@@ -52,16 +54,18 @@ func (m *milestone) advance(bytes, distance int64, tick uint64) {
 	}
 }
 
-// advance notes that the work of a progressWatch has handled more bytes.
+// advance records that the task measured by w has processed the given number of additional bytes.
 func (b *backpressure) advance(w *progressWatch, bytes int64) {
 	w.stride.advance(bytes, b.stride(), b.g.n.proc.ticks)
 	w.fastStride.advance(bytes, fastStrides*b.stride(), b.g.n.proc.ticks)
 }
 
-// stride is strideBytes, or less if the log is configured to be tiny.
+// stride returns the number of bytes by which a background task must advance to count as making progress. It is
+// strideBytes, or less if Config.SnapshotBytes is very small.
 func (b *backpressure) stride() int64 { return min(strideBytes, b.g.n.cfg.SnapshotBytes/4+1) }
 
-// isWithin reports whether a milestone was reached within a number of election timeouts.
+// isWithin reports whether a background task last reached its progress milestone m within the given number of election
+// timeouts.
 func (b *backpressure) isWithin(m milestone, timeouts int) bool {
 	return b.g.n.proc.ticks-m.at <= uint64(timeouts*b.g.n.cfg.ElectionTicks)
 }

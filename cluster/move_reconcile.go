@@ -6,20 +6,23 @@ import (
 	"strings"
 )
 
-// Any shard may lose most of its nodes, and go on with one that lacks the last entries, or begin anew. So a shard that
-// a database has left keeps its copy until enough nodes of the other one have it (Kept). And the leader of each shard
-// compares what group 0 says with its own state, and takes what is missing there, or lets go of what is elsewhere. The
-// highest number of a move tells which of two is newer.
+// Any shard may lose most of its nodes, and then be recovered from a node that lacks the last entries, or restart
+// empty. So the source shard of a database move keeps its copy until enough nodes of the target shard have the
+// database (Kept). In addition, the leader of each shard compares the placement in group 0 with its own state. It
+// takes over the databases that it lacks, and releases those that belong elsewhere. If the two disagree, the higher
+// move number is the newer information.
 
-// settleLevel is the level from which on group 0 has Kept and the numbers of moves in Places, and knows the kinds
-// "cancel", "settled", "has" and "back".
+// settleLevel is the first feature level at which database moves survive the recovery of a shard. From this level on,
+// the metadata records Kept and the move numbers in Places, and supports the operations "cancel", "settled", "has" and
+// "back".
 const settleLevel = 3
 
 // Kept returns the moves whose database has arrived, and whose old shard still has its copy. The caller must not change
 // them.
 func (p Placement) Kept() []Move { return p.m.Kept }
 
-// IsKept reports whether a database has arrived, and its old shard still has a copy, as far as this node knows.
+// IsKept reports whether a database has moved to another shard while its old shard still keeps a copy, according to
+// this node's metadata.
 func (p Placement) IsKept(db int) bool { return isOf(db, p.m.Kept) }
 
 // IsMoving reports whether a database is to go to another shard, and has not arrived, as far as this node knows.
@@ -35,44 +38,46 @@ func (p Placement) HasEnded(number uint64) bool {
 	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, isIt) && !slices.ContainsFunc(p.m.Kept, isIt)
 }
 
-// MaySettle reports whether this node leads its shard, has applied all that its last leader has, and may use what is
-// new in settleLevel.
+// MaySettle reports whether this node may reconcile its shard's databases with the cluster metadata. The node must
+// lead its shard and have applied all entries of earlier terms, and the feature level must be at least settleLevel.
 func (n *Node) MaySettle() bool {
 	g := n.groups.byID(n.DataGroup())
 	return g != nil && g.leaderReady() && n.Level() >= settleLevel
 }
 
-// PlacedBy returns the last move that could change on which shard a database is, as far as this node knows.
+// PlacedBy returns the number of the last move that may have changed the database's shard, according to this node's
+// metadata.
 func (p Placement) PlacedBy(db int) uint64 { return p.m.placedBy(db) }
 
-// CancelMove notes that a database is to stay in its shard, or to return there, if it has not arrived. It may be
-// repeated.
+// CancelMove cancels a database move that has not completed, so that the database stays on its source shard or returns
+// there. The call is idempotent.
 func (p Placement) CancelMove(number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "cancel", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
-// SettleMove notes that enough nodes have a database that has arrived: its old shard may forget it. It may be repeated.
+// SettleMove records that enough nodes of the target shard have a moved database, so that the source shard may delete
+// its copy. The call is idempotent.
 func (p Placement) SettleMove(number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "settled", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
-// HasPlace notes that this node's shard has a database since a move, in case that group 0 does not know that. It may be
-// repeated.
+// HasPlace tells the metadata group that this node's shard has owned the database since the move with the given
+// number. The metadata may have lost that fact in a recovery. The call is idempotent.
 func (p Placement) HasPlace(db int, number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "has", DB: db, Shard: p.n.DataGroup(), Move: number},
 		func(_ uint64, err error) { done(err) })
 }
 
-// WantBack notes that a database has left this node's shard by a move that group 0 does not know. It is to return. It
-// may be repeated.
+// WantBack requests that a database return to this node's shard. It is used if the database left by a move, with the
+// given number, that the metadata has lost in a recovery. The call is idempotent.
 func (p Placement) WantBack(db int, number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "back", DB: db, Shard: p.n.DataGroup(), Move: number},
 		func(_ uint64, err error) { done(err) })
 }
 
-// Awaits returns what a move waits for, as this node sees it, in words for an operator; "": it goes on. A database goes
-// where at least as many nodes are up as have it, and its old shard keeps a copy until all that are to vote there have
-// it.
+// Awaits explains to an operator why a database move is blocked, from this node's view. It returns "" if the move can
+// proceed. The target shard needs enough running nodes to tolerate as many failures as the source shard. The source
+// shard then keeps a copy until all desired voters of the target have the database.
 func (n *Node) Awaits(v Move) string {
 	g := n.meta.group(v.To)
 	if g == nil {
@@ -98,8 +103,9 @@ func (n *Node) Awaits(v Move) string {
 		need, v.From)
 }
 
-// EnoughHave reports whether so many nodes have a database that the old shard need not keep it. It has arrived in the
-// shard that this node leads, up to an entry.
+// EnoughHave reports whether enough nodes of the target shard have a moved database for the source shard to delete its
+// copy. index is the target's log index at which the database was complete. The result is false unless this node leads
+// the target shard.
 func (n *Node) EnoughHave(v Move, index uint64) bool {
 	g := n.groups.byID(v.To)
 	if g == nil || !g.leaderReady() || v.To != n.DataGroup() {
@@ -118,9 +124,10 @@ func (n *Node) EnoughHave(v Move, index uint64) bool {
 	return has >= max(len(wanted), n.meta.neededFor(v))
 }
 
-// needed returns how many nodes another shard needs to survive as much as this one. An even number of voters survives
-// no more failures than the odd one below it, and operators may give a vote while a database moves. But what two nodes
-// have outlives one of them, and needs two.
+// needed returns how many nodes the target of a database move must have to tolerate as many failures as the given
+// shard. An even number of voters is rounded down, because it tolerates no more failures than the odd number below it,
+// and an operator may promote a node during the move. Two voters are not rounded down, because their data survives the
+// loss of one node.
 func (m *meta) needed(shard uint32) int {
 	voters := len(m.wanted(shard))
 	if m.Level >= settleLevel && voters > 2 {
@@ -129,8 +136,9 @@ func (m *meta) needed(shard uint32) int {
 	return voters
 }
 
-// neededFor returns how many nodes a database needs where it goes. Once it has arrived, its old shard may grow without
-// keeping its copy for that.
+// neededFor returns how many nodes of the target shard must have the database of move v. Once the database has
+// arrived, the number no longer rises when the source shard grows, so that such growth does not delay the deletion of
+// the old copy.
 func (m *meta) neededFor(v Move) int {
 	need := m.needed(v.From)
 	if v.Nodes > 0 && m.move(v.Number) == nil {
@@ -139,7 +147,8 @@ func (m *meta) neededFor(v Move) int {
 	return need
 }
 
-// keep notes that a database has arrived, and that its old shard still has a copy.
+// keep records that the database of move v has arrived at the target shard, and that the source shard still has a
+// copy.
 func (m *meta) keep(v Move) {
 	if m.Level >= settleLevel {
 		v.Cancelled = false
@@ -156,8 +165,9 @@ func (m *meta) cancel(number uint64) {
 
 func (m *meta) settle(number uint64) { m.Kept = without(m.Kept, number) }
 
-// returnKept notes that the shard that had got a database has lost it, so that it returns to the one that still has a
-// copy. The next move, which has not begun, leads from there, or has nothing to do.
+// returnKept undoes the move with the given number after the target shard has lost the database. The database is
+// assigned back to the source shard, which still has a copy. A queued move of the same database then starts from that
+// shard, or is dropped if that shard was its target.
 func (m *meta) returnKept(number uint64) {
 	i := slices.IndexFunc(m.Kept, func(v Move) bool { return v.Number == number })
 	if i < 0 {
@@ -200,8 +210,9 @@ func (m *meta) placedBy(db int) uint64 {
 	return before
 }
 
-// hasPlace notes which shard has a database since a move, if group 0 knows of none that is later. It may lack its own
-// last entries, after a recovery.
+// hasPlace applies a shard's report that it has owned a database since the move with the given number. The report is
+// ignored if the metadata knows a later move. Such reports repair metadata that has lost its last entries in a
+// recovery.
 func (m *meta) hasPlace(db int, shard uint32, number uint64) error {
 	v := m.move(number)
 	switch {
@@ -219,7 +230,8 @@ func (m *meta) hasPlace(db int, shard uint32, number uint64) error {
 	return nil
 }
 
-// hearMove notes that there was a move, which group 0 may have forgotten.
+// hearMove advances m.LastMove to a move number that a shard has reported. The metadata may have lost that move in a
+// recovery, and must not use its number again.
 func (m *meta) hearMove(number uint64) {
 	if m.FirstKept == 0 {
 		m.FirstKept = m.LastMove + 1
@@ -227,9 +239,10 @@ func (m *meta) hearMove(number uint64) {
 	m.LastMove = max(m.LastMove, number)
 }
 
-// wantBack returns a database to the shard where it is for group 0. It has left that by a move that group 0 has
-// forgotten, as it goes on from an older copy. Any other shard may be about to get it, so that all let go of it first,
-// one after the other. One that has got it says so (hasPlace).
+// wantBack starts to return a database to the shard to which the metadata assigns it. The database left that shard by
+// the move numbered last, which the metadata has lost in a recovery. The target of that move is unknown, so every
+// other shard is first asked in turn to release the database. A shard that has already received the database reports
+// that instead (hasPlace).
 func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 	switch {
 	case db < 0 || db >= maxNumbers:
@@ -246,7 +259,8 @@ func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 	return nil
 }
 
-// askNext goes on to the next shard that is to let go of a database; false: there is none.
+// askNext sets the target of a returning move (wantBack) to the next shard that must release the database. It returns
+// false if all shards have been asked.
 func (m *meta) askNext(number uint64) bool {
 	m.Moves = slices.Clone(m.Moves)
 	v, next := m.move(number), uint32(0)
@@ -262,8 +276,9 @@ func (m *meta) askNext(number uint64) bool {
 	return next != 0
 }
 
-// abandon notes that all nodes of a shard have lost their data. Its databases are where another copy is left, or at
-// another shard, which takes them as they are there; the same shard, if that begins anew.
+// abandon reassigns the databases of a shard whose nodes have all lost their data. A database that was being moved
+// goes to the other shard of its move, which has a full or partial copy. The remaining databases go to the shard given
+// by the argument to, with whatever data that shard has. The two arguments are equal if the lost shard restarts empty.
 func (m *meta) abandon(shard, to uint32) {
 	for _, v := range slices.Concat(m.Moves, m.Kept) {
 		hasArrived := m.move(v.Number) == nil
@@ -271,7 +286,7 @@ func (m *meta) abandon(shard, to uint32) {
 		case v.To == shard:
 			m.place(v.DB, v.From, v.Number)
 		case v.From == shard && !hasArrived:
-			m.place(v.DB, v.To, v.Number) // with what has arrived
+			m.place(v.DB, v.To, v.Number) // the database keeps the keys that have arrived so far
 		case v.From != shard:
 			continue
 		}

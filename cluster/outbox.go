@@ -10,10 +10,11 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// outbox puts the groups' messages on the links, at once or a little later (delayed_messages.go).
+// outbox queues the groups' outgoing messages on the peer connections, either at once or after a short delay
+// (delayed_messages.go).
 type outbox struct {
-	sent      uint64        // raft messages to peers
-	releaseAt time.Duration // when messages to peers have waited for long enough; 0: none waits
+	sent      uint64        // the number of Raft messages sent to peers
+	releaseAt time.Duration // when the next delayed message is due; 0: no message is delayed
 
 	proc   *process
 	groups *replicas
@@ -30,7 +31,8 @@ func (o *outbox) flush() {
 	}
 }
 
-// sendRaft sends a message, now or a little later. If it can't, it reports that to raft.
+// sendRaft sends a Raft message to a peer, now or after a short delay. If the connection is down or backlogged, the
+// message is dropped, and a dropped append is usually reported to raft as an unreachable peer.
 func (o *outbox) sendRaft(g *group, m *pb.Message) {
 	p := o.peers.byNumber[m.GetTo()]
 	switch {
@@ -79,12 +81,12 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 	if to == nil || !to.up() || to.link.unsent > unsentBytesMax {
 		return false
 	}
-	if p.fragment.total != 0 { // its data never changes
+	if p.fragment.total != 0 { // a fragment's data never changes, so it is sent without a copy
 		to.link.putBig(newBigMessage(fForwardFragment,
 			p.fragment.append(appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq)), p.Data))
 		return true
 	}
-	if p.Buffer != nil { // nor does this
+	if p.Buffer != nil { // data in its own buffer never changes either
 		to.link.putBig(newBigMessage(fForward, appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq), p.Data))
 		return true
 	}
@@ -101,7 +103,7 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 	return err == nil
 }
 
-// sendRefusal tells the node that sent f that it is not applied and never will be.
+// sendRefusal tells the node that forwarded the proposal f that the proposal was not applied and never will be.
 func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 	if to := o.peers.byNumber[f.from]; to != nil && to.up() {
 		to.link.put(fRefuse, appendProposalID(nil, g.id, g.term, f.incarnation, f.seq), []byte{why})

@@ -1,14 +1,14 @@
 package cluster
 
-// disowner is a state machine with databases that may be on another shard by now
-// (engine/internal/core/shard_repair.go).
+// disowner is a state machine that can release, during a disaster recovery, the databases that may have moved to
+// another shard (engine/internal/core/shard_repair.go).
 type disowner interface {
 	Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool))
 }
 
 // dbLocations is the placement of databases on shards, as one node's replica of the metadata group (group 0) has it.
 type dbLocations struct {
-	Applied   uint64  `json:"applied"` // up to this entry
+	Applied   uint64  `json:"applied"` // the applied index of that replica
 	Places    []Place `json:"places,omitempty"`
 	Moves     []Move  `json:"moves,omitempty"`
 	Kept      []Move  `json:"kept,omitempty"`
@@ -22,9 +22,10 @@ func (rs *replicas) dbLocations() *dbLocations {
 	return &dbLocations{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
 }
 
-// disown makes the last node of a shard let go of what others may have got from its lost nodes. Group 0 was told of
-// these after they had ended. This node may have missed that, so the newest copy counts that another one has. What the
-// shard lacks, its leader finds when it runs.
+// disown makes the surviving node of a recovered shard release the databases that the shard's lost nodes may have
+// moved to other shards. This node may have missed the metadata entries about those moves, so it uses the newest
+// placement that any node has reported. Databases that the shard should have but lacks are detected later, by its
+// leader.
 func (s *forcedRecovery) disown(g *group) {
 	m := *s.meta
 	if w := s.locations; w != nil && w.Applied > s.groups.metaIndex() {
@@ -36,8 +37,8 @@ func (s *forcedRecovery) disown(g *group) {
 	}
 }
 
-// mayHaveLeft reports whether another shard may have a database that a shard has since a move, and returns the number
-// of the one that may have taken it there.
+// mayHaveLeft reports whether a database may have moved away from the shard after the move numbered last, which is the
+// latest move that the shard knows. It also returns the number of the move that may have taken the database away.
 func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, mayBeElsewhere bool) {
 	for _, v := range m.Kept { // the next move has not begun
 		if v.DB == db {

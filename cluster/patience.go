@@ -23,15 +23,18 @@ func (rs *replicas) extraTimeout(now time.Duration) (extra time.Duration) {
 	return extra
 }
 
-// patience applies the longer election timeout to a group.
+// patience extends a group's election timeout while a state machine expects long commands, during which healthy nodes
+// are silent (patientMachine).
 type patience struct{ g *group }
 
 func (pt patience) extraTicks() int {
 	return int(pt.g.n.proc.extraTimeout.Milliseconds()) / pt.g.n.cfg.TickMs
 }
 
-// excuseSilentVoters applies the longer timeout to the leader's check of its quorum, whose period raft cannot change.
-// A heartbeat response without a context only marks its sender as active: it confirms no read and commits no entry.
+// excuseSilentVoters keeps a leader from stepping down (CheckQuorum) while the election timeout is extended. The raft
+// library cannot change its timeout, so this function fakes a heartbeat response from each voter that was heard within
+// the extension. A response without a context only marks its sender as active: it confirms no read and commits no
+// entry.
 func (pt patience) excuseSilentVoters() {
 	g, extra := pt.g, pt.extraTicks()
 	if extra == 0 {

@@ -5,17 +5,18 @@ import (
 	"fmt"
 )
 
-// Sessions reach other shards by pipes that lie in the links between nodes (package node makes them). Here, all that
-// one node sends to another in a turn is one message. It arrives, and in order, unless a link with the node closes:
-// both sides are told then.
+// Client sessions reach other shards through pipes, which are byte streams that package node multiplexes over the
+// links between nodes. All pipe data that one node sends to another in one turn forms one message. The messages arrive
+// completely and in order unless a link closes, and then both sides are notified (Config.Cut).
 //
 //	fPipes = group 4 (0) | data
 
-// pipesUnsentMax is how many unsent bytes a link may have to still take more, since Raft's messages have to wait for
-// them.
+// pipesUnsentMax is the size in bytes of a connection's send backlog above which the connection takes no more
+// cross-shard client traffic, because Raft messages would have to wait behind that traffic.
 const pipesUnsentMax = 4 << 20
 
-// PipesRoom returns how much a node takes now.
+// PipesRoom returns how many bytes the caller may pass to SendPipes for the given node now. It returns 0 if the
+// connection is down or backlogged.
 func (n *Node) PipesRoom(to uint64) int {
 	p := n.peers.byNumber[to]
 	if p == nil || !p.up() {
@@ -24,8 +25,8 @@ func (n *Node) PipesRoom(to uint64) int {
 	return max(pipesUnsentMax-p.link.unsent, 0)
 }
 
-// SendPipes sends data to a node. The caller may reuse data, unless the link to the node is not open: it is not sent
-// then.
+// SendPipes sends cross-shard client traffic to a node, which receives it through Config.Pipes. The caller may reuse
+// data afterwards. If there is no connection to the node, SendPipes sends nothing and returns false.
 func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 	p := n.peers.byNumber[to]
 	if p == nil || !p.up() {
@@ -40,9 +41,9 @@ func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 	return true
 }
 
-// NodeOf returns a node of another shard that serves clients and can be reached: the leader if possible. 0: there is
-// none. A node behind a congested link is the last choice. Such a node can stay the leader of its shard, because its
-// rank depends only on the links within that shard.
+// NodeOf returns the Raft ID of a reachable node that serves the clients of another shard, or 0 if there is none. It
+// prefers the shard's leader. A node behind a congested connection is the last choice even if it leads, which it can
+// continue to do because a shard chooses its leader only by the connections within the shard.
 func (n *Node) NodeOf(shard uint32) (number uint64) {
 	var congested uint64
 	for i := range n.meta.Nodes {

@@ -19,15 +19,16 @@ import (
 // a small share of Config.UncommittedBytes at most, until acknowledged, and further entries are copied as usual.
 
 const (
-	ticketSize  = 4  // less than entryHeaderMin
-	ticketShare = 16 // one part in so many of Config.UncommittedBytes: 16 MiB by default
+	ticketSize  = 4  // the size of a placeholder; below entryHeaderMin, so no real entry has this size
+	ticketShare = 16 // placeholders stand for at most 1/ticketShare of Config.UncommittedBytes: 16 MiB by default
 )
 
-// placeholders are the large entries that a leader has proposed without a copy.
+// placeholders lets a leader propose large entries without the copy that raft makes of each proposal. Raft gets a
+// 4-byte placeholder, called a ticket, and the real data is substituted in the next Ready.
 type placeholders struct {
 	open    [][]byte          // the data of the tickets that were issued since the last Ready, by number
-	unacked []placeholderSpan // the entries of earlier tickets
-	bytes   int               // of both
+	unacked []placeholderSpan // the entries whose tickets were replaced, until they are acknowledged
+	bytes   int               // the total size of the data in open and unacked
 }
 
 type placeholderSpan struct {
@@ -35,7 +36,8 @@ type placeholderSpan struct {
 	size  int
 }
 
-// hasRoom reports whether an entry of so many bytes may get a ticket.
+// hasRoom reports whether an entry of the given size may be proposed as a placeholder. Raft's flow control does not
+// count the data behind placeholders, so its total size is limited.
 func (t *placeholders) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
 	limit := int(min(cfg.UncommittedBytes/ticketShare, math.MaxInt32))
 	if t.bytes+size > limit {
@@ -44,7 +46,8 @@ func (t *placeholders) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
 	return t.bytes+size <= limit
 }
 
-// forgetAcknowledged drops the entries that are committed, and that all followers have to which raft streams entries.
+// forgetAcknowledged stops counting entries against the limit on placeholders once they are committed and every
+// follower in StateReplicate has acknowledged them.
 func (t *placeholders) forgetAcknowledged(rn *raft.RawNode) {
 	status := rn.BasicStatus()
 	acked := status.GetCommit()
@@ -61,7 +64,8 @@ func (t *placeholders) forgetAcknowledged(rn *raft.RawNode) {
 	})
 }
 
-// propose proposes an entry that never changes, in a message that has one entry. It reports whether raft has taken it.
+// propose gives raft a small placeholder for entry, and reports whether raft accepted it. m must be a proposal message
+// with exactly one entry. The bytes of entry must never change afterwards.
 func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
 	e := m.Entries[0]
 	e.Data = binary.LittleEndian.AppendUint32(e.Data[:0], uint32(len(t.open)))
@@ -72,7 +76,8 @@ func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bo
 	return true
 }
 
-// redeem replaces the tickets in the messages of a Ready. A ticket that is in none of them was truncated from the log.
+// redeem replaces each placeholder in the messages of a raft Ready with the entry's real data. A placeholder that
+// appears in no message was truncated from the log, and its data is dropped.
 func (t *placeholders) redeem(messages []*pb.Message) {
 	if len(t.open) == 0 {
 		return

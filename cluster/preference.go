@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// preference decides when the Config.Priority of a voter counts in its fitness (fitness.go). A handover for a priority
-// is optional, so its rules are careful:
+// preference holds the state that decides when a voter with a higher Config.Priority gets the leadership (fitness.go).
+// Such a transfer is optional, so its rules are cautious:
 //
 //   - The voter must have been healthy and caught up for Config.StableTicks without interruption (candidacy.go).
 //   - That time doubles with each further failure of the voter: a handover that failed, or a leadership that it lost.
@@ -19,14 +19,15 @@ import (
 //   - A change of any priority is a newer instruction: it cancels the operator's choice and all failures.
 type preference struct {
 	isFit    bool       // this node could lead the group
-	applying lagTracker // of this node's state machine
+	applying lagTracker // how far this node's state machine trails the commit index
 
-	leader   tenure // of the last leader that this node has known
+	leader   tenure // the most recent leader that this node has known
 	backoffs []leaderBackoff
 
-	chosenTerm, chosenUntil uint64 // the term of the leader that an operator has chosen, and the tick until it stays
+	// A leader that an operator has chosen in chosenTerm keeps the leadership until the tick chosenUntil.
+	chosenTerm, chosenUntil uint64
 
-	candidates map[uint64]*candidate // only a leader has candidates
+	candidates map[uint64]*candidate // healthy voters with a higher priority, by Raft ID; only at a leader
 }
 
 const (
@@ -34,13 +35,13 @@ const (
 	doublingsMax   = 7
 
 	// These two are multiples of Config.StableTicks: 10 minutes and an hour by default.
-	provenAfter    = 120 // a leadership that lasts so long cancels the node's failures
-	forgottenAfter = 720 // and so does this time without another failure
+	provenAfter    = 120 // a node's failures are forgotten when it has led for this long
+	forgottenAfter = 720 // a node's failures are forgotten after this long without another failure
 
 	choiceTime = 10 * time.Minute
 )
 
-// tenure is the leadership of one node.
+// tenure records which node leads a group, with which priority, and since which tick.
 type tenure struct {
 	number   uint64
 	address  string
@@ -58,7 +59,7 @@ type leaderBackoff struct {
 	at      uint64 // tick of the last failure
 }
 
-// candidate is a voter with a higher priority that has been healthy and caught up since a tick.
+// candidate records since which tick a voter with a higher priority than the leader has been healthy and caught up.
 type candidate struct {
 	since uint64
 	log   lagTracker
@@ -74,7 +75,8 @@ func (ls *leadership) priorityOf(number uint64) int {
 	return 0
 }
 
-// watchPriorities runs once per tick for each group, and brings the group's preference up to date.
+// watchPriorities updates the state that decides whether a voter with a higher leader priority should take over. It
+// runs once per tick for each group.
 func (ls *leadership) watchPriorities(g *group, c *contest) {
 	if priority := ls.cfg.Priority(); priority != ls.priority {
 		ls.priority = priority
@@ -88,7 +90,8 @@ func (ls *leadership) watchPriorities(g *group, c *contest) {
 	}
 }
 
-// startOver forgets the operator's choice and all failures, because a priority has changed.
+// startOver is called when any node's leader priority has changed. It forgets an operator's manual choice of leader,
+// and all recorded failures of nodes to take or keep the leadership.
 func (ls *leadership) startOver() {
 	for _, c := range ls.contests {
 		c.backoffs, c.chosenUntil = nil, 0
@@ -108,7 +111,9 @@ func (ls *leadership) isChosen(g *group, c *contest) bool {
 	return c.chosenTerm == g.term && ls.proc.ticks < c.chosenUntil
 }
 
-// obey records an operator's choice. The deposed node is not to blame, so failures are cancelled.
+// obey records that an operator has chosen a group's leader manually, so that priorities do not override the choice
+// for choiceTime. It also clears the recorded leadership failures, because the previous leader did not lose its role
+// through a fault.
 func (ls *leadership) obey(chosen choice) {
 	if g := ls.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
 		c := ls.contest(g.id)
@@ -116,8 +121,9 @@ func (ls *leadership) obey(chosen choice) {
 	}
 }
 
-// followLeader counts a failure when a node with a priority loses the leadership, except to a more preferred node or
-// by a graceful shutdown.
+// followLeader watches for leader changes. If a node with a leader priority has lost the leadership, it records a
+// failure, which delays the next transfer to that node. Losing it to a node with a higher priority, or by a graceful
+// shutdown, is no failure.
 func (ls *leadership) followLeader(g *group, c *contest) {
 	now, stable, last := ls.proc.ticks, uint64(ls.cfg.StableTicks), c.leader
 	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
@@ -141,7 +147,7 @@ func (s leaderBackoff) isOf(number uint64, address string) bool {
 	return s.number == number || s.address == address
 }
 
-// failuresOf returns the number of a node's failures.
+// failuresOf returns how often a node has recently failed to take or keep the leadership.
 func (c *contest) failuresOf(number uint64, address string) (count int) {
 	for _, s := range c.backoffs {
 		if s.isOf(number, address) {
@@ -189,9 +195,9 @@ func (ls *leadership) dueAt(c *contest, number uint64) uint64 {
 	return c.candidates[number].since + ls.waitTicks(c, number)
 }
 
-// earnedPriority returns the priority with which a voter is ranked: its configured priority, or 0 if the voter has not
-// proven itself. isForced says that the leader would hand over to this voter anyway. The voter then need not wait,
-// because choosing a preferred voter at once saves a second transfer.
+// earnedPriority returns the priority with which a voter is ranked as a successor: its configured priority, or 0 if it
+// has not been healthy for long enough. isForced says that the leader would transfer its leadership regardless of
+// priorities. The waiting period is then skipped, because choosing a preferred voter at once saves a second transfer.
 func (ls *leadership) earnedPriority(g *group, c *contest, number uint64, isForced bool) int {
 	stable := uint64(ls.cfg.StableTicks)
 	isEarned := ls.isHealthy(g, number) && ls.waitTicks(c, number) <= stable
@@ -214,8 +220,9 @@ func (ls *leadership) cutsOff(g *group, number uint64) bool {
 	})
 }
 
-// isPriorityDue reports whether the leader hands over to a candidate in this tick: the candidate's wait has ended, and
-// nothing more important is under way.
+// isPriorityDue reports whether the leader should transfer its leadership to the given higher-priority voter now. The
+// voter must have been healthy for long enough, and no manual transfer, membership change or snapshot transfer may be
+// in progress.
 func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	now := ls.proc.ticks
 	changesMembers := now < g.confWait || len(g.conf.GetVotersOutgoing()) > 0

@@ -2,27 +2,29 @@ package cluster
 
 import "time"
 
-// process is one life of a node: its time, what is left for the next turn, and why it ends.
+// process holds the state of one run of a node: the current time and tick count, the work deferred to the next Turn,
+// and the error that stops the node.
 type process struct {
 	extraTimeout time.Duration // replicas.extraTimeout at the last tick
 
 	hasFounded bool // this process has created the cluster
 
-	incarnation uint64 // names this process
+	incarnation uint64 // a random number that identifies this run of the node
 
-	now                Instant // of the present turn
+	now                Instant // the time passed to the current Turn
 	turn               uint64
-	ticks, ticksBefore uint64 // ticksBefore: at the tick before
+	ticks, ticksBefore uint64 // the tick count, and its value before it last advanced
 	lastTick           time.Duration
 	ticking            bool
-	muteTicks          int // for so many more, the node stays out of elections (I4)
+	muteTicks          int // the remaining ticks in which the node abstains from elections (I4)
 	nextTurnFuncs      []func()
 
 	stopping bool // Shutdown was called
 	fatal    error
 }
 
-// every reports whether one tick in so many has just passed.
+// every reports whether the tick count has just reached or passed a multiple of ticks. Callers use it to run periodic
+// work.
 func (p *process) every(ticks uint64) bool { return p.ticks/ticks != p.ticksBefore/ticks }
 
 // nextTurn runs f at the beginning of the next turn.

@@ -2,8 +2,8 @@ package cluster
 
 import "time"
 
-// A proposal is given up only after the group has stood still for HoldMs, or
-// after this many times as long.
+// holdMaxFactor bounds the wait of a proposal. A proposal times out when its group has made no progress for
+// Config.HoldMs, or after holdMaxFactor times HoldMs in any case.
 const holdMaxFactor = 4
 
 // expire gives up proposals that have waited too long.
@@ -21,18 +21,21 @@ func (g *group) expire() {
 		}
 		g.local[0] = nil
 		g.local = g.local[1:]
+		// A leader may still commit a proposal that was sent, so only an unsent proposal has certainly failed (I3).
 		if p.sentTerm != 0 {
 			p.fail(ErrUncertain)
 		} else {
 			p.fail(ErrDropped)
 		}
 	}
-	// Large ones wait for each other, however long that takes.
+	// Large proposals queue behind each other for any length of time, so they expire only if the group makes no
+	// progress.
 	g.failLarge(func(l *largeProposal) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
 }
 
-// awaitsDisks reports whether the group has a leader, and stands still only because disks stall that its quorum needs.
-// If the quorum continues without this node's disk, clients had better go to another node.
+// awaitsDisks reports whether the group has a leader and a connected quorum, but cannot commit because too many
+// voters' disks are stalled. It returns false if a quorum works without this node's disk, because clients should then
+// switch to another node.
 func (w *writer) awaitsDisks(g *group) bool {
 	own := w.isStalled()
 	if !own && !w.peers.anyIsStalled || g.lead == 0 {

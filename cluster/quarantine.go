@@ -9,17 +9,18 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A node whose history is not that of the others (log_matching.go) keeps its files in a directory below its own, and
-// joins again as a new member in its old place: with a new number, so that no vote and no acknowledgement of its former
-// life counts. The directory is that of a stopped node: foxtail log, check and recover take it.
+// A node whose log has diverged from the cluster's log (log_matching.go) moves its files into a subdirectory, and
+// joins again as a new member that replaces the old one. It gets a new Raft ID, so that none of its earlier votes and
+// acknowledgements counts. The subdirectory is a valid data directory of a stopped node, which foxtail log, check and
+// recover accept.
 
 // QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.
 type QuarantinedLog struct {
 	Dir    string `json:"dir"`
 	Group  uint32 `json:"group"`
-	First  uint64 `json:"first"` // of the entries that only this node had; 0: unknown
+	First  uint64 `json:"first"` // the first of the entries that only this node had; 0: unknown
 	Last   uint64 `json:"last"`
-	Moving bool   `json:"moving,omitempty"` // not all files are there yet
+	Moving bool   `json:"moving,omitempty"` // some files have not been moved to Dir yet
 
 	// Obsolete says that the log is only out of date. The node deletes the log when it has the current data.
 	Obsolete bool `json:"obsolete,omitempty"`
@@ -31,7 +32,8 @@ const (
 	quarantineMagic = "foxtail history "
 )
 
-// quarantineLog makes this node an empty one that knows the others, and keeps what it had.
+// quarantineLog moves this node's log and snapshots to a backup directory, and clears its identity. It keeps the other
+// members' addresses, so that the node joins the cluster again as a new member.
 func (st *store) quarantineLog() error {
 	why := *st.id.Quarantined
 	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodePrefix])
@@ -87,7 +89,7 @@ func moveFiles(disk wal.FS, from, to string) error {
 	if err := disk.MkdirAll(to); err != nil {
 		return err
 	}
-	lock, err := disk.Lock(to) // what it leaves there makes it a node's directory
+	lock, err := disk.Lock(to) // the lock file marks the target as a node's data directory
 	if err != nil {
 		return err
 	}
@@ -122,7 +124,8 @@ func (st *store) deleteDirectory(dir string, names []string) {
 	})
 }
 
-// quarantineCheckTicks is how often this node looks whether the directories are still there.
+// quarantineCheckTicks is the interval at which a node checks whether the backup directories of its quarantined logs
+// still exist.
 const quarantineCheckTicks = 200
 
 // pruneQuarantinedLogs forgets the logs whose directories were removed, and deletes obsolete logs.

@@ -8,9 +8,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// reads makes local reads linearizable, many with one round of messages. A read joins the next round. The reads of a
-// round may run when the leader has confirmed the round (readquorum.go) and the entries up to the round's index are
-// applied. This does not depend on clocks (I7). If the leader changes or messages are lost, the node asks again.
+// reads makes local reads linearizable with Raft's ReadIndex protocol. Reads are batched into rounds, each of which
+// needs one request, and a new read joins the next round. The reads of a round may run when the leader has confirmed
+// the round (readquorum.go) and the entries up to the round's index are applied. This does not depend on clocks (I7).
+// If the leader changes or messages are lost, the node asks again.
 //
 // Several rounds may be under way, so that a read does not wait for the round trip of earlier reads. A reply to any
 // attempt of a round confirms that round and all earlier ones, since all their reads began before the attempt.
@@ -20,7 +21,7 @@ type reads struct {
 	nextIsProbe bool   // only Serving.ProbeRead waits for the next round
 
 	rounds   [roundsMax]readRound // the oldest first
-	inFlight int                  // how many of rounds are under way
+	inFlight int                  // the number of elements of rounds that are in use
 
 	readIndex uint64        // the highest index of a confirmed round
 	roundTrip time.Duration // moving average of the time that the confirmation of a round takes
@@ -37,18 +38,20 @@ type readRound struct {
 	number  uint64
 	begun   time.Duration // time of the first attempt
 	asked   time.Duration // time of the last attempt; -1: the present leader was not asked yet
-	isProbe bool          // no client waits for it
+	isProbe bool          // the round is only a health check, and no client waits for it
 
 	confirmed bool
-	index     uint64 // its reads run when this entry is applied
-	term      uint64 // of the leader that confirmed it
+	index     uint64 // the round's reads may run once this entry is applied
+	term      uint64 // the term of the leader that confirmed the round
 }
 
 const (
 	roundsMax = 8
-	// roundsPerTrip rounds begin in the time of one round trip, so a read waits for a quarter of a round trip at most.
+	// roundsPerTrip is the number of ReadIndex requests that may start within one round-trip time, so a read waits at
+	// most a quarter of a round trip for its request to start.
 	roundsPerTrip = 4
-	// roundGapMin keeps batches of reads large where a round trip is short, and CPU time limits the reads.
+	// roundGapMin is the minimum interval between overlapping ReadIndex requests. It keeps the batches of reads large
+	// on a fast network, where CPU time limits the read rate.
 	roundGapMin = 500 * time.Microsecond
 )
 
@@ -71,8 +74,8 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 	return g.gather, false
 }
 
-// readable reports whether the state here is linearizable without a round: this node
-// alone decides what is committed, and has applied all of it.
+// readable reports whether a local read is linearizable without a ReadIndex request: this node is the leader and the
+// only voter, and has applied all committed entries.
 func (g *group) readable() bool { return g.leadsAndIsLevel() && g.isSoleVoter() }
 
 // leadsAndIsLevel reports whether this node believes that it is the leader, and has applied all committed entries.
@@ -80,7 +83,8 @@ func (g *group) leadsAndIsLevel() bool {
 	return g.leaderReady() && g.applied == g.commit && !g.isBehind()
 }
 
-// nextRoundAt returns when the next round may begin, if it has reads and there is room for it.
+// nextRoundAt returns the earliest time at which the next ReadIndex request may start. ok is false if no request
+// should start, for example because no read is waiting or roundsMax requests are in flight.
 func (r *reads) nextRoundAt() (at time.Duration, ok bool) {
 	switch {
 	case !r.waiting || r.inFlight == roundsMax:
@@ -120,9 +124,9 @@ func (g *group) startRead() {
 	}
 }
 
-// readContextSize is the size of the context of a round: incarnation 8 | number of the round 8. A round that only
-// probes has one more byte. The incarnation keeps a reply to this node's process before a restart from confirming a new
-// round.
+// readContextSize is the size in bytes of the context of a ReadIndex request: the process's incarnation and the number
+// of the round, 8 bytes each. A request that is only a health check has one more byte. The incarnation keeps a reply
+// that was meant for this node's previous process from confirming a new round.
 const readContextSize = 16
 
 func (r *readRound) context(incarnation uint64) []byte {
@@ -133,7 +137,7 @@ func (r *readRound) context(incarnation uint64) []byte {
 	return ctx
 }
 
-// isForClients reports whether clients wait for the round that a follower's MsgReadIndex asks for.
+// isForClients reports whether a follower's MsgReadIndex was sent for client reads, as opposed to a health check.
 func isForClients(m *pb.Message) bool { return len(m.GetEntries()[0].GetData()) == readContextSize }
 
 // readConfirmed handles raft's reply to a ReadIndex request, which confirms that round of reads and all earlier
@@ -175,15 +179,16 @@ func (r *reads) reissueReads() {
 	}
 }
 
-// endRounds removes the n oldest rounds, and returns the number of the last of them.
+// endRounds removes the n oldest ReadIndex rounds. It returns the number of the newest removed round, which is the
+// ticket that Node.Read gave to that round's reads.
 func (r *reads) endRounds(n int) (ticket uint64) {
 	ticket = r.rounds[n-1].number
 	r.inFlight = copy(r.rounds[:], r.rounds[n:r.inFlight])
 	return ticket
 }
 
-// finishReads lets the reads of confirmed rounds run once their index is applied. It
-// reports whether another round can begin.
+// finishReads calls Config.ReadsReady for the batches of reads whose read index is confirmed and applied. It returns
+// true if it has released any reads and further reads are waiting for a new ReadIndex request.
 func (g *group) finishReads() bool {
 	for n := g.inFlight; n > 0 && !g.unloaded; n-- {
 		// With appliedTerm, the leader has committed an entry of its term (L4).
@@ -195,7 +200,7 @@ func (g *group) finishReads() bool {
 	return false
 }
 
-// expireReads fails the reads of the rounds that have not finished in time.
+// expireReads fails the linearizable reads that have waited too long for their read index, with ErrNoLeader.
 func (g *group) expireReads() {
 	now, hold, n := g.n.proc.now.Mono, time.Duration(g.n.cfg.HoldMs)*time.Millisecond+g.n.proc.extraTimeout, 0
 	if g.inFlight > 0 && g.n.writer.awaitsDisks(g) {

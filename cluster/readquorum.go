@@ -60,7 +60,8 @@ func (g *group) mayHaveLostTerm(number uint64) bool {
 	return p == nil || p.lost[g.id].Term >= g.term
 }
 
-// receivedRead takes a follower's MsgReadIndex.
+// receivedRead handles a follower's MsgReadIndex. A new leader queues the request until it has applied an entry of its
+// own term.
 func (g *group) receivedRead(m *pb.Message) {
 	switch {
 	case !g.isLeader():
@@ -72,13 +73,14 @@ func (g *group) receivedRead(m *pb.Message) {
 	}
 }
 
-// answerEarly answers the followers that have waited for this leader, because they ask again only after a while.
+// answerEarly answers the ReadIndex requests that followers sent before this leader had applied an entry of its own
+// term. The requests were queued instead of dropped, because followers retry only after a delay.
 func (g *group) answerEarly() {
 	if len(g.early) == 0 || g.isLeader() && !g.leaderReady() {
 		return
 	}
 	for _, m := range g.early {
-		if g.isLeader() { // else they ask the next one
+		if g.isLeader() { // otherwise the followers ask the next leader
 			g.answerRead(m)
 		}
 	}

@@ -15,23 +15,27 @@ import (
 )
 
 const (
-	piecesKept = 2 << 20 // the largest buffer of a big message that is kept for the next one
-	// piecesRoom lies in front of a message, so that a forwarded proposal can become an entry where it is.
+	piecesKept = 2 << 20 // the largest reassembly buffer, in bytes, that is reused for the next message
+	// piecesRoom is the number of spare bytes in front of a reassembled message. They make room for an entry header,
+	// so that a forwarded proposal becomes a log entry without a copy.
 	piecesRoom = 8
 )
 
-// reassembly puts a big message together. Most of its bytes are read from the socket straight into place.
+// reassembly rebuilds a large message that arrives as several frames. Most of the bytes are read from the socket
+// directly into the message's buffer.
 type reassembly struct {
-	buf   []byte // piecesRoom, and the message so far; empty between messages
+	buf   []byte // piecesRoom spare bytes, followed by the message so far; empty between messages
 	of    frameType
 	total int // len(buf) when the message is complete
 
-	// The frame that is being read into place.
+	// These fields describe the frame that is being read directly into buf: the number of missing bytes, the running
+	// checksum and the expected checksum.
 	lacking      int
 	sum, wantSum uint32
 }
 
-// add takes the payload of an fPiece frame, except for its last lacking bytes.
+// add appends the payload of one fPiece frame to the message. lacking is the number of bytes of the frame that have
+// not been received yet, and so are missing from payload.
 func (p *reassembly) add(payload []byte, lacking int) error {
 	f := binread.Reader{Rest: payload}
 	of, left := frameType(f.Byte()), int(f.Uint32())
@@ -55,16 +59,17 @@ func beginsPiece(b []byte) bool {
 		b[framePrefix+1] == frameVersion
 }
 
-// beginFrame takes the beginning of an fPiece frame, whose length splitFrame has checked. The rest goes to space.
+// beginFrame consumes the start of a partly received fPiece frame, whose length splitFrame has checked. The caller
+// reads the rest of the frame into p.space().
 func (p *reassembly) beginFrame(b []byte) error {
 	p.sum, p.wantSum = frameSum(b), binary.LittleEndian.Uint32(b[4:])
 	return p.add(b[frameHeaderSize:], framePrefix+int(binary.LittleEndian.Uint32(b))-len(b))
 }
 
-// space returns where the rest of the frame belongs.
+// space returns the part of the message buffer into which the rest of the current frame must be read.
 func (p *reassembly) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lacking] }
 
-// filled takes over n bytes that were read into space.
+// filled records that n bytes were read into p.space(). When the frame is complete, it verifies the frame's checksum.
 func (p *reassembly) filled(n int) error {
 	p.sum = crc32.Update(p.sum, crcTable, p.space()[:n])
 	p.buf, p.lacking = p.buf[:len(p.buf)+n], p.lacking-n
@@ -76,11 +81,13 @@ func (p *reassembly) filled(n int) error {
 
 func (p *reassembly) isComplete() bool { return len(p.buf) > 0 && len(p.buf) == p.total }
 
-// offer is the buffer of the big message that is being handled, which ends with that message; else nil.
+// offer is the receive buffer of the large message that is being handled, or nil. The message is at the end of the
+// buffer. The handler may take over the buffer to avoid a copy.
 type offer []byte
 
-// take returns the buffer for the handler to keep, if it holds little else than the size bytes that the handler needs.
-// Otherwise the result is nil, and the buffer is reused.
+// take transfers the receive buffer to a message handler that wants to keep size bytes of it. It does so only if size
+// is large and nearly fills the buffer. Otherwise take returns nil, and the handler must copy the data, because the
+// buffer will be reused.
 func (o *offer) take(size int) (buf []byte) {
 	if size >= sharedMin && size >= cap(*o)-cap(*o)/32 {
 		buf, *o = *o, nil
@@ -88,7 +95,8 @@ func (o *offer) take(size int) (buf []byte) {
 	return buf
 }
 
-// unmarshalRaft decodes a message. If that has one large entry, the entry's data stays in the buffer on offer.
+// unmarshalRaft decodes the Raft message b into m. If the message consists mostly of one large entry, the entry takes
+// over the receive buffer o instead of copying its data.
 func unmarshalRaft(b []byte, m *pb.Message, o *offer) error {
 	if len(b) < sharedMin {
 		return proto.Unmarshal(b, m)

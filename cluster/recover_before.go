@@ -17,7 +17,7 @@ import (
 // Truncation says which entries of the data a recovery drops.
 type Truncation struct {
 	Before  uint64            // the first entry that is not applied
-	Dropped func(run []Entry) // gets that entry and all later ones, instead of the state machine
+	Dropped func(run []Entry) // receives entry Before and all later entries, in place of the state machine
 }
 
 // ErrInSnapshot is the error of OpenSurvivorBefore for an entry whose effects are already in the node's snapshot.
@@ -34,8 +34,8 @@ func (s *forcedRecovery) truncates(group uint32) bool {
 	return s.truncation != nil && group == s.groups.dataID()
 }
 
-// checkTruncation returns an error unless the log of the data has the first entry to drop.
-// REQUIRES: no entry of that log is applied yet.
+// checkTruncation returns an error unless the data group's log contains Truncation.Before, the first entry that the
+// recovery is to drop. REQUIRES: no entry of that log is applied yet.
 func (s *forcedRecovery) checkTruncation() error {
 	g, t := s.groups.byID(s.groups.dataID()), s.truncation
 	switch {
@@ -77,5 +77,5 @@ func (d divertedMachine) Apply(run []Entry) error {
 	return nil
 }
 
-// withMembers leaves the changes of members among the entries.
+// withMembers returns ents unchanged. It is the filter for applyUpTo that keeps membership changes.
 func withMembers(ents []*pb.Entry) []*pb.Entry { return ents }

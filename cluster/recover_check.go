@@ -9,9 +9,11 @@ import (
 // askFunc is the type of Config.Ask.
 type askFunc = func(addr string, q Question, body []byte, done func([]byte, error))
 
-// CheckRecovery finds out whether the cluster may be recovered from a running node, and changes nothing. It fails
-// like OpenSurvivor, and also if a member with a newer log replies. askAll runs in the background, asks the nodes at
-// the addresses who they are, and returns a function that has their replies at once.
+// CheckRecovery checks whether a disaster recovery from the running node n would be allowed, and changes nothing. It
+// fails for the same reasons as OpenSurvivor, and also if a member with a newer log replies.
+//
+// askAll runs in the background. It must send a Who request to each address, and return a function of the type of
+// Config.Ask that delivers the stored replies synchronously.
 func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
 	if n.Number == 0 {
 		done(SurvivorState{}, fmt.Errorf("%w: run the command on a node that has data", ErrNotMember))
@@ -36,8 +38,9 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 	})
 }
 
-// check takes the first step of a recovery. It works on copies, because the replies are not authenticated, and must
-// not make a running node adopt an epoch.
+// check is a dry run of a recovery's first step, which finds the running members and the groups without a quorum. It
+// works on copies of the node's state, because the replies are not authenticated, and must not make a running node
+// adopt a recovery epoch.
 func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 	trial, cfg, epochs := *s, *s.cfg, *s.epochs
 	cfg.Ask, cfg.InMemory, epochs.heard = ask, false, maps.Clone(epochs.heard)
@@ -56,7 +59,8 @@ func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 	return r, nil
 }
 
-// describeGroups records in the survivor's state which groups are recovered, and how far the data is applied.
+// describeGroups fills in the fields of the recovery report r that say which groups are recovered, and up to which
+// entry the data is applied.
 func (s *forcedRecovery) describeGroups(r *SurvivorState) {
 	data := s.groups.byID(s.groups.dataID())
 	if s.groups.hasShards() {

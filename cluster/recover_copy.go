@@ -5,8 +5,9 @@ import "slices"
 // A recovery can also make its node the only member of a separate cluster. The cluster ID, the secret, the node ID and
 // the number are then new, so that no member of the original cluster can connect to the new one.
 
-// beginsNewCluster reports whether the recovery makes a separate cluster. That is what an operator wants from a copy.
-// It is also the only way if the members are too old to know epochs, or if this node was removed from the cluster.
+// beginsNewCluster reports whether the recovery creates a separate cluster with a new identity. It does so if the
+// operator recovers a copy of a directory. It must also do so if the members' versions do not support recovery epochs,
+// or if this node was removed from the cluster.
 func (s *forcedRecovery) beginsNewCluster() bool {
 	return !s.groups.hasShards() && len(s.lacking) == len(s.groups.all) &&
 		(s.isCopy || s.meta.Level < epochLevel || s.meta.byNumber(s.id.Number) == nil)
@@ -30,7 +31,8 @@ func (s *forcedRecovery) newClusterIdentity() identity {
 	return next
 }
 
-// refound makes a node the only member ever of a new cluster.
+// refound rewrites the metadata for a new cluster whose only member is the node id. All former members are marked as
+// removed.
 func (m *meta) refound(id identity) {
 	for _, r := range slices.Clone(m.Nodes) {
 		m.drop(r.Number)

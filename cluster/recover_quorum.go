@@ -19,9 +19,9 @@ import (
 type GroupInfo struct {
 	Group  uint32   `json:"group"`
 	Epoch  epoch    `json:"epoch,omitzero"`
-	Conf   uint64   `json:"conf"` // the entry that made these the voters
+	Conf   uint64   `json:"conf"` // the index of the entry that set Voters
 	Voters []uint64 `json:"voters"`
-	Term   uint64   `json:"term"` // of the last entry
+	Term   uint64   `json:"term"` // the term of the last entry
 	Last   uint64   `json:"last"`
 
 	HasLeader bool `json:"has_leader,omitempty"` // version 0.5 does not report it
@@ -42,8 +42,9 @@ func (rs *replicas) infos() (list []GroupInfo) {
 // requires a client certificate. A recovery takes such a node for a running member.
 var ErrSilent = errors.New("the node does not identify itself")
 
-// runningMembers returns what the other members say that run now. A silent member has no NodeID in the result.
-// REQUIRES: Config.Ask, if there is one, calls done before it returns, unless the node runs in memory.
+// runningMembers returns the NodeInfo of each other member that is running now. A member that accepts connections but
+// does not answer is included with an empty NodeID. REQUIRES: Config.Ask, if there is one, calls done before it
+// returns, unless the node runs in memory.
 func (s *forcedRecovery) runningMembers() (there []NodeInfo) {
 	if s.isCopy {
 		return nil
@@ -86,8 +87,8 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool) {
 	return info, ok
 }
 
-// groupsToRecover returns the groups that continue from this node, given the other members that run. It fails if
-// there are none, or if a recovery would not be safe.
+// groupsToRecover returns the groups that must be recovered from this node. The argument lists the other members that
+// are running. groupsToRecover fails if no group needs a recovery, or if a recovery would not be safe.
 func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, err error) {
 	if err := s.checkRunning(there); err != nil {
 		return nil, err
@@ -114,7 +115,8 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 	return nil, quorumRemains(there)
 }
 
-// checkRunning refuses a recovery beside a running node that is no part of a quorum, but makes the recovery unsafe.
+// checkRunning refuses a recovery that a running node makes unsafe even without a quorum. Examples are the original
+// node of a copied directory, and a member that could acknowledge writes that the recovery would drop.
 func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 	if s.isCopy && s.groups.hasShards() {
 		return fmt.Errorf("%w: this directory has only one of several shards. To copy such a cluster, "+
@@ -141,8 +143,8 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 	return nil
 }
 
-// checkLevel refuses a recovery among several shards that members with an older version would not understand. first is
-// the recovered group with the lowest number.
+// checkLevel refuses the recovery of a sharded cluster if a member's version is too old to support recovery epochs.
+// first is the lowest ID of the groups to recover.
 func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
 	if s.meta.Level >= epochLevel {
 		return nil
@@ -173,7 +175,7 @@ func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
 	return nil
 }
 
-// hasMajority reports whether this node and those that are there can elect a leader of a group.
+// hasMajority reports whether this node and the given running members can elect a leader of the group.
 func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	g := s.groups.byID(group)
 	if g.lead != raft.None && !g.isLeader() { // this node runs, and has heard a leader within an election timeout
@@ -206,7 +208,7 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 
 const copyAdvice = "To make a separate cluster from a copy of a directory, run foxtail recover with --new-cluster"
 
-// quorumRemains returns the refusal of a recovery while these other members run.
+// quorumRemains returns the error that refuses a recovery because the given running members still form a quorum.
 func quorumRemains(there []NodeInfo) error {
 	var names []string
 	for _, info := range there {

@@ -8,17 +8,17 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// replicas are the groups that this node has, and what is asked of all of them.
+// replicas holds this node's Raft groups, and answers queries that concern all of them.
 type replicas struct {
-	all      []*group    // by number; empty until the node is a member
-	proposal *pb.Message // to raft, with one entry; all groups use it again and again
+	all      []*group    // sorted by group ID; empty until the node is a member
+	proposal *pb.Message // a MsgProp with one entry, which all groups reuse for their proposals
 
 	id   *identity
 	meta *meta
 }
 
 func (rs *replicas) byID(id uint32) *group {
-	if uint64(id) < uint64(len(rs.all)) && rs.all[id].id == id { // all but a further shard
+	if uint64(id) < uint64(len(rs.all)) && rs.all[id].id == id { // the ID is the index, except for an added shard
 		return rs.all[id]
 	}
 	for _, g := range rs.all {

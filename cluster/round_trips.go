@@ -9,9 +9,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// Each node times its pings, and reports the results to all peers with every ping. A leader therefore knows the delay
-// between any two nodes, and can tell whether another voter is better connected (fitness.go). A ping waits behind the
-// data that the network already holds, so a link without enough bandwidth also shows a long round trip.
+// networkReport holds the round-trip times that a node has measured to its peers. Each node sends its report to all
+// peers with every ping. A leader therefore knows the delay between any two nodes, and can tell whether another voter
+// is better connected (fitness.go). A ping waits behind the data that the network already holds, so a link without
+// enough bandwidth also shows a long round trip.
 //
 //	fRoundTrips = group 4 (0) | delay as leader 4 | for each reachable peer: number 8 | shortest 4 | longest 4
 //
@@ -38,8 +39,8 @@ const (
 	pingBurst   = 5 * time.Millisecond // replies within this time make one sample
 	endless     = time.Hour            // the delay to a node that is not reachable
 
-	// trailedBytes is the least amount of sent data that an extra ping follows, to measure the delay of that data.
-	// Heartbeats and reports are smaller.
+	// trailedBytes is the minimum size of a write after which a connection sends an extra ping, to measure how long
+	// the data is queued. Heartbeats and status reports are smaller.
 	trailedBytes = 512
 )
 

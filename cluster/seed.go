@@ -15,8 +15,8 @@ import (
 //	N5  A removed node keeps its data until no group counts on the node and the wanted size includes the node again.
 //	    Then the node joins as a new member.
 
-// surplusProbes is how many names beyond the wanted size an empty node asks. Just after the size was lowered, the data
-// may be on those nodes only.
+// surplusProbes is the number of node names, beyond the desired cluster size, that an empty node also probes during
+// discovery. Just after a scale-down, the data may be on those nodes only.
 const surplusProbes = 4
 
 // applySeed derives the node's address and the first Join from Seed.
@@ -34,7 +34,8 @@ func (c *Config) applySeed() error {
 	return nil
 }
 
-// followSeed updates Config.Join for a round of questions, and returns the further addresses that need not answer.
+// followSeed recomputes Config.Join from Config.Seed and the desired cluster size before a discovery round. For an
+// empty node, it also returns some addresses beyond that size, which are probed but need not answer.
 func (s *discovery) followSeed() (surplus []string) {
 	if s.cfg.Seed == "" {
 		return nil
@@ -47,8 +48,9 @@ func (s *discovery) followSeed() (surplus []string) {
 	return ordinal.Addresses(s.cfg.Name, s.cfg.Seed, len(s.cfg.Join)+surplusProbes)[len(s.cfg.Join):]
 }
 
-// checkAnswerer rejects the answer of another node than the one that was asked (N4). A stale DNS answer can lead to any
-// node that has got the IP address since, also to one of another cluster.
+// checkAnswerer rejects a discovery reply if Config.Seed is set and the replying node does not announce the probed
+// address (invariant N4). A stale DNS record can lead to any node that has since received the IP address, even a node
+// of another cluster.
 func (s *discovery) checkAnswerer(at *probeResult) error {
 	if s.cfg.Seed != "" && at.info.Addr.Client() != at.addr {
 		return fmt.Errorf("the name leads to the node %s; DNS may be out of date", at.info.Addr.Client())
@@ -56,7 +58,8 @@ func (s *discovery) checkAnswerer(at *probeResult) error {
 	return nil
 }
 
-// checkAllAnswered refuses a bootstrap with a seed unless every wanted member has answered (N4).
+// checkAllAnswered refuses to bootstrap a cluster under Config.Seed unless every node of the desired cluster size has
+// answered, because a missing node may have data (invariant N4).
 func (s *discovery) checkAllAnswered(missing []string) error {
 	switch {
 	case s.cfg.Seed == "":
@@ -69,14 +72,17 @@ func (s *discovery) checkAllAnswered(missing []string) error {
 	return nil
 }
 
-// membership is what a removed node needs to know of its former cluster.
+// membership is the summary of a cluster's members in a discovery reply. A removed node uses it to decide whether it
+// may discard its data and join again.
 type membership struct {
 	Wanted     ordinal.Set `json:"wanted"`
 	NextNumber uint64      `json:"next_number"`
-	Numbers    []uint64    `json:"numbers"` // of the members, and of removed nodes that some group still counts on
+	// Raft IDs of the members, and of removed nodes that are still in some group
+	Numbers []uint64 `json:"numbers"`
 }
 
-// membership returns nil unless the cluster has a wanted size and this node is up to date.
+// membership returns the summary of the cluster's members for a discovery reply. It returns nil unless the cluster has
+// a desired size and this node is up to date.
 func (rs *replicas) membership() *membership {
 	if rs.meta.Wanted.Size == 0 {
 		return nil
@@ -95,8 +101,9 @@ func (rs *replicas) membership() *membership {
 	return &membership{rs.meta.Wanted, rs.meta.NextNumber, slices.Compact(numbers)}
 }
 
-// rejoinIfWanted restarts a removed node as an empty one if the answers of this round allow that (N5). The node must
-// have found itself under its name, so that a forgotten process does not compete with its replacement.
+// rejoinIfWanted restarts a removed node as an empty node, if the discovery replies show that no group still contains
+// the node and that the cluster size includes its name again (invariant N5). The node's DNS name must lead to this
+// process, so that a leftover process does not compete with its replacement.
 func (s *discovery) rejoinIfWanted() {
 	isSelf := func(at probeResult) bool { return at.err == nil && at.info.NodeID == s.id.NodeID }
 	if s.cfg.Seed == "" || s.lost <= lostTicks || !slices.ContainsFunc(s.seen, isSelf) {

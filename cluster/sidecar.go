@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A note is a small file beside the log:
+// A note is a small checksummed JSON file in the data directory, such as the member list. Its layout, with sizes in
+// bytes, is:
 //
 //	magic 16 | version 1 | CRC-32C of the rest 4 | JSON
 const (
@@ -19,7 +20,8 @@ const (
 	noteMax     = 1 << 20
 )
 
-// writeNote replaces a small file durably: what begins with the magic is checked when it is read.
+// writeNote atomically and durably replaces the named file with note, encoded as JSON. The file starts with magic, a
+// version and a checksum, which readNote verifies.
 func writeNote(disk wal.FS, name, magic string, note any) error {
 	dir := filepath.Dir(name)
 	body, err := json.Marshal(note)
@@ -52,7 +54,8 @@ func writeNote(disk wal.FS, name, magic string, note any) error {
 	return err
 }
 
-// readNote reads what writeNote has written.
+// readNote reads a file that writeNote has written, verifies its magic string and its checksum, and decodes its JSON
+// into note.
 func readNote(disk wal.FS, name, magic string, note any) error {
 	f, err := disk.OpenRead(name)
 	if err != nil {

@@ -5,9 +5,10 @@ import "time"
 // A short log can take long to apply, and a restart repeats that work. So the time that the state machine has spent on
 // entries makes a snapshot due, as the size of the log does.
 
-// timedMachine is a state machine whose entries can take long.
+// timedMachine is a state machine that measures the time it spends applying entries. The node uses that time to take a
+// snapshot before replaying the log becomes too slow.
 type timedMachine interface {
-	// ApplyTime returns the total time for which it has worked on entries, without the time for which they waited.
+	// ApplyTime returns the total time spent executing entries, excluding the time for which entries waited.
 	ApplyTime() time.Duration
 }
 
@@ -16,16 +17,17 @@ const (
 	// entries that are applied while the snapshot is written, a restart replays about 30 s of work.
 	snapshotWork = 20 * time.Second
 
-	// workPerSnapshotTime raises that limit to a multiple of the last snapshot's duration, so that a node with a large
-	// state or a slow disk does not write snapshots all the time.
+	// workPerSnapshotTime limits how often apply time triggers a snapshot: the apply time must also exceed this
+	// multiple of the last snapshot's duration. So a node with much data or a slow disk does not write snapshots all
+	// the time.
 	workPerSnapshotTime = 2
 )
 
 // replayCost tracks how much work a restart would repeat.
 type replayCost struct {
-	machine timedMachine  // nil if the state machine is none
+	machine timedMachine  // nil if the state machine does not implement timedMachine
 	covered time.Duration // ApplyTime when the state of the newest snapshot was frozen
-	took    time.Duration // to write the newest snapshot
+	took    time.Duration // how long writing the newest snapshot took
 }
 
 func (c *replayCost) applyTime() time.Duration {
@@ -35,7 +37,8 @@ func (c *replayCost) applyTime() time.Duration {
 	return c.machine.ApplyTime()
 }
 
-// isHigh reports whether a snapshot is due. spread is snapshots.snapSpread.
+// isHigh reports whether replaying the log would take so long that a snapshot is due. spread is a random value below
+// spreadMax, which raises the threshold by up to a quarter.
 func (c *replayCost) isHigh(spread int) bool {
 	limit := max(snapshotWork, workPerSnapshotTime*c.took)
 	return c.applyTime()-c.covered > limit+limit/4*time.Duration(spread)/spreadMax

@@ -19,7 +19,8 @@ type snapSink interface {
 	Abort() error
 }
 
-// newSink returns the sink for a snapshot of so many bytes.
+// newSink returns the destination for an incoming snapshot of the given size: a file, or a streaming decoder on an
+// in-memory node.
 func (g *group) newSink(meta *pb.SnapshotMetadata, size int64) (snapSink, error) {
 	if g.n.cfg.InMemory {
 		want := wal.SnapInfo{Group: g.id, Term: meta.GetTerm(), Index: meta.GetIndex(), FileBytes: size}
@@ -80,7 +81,8 @@ func (s *decodingSink) Write(p []byte) (int, error) {
 	return len(p) - len(s.data), s.err
 }
 
-// Read gives the decoder the bytes of Write.
+// Read implements io.Reader for the snapshot decoder. It returns the bytes that were passed to Write, and suspends the
+// decoder's coroutine when none are left.
 func (s *decodingSink) Read(p []byte) (int, error) {
 	for len(s.data) == 0 {
 		if !s.yield(struct{}{}) {

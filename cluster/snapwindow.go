@@ -10,21 +10,23 @@ const (
 	snapWindowMax   = 16 << 20
 )
 
-// sendWindow limits the unacknowledged bytes of a transfer. A long link needs a large window to be full. But heartbeats
-// cannot overtake bytes that the kernel or the network already holds, so a slow link needs a small one. The window
-// therefore follows the queueing delay, which is the round-trip time above the shortest one seen: it doubles per round
-// trip while the delay is below half of the target, and shrinks while it is above the target.
+// sendWindow limits the unacknowledged bytes of a snapshot transfer. A high-latency connection needs a large window to
+// use its bandwidth. But a low-bandwidth connection needs a small window, because heartbeats cannot overtake bytes
+// that the kernel or the network already holds.
+//
+// The window therefore follows the queueing delay, which is the round-trip time minus the shortest one seen. It
+// doubles per round trip while the delay is below half of the target, and shrinks while the delay is above the target.
 type sendWindow struct {
 	bytes    int64
 	target   time.Duration
-	shortest time.Duration   // round trip; negative: none was measured
+	shortest time.Duration   // the shortest round trip so far; negative: none was measured
 	flights  []inFlightChunk // oldest first
 }
 
 // inFlightChunk is a chunk of a snapshot that has been sent and not acknowledged yet.
 type inFlightChunk struct {
 	end      int64 // offset after the chunk
-	inFlight int64 // unacknowledged bytes when it was sent, its own included
+	inFlight int64 // the unacknowledged bytes when the chunk was sent, including the chunk
 	sentAt   time.Duration
 }
 
@@ -32,12 +34,14 @@ func newSendWindow(target time.Duration) sendWindow {
 	return sendWindow{bytes: snapWindowFirst, target: target, shortest: -1}
 }
 
-// chunkBytes returns the size of a chunk. A window has several, so that acknowledgements arrive evenly.
+// chunkBytes returns the size of the next snapshot chunk. A window holds at least four chunks, so that
+// acknowledgements arrive evenly.
 func (w *sendWindow) chunkBytes() int64 { return min(w.bytes/4, snapChunkBytes) }
 
 func (w *sendWindow) sent(f inFlightChunk) { w.flights = append(w.flights, f) }
 
-// acknowledged adjusts the window, up to limit, after the receiver has acknowledged more bytes, which end at an offset.
+// acknowledged resizes the window after the receiver has acknowledged the snapshot up to offset end. The argument more
+// is the number of newly acknowledged bytes, and limit is the maximum window size.
 func (w *sendWindow) acknowledged(end, more, limit int64, now time.Duration) {
 	var last inFlightChunk
 	for len(w.flights) > 0 && w.flights[0].end <= end {

@@ -21,7 +21,7 @@ import (
 // other. Of two nodes that ask at the same time, the one with the lower number then goes first.
 
 const (
-	stopLevel = 6 // from this level on, group 0 has the kinds "stop" and "stay"
+	stopLevel = 6 // the first feature level with the metadata operations "stop" and "stay"
 
 	stopRequestTime    = time.Second     // a request ends if AskToStop is not repeated for this long
 	stopPermissionTime = 2 * time.Minute // an unused permission ends after this time
@@ -38,7 +38,8 @@ type stopHolders struct {
 
 var errOtherStopRequest = errors.New("another node has asked at the same time")
 
-// changeStopHolders applies an entry that takes a permission ("stop") or returns it ("stay").
+// changeStopHolders applies a metadata operation with which a node acquires ("stop") or gives back ("stay") the
+// permission to shut down.
 func (m *meta) changeStopHolders(op metaOp) error {
 	r, holders := m.byID(op.NodeID), &m.StopHolders
 	if r == nil {
@@ -55,14 +56,16 @@ func (m *meta) changeStopHolders(op metaOp) error {
 	return nil
 }
 
-// stopIntent is what a node tells its peers about its request.
+// stopIntent tells a node's peers whether the node is asking for permission to shut down, and whether it has that
+// permission.
 type stopIntent struct {
 	Asks      bool `json:"asks,omitempty"`
 	WithAll   bool `json:"with_all,omitempty"` // the argument of AskToStop
 	Permitted bool `json:"permitted,omitempty"`
 }
 
-// stopPermission obtains and returns this node's permission to stop.
+// stopPermission obtains the cluster's permission for this node to shut down without breaking a quorum, and gives the
+// permission back afterwards.
 type stopPermission struct {
 	askedUntil     time.Duration
 	permittedUntil time.Duration
@@ -133,8 +136,8 @@ func (s *stopPermission) isHolder(number uint64) bool {
 	return slices.Contains(s.meta.StopHolders.Numbers, number)
 }
 
-// decide returns nil if this node may stop without an entry in group 0. If only that entry is missing, decide
-// proposes the entry.
+// decide evaluates this node's request to shut down. It returns nil if the node may stop without a permission recorded
+// in the cluster metadata, and otherwise the reason to wait. If only that record is missing, decide proposes it.
 func (s *stopPermission) decide() error {
 	for _, number := range s.peers.order {
 		s.emptyUntil = max(s.emptyUntil, s.peers.byNumber[number].emptyUntil)
@@ -189,9 +192,10 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 	})
 }
 
-// protects reports whether waiting can keep this node's stop from costing the group its quorum or its data. One or two
-// voters have no vote to spare, unless further members are about to get votes, as after a recovery. When the quorum is
-// lost, a durable node can do no more harm, but an in-memory node may have the only copy of the data.
+// protects reports whether this node's shutdown should wait for the sake of g, because waiting can preserve the
+// group's quorum or its data. Waiting cannot help a group of one or two voters, unless more members are about to be
+// promoted, as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only
+// copy of the data.
 func (s *stopPermission) protects(g *group) bool {
 	voters := slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing())
 	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isGone(s.id.Number)
@@ -203,9 +207,9 @@ func (s *stopPermission) hasLostQuorum(group uint32) bool {
 	return s.proc.ticks > max(s.askedTick, s.leaderTicks[group])+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
 }
 
-// stopsAsWhole reports whether all running members of the group are about to stop, and no empty node waits for the
-// data. Until the quorum counts as lost, these members must be a majority, because a node that has lost its links for a
-// moment would otherwise take itself for all.
+// stopsAsWhole reports whether all running members of the group are about to stop, and no empty node is waiting for
+// the data. Unless the quorum counts as lost, the running members must be a majority. Otherwise a node that is briefly
+// disconnected would conclude that it is the only running member.
 func (s *stopPermission) stopsAsWhole(g *group) bool {
 	stays := func(number uint64) bool {
 		p := s.peers.byNumber[number]
@@ -221,7 +225,8 @@ func (s *stopPermission) isRunning(p *peer) bool {
 	return p != nil && p.up() && s.peers.servingOf(p).Reads != Unreachable
 }
 
-// checkQuorum returns an error unless the other voters of a group are a quorum that will stay.
+// checkQuorum returns an error unless g keeps a quorum without this node, counting only voters that are healthy and
+// not about to stop. usesLog says whether permissions to stop are recorded in the cluster metadata.
 func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 	voters := g.conf.GetVoters()
 	switch {

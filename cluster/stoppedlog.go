@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// StoppedLog reads the log of the data in a stopped node's directory, committed or not, and changes nothing.
+// StoppedLog gives read-only access to the data group's log in a stopped node's directory, including uncommitted
+// entries.
 type StoppedLog struct {
 	Shard       uint32
 	First, Last uint64 // the entries that the log has; the first ones may also be in the snapshot
@@ -45,7 +46,7 @@ func OpenStoppedLog(fsys wal.FS, dir string) (*StoppedLog, error) {
 // Close closes the log.
 func (l *StoppedLog) Close() error { return l.log.Close() }
 
-// LoadSnapshot brings a new Replay to the state with which a start of the node would begin.
+// LoadSnapshot loads into a new Replay the snapshot from which the node itself would start.
 func (l *StoppedLog) LoadSnapshot(r *Replay) error {
 	snap, err := l.entries.Snapshot()
 	if err != nil {
@@ -67,7 +68,7 @@ func (l *StoppedLog) LoadSnapshot(r *Replay) error {
 	}
 }
 
-// Read hands the entries from index next on to each, until each returns an error.
+// Read calls the function each for every entry from index next to the end of the log. It stops at the first error.
 func (l *StoppedLog) Read(next uint64, each func(e *pb.Entry) error) error {
 	for next <= l.Last {
 		ents, err := l.entries.Entries(next, l.Last+1, turnBytesMax)
@@ -84,7 +85,8 @@ func (l *StoppedLog) Read(next uint64, each func(e *pb.Entry) error) error {
 	return nil
 }
 
-// ReadLog hands the entries of the shard's data in a stopped node's directory to each, committed or not.
+// ReadLog calls the function each for every entry, committed or not, of the data group's log in a stopped node's
+// directory.
 func ReadLog(fsys wal.FS, dir string, each func(e *pb.Entry) error) error {
 	l, err := OpenStoppedLog(fsys, dir)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 
 // transfer is the transfer of leadership that an operator asked for.
 type transfer struct {
-	to       uint64      // 0: any other node
-	until    uint64      // tick at which it has failed
-	done     func(error) // nil: none is under way
+	to       uint64      // the Raft ID of the target; 0: any other node
+	until    uint64      // the tick at which the transfer times out
+	done     func(error) // receives the result; nil if no transfer is in progress
 	confWait uint64      // tick before which no other change of members is proposed
 }
 
@@ -79,8 +79,8 @@ func (g *group) transferTick() {
 	}
 }
 
-// Shutdown prepares the end of the process: the node gives leadership away and
-// takes no more of it. It serves its clients until it is closed.
+// Shutdown prepares for the end of the process: the node transfers its leaderships and no longer campaigns. It serves
+// its clients until it is closed.
 func (n *Node) Shutdown() {
 	n.proc.stopping = true
 	for _, g := range n.groups.all {
@@ -88,9 +88,10 @@ func (n *Node) Shutdown() {
 	}
 }
 
-// LeadershipTransferred reports whether, after Shutdown, this node leads no group
-// that another voter could lead. If all stop, the leader of a shard stays until the others have ended, for their
-// clients. That of group 0 does not, or the two would wait for each other.
+// LeadershipTransferred reports whether, after Shutdown, this node no longer leads any group that another voter could
+// lead. If all nodes are stopping, the result stays false on a shard's leader until the others have exited, so that
+// their clients are served. The leader of group 0 does not wait in that case, because the two leaders would wait for
+// each other.
 func (n *Node) LeadershipTransferred() bool {
 	for _, g := range n.groups.all {
 		if g.isLeader() && !g.isSoleVoter() && (g.id != 0 || n.peers.anyStays(g.conf.GetVoters())) {
@@ -100,7 +101,7 @@ func (n *Node) LeadershipTransferred() bool {
 	return n.proc.stopping
 }
 
-// anyStays reports whether one of some nodes is a peer that is connected and does not stop.
+// anyStays reports whether any of the given Raft IDs belongs to a connected peer that is not shutting down.
 func (ps *peers) anyStays(numbers []uint64) bool {
 	return slices.ContainsFunc(numbers, func(number uint64) bool {
 		p := ps.byNumber[number]

@@ -2,12 +2,13 @@ package cluster
 
 import "slices"
 
-// Some entries add no data, and end a wait that affects other clients: the verdict on a long script, the end of a
-// blocked call (both Proposal.Unblocks), and the empty entry that expires keys (expiry.go). These entries pass the
-// brake, and a full disk stores them in the log's reserve. Otherwise a condition that should stop only writes would
-// stop reads too.
+// Unblocking entries add no data, but end a wait that affects other clients. They are the entry that decides the
+// outcome of a long script, the entry that ends a blocked call (both have Proposal.Unblocks), and the empty entry that
+// expires keys (expiry.go). These entries bypass write throttling, and a full disk stores them in the log's reserve.
+// Otherwise a condition that should stop only writes would stop reads too.
 
-// unblockingLevel is the level from which all leaders understand fForwardUnblocking.
+// unblockingLevel is the first feature level at which all leaders understand fForwardUnblocking, the message that
+// forwards a proposal with Proposal.Unblocks set.
 const unblockingLevel = 6
 
 // refuses reports whether full disks keep a proposal out of the log.
@@ -20,13 +21,15 @@ func (w *writer) refuses(g *group, unblocks bool) bool {
 	return w.isBlocked || w.isExhausted && !g.isDirect
 }
 
-// hasUnblockingProposal reports whether a proposal that unblocks waits for this leader to append it.
+// hasUnblockingProposal reports whether a local or forwarded proposal with Proposal.Unblocks set is waiting for this
+// leader to append it.
 func (g *group) hasUnblockingProposal() bool {
 	return slices.ContainsFunc(g.local, func(p *Proposal) bool { return p.Unblocks && p.sentTerm == 0 }) ||
 		slices.ContainsFunc(g.forwarded, func(f forwarded) bool { return f.unblocks })
 }
 
-// refuseAll fails the proposals that a leader with a full disk has not appended yet, and cannot take any more.
+// refuseAll is called when the disk is full. On a leader, it fails the queued proposals with ErrNoSpace, except for
+// those that may still use the log's reserved space.
 func (g *group) refuseAll() {
 	if !g.isLeader() {
 		return

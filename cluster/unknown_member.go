@@ -7,30 +7,35 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// When disks are put back from copies that are older than a node's admission, the cluster does not know that node any
-// more. Its key is good, as a member has signed it, but no leader will ever send it anything. So the others tell it
-// that it is not on their list. It then sets its files aside, and joins again (quarantine.go).
+// If disks are restored from copies that are older than a node's admission, the cluster no longer knows that node. The
+// node can still connect, because a member has signed its key, but no leader will ever replicate to it. So the other
+// nodes tell it that it is not in their member list. It then moves its files to a backup directory, and joins again
+// (quarantine.go).
 
-// aboveLevel is the level from which on a new member's number can be higher than the next one.
+// aboveLevel is the first feature level that honors metaOp.Above, which makes a new member's Raft ID skip IDs that may
+// already have been used.
 const aboveLevel = 3
 
-// unlistedTicks is how long a node must hear that it is not listed, without any leader: a new one is listed sooner.
+// unlistedTicks is how long a node without a leader must be told by its peers that it is not a member before it
+// quarantines its data. A newly admitted node appears in the peers' metadata sooner than that.
 const unlistedTicks = 5 * pingTicks
 
-// tellUnlisted tells a peer that group 0 does not know it, if this node knows all of that.
+// tellUnlisted tells a connected peer that it is missing from the cluster metadata, provided that this node's copy of
+// the metadata is up to date.
 func (ls *lossDetector) tellUnlisted(p *peer) {
 	if ls.groups.byID(0).isLevel() && ls.meta.byNumber(p.number) == nil && !ls.meta.isRemoved(p.number) {
 		p.link.put(fUnlisted, make([]byte, 4))
 	}
 }
 
-// onUnlisted notes that a peer does not know this node. Only a majority of those that decided in this node's history
-// can have gone back to before it: a single one just has an old disk.
+// onUnlisted handles a peer's report that this node is missing from the cluster metadata. This node quarantines its
+// data only if it has no leader and a majority of the voters that it knows keeps reporting that. A single such peer
+// may merely have an outdated disk.
 func (ls *lossDetector) onUnlisted(p *peer) {
 	p.deniedAt = ls.proc.ticks
 	g := ls.groups.byID(0)
 	voters := g.conf.GetVoters()
-	if len(voters) == 0 { // it never got anything
+	if len(voters) == 0 { // this node never received the metadata
 		voters = slices.Collect(maps.Keys(ls.id.Peers))
 	}
 	deny := 0
@@ -50,8 +55,9 @@ func (ls *lossDetector) onUnlisted(p *peer) {
 	}
 }
 
-// highestNumber returns the highest number that this node knows any member to have had. No new one may get it: group 0
-// may be from before, and a group of data from after that member's admission.
+// highestNumber returns the highest Raft ID in this node's group configurations and among its peers. A new member must
+// get a higher ID. The metadata alone cannot ensure that, because it may have been restored from before the admission
+// of a member that a data group still knows.
 func (ro *roster) highestNumber() (highest uint64) {
 	for _, g := range ro.groups.all {
 		for _, number := range g.members() {

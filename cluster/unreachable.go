@@ -9,16 +9,17 @@ import (
 // A node is admitted through a member's client port, but a leader adds the node to a group only after it has connected
 // to the node's cluster-port. A firewall can thus leave a member outside all groups.
 
-// isUnreached reports whether a member was admitted, but the leader of group 0 has never connected to it. The members
-// that a recovery has left behind are in no group either, but they are not new: their numbers precede those that the
-// recovery has skipped (goOnFrom).
+// isUnreached reports whether a new member was admitted, but is not in group 0's Raft configuration because the leader
+// has never connected to it. It returns false for members from before a disaster recovery, which are in no
+// configuration either. Those are recognized by their Raft IDs, which lie below the range that the recovery skipped
+// (goOnFrom).
 func (rs *replicas) isUnreached(number uint64) bool {
 	g, isNew := rs.byID(0), number+numbersSkipped >= rs.meta.NextNumber
 	return g != nil && isNew && !slices.Contains(g.members(), number)
 }
 
-// ofAdmitted returns why this node was admitted and has received no data yet. The result is empty until a peer has been
-// unreachable for long enough to be logged.
+// ofAdmitted explains why this node has received no data although it was admitted to the cluster. The result is empty
+// until a peer has been unreachable for long enough to be logged.
 func (ts *problemLog) ofAdmitted() string {
 	if g := ts.groups.byID(0); g == nil || len(g.members()) > 0 {
 		return ""

@@ -2,23 +2,26 @@ package cluster
 
 import pb "go.etcd.io/raft/v3/raftpb"
 
-// With appendfsync everysec or no, a node confirms entries that are not on its disk yet, so that all machines together
-// lose what was acknowledged lately. But a node that is filled gets entries that were acknowledged long ago, and then
-// stands in for a disk that has them. So it syncs what comes late. Any follower may be a moment behind the majority:
-// that is not late.
+// With appendfsync everysec or no, a node confirms entries that are not on its disk yet, so a power loss on all
+// machines loses the recently acknowledged writes. But a node that is catching up receives entries that were
+// acknowledged long ago, and may then replace a node that has them on disk. So it syncs such late entries before it
+// confirms them. Entries do not count as late if the follower is only a moment behind the majority.
 
-// arrivals tells entries that were committed long before they came from those that had just been.
+// arrivals lets a follower detect late entries, which were committed long before it received them. The follower syncs
+// late entries regardless of appendfsync.
 type arrivals struct {
-	late uint64         // entries up to here came late
-	told [2]heardCommit // what the leader had committed in the tick before this one that had an append, and now
+	late uint64         // the index of the last entry that arrived late
+	told [2]heardCommit // the leader's commit index in the last two ticks that had an append, older first
 }
 
 type heardCommit struct{ tick, index uint64 }
 
-// lateTicks is after how many ticks an entry is late.
+// lateTicks is the longest pause between appends, in ticks, after which a follower still assumes that the committed
+// entries in an append were committed only just now.
 const lateTicks = 2
 
-// noteUnsyncedCommit notes whether the entries of an append come late.
+// noteUnsyncedCommit checks whether the append m carries entries that were committed well before it arrived. It
+// records them in g.late, so that they are synced regardless of appendfsync.
 func (g *group) noteUnsyncedCommit(m *pb.Message) {
 	if m.GetType() != pb.MsgApp {
 		return

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Measured is a Snapshot that reports its cost. Its WriteTo may be called several times, also concurrently, and writes
-// the same bytes each time.
+// Measured is a Snapshot that reports its size and the memory that it retains. Its WriteTo may be called several
+// times, also concurrently, and writes the same bytes each time.
 type Measured interface {
 	Snapshot
 	// Size estimates the bytes that WriteTo writes.
@@ -18,29 +18,32 @@ type Measured interface {
 	Retained() int64
 }
 
-// view is a frozen state that is in use. The old values that it retains have a budget (backpressure.go).
+// view is a copy-on-write image of a group's state that a snapshot, a backup or an export is reading. The view keeps
+// overwritten values alive, and that memory has a budget (backpressure.go).
 type view struct {
 	Snapshot
 	g        *group
-	measured Measured  // nil: its cost is unknown
-	file     *viewFile // nil: it is written once
-	isKept   bool      // by Serving.KeepView
-	giveUp   func()    // of Serving.KeepView; may be nil
+	measured Measured  // nil if the snapshot does not report its memory use
+	file     *viewFile // the virtual file that reads the view; nil if the view is written only once
+	isKept   bool      // the view was registered by Serving.KeepView
+	giveUp   func()    // the callback passed to Serving.KeepView; may be nil
 
-	written  atomic.Int64 // by all calls of WriteTo
-	seen     int64        // written, at the last look
+	written  atomic.Int64 // the total bytes that all calls of WriteTo have written
+	seen     int64        // the value of written when the progress was last checked
 	progress progressWatch
 
-	isGivenUp atomic.Bool // writing the state fails from now on
+	isGivenUp atomic.Bool // the reader was aborted, so WriteTo fails from now on
 }
 
 var errGivenUp = errors.New("the data changed faster than it was copied, and the old values exceeded the memory " +
 	"limit; raise maxmemory, or try again when there are fewer writes")
 
-// backupPatienceFactor lengthens the pause that counts as progress for a backup, whose store takes the file in parts.
+// backupPatienceFactor multiplies the time for which a backup may pause before it counts as stalled. Backups pause
+// longer than other readers, because their storage takes the file in parts.
 const backupPatienceFactor = 5
 
-// openView freezes the state, together with the batches that are unfinished at the same entry.
+// openView takes a copy-on-write image of the group's state, and tracks the memory that the image retains. batches are
+// the fragmented batches that are incomplete at the same log index.
 func (g *group) openView(batches []partialBatch) (*view, error) {
 	state, err := g.freeze(batches)
 	if err != nil {
@@ -68,10 +71,11 @@ func (v *view) forget() {
 	v.g.views = slices.DeleteFunc(v.g.views, func(o *view) bool { return o == v })
 }
 
-// KeepView extends the budget of frozen states to one that the owner of the data group's state machine reads by itself:
-// writes slow down when that state retains too much, until end is called. The owner writes the bytes that it makes of
-// the state to progress, on any goroutine. If the budget is used up all the same, those writes fail, and giveUp is
-// called once unless it is nil.
+// KeepView puts a frozen state that the caller reads by itself, as for SAVE, under the memory budget for snapshots.
+// Until the caller calls end, client writes are throttled whenever that state retains too many old values.
+//
+// The caller reports its progress by writing its output to progress, on any goroutine. If the budget is exceeded
+// despite the throttling, writes to progress fail, and giveUp is called once unless it is nil.
 func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, end func()) {
 	g := s.group()
 	if g == nil {
@@ -83,7 +87,8 @@ func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, en
 	return counter{io.Discard, v}, v.forget
 }
 
-// counter counts the bytes of a view that pass through it, and ends the work on a view that was given up.
+// counter is an io.Writer that counts the bytes written from a frozen state, to measure the reader's progress. Its
+// writes fail once the view has been abandoned for using too much memory.
 type counter struct {
 	to   io.Writer
 	view *view
@@ -110,7 +115,7 @@ func (v *view) retained() int64 {
 	return v.measured.Retained()
 }
 
-// share returns how much of the view's work is done, from 0 to 1.
+// share returns the fraction of the frozen state that its reader has processed, from 0 to 1.
 func (v *view) share() float64 {
 	first := 0.0
 	if v.measured != nil {
@@ -126,7 +131,8 @@ func (v *view) share() float64 {
 	}
 }
 
-// demand returns the demand that the view makes if it is above its allowance, and whether its reader makes progress.
+// demand returns the request to throttle writes that applies if this frozen state retains too much memory. isAdvancing
+// reports whether the state's reader is making progress.
 func (v *view) demand() (d demand, isAdvancing bool) {
 	g, b, written := v.g, &v.g.backpressure, v.written.Load()
 	b.advance(&v.progress, written-v.seen)
@@ -145,7 +151,9 @@ func (v *view) demand() (d demand, isAdvancing bool) {
 	return d, b.isWithin(v.progress.stride, stallTimeouts)
 }
 
-// readerOf returns the member that reads a file, or that will probably take a file which is still offered.
+// readerOf returns the member that is charged for throttling writes while an in-memory snapshot file is read, and the
+// cause. That member is the follower that is receiving the file or will probably receive it. If there is no such
+// follower, the file counts as this node's backup.
 func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 	member, cause = g.n.Number, forBackup
 	for _, f := range g.catchUp.followers {
@@ -160,7 +168,8 @@ func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 	return member, cause
 }
 
-// viewBudget returns how many bytes of old values a view may retain, in addition to the free memory.
+// viewBudget returns how many bytes of overwritten values a snapshot in progress may keep alive, in addition to the
+// free memory s.Free.
 func (b *backpressure) viewBudget(s MemoryBudget) int64 {
 	if b.g.n.cfg.InMemory {
 		return s.Reserve / 2 // the log has the other half
@@ -168,7 +177,8 @@ func (b *backpressure) viewBudget(s MemoryBudget) int64 {
 	return s.Reserve - s.Reserve/4
 }
 
-// retainedByViews returns the bytes of old values that all views retain. An older view retains those of newer ones.
+// retainedByViews returns the bytes of overwritten values that the group's frozen states keep alive. The result is the
+// maximum and not the sum, because an older state also retains the values that newer states retain.
 func (b *backpressure) retainedByViews() (most int64) {
 	for _, v := range b.g.views {
 		most = max(most, v.retained())
@@ -176,8 +186,9 @@ func (b *backpressure) retainedByViews() (most int64) {
 	return most
 }
 
-// addDemandsOfViews adds the demands of the views that retain more than their allowance. It also ends the growth of a
-// view that has used its whole budget, unless the brake does so.
+// addDemandsOfViews requests write throttling for each frozen state that retains more memory than allowed. If a state
+// has used its whole budget and throttling cannot bound it, its reader is aborted. A snapshot for log compaction is
+// never aborted; the node pauses applying entries instead, if the quorum can do without it.
 func (b *backpressure) addDemandsOfViews() {
 	g := b.g
 	if len(g.views) == 0 {
@@ -201,7 +212,8 @@ func (b *backpressure) addDemandsOfViews() {
 	}
 }
 
-// compareWithBudget reports whether a view holds more memory than its allowance, and more than its whole budget.
+// compareWithBudget checks the memory that a frozen state retains. isAbove means that the memory exceeds the threshold
+// for throttling writes (see allowance). isSpent means that it exceeds the whole budget.
 func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 	g := v.g
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
@@ -213,7 +225,8 @@ func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 	return isAbove, isSpent
 }
 
-// abandon makes the work on a view fail, so that its reader releases the old values.
+// abandon aborts the snapshot, backup or export that reads this frozen state, so that the retained old values are
+// released.
 func (v *view) abandon() {
 	v.isGivenUp.Store(true)
 	if v.file != nil {

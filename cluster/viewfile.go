@@ -15,14 +15,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// viewFile is the snapshot file of a node in memory. It is never stored: a read encodes its bytes from a view. Peers
-// and backups need the size first, so a first pass only counts the bytes. Equal passes give equal bytes, so a read
-// before the encoder's position, as after a broken link, starts another pass.
+// viewFile is the virtual snapshot file of an in-memory node. The file is never stored: each read encodes the
+// requested bytes from a frozen state. Peers and backups need the size in advance, so a first encoding pass only
+// counts the bytes. Every pass produces the same bytes, so a read at an earlier offset, as after a broken connection,
+// starts a new pass.
 //
-// The group offers a new file until a transfer or a backup takes it. The one that takes it closes it.
+// The group keeps a new file in its field offered until a snapshot transfer or a backup takes it. The taker must close
+// the file.
 type viewFile struct {
 	view   *view
-	info   wal.SnapInfo // FileBytes is 0 during the first pass
+	info   wal.SnapInfo // FileBytes is 0 until the size has been measured
 	header []byte
 	unixMs int64
 	salt   uint64
@@ -33,11 +35,11 @@ type viewFile struct {
 	reached  atomic.Int64 // the highest offset that was read
 
 	mu     sync.Mutex    // guards passes: backups of the same entry share the file
-	passes []*encoderRun // the one used last comes last
+	passes []*encoderRun // the active encoders, the most recently used one last
 }
 
 const (
-	sizingShare = 0.25 // of the work on a viewFile that is its first pass
+	sizingShare = 0.25 // the fraction of a viewFile's total work that is attributed to measuring its size
 	passesMax   = 4
 )
 
@@ -46,7 +48,7 @@ var errPassEnded = errors.New("nobody reads the snapshot any more")
 // encoderRun is one run of the snapshot encoder. It is a coroutine that runs only during a read of the viewFile, so it
 // never waits for the event loop.
 type encoderRun struct {
-	off  int64  // of data in the file
+	off  int64  // the file offset at which data begins
 	data []byte // encoded, and not read yet
 	err  error
 	next func() ([]byte, bool)
@@ -63,7 +65,7 @@ func (yield yieldWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// encode writes the file.
+// encode serializes the frozen state to a writer, in the format of a snapshot file.
 func (f *viewFile) encode(to io.Writer) (err error) {
 	w := wal.NewSnapEncoder(to, f.info.Group, f.info.Term, f.info.Index, f.info.Conf, f.salt)
 	if _, err = w.Write(f.header); err != nil {
@@ -80,7 +82,7 @@ func (f *viewFile) encode(to io.Writer) (err error) {
 	return w.Close()
 }
 
-// measure makes the first pass, and returns the size of the file.
+// measure encodes the frozen state once to count its bytes, and returns the size of the snapshot file.
 func (f *viewFile) measure() (size int64, err error) {
 	var whole bytes.Buffer
 	to := io.Discard
@@ -94,7 +96,8 @@ func (f *viewFile) measure() (size int64, err error) {
 	return wal.SnapFileBytes(f.info.Conf, int64(len(f.header))+f.view.written.Load()), nil
 }
 
-// passFor returns the encoderRun that is nearest before an offset. REQUIRES: f.mu is held.
+// passFor returns the encoder whose position is closest to off without being past it, and starts a new encoder if
+// there is none. REQUIRES: f.mu is held.
 func (f *viewFile) passFor(off int64) *encoderRun {
 	var best *encoderRun
 	for _, p := range f.passes {
@@ -133,7 +136,7 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 				break
 			}
 		}
-		k := int(min(max(off-p.off, 0), int64(len(p.data)))) // skipped
+		k := int(min(max(off-p.off, 0), int64(len(p.data)))) // the bytes to skip before off
 		if k == 0 {
 			k = copy(b[n:], p.data)
 			n += k
@@ -161,7 +164,8 @@ func (f *viewFile) Close() error {
 	return nil
 }
 
-// offerView freezes the state of a node in memory, and offers it as a file once its size is known.
+// offerView takes a snapshot on an in-memory node. It freezes the state, measures its size in the background, and then
+// makes it available to a transfer or a backup as the virtual file g.offered.
 func (g *group) offerView(at position) {
 	g.withdrawOffer()
 	v, err := g.openView(at.unfinished)
@@ -184,7 +188,8 @@ func (g *group) offerView(at position) {
 	})
 }
 
-// offer returns the file that a transfer or a backup may take now, or nil.
+// offer returns the in-memory node's virtual snapshot file if one is ready for a transfer or a backup, and otherwise
+// nil.
 func (g *group) offer() *viewFile {
 	if g.snapTaking {
 		return nil
@@ -192,7 +197,8 @@ func (g *group) offer() *viewFile {
 	return g.offered
 }
 
-// withdrawOffer closes the offered file, unless its first pass is running.
+// withdrawOffer closes the virtual snapshot file that no transfer or backup has taken, unless its size is still being
+// measured.
 func (g *group) withdrawOffer() {
 	if f := g.offer(); f != nil {
 		g.offered = nil
@@ -200,7 +206,7 @@ func (g *group) withdrawOffer() {
 	}
 }
 
-// giveUp ends the transfer or the backup that reads a file.
+// giveUp aborts the snapshot transfer or the backup that is reading f, to free the memory that f retains.
 func (g *group) giveUp(f *viewFile) {
 	if f == g.offered {
 		g.withdrawOffer()

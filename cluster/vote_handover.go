@@ -2,18 +2,21 @@ package cluster
 
 import "slices"
 
-// What a node in memory knows ends with its process, and so does its vote: the next process is a new member, which the
-// others have to admit. With two voters, as after Demote, they can't: one is no majority. So a node in memory that is
-// about to stop, and without which the other voters are no majority, gives its vote up first. The groups' leaders leave
-// it out until it has gone (voters), and the next process gets the vote that group 0 wants for it. So nodes can be
-// restarted one after the other, whatever the number of voters is.
+// An in-memory node loses its log and its vote when its process ends. The next process is a new member, which the
+// others must admit. With two voters, as after Demote, they cannot, because one voter is no majority. So if the other
+// voters would have no quorum without it, an in-memory node has itself demoted before it stops. The groups' leaders
+// keep it demoted until it has gone (group.voters), and the next process gets the vote that group 0 assigns to it. So
+// a rolling restart works with any number of voters.
 //
-// On disk, a node comes back with its vote, and until then the others don't acknowledge what is on fewer disks.
+// A node on disk keeps its vote and returns with it. Until it does, the others acknowledge no write that would be on
+// fewer disks than usual.
 
-// yieldTicks is how long a node that stops waits for others that are starting, before it gives its votes up.
+// yieldTicks is how long a stopping in-memory node waits for starting voters to become ready before it asks to be
+// demoted.
 const yieldTicks = 20
 
-// mustYield reports whether this node is to give its votes up.
+// mustYield reports whether this stopping in-memory node must ask to be demoted, so that its groups keep a quorum
+// after it has exited.
 func (r *readiness) mustYield() bool {
 	if !r.ending || !r.cfg.InMemory || r.proc.ticks <= r.endingTick+1 {
 		return false
@@ -27,7 +30,8 @@ func (r *readiness) mustYield() bool {
 	})
 }
 
-// hasToYield reports whether the group would end with this node, though there is another one that can take it over.
+// hasToYield reports whether the group would lose its quorum permanently if this in-memory voter stopped, although
+// another running member could take over.
 func (g *group) hasToYield() bool {
 	if !g.n.cfg.InMemory || !g.isVoter() || !g.isMajorityUp(g.conf.GetVoters()) {
 		return false
@@ -44,8 +48,9 @@ func (r *readiness) isYielding(number uint64) bool {
 	return number == r.id.Number && r.yields || p != nil && p.up() && p.phase == yielding
 }
 
-// voters returns the voters that the group should have now. They are those that group 0 wants, unless one of them gives
-// its vote up: then they are those that are left, or else another member that has everything.
+// voters returns the voters that the group should have now. These are normally the desired voters in the cluster
+// metadata. If one of them has asked to be demoted because it is stopping, the result is the remaining desired voters
+// that are connected and caught up. If none remains, it is one other member that is caught up.
 func (g *group) voters() []uint64 {
 	want := g.n.meta.wanted(g.id)
 	if !slices.ContainsFunc(want, g.n.readiness.isYielding) {

@@ -9,11 +9,12 @@ import "slices"
 //   - With two, one has the majority. That is the first shard, however few nodes it has: without it, what all shards
 //     have in common can't be changed in any case. So the loss of the other one takes nothing more along.
 
-// votesLevel is the level from which on the votes of group 0 are spread.
+// votesLevel is the first feature level at which the voters of the metadata group are spread over the shards.
 const votesLevel = 3
 
-// spreadVotes chooses the voters of group 0. Those that have a vote keep it if possible. It reports false if there is
-// one shard only.
+// spreadVotes chooses the voters of the metadata group g from different shards, so that the loss of one shard affects
+// its quorum as little as possible. Existing voters are kept if possible. It changes nothing and returns false if
+// there is only one shard, or the feature level is below votesLevel.
 func (m *meta) spreadVotes(g *GroupRecord) bool {
 	nodes := map[uint32][]*NodeRecord{}
 	eligible := 0
@@ -76,7 +77,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	hasRoom := func(r *NodeRecord) bool { return votes[r.Shard] < most(r) }
 	give(voters, hasRoom)
 	give(all, hasRoom)
-	// the first shard has no votes to give, and of the others one is too small
+	// Ignore the limits if votes remain: the first shard has no eligible node, and another shard is too small.
 	give(all, func(*NodeRecord) bool { return true })
 	slices.Sort(g.Voters)
 	return true

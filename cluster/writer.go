@@ -10,12 +10,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// writer writes what the groups have for the log, and syncs it. It has one wal.Write under way at a time. A turn waits
-// for that Write while the disk is fast, and continues without it if the disk is slow or stalls (slowdisk.go). With
-// appendfsync everysec, the sync comes later (everysec.go).
+// writer appends the updates of all Raft groups to the write-ahead log, and syncs the log. It runs one wal.Write at a
+// time. The event loop waits for the Write while the disk is fast, and continues without it if the disk is slow or
+// stalls (slowdisk.go). With appendfsync everysec, the sync comes later (everysec.go).
 type writer struct {
 	updates     []wal.Update // the updates of the current append; the slice is reused
-	loggedBytes uint64       // written to the log by the last tick
+	loggedBytes uint64       // the total bytes written to the log, as of the last tick
 	latency     latency
 	diskSpace
 
@@ -23,8 +23,8 @@ type writer struct {
 	write     *wal.Write // the current or most recent Write
 	chore     chore      // the chore that started the current Write; zero for an append
 	chores    []chore    // log writes other than appends that wait to start
-	unwritten []func()   // to be run when the Write has ended
-	syncing   bool       // a sync of everysec is under way in Background
+	unwritten []func()   // callbacks to run when the current Write has ended
+	syncing   bool       // a background fsync for appendfsync everysec is running
 	removing  bool       // log segments are being removed in the background
 
 	// run and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
@@ -38,7 +38,8 @@ type writer struct {
 	clocks *clocks
 }
 
-// chore is a Write that is not an append of the groups' updates.
+// chore is a queued log write other than an append of Raft updates, such as a compaction or saving the node's
+// identity.
 type chore struct {
 	start func() *wal.Write // nil result: the chore has become unnecessary
 	done  func(error)       // gets any error that is not fatal
@@ -81,7 +82,8 @@ func (w *writer) startChore() (wrote bool, err error) {
 	return w.perform(write)
 }
 
-// perform runs a Write, and reports whether it has ended.
+// perform starts a log write, on the event loop or in the background, and reports whether the write has already
+// finished.
 func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	if w.write = write; !write.NeedsDisk() {
 		return true, w.finish()
@@ -104,7 +106,7 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 
 func (w *writer) runWrite() { w.write.Run() }
 
-// endedLater ends a Write that has outlasted its turn.
+// endedLater is the completion callback of a log write that ran in the background. An error stops the node.
 func (w *writer) endedLater() {
 	if err := w.endWrite(); err != nil {
 		w.proc.fail(err)
@@ -127,7 +129,8 @@ func (w *writer) endWrite() error {
 	return nil
 }
 
-// finish acts on the result of the Write.
+// finish passes the result of the completed log write to the groups or the callback that waited for it. It returns
+// only errors that stop the node.
 func (w *writer) finish() error {
 	err, done := w.write.Finish(), w.chore.done
 	w.chore = chore{}
@@ -148,7 +151,8 @@ func isFatal(err error) bool {
 	return !errors.Is(err, wal.ErrNoSpace) || errors.As(err, new(*wal.FatalError))
 }
 
-// appended acts on the result of an append. A full disk has prevented the append, but not the sync.
+// appended handles the result of a log append: it updates the disk space state, and releases the responses that waited
+// for the append. If err reports a full disk, nothing was appended, but a requested sync has still happened.
 func (w *writer) appended(err error, isSynced bool) error {
 	if clear(w.updates); err == nil {
 		w.updatesAppended()
@@ -190,7 +194,8 @@ func (w *writer) gatherUpdates() (sync bool) {
 	return sync
 }
 
-// updatesAppended notes that the updates of gatherUpdates are in the log.
+// updatesAppended is called after a successful log append. It moves each group's written requests from appends to
+// appended, where they wait for their responses to be delivered.
 func (w *writer) updatesAppended() {
 	if w.store.log.Unsynced() {
 		w.noteUnsynced()
@@ -223,7 +228,8 @@ func (w *writer) synced() {
 	}
 }
 
-// storedAll handles the responses to all updates in the log.
+// storedAll delivers the Raft responses, such as acknowledgements and votes, of all updates that have been written to
+// the log.
 func (w *writer) storedAll() error {
 	for _, g := range w.groups.all {
 		for i, m := range g.appended {
@@ -280,7 +286,8 @@ func (g *group) mustSync(e *pb.Entry) bool {
 	return err == nil && h.fragment.total == 0 && g.n.cfg.MustSync(data)
 }
 
-// stored handles the responses to an update that is durable.
+// stored completes the MsgStorageAppend m after it was written, and synced if required. It installs the snapshot in m,
+// if any, and delivers the attached responses.
 func (g *group) stored(m *pb.Message) error {
 	if m.Term != nil {
 		g.savedTerm, g.savedVote = m.GetTerm(), m.GetVote()
@@ -296,8 +303,8 @@ func (g *group) stored(m *pb.Message) error {
 
 func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 
-// markLog marks the log as complete if nothing was written since the last tick. Later
-// damage to its end is then reported, and not taken for an unfinished append.
+// markLog writes an end marker to the log if nothing was written since the last tick. With the marker, later
+// corruption of the last record is reported, instead of being mistaken for an interrupted append.
 func (w *writer) markLog() {
 	log := w.store.log
 	written := log.Stats().BytesWritten

@@ -10,11 +10,12 @@ import (
 // (large_message.go), a follower keeps the buffer of the message (reassembly.go), and the state machine may keep the
 // entry (Entry.Immutable).
 
-// sharedMin is the size from which data is worth sharing.
+// sharedMin is the size in bytes from which an entry's buffer is shared instead of copied.
 const sharedMin = 64 << 10
 
-// unclearedBytes returns an empty slice with room for so many bytes. To clear them, as make does, takes 10 ms for
-// 100 MB. The capacity holds old data of this process, so the caller must expose only bytes that it has written.
+// unclearedBytes returns an empty slice with capacity size, without zeroing the memory. Zeroing, as make does, takes
+// 10 ms per 100 MB. The memory holds old data of this process, so the caller must expose only bytes that it has
+// written.
 func unclearedBytes(size int) []byte {
 	var b strings.Builder
 	b.Grow(size)
@@ -36,8 +37,9 @@ func entryAround(buf []byte, size int, h entryHeader) []byte {
 	return buf[at:]
 }
 
-// takeBuffer returns Buffer the first time, and nil after that: a header must not be overwritten, because an entry of
-// an earlier term may still refer to it.
+// takeBuffer returns p.Buffer on the first call, so that the caller can write an entry header into it, and nil on
+// later calls. A retried proposal must not overwrite the header, because an entry of an earlier term may still refer
+// to it.
 func (p *Proposal) takeBuffer() []byte {
 	if p.hasHeader {
 		return nil
