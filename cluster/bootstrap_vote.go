@@ -69,10 +69,10 @@ type bootstrapAttempt struct {
 	present map[string]string
 }
 
-// tryToFound asks the other nodes for consent and bootstraps a cluster, if the rules in doc.go allow this node to do
-// so. The caller has probed all known addresses and found no cluster member.
-func (s *discovery) tryToFound() {
-	f, err := s.mayFound()
+// tryToBootstrap asks the other nodes for consent and bootstraps a cluster, if the rules in doc.go allow this node to
+// do so. The caller has probed all known addresses and found no cluster member.
+func (s *discovery) tryToBootstrap() {
+	f, err := s.mayBootstrap()
 	if err == nil && s.bootstrapper.awaitsRestore() {
 		err = errAwaitsRestore
 	}
@@ -123,7 +123,7 @@ func (s *discovery) sendBallot(to []probeResult, b bootstrapVote, done func(at p
 	}
 }
 
-func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
+func (s *discovery) mayBootstrap() (f bootstrapAttempt, err error) {
 	lost, first, missing := []string{}, "", []string{}
 	ids := map[string]bool{s.id.NodeID: true}
 	f.present = map[string]string{}

@@ -38,9 +38,9 @@ func (w *writer) isSyncOverdue() bool {
 	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > unsyncedAgeMax
 }
 
-// syncSometimes implements appendfsync everysec. It starts a background fsync of the log once syncPause has passed
+// syncPeriodically implements appendfsync everysec. It starts a background fsync of the log once syncPause has passed
 // since the first unsynced write.
-func (w *writer) syncSometimes() {
+func (w *writer) syncPeriodically() {
 	if w.cfg.Sync != EverySec || w.syncing || w.writing || !w.store.log.Unsynced() {
 		return
 	}

@@ -96,15 +96,15 @@ func (g *group) receivedReach(p *peer, f binread.Reader) error {
 	case whose == 0 && p.highWaterMarks.now != nil:
 		p.highWaterMarks.now[g.id] = p.highWaterMarks.now[g.id].max(r)
 	case whose != 0 && whose != g.n.proc.incarnation:
-		g.wasAt(p.number, r)
+		g.detectRollback(p.number, r)
 	}
 	return nil
 }
 
-// wasAt detects a data directory that was rolled back. It compares this node's term and log end at startup with r,
-// which a peer remembers from an earlier run of this node. It records lost entries, and skips terms in which this node
-// may already have voted.
-func (g *group) wasAt(peer uint64, r highWaterMark) {
+// detectRollback detects a data directory that was rolled back. It compares this node's term and log end at startup
+// with r, which a peer remembers from an earlier run of this node. It records lost entries, and skips terms in which
+// this node may already have voted.
+func (g *group) detectRollback(peer uint64, r highWaterMark) {
 	if g.began.end.Less(r.end) {
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {

@@ -116,7 +116,7 @@ func TestBrokenHandshakeIsNoOtherCluster(t *testing.T) {
 	c.until("the proof is sent", time.Second, func() bool { return p.link != nil && p.link.state == linkWelcome })
 	p.link.Closed()
 	c.until("the link is up", time.Second, func() bool {
-		if said := n.problemLog.ofPeer(p); strings.Contains(said, "another cluster") {
+		if said := n.problemLog.peerProblem(p); strings.Contains(said, "another cluster") {
 			t.Fatalf("the status says: %s", said)
 		}
 		return p.up()

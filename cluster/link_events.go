@@ -27,11 +27,11 @@ type linkEvents interface {
 func (n *Node) onDialled(l *Link) {
 	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
 	l.peer.heardTick, l.peer.olderUntil, l.peer.hasRefused = n.proc.ticks, 0, false
-	n.lossDetector.remind(l.peer)                  // the peer must learn of lost entries before it is asked to vote
-	n.writer.sendSyncLatency(l, n.clocks.toldMs()) // peers must know this node's clock before it is elected
+	n.lossDetector.remind(l.peer)                      // the peer must learn of lost entries before it is asked to vote
+	n.writer.sendSyncLatency(l, n.clocks.reportedMs()) // peers must know this node's clock before it is elected
 	n.readiness.sendNewsTo(l.peer)
 	l.peer.castMissed = true
-	n.broadcasts.castAgain(l.peer)
+	n.broadcasts.resumeBroadcasts(l.peer)
 	for _, g := range n.groups.all {
 		if g.lead == l.peer.number && !g.isLeader() {
 			g.forwardLocal()
@@ -89,11 +89,11 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 func (n *Node) onPinged(l *Link) {
 	p := l.peer
 	n.readiness.sendNewsTo(p)
-	n.writer.sendSyncLatency(l, n.clocks.toldMs())
+	n.writer.sendSyncLatency(l, n.clocks.reportedMs())
 	n.leadership.sendRoundTrips(l)
 	n.lossDetector.sendReach(p)
 	n.lossDetector.tellUnlisted(p)
-	n.broadcasts.castAgain(p)
+	n.broadcasts.resumeBroadcasts(p)
 }
 
 func (n *Node) onClosed(l *Link, wasUp bool) {

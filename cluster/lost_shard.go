@@ -47,9 +47,9 @@ func (n *Node) LostShards() (list []uint32) {
 	return list
 }
 
-// sayEmpty reports to the metadata group that this node has none of its shard's data, and knows no leader that could
-// send the data.
-func (f *bootstrapper) sayEmpty(g *group, record *GroupRecord) {
+// reportEmptyReplica reports to the metadata group that this node has none of its shard's data, and knows no leader
+// that could send the data.
+func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || g.applied != 0 || g.lead != raft.None ||
 		record.Founder == 0 || record.Founder == f.id.Number || record.isEmptyAt(f.id.Number) ||
 		f.groups.byID(0).lead == raft.None {
@@ -68,9 +68,9 @@ func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
 	return nil
 }
 
-// beginLost restarts a shard empty if all its members are in-memory nodes that have reported that they have no data.
-// No copy of such a shard's data can exist.
-func (m *meta) beginLost() {
+// restartLostShards restarts a shard empty if all its members are in-memory nodes that have reported that they have no
+// data. No copy of such a shard's data can exist.
+func (m *meta) restartLostShards() {
 	for i := range m.Groups {
 		g := &m.Groups[i]
 		if m.isLost(g) && !slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return !c.InMemory }) {

@@ -20,16 +20,16 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	if err := n.roster.checkJoin(req); err != nil {
 		t.Fatal(err)
 	}
-	if got := n.problemLog.ofPeer(p); got != "connection refused" {
+	if got := n.problemLog.peerProblem(p); got != "connection refused" {
 		t.Errorf("while its port is closed: %q", got)
 	}
 	p.failure = io.EOF
-	if got := n.problemLog.ofPeer(p); !strings.Contains(got, "without its data") {
+	if got := n.problemLog.peerProblem(p); !strings.Contains(got, "without its data") {
 		t.Errorf("while it asks to join: %q", got)
 	}
 	c.run(emptyTime)
 	p.failure = io.EOF
-	if got := n.problemLog.ofPeer(p); got != errStarting.Error() {
+	if got := n.problemLog.peerProblem(p); got != errStarting.Error() {
 		t.Errorf("after it has stopped asking: %q", got)
 	}
 }
@@ -47,7 +47,7 @@ func TestKnockIsNotedAndAdmitsNobody(t *testing.T) {
 	}
 	n.Answer(knock, body, func(_ []byte, refusal error) { err = refusal })
 	p.failure = io.EOF
-	if got := n.problemLog.ofPeer(p); !errors.Is(err, ErrNoLeader) || !strings.Contains(got, "without its data") {
+	if got := n.problemLog.peerProblem(p); !errors.Is(err, ErrNoLeader) || !strings.Contains(got, "without its data") {
 		t.Errorf("the answer is %v, and the member's problem is %q", err, got)
 	}
 }

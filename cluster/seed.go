@@ -89,7 +89,7 @@ func (rs *replicas) membership() *membership {
 	}
 	var numbers []uint64
 	for _, g := range rs.all {
-		if !g.isLevel() || !g.isMember() {
+		if !g.isCaughtUp() || !g.isMember() {
 			return nil
 		}
 		numbers = append(numbers, g.members()...)

@@ -12,15 +12,15 @@ import (
 // isUnreached reports whether a new member was admitted, but is not in group 0's Raft configuration because the leader
 // has never connected to it. It returns false for members from before a disaster recovery, which are in no
 // configuration either. Those are recognized by their Raft IDs, which lie below the range that the recovery skipped
-// (goOnFrom).
+// (recoverFrom).
 func (rs *replicas) isUnreached(number uint64) bool {
 	g, isNew := rs.byID(0), number+numbersSkipped >= rs.meta.NextNumber
 	return g != nil && isNew && !slices.Contains(g.members(), number)
 }
 
-// ofAdmitted explains why this node has received no data although it was admitted to the cluster. The result is empty
+// joinProblem explains why this node has received no data although it was admitted to the cluster. The result is empty
 // until a peer has been unreachable for long enough to be logged.
-func (ts *problemLog) ofAdmitted() string {
+func (ts *problemLog) joinProblem() string {
 	if g := ts.groups.byID(0); g == nil || len(g.members()) > 0 {
 		return ""
 	}

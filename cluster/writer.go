@@ -123,7 +123,7 @@ func (w *writer) endWrite() error {
 		return err
 	}
 	if w.cfg.Sync == EverySec && w.write.Bytes() >= overlapBytes { // each tick may find such a Write under way
-		w.syncSometimes()
+		w.syncPeriodically()
 	}
 	w.runUnwritten()
 	return nil

@@ -64,7 +64,7 @@ var inCluster = []Mistake{
 			{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
 		}},
 	{"everysec-durable-unnoticed", true, "all that is written is durable", []change{
-		{"cluster", "writer.syncSometimes", `max(g.durable, g.syncingUpTo)`, `g.durable`},
+		{"cluster", "writer.syncPeriodically", `max(g.durable, g.syncingUpTo)`, `g.durable`},
 	}},
 
 	// Large batches, in fragments
@@ -94,7 +94,7 @@ var inCluster = []Mistake{
 		{"cluster", "readiness.mayServe", `r.id.Filling && !r.isFilled()`, `false`},
 	}},
 	{"two-founders", false, "two leaders|is \\(term|liveness", []change{
-		{"cluster", "discovery.mayFound", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
+		{"cluster", "discovery.mayBootstrap", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
 		{"cluster", "bootstrapper.agree", `case now.Founder == "":`, `case true:`},
 	}},
 	{"moved-unknown", false, "liveness", []change{

@@ -22,7 +22,7 @@ var inPods = []Mistake{
 	}},
 	{"pods-majority-bootstraps", true, "second cluster", []change{
 		{"cluster", "discovery.checkAllAnswered", `len(missing) > 0`, `false`},
-		{"cluster", "discovery.mayFound", `s.cfg.Seed != ""`, `false`},
+		{"cluster", "discovery.mayBootstrap", `s.cfg.Seed != ""`, `false`},
 	}},
 	{"pods-any-node-answers-for-a-name", true, "second cluster", []change{
 		{"cluster", "discovery.checkAnswerer", `s.cfg.Seed != ""`, `false`},
