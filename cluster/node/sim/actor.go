@@ -1,17 +1,18 @@
 package sim
 
-// An actor uses the cluster besides the clients of load.
+// An actor is a workload with its own clients and checks, which runs beside the main workload (type load).
 type actor interface {
 	start()
-	end()   // waits until its work is over; all faults are
-	check() // fails the run if what the actor has seen can't be
+	end()   // waits until the workload has finished; called after all faults have ended
+	check() // fails the run if a correct cluster could not have given the replies that the actor got
 }
 
-// casts make the actors of a run, each one, or nil if the run has none. A file adds its own when the program starts.
+// casts holds one constructor for each kind of actor. A constructor returns nil if the run does not use its actor.
+// Each actor's file registers the constructor in an init function.
 var casts []func(w *world) actor
 
-// A witness remembers what was in the log of a group. It learns when the cluster goes on after an entry without those
-// that followed it.
+// A witness is a checker that remembers the effects of log entries, and so must be told when entries are lost. Its cut
+// method is called with a group and the index of the last entry that survives.
 type witness interface {
 	cut(group uint32, to uint64)
 }

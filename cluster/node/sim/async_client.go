@@ -17,19 +17,19 @@ type asyncClient struct {
 	rand *rand.Rand
 	of   talking
 	p    *proc
-	sock *socket // nil: none
-	in   []byte  // received, not a whole reply yet
-	out  []byte  // not sent yet
-	made int     // counts what it begins, so that what was planned before has no effect
+	sock *socket // nil while the client is not connected
+	in   []byte  // received bytes that do not form a complete reply yet
+	out  []byte  // encoded commands that are not written to the socket yet
+	made int     // counts scheduled callbacks; only the latest callback runs
 }
 
-// talking is who uses a talker.
+// talking is implemented by the owner of an asyncClient, to receive replies and to learn of a broken connection.
 type talking interface {
 	received(v respclient.Value)
 	dropped() // the connection broke
 }
 
-// then has the client do something after a while, if nothing else happens before.
+// then schedules f to run after the delay d, and cancels the client's previously scheduled callback.
 func (t *asyncClient) then(d time.Duration, f func()) {
 	t.made++
 	made := t.made
@@ -40,7 +40,7 @@ func (t *asyncClient) then(d time.Duration, f func()) {
 	})
 }
 
-// connect connects to a random node, and then calls next. It does so as well when that fails.
+// connect connects to a random node, and then calls next, even if the attempt has failed.
 func (t *asyncClient) connect(next func()) {
 	p := t.w.load.somewhere(t.rand)
 	if !p.used || p.node == nil {
@@ -79,7 +79,7 @@ func (t *asyncClient) send(commands ...[]string) {
 	}
 }
 
-// Writable implements user. Some of the output may go in a packet of its own.
+// Writable implements user. It sometimes writes only part of the pending output, to split commands across packets.
 func (t *asyncClient) Writable() {
 	piece := len(t.out)
 	if piece > 0 && t.rand.IntN(4) == 0 {

@@ -15,13 +15,14 @@ import (
 // overlapping, so their state rarely settles.
 
 const (
-	auditedOneIn  = 5               // of the runs with sessions
-	timePerAudit  = 3 * time.Second // an audited run has one audit for each such part of Options.Faulty
+	auditedOneIn  = 5               // one in this many runs with RESP sessions is audited
+	timePerAudit  = 3 * time.Second // an audited run has Options.Faulty / timePerAudit audits
 	auditPatience = 5 * time.Second
 	auditThink    = time.Second // least pause of a client during an audit, which keeps the run cheap
 )
 
-// runAudited replaces the phase of random faults.
+// runAudited repeatedly injects faults and audits the nodes' status reports while the faults hold. An audited run
+// calls it in place of the usual phase of random, overlapping faults.
 func (w *world) runAudited() {
 	f := w.faults
 	for range max(1, w.opt.Faulty/timePerAudit) {
@@ -75,7 +76,8 @@ func awaitsAuditDatabase(p *proc) bool {
 	return isMoving || places.ShardOf(otherShard) != otherShard
 }
 
-// awaitEnd lets a fault that cannot be held run its course.
+// awaitEnd advances time until all faults, membership changes and restarts have ended, for at most settleLimit. It
+// returns at once if the faults are being held for an audit.
 func (f *faults) awaitEnd() {
 	for end := f.w.now + settleLimit; !f.holding && f.w.now < end; f.w.runFor(100 * time.Millisecond) {
 		isRestarting := slices.ContainsFunc(f.others(), func(p *proc) bool { return p.node == nil || p.leaving })
@@ -85,7 +87,8 @@ func (f *faults) awaitEnd() {
 	}
 }
 
-// audit holds all faults for one audit, and then ends them. The operator reads the status at the given node.
+// audit keeps all current faults in effect while it checks the nodes' status reports, and then ends the faults. The
+// simulated operator reads the status at the given node.
 func (w *world) audit(operator *proc) {
 	f := w.faults
 	f.holding, w.auditing = true, true
@@ -104,10 +107,10 @@ func (w *world) audit(operator *proc) {
 
 // AuditStats show whether the audits of a run have tested anything.
 type AuditStats struct {
-	Unstable int // the outcomes of GET and SET kept changing, so nothing was compared
+	Unstable int // audits that compared nothing, because the outcomes of GET and SET kept changing
 	Compared int
-	Failing  int // of the compared ones: GET or SET failed at a running node
-	Steps    int // carried out
+	Failing  int // compared audits in which GET or SET failed at a running node
+	Steps    int // repair steps that the status advised and the audits carried out
 }
 
 func (s *AuditStats) add(r audit.Result) {

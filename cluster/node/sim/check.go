@@ -8,13 +8,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// check is made when all is over: the logs, then every key's history.
+// check runs the final checks of a run: it compares the nodes' logs, and then checks each key's history.
 func (w *world) check() {
 	for _, b := range w.checkers {
 		b.check()
 	}
 	for _, h := range w.load.order {
-		if len(h.ops) > 0 && h.ops[0].Begin > w.lostSince(h.checker) { // else replies may have come from what was lost
+		if len(h.ops) > 0 && h.ops[0].Begin > w.lostSince(h.checker) { // older replies may stem from lost entries
 			h.check()
 		}
 	}
@@ -23,17 +23,17 @@ func (w *world) check() {
 	}
 }
 
-// checkLimit bounds the search for a legal order, in real time. Only a history that is
-// wrong, and hard to prove wrong, takes that long.
+// checkLimit bounds the real time of the linearizability check of one key. Only a history that is wrong, and hard to
+// prove wrong, takes that long.
 const checkLimit = 60 * time.Second
 
-// check fails the run if no order of the key's requests explains all replies. A write
-// of unknown outcome is looked up in the log. By now all nodes have applied all entries,
-// so it happened before its entry was first applied, or never. A blocked call may get an
-// element at any later time.
+// check fails the run if the key's history is not linearizable.
+//
+// A write of unknown outcome is looked up in the log. All nodes have applied all entries by now, so the write took
+// effect before its entry was first applied, or never. A blocking call may get an element at any later time.
 func (k *key) check() {
 	w := k.checker.w
-	// For these types, nothing but a read of its value shows that a write has happened.
+	// For these types, a write is observable only through a read that returns the written value.
 	onlyReadsShow := k.Type == history.Text || k.Type == history.Pair || k.Type == history.Expiring
 	var replies strings.Builder
 	for _, o := range k.ops {
@@ -55,10 +55,10 @@ func (k *key) check() {
 		case o.state == void, c.Unknown && o.traced() && entry == 0:
 			continue
 		case c.Unknown && onlyReadsShow && !strings.Contains(replies.String(), c.Arg):
-			continue // it makes no difference: no client has seen the value
-		case c.Unknown && w.shards: // the entry may have come after the database had left
+			continue // no client has seen the value, so the write cannot affect the result
+		case c.Unknown && w.shards: // the entry may have been applied after the database had left the shard
 			c.End = history.Never
-		case c.Unknown && (in.undone[entry] || w.evicts && c.Other || o.refused): // a script, killed or refused memory
+		case c.Unknown && (in.undone[entry] || w.evicts && c.Other || o.refused): // maybe killed or refused
 			c.End = history.Never
 		case c.Unknown && o.traced() && c.Kind != history.BlockingPop && c.Kind != history.BlockingMove:
 			c.End = max(c.Begin, in.entries[entry].at)

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// stateChecker knows, for one group, every entry that any node has applied, the hashes of
-// the states after them, and the outcome of each proposal. A node that differs ends the
+// stateChecker verifies that all replicas of one Raft group agree. It records every entry that any node has applied,
+// the hashes of the resulting states, and the outcome of each proposal. A node that differs from this record fails the
 // run.
 type stateChecker struct {
 	w         *world
@@ -20,29 +20,31 @@ type stateChecker struct {
 	entries   map[uint64]entry
 	states    map[uint64]state
 	leaders   map[uint64]leader // by term
-	proposals []proposal        // by number, from 1
-	last      uint64            // highest index
+	proposals []proposal        // indexed by the proposal's ID minus 1
+	last      uint64            // highest index that any node has applied
 	lastMs    int64
 	lastTerm  uint64
 	replaced  replacing
-	voters    int                                  // as the last leader had them
-	owned     uint64                               // the parts of the database that are here, in runs with shards
-	ownedAt   uint64                               // after which entry
-	verdicts  map[engine.LongScript]engine.Verdict // the first on each
+	voters    int                                  // number of voters, according to the latest leader
+	owned     uint64                               // bit mask of the database's parts that this shard owns
+	ownedAt   uint64                               // log index at which owned was recorded
+	verdicts  map[engine.LongScript]engine.Verdict // the first decision in the log to keep or kill each long script
 	undone    map[uint64]bool                      // entries with a script that was killed
 
-	isOff bool // the run has two histories on purpose, and its own checks (recovery_test.go)
+	// isOff disables the comparison of nodes. It is set in runs that split the cluster's history on purpose and have
+	// their own checks (recovery_test.go).
+	isOff bool
 }
 
-// entry is what the first node that applied an index got.
+// entry records a log entry as it was first applied by any node. The other nodes are compared with this record.
 type entry struct {
 	term     uint64
-	prev     uint64 // index of the entry that the state machine got before it
-	sum      uint32 // of everything the state machine got
+	prev     uint64 // index of the previous entry that the state machine received
+	sum      uint32 // checksum of the entry's data, time and seed
 	proposal uint64
 	node     int
 	at       time.Duration
-	turn     time.Duration // when that node's turn began: it may have ended before at
+	turn     time.Duration // start of the event-loop turn that applied the entry; may be earlier than the field at
 	ms       int64
 }
 
@@ -54,13 +56,13 @@ type state struct {
 type leader struct {
 	number uint64
 	node   int
-	at     time.Duration // when it was first seen to lead
+	at     time.Duration // when the node was first seen as leader
 }
 
 type proposal struct {
-	index   uint64 // where it was applied; 0: nowhere
+	index   uint64 // index of the entry that applied the proposal; 0 if none did
 	outcome outcome
-	lost    bool // with the power of a majority
+	lost    bool // the entry vanished in a permitted loss, such as a power failure of a majority
 }
 
 type outcome byte
@@ -115,7 +117,8 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 	}
 }
 
-// noteVerdict notes that nothing is left of a script, if the entry says so.
+// noteVerdict records the verdict on a long script, if the entry data holds the first verdict on that script. Unless
+// the verdict keeps the script's writes, the script's entry is marked as undone.
 func (b *stateChecker) noteVerdict(data []byte) {
 	s, v, ok := engine.ReadDecision(data[min(proposalIDBytes, len(data)):])
 	if !ok || b.verdicts[s] != engine.Undecided {
@@ -128,7 +131,7 @@ func (b *stateChecker) noteVerdict(data []byte) {
 	b.undone[s.Entry] = b.undone[s.Entry] || v != engine.Keep
 }
 
-// first notes an entry that no node has applied before.
+// first checks and records an entry that no node has applied before.
 func (b *stateChecker) first(p *proc, e *cluster.Entry, got entry) {
 	if e.Index <= b.last {
 		b.w.failf("group %d: node %d applies entry %d, which others have skipped, as they are at %d", b.group, p.i, e.Index, b.last)
@@ -156,8 +159,9 @@ func (b *stateChecker) first(p *proc, e *cluster.Entry, got entry) {
 	r.index = e.Index
 }
 
-// entryOf returns the last entry that contains an op, and whose it is; 0: none does. An op that has followed its
-// database is in several.
+// entryOf returns the index of the last applied entry that contains the operation, and the checker of that entry's
+// group. The index is 0 if there is no such entry. An operation is in several entries if it was sent again after its
+// database had moved to another shard.
 func (k *key) entryOf(o *op) (b *stateChecker, index uint64) {
 	b = k.checker
 	for _, in := range o.proposals {
@@ -168,7 +172,7 @@ func (k *key) entryOf(o *op) (b *stateChecker, index uint64) {
 	return b, index
 }
 
-// state compares the hash of a node's whole state with that of the others.
+// state fails the run if the hash of a node's state differs from the hash first recorded for the same log index.
 func (b *stateChecker) state(p *proc, index, hash uint64, how string) {
 	b.w.trace.mix(hash)
 	if b.isOff || p.machines[b.group].stray {
@@ -181,7 +185,7 @@ func (b *stateChecker) state(p *proc, index, hash uint64, how string) {
 	}
 }
 
-// leads notes a leader, and checks that its term has no other.
+// leads records that p is the leader of a term, and fails the run if the term already has another leader.
 func (b *stateChecker) leads(p *proc, term, number uint64) {
 	was, ok := b.leaders[term]
 	if !ok {
@@ -192,7 +196,8 @@ func (b *stateChecker) leads(p *proc, term, number uint64) {
 	}
 }
 
-// failed notes the error that was reported for a proposal. sure: it means "not applied".
+// failed records the error of a proposal, and reports whether the error guarantees that the proposal is not applied.
+// It fails the run if such a proposal has been applied.
 func (b *stateChecker) failed(t *batch, err error) (sure bool) {
 	r := &b.proposals[t.id-1]
 	sure = errors.Is(err, cluster.ErrDropped) || errors.Is(err, cluster.ErrNoSpace) || errors.Is(err, cluster.ErrNotMember)
@@ -210,7 +215,8 @@ func (b *stateChecker) failed(t *batch, err error) (sure bool) {
 	return sure
 }
 
-// check compares all nodes in the end: each has applied all entries, and has the same state.
+// check verifies at the end of a run that every node has applied all entries and has the same state, that every
+// proposal has an outcome, and that no acknowledged proposal is missing.
 func (b *stateChecker) check() {
 	for _, p := range b.w.procs {
 		if !p.used || !p.has(b.group) {

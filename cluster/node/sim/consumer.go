@@ -19,27 +19,27 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// consumer is a client that keeps a copy of the database, as FOXTAIL CHANGES promises that it can: it notes the last
-// ID, copies all keys, and then follows the stream. It asks any node, and goes on elsewhere when its connection breaks.
-// After each reply, its copy must be what the database was after one of the log's entries.
+// consumer is a client that maintains a copy of the database through a change stream (FOXTAIL CHANGES). It records the
+// stream's last ID, copies all keys, and then follows the stream. When its connection breaks, it continues at any
+// node. After each reply, its copy must equal the database as of some log entry.
 type consumer struct {
 	w      *world
 	rand   *rand.Rand
 	maxLen string
 
-	states map[string]uint64 // the keys after an entry of the log, by the last entry of the stream then
-	noted  map[uint32]uint64 // the last entry of the log whose state is known, by group
+	states map[string]uint64 // hash of all keys and values, by the stream's last ID in that state
+	noted  map[uint32]uint64 // for each group, the last log index that is recorded in states
 
 	sock    *socket
 	attempt int
 	asked   []string
 	in      []byte
 
-	keys   map[string]string // by name
-	after  string            // the last entry of the stream that it has; "": it begins
-	cursor string            // of the copy; "": that is complete
-	names  []string          // that are to be copied
-	copied string            // with this entry it has all that was copied, in order
+	keys   map[string]string // the consumer's copy of the database
+	after  string            // last stream ID that the consumer has processed; empty before a copy starts
+	cursor string            // SCAN cursor of the initial copy; empty once the scan is complete
+	names  []string          // scanned keys whose values are still to be fetched
+	copied string            // stream ID at the end of the initial copy, from which the copy is consistent
 
 	compared, trimmed int
 	over              bool
@@ -48,11 +48,11 @@ type consumer struct {
 const (
 	changesKey = "changes"
 	unseen     = "a value that is in no entry"
-	changeMax  = 4096 // bytes of a value that is in an entry
+	changeMax  = 4096 // largest value, in bytes, that a stream entry includes
 )
 
-// startConsumer adds a consumer to some runs. Where entries may be lost for ever, it may have seen some of them: then
-// it hears of that.
+// startConsumer adds a change-stream consumer to some runs. If the cluster loses log entries whose changes the
+// consumer has already seen, the stream must report that loss to the consumer.
 func (w *world) startConsumer() {
 	r := w.rng("consumer", 0)
 	if !w.sessions || w.updates || w.cuts {
@@ -62,7 +62,7 @@ func (w *world) startConsumer() {
 	w.consumer.next()
 }
 
-// endConsumer waits until the copy is complete. REQUIRES: nobody writes any more.
+// endConsumer waits until the consumer has processed all changes, and stops it. REQUIRES: all writers have stopped.
 func (w *world) endConsumer() {
 	c := w.consumer
 	if c == nil {
@@ -82,8 +82,8 @@ func (w *world) endConsumer() {
 	w.trace.add(0, "consumer", "%d replies compared, %d copies begun anew", c.compared, c.trimmed)
 }
 
-// lastChange returns the last place in the stream: the ID of its last entry, or one after it since which changes may
-// have been lost. ok: there is a stream.
+// lastChange returns the change stream's last generated ID, and whether the stream exists. The ID belongs to the last
+// entry, or is a later ID that marks a possible loss of changes.
 func lastChange(e *engine.Engine) (id string, ok bool) {
 	words := strings.Fields(view(e, "XINFO", "STREAM", changesKey))
 	i := slices.IndexFunc(words, func(word string) bool { return strings.HasSuffix(word, "last-generated-id") })
@@ -104,13 +104,15 @@ func view(e *engine.Engine, words ...string) string {
 	return out.take()
 }
 
-// note notes the keys after an entry of the log. If they have changed, so must the stream.
+// note records a hash of all keys after a log entry, for comparison with the consumer's copy. It fails the run if keys
+// have changed without a new entry in the change stream.
 func (c *consumer) note(m *machine) {
 	e := m.state()
 	if m.given <= c.noted[m.group] && !c.w.mode.loses() || !e.IsHere(0) {
 		return
 	}
-	if ms, ok := e.Deadline(); ok && ms <= e.ClockMs() { // a key that no client sees is still there, and then so is its entry
+	// An expired key is already invisible, but its deletion is not in the stream yet, so the two would disagree.
+	if ms, ok := e.Deadline(); ok && ms <= e.ClockMs() {
 		return
 	}
 	last, ok := lastChange(e)
@@ -165,7 +167,7 @@ func (c *consumer) next() {
 	}
 }
 
-// ask sends a request, on a new connection if there is none. Whatever goes wrong, the request comes again.
+// ask sends a request, and connects first if necessary. The consumer retries after any failure or timeout.
 func (c *consumer) ask(words ...string) {
 	c.attempt++
 	attempt := c.attempt
@@ -266,7 +268,7 @@ func (c *consumer) Readable() {
 	}
 }
 
-// take takes a reply, and returns false if there was none.
+// take processes the reply to the current request. It returns false for an error that calls for a retry.
 func (c *consumer) take(v respclient.Value) (ok bool) {
 	code, _, _ := strings.Cut(v.Str, " ")
 	switch name := c.asked[0]; {
@@ -281,7 +283,7 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 	case name == "FOXTAIL" && c.after == "":
 		c.after, c.cursor, c.keys = v.Str, "0", map[string]string{}
 	case name == "FOXTAIL":
-		if c.copied = v.Str; c.copied == c.after { // nothing has changed meanwhile, nor was lost
+		if c.copied = v.Str; c.copied == c.after { // no change was made or lost during the copy
 			c.compare()
 		}
 	case name == "SCAN":
@@ -312,7 +314,7 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 	return true
 }
 
-// follow takes over a change.
+// follow applies one entry of the change stream to the consumer's copy.
 func (c *consumer) follow(id string, fields []respclient.Value) {
 	if !isAfter(id, c.after) {
 		c.w.failf("the consumer gets entry %s after %s", id, c.after)
@@ -329,7 +331,8 @@ func (c *consumer) follow(id string, fields []respclient.Value) {
 	}
 }
 
-// compare checks the copy, once it has passed all that was copied.
+// compare fails the run if the consumer's copy differs from the database at the same stream ID. It does nothing until
+// the consumer has replayed the changes that were made during its initial copy.
 func (c *consumer) compare() {
 	want, known := c.states[c.after]
 	if !known || isAfter(c.copied, c.after) {
@@ -340,7 +343,7 @@ func (c *consumer) compare() {
 	}
 }
 
-// isAfter compares the IDs of entries.
+// isAfter reports whether stream ID a is greater than stream ID b.
 func isAfter(a, b string) bool {
 	var ms, n [2]uint64
 	for i, id := range []string{a, b} {

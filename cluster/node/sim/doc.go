@@ -15,29 +15,29 @@
 //	go test ./cluster/node/sim -run TestSeeds -seeds 100 -only "kill scripts"
 //	go test ./cluster/node/sim -run TestRecoveries -recoveries 1000
 //
-// The package is for tests and foxtail torture: nothing that serves clients
-// imports it. A run starts no goroutine but coroutines. Most of its time is spent in the nodes' own code.
+// Only tests and foxtail torture use the package; no code that serves clients imports it. A run uses coroutines, but
+// no concurrent goroutines. Most of its time is spent in the nodes' own code.
 //
 // # What is simulated
 //
-// One queue of events (package events) drives everything. Processes run on machines of their own,
-// and a turn takes the time of its syncs (proc.go). Connections are ordered streams that
-// stall, slow down or break anywhere (net.go). Disks lose what was not synced, tear it, fill
-// up, stall, and fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of
-// package history, most of them around the faults (load.go, op.go). Operators add, remove,
-// replace, promote and demote nodes (operator.go). faults_table.go lists the faults.
+// One queue of events (package events) drives everything. Each process runs on its own machine. A turn, which is one
+// iteration of a node's event loop, takes as much virtual time as its fsyncs (proc.go). Connections are ordered
+// streams that stall, slow down or break at any byte (net.go). Disks lose or tear unsynced writes, fill up, stall, and
+// fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of package history, mostly just before and
+// after faults (load.go, op.go). Operators add, remove, replace, promote and demote nodes (operator.go).
+// faults_table.go lists the faults.
 //
 // In half of the runs, all nodes start with the same list of addresses, in any order, and some start without the disk
 // that they had a moment ago. The nodes discover their cluster by themselves, also at new addresses
 // (faults_addresses.go). In a quarter of the runs, the nodes start with a released version, and an operator upgrades
 // them one at a time, and sometimes rolls back (upgrade.go).
 //
-// In two of three runs the clients of group 1 speak RESP over simulated sockets to
-// node.Core, as in production (session.go): they send pipelines in pieces of random sizes,
-// do not always wait for replies, block, WATCH over several turns, and disconnect. Entries are
-// suspended at random. A script is long after 60 steps, so that it needs a verdict, and some are
-// killed. In some runs they change maxmemory for all nodes as they go, so that writes are refused, and
-// evictable keys are evicted. The other groups, and group 1 in the third run, are used without sessions.
+// In two of three runs, the clients of group 1 use sessions: they speak RESP over simulated sockets to node.Core, as
+// in production (session.go). They send pipelines in pieces of random sizes, do not always wait for replies, block,
+// WATCH over several turns, and disconnect. Applying an entry is suspended at random. A script counts as long after 60
+// steps, and then needs a verdict, which is a log entry that keeps or kills it. In some runs, clients keep changing
+// the cluster's maxmemory, so that writes are refused and keys are evicted. Clients of the other groups, and of group
+// 1 in the remaining runs, call cluster.Node directly.
 //
 // In some runs the cluster first replicates from Redis (source.go), until REPLICAOF NO ONE. The connections to that
 // primary break, and the primary restarts with another history.
@@ -71,8 +71,8 @@
 // partly cut off, behind slow or narrow links, or its disk is slow, stalled or full. In a third of the runs, a follower
 // has just fallen far behind. Clients at each voter of the quorum then read, write and run long scripts on every shard.
 //
-// The quorum grows where no cluster could serve it (quorum.go): if the members change, if one of its disks has lost
-// acknowledged entries, or if the leader belongs to another healthy quorum.
+// More nodes are healed if the chosen quorum alone could not make progress (quorum.go): if the members change, if one
+// of its disks has lost acknowledged entries, or if the leader belongs to another healthy quorum.
 //
 // # Scenarios
 //
@@ -145,9 +145,9 @@
 //
 // # What catches what
 //
-// Planted mistakes, each with the check that caught it, and how many seeds from 1 on
-// passed before. Package planted makes them for a test, which looks for each from three
-// first seeds, three minutes at most:
+// A planted mistake is a deliberate bug that tests the checks. The table lists each mistake, the check that caught it,
+// and the number of seeds, counted from 1, that passed first. Package planted builds the faulty code. This test
+// searches for each mistake from three starting seeds, for at most three minutes:
 //
 //	TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted -timeout 1h
 //
@@ -256,7 +256,8 @@
 // does not vote), a change of members applied before its commit is durable (I10, which the
 // scripts of package cluster check), and the time of a received snapshot forgotten.
 //
-// What a node believes of another one's past has several guards, and a status that claims too much rarely meets the
-// failure that shows it. So tests check each guard by itself: log_matching_test.go,
-// move_reconcile_test.go and recover_shard_test.go of package cluster, and fault_tolerance_test.go of resp/health.
+// Several redundant guards protect a node's assumptions about another node's log, and an overly optimistic status
+// rarely coincides with the failure that would expose it. Separate tests therefore check each guard:
+// log_matching_test.go, move_reconcile_test.go and recover_shard_test.go of package cluster, and
+// fault_tolerance_test.go of resp/health.
 package sim

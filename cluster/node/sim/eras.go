@@ -17,13 +17,14 @@ func (x *transactions) cut(group uint32, to uint64) {
 		return
 	}
 	x.era.Over, x.era.Moment = true, b.replaced.last().moment
-	if !x.w.shards { // else the lists may be at the other one
+	if !x.w.shards { // with shards, the lists may be on the other shard
 		x.era.Kept = x.left(group, to)
 	}
 	x.begin()
 }
 
-// left reads all lists as they were after an entry, if some node has that state now.
+// left returns a transaction that reads all current lists as of the given log index. It returns nil if no running node
+// has applied exactly up to that index.
 func (x *transactions) left(group uint32, to uint64) *serial.Transaction {
 	for _, p := range x.w.procs {
 		if p.node == nil || p.machines[group] == nil || p.machines[group].stray || p.machines[group].state().Applied() != to {
@@ -38,7 +39,7 @@ func (x *transactions) left(group uint32, to uint64) *serial.Transaction {
 	return nil
 }
 
-// begin begins an era.
+// begin starts a new era, which is a period without a loss of log entries, and switches the clients to new lists.
 func (x *transactions) begin() {
 	x.era = &era{}
 	x.eras = append(x.eras, x.era)
@@ -47,7 +48,7 @@ func (x *transactions) begin() {
 	}
 }
 
-// add adds a transaction that is over. It belongs to the era whose lists it has.
+// add records a finished transaction in the history of the era (see eras.Era) whose lists the transaction used.
 func (x *transactions) add(t *sentTransaction) {
 	switch {
 	case t.era == x.era:

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 )
 
-// addresses returns the list that all nodes have in their configuration.
+// addresses returns the client addresses of the initial nodes, which every node uses as its join list.
 func (w *world) addresses() (list []string) {
 	for _, p := range w.procs[:w.size] {
 		list = append(list, p.addr.Client())
@@ -19,8 +19,8 @@ func (w *world) addresses() (list []string) {
 	return list
 }
 
-// startAlike starts all nodes in any order, with the same list. Some lose their disks before
-// there is a cluster.
+// startAlike starts the initial nodes in random order, all with the same join list. Some nodes lose their disks before
+// the cluster has formed.
 func (w *world) startAlike() {
 	r := w.rng("start", 0)
 	for _, p := range w.procs[:w.size] {
@@ -37,7 +37,7 @@ func (w *world) startAlike() {
 	w.runFor(1500 * time.Millisecond)
 }
 
-// ask brings a question to the clients' port of a node, and its reply back.
+// ask simulates a request from one node to another node's client port, and passes the reply or error to done.
 func (n *network) ask(from *proc, addr string, q cluster.Question, body []byte, done func([]byte, error)) {
 	generation, over := from.generation, false
 	finish := func(reply []byte, err error) {
@@ -73,8 +73,8 @@ func (n *network) ask(from *proc, addr string, q cluster.Question, body []byte, 
 	finish(nil, errors.New("no such host"))
 }
 
-// changeAddresses restarts one node, some, or all, at new addresses. Only the nodes that
-// restart know them.
+// changeAddresses restarts one, two or all nodes at new addresses. The nodes that keep running are not told the new
+// addresses.
 func changeAddresses(f *faults, r *rand.Rand) bool {
 	if !f.w.lists || f.w.mode == Memory {
 		return false
@@ -93,8 +93,8 @@ func changeAddresses(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// restartEach restarts all nodes, as a script does that waits until each says that it serves
-// clients. No majority may get lost, also in memory.
+// restartEach performs a rolling restart, and waits for each node to serve clients before it stops the next node. The
+// cluster must keep its quorum, even in in-memory mode.
 func restartEach(f *faults, r *rand.Rand) bool {
 	if f.changing > 0 || f.w.now-f.changedAt < time.Second {
 		return false
@@ -108,7 +108,7 @@ func restartEach(f *faults, r *rand.Rand) bool {
 			return false
 		}
 	}
-	f.changing++ // nothing that can't be undone happens meanwhile
+	f.changing++ // prevents faults that lose data during the restarts
 	f.restarting = true
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	f.restartNext(all)
@@ -124,7 +124,7 @@ func (f *faults) restartNext(left []*proc) {
 	p := left[0]
 	p.post(func() { p.node.PrepareStop() })
 	f.whenTrue(func() bool { return p.node == nil || p.node.MayStop() }, func() {
-		if p.node != nil && !p.node.MayStop() { // the faults have ended meanwhile, and the others need it
+		if p.node != nil && !p.node.MayStop() { // fault injection has stopped, and the cluster still needs p
 			p.post(func() { p.node.AbortStop() })
 			f.restartNext(nil)
 			return
@@ -137,9 +137,9 @@ func (f *faults) restartNext(left []*proc) {
 	})
 }
 
-// restartVoters takes votes away until two are left, and then restarts all nodes in the same way, in memory. Each of
-// the two is needed, until it has handed its vote over. No other fault comes meanwhile: without the other voter, nobody
-// could take the vote.
+// restartVoters demotes nodes of an in-memory cluster until two voters remain, and then performs a rolling restart.
+// The quorum needs each of the two voters until that voter has handed over its vote. Other faults are blocked
+// meanwhile, because the handover needs both voters.
 func restartVoters(f *faults, r *rand.Rand) bool {
 	if f.w.shards {
 		return false
@@ -155,7 +155,7 @@ func restartVoters(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// demote takes votes away, and goes on with the restarts.
+// demote demotes one voter at a time until at most two remain, and then starts a rolling restart of the given nodes.
 func (f *faults) demote(all []*proc) {
 	l, voters := f.w.leader(1), f.w.voters()
 	i := slices.IndexFunc(all, func(p *proc) bool { return slices.Contains(voters, p.stats.Number) })
@@ -179,7 +179,7 @@ func (f *faults) beAlone(holds func() bool) {
 	f.w.after(50*time.Millisecond, func() { f.beAlone(holds) })
 }
 
-// whenTrue calls do as soon as a condition holds that is looked at now and then.
+// whenTrue polls a condition, and runs the callback once the condition holds or fault injection has stopped.
 func (f *faults) whenTrue(holds func() bool, do func()) {
 	f.w.after(20*time.Millisecond, func() {
 		if holds() || f.stopped {

@@ -5,27 +5,27 @@ import (
 	"time"
 )
 
-// yearMax is more than the clocks of all machines are ever set ahead, but for wrongByYears.
+// yearMax is an upper bound on how far any fault except wrongByYears sets a clock ahead.
 const yearMax = 365 * 24 * time.Hour
 
-// wrongByYears sets the clock of a leader that knows those of at least two others. Its time
-// must not reach the log (C2).
+// wrongByYears briefly sets the leader's clock ten years ahead or back, provided that the leader can compare its clock
+// with at least two other nodes. The wrong time must not reach the log (C2).
 func wrongByYears(f *faults, r *rand.Rand) bool {
 	l := f.w.leader(1)
 	if l == nil || f.w.disaster || !f.mayLose(l) {
 		return false
 	}
 	d := between(r, 10*time.Millisecond, 3*time.Second)
-	// A change of members could leave it with one other. And the others must have heard that it is right
-	// again before the next clock is wrong.
+	// Block other faults: a membership change could leave the leader with only one peer. The peers must also learn
+	// that this clock is correct again before another clock goes wrong.
 	f.alone = f.w.now + d + time.Second
 	l.years = pick[time.Duration](r, 10, -10) * yearMax
 	f.lasts(d, func() { l.years = 0 })
 	return true
 }
 
-// removedReturns removes a node that is down. When it starts again, it finds out from the others,
-// and takes no part in anything.
+// removedReturns kills a node, removes it from the cluster, and restarts it. The node must learn of its removal from
+// the other nodes, and must not act as a member.
 func removedReturns(f *faults, r *rand.Rand) bool {
 	p := f.any(r)
 	if f.w.mode == Memory || !f.mayLose(p) {

@@ -8,23 +8,24 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// copied is what an operator has copied of a running node's disk.
+// copied is a point-in-time copy of a running node's disk, like a volume snapshot.
 type copied struct {
 	fs     *wal.MemFS
 	nodeID string
 	at     time.Duration
-	since  time.Duration // what was applied after that may be missing in it
-	number uint64        // the highest of a member then
-	alone  bool          // it was the only voter of a group
+	since  time.Duration // entries applied from this time on may be missing from the copy
+	number uint64        // highest member number at the time of the copy
+	alone  bool          // the node was the only voter of some group
 }
 
-// mayReturn reports whether the others can tell the node in time what it does not know. An only voter leads at once,
-// unless it has a list of others to ask: after nodes have joined it, its old copies are of no use.
+// mayReturn reports whether p can safely restart from this disk copy, which requires that p learns from its peers that
+// the copy is outdated. A sole voter without a join list becomes leader without asking any peer, so its copies are
+// unsafe once other nodes have joined.
 func (c *copied) mayReturn(p *proc) bool {
 	return p.stats.NodeID == c.nodeID && (!c.alone || p.w.lists || p.newest() == c.number)
 }
 
-// newest returns the highest number of a member.
+// newest returns the highest member number that this node knows.
 func (p *proc) newest() (number uint64) {
 	for _, m := range p.stats.Members {
 		number = max(number, m.Number)
@@ -32,7 +33,8 @@ func (p *proc) newest() (number uint64) {
 	return number
 }
 
-// copyDisk copies the disk of a member; nil: it is none now, or its disk is about to fail.
+// copyDisk copies the node's disk. It returns nil if the node is not a running member, or if its disk is full or about
+// to fail.
 func (p *proc) copyDisk() *copied {
 	if !p.member() || p.disk.cut || p.disk.failSync || p.disk.quota {
 		return nil
@@ -46,7 +48,8 @@ func (p *proc) copyDisk() *copied {
 	return c
 }
 
-// lacksSince returns when the first entry was applied that is not in the node's log; never: it has all.
+// lacksSince returns the earliest time at which the cluster applied an entry that this node's log lacks. It returns
+// the constant never if the log is complete.
 func (p *proc) lacksSince() time.Duration {
 	now, since := p.stats, never
 	if p.node != nil {
@@ -61,7 +64,8 @@ func (p *proc) lacksSince() time.Duration {
 	return since
 }
 
-// firstBehind returns when the first entry was applied that a log with this end lacks; never: it has all.
+// firstBehind returns the earliest time at which the group applied an entry that is missing from a log with the given
+// end. It returns the constant never if no entry is missing.
 func (b *stateChecker) firstBehind(end wal.End) time.Duration {
 	at := never
 	for i := b.last; i > 0; i-- {
@@ -76,7 +80,7 @@ func (b *stateChecker) firstBehind(end wal.End) time.Duration {
 	return at
 }
 
-// putBack gives a machine that is down the disk that a copy is of.
+// putBack replaces the disk of a stopped node with an earlier copy, and tells the checkers about the rollback.
 func (p *proc) putBack(c *copied) {
 	p.use(c.fs.Clone())
 	p.goesBack(copyPutBack, c.since)
@@ -91,14 +95,14 @@ func (p *proc) putBack(c *copied) {
 	p.w.trace.add(p.i, "put back", "the copy of %v", c.at)
 }
 
-// oldCopy puts the disk of one node back to what it was a moment ago, at times with an end that was never committed.
-// The others have everything then, as when a disk is lost.
+// oldCopy rolls one node's disk back to a recent copy, whose log sometimes ends with entries that were never
+// committed. As for the loss of a disk, the fault waits until the other nodes have all entries.
 func oldCopy(f *faults, r *rand.Rand) bool {
 	p, wait := f.likelyLeader(r), time.Duration(0)
 	if f.w.mode == Memory || !p.member() {
 		return false
 	}
-	if r.IntN(2) == 0 { // what clients send it meanwhile stays without a majority
+	if r.IntN(2) == 0 { // isolate the node, so that the writes that it accepts cannot commit
 		wait = between(r, 50*time.Millisecond, 600*time.Millisecond)
 		f.w.load.rush(p, r, wait)
 		for _, o := range f.others(p) {
@@ -125,15 +129,15 @@ func oldCopy(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// oldVote cuts the leader off. While the others elect a new one, a voter dies when it enters the new term, with the
-// vote that it has given, and comes back at once from a copy that knows nothing of that.
+// oldVote makes a voter forget its vote. It isolates the leader, kills a voter as soon as that voter enters the new
+// term, and restarts the voter at once from a disk copy taken before the election.
 func oldVote(f *faults, r *rand.Rand) bool {
 	l := f.w.leader(1)
 	p := f.follower(r, l)
 	if f.w.mode == Memory || p == nil || !f.mayLose(p) {
 		return false
 	}
-	const quiet = 100 * time.Millisecond // then all that was written is everywhere
+	const quiet = 100 * time.Millisecond // time for all earlier writes to reach every node
 	f.w.load.hush = f.w.now + 2*quiet
 	f.alone = f.w.now + 4*time.Second
 	f.later(quiet, func() {
@@ -151,7 +155,8 @@ func oldVote(f *faults, r *rand.Rand) bool {
 		}
 		f.ambush(p, 3*time.Second, func() {
 			p.after(between(r, 0, time.Millisecond), func() {
-				// What group 0 has committed meanwhile is on no majority without this disk.
+				// Skip the rollback if the log of group 0 has grown: the new entries may need this disk for their
+				// majority.
 				if !f.stopped && p.node != nil && lastOfGroup0() == copied {
 					p.crash(false)
 					p.putBack(c)
@@ -163,7 +168,7 @@ func oldVote(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// joinsBetweenCopies has nodes join after some copies were taken.
+// joinsBetweenCopies says whether the disaster oldCopies may restore disk copies taken before the newest node joined.
 const joinsBetweenCopies = false
 
 // newest returns the highest number of a member that any node knows.
@@ -185,7 +190,8 @@ func oldCopies(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// isAtRest reports whether no database moves, and none is kept. Copies from before and after a move don't fit together.
+// isAtRest reports whether no database is moving or being partitioned, and no shard retains the data of a moved
+// database. Disk copies from before and after a move would be inconsistent with each other.
 func (w *world) isAtRest() bool {
 	return !w.shards || !slices.ContainsFunc(w.procs, func(p *proc) bool {
 		if p.node == nil || !p.used {
@@ -216,7 +222,7 @@ func (f *faults) copyAll(r *rand.Rand) {
 		f.striking = false
 		for _, p := range all {
 			if since := p.lacksSince(); since < never {
-				// others may be the only ones that have it, and get their copies
+				// The entries that p lacks may exist only on disks that are about to be rolled back.
 				p.goesBack(wasBehind, since)
 			}
 		}
@@ -232,7 +238,8 @@ func (f *faults) copyAll(r *rand.Rand) {
 	})
 }
 
-// strikeAll ends all faults, and cuts the power of all machines for a disaster. Calm follows.
+// strikeAll starts a disaster: it ends all faults, cuts the power of the given machines, and blocks new faults for six
+// seconds.
 func (f *faults) strikeAll(all []*proc) {
 	f.endAll()
 	for _, p := range all {
@@ -242,13 +249,14 @@ func (f *faults) strikeAll(all []*proc) {
 	}
 	f.alone = f.w.now + 6*time.Second
 	for _, b := range f.w.checkers {
-		clear(b.leaders) // terms may begin anew
+		clear(b.leaders) // term numbers may be reused after the disaster
 		b.replaced.doubted = uint64(len(b.proposals))
 	}
 	f.w.load.turnOver()
 }
 
-// disasters are acts after which a majority may lack acknowledged writes. In some runs there is one, and calm follows.
+// disasters are the faults after which a majority may lack acknowledged writes. Some runs have one disaster, followed
+// by a period without faults.
 var disasters = []disaster{
 	{fault{"put back old copies of several disks", 2, oldCopies}, true},
 	{fault{"lose all nodes but one, and recover that", 1, recoverSurvivor}, false},
@@ -256,10 +264,10 @@ var disasters = []disaster{
 
 type disaster struct {
 	fault
-	shards bool // it also comes where there are shards
+	shards bool // the disaster may also occur in runs with several shards
 }
 
-// disasters returns the sum of the weights of those that may come.
+// disasters returns the total weight of the disasters that are possible in this run.
 func (w *world) disasters() (total int) {
 	for _, k := range disasters {
 		if k.shards || !w.shards {
@@ -269,10 +277,10 @@ func (w *world) disasters() (total int) {
 	return total
 }
 
-// disasterPercent is how many runs have one.
+// disasterPercent is the percentage of runs that have a disaster.
 const disasterPercent = 10
 
-// planDisaster lets a disaster happen in the middle of the faults.
+// planDisaster schedules the run's disaster, if it has one, in the first half of the fault phase.
 func (f *faults) planDisaster() {
 	if !f.w.disaster || f.begun > 1 {
 		return

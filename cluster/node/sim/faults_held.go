@@ -37,7 +37,8 @@ var heldKinds = []fault{
 	farBehindKind,
 }
 
-// injectAudited mostly injects one or two faults that hold, and otherwise any kind.
+// injectAudited injects the faults for one audit. Three times in four, it injects one or two faults that stay in
+// effect throughout the audit. Otherwise it injects one fault of any kind.
 func (f *faults) injectAudited(r *rand.Rand) {
 	if f.holding = r.IntN(4) > 0; !f.holding {
 		f.inject(f.n, r, kinds)
@@ -67,7 +68,7 @@ func (f *faults) release() {
 	}
 }
 
-// endsBy notes that a remedy at any of these nodes ends the fault.
+// endsBy records that the given repair, made at any of the given nodes, ends the fault. It returns l.
 func (l *lasting) endsBy(remedy audit.Remedy, at ...*proc) *lasting {
 	l.remedy, l.at = remedy, at
 	return l
@@ -104,7 +105,7 @@ func cutFromLeader(f *faults, r *rand.Rand) bool {
 	return p != nil
 }
 
-// fallBehind narrows the path from the leader to a follower, while clients write large values.
+// fallBehind makes a follower lag: it limits the bandwidth from the leader while clients write large values.
 func fallBehind(f *faults, r *rand.Rand) bool {
 	l := f.w.leader(1)
 	p := f.follower(r, l)
@@ -118,7 +119,8 @@ func fallBehind(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// stallTime bounds a stall, because the end of an fsync inside a turn is decided when the fsync begins.
+// stallTime is the longest time for which a disk stalls. The stall must be finite, because the simulator fixes the
+// duration of a blocking fsync when the fsync begins.
 const stallTime = 40 * time.Second
 
 func stallDiskUntilRepaired(f *faults, r *rand.Rand) bool {
@@ -154,7 +156,7 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	f := w.faults
 	f.awaitEnd()
 	w.runFor(time.Second)
-	for end := w.now + healLimit; w.now < end && !w.settled(); { // under load, all nodes are level only at moments
+	for end := w.now + healLimit; w.now < end && !w.settled(); { // under load, followers catch up only briefly
 		w.runFor(10 * time.Millisecond)
 	}
 	all := slices.Clone(w.procs[:w.size])

@@ -63,8 +63,8 @@ func partition(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// chain connects each node with its neighbours only, so that one in the middle may be the
-// only one that reaches a majority.
+// chain partitions the network into a line in which each node reaches only its two neighbours. A node in the middle
+// may then be the only node that reaches a majority.
 func chain(f *faults, r *rand.Rand) bool {
 	at := r.Perm(len(f.w.procs))
 	f.separate(spell(r), func(i, j int) bool { return at[i]-at[j] > 1 || at[j]-at[i] > 1 })

@@ -10,8 +10,9 @@ var openEntryKind = fault{"cut the leader off during a script while a follower l
 
 func init() { kinds = append(kinds, openEntryKind) }
 
-// cutLeaderInScript keeps a follower from the leader until the follower needs a snapshot, and then cuts the leader off
-// while another follower runs a script. With three voters, the verdict then needs a snapshot during the open entry.
+// cutLeaderInScript disconnects a follower from the leader until the follower needs a snapshot, and then isolates the
+// leader while another follower runs a long script. With three voters, the decision to keep or kill the script can
+// then commit only if a snapshot is sent while the script's entry is still being applied.
 func cutLeaderInScript(f *faults, r *rand.Rand) bool {
 	const patience = 4 * time.Second
 	l := f.w.leader(sessionsGroup)

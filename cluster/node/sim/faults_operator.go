@@ -10,14 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// recoverSurvivor loses all nodes but one for ever, which may have been behind. An operator recovers that node, and
-// new nodes join it.
+// recoverSurvivor permanently destroys all nodes except one survivor, whose log may be behind. An operator recovers
+// the survivor, and new nodes join it.
 func recoverSurvivor(f *faults, r *rand.Rand) bool {
 	if f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone || !f.w.settled() {
 		return false
 	}
 	all := f.others()
-	if f.w.lists { // new nodes look for the cluster where the others were
+	if f.w.lists { // the survivor must be in the join list, or new nodes would not find it
 		all = f.w.procs[:f.w.size]
 	}
 	p := pick(r, all...)
@@ -54,10 +54,11 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// recover does what foxtail recover does with the directory of a stopped node.
+// recover runs the equivalent of the command foxtail recover on the directory of a stopped node.
 func (p *proc) recover() bool { return p.recoverWith(cluster.OpenSurvivor) }
 
-// recoverWith is recover with one of the functions that open a survivor.
+// recoverWith makes a stopped node the only voter, as foxtail recover does. The given function, such as
+// cluster.OpenSurvivor, opens the node's directory.
 func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.SurvivorState, error)) bool {
 	cfg := p.begin("")
 	cfg.Background = func(work, done func()) { work(); done() }
@@ -85,7 +86,7 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 	return true
 }
 
-// askNow has a node reply at once.
+// askNow passes a question directly to the node at addr, without the simulated network's delays and faults.
 func (p *proc) askNow(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
 	for _, o := range p.w.procs {
 		if o != p && o.node != nil && o.addr.Client() == addr {
@@ -96,8 +97,8 @@ func (p *proc) askNow(addr string, q cluster.Question, body []byte, done func([]
 	done(nil, syscall.ECONNREFUSED)
 }
 
-// stopped is the state of a node that is being recovered. As in package node, it knows from the log what became of long
-// scripts.
+// stopped is the state machine of a node during an offline recovery. As in package node, it reads ahead in the log to
+// learn whether each long script was kept or killed.
 type stopped struct {
 	*machine
 	known engine.Verdicts
@@ -114,8 +115,8 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return m.machine.Apply(run)
 }
 
-// refill does what foxtail refill does with a damaged directory. It returns false if nothing is known to be wrong with
-// it.
+// refill runs the equivalent of the command foxtail refill: it sets the node's damaged files aside, and restarts the
+// node. It returns false if the files are not set aside, as when no damage is found.
 func (p *proc) refill() bool {
 	p.stop(false)
 	d, err := cluster.Inspect(p.fs, "data", p.addr,
@@ -138,7 +139,7 @@ func (p *proc) refill() bool {
 	return true
 }
 
-// onlyRead reads snapshots, to see whether that is possible.
+// onlyRead is a state machine that checks whether a snapshot can be decoded, and discards the result.
 type onlyRead struct {
 	cluster.StateMachine
 	level int
@@ -150,7 +151,8 @@ func (m onlyRead) Restore(r io.Reader) (commit func(), err error) {
 	return func() {}, err
 }
 
-// recoverInMemory asks a running node, until the others are known to be gone.
+// recoverInMemory asks a running in-memory node to become the only voter. It retries until the node accepts that its
+// peers are gone, and then runs the callback.
 func (p *proc) recoverInMemory(then func()) {
 	if p.node == nil || p.paused > 0 {
 		p.w.after(100*time.Millisecond, func() { p.recoverInMemory(then) })
@@ -171,8 +173,8 @@ func (p *proc) recoverInMemory(then func()) {
 	})
 }
 
-// keeps begins or ends a time in which the log of this node is the one that counts, as an operator has chosen it. All
-// of it stays.
+// keeps tells the checkers that a recovery of this node begins (true) or ends (false). During a recovery, the node's
+// log is authoritative: all its entries survive, and entries that only other nodes had are lost.
 func (p *proc) keeps(begins bool) {
 	for _, b := range p.w.checkers {
 		if !p.has(b.group) {

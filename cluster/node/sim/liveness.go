@@ -10,17 +10,20 @@ import (
 // The liveness phase (C28) comes between the random faults and their end. It heals a quorum (quorum.go), keeps and adds
 // faults at all other nodes (faults_permanent.go), and requires normal service for clients of the quorum (probe.go).
 
-// livenessLimit is the time for elections, transfers of leadership, catching up, and one window of normal service.
+// livenessLimit is how long a healthy quorum may take to hold elections, transfer leadership, catch up, and then serve
+// normally for one measurement window.
 const livenessLimit = 20 * time.Second
 
-// handoverTime is how long the phase waits before it corrects clocks, or accepts a leader outside the quorum.
+// handoverTime is how long the liveness phase waits for normal service before it corrects wrong clocks, or heals a
+// leader outside the chosen quorum.
 const handoverTime = 4 * time.Second
 
-// normalService returns the bounds for the network and the disks of this run. A request takes several round trips and
-// syncs, and waits behind the long scripts of other clients.
+// normalService returns the latency bounds that count as normal service, given this run's network and disk delays. A
+// request takes several round trips and fsyncs, and waits behind the long scripts of other clients.
 func (w *world) normalService() liveness.Bounds {
 	mean := 100*time.Millisecond + 20*(w.cfg.netDelay+w.cfg.syncCost)
-	// An operator may prefer a distant leader, which therefore stays up to round trips of 200 ms. A script takes three.
+	// A leader that an operator prefers keeps its role with round trips of up to 200 ms. A script takes three round
+	// trips.
 	if slices.ContainsFunc(w.procs, func(p *proc) bool {
 		slow := slices.DeleteFunc(w.faults.others(p), func(o *proc) bool { return !w.net.path(p, o).isSlow() })
 		return (w.opt.Priorities || p.wasChosen) && len(slow) > w.size/2

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// load is the clients: some call the cluster layer of a node, with one request at a time,
-// and sessions speak RESP.
+// load is the main workload. It has two kinds of clients: direct clients, which call cluster.Node with one request at
+// a time, and sessions, which send RESP pipelines.
 type load struct {
 	w        *world
 	rand     *rand.Rand
@@ -23,18 +23,20 @@ type load struct {
 	stopped  bool
 	isQuiet  bool // clients pause for long between their requests
 	open     int
-	asked    int            // requests so far
-	began    time.Duration  // time of the first one
-	numbered []*op          // by number
-	progress map[*proc]bool // nodes that took a write that was begun after since; nil: not wanted
+	asked    int           // number of requests sent so far
+	began    time.Duration // when the workload started
+	numbered []*op         // requests, indexed by their unique number minus firstNumber
+	// progress holds the nodes that have acknowledged a write sent at or after load.since. It is nil while progress is
+	// not being tracked.
+	progress map[*proc]bool
 	since    time.Duration
-	looking  *session // makes the last reads
+	looking  *session // the client that reads all keys at the end of the run
 
-	crowded *proc         // where half of the clients go
-	crowd   time.Duration // until when
-	hush    time.Duration // until when no client sends anything
-	large   time.Duration // until when all values go in parts
-	wrote   *key          // of the last write that a session got a reply to
+	crowded *proc         // the node to which half of the clients are steered (see rush)
+	crowd   time.Duration // when clients stop being steered to one node
+	hush    time.Duration // clients send no requests before this time
+	large   time.Duration // until this time, written values are large and get fragmented
+	wrote   *key          // key of the last write that was acknowledged to a RESP client
 }
 
 type client struct {
@@ -42,11 +44,11 @@ type client struct {
 	rand  *rand.Rand
 	p     *proc
 	cur   *op
-	seen  *op // a register just read: the next request may be a CAS
+	seen  *op // the preceding read of a register, on which the next request may base a compare-and-set
 	turns int
 }
 
-// key is a key, with all requests for it.
+// key is one tested key, with the history of all requests for that key.
 type key struct {
 	history.Key
 	checker *stateChecker
@@ -55,9 +57,9 @@ type key struct {
 }
 
 const (
-	timeoutMax   = 3 * time.Second // of keys and calls
+	timeoutMax   = 3 * time.Second // upper bound on TTLs and on the timeouts of blocking calls
 	clientsCount = 10
-	opsPerKey    = 60 // then a new key takes its place: a long history is slow to check
+	opsPerKey    = 60 // requests after which a key is retired, as long histories are slow to check
 	giveUpAfter  = 4 * time.Second
 	askedPerS    = 300 // limit of requests per second, of all clients together
 )
@@ -87,13 +89,13 @@ func (l *load) stop() { l.stopped = true }
 
 func (l *load) idle() bool { return l.open == 0 && (l.looking == nil || len(l.looking.fixed) == 0) }
 
-// again lets a client think and go on.
+// again schedules the client's next request for a random pause after the given time.
 func (l *load) again(c *client, at time.Duration) {
 	l.w.at(at+l.think(c.rand), func() { l.next(c) })
 }
 
-// think returns how long a client waits before its next request. It waits longer while
-// there are no faults: requests are made when they may find a mistake.
+// think returns how long a client waits before its next request. The pause is longer while no fault is active, because
+// requests near a fault are more likely to reveal a bug.
 func (l *load) think(r *rand.Rand) time.Duration {
 	d := min(time.Duration(r.ExpFloat64()*float64(l.w.cfg.think)), time.Second)
 	if l.w.auditing || l.isQuiet {
@@ -120,8 +122,8 @@ func (l *load) rush(p *proc, r *rand.Rand, d time.Duration) {
 	}
 }
 
-// somewhere chooses a process for a client, first of all a member that must still
-// acknowledge a write.
+// somewhere picks the node for a client's next connection. While progress is being tracked, it prefers members that
+// have not acknowledged a write yet.
 func (l *load) somewhere(r *rand.Rand) *proc {
 	if wanted := l.wanted(); len(wanted) > 0 {
 		return pick(r, wanted...)
@@ -132,7 +134,7 @@ func (l *load) somewhere(r *rand.Rand) *proc {
 	return pick(r, l.w.procs...)
 }
 
-// wanted returns the members that have taken no write since all faults ended.
+// wanted returns the members that have acknowledged no write since progress tracking began, or nil if tracking is off.
 func (l *load) wanted() (procs []*proc) {
 	if l.progress == nil {
 		return nil
@@ -184,7 +186,7 @@ func (l *load) send(o *op) {
 	o.p.kick(l.w.now)
 }
 
-// direct returns the groups that clients use without sessions.
+// direct returns the checkers of the groups whose clients call cluster.Node directly, without RESP.
 func (l *load) direct() []*stateChecker {
 	return l.w.checkers[len(l.w.withSessions()):]
 }
@@ -202,8 +204,8 @@ func (l *load) compose(c *client) *op {
 	return o
 }
 
-// composeFor makes the i-th request of a session's pipeline. Between WATCH and its EXEC,
-// which begins the next pipeline, there is no other EXEC.
+// composeFor generates the i-th request of a session's pipeline. After a WATCH, it generates no transaction until the
+// matching EXEC, which starts the next pipeline.
 func (l *load) composeFor(s *session, i int) *op {
 	b := l.w.checkers[sessionsGroup-1]
 	if i == 0 {
@@ -231,7 +233,8 @@ func (l *load) composeFor(s *session, i int) *op {
 	return l.some(s.rand, b, "rrrrrrcccaaappeqqqq")
 }
 
-// limitMemory has all nodes keep about as much as they have, or any amount. Only keys that may vanish go.
+// limitMemory returns a CONFIG SET that either sets maxmemory close to the current usage or removes the limit. The
+// request selects a volatile policy, so only keys with a TTL are evicted.
 func (l *load) limitMemory(s *session) *op {
 	limit := 0
 	if s.p.core != nil && l.progress == nil && l.w.calm == 0 && s.rand.IntN(3) > 0 {
@@ -255,7 +258,8 @@ var writes = map[history.Type][]history.Kind{
 	history.Queue:    {history.Push, history.Push, history.Push, history.Pop, history.BlockingPop, history.BlockingMove},
 }
 
-// some makes a request for a key of one of the types, which are given by their letters.
+// some generates a random request for a random key. Each letter in types is a history.Type that the key may have;
+// repeating a letter makes that type more likely.
 func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 	of := history.Type(types[r.IntN(len(types))])
 	o := l.readOf(l.key(b, of, r.IntN(3)))
@@ -281,8 +285,8 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 	return l.named(o)
 }
 
-// named gives a request its number: nine digits in its argument, by which it is found
-// in a proposal (see proposedIn).
+// named embeds a unique nine-digit number in the request's argument, so that proposedIn can find the request in a
+// proposal's data. It returns o.
 func (l *load) named(o *op) *op {
 	o.load, o.hasNumber = l, true
 	l.numbered = append(l.numbered, o)
@@ -293,7 +297,7 @@ func (l *load) named(o *op) *op {
 	case history.BlockingPop, history.BlockingMove: // a timeout in seconds
 		o.Arg = strconv.Itoa(len(l.numbered)&1) + "." + number
 	case history.Write:
-		if o.Arg == "" && (l.w.now < l.large || l.rand.IntN(6) == 0) { // it goes in parts
+		if o.Arg == "" && (l.w.now < l.large || l.rand.IntN(6) == 0) { // a value large enough to be fragmented
 			o.Arg = strings.Repeat("x", l.rand.IntN(32*partBytes))
 		}
 		o.Arg += number + ";"
@@ -305,7 +309,7 @@ func (l *load) named(o *op) *op {
 
 const firstNumber = 100_000_000
 
-// proposedIn finds the requests that are in a proposal's data.
+// proposedIn scans a proposal's data for request numbers, and records the proposal in each request that it finds.
 func (l *load) proposedIn(data []byte, proposal inProposal) {
 	number, digits := 0, 0
 	for _, c := range data {
@@ -322,8 +326,8 @@ func (l *load) proposedIn(data []byte, proposal inProposal) {
 	}
 }
 
-// size returns the size of a value: mostly small, at times more than a frame. Parts are so
-// small here that a value of 300 KB would take longer than a client waits.
+// size returns a random value size, which is mostly small and occasionally larger than a network frame. The
+// simulator's log fragments are so small that a value of 300 KB would make clients time out.
 func (l *load) size(r *rand.Rand) int {
 	switch k := r.IntN(300); {
 	case k == 0:
@@ -334,7 +338,7 @@ func (l *load) size(r *rand.Rand) int {
 	return r.IntN(500)
 }
 
-// key returns the i-th key of a type, and a new one after opsPerKey requests.
+// key returns the i-th active key of the given type. A key is replaced by a new key after opsPerKey requests.
 func (l *load) key(b *stateChecker, of history.Type, i int) *key {
 	place := fmt.Sprintf("%d%c%d", b.group, of, i)
 	k := l.keys[place]
@@ -349,7 +353,7 @@ func (l *load) key(b *stateChecker, of history.Type, i int) *key {
 	return k
 }
 
-// turnOver has clients use new keys from now on. What was done to the others may be lost.
+// turnOver switches the clients to new keys, because writes to the old keys may have been lost.
 func (l *load) turnOver() { clear(l.keys) }
 
 // lastReads reads every key once more, each at some node.
@@ -379,7 +383,7 @@ func (l *load) procs() (ps []*proc) {
 	return ps
 }
 
-// died ends the proposals of a dead process: their outcome is unknown.
+// died marks the outcome of all pending proposals of a dead process as unknown.
 func (l *load) died(p *proc) {
 	for _, t := range p.batches {
 		if t.done {
@@ -396,8 +400,8 @@ func (l *load) died(p *proc) {
 	p.batches = nil
 }
 
-// gather gives the node the requests of its clients: writes in batches, while few are in
-// flight, and reads with one ticket for all of a group.
+// gather submits the queued requests of direct (non-RESP) clients to the node. It proposes writes in batches while
+// fewer than inFlightMax proposals are pending. All reads of a group share one linearizable read request.
 func (p *proc) gather() {
 	for g := uint32(1); g <= p.w.groups; g++ {
 		if ops := p.asking[g]; len(ops) > 0 {
@@ -415,7 +419,7 @@ func (p *proc) gather() {
 	}
 }
 
-// forget drops the batches that have an outcome, at times.
+// forget removes finished batches from p.batches once that list has grown long.
 func (p *proc) forget() {
 	if len(p.batches) < 64 {
 		return
@@ -430,10 +434,11 @@ func (p *proc) forget() {
 	p.batches = kept
 }
 
-// inFlightMax is how many proposals are in flight before writes wait for a batch.
+// inFlightMax is the most proposals that a node has pending for direct clients. Further writes are queued.
 const inFlightMax = 2
 
-// reading is reads that wait for one ticket.
+// reading is a set of reads that wait for the same read ticket, by which cluster.Node signals that a linearizable read
+// may run.
 type reading struct {
 	group  uint32
 	ticket uint64

@@ -16,9 +16,9 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// In some runs a few clients do nothing but take locks, hold and extend them, and give them back, or forget them. While
-// they think that they hold one, and at times later, they write to a store that refuses a token below the highest that
-// it has seen.
+// In some runs, a few clients repeatedly acquire locks, and then extend, release or abandon them. While a client
+// believes that it holds a lock, which may have expired, it writes to a simulated store. The store rejects a fencing
+// token below the highest token that it has seen.
 
 const (
 	lockersCount = 5
@@ -29,27 +29,27 @@ type lockers struct {
 	w       *world
 	all     []*locker
 	locks   []*lock
-	seen    []uint64 // the last entry after which the locks were looked at, by group
+	seen    []uint64 // for each group, the last log index at which the locks were checked
 	stopped bool
-	given   int           // tokens
-	most    time.Duration // for which a lock is taken
+	given   int           // number of fencing tokens that clients have received
+	most    time.Duration // longest TTL that a client requests for a lock
 
-	replaced []int // how often each group had lost entries when the locks were looked at last
+	replaced []int // for each group, the number of losses of entries at the last check
 }
 
-// lock is what is known of one lock.
+// lock tracks one lock, both as the replicated state has it and as the clients have seen it.
 type lock struct {
 	name     string
-	token    uint64 // that the state has; 0: nobody holds it
+	token    uint64 // fencing token in the replicated state; 0 if the lock is free
 	untilMs  int64
-	lookedAt time.Duration            // when the state was last looked at
-	highest  uint64                   // that the state ever had
-	told     uint64                   // the highest that a client has got
-	owners   map[uint64]int           // clients by token
-	released map[uint64]bool          // tokens that their clients have asked to release
-	freed    map[uint64]time.Duration // and when they knew that it is
-	toldAt   time.Duration            // when a client last got or extended one
-	relied   uint64                   // the highest that a client has got, and until when that may rely on it
+	lookedAt time.Duration            // when the lock was last read from the replicated state
+	highest  uint64                   // highest token ever seen in the replicated state
+	told     uint64                   // highest token that a client has received
+	owners   map[uint64]int           // ID of the client that received each token
+	released map[uint64]bool          // tokens whose holders have asked for a release or a new TTL
+	freed    map[uint64]time.Duration // when the release of each token was acknowledged
+	toldAt   time.Duration            // when a client last acquired or extended the lock
+	relied   uint64                   // latest token that a client may rely on; it expires at reliedMs
 	reliedMs int64
 	stored   uint64 // the highest token that the store has seen
 }
@@ -57,7 +57,7 @@ type lock struct {
 func newLockers(w *world) *lockers {
 	l := &lockers{w: w, seen: make([]uint64, len(w.checkers)), replaced: make([]int, len(w.checkers))}
 	l.most = 1600 * time.Millisecond
-	if w.mode.loses() { // so that locks are held when all nodes are back after a loss of power
+	if w.mode.loses() { // longer TTLs let locks outlast the restart after a power failure
 		l.most *= 4
 	}
 	if r := w.rng("lockers", 0); !w.sessions || w.source != nil || !w.mode.loses() && r.IntN(3) > 0 {
@@ -79,12 +79,13 @@ func (l *lockers) start() {
 	}
 }
 
-// end lets each locker finish: whoever waits for a lock gets it, as its holders release it, or have died.
+// end waits until all lock clients have finished. Every waiting client must get its lock, because each holder releases
+// the lock or lets it expire.
 func (l *lockers) end() {
 	l.w.until("all who wait for a lock get it", settleLimit, func() bool {
 		for _, c := range l.all {
 			if !c.ended {
-				return l.w.callsWait(2 * l.most) // time stands still, after a leader whose clock was ahead
+				return l.w.callsWait(2 * l.most) // log time stands still after a leader whose clock was ahead
 			}
 		}
 		return true
@@ -94,14 +95,15 @@ func (l *lockers) end() {
 	}
 }
 
-// look compares the locks after an entry with those before it.
+// look checks the locks after an entry is applied: a lock must not change its holder before it is released or expires,
+// and its fencing tokens must increase.
 func (l *lockers) look(m *machine) {
 	e, i := m.state(), m.group-1
 	if len(l.all) == 0 || m.stray {
 		return
 	}
 	seen, lost := l.seen[i], len(m.checker.replaced.all) != l.replaced[i]
-	if lost { // a node that still applies what was kept has an older state
+	if lost { // skip the older states of nodes that are still replaying the surviving entries
 		seen = m.checker.replaced.last().to
 	}
 	if e.Applied() <= seen {
@@ -134,30 +136,32 @@ func (l *lockers) look(m *machine) {
 	}
 }
 
-// forget goes back to what clients knew of a lock when entries were lost with the power. What they have learnt since
-// may be in later entries.
+// forget resets the expected state of a lock after log entries were lost at the given time. Only results that clients
+// had received by then must survive. If a client has acquired or extended the lock since, nothing is expected, because
+// that result may come from a later entry.
 func (l *lockers) forget(k *lock, lost time.Duration) {
 	k.token, k.untilMs, k.highest = 0, 0, 0
 	if k.toldAt >= lost {
 		return
 	}
-	k.highest = max(k.told, 1) - 1 // that one may still be there
+	k.highest = max(k.told, 1) - 1 // the last granted token may still hold the lock
 	if !k.released[k.relied] {
 		k.token, k.untilMs = k.relied, k.reliedMs
 	}
 }
 
-// relies notes what a client can rely on, from now on, as its node has it.
+// relies records the token and expiry time of a lock that a client has just acquired or extended, as read from the
+// client's node. In the weaker fsync modes it sometimes cuts the power, to test that the lock survives.
 func (l *lockers) relies(c *locker) {
 	k := c.on
 	if k.toldAt = l.w.now; c.p.core == nil {
-		return // it has died since
+		return // the node has died since it replied
 	}
 	e := c.p.core.State()
 	if token, here := l.read(e, "GET", k.name); here && token == c.token && token >= k.relied {
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
 		k.relied, k.reliedMs = token, int64(until)
-		if k.token == token && !l.w.shards { // the database may leave before the next look
+		if k.token == token && !l.w.shards { // with shards, the database may move before the next check
 			k.untilMs, k.released[token] = k.reliedMs, false
 		}
 	}
@@ -181,7 +185,8 @@ func (l *lockers) cutPower(r *rand.Rand) {
 	}
 }
 
-// read returns the number that a command replies; here is false if the database is at another shard.
+// read runs a read-only command and returns its numeric reply, or 0 for a null reply. The boolean is false for any
+// other reply, as when the database is on another shard.
 func (l *lockers) read(e *engine.Engine, args ...string) (n uint64, here bool) {
 	var out answer
 	e.View(0, engine.Lookup([]byte(args[0])), bytesOf(args...), 0, &out, 0)
@@ -202,17 +207,17 @@ type locker struct {
 	sock *socket
 	in   []byte
 	out  []byte
-	made int // counts what it begins, so that what was planned before has no effect
+	made int // counts scheduled callbacks; only the latest callback runs
 
 	on     *lock
-	token  uint64 // that it holds, as far as it knows; 0: none
-	least  uint64 // tokens were up to there when it asked for one
-	asked  string // the command without a reply yet
-	writes int    // that it still makes with the token
+	token  uint64 // fencing token that the client believes it holds, or 0
+	least  uint64 // highest token granted before this client sent LOCK
+	asked  string // name of the command that awaits a reply
+	writes int    // remaining writes to the guarded store with the current token
 	ended  bool
 }
 
-// then has the client do something after a while, if nothing else happens before.
+// then schedules f to run after the delay d, and cancels the client's previously scheduled callback.
 func (c *locker) then(d time.Duration, f func()) {
 	c.made++
 	made := c.made
@@ -227,7 +232,7 @@ func (c *locker) again(most time.Duration) { c.then(between(c.rand, time.Millise
 
 func (c *locker) next() {
 	w := c.l.w
-	if w.now < w.hung { // locks are synced in each mode
+	if w.now < w.hung { // LOCK forces an fsync in every mode, which would disturb hangAndCut
 		c.again(300 * time.Millisecond)
 		return
 	}
@@ -263,7 +268,7 @@ func (c *locker) next() {
 	}
 }
 
-// lock asks for a lock.
+// lock sends LOCK for a random lock, or disconnects if the workload has stopped.
 func (c *locker) lock() {
 	if c.l.stopped {
 		c.drop()
@@ -282,7 +287,8 @@ func (c *locker) time() string {
 	return strconv.FormatInt(between(c.rand, 100*time.Millisecond, c.l.most).Milliseconds(), 10)
 }
 
-// hold writes to the store, and extends the lock, releases or forgets it.
+// hold performs a lock holder's next step. The holder first writes to the guarded store a few times, and then extends,
+// releases or abandons the lock.
 func (c *locker) hold() {
 	if c.writes--; c.writes >= 0 {
 		c.store()
@@ -290,12 +296,13 @@ func (c *locker) hold() {
 		return
 	}
 	switch token := strconv.FormatUint(c.token, 10); c.rand.IntN(6) {
-	case 0: // it dies
+	case 0: // the client dies without releasing the lock
 		c.token = 0
 		c.drop()
 	case 1:
 		c.writes = c.rand.IntN(3)
-		// until the reply: the new time can be an earlier one, and over before the next look
+		// Treat the lock as released until the reply arrives: the new TTL may be shorter, and may expire before the
+		// next check.
 		c.on.released[c.token] = true
 		c.ask("SET", c.on.name, token, "IFEQ", token, "PX", c.time())
 	default:
@@ -304,7 +311,8 @@ func (c *locker) hold() {
 	}
 }
 
-// store is a write to what the lock guards. Only who has lost the lock may be refused.
+// store simulates a write to the resource that the lock guards. The resource rejects an outdated fencing token, which
+// must happen only to a client that has lost the lock.
 func (c *locker) store() {
 	if c.token < c.on.stored {
 		c.refused(c.on, c.token, c.l.w.now)
@@ -312,8 +320,9 @@ func (c *locker) store() {
 	c.on.stored = max(c.on.stored, c.token)
 }
 
-// refused fails the run if the state still has the token of a write that the store has refused. That is looked at later
-// than a client gets its reply, and not while no node runs.
+// refused fails the run if a fencing token that the guarded store rejected still holds the lock. The check is delayed,
+// because the checker's view of the lock lags behind the clients' replies, and is not updated while all nodes are
+// down.
 func (c *locker) refused(k *lock, token uint64, at time.Duration) {
 	c.l.w.after(time.Second, func() {
 		switch {
@@ -331,7 +340,7 @@ func (c *locker) ask(args ...string) {
 	c.out = respclient.AppendCommand(c.out, args...)
 	c.Writable()
 	if patience := giveUpAfter + between(c.rand, 0, 2*time.Second); c.l.w.calm == 0 || c.asked != "LOCK" {
-		// without faults, each LOCK gets its reply
+		// A LOCK sent after the faults have ended gets no timeout, because it must be answered.
 		c.then(patience, c.drop)
 	} else {
 		c.made++
@@ -372,7 +381,8 @@ func isOneOf(code string, codes []string) bool {
 	return false
 }
 
-// got notes a token. It is above all that any client had when this one asked.
+// got records the fencing token in a LOCK reply. The token must be unique, and higher than every token that was
+// granted before the request was sent.
 func (c *locker) got(text string) {
 	token, err := strconv.ParseUint(text, 10, 53)
 	if err != nil || token <= c.least {
@@ -388,7 +398,7 @@ func (c *locker) got(text string) {
 	c.l.relies(c)
 }
 
-// drop closes the connection. The lock stays.
+// drop closes the connection without releasing the lock, and schedules a reconnect.
 func (c *locker) drop() {
 	if c.sock != nil {
 		c.sock.Close()

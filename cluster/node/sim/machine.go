@@ -10,22 +10,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// machine is the real engine as a group's replicated state, and reports to the group's
-// checker. The data of an entry begins with the number of its proposal, so that every
-// node knows which one it applies.
+// machine is one node's state machine for one Raft group. It wraps the real engine, and reports every applied entry to
+// the group's checker. The simulator prefixes each entry's data with a proposal ID, so that every node knows which
+// proposal it applies.
 type machine struct {
 	p       *proc
 	group   uint32
 	checker *stateChecker
-	engine  *engine.Engine       // nil: behind sessions
-	behind  cluster.StateMachine // that of node.Core, which has the engine then
-	given   uint64               // the last entry that it got; the engine may be behind
-	stray   bool                 // it has entries that the cluster has lost and replaced
+	engine  *engine.Engine       // nil if node.Core owns the engine
+	behind  cluster.StateMachine // node.Core's state machine; nil if the group has no RESP clients
+	given   uint64               // index of the last entry passed to Apply; the engine may lag
+	stray   bool                 // the state includes entries that the cluster has lost and replaced
 
-	givenBytes int64 // of all entries that it got
+	givenBytes int64 // total size of all entries passed to Apply
 
-	cannotWait   uint64 // the last entry that was forecast to need no verdict
-	checkpointed uint64 // the last entry in the checkpoint that was written last
+	cannotWait   uint64 // index of the last entry predicted not to wait for a keep-or-kill decision
+	checkpointed uint64 // applied index of the most recently written checkpoint
 }
 
 // state returns the engine.
@@ -38,8 +38,8 @@ func (m *machine) state() *engine.Engine {
 
 const proposalIDBytes = 8
 
-// connect gives the node its state machines, and its readers their tickets. With
-// sessions, group 1 belongs to node.Core.
+// connect installs the simulator's state machines and read callbacks in cfg. In runs with RESP clients, calls for the
+// node's own shard are passed on to node.Core.
 func (p *proc) connect(cfg *cluster.Config) {
 	core, behind, ready, failed := p.core, cfg.NewStateMachine, cfg.ReadsReady, cfg.ReadsFailed
 	p.limitReserve(cfg)
@@ -70,16 +70,16 @@ func (p *proc) connect(cfg *cluster.Config) {
 	}
 }
 
-// engineOptions are those of an engine without sessions. They agree with the options of node.Core in all that affects
-// the state, because such an engine replays the log of a node that is being recovered.
+// engineOptions returns the options for an engine that runs without node.Core. Every option that affects the state
+// must match node.Core, because such an engine replays the log of a node that is being recovered.
 func (p *proc) engineOptions() engine.Options {
 	return engine.Options{Level: p.level, LinksFrom: vectorsets.LinksFrom}
 }
 
-// sessionsGroup is the group that sessions serve, but at the nodes of a second shard.
+// sessionsGroup is the Raft group that serves RESP clients at the nodes of the first shard.
 const sessionsGroup = 1
 
-// hashEvery is how often the whole state is compared between the nodes.
+// hashEvery is the number of log entries between comparisons of the nodes' whole states.
 const hashEvery = 200
 
 // Apply implements cluster.StateMachine.
@@ -181,7 +181,8 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		m.p.w.stats.Restores++
 		m.traceCheckpoint(now)
 		m.p.w.trace.add(m.p.i, "restore", "group %d: %d -> %d", m.group, was, now)
-		if to, strays := m.checker.replaced.strays[m.p]; now < was && !(strays && was > to) { // what was replaced may have been more
+		// The state may go back only if it included entries that the cluster has lost.
+		if to, strays := m.checker.replaced.strays[m.p]; now < was && !(strays && was > to) {
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)
 		}
 		m.checker.restored(m.p, now)
@@ -216,7 +217,7 @@ func (foreign) Done()                       {}
 func (foreign) Blocked(int, uint64)         {}
 func (foreign) Unblock(uint64) engine.Reply { return engine.Discard }
 
-// batch is one proposal: writes of clients at one node.
+// batch is one Raft proposal, which holds writes from the clients of one node.
 type batch struct {
 	cluster.Proposal
 	p          *proc
@@ -225,10 +226,10 @@ type batch struct {
 	id         uint64
 	ops        []*op
 	out        answer
-	next       int // the op whose reply is being written
+	next       int // index in ops of the request whose reply is being written
 	done       bool
 
-	behind cluster.Proposer // that of the sessions
+	behind cluster.Proposer // the original proposer, if the batch came from node.Core
 }
 
 func newBatch(p *proc, b *stateChecker, ops []*op) *batch {
@@ -247,7 +248,7 @@ func newBatch(p *proc, b *stateChecker, ops []*op) *batch {
 	return t
 }
 
-// relay numbers a batch of the sessions on its way to the node.
+// relay intercepts a proposal of node.Core, prefixes its data with a proposal ID for the checker, and proposes it.
 func (p *proc) relay(q *cluster.Proposal) {
 	b := p.w.checkers[p.group()-1]
 	b.proposals = append(b.proposals, proposal{})

@@ -7,14 +7,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// checkpointer has the methods by which package cluster takes snapshots of node.Core during an open entry.
+// checkpointer has the methods by which package cluster takes snapshots of node.Core while an entry, such as a long
+// script, is only partly applied.
 type checkpointer interface {
 	BeforeEntry(f func(*cluster.Entry))
 	Forecast(data []byte) (mayWait, isLikely bool)
 	Checkpoint() cluster.Measured
 }
 
-// BeforeEntry implements checkpointer. An engine without sessions has no open entries, and never calls f.
+// BeforeEntry implements checkpointer. Without node.Core, no entry is ever left partly applied, so f is never called.
 func (m *machine) BeforeEntry(f func(*cluster.Entry)) {
 	if m.behind == nil {
 		return
@@ -27,7 +28,8 @@ func (m *machine) BeforeEntry(f func(*cluster.Entry)) {
 	})
 }
 
-// checkForecast fails the run if a committed entry is the verdict on an entry that was forecast to need none.
+// checkForecast fails the run if data is the decision to keep or kill a long script whose entry, according to
+// Forecast, could not need such a decision.
 func (m *machine) checkForecast(data []byte) {
 	if s, _, ok := engine.ReadDecision(data); ok && s.Entry == m.cannotWait && m.state().Applied() < s.Entry {
 		m.p.w.failf("node %d: entry %d waits for a verdict, against its forecast", m.p.i, s.Entry)
@@ -44,7 +46,8 @@ func (m *machine) Checkpoint() cluster.Measured {
 	return checkpoint{m.behind.(checkpointer).Checkpoint(), m, m.state().Applied()}
 }
 
-// checkpoint notes in its machine when it is used for a snapshot.
+// checkpoint wraps a saved state of node.Core, and records its applied index in the machine when the state is written
+// as a snapshot.
 type checkpoint struct {
 	cluster.Measured
 	machine *machine
@@ -56,7 +59,7 @@ func (c checkpoint) WriteTo(w io.Writer) (int64, error) {
 	return c.Measured.WriteTo(w)
 }
 
-// traceCheckpoint notes a state that was just restored, if another node has written that state from a checkpoint.
+// traceCheckpoint adds a line to the trace if the snapshot that was just restored came from another node's checkpoint.
 func (m *machine) traceCheckpoint(applied uint64) {
 	for _, p := range m.p.w.procs {
 		if p != m.p && applied > 0 && int(m.group) < len(p.machines) && p.machines[m.group] != nil &&

@@ -11,17 +11,19 @@ func (p *proc) limitReserve(cfg *cluster.Config) {
 	}
 }
 
-// retainingState is a frozen state that retains as many bytes as later entries have, as if each write replaced a value.
+// retainingState wraps a snapshot to simulate its copy-on-write memory. It reports every byte applied since the
+// snapshot as retained, as if each write replaced a value.
 type retainingState struct {
 	cluster.Measured
 	machine  *machine
-	frozenAt int64 // machine.givenBytes
+	frozenAt int64 // value of machine.givenBytes when the snapshot was taken
 }
 
 // Retained implements cluster.Measured.
 func (s retainingState) Retained() int64 { return min(s.machine.givenBytes-s.frozenAt, s.Size()) }
 
-// freezeCore returns a snapshot of the state behind the sessions.
+// freezeCore returns a snapshot of node.Core's state. In runs with a tiny memory reserve, the snapshot reports
+// simulated memory use.
 func (m *machine) freezeCore() (cluster.Snapshot, error) {
 	s, err := m.behind.Snapshot()
 	if err != nil || m.p.w.cfg.reserve == 0 {

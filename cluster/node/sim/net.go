@@ -20,17 +20,17 @@ import (
 type network struct {
 	w       *world
 	rand    *rand.Rand
-	paths   [][]*path  // by machine, from and to
-	sockets []*socket  // open ones, in the order they were made
-	dials   []*dialing // without a result yet
+	paths   [][]*path  // indexed by sending machine, then by receiving machine
+	sockets []*socket  // open sockets, in the order of their creation
+	dials   []*dialing // connection attempts in progress
 }
 
-// path is one direction between two machines.
+// path holds the faults of one direction of the network between two machines.
 type path struct {
-	stalls    int // number of faults that stall it
+	stalls    int // number of active faults that block delivery
 	slow      time.Duration
-	bytesPerS int64 // 0: no limit
-	segments  bool  // a write arrives in small packets, so the receiver hears the sender however long its frames take
+	bytesPerS int64 // bandwidth limit; 0 means unlimited
+	segments  bool  // writes are split into small packets, so a large frame arrives gradually
 }
 
 // dialing is a connection being made. It waits while a path is stalled or the
@@ -38,12 +38,12 @@ type path struct {
 type dialing struct {
 	from, to   *proc
 	generation int
-	accept     func(s *socket) user            // at the process dialled
-	done       func(s *socket, err error) user // at the one that dials
+	accept     func(s *socket) user            // called at the accepting process
+	done       func(s *socket, err error) user // called at the dialing process with the result
 	ended      bool
 }
 
-// user handles a socket's events. It is nil if the socket was rejected.
+// user handles the events of a socket. A callback that returns a user rejects the socket by returning nil.
 type user interface {
 	Readable()
 	Writable()
@@ -97,7 +97,7 @@ func (n *network) delay(from, to *proc) time.Duration {
 	return d
 }
 
-// stall stops what goes from one machine to another until heal. Faults may overlap.
+// stall holds back all packets from one machine to another. Stalls nest: each needs its own call of heal.
 func (n *network) stall(from, to *proc) { n.path(from, to).stalls++ }
 
 func (n *network) heal(from, to *proc) {
@@ -107,7 +107,7 @@ func (n *network) heal(from, to *proc) {
 	}
 }
 
-// released delivers what has waited for paths that are not stalled any more.
+// released resumes packet delivery and connection attempts on paths that are no longer stalled.
 func (n *network) released() {
 	for _, s := range n.sockets {
 		if len(s.arriving) > 0 && n.path(s.other.p, s.p).stalls == 0 {
@@ -165,7 +165,8 @@ func (n *network) connect(from, to *proc, accept func(*socket) user, done func(*
 	n.w.after(dialTimeout, func() { d.finish(nil, errTimeout) })
 }
 
-// knock is the arrival of a connection's first packet.
+// knock handles the arrival of a connection's first packet (SYN). It establishes or refuses the connection, unless the
+// path is stalled or the target has no power.
 func (d *dialing) knock() {
 	n := d.from.w.net
 	if d.ended || d.to.off || n.path(d.from, d.to).stalls > 0 || n.path(d.to, d.from).stalls > 0 {
@@ -211,8 +212,8 @@ func (d *dialing) finish(s *socket, err error) {
 	}
 }
 
-// gone ends the connections of a process. The kernel resets them, but not if the machine
-// has lost power: then its peers notice when it is back and gets packets from them.
+// gone closes the connections of a dead process. Peers get a reset at once, or, if the machine has lost power, only
+// when the machine is back.
 func (n *network) gone(p *proc) {
 	for _, s := range n.sockets {
 		if s.p == p && !s.closed {
@@ -287,21 +288,21 @@ func (n *network) describe() string {
 type socket struct {
 	net        *network
 	p          *proc
-	generation int // of the process it belongs to
+	generation int // generation of the process that owns the socket
 	other      *socket
 	user       user
-	arrives    func()   // arrive
-	arriving   []packet // sent by the other end
+	arrives    func()   // the method value s.arrive, stored for reuse
+	arriving   []packet // packets in flight from the other end
 	readable   []byte
-	lastAt     time.Duration // when what was last sent arrives
+	lastAt     time.Duration // arrival time of the last packet that this end sent
 	eof        bool
 	reset      bool
-	closed     bool // by its process, or with it
-	ghost      bool // its machine lost power: the other end does not know yet
-	full       bool // WantWrite
-	deaf       bool // WantRead(false)
-	shut       bool // it sends no more
-	queued     bool // in its process' list of sockets with events
+	closed     bool // the process has closed the socket, or has died
+	ghost      bool // this end's machine lost power, and the other end does not know yet
+	full       bool // the owner waits for room to write (WantWrite)
+	deaf       bool // the owner has disabled read events (WantRead)
+	shut       bool // the sending direction is closed (CloseWrite)
+	queued     bool // the socket is in its process's list of sockets with events
 }
 
 type packet struct {
@@ -351,7 +352,7 @@ func (s *socket) arrive() {
 	}
 }
 
-// news gives the process an event: there is something to read, or room to write.
+// news notifies the socket's owner that the socket may be readable or writable.
 func (s *socket) news() {
 	if s.closed || s.user == nil || s.generation != s.p.generation {
 		return
@@ -367,10 +368,10 @@ func (s *socket) news() {
 	s.p.kick(s.net.w.now)
 }
 
-// readyToRead reports whether a read returns something. Events are level-triggered.
+// readyToRead reports whether a read event is due: read events are enabled, and data or EOF is pending.
 func (s *socket) readyToRead() bool { return !s.deaf && (len(s.readable) > 0 || s.eof) }
 
-// tell calls the handlers of a socket's user.
+// tell calls the Closed, Writable or Readable handlers of the socket's owner, according to the socket's state.
 func (s *socket) tell() {
 	s.queued = false
 	switch {
@@ -391,7 +392,8 @@ func (s *socket) tell() {
 	}
 }
 
-// abort is what the kernel does with the sockets of a dead process.
+// abort closes the socket as the kernel does for a dead process. The peer gets a reset, unless this machine has no
+// power.
 func (s *socket) abort() {
 	s.closed, s.readable = true, nil
 	if s.p.off {

@@ -6,16 +6,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// once has what a client needs to send writes again when it got no reply to them. For its history, such a write is one
-// call: it begins when it is sent first, and ends with a reply, which must be there in the end.
+// once is a client's state for retrying unanswered writes with the ONCE command. In the history, a retried write is a
+// single call, which lasts from the first attempt to the final reply. That reply must arrive by the end of the run.
 type once struct {
-	id     string // of its session; "": none has begun
+	id     string // session ID from ONCE NEW; empty before the first session
 	number int
-	again  []*op // to be sent on the next connection
+	again  []*op // unanswered writes that must be sent again
 }
 
-// use makes some writes ones that can be sent again. One inside a transaction that depends on a WATCH can't: the next
-// connection has none.
+// use wraps a third of the eligible writes in ONCE, so that they can be retried. A transaction that depends on WATCH
+// is not eligible, because the WATCH does not carry over to a new connection.
 func (x *once) use(o *op) {
 	if x.id == "" || o.reads() || o.Kind == history.Exec || o.Kind == history.BlockingPop || o.Kind == history.BlockingMove || o.session.rand.IntN(3) > 0 {
 		return
@@ -24,7 +24,8 @@ func (x *once) use(o *op) {
 	o.once = []string{"ONCE", x.id, fmt.Sprint(x.number)}
 }
 
-// askAgain sends what got no reply before, unless an EXEC comes next whose WATCH another one would end.
+// askAgain resends the unanswered ONCE writes. It does nothing while a WATCH awaits its EXEC, because a resent
+// transaction would clear that WATCH.
 func (s *session) askAgain() {
 	if s.watch != nil {
 		return
@@ -37,12 +38,14 @@ func (s *session) askAgain() {
 	s.once.again = nil
 }
 
-// willAskAgain reports whether the request is one of ONCE, which goes on until it has a reply.
+// willAskAgain queues the request for a retry if it uses ONCE, and reports whether it did so.
 func (o *op) willAskAgain() bool {
 	if o.once == nil {
 		return false
 	}
-	o.Seq = 0 // it may happen after later requests. From now on, a refusal says nothing of the attempts before
+	// The retry may take effect after later requests, so it has no place in the connection's order. From now on, a
+	// refusal says nothing about earlier attempts.
+	o.Seq = 0
 	o.session.once.again = append(o.session.once.again, o)
 	return true
 }

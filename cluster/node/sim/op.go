@@ -14,35 +14,36 @@ import (
 type opState byte
 
 const (
-	waiting  opState = iota // at the client, or in the process' inbox
-	proposed                // in a batch
-	done                    // it has a reply
-	void                    // not applied
-	unknown                 // it may have happened
+	waiting  opState = iota // queued at the client or at the node
+	proposed                // included in a Raft proposal
+	done                    // answered with a result
+	void                    // certainly not applied
+	unknown                 // may or may not have been applied
 )
 
-// op is one request of a client: a call on a key, or one whose reply is its argument.
+// op is one request of a client. It is either a call on a tested key, or a request such as ECHO, whose reply must
+// equal Arg.
 type op struct {
 	history.Call
 	load      *load
-	client    *client  // nil: one of the last reads, or of a session
-	session   *session // nil: of a client
+	client    *client  // the direct client that sent the request, or nil
+	session   *session // the RESP client that sent the request, or nil
 	p         *proc
-	key       *key     // nil: ECHO, or a script
-	watch     uint64   // of an Exec without a session: the index at which the register was read
-	hasNumber bool     // in Arg: see load.named
-	setting   []string // of a CONFIG SET, instead of ECHO
-	begins    bool     // it is ONCE NEW, instead of ECHO
-	once      []string // ONCE, a session and a number; nil: it is sent once only
-	refused   bool     // the last time that it was sent; it may have run before
+	key       *key     // the tested key; nil for requests such as ECHO
+	watch     uint64   // log index of the read on which a direct client's EXEC depends
+	hasNumber bool     // Arg contains a unique request number (see load.named)
+	setting   []string // if not nil, the request is CONFIG SET with these arguments
+	begins    bool     // the request is ONCE NEW
+	once      []string // the prefix "ONCE session number"; nil if the request is never retried
+	refused   bool     // the last attempt was refused, but an earlier attempt may have run
 
 	state     opState
 	proposals []inProposal
-	replies   int    // received so far
+	replies   int    // number of replies received so far
 	onEnd     func() // if not nil, it is called when the request has its outcome
 }
 
-// inProposal is a proposal in which an op is.
+// inProposal identifies a proposal that contains a request.
 type inProposal struct {
 	checker *stateChecker
 	id      uint64
@@ -53,7 +54,7 @@ func (o *op) traced() bool { return o.hasNumber || o.session == nil }
 
 func (o *op) reads() bool { return o.key == nil || o.Kind >= history.Read }
 
-// by returns the number of the client.
+// by returns the ID of the client that sent the request.
 func (o *op) by() int {
 	switch {
 	case o.session != nil:
@@ -118,10 +119,10 @@ func (o *op) encode(b *engine.BatchWriter) {
 	b.Exec(0, watches, queued)
 }
 
-// request adds the request as a session sends it.
+// request appends the RESP encoding of the request to b.
 func (o *op) request(b []byte) []byte {
 	multi, cmds := o.commands()
-	if o.Seq%7 == 0 { // a request that waits in its place among the others
+	if o.Seq%7 == 0 { // insert a command that has no reply, but must keep its place in the pipeline
 		b = respclient.AppendCommand(b, "CLIENT", "REPLY", "SKIP")
 		b = respclient.AppendCommand(b, "PUBLISH", "channel", "message")
 	}
@@ -146,7 +147,7 @@ func (o *op) request(b []byte) []byte {
 // notApplied are the error codes which say that a request was not applied.
 var notApplied = []string{"-MASTERDOWN", "-LOADING", "-BUSY", "-NOSPACE", "-OOM", "-EXECABORT", "-UNBLOCKED"}
 
-// killedScript is in the reply to a script or command that was killed: nothing is left of it.
+// killedScript is part of the error reply to a killed script or command, whose writes are rolled back.
 const killedScript = "killed by user with SCRIPT KILL"
 
 // reply handles one reply to the request, and reports whether it was the last one.
@@ -182,7 +183,7 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	}
 	switch {
 	case o.once != nil && (askedAgain[code] || code == "-EXECABORT" && !strings.Contains(out, "OOM") || sure && o.Seq == 0):
-		if sure && o.load.stopped { // the memory may stay full
+		if sure && o.load.stopped { // stop retrying, because the memory may stay full
 			o.once, o.refused = nil, true
 			o.failed(false, at)
 			break
@@ -238,7 +239,8 @@ func (o *op) answered(out string, at time.Duration) {
 	o.over(at)
 }
 
-// failed ends the request without a result. sure: it was not applied.
+// failed ends the request without a result. If sure is true, the request was certainly not applied. Otherwise its
+// outcome is unknown, and a request that uses ONCE is retried instead.
 func (o *op) failed(sure bool, at time.Duration) {
 	if !sure && o.willAskAgain() {
 		return
@@ -264,7 +266,7 @@ func (o *op) failed(sure bool, at time.Duration) {
 	o.over(at)
 }
 
-// never ends a request that was still waiting when the process died.
+// never marks a request as not applied, because it was still queued when its node died.
 func (o *op) never() {
 	o.state = void
 	if o.client != nil && o.client.cur == o {

@@ -26,7 +26,7 @@ func (w *world) operate() {
 			if !w.lists {
 				w.admit(p)
 			} else if w.faults.stopped && !slices.Equal(p.list, w.addresses()) {
-				p.crash(false) // the others have moved since it was started
+				p.crash(false) // the addresses have changed since the node was started
 				p.start("join")
 			}
 		case p.removed():
@@ -94,7 +94,7 @@ func (p *proc) adopt(t cluster.JoinTicket) {
 	}
 }
 
-// member returns some running member except this one.
+// member returns a random running member other than the given node, or nil if there is none.
 func (w *world) member(but *proc) *proc {
 	var ms []*proc
 	for _, p := range w.procs {
@@ -108,8 +108,9 @@ func (w *world) member(but *proc) *proc {
 	return ms[w.net.rand.IntN(len(ms))]
 }
 
-// promote removes members that no process is any more, and gives the votes back that faults took. Of two nodes, one is
-// to vote: if both do, neither may fail, as the status says, and no database moves to a shard of one node.
+// promote repairs the membership after the faults. It removes members whose nodes no longer exist, and promotes
+// demoted members. If a single-node cluster has gained a second voter, promote demotes that voter: with two voters the
+// status reports that neither may fail, and no database could move to a shard of one node.
 func (w *world) promote() {
 	for _, p := range w.procs {
 		if !p.member() {
@@ -119,7 +120,8 @@ func (w *world) promote() {
 			switch {
 			case !slices.ContainsFunc(w.procs, func(q *proc) bool { return q.stats.NodeID == m.ID }):
 				w.cleared = true
-				p.post(func() { p.node.RemoveMember(m.ID, func(error) {}) }) // it lost its disk, and its address
+				// the member's disk and address are gone
+				p.post(func() { p.node.RemoveMember(m.ID, func(error) {}) })
 			case w.size == 1:
 				if v := w.votersOf(1); len(v) == 2 && v[1] == m.Number {
 					p.post(func() { p.node.Demote(m.ID, func(error) {}) })
@@ -132,7 +134,7 @@ func (w *world) promote() {
 	}
 }
 
-// voters returns the numbers of group 1's voters, as its leader has them.
+// voters returns the member numbers of the voters of group 1, according to its leader.
 func (w *world) voters() []uint64 { return w.votersOf(1) }
 
 func (w *world) votersOf(group uint32) (numbers []uint64) {
@@ -217,7 +219,7 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 		if m.Voter {
 			voters++
 		}
-		if m.Voter && nonVoter[m.Number] { // about to change
+		if m.Voter && nonVoter[m.Number] { // a demotion is pending
 			return false
 		}
 	}
@@ -238,7 +240,7 @@ func (w *world) votesGiven() bool {
 	return w.cleared || w.faults.injected[faultVote]+w.faults.injected[faultRemove]+w.faults.injected[faultReturn]+w.faults.injected[faultEach] > 0
 }
 
-// describe shows the state of all nodes, for a failure.
+// describe returns the state of all nodes and of the network, for a failure message.
 func (w *world) describe() string {
 	var s strings.Builder
 	for _, p := range w.procs {

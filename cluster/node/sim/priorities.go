@@ -22,13 +22,16 @@ func init() {
 }
 
 const (
-	priorityTop = 3 // only the last change gives it to nodes
+	priorityTop = 3 // highest leader priority, which only the final check assigns
 
-	// stableTicks is short, so that many handovers meet faults.
+	// stableTicks is the simulator's cluster.Config.StableTicks. It is small, so that many leadership handovers
+	// coincide with faults.
 	stableTicks = 8
 	stableTime  = stableTicks * 50 * time.Millisecond
 
-	preferLimit = 20 * time.Second // a disk that was slow must be measured again first
+	// preferLimit is the time within which the preferred nodes must become leaders. It is long, because a disk that
+	// was slow must be measured again first.
+	preferLimit = 20 * time.Second
 )
 
 // priorities is an operator who gives the nodes leader priorities, and changes them during the faults. All checks
@@ -40,7 +43,7 @@ type priorities struct {
 	isEnded bool
 }
 
-// priorities returns the actor, or nil if the run has no priorities.
+// priorities returns the actor that assigns leader priorities, or nil if the run uses none.
 func (w *world) priorities() *priorities {
 	for _, a := range w.actors {
 		if x, ok := a.(*priorities); ok {
@@ -50,7 +53,7 @@ func (w *world) priorities() *priorities {
 	return nil
 }
 
-// prefer connects a process to its priority, if the run has priorities.
+// prefer configures the node's leader priority in cfg, if the run uses priorities.
 func (p *proc) prefer(cfg *cluster.Config) {
 	if x := p.w.priorities(); x != nil {
 		cfg.Priority, cfg.StableTicks = func() int { return x.of[p] }, stableTicks
@@ -62,7 +65,8 @@ func (x *priorities) start() {
 	x.change()
 }
 
-// serve asks nodes without sessions whether they may serve, as node.Core does. Only such a node is preferred.
+// serve periodically calls MayServe on nodes that have no node.Core to do so. A node can become the preferred leader
+// only after that call has succeeded.
 func (x *priorities) serve() {
 	for _, p := range x.w.procs {
 		if p.node != nil && p.core == nil && p.paused == 0 {
@@ -88,11 +92,11 @@ func (x *priorities) set(p *proc, priority int) {
 
 func (x *priorities) end() { x.isEnded = true }
 
-// check has nothing to do, because checkPriorities lets time pass, and so must come before the last reads.
+// check does nothing. The real check, checkPriorities, advances time, and so must run before the final reads.
 func (x *priorities) check() {}
 
-// checkPriorities checks C24 once the members have settled. It gives two members the top priority, which cancels the
-// operator's last transfer, and the backoff after faults.
+// checkPriorities verifies that the voters with the highest priority become leaders and stay leaders (C24). It first
+// gives up to two members the top priority, which cancels any manual transfer and any backoff after faults.
 func (w *world) checkPriorities() {
 	x := w.priorities()
 	if x == nil {

@@ -20,13 +20,14 @@ type probes struct {
 	isStopped bool
 }
 
-// probe stays at one node, and writes and reads in turn. It has no timeout, so a lost request fails the run.
+// probe is a client that measures liveness by alternating writes and reads at one node. It has no timeout, so a lost
+// request fails the run.
 type probe struct {
 	asyncClient
 	set     *probes
 	record  *liveness.Client
-	direct  *stateChecker // the group that the probe uses without a session, or nil
-	db      int           // of the session
+	direct  *stateChecker // the group that the probe calls directly; nil if the probe uses RESP
+	db      int           // database that the probe selects
 	sent    int
 	selects bool // the request under way is the SELECT of a new connection
 }
@@ -34,7 +35,7 @@ type probe struct {
 const (
 	probePause = 40 * time.Millisecond
 
-	// longScript takes more than scriptSteps, so it needs a verdict.
+	// longScript runs for more than scriptSteps steps, so a log entry must decide whether it is kept or killed.
 	longScript = "redis.call('SET', KEYS[1], ARGV[1]) for i = 1, 200 do end return 1"
 )
 
@@ -94,7 +95,7 @@ func (c *probe) next() {
 	}
 }
 
-// callGroup makes a request without a session.
+// callGroup sends the probe's next read or write directly to cluster.Node, without RESP.
 func (c *probe) callGroup() {
 	l := c.w.load
 	o := l.readOf(l.key(c.direct, history.Register, c.p.i))

@@ -47,8 +47,8 @@ type audience struct {
 // published is a message that a publisher has sent.
 type published struct {
 	number       int
-	before       *published // the previous one of the same connection, unless scripts published them
-	origin       *proc      // nil: the message is in the log
+	before       *published // previous message on the same connection; nil for messages from scripts
+	origin       *proc      // node that received the PUBLISH; nil if a script published through the log
 	generation   int
 	acknowledged bool
 }
@@ -78,15 +78,15 @@ func (x *audience) end() {
 	}
 }
 
-// check has nothing to add to subscriber.received and end.
+// check only traces the number of messages. Delivery is verified by subscriber.received and audience.end.
 func (x *audience) check() { x.w.trace.add(0, "audience", "%d messages", len(x.messages)) }
 
-// publisher has one message under way at a time.
+// publisher is a client that publishes numbered messages, one at a time.
 type publisher struct {
 	asyncClient
 	x        *audience
 	byScript bool
-	last     *published // of this connection
+	last     *published // last message sent on the current connection
 }
 
 func (c *publisher) next() {
@@ -132,12 +132,13 @@ func (c *publisher) dropped() {
 	c.then(between(c.rand, 0, 200*time.Millisecond), c.next)
 }
 
-// subscriber keeps its connection until the node ends it.
+// subscriber is a client that checks for missing and duplicate messages. It stays connected until its connection
+// fails.
 type subscriber struct {
 	asyncClient
 	x    *audience
-	got  map[*published]bool // nil: the subscription is not confirmed
-	from int                 // the number of the first message that was sent after the confirmation
+	got  map[*published]bool // received messages; nil until the subscription is confirmed
+	from int                 // number of the first message that the subscriber must receive
 }
 
 func (c *subscriber) next() {
@@ -170,7 +171,8 @@ func (c *subscriber) received(v respclient.Value) {
 	}
 }
 
-// isOwed reports whether the subscriber still has to get a message. It skips the messages that are settled.
+// isOwed reports whether an acknowledged message has yet to reach the subscriber. It advances c.from past messages
+// that were received or may be lost.
 func (c *subscriber) isOwed() bool {
 	if c.got == nil || c.p.node == nil || !c.p.member() {
 		return false

@@ -14,7 +14,7 @@ import (
 type quorum struct {
 	w      *world
 	healed []*proc
-	rest   []*proc // in the order in which they would be healed
+	rest   []*proc // unhealed nodes, in the order in which they would be healed
 }
 
 // newQuorum returns an empty quorum. In half of the runs, the leader of a data group is the last node to be healed.
@@ -36,8 +36,8 @@ func (q *quorum) maintain() (hasGrown bool) {
 	return hasGrown
 }
 
-// adopt heals one of the members with these numbers, or any node if none of them is left. It returns false if there are
-// no numbers, or if all nodes are healed.
+// adopt adds one node to the quorum and heals it, preferring a node with one of the given member numbers. It returns
+// false if numbers is empty, or if all nodes are healed.
 func (q *quorum) adopt(numbers []uint64) bool {
 	if len(numbers) == 0 || len(q.rest) == 0 {
 		return false
@@ -64,8 +64,9 @@ func (q *quorum) heal() {
 	}
 }
 
-// missing returns the other voters of a group in which the quorum has no majority, or nil. Nodes learn of a change of
-// members at different times, so the quorum needs a majority in the view of each of its nodes, and in the latest view.
+// missing finds a group in which the healed nodes are no majority, and returns that group's remaining voters. It
+// returns nil if there is no such group. Nodes learn of membership changes at different times, so a majority is needed
+// in the view of each healed node, and in the latest view.
 func (q *quorum) missing() []uint64 {
 	for group := range q.w.groups + 1 {
 		latest := &cluster.GroupStatus{}
@@ -85,7 +86,8 @@ func (q *quorum) missing() []uint64 {
 	return nil
 }
 
-// missingIn is missing for one view of a group. During a change, the old and the new voters each need a majority.
+// missingIn returns the voters of g that are not healed and sound, or nil if the other voters are a majority. During a
+// joint configuration, the old and the new voters each need a majority.
 func (q *quorum) missingIn(g *cluster.GroupStatus) []uint64 {
 	for _, isOld := range []bool{false, true} {
 		var present, absent []uint64
@@ -135,8 +137,8 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 	return numbers
 }
 
-// correctClocks sets the clocks of the quorum that are far from the median, and reports whether there were any. A node
-// with such a clock takes over from no working leader, however slow that leader is.
+// correctClocks resets the clock of each healed node that is far from the median, and reports whether it reset any. A
+// node with such a clock never takes over from a working leader, however slow that leader is.
 func (q *quorum) correctClocks() (wasWrong bool) {
 	all := q.w.faults.others()
 	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })

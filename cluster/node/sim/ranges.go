@@ -10,7 +10,7 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// ranger is a client that asks a node for keys in their order, when no client writes any more.
+// ranger is a client that sends one RANGE command to a node, after all writers have stopped.
 type ranger struct {
 	w     *world
 	p     *proc
@@ -20,7 +20,8 @@ type ranger struct {
 	reply *respclient.Value
 }
 
-// compareRanges asks each node for the first keys from one end, and compares the reply with the state.
+// compareRanges sends each node a RANGE command with a random direction and count, and compares the reply with the
+// leaders' data.
 func (w *world) compareRanges() {
 	if !w.sessions || w.updates {
 		return
@@ -40,7 +41,7 @@ func (w *world) compareRanges() {
 	}
 }
 
-// keys returns all keys, with their values if these are strings.
+// keys returns all keys of database 0 with their values. A value that is not a string is replaced by a placeholder.
 func (w *world) keys() map[string]string {
 	keys := map[string]string{}
 	for _, b := range w.withSessions() {
@@ -69,7 +70,8 @@ func (c *ranger) ask() {
 	})
 }
 
-// compare checks a reply. A key may expire while it is on its way.
+// compare checks the RANGE reply against the keys that existed before and after the request. The two sets differ if a
+// key expired meanwhile.
 func (c *ranger) compare(before, after map[string]string) {
 	reverse, count := c.args[1] == "+", 0
 	last, seen := "", map[string]bool{}
@@ -77,7 +79,7 @@ func (c *ranger) compare(before, after map[string]string) {
 		key, value := c.reply.Elems[i].Str, c.reply.Elems[i+1].Str
 		if c.reply.Elems[i+1].Null {
 			value = unseen
-		} else if strings.HasPrefix(key, "lock") { // another client may have got it meanwhile
+		} else if strings.HasPrefix(key, "lock") { // another client may have acquired the lock meanwhile
 			value = before[key]
 		}
 		if was, known := before[key]; !known || was != value || count > 0 && (key > last) == reverse {

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// answer takes a reply in the form of history.ReplyText.
+// answer implements engine.Reply, and collects a reply as text in the format of history.ReplyText.
 type answer struct{ parts []string }
 
 func (a *answer) take() string {

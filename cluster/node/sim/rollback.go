@@ -7,20 +7,22 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 )
 
-// diskRollback returns a disk to an earlier state: its machine loses power with appendfsync everysec or no, the disk is
-// restored from a disk snapshot, or the disk is permanently lost. The cluster may lose the entries that more than half
-// of the voters lack at the same time. All other entries must survive.
+// diskRollback records a period in which a disk lacks entries that it once had. The cause is a power failure with
+// appendfsync everysec or no, a restored disk snapshot, or a lost disk. The cluster may lose the entries that more
+// than half of the voters lack at the same time. All other entries must survive.
 type diskRollback struct {
 	act         string
-	since       time.Duration // what was applied after that may be missing
-	from, until time.Duration // from the act until the others have filled the node again
+	since       time.Duration // entries applied from this time on may be missing
+	from, until time.Duration // when the rollback happened, and when the node had caught up again
 }
 
 const (
-	always = time.Duration(-1) // since: nothing may be left
-	// before a loss of power, or before syncs began to hang: everysec may lose what was applied later
+	always = time.Duration(-1) // value of diskRollback.since if every entry may be missing
+	// lossMax is how far back everysec may lose entries, counted from a power failure or from when fsync began to
+	// hang.
 	lossMax = 5 * time.Second
-	// a second, and what is on its way: so much of what was applied may be lost if syncs hang
+	// hangMax is the longest period of applied entries that may be lost while fsync hangs: one second, plus an
+	// allowance for writes in flight.
 	hangMax     = 2 * time.Second
 	powerLoss   = "lost power"
 	diskLoss    = "lost its disk"
@@ -28,7 +30,8 @@ const (
 	wasBehind   = "had not got all yet"
 )
 
-// goesBack notes an act after which the disk may lack what was applied after since.
+// goesBack records a rollback of the node's disk, whose cause act describes. Entries that were applied from the given
+// time on may now be missing from the disk.
 func (p *proc) goesBack(act string, since time.Duration) {
 	now := p.localNow()
 	p.wentBack = append(p.wentBack, now)
@@ -42,20 +45,20 @@ func (p *proc) goesBack(act string, since time.Duration) {
 	p.setbacks = append(p.setbacks, diskRollback{act, since, now, never})
 }
 
-// isFilled notes that the others have filled the node again.
+// isFilled records that the node has caught up after a rollback of its disk.
 func (p *proc) isFilled() {
 	if n := len(p.setbacks); n > 0 {
 		p.setbacks[n-1].until = min(p.setbacks[n-1].until, p.localNow())
 	}
 }
 
-// lacks reports whether the disk has gone back, and the others have not filled it yet.
+// lacks reports whether the node's disk was rolled back, and the node has not caught up yet.
 func (p *proc) lacks() bool {
 	n := len(p.setbacks)
 	return n > 0 && p.setbacks[n-1].until == never
 }
 
-// losesPower notes what may be missing after a loss of power.
+// losesPower records which entries a power failure may have removed from the disk, given the node's appendfsync mode.
 func (p *proc) losesPower() {
 	switch p.sync {
 	case cluster.EverySec:
@@ -78,9 +81,9 @@ func votersIn(g *cluster.GroupStatus) (n int) {
 	return n
 }
 
-// mayBeLost fails the run unless more than half of the voters lacked an entry at one moment. It returns when the entry
-// was lost. Some may have lacked it from the start: their disk had gone back before, and the others had not filled them
-// yet.
+// mayBeLost checks that the loss of an entry, applied at the given time, is permitted: more than half of the voters
+// must have lacked the entry at the same moment. It returns the time of the loss, or fails the run. Voters that never
+// had the entry, because they were still catching up after an earlier rollback, also count.
 func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Duration) {
 	most, all := 0, never
 	moment = never
@@ -117,23 +120,24 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 	return min(moment, b.w.now)
 }
 
-// replacing is what a group's checker knows of entries that are lost, and that the cluster has replaced by others.
-// Until a node learns of it, its state is another one: it is stray.
+// replacing is a checker's record of committed entries that the cluster has lost and overwritten with new entries. A
+// node whose state still includes lost entries is called stray.
 type replacing struct {
 	all    []replacement
-	strays map[*proc]uint64 // what these nodes have behind this entry may be replaced
-	led    time.Duration    // when the leader was elected whose log counts
+	strays map[*proc]uint64 // for each node, the index after which its entries may have been replaced
+	led    time.Duration    // election time of the leader whose log is authoritative
 	kept   *proc            // the node whose log an operator has chosen to keep
-	// proposals up to this one may come back from a copy, even if they were reported as not applied
+	// doubted is the ID of the last proposal before a disaster. A restored disk may bring back proposals up to this
+	// ID, even if they were reported as not applied.
 	doubted uint64
 }
 
 type replacement struct {
-	at, moment time.Duration // when that was seen, and when the entries were lost
-	to         uint64        // the last entry that was kept
+	at, moment time.Duration // when the checker noticed the loss, and when the loss happened
+	to         uint64        // index of the last surviving entry
 }
 
-// last returns the last replacement.
+// last returns the most recent loss of entries, or the zero value if there was none.
 func (r *replacing) last() replacement {
 	if len(r.all) == 0 {
 		return replacement{}
@@ -141,15 +145,16 @@ func (r *replacing) last() replacement {
 	return r.all[len(r.all)-1]
 }
 
-// mayStray notes that what a node has behind an entry may be replaced.
+// mayStray records that the node's entries after the given index may have been lost and replaced by the cluster.
 func (r *replacing) mayStray(p *proc, to uint64) {
 	if was, ok := r.strays[p]; !ok || to < was {
 		r.strays[p] = to
 	}
 }
 
-// isStray reports whether p is about to apply an entry to a state with entries that were
-// replaced. The log of the last leader counts: what others have applied and is not in it, is lost.
+// isStray reports whether p is about to apply an entry of a history that the cluster has abandoned. The log of the
+// most recently elected leader is authoritative. If p follows that log and contradicts the recorded entries, isStray
+// records those entries as lost, and returns false.
 func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 	m := p.machines[b.group]
 	was, ok := b.entries[e.Index]
@@ -174,9 +179,9 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 	return false
 }
 
-// elected returns when the leader was elected that has written the end of p's log; 0: nobody knows it any more.
+// elected returns the election time of the leader that wrote the last entry of p's log, or 0 if that time is unknown.
 func (b *stateChecker) elected(p *proc) time.Duration {
-	if p.node == nil { // it is starting
+	if p.node == nil { // the node is still starting
 		return 0
 	}
 	now := p.node.Status()
@@ -187,7 +192,8 @@ func (b *stateChecker) elected(p *proc) time.Duration {
 	return b.leaders[g.LastTerm].at
 }
 
-// replace forgets the entries behind the one that p has applied before the new one.
+// replace records that all entries after the given index are lost, because the cluster continues from p's log. It
+// fails the run unless the injected faults permit that loss.
 func (b *stateChecker) replace(p *proc, to uint64) {
 	r := replacement{at: b.w.now, to: to}
 	oldest := never
@@ -223,17 +229,17 @@ func (b *stateChecker) replace(p *proc, to uint64) {
 	}
 }
 
-// restored notes which state a node has from a snapshot.
+// restored records whether the snapshot that p has just restored may include entries that the cluster has lost.
 func (b *stateChecker) restored(p *proc, index uint64) {
 	to, ok := b.replaced.strays[p]
 	p.machines[b.group].stray = ok && p.node == nil && index > to
-	if p.node != nil { // another node has sent it
+	if p.node != nil { // a running node got the snapshot from a peer, not from its own disk
 		delete(b.replaced.strays, p)
 	}
 }
 
-// served fails the run if a node replies to a read from a stray state, though the read
-// began after others had replaced its entries.
+// served fails the run if a node answers a read from a state that includes lost entries, although the read began after
+// the cluster had replaced those entries.
 func (b *stateChecker) served(o *op) {
 	m := o.p.machines[b.group]
 	if m == nil || !m.stray || b.w.shards && o.p.asksOtherShard(m.state(), o.key.Name) {
@@ -244,10 +250,11 @@ func (b *stateChecker) served(o *op) {
 	}
 }
 
-// lostSince returns until when replies may have come from entries that are lost; 0: none is.
+// lostSince returns the time of the latest loss of entries that affects the group, or 0 if there was none. Replies up
+// to that time may reflect lost entries.
 func (w *world) lostSince(of *stateChecker) (moment time.Duration) {
 	for _, b := range w.checkers {
-		if b == of || w.shards { // the clients' database is now here and now there
+		if b == of || w.shards { // the database moves, so a loss on either shard counts
 			for _, r := range b.replaced.all {
 				moment = max(moment, r.moment)
 			}

@@ -42,7 +42,7 @@ func (x *searchers) start() {
 	}
 }
 
-// end waits until each client has asked each index a last time.
+// end stops the workload, and waits until each client has queried each index a final time.
 func (x *searchers) end() {
 	x.stopped = true
 	x.w.until("the last queries have replies", settleLimit, func() bool {
@@ -69,20 +69,20 @@ func (x *searchers) check() {
 	w.stats.Queries = x.history.Answered
 }
 
-// checkIndexes fails the run unless each index equals one that is made anew.
+// checkIndexes fails the run unless each search index equals an index rebuilt from the keys.
 func (m *machine) checkIndexes() {
 	if err := engine.CheckIndexes(m.state()); err != nil {
 		m.p.w.failf("node %d after entry %d: an index is not what its keys give: %v", m.p.i, m.given, err)
 	}
 }
 
-// searcher is one of these clients. It has one request under way at a time.
+// searcher is a client that writes documents and queries search indexes, with one request at a time.
 type searcher struct {
 	asyncClient
 	x            *searchers
-	asked        *documents.Request // nil: none
-	isLast       bool               // it is one of the last queries
-	before       int                // replies that come before its result
+	asked        *documents.Request // the request in progress, or nil
+	isLast       bool               // the client has begun its final queries
+	before       int                // number of replies (OK, QUEUED) still expected before the result
 	lastAnswered int
 }
 
@@ -121,7 +121,8 @@ func (c *searcher) ask(r *documents.Request) {
 func (c *searcher) received(v respclient.Value) {
 	r := c.asked
 	if c.before--; c.before >= 0 {
-		if v.IsError() { // the commands after a MULTI that is refused run by themselves, and concern loose keys only
+		// After a refused MULTI, the commands run individually. They affect only loose keys (see package documents).
+		if v.IsError() {
 			c.dropped()
 		}
 		return
@@ -129,7 +130,7 @@ func (c *searcher) received(v respclient.Value) {
 	c.asked = nil
 	c.w.trace.mix(uint64(len(v.Elems)))
 	if c.w.updates && len(v.Elems) > 0 && strings.HasPrefix(v.Elems[0].Str, "ERR unknown command") {
-		v = v.Elems[0] // the node knows the query, and the cluster not yet
+		v = v.Elems[0] // the node supports the query, but the cluster's feature level does not yet
 	}
 	switch code, _, _ := strings.Cut("-"+v.Str, " "); {
 	case r.HasCursor() && c.rand.IntN(8) == 0: // the reply is lost with its connection, and the client asks again
@@ -160,7 +161,8 @@ func (c *searcher) received(v respclient.Value) {
 	c.again()
 }
 
-// dropped implements talking. The outcome of the request stays unknown. A page is asked for again, as libraries do.
+// dropped handles a broken connection. The outcome of the pending request stays unknown, except that a cursor read is
+// retried, as client libraries do.
 func (c *searcher) dropped() {
 	if c.hangUp(); c.asked != nil && !c.asked.HasCursor() {
 		c.asked = nil

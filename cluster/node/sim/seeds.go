@@ -8,26 +8,26 @@ import (
 	"time"
 )
 
-// Total is what several runs did.
+// Total holds the summed statistics of several runs.
 type Total struct {
 	Seeds     int
 	Simulated time.Duration
 	Took      time.Duration
-	Answered  int // requests
+	Answered  int // number of answered requests
 	Audits    AuditStats
-	Faults    map[string]int // by name
+	Faults    map[string]int // number of injected faults, by name
 }
 
-// Most runs are small and short, so a large heap is cheaper than frequent collections. The
-// limit, for each processor, is for the others.
+// These are the garbage collector's settings during Seeds. Most runs are small and short, so a large heap is cheaper
+// than frequent collections. heapMax limits the memory per processor for the few large runs.
 const (
 	gcPercent = 3000
 	heapMax   = 512 << 20
 )
 
-// Seeds makes n runs on all processors, with opt.Seed and the seeds that follow. It calls
-// each with every result, one at a time, until each returns false. A run that fails is made
-// again up to shrink times, to find one with fewer faults.
+// Seeds runs n simulations in parallel, with consecutive seeds from opt.Seed. It passes every result to the callback,
+// one at a time, and starts no more runs once the callback returns false. The parameter shrink limits how often a
+// failed run is repeated in search of a failure with fewer faults.
 func Seeds(opt Options, n, shrink int, each func(Options, Result) (more bool)) Total {
 	total := Total{Faults: map[string]int{}}
 	next, end := opt.Seed, opt.Seed+uint64(n)

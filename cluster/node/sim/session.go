@@ -17,7 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// scriptSteps is after how many steps a script is long.
+// scriptSteps is the number of steps after which a script counts as long, and needs a log entry that keeps or kills
+// it.
 const scriptSteps = 60
 
 // newCore makes the node.Core of a process, as cluster/node.Serve does.
@@ -27,7 +28,7 @@ func newCore(p *proc) *node.Core {
 		var c *node.Core
 		var background func(work, done func())
 		batchMax := 4 * partBytes
-		if p.w.shards { // copies of databases need it, and what is encoded there must be large
+		if p.w.shards { // database moves need background tasks, and batches encoded there must be large
 			background, batchMax = p.inTask, 0
 		}
 		c, err = node.NewCore(node.CoreOptions{
@@ -55,16 +56,16 @@ type session struct {
 	rand  *rand.Rand
 	p     *proc
 	sock  *socket
-	out   []byte // not sent yet
-	in    []byte // received, not a whole reply yet
-	queue []*op  // without a reply yet, in order
-	made  int    // connections, and pipelines on them
-	turns int    // pipelines until it goes elsewhere
-	seq   int    // of its requests
-	watch *key   // of a WATCH whose EXEC comes next
-	fixed []*op  // if not nil, it sends only these
+	out   []byte // encoded requests that are not written to the socket yet
+	in    []byte // received bytes that do not form a complete reply yet
+	queue []*op  // requests that await replies, oldest first
+	made  int    // counts connections and pipelines, to invalidate outdated timers
+	turns int    // pipelines left before the client reconnects to a random node
+	seq   int    // sequence number of the last request
+	watch *key   // watched key whose EXEC starts the next pipeline, or nil
+	fixed []*op  // if not nil, the client sends these requests instead of random requests
 
-	refusedWatch bool // so the next transaction must abort
+	refusedWatch bool // a WATCH was refused, so the next transaction must abort
 	earlyWatch   bool // a deposed leader has replied to WATCH, so the next transaction may abort
 	watching     bool // the pipeline being made has a WATCH
 
@@ -79,7 +80,7 @@ func (l *load) startSessions() {
 	}
 }
 
-// again lets the client think and go on.
+// again schedules the client's next step after a random pause of at least the given duration.
 func (s *session) again(least time.Duration) {
 	s.made++
 	made := s.made
@@ -138,7 +139,7 @@ func (s *session) talk() {
 	s.made++
 	made := s.made
 	s.ask(0, pick(s.rand, 1, 1, 1, 2, 3, 5, 9))
-	if s.sock != nil && len(s.queue) == 0 { // all has ended meanwhile
+	if s.sock != nil && len(s.queue) == 0 { // the workload has stopped meanwhile
 		s.again(0)
 		return
 	}
@@ -148,7 +149,7 @@ func (s *session) talk() {
 	}
 	switch {
 	case s.sock == nil:
-	case s.rand.IntN(40) == 0: // it sends nothing more, and still receives
+	case s.rand.IntN(40) == 0: // half-close: send nothing more, but keep receiving
 		s.turns = 0
 		if len(s.out) == 0 {
 			s.sock.CloseWrite()
@@ -161,7 +162,8 @@ func (s *session) talk() {
 		})
 	}
 	since, waited := s.l.w.now, false
-	s.l.w.after(giveUpAfter-time.Second/2, func() { waited = s.l.w.callsWait(-time.Second) }) // its reply may be on the way
+	// Sample before the timeout too, because the reply to a blocked call may be in flight at the timeout.
+	s.l.w.after(giveUpAfter-time.Second/2, func() { waited = s.l.w.callsWait(-time.Second) })
 	s.l.w.after(giveUpAfter, func() {
 		if s.made != made || s.sock == nil {
 			return
@@ -174,7 +176,7 @@ func (s *session) talk() {
 	})
 }
 
-// ask sends n requests. first is the place of the first one in its pipeline.
+// ask generates and sends n requests. The parameter first is the position of the first request in its pipeline.
 func (s *session) ask(first, n int) {
 	if s.fixed != nil {
 		n = min(len(s.fixed), 10)
@@ -260,7 +262,7 @@ func (s *session) Readable() {
 	}
 }
 
-// understand handles the whole replies in the input.
+// understand parses the complete replies in the input buffer, and passes each to the oldest pending request.
 func (s *session) understand() {
 	was := len(s.queue)
 	for len(s.in) > 0 {
@@ -286,9 +288,8 @@ func (s *session) understand() {
 	}
 }
 
-// abortsAfterWatch takes the last reply to a request, and reports whether the request is a transaction that was aborted
-// because the WATCH before it was refused, or began early at a deposed leader. After a refused WATCH, the transaction
-// must not run.
+// abortsAfterWatch reports whether v, the final reply to o, aborts a transaction whose WATCH was refused or was
+// answered by a deposed leader. It fails the run if a transaction runs after a refused WATCH.
 func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 	if o.key != nil && o.Kind == history.Watch {
 		s.refusedWatch = s.refusedWatch || v.IsError()
@@ -304,8 +305,7 @@ func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 	return v.Null
 }
 
-// drop closes the connection. Writes without a reply have an unknown outcome, also blocked
-// calls.
+// drop closes the connection. The outcome of every unanswered write, including blocking calls, becomes unknown.
 func (s *session) drop() {
 	if s.sock != nil {
 		s.sock.Close()

@@ -9,9 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// In some runs the cluster has a second shard. Clients go to the nodes of both, and the database that they all use
-// moves to and fro between the two, while all faults go on. In half of these runs it is cut at some time, and its parts
-// move from then on.
+// In some runs the cluster has a second shard. Clients connect to the nodes of both shards, and their database moves
+// back and forth during the faults. In half of these runs, the database is partitioned by hash slot (cut) at a random
+// time, and its parts move separately from then on.
 
 const otherShard = 2
 
@@ -36,7 +36,7 @@ func (w *world) addShard() {
 	}
 }
 
-// startShard starts them.
+// startShard starts the nodes of the second shard one at a time, and waits for each to join.
 func (w *world) startShard() {
 	for _, p := range w.procs {
 		if p.shard != 0 {
@@ -57,13 +57,13 @@ func (w *world) withSessions() []*stateChecker {
 	return nil
 }
 
-// group returns the group that the process' sessions serve.
+// group returns the data group that serves this node's RESP clients.
 func (p *proc) group() uint32 { return max(p.shard, sessionsGroup) }
 
-// has reports whether the process has a group.
+// has reports whether the node hosts a replica of the given Raft group.
 func (p *proc) has(group uint32) bool { return group == 0 || !p.w.shards || group == p.group() }
 
-// of returns the status of a group; an empty one if the process does not have it.
+// of returns the node's cached status of a group, or an empty status if the node does not host the group.
 func (p *proc) of(group uint32) *cluster.GroupStatus { return statusOf(&p.stats, group) }
 
 func statusOf(s *cluster.Status, group uint32) *cluster.GroupStatus {
@@ -83,7 +83,8 @@ func (w *world) created() uint32 {
 	return w.groups
 }
 
-// isOf reports whether a member is to have a group. One that no process is any more counts for the first.
+// isOf reports whether the member with the given node ID should host the group. A member whose node no longer exists
+// counts as part of the first shard.
 func (w *world) isOf(id string, group uint32) bool {
 	for _, p := range w.procs {
 		if p.stats.NodeID == id {
@@ -93,7 +94,8 @@ func (w *world) isOf(id string, group uint32) bool {
 	return group != otherShard || !w.shards
 }
 
-// startMoves moves the database at random times. In some runs it is cut at one of them, and then its parts move.
+// startMoves moves the clients' database between the shards at random times. Some runs partition the database at one
+// of these times, and then move its parts.
 func (w *world) startMoves() {
 	if !w.shards {
 		return
@@ -114,7 +116,8 @@ func (w *world) startMoves() {
 	next()
 }
 
-// change has the database cut, if that is not done and is to be, or moves it to the other shard, or a part of it.
+// change asks a node to partition database 0, if cuts is true and the database is still whole. Otherwise it requests a
+// move to the other shard: of the given part if the database is partitioned, or else of the whole database.
 func (w *world) change(via *proc, cuts bool, part int) {
 	isCut, _ := via.node.Places().Cut()
 	if cuts && !isCut {
@@ -137,7 +140,8 @@ func (w *world) change(via *proc, cuts bool, part int) {
 // tagsMax is how many hash tags the keys have, so that some parts have several keys. Some tags share a part.
 const tagsMax = 6
 
-// endMoves waits until the last move is over, no shard has anything left of what is elsewhere, and each has a leader.
+// endMoves waits until all moves have finished, each shard has deleted the data that moved away, and each shard has a
+// leader. It fails the run if a part of the database has no owner.
 func (w *world) endMoves() {
 	if !w.shards {
 		return
@@ -184,7 +188,7 @@ func partsOf(e *engine.Engine) (owned uint64) {
 	return owned
 }
 
-// hasKey reports whether a shard has the part of the database with a key.
+// hasKey reports whether the engine's shard owns the part of database 0 to which the key belongs.
 func hasKey(e *engine.Engine, key string) bool {
 	if !e.IsCut() {
 		return e.IsHere(0)
@@ -192,8 +196,8 @@ func hasKey(e *engine.Engine, key string) bool {
 	return e.IsHere(engine.PartOf(engine.SlotOf([]byte(key))))
 }
 
-// asksOtherShard reports whether a node sends requests for a key on: its state has not the key's part, or group 0 says
-// that this has moved, which a state that is behind does not know.
+// asksOtherShard reports whether the node forwards requests for the key to another shard. It does so if its engine
+// does not own the key's slot, or if the cluster metadata shows a move that the engine has not applied yet.
 func (p *proc) asksOtherShard(e *engine.Engine, key string) bool {
 	number := 0
 	if e.IsCut() {
@@ -204,7 +208,8 @@ func (p *proc) asksOtherShard(e *engine.Engine, key string) bool {
 
 const allParts = 1<<engine.Parts - 1
 
-// owns notes which parts of the database the group has after its last entry, and checks that no other has them.
+// owns records which parts of the database this shard owns after its latest entry. It fails the run if another shard
+// owns any of the same parts.
 func (b *stateChecker) owns(m *machine) {
 	if !b.w.shards || m.given != b.last || m.state().Applied() != b.last {
 		return

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// Shrink looks for a run that fails with fewer faults. It leaves out smaller and smaller
-// groups of them, as long as the run still fails. It returns the last options that failed,
-// with their result.
+// Shrink minimizes a failed run. It skips ever smaller groups of faults, and keeps each omission after which the run
+// still fails. After at most the given number of runs, it returns the last failing options and their result.
 func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 	skip := maps.Clone(opt.Skip)
 	if skip == nil {
@@ -36,7 +35,8 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 				from = to
 				continue
 			}
-			for id := failed.FaultsMax + 1; id <= res.FaultsMax; id++ { // a long fault had left no time for these
+			// skipping a long fault makes time for new faults
+			for id := failed.FaultsMax + 1; id <= res.FaultsMax; id++ {
 				if !try.Skip[id] && !slices.Contains(left, id) {
 					left = append(left, id)
 				}

@@ -18,29 +18,29 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// source is a Redis that the cluster follows for a while (REPLICAOF). Its clients write, connections to it break, and
-// it restarts with another history. Whatever a node has applied of it must be what the source had at that place of its
-// stream: then all has come once, and in order.
+// source simulates a Redis primary from which the cluster replicates (REPLICAOF). The primary takes writes, breaks its
+// connections, and restarts with a new replication history. Each node's data must equal the primary's data at the same
+// replication offset, which shows that every command was applied once and in order.
 type source struct {
 	w    *world
 	rand *rand.Rand
 
 	data    *engine.Engine
 	entries uint64
-	db      int    // selected in the stream
-	written int    // commands
+	db      int    // database currently selected in the replication stream
+	written int    // number of commands generated so far
 	expires []name // keys with a deadline, which only the source removes
 
 	id      string
-	history int            // restarts without a history
-	known   map[string]int // IDs, and their histories
-	stream  []sent         // what a replica can still get
-	offset  int64          // the end of it
+	history int            // number of the current replication history; each restart begins a new history
+	known   map[string]int // history number of each replication ID
+	stream  []sent         // replication backlog
+	offset  int64          // replication offset at the end of the backlog
 	states  map[place]string
 	conns   []*sourceConn
-	stalled time.Duration // until when nothing is delivered
-	quiet   bool          // its clients have stopped
-	steady  bool          // no more faults
+	stalled time.Duration // no new command is delivered before this time
+	quiet   bool          // the primary takes no more random writes
+	steady  bool          // the primary gets no more faults
 }
 
 type name struct {
@@ -48,16 +48,16 @@ type name struct {
 	key string
 }
 
-// place is an offset in a history.
+// place identifies a replication offset within one replication history of the simulated primary.
 type place struct {
 	history int
 	offset  int64
 }
 
-// sent is a command in the stream.
+// sent is one command in the replication stream.
 type sent struct {
 	args [][]byte
-	end  int64 // the offset after it
+	end  int64 // replication offset after the command
 	at   time.Duration
 }
 
@@ -67,7 +67,7 @@ func newSource(w *world) *source {
 	return s
 }
 
-// begin gives the source another history.
+// begin starts a new replication history with a new ID and an empty backlog, as after a restart of Redis.
 func (s *source) begin() {
 	s.history++
 	s.stream, s.offset = nil, s.rand.Int64N(1000)
@@ -85,7 +85,7 @@ func (s *source) start() {
 	s.w.after(between(s.rand, 0, time.Second), s.fault)
 }
 
-// write makes some writes, and goes on.
+// write makes a burst of random writes at the primary, and schedules the next burst.
 func (s *source) write() {
 	if s.quiet {
 		return
@@ -108,7 +108,7 @@ func (s *source) write() {
 	s.w.after(between(s.rand, 0, pick(s.rand, 2*time.Millisecond, 40*time.Millisecond)), s.write)
 }
 
-// command makes a write whose effect shows if it is missing, comes twice, or at another place.
+// command returns a random write, chosen so that a lost, duplicated or reordered command changes the data.
 func (s *source) command() []string {
 	s.written++
 	number := strconv.Itoa(s.written)
@@ -133,7 +133,7 @@ func (s *source) command() []string {
 	return []string{"RPUSH", "source:list", number}
 }
 
-// send applies commands, which belong together, and sends them to the replicas.
+// send applies the commands to the primary as one atomic unit, and sends them to the replicas.
 func (s *source) send(commands ...[]string) {
 	for _, words := range commands {
 		args := make([][]byte, len(words))
@@ -164,7 +164,7 @@ func (s *source) apply(args [][]byte) {
 
 func (s *source) note() { s.states[place{s.history, s.offset}] = contents(s.data) }
 
-// contents returns what an engine has of the source's keys, without those that expire.
+// contents returns, as text, an engine's values of the keys that the simulated primary writes, except keys with a TTL.
 func contents(e *engine.Engine) string {
 	var out answer
 	for db := range 2 {
@@ -179,7 +179,7 @@ func contents(e *engine.Engine) string {
 	return out.take()
 }
 
-// fault breaks something, and goes on.
+// fault injects one random fault at the primary, and schedules the next fault.
 func (s *source) fault() {
 	if s.steady {
 		return
@@ -191,9 +191,9 @@ func (s *source) fault() {
 	case "stall":
 		s.stalled = s.w.now + between(s.rand, 0, time.Second)
 		return
-	case "forget": // its backlog is short
+	case "forget": // the backlog is trimmed
 		s.stream = s.stream[s.rand.IntN(len(s.stream)+1):]
-	case "rename": // another server goes on with the history
+	case "rename": // a failover continues the history under a new replication ID
 		s.rename()
 	case "restart":
 		s.begin()
@@ -201,7 +201,7 @@ func (s *source) fault() {
 	s.breakConns()
 }
 
-// breakConns breaks the connections. A part of what is on its way still arrives.
+// breakConns breaks all replication connections. A random prefix of the commands in flight still arrives.
 func (s *source) breakConns() {
 	for _, c := range s.conns {
 		c.arriving, c.broken = c.arriving[:s.rand.IntN(len(c.arriving)+1)], true
@@ -210,7 +210,7 @@ func (s *source) breakConns() {
 	s.conns = nil
 }
 
-// isFollowed reports whether the cluster has all that there is, and a connection.
+// isFollowed reports whether the cluster is connected to the primary, and has applied the whole replication stream.
 func (s *source) isFollowed() bool {
 	for _, p := range s.w.procs {
 		if p.core != nil && !p.core.IsBehind() {
@@ -221,7 +221,7 @@ func (s *source) isFollowed() bool {
 	return false
 }
 
-// stop makes the last writes, and removes what would expire.
+// stop makes the primary's final writes, and deletes its keys that have a TTL.
 func (s *source) stop() {
 	for range 20 {
 		s.send(s.command())
@@ -235,7 +235,7 @@ func (s *source) stop() {
 	}
 }
 
-// compare checks what a node has of the source, after an entry.
+// compare fails the run unless the node's replicated keys equal the primary's keys at the same replication offset.
 func (s *source) compare(p *proc) {
 	f := p.core.State().Following()
 	if f.Fault != "" {
@@ -250,7 +250,8 @@ func (s *source) compare(p *proc) {
 	}
 }
 
-// follow has the cluster follow a source, with faults, and then go on by itself with the same data.
+// follow runs the REPLICAOF phase: the cluster replicates from the simulated primary during faults, and must have all
+// of the primary's data after REPLICAOF NO ONE.
 func (w *world) follow() {
 	s := w.source
 	s.start()
@@ -287,14 +288,14 @@ func (w *world) follow() {
 	w.source = nil
 }
 
-// order has any node run a command, again and again until the reply is OK.
+// order sends a command to random nodes until one of them replies OK.
 func (w *world) order(words ...string) {
 	o := &order{w: w, rand: w.rng(strings.Join(words, " "), 0), words: words}
 	o.ask()
 	w.until(strings.Join(words, " "), settleLimit, func() bool { return o.done })
 }
 
-// order is a client with one command.
+// order is a client that retries a single command until the reply is OK.
 type order struct {
 	w       *world
 	rand    *rand.Rand
@@ -361,19 +362,19 @@ func (o *order) Closed() {
 	o.w.after(50*time.Millisecond, o.ask)
 }
 
-// sourceConn is a node's connection to the source.
+// sourceConn is a node's replication connection to the simulated Redis primary.
 type sourceConn struct {
 	s        *source
 	p        *proc
 	id       string
 	full     bool
-	file     []byte // of the full copy
-	offset   int64  // after what Next has returned
+	file     []byte // RDB file of a full resynchronization
+	offset   int64  // replication offset after the last command that Next returned
 	arriving []sent
-	broken   bool // nothing follows
+	broken   bool // the connection fails once the commands in flight have arrived
 	closed   bool
 	patience time.Duration
-	until    time.Duration // when its patience ends
+	until    time.Duration // read deadline
 }
 
 func (c *sourceConn) deliver(m sent) {
@@ -385,7 +386,8 @@ func (c *sourceConn) deliver(m sent) {
 	c.s.w.at(m.at, c.p.wakeTasks)
 }
 
-// dial is PSYNC.
+// dial simulates PSYNC. The new connection continues from the backlog if that covers the ID and offset, and otherwise
+// starts a full resynchronization.
 func (s *source) dial(p *proc, id string, offset int64) *sourceConn {
 	c := &sourceConn{s: s, p: p, id: s.id, offset: offset, patience: time.Minute}
 	at, has := slices.BinarySearchFunc(s.stream, offset, func(m sent, offset int64) int { return int(m.end - offset) })
@@ -401,7 +403,7 @@ func (s *source) dial(p *proc, id string, offset int64) *sourceConn {
 			s.w.failf("the source: %v", err)
 		}
 		c.full, c.file, c.offset = true, file.Bytes(), s.offset
-		if s.db != 0 { // a copy begins in database 0
+		if s.db != 0 { // after a full resynchronization, the stream starts in database 0
 			s.db = 0
 			s.send([]string{"SELECT", "0"})
 			c.offset = s.offset
@@ -480,7 +482,7 @@ func (c *sourceConn) Close() {
 	c.s.conns = slices.DeleteFunc(c.s.conns, func(o *sourceConn) bool { return o == c })
 }
 
-// sources connects a process to the source.
+// sources implements node.Sources and node.Source, to connect a node to the simulated Redis primary.
 type sources struct{ *proc }
 
 // At implements node.Sources.

@@ -10,8 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// `foxtail status` is taken at its word. When it says that any one may fail, one does, and is off until writes have
-// gone on at all others. And when all faults are over, it soon says that nothing is wrong.
+// This file tests the claims of `foxtail status`. When the status says that any one node may fail, a node is killed,
+// and stays down until every other node has acknowledged a write. After all faults have ended, the status must soon
+// report no problem.
 
 func init() {
 	kinds = append(kinds, fault{"kill a node that may fail, as the status says", 20, takeAtItsWord})
@@ -23,10 +24,11 @@ func init() {
 	})
 }
 
-// claimLimit is how soon the others must go on.
+// claimLimit is how soon the remaining nodes must accept writes after a failure that the status called tolerable.
 const claimLimit = healLimit
 
-// judge returns what `foxtail status` says at a node, with the nodes that reply to it.
+// judge returns the report and the node list that `foxtail status` would show at p, based on the peers that p can
+// reach.
 func (w *world) judge(p *proc) (health.Report, []health.Node) {
 	var replies [][]string
 	for _, o := range w.procs {
@@ -51,9 +53,9 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 	return r, nodes
 }
 
-// isExplained reports whether a trouble is one that the simulation leaves: the memory of this machine, a maxmemory that
-// clients have set, clocks that no one sets right, files that nobody removes, and losses that nobody acknowledges. A
-// report of a loss is a false alarm unless some disk has gone back to an earlier state.
+// isExplained reports whether a problem in the status is expected, because the simulation never repairs it. Such
+// problems are low memory on the host, a maxmemory set by clients, wrong clocks, files that were set aside, and
+// reported data losses. A data loss is expected only if some disk was rolled back.
 func (w *world) isExplained(t health.Trouble) bool {
 	if t.Kind == "data-lost" {
 		return slices.ContainsFunc(w.procs, func(p *proc) bool { return len(p.wentBack) > 0 })
@@ -62,8 +64,9 @@ func (w *world) isExplained(t health.Trouble) bool {
 		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
 }
 
-// takeAtItsWord ends a process for as long as it takes, if a node says that any one may fail. What nobody can have seen
-// yet ends before: stalls and pauses that have just begun. A node that has just died must have its log when it is back.
+// takeAtItsWord kills a node if the status says that any one node may fail, and keeps it down until all other nodes
+// have acknowledged a write. It first ends stalls and pauses, which the status may not have detected yet. The fault is
+// skipped if a node that is down may have lost part of its log.
 func takeAtItsWord(f *faults, r *rand.Rand) bool {
 	by := f.follower(r)
 	if !f.w.sessions || by == nil || f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone ||
@@ -90,7 +93,7 @@ func takeAtItsWord(f *faults, r *rand.Rand) bool {
 		p.kick(f.w.now)
 	}
 	f.alone = f.w.now + claimLimit + time.Second
-	f.changing++ // nothing that can't be undone happens meanwhile
+	f.changing++ // prevents faults that lose data while the node is down
 	f.w.trace.add(dies.i, "claim", "node %d says: %s, %s", by.i, says.Headline, says.Votes)
 	dies.crash(r.IntN(2) == 0)
 	f.w.load.since, f.w.load.progress = f.w.now, map[*proc]bool{}
@@ -127,7 +130,7 @@ func (f *faults) awaitOthers(dead *proc, end time.Duration, says health.Report, 
 	})
 }
 
-// claims looks at the status when all is over.
+// claims is the actor that checks the output of `foxtail status` at the end of a run.
 type claims struct{ w *world }
 
 func (c *claims) start() {}
@@ -156,8 +159,9 @@ func (c *claims) end() {
 	}
 }
 
-// check fails the run if the cluster has continued without committed entries, and a member does not report a loss. The
-// exceptions are those of saysGap, and the separate cluster of auditAbandoned, which has no record of its origin.
+// check fails the run if the cluster has lost committed entries, and a member does not report a loss. Runs with
+// upgrades or restored disk copies are exempt (see saysGap). So is the separate cluster that auditAbandoned creates,
+// which has no record of its origin.
 func (c *claims) check() {
 	hasLost := slices.ContainsFunc(c.w.checkers, func(b *stateChecker) bool { return len(b.replaced.all) > 0 })
 	isExempt := c.w.updates || c.w.hasCopies || c.w.audited && c.w.disaster

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// task is what would be a goroutine of a process: a coroutine that is resumed after each turn, and when something
-// arrives.
+// task is a coroutine that stands in for a goroutine of a node. It is resumed after each turn of the event loop, and
+// when its input arrives.
 type task struct {
 	resume func() (struct{}, bool)
 	yield  func(struct{}) bool
 }
 
-// tasks are those of a process.
+// tasks holds the coroutines of one simulated process.
 type tasks struct {
 	all     []*task
 	running *task
-	due     bool // they will be resumed
+	due     bool // an event that resumes the tasks is scheduled
 }
 
 // Go implements node.Sources.
@@ -32,7 +32,7 @@ func (p *proc) Go(f func()) {
 	p.wakeTasks()
 }
 
-// inTask runs work as a task, and then done on the loop.
+// inTask runs work in a new coroutine, and then posts done to the event loop.
 func (p *proc) inTask(work, done func()) {
 	p.Go(func() {
 		work()
@@ -47,10 +47,10 @@ func (p *proc) Wait(c *sync.Cond) {
 	c.L.Lock()
 }
 
-// wait lets the process go on until something has happened.
+// wait suspends the calling coroutine until the process's tasks are next resumed.
 func (p *proc) wait() { p.tasks.running.yield(struct{}{}) }
 
-// sleep waits for some time, or until it is over.
+// sleep suspends the calling coroutine for the duration d, or until the given condition holds.
 func (p *proc) sleep(d time.Duration, over func() bool) {
 	end := p.w.now + d
 	p.w.at(end, p.wakeTasks)
@@ -81,7 +81,8 @@ func (p *proc) runTasks() {
 	}
 }
 
-// endTasks lets the tasks end. What they wait for is closed.
+// endTasks resumes the process's coroutines until all have returned, and fails the run if some never do. The caller
+// must first close everything that they wait for.
 func (p *proc) endTasks() {
 	for range 100 {
 		if len(p.tasks.all) == 0 {

@@ -13,11 +13,11 @@ import (
 type trace struct {
 	w     *world
 	hash  uint64
-	lines []line // a ring
+	lines []line // ring buffer of the most recent lines
 	n     int
 }
 
-// line is formatted only when it is shown.
+// line is one event of the trace. Its text is formatted only when it is shown.
 type line struct {
 	at     time.Duration
 	node   int
@@ -40,7 +40,8 @@ func (t *trace) String(l line) string {
 	return strings.TrimRight(fmt.Sprintf("%12.6f%s %-9s %s", l.at.Seconds(), who, l.what, fmt.Sprintf(l.format, l.args...)), " ")
 }
 
-// add adds a line about a node (0: about none). Its arguments must not change afterwards.
+// add records an event of the given node, or of no particular node if the number is 0. The arguments are formatted
+// later, so they must not change.
 func (t *trace) add(node int, what, format string, args ...any) {
 	l := line{t.w.now, node, what, format, args}
 	t.mix(uint64(l.at))

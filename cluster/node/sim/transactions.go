@@ -28,25 +28,25 @@ func init() {
 const (
 	transactorsCount = 4
 	listsPerTag      = 3
-	perLists         = 40 // transactions, about; then new keys take the place of the old ones
+	perLists         = 40 // approximate number of transactions after which lists are replaced by new keys
 )
 
 type transactions struct {
 	w       *world
 	all     []*transactor
-	lines   int // pipelines so far
+	lines   int // number of pipelines sent so far
 	stopped bool
 	tags    []*tag
 	eras    []*era
-	era     *era // now
-	made    int  // lists so far
+	era     *era // the current era, which lasts until the next loss of log entries
+	made    int  // number of lists created so far
 }
 
-// tag is the lists that have one hash tag. In a database that is cut, a transaction concerns one tag only.
+// tag groups the lists that share one hash tag. In a partitioned database, a transaction uses only one tag.
 type tag struct {
 	name string
-	used int      // transactions on the lists in use
-	keys []string // in use
+	used int      // how often the current lists were chosen for transactions
+	keys []string // keys of the current lists
 }
 
 func newTransactions(w *world) *transactions {
@@ -63,7 +63,7 @@ func newTransactions(w *world) *transactions {
 	return x
 }
 
-// renew gives a tag new lists.
+// renew replaces the lists of a hash tag with new, unused keys.
 func (x *transactions) renew(t *tag) {
 	t.used, t.keys = 0, nil
 	for range listsPerTag {
@@ -73,7 +73,7 @@ func (x *transactions) renew(t *tag) {
 	x.era.Keys = append(x.era.Keys, t.keys...)
 }
 
-// keys returns those in use that one transaction may have.
+// keys returns the keys of current lists that a single transaction may use together.
 func (x *transactions) keys(r *rand.Rand) (keys []string) {
 	some := x.tags[r.IntN(len(x.tags)):][:1]
 	if !x.w.cuts {
@@ -94,7 +94,7 @@ func (x *transactions) start() {
 	}
 }
 
-// end waits until each client has replies to all that it must have, and one of them has read all lists.
+// end stops the workload, and waits until each client has finished its retries and has read all lists.
 func (x *transactions) end() {
 	x.stopped = true
 	x.w.until("the last transactions have replies", settleLimit, func() bool {
@@ -121,7 +121,7 @@ func (x *transactions) check() {
 	}
 }
 
-// lastReads read all lists that ever were, in one transaction for each tag and era.
+// lastReads returns transactions that read every list of the run, one transaction for each hash tag and era.
 func (x *transactions) lastReads() (all []*sentTransaction) {
 	for _, e := range x.eras {
 		for _, t := range x.tags {
@@ -142,35 +142,35 @@ type transactor struct {
 	asyncClient
 	x     *transactions
 	id    int
-	names int                // of transactions so far
-	queue []*sentTransaction // without a reply yet, in order
-	lost  []*sentTransaction // of ONCE, without a reply when the connection broke: they are sent again
-	turns int                // until it goes elsewhere
+	names int                // number of transaction names generated so far
+	queue []*sentTransaction // requests that await replies, oldest first
+	lost  []*sentTransaction // ONCE transactions of unknown outcome, which must be sent again
+	turns int                // pipelines left before the client reconnects to a random node
 
-	session string      // of ONCE; "": none has begun
-	number  int         // in it
-	watched []serial.Op // what it has read since WATCH; nil: nothing
-	era     *era        // of the lists that it watches
+	session string      // session ID from ONCE NEW; empty before the first session
+	number  int         // last request number used in the ONCE session
+	watched []serial.Op // reads made since WATCH; nil if no WATCH is active
+	era     *era        // the era to which the watched lists belong
 
-	last  []*sentTransaction // reads of all lists in the end
+	last  []*sentTransaction // the final reads of all lists
 	ended bool
 }
 
 // sentTransaction is a request that waits for its replies.
 type sentTransaction struct {
-	*serial.Transaction // nil: WATCH, or ONCE NEW
+	*serial.Transaction // nil if the request is WATCH or ONCE NEW
 	era                 *era
-	isLast              bool // it reads lists when all is over
+	isLast              bool // the request is one of the final reads of the run
 	form                serial.Form
 	once                []string
-	doubted             bool // an earlier attempt may still happen
+	doubted             bool // an earlier attempt may still take effect
 	commands            [][]string
 	replies             int
 }
 
 func (c *transactor) again(least time.Duration) { c.then(max(least, c.x.w.load.think(c.rand)), c.next) }
 
-// next sends what comes next, and does not wait for replies in between.
+// next sends the client's next pipeline, and connects first if necessary.
 func (c *transactor) next() {
 	switch {
 	case c.ended:
@@ -221,11 +221,12 @@ func (c *transactor) ask(t *sentTransaction) {
 	c.send(t.commands...)
 }
 
-// transact sends some transactions. Those that may be sent again have no place in the order of the others.
+// transact pipelines n random transactions. Transactions that use ONCE may be retried, so they need not take effect in
+// pipeline order.
 func (c *transactor) transact(n int) {
 	c.x.lines++
 	line := c.x.lines
-	keys := c.x.keys(c.rand) // in a database that is cut, only what concerns one part happens in its order
+	keys := c.x.keys(c.rand) // a partitioned database keeps pipeline order only within one part
 	for range n {
 		t := &sentTransaction{Transaction: serial.Draw(c.rand, keys, c.name()), era: c.x.era}
 		t.form, t.Line = t.DrawForm(c.rand), line
@@ -248,7 +249,8 @@ func (c *transactor) begin(t *sentTransaction) {
 	c.ask(t)
 }
 
-// watch reads lists, to make a transaction from what it finds. That happens only if it still holds then.
+// watch sends WATCH for some lists, and reads them. The client's next transaction must commit only if those lists are
+// unchanged.
 func (c *transactor) watch() {
 	keys := c.x.keys(c.rand)
 	keys = keys[c.rand.IntN(len(keys)):]
@@ -259,7 +261,8 @@ func (c *transactor) watch() {
 	}
 }
 
-// update makes a transaction from what was read since WATCH.
+// update sends a transaction on the watched lists. In the history, the reads made since WATCH are part of that
+// transaction.
 func (c *transactor) update() {
 	var keys []string
 	for _, read := range c.watched {
@@ -271,7 +274,7 @@ func (c *transactor) update() {
 	c.begin(&sentTransaction{Transaction: t, era: c.era})
 }
 
-// readAll reads all lists, until it has got them.
+// readAll sends the final reads of all lists. The client repeats the call until every read has succeeded.
 func (c *transactor) readAll() {
 	c.last = c.x.lastReads()
 	for _, t := range c.last {
@@ -315,7 +318,7 @@ func (c *transactor) prepared(command, text string, failed bool) {
 		c.w.failf("node %d replies %q to %s", c.p.i, text, command)
 	case command == "ONCE" && !failed:
 		c.session, c.number = text, 0
-	case command == "WATCH" && failed: // what it reads now is not watched
+	case command == "WATCH" && failed: // the reads that follow would not be protected by WATCH
 		c.dropped()
 	}
 }
@@ -327,7 +330,7 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 	}
 	switch refused := isRefusal(text); {
 	case t.once != nil && (strings.HasPrefix(text, "-UNCERTAIN") || refused && t.doubted):
-		if t.doubted = true; !refused || !c.x.stopped { // the memory may stay full
+		if t.doubted = true; !refused || !c.x.stopped { // at the end, give up: the memory may stay full
 			c.lost = append(c.lost, t)
 			return
 		}
@@ -367,7 +370,7 @@ func (t *sentTransaction) dropKilled(v *respclient.Value) (dropped bool) {
 	return true
 }
 
-// over adds a transaction to the history.
+// over adds a finished transaction to the history.
 func (c *transactor) over(t *sentTransaction) {
 	if t.Outcome != serial.Unknown {
 		t.End = c.w.now
@@ -376,7 +379,8 @@ func (c *transactor) over(t *sentTransaction) {
 	c.x.add(t)
 }
 
-// dropped implements talking: nobody knows the outcome of what has no reply.
+// dropped handles a broken connection. Unanswered transactions are retried if they use ONCE, and otherwise have an
+// unknown outcome.
 func (c *transactor) dropped() {
 	c.hangUp()
 	for _, t := range c.queue {

@@ -11,8 +11,8 @@ import (
 // In some runs all nodes begin with the Level of a released version, and are updated one after the other, some of them
 // in two steps.
 
-// guard is a script that leaves a key where DELIFEQ does not exist, which level 2 has brought, and returns its
-// argument. So the states differ if a node knows it before the others.
+// guard is a script whose effect depends on the feature level. It sets a key, deletes the key with DELIFEQ (added in
+// level 2), and returns its argument. The nodes' states diverge if one node enables DELIFEQ before the others.
 const guard = "redis.call('SET', KEYS[1], '') redis.pcall('DELIFEQ', KEYS[1], '') return ARGV[1]"
 
 func init() {
@@ -28,7 +28,7 @@ func init() {
 	})
 }
 
-// levelWatch checks that what all nodes know is used in the end.
+// levelWatch checks that the cluster eventually uses the highest feature level that all members support.
 type levelWatch struct{ w *world }
 
 func (levelWatch) start() {}
@@ -47,7 +47,7 @@ func (l levelWatch) end() {
 
 func (levelWatch) check() {}
 
-// lowestLevel returns the lowest level that the program of a member knows, but for one.
+// lowestLevel returns the highest feature level that all running members support, ignoring the given node.
 func (w *world) lowestLevel(but *proc) int {
 	lowest := engine.Level
 	for _, p := range w.procs {
@@ -58,8 +58,8 @@ func (w *world) lowestLevel(but *proc) int {
 	return lowest
 }
 
-// update restarts a process with a newer version of the program at times. While another node has
-// an older one, it may also go back to that.
+// update occasionally restarts a node with a newer version. While another node still runs an older version, update may
+// instead roll a node back to that version, or remove the last old node.
 func (w *world) update(r *rand.Rand) {
 	f := w.faults
 	if r.IntN(10) > 0 || f.changing > 0 || !w.levelsKnown() {
@@ -71,7 +71,7 @@ func (w *world) update(r *rand.Rand) {
 	}
 	lowest := w.lowestLevel(p)
 	if p.level < lowest && r.IntN(2) == 0 && f.mayLose(p) {
-		// the others use what is new once no group has this node any more
+		// The feature level must rise once this last old node has left all groups.
 		via, id := f.any(r), p.stats.NodeID
 		f.change(via, func(done func(error)) { via.node.RemoveMember(id, done) })
 		return
@@ -86,7 +86,7 @@ func (w *world) update(r *rand.Rand) {
 	}
 	w.stats.Updates++
 	w.trace.add(p.i, "update", "to level %d", p.level)
-	f.changing++ // the other old node must stay until all know that this one has changed
+	f.changing++ // another old node must stay until all nodes know this node's new version
 	p.crash(false)
 	p.restartAfter(between(r, 0, time.Second))
 	f.whenTrue(w.levelsKnown, func() {

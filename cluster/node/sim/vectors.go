@@ -42,7 +42,7 @@ func (x *vectorClients) start() {
 	}
 }
 
-// end waits until each client has asked each set a last time.
+// end stops the workload, and waits until each client has queried each vector set a final time.
 func (x *vectorClients) end() {
 	x.stopped = true
 	x.w.until("the last queries for vectors have replies", settleLimit, func() bool {
@@ -55,7 +55,7 @@ func (x *vectorClients) end() {
 	})
 }
 
-// check comes when no leader has work left (world.level).
+// check verifies the query history and each node's vector graphs. It runs after the leaders have linked all vectors.
 func (x *vectorClients) check() {
 	w := x.w
 	if err := x.history.Check(w.lostSince(w.checkers[0])); err != nil {
@@ -71,7 +71,8 @@ func (x *vectorClients) check() {
 	w.trace.add(0, "vectors", "%d queries, %d edits of links", x.history.Answered, edits)
 }
 
-// checkLinks fails the run unless each graph is sound, and the node knows all sets that need work.
+// checkLinks fails the run unless the graph of each vector set is consistent, and the node tracks every set whose
+// graph still needs updates.
 func (m *machine) checkLinks() {
 	if m.p.w.vectors == nil {
 		return
@@ -81,15 +82,16 @@ func (m *machine) checkLinks() {
 	}
 }
 
-// watchEdits is called before an entry is applied, and what it returns after that. It fails the run if the entry has
-// only edits, and these change another set than they were chosen for.
+// watchEdits checks that graph edits do not modify a vector set other than the set for which they were computed. Call
+// it before applying the entry data, and call the returned function afterwards. Only entries that consist entirely of
+// such outdated edits are checked.
 func (m *machine) watchEdits(data []byte) (after func()) {
 	after = func() {}
 	if m.p.w.vectors == nil || m.behind == nil || m.p.core.IsBehind() {
 		return after
 	}
 	e := m.state()
-	changes, _ := engine.Changes(data) // Apply tells of errors
+	changes, _ := engine.Changes(data) // Apply reports decoding errors
 	for _, c := range changes {
 		if !c.Links || e.Links.IdentityAt(c.Args[0]) == c.Set {
 			return after
@@ -106,12 +108,12 @@ func (m *machine) watchEdits(data []byte) (after func()) {
 	}
 }
 
-// vectorClient is one of these clients. It has one request under way at a time.
+// vectorClient is a client that changes and searches vector sets, with one request at a time.
 type vectorClient struct {
 	asyncClient
 	x            *vectorClients
-	asked        *vectorsets.Request // nil: none
-	isLast       bool                // it is one of the last queries
+	asked        *vectorsets.Request // the request in progress, or nil
+	isLast       bool                // the client has begun its final queries
 	lastAnswered int
 }
 

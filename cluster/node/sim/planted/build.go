@@ -16,9 +16,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/internal/testcache"
 )
 
-// Build runs "go command pkg" with every mistake planted, and returns the path of
-// the program, which is gone after the test. PLANT_MISTAKE in its environment
-// names the mistake that it makes.
+// Build compiles pkg with all deliberate bugs included, using the given go subcommand, and returns the path of the
+// binary. The environment variable PLANT_MISTAKE selects the bug that is active at run time. The binary is deleted
+// after the test.
 func Build(t testing.TB, pkg string, command ...string) string {
 	t.Helper()
 	return build(t, Mistakes, pkg, command...)
@@ -60,7 +60,8 @@ func build(t testing.TB, mistakes []Mistake, pkg string, command ...string) stri
 	return bin
 }
 
-// header begins the file that each package with a mistake gets.
+// header is the template of a file that is added to each modified package. The file reads the name of the active bug
+// from the environment.
 const header = `package %s
 
 import "os"
@@ -68,13 +69,13 @@ import "os"
 var plantedMistake = os.Getenv("PLANT_MISTAKE")
 `
 
-// plant returns the sources that change, by path, each with all of its mistakes.
-// Its error names every mistake that does not fit the code.
+// plant inserts the mistakes into copies of the source files, and returns the modified texts by path. Its error names
+// every mistake whose quoted text no longer matches the code.
 func plant(root string, mistakes []Mistake) (map[string]string, error) {
 	changed := map[string]string{}
 	var errs []error
 	for _, m := range mistakes {
-		bodies := map[string]string{} // with the mistake, by path and head of the function
+		bodies := map[string]string{} // modified function bodies, by path and signature
 		for _, c := range m.changes {
 			dir := filepath.Join(root, c.dir)
 			changed[filepath.Join(dir, "planted_mistake.go")] = fmt.Sprintf(header, filepath.Base(dir))
@@ -86,8 +87,8 @@ func plant(root string, mistakes []Mistake) (map[string]string, error) {
 	return changed, errors.Join(errs...)
 }
 
-// plant gives the function one more body, with the mistake. All changes that a mistake makes in
-// a function are in one body.
+// plant adds a modified copy of the target function's body, which runs when the named mistake is active. All changes
+// that one mistake makes to a function go into the same copy.
 func (c change) plant(dir, mistake string, bodies, changed map[string]string) error {
 	receiver, name, isMethod := strings.Cut(c.function, ".")
 	if receiver = `\(\w+ \*?` + receiver + `(?:\[\w+\])?\) `; !isMethod {
@@ -124,7 +125,7 @@ func (c change) plant(dir, mistake string, bodies, changed map[string]string) er
 			changed[path] = strings.Replace(planted, choice+before, choice+after, 1)
 			return nil
 		}
-		planted = strings.Replace(planted, head+body, head+"{"+body+"}\n", 1) // not if it has another mistake already
+		planted = strings.Replace(planted, head+body, head+"{"+body+"}\n", 1) // no effect if already planted
 		changed[path] = strings.Replace(planted, head, head+choice+after+"} else ", 1)
 		return nil
 	}

@@ -1,6 +1,7 @@
 package planted
 
-// inPods are mistakes in the rules for names, the wanted size, and a bootstrap from a seed.
+// inPods lists deliberate bugs in the handling of node names, of the desired cluster size, and of a bootstrap from a
+// seed.
 var inPods = []Mistake{
 	{"pods-name-is-no-identity", true, "two members have the name", []change{
 		{"cluster", "meta.predecessor", `r != nil`, `false`},

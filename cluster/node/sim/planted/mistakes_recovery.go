@@ -1,6 +1,6 @@
 package planted
 
-// inRecovery are mistakes in the rules by which a recovered node and the old members meet.
+// inRecovery lists deliberate bugs in how a recovered node and the members of its old cluster react to each other.
 var inRecovery = []Mistake{
 	{"recovery-epoch-is-ignored", true, "two clusters serve|liveness", []change{
 		{"cluster", "epochs.hear", `es.note(p.epochs)`, ``},

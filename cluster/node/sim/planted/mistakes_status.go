@@ -1,6 +1,6 @@
 package planted
 
-// inStatus are mistakes in what nodes say about themselves, and in the advice of foxtail status.
+// inStatus lists deliberate bugs in the nodes' health reports, and in the advice of foxtail status.
 var inStatus = []Mistake{
 	// Readiness
 	// A follower that hears its leader may still be far behind, or wait for its disk.

@@ -1,6 +1,6 @@
 package planted
 
-// inVectors are the mistakes against the rules by which vector sets get their links through the log.
+// inVectors lists deliberate bugs in how the graph links of vector sets are replicated through the log.
 var inVectors = []Mistake{
 	// Edits apply to the set that they were chosen for.
 	{"links-for-another-set", false, "changes another vector set", []change{
@@ -14,11 +14,11 @@ var inVectors = []Mistake{
 	{"removed-vector-is-found", false, "the query for vectors", []change{
 		{"engine/vectors", "Index.matches", `x.live.has(slot) &&`, `x.used.has(slot) &&`},
 	}},
-	// What a clone shares is copied before it changes.
+	// Data that a clone shares is copied before it changes.
 	{"clone-shares-links", false, "the state of node|links of a vector set are wrong", []change{
 		{"engine/vectors", "Index.Clone", `c.layers[i].pages = x.layers[i].pages.clone()`, `_ = i`},
 	}},
-	// Any leader goes on.
+	// A new leader continues to link the remaining vectors.
 	{"links-forgotten-at-restart", false, "waits for links, and is forgotten", []change{
 		{"engine/keyspace", "loader.add", `if needsWork(it.Object) {`, `if false {`},
 	}},

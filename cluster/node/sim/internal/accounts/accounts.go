@@ -1,4 +1,5 @@
-// Package accounts changes an ACL user in a simulated cluster, sends requests as that user, and checks their verdicts.
+// Package accounts changes an ACL user in a simulated cluster, sends requests as that user, and checks that each
+// request is correctly allowed or denied.
 //
 // The checker treats the user as data: a register that one administrator writes, and that every login and request reads
 // at some moment between its start and its reply. So a request that is sent after a change was acknowledged must be
@@ -24,25 +25,27 @@ type Version struct {
 
 	Exists bool
 	Born   int    // the index of the version that created the user
-	Prefix string // of the keys that the user may use
+	Prefix string // prefix of the keys that the user may access
 	Denied string // the only command that the user may not run; "": there is none
 }
 
-// Session is a login. Each version has a password of its own, so the password shows which user the session is for.
+// Session records one login. Each version of a user has a unique password, so the password identifies the version that
+// the client logged in to.
 type Session struct {
-	Version int // whose password the client has presented
+	Version int // index of the user version whose password the client presented
 	Sent    time.Duration
 }
 
-// Request is a command of a session, and how the cluster has judged that command.
+// Request records a command that a session sent, and whether the cluster allowed the command.
 type Request struct {
 	Session       Session
 	Node          int
 	Command       string
-	Prefix        string // of its key; "": the command has no key
+	Prefix        string // prefix of the command's key; empty if the command has no key
 	Sent, Replied time.Duration
 	Allowed       bool
-	// After is a version whose change preceded the request's effect, if that change was acknowledged; 0: none is known.
+	// After is the index of a user version that is known to have taken effect before the request did, or 0 if none is
+	// known. It counts only if the change to that version was acknowledged.
 	After int
 }
 
@@ -55,7 +58,8 @@ type Account struct {
 	Requests []Request
 }
 
-// Check returns an error for the first request whose verdict no version explains.
+// Check returns an error for the first request that was allowed or denied contrary to every version of the user that
+// may have been current during the request.
 func (a *Account) Check() error {
 	for _, r := range a.Requests {
 		first, last := a.current(r.Sent, r.Replied)

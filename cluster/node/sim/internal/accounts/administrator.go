@@ -12,7 +12,7 @@ import (
 const (
 	tenantsCount       = 5
 	versionsPerAccount = 60
-	// usersLevel is the feature level from which the log renews the verdicts on writes.
+	// usersLevel is the first feature level at which the permissions of a write are checked again when it is applied.
 	usersLevel = 6
 )
 
@@ -24,7 +24,8 @@ type account struct {
 	pushes    []*push
 }
 
-// push is a write of a tenant. If its element is in the list in the end, the write was allowed, whatever its reply was.
+// push records an RPUSH that a client sent as the tested user. If the element is in the list at the end of the run,
+// the write counts as allowed, regardless of its reply.
 type push struct {
 	Request
 	element   string
@@ -39,11 +40,12 @@ type Administrator struct {
 	tags     int // the number of hash tags among which the keys choose
 	tenants  []*tenant
 	accounts []*account
-	replies  int // that are still to come
+	replies  int // number of outstanding replies
 	stopped  bool
 }
 
-// NewAdministrator returns an administrator with its tenants. Their keys have hash tags from 0 to below tags.
+// NewAdministrator returns an administrator, together with the clients (tenants) that log in as its user. Their keys
+// have hash tags in the range [0, tags).
 func NewAdministrator(cluster Cluster, tags int) *Administrator {
 	x := &Administrator{talker: talker{cluster: cluster}, tags: tags}
 	x.Conn, x.rand = cluster.NewConn(0, x.received, x.dropped)
@@ -55,7 +57,7 @@ func NewAdministrator(cluster Cluster, tags int) *Administrator {
 	return x
 }
 
-// Start has all clients connect.
+// Start connects the administrator and all its clients.
 func (x *Administrator) Start() { x.dropAll() }
 
 // Stop closes all connections for good.
@@ -131,7 +133,7 @@ func (x *Administrator) change(a *account) {
 		}
 	}
 	commands := [][]string{command}
-	if a.last().Exists && x.rand.IntN(2) == 0 { // a job for the tenants that have blocked before the change
+	if a.last().Exists && x.rand.IntN(2) == 0 { // wakes BLPOP calls that blocked before the change
 		commands = append(commands, []string{"RPUSH", a.last().Prefix + "jobs", fmt.Sprint(n)})
 	}
 	a.Versions, x.replies = append(a.Versions, v), len(commands)
@@ -141,8 +143,8 @@ func (x *Administrator) change(a *account) {
 
 func password(version int) string { return fmt.Sprint("password", version) }
 
-// received takes a reply. After a change, the tenants send requests at once, while their nodes may still be
-// behind.
+// received handles a reply to the administrator. Once a change is acknowledged, it makes the other clients send
+// requests at once, while their nodes may not have applied the change yet.
 func (x *Administrator) received(v client.Value) {
 	a := x.accounts[len(x.accounts)-1]
 	if v.IsError() {
@@ -164,13 +166,13 @@ func (x *Administrator) received(v client.Value) {
 	}
 }
 
-// dropped closes the connection, and has the client connect again.
+// dropped closes the connection, and schedules a reconnect.
 func (x *Administrator) dropped() {
 	x.HangUp()
 	x.Then(x.within(100*time.Millisecond), x.next)
 }
 
-// Check fails the run if a verdict was wrong, and returns the number of verdicts that it has checked.
+// Check fails the run if a request was wrongly allowed or denied. It returns the number of checked requests.
 func (x *Administrator) Check() (judged int) {
 	for _, a := range x.accounts {
 		if a.isDoubted {

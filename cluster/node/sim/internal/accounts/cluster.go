@@ -13,7 +13,7 @@ type Cluster interface {
 	Now() time.Duration
 	// Level returns the highest feature level that a running node uses.
 	Level() int
-	// NewConn returns a connection, which is not open yet, for the client with a number.
+	// NewConn returns an unopened connection and a source of random numbers for the client with the given number.
 	NewConn(number int, received func(client.Value), dropped func()) (Conn, *rand.Rand)
 	// List returns the elements that any node has in a list, separated by spaces.
 	List(key string) string

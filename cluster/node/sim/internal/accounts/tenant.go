@@ -17,8 +17,8 @@ type tenant struct {
 	x       *Administrator
 	account *account // nil: the connection has not sent AUTH
 	request Request
-	push    *push // of the request; nil: the request is no push
-	replies int   // that are still to come
+	push    *push // record of the current request if that is an RPUSH; otherwise nil
+	replies int   // number of outstanding replies
 }
 
 func (c *tenant) next() {
@@ -37,7 +37,8 @@ func (c *tenant) next() {
 	}
 }
 
-// hurry ends the pause of a tenant that is logged in. Some tenants then log in again on the same connection.
+// hurry makes an idle, logged-in client send its next request now. One time in three, that request is a new login on
+// the same connection.
 func (c *tenant) hurry() {
 	if c.account != nil && c.replies == 0 {
 		if c.rand.IntN(3) == 0 {
@@ -47,8 +48,9 @@ func (c *tenant) hurry() {
 	}
 }
 
-// recent returns a version of the tenant's user. Half of the time that is the version that the tenant's node has
-// applied, because a lagging node would wrongly accept that one. Otherwise it is one of the last versions.
+// recent returns the index of a recent version of the client's user. Half of the time it picks the version that the
+// client's node has applied, because a lagging node might wrongly accept that version. Otherwise it picks one of the
+// last three versions.
 func (c *tenant) recent() int {
 	if _, state := c.Node(); state != nil && c.rand.IntN(2) == 0 {
 		u := state.User(c.account.Name)
@@ -83,7 +85,7 @@ func (c *tenant) ask() {
 	}
 }
 
-// write sends a push: alone, in a transaction, or in a script.
+// write sends an RPUSH, either alone, in a transaction, or in a script.
 func (c *tenant) write(prefix string) {
 	key, element := prefix+"list", fmt.Sprint("element", len(c.account.pushes))
 	commands := [][]string{{"RPUSH", key, element}}
@@ -110,7 +112,7 @@ func (c *tenant) begin(command, prefix string, commands ...[]string) {
 	c.Send(commands...)
 }
 
-// received takes a reply.
+// received handles a reply: it records whether the request was allowed, and schedules the next request.
 func (c *tenant) received(v client.Value) {
 	c.replies--
 	r := c.request
@@ -130,7 +132,7 @@ func (c *tenant) received(v client.Value) {
 		}
 	case c.replies > 0:
 		return
-	case r.Command == "BLPOP" && len(v.Elems) == 2: // the job names the change that came before it
+	case r.Command == "BLPOP" && len(v.Elems) == 2: // the element is the user version that preceded its push
 		var err error
 		if r.After, err = strconv.Atoi(v.Elems[1].Str); err != nil {
 			c.cluster.Failf("node %d replies to BLPOP with %q, which nobody has pushed", c.node(), v.Elems[1].Str)
@@ -146,13 +148,13 @@ func (c *tenant) received(v client.Value) {
 	c.Then(c.within(300*time.Millisecond), c.next)
 }
 
-// isDenial reports whether a reply is a final verdict against a login or a request.
+// isDenial reports whether a reply rejects a password or denies a permission.
 func isDenial(v client.Value) bool {
 	return v.IsError() && (strings.HasPrefix(v.Str, "WRONGPASS") || strings.Contains(v.Str, "NOPERM") ||
 		strings.Contains(v.Str, "ACL failure"))
 }
 
-// dropped closes the connection, and has the client connect again.
+// dropped closes the connection, and schedules a reconnect.
 func (c *tenant) dropped() {
 	c.HangUp()
 	c.account, c.replies = nil, 0

@@ -8,21 +8,22 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history/serial"
 )
 
-// An Era of transactions ends when the cluster goes on without some entries that it has had. Until then, all that
-// clients have seen must fit one order, also what is lost. What is left must be a state that was. New lists are used
-// from then on.
+// An Era is a period of the transaction history that ends when the cluster loses log entries. All transactions up to
+// the loss, including the lost transactions, must fit one serial order. The surviving data must be a state that
+// occurred in that order. The next era uses new lists.
 type Era struct {
-	History []*serial.Transaction // that began and ended in it
-	Late    []*serial.Transaction // that may have happened in it, or later
-	Last    []*serial.Transaction // reads of its lists when all is over
+	History []*serial.Transaction // transactions that began and ended in this era
+	Late    []*serial.Transaction // writes that may have taken effect in this era or later
+	Last    []*serial.Transaction // reads of this era's lists at the end of the run
 	Keys    []string
 
 	Over   bool
-	Moment time.Duration       // when the entries were lost: a read after that may come from what is left
-	Kept   *serial.Transaction // reads what is left; nil: unknown
+	Moment time.Duration       // when the entries were lost; later reads may see only the surviving data
+	Kept   *serial.Transaction // a read of the data that survived the loss; nil if unknown
 }
 
-// Check checks the time before and the time after the loss, if there was one.
+// Check returns an error if the era's history is not serializable. If the era ended with a loss of entries, the
+// histories before and after the loss are checked separately.
 func (e *Era) Check() error {
 	if !e.Over {
 		return serial.Check(e.History)
@@ -46,7 +47,9 @@ func (e *Era) Check() error {
 		}
 	}
 	after := append([]*serial.Transaction{start}, e.Last...)
-	for _, t := range slices.Concat(e.Late, e.History) { // what it has watched may be lost, unless it has happened
+	// Add a transaction of unknown outcome only if it took effect after the loss. Otherwise the values that it read
+	// under WATCH may be among the lost data.
+	for _, t := range slices.Concat(e.Late, e.History) {
 		has := func(read *serial.Transaction) bool { return isIn(t, read) }
 		if t.Outcome == serial.Unknown && !has(e.Kept) && slices.ContainsFunc(e.Last, has) {
 			after = append(after, t)
@@ -55,7 +58,7 @@ func (e *Era) Check() error {
 	return serial.Check(after)
 }
 
-// isIn reports whether a read has an element of a transaction.
+// isIn reports whether the transaction read saw any element that the transaction t appended.
 func isIn(t, read *serial.Transaction) bool {
 	return slices.ContainsFunc(t.Ops, func(op serial.Op) bool {
 		has := func(of serial.Op) bool { return of.Key == op.Key && slices.Contains(of.List, op.Append) }
