@@ -18,7 +18,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// auditPatience is generous, because only a run that is going to fail waits for so long.
+// auditPatience is how long the status may disagree with the results of real requests. It is generous, because only a
+// run that is going to fail waits for so long.
 const auditPatience = 10 * time.Second
 
 // audits counts what the audits of a run have tested.
@@ -148,7 +149,7 @@ func (c auditedCluster) Repair(i int, remedy audit.Remedy) (changed bool, err er
 	return true, undo()
 }
 
-// remedyAt is a remedy for one node.
+// remedyAt identifies one kind of repair at one node.
 type remedyAt struct {
 	remedy audit.Remedy
 	node   int

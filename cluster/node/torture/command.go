@@ -95,7 +95,7 @@ func Command(args []string) int {
 	return 0
 }
 
-// command returns the command that makes the same run again.
+// command returns the command line that repeats a run with these options.
 func (o *Options) command() string {
 	text := fmt.Sprint("foxtail torture --seed ", o.Seed, " --time ", o.Time, " --nodes ", o.Nodes, " --rate ", o.Rate, " --mode ", o.Mode)
 	if len(o.Faults) > 0 {

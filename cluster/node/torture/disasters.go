@@ -12,16 +12,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// A disaster takes acknowledged writes from a majority of the disks. What clients have seen before is checked before
-// it, and other clients begin after it: whatever they write must stay.
+// A disaster is a fault that removes acknowledged writes from a majority of the disks. The clients' history is checked
+// before the disaster. New clients start after it, and all their writes must survive.
 
-// startLoad lets clients work. Each life of the cluster has others.
+// startLoad starts the client workload. After each disaster, the workload uses a new seed.
 func (r *run) startLoad() {
 	r.load = load.Start(load.Options{Addrs: r.clientAddrs(), Seed: r.opt.Seed + r.lives, Rate: r.opt.Rate,
 		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true})
 }
 
-// newLife ends the load, checks it, and begins another one after the disaster.
+// newLife stops and verifies the workload, runs the disaster, deletes all keys, and starts a new workload.
 func (s *step) newLife(disaster func() error) error {
 	if err := process.Until("clients to do some of everything", func() error {
 		if r := s.load.Report(); r.Transactions < 100 || r.Histories < 10 {
@@ -56,7 +56,7 @@ func (s *step) newLife(disaster func() error) error {
 	s.lives++
 	s.startLoad()
 	s.idle = false
-	s.load.Moved() // a clock may have been wrong before
+	s.load.Moved() // an earlier fault may have changed a clock
 	return nil
 }
 
@@ -73,7 +73,7 @@ func oldCopies(s *step, _ int) error {
 		if err := errors.Join(os.CopyFS(saved(i), os.DirFS(n.Dir)), n.Resume()); err != nil {
 			return err
 		}
-		time.Sleep(s.ms(0, 1000)) // the copies are of different times
+		time.Sleep(s.ms(0, 1000)) // each copy is taken at a different time
 	}
 	intact := s.rng.IntN(2) * s.rng.IntN(len(order)/2+1)
 	s.note("of all but %d nodes", intact)
@@ -94,13 +94,13 @@ func oldCopies(s *step, _ int) error {
 			}
 		}
 		return each(order, func(i int) error {
-			time.Sleep(s.ms(0, 800)) // the later ones find a cluster
+			time.Sleep(s.ms(0, 800)) // stagger the starts, so that later nodes find a running cluster
 			return s.nodes[i].Launch()
 		})
 	})
 }
 
-// recoverOne loses all nodes but one for ever, recovers that one, and lets new nodes join it.
+// recoverOne permanently destroys all nodes except node i, recovers that node, and lets new nodes join it.
 func recoverOne(s *step, i int) error {
 	n := s.nodes[i]
 	return s.newLife(func() error {
@@ -126,8 +126,8 @@ func recoverOne(s *step, i int) error {
 	})
 }
 
-// oldMember stops all nodes, recovers one, and starts the others with their old directories. They must rejoin by
-// themselves instead of forming a second cluster, and the first one must tell the truth about itself meanwhile.
+// oldMember stops all nodes, recovers one node, and starts the others with their old directories. The old members must
+// rejoin by themselves instead of forming a second cluster. The status of the first returning member is audited.
 func oldMember(s *step, _ int) error {
 	order := s.rng.Perm(len(s.nodes))
 	survivor, returned, stopped := order[0], order[1], order[2:]
@@ -171,7 +171,7 @@ func (s *step) recover(n *process.Node) error {
 	return errors.Join(n.Launch(), n.WaitReady())
 }
 
-// refill starts a node whose directory is damaged with foxtail refill.
+// refill runs the command foxtail refill to start a node whose directory is damaged.
 func (s *step) refill(n *process.Node) error {
 	n.Verb = "refill"
 	defer func() { n.Verb = "" }()

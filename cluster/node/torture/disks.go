@@ -14,11 +14,10 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// noQuota is a quota that is never reached. A node has to start with one, so that a
-// fault can lower it.
+// noQuota is a value of dir-quota that is never reached. A node must start with a quota, so that a fault can lower it.
 const noQuota = "1000gb"
 
-// fill leaves little room on a node's disk.
+// fill simulates a nearly full disk by setting the node's dir-quota just above its current usage.
 func (s *step) fill(i int) error {
 	used := int64(0)
 	err := filepath.WalkDir(s.nodes[i].Dir, func(path string, d fs.DirEntry, err error) error {
@@ -64,7 +63,7 @@ func (s *step) ballast() error {
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !process.IsClosed(err):
 			return err
 		case err != nil || v.IsError():
-			return nil // full, or no leader
+			return nil // the disk is full, or there is no leader
 		}
 	}
 	return nil
@@ -105,8 +104,8 @@ func wipeMinority(s *step, _ int) error {
 	return each(nodes, s.joinAgain)
 }
 
-// oldCopy puts a node's directory back. The node does not know which entries it has lost, and may
-// vote for another that never had them. So all others must have them before.
+// oldCopy restores a node's directory from an earlier copy. The node does not know which entries it has lost, and may
+// vote for a candidate that lacks them. All other nodes must therefore have those entries before the restore.
 func oldCopy(s *step, i int) error {
 	n := s.nodes[i]
 	saved := n.Dir + ".copy"
@@ -121,13 +120,13 @@ func oldCopy(s *step, i int) error {
 	}
 	age := s.ms(0, 3000)
 	s.note("%v old", age)
-	time.Sleep(age) // this is the fault
+	time.Sleep(age) // the copy becomes outdated meanwhile
 	if err := n.Kill(); err != nil {
 		return err
 	}
 	for _, other := range s.nodes {
 		if other != n {
-			if err := other.WaitReady(); err != nil { // a linearizable read
+			if err := other.WaitReady(); err != nil { // its linearizable read proves that the node has caught up
 				return err
 			}
 		}
@@ -168,8 +167,7 @@ func remove(s *step, i int) error {
 	return s.joinAgain(i)
 }
 
-// damage flips a bit in a node's files. The node must name the file, and must not
-// serve what is in it.
+// damage flips a bit in a node's log. The node must report the damaged file by name, and must not serve its contents.
 func damage(s *step, i int) error {
 	n := s.nodes[i]
 	if err := n.Kill(); err != nil {
@@ -216,9 +214,9 @@ func damage(s *step, i int) error {
 	return s.joinAgain(i)
 }
 
-// flip flips a bit of a stopped node's log such that foxtail check reports it. Many
-// bits mean nothing: parts of a segment are not in use, and an unfinished append may
-// end it.
+// flip flips one bit in a stopped node's log, and returns the file name and the byte offset. It tries bits until
+// foxtail check reports damage, because many bits have no effect: parts of a segment are unused, and a damaged last
+// append looks like an interrupted write.
 func (s *step) flip(n *process.Node) (name string, at int, err error) {
 	segments, err := filepath.Glob(filepath.Join(n.Dir, "wal-*.seg"))
 	if err != nil || len(segments) == 0 {

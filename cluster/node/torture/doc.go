@@ -8,10 +8,9 @@
 //	foxtail torture --list     # the faults
 //	foxtail torture --sim 1000 --seed 1    # no processes: package sim
 //
-// The seed decides which faults come in which order, which nodes they hit, how
-// long they last, what the clients ask for, and the nodes' mode (--mode): where their data is
-// durable. Processes and sockets have their own timing, so a seed that fails fails again often, but not always. In
-// cluster/node/sim a seed repeats to the bit.
+// The seed decides the order, targets and durations of the faults, the clients' requests, and the durability mode
+// (--mode). Processes and sockets have their own timing, so a failing seed often fails again, but not always. In
+// cluster/node/sim, a seed reproduces a run exactly.
 //
 // Faults never exceed what Foxtail guarantees to survive. Disks are corrupted, lost or restored from an older copy only
 // while a majority of other nodes runs, and all nodes are members again before the next fault. Of in-memory nodes, a
@@ -20,7 +19,7 @@
 //
 // # Checks
 //
-// Those of package load, and:
+// A run makes all checks of package load, and the following:
 //
 //	T1  After each fault every node serves linearizable reads and has its vote
 //	    back, within process.WaitMax.
@@ -52,5 +51,5 @@
 //	history  the calls on one key, and whether they are linearizable
 //	load     the clients, and what they check
 //
-// The goroutine of Run breaks and repairs; load and network have their own.
+// The goroutine that calls Run injects and repairs the faults. Packages load and network start their own goroutines.
 package torture

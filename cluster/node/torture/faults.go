@@ -12,20 +12,19 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// fault is one way to break a cluster. do breaks it, and gives s.repair what makes
-// it whole again.
+// fault is one kind of fault. Its do function injects the fault, and registers the matching repair with step.repair.
 type fault struct {
 	name, what string
-	node       func(s *step) (int, error) // chooses the node that is hit; nil: do chooses
+	node       func(s *step) (int, error) // chooses the target node; if nil, the do function chooses
 	do         func(s *step, node int) error
-	outage     bool // no majority may be left: writes can't go through
-	gentle     bool // stops no node: another fault may happen at the same time
-	instant    bool // it does not last
-	alone      bool // no other fault at the same time
+	outage     bool // the fault may remove the quorum, so writes may fail
+	gentle     bool // the fault stops no node, and may be combined with another fault
+	instant    bool // the fault is over when its do function returns
+	alone      bool // the fault must not be combined with another fault
 	netns      bool // needs Options.Netns
-	shards     bool // needs Options.Shards
+	shards     bool // requires two shards
 	disk       bool // needs nodes with their data on disk
-	oneShard   bool // can't be with Options.Shards
+	oneShard   bool // requires a single shard
 }
 
 // sparesQuorum reports whether the fault lasts, and leaves all nodes but one healthy.
@@ -90,7 +89,7 @@ var faults = []fault{
 	{name: "narrow", what: "links of little bandwidth and short queues", do: narrow, netns: true, gentle: true},
 }
 
-// lacks returns what a fault needs and the run does not have, or "".
+// lacks names an option that the fault requires and this run does not have. It returns "" if the fault can be used.
 func (r *run) lacks(f fault) string {
 	switch {
 	case f.netns && !r.opt.Netns:
@@ -105,7 +104,7 @@ func (r *run) lacks(f fault) string {
 	return ""
 }
 
-// choose finds faults by their names; without names, all that are possible.
+// choose returns the faults with the given names. If names is empty, it returns all faults that this run supports.
 func (r *run) choose(names []string) (out []fault, err error) {
 	if len(names) == 0 {
 		return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return r.lacks(f) != "" }), nil
@@ -144,7 +143,7 @@ func leaderOrAny(s *step) (int, error) {
 	return leader(s)
 }
 
-// each calls do for each node, until one fails.
+// each runs the callback for each node, and stops at the first error.
 func each(nodes []int, do func(i int) error) error {
 	for _, i := range nodes {
 		if err := do(i); err != nil {
@@ -179,12 +178,12 @@ func killStarting(s *step, i int) error {
 		if err := s.nodes[i].Launch(); err != nil {
 			return err
 		}
-		time.Sleep(s.ms(0, 200)) // how far the start gets is the fault
+		time.Sleep(s.ms(0, 200)) // the next kill hits a random point of the startup
 	}
 	return nil
 }
 
-// ms is a time from lo to hi milliseconds.
+// ms returns a random duration in the range [lo, hi) milliseconds.
 func (s *step) ms(lo, hi int) time.Duration {
 	return time.Duration(lo+s.rng.IntN(hi-lo)) * time.Millisecond
 }
@@ -196,8 +195,8 @@ func stop(s *step, i int) error {
 
 func rollingRestart(s *step, _ int) error { return s.restartEach(s.rng.Perm(len(s.nodes))) }
 
-// restartEach restarts one node after the other as a StatefulSet does: the next one once the
-// one before says that it is ready.
+// restartEach performs a rolling restart, as a StatefulSet does: it stops each node only after the previous node has
+// started again.
 func (r *run) restartEach(nodes []int) error {
 	return each(nodes, func(i int) error {
 		if err := r.nodes[i].Stop(); err != nil {
@@ -234,7 +233,7 @@ func pause(s *step, i int) error {
 	return s.nodes[i].Pause()
 }
 
-// link sets the direction between each two nodes that which selects.
+// link applies the condition to each directed link between nodes that the predicate selects, until the fault ends.
 func (s *step) link(c network.Condition, which func(from, to int) bool) {
 	s.repair(s.heal)
 	for from := range s.nodes {
@@ -272,8 +271,8 @@ func cutFromLeader(s *step, i int) error {
 	return err
 }
 
-// farBehind narrows the links to a node, and writes more than they carry during an audit. Proxies delay each piece of
-// a stream, which limits their rate too.
+// farBehind makes a node lag: it limits the bandwidth to the node, and writes more data than can arrive during an
+// audit. Proxies have no rate limit, but their delay of each chunk has the same effect.
 func farBehind(s *step, i int) error {
 	s.link(network.Condition{Delay: 150 * time.Millisecond, Rate: 200_000}, func(_, to int) bool { return to == i })
 	l, err := leader(s)
@@ -290,8 +289,8 @@ func farBehind(s *step, i int) error {
 	return nil
 }
 
-// wakeAlone has the others elect a new leader while the old one sleeps. When it
-// wakes up, clients' reads wait in its sockets, and no peer can tell it.
+// wakeAlone pauses and isolates the leader, so that the other nodes elect a new leader. When the old leader resumes,
+// clients' reads are waiting in its sockets, and no peer can tell it that it was deposed.
 func wakeAlone(s *step, i int) error {
 	sleeps := s.ms(1500, 3000)
 	s.note("for %v", sleeps)
@@ -301,7 +300,7 @@ func wakeAlone(s *step, i int) error {
 	if err := s.nodes[i].Pause(); err != nil {
 		return err
 	}
-	time.Sleep(sleeps) // this is the fault
+	time.Sleep(sleeps) // the other nodes elect a leader meanwhile
 	return s.nodes[i].Resume()
 }
 
@@ -343,7 +342,7 @@ func flap(s *step, i int) error {
 			s.links.Break(i, k)
 			s.links.Break(k, i)
 		}
-		time.Sleep(s.ms(20, 220)) // the pace is the fault
+		time.Sleep(s.ms(20, 220)) // a random interval between the breaks
 	}
 	return nil
 }
@@ -387,7 +386,7 @@ func snapshot(s *step, _ int) error {
 	return nil
 }
 
-// unlessBusy drops errors which say that the cluster could not do it just now.
+// unlessBusy returns err, or nil if err only shows that the cluster was temporarily unable to run the command.
 func unlessBusy(err error) error {
 	if process.IsClosed(err) {
 		return nil

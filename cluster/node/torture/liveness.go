@@ -19,9 +19,9 @@ import (
 const (
 	livenessWindow = time.Second
 	latencyFloor   = 50 * time.Millisecond // a mean latency below this is always normal
-	slowdownMax    = 4                     // of the mean latency, compared with the time before the fault
-	localRequests  = 10                    // a write may wait for a processor as long as so many local commands
-	worstFactor    = 10                    // of one request, compared with the mean
+	slowdownMax    = 4                     // permitted ratio of the mean latency to the latency before the fault
+	localRequests  = 10                    // allowance for CPU contention, in multiples of the latency of ECHO
+	worstFactor    = 10                    // permitted ratio of the slowest request to the bound on the mean
 	probePause     = 10 * time.Millisecond
 )
 
@@ -55,7 +55,7 @@ func (p *prober) close() {
 	}
 }
 
-// writeAndRead is the request that the check measures.
+// writeAndRead sends a SET and then a GET. The liveness check measures the pair as one request.
 func (p *prober) writeAndRead() error {
 	key := "liveness" + strconv.Itoa(p.node.Port)
 	if err := p.do("SET", key, probeValue); err != nil {

@@ -13,8 +13,8 @@ func unplug(s *step, i int) error {
 	return nil
 }
 
-// vanish leaves the node's peers and clients with open connections: what the kernel
-// sends when a process ends is lost.
+// vanish cuts a node off and then kills it. The kernel's FIN and RST packets are lost, so peers and clients are left
+// with half-open connections.
 func vanish(s *step, i int) error {
 	s.packets.SetAll(i, cut)
 	err := kill(s, i)
@@ -22,7 +22,8 @@ func vanish(s *step, i int) error {
 	return err
 }
 
-// stayCut makes the fault last, at times longer than connections survive.
+// stayCut registers the repair of the network. One time in three, it also prolongs the cut by up to eight seconds, so
+// that connections may time out.
 func (s *step) stayCut() {
 	s.repair(s.heal)
 	if s.rng.IntN(3) == 0 {
@@ -45,7 +46,7 @@ func reset(s *step, _ int) error {
 				s.packets.Break(s.packets.Clients(), from)
 			}
 		}
-		time.Sleep(s.ms(0, 300)) // the pace is the fault
+		time.Sleep(s.ms(0, 300)) // a random interval between the resets
 	}
 	return nil
 }
@@ -55,12 +56,13 @@ func blink(s *step, i int) error {
 	s.note("%d times", times)
 	for k := range 2 * times {
 		s.packets.SetAll(i, network.Condition{Cut: k%2 == 0})
-		time.Sleep(s.ms(20, 420)) // the pace is the fault
+		time.Sleep(s.ms(20, 420)) // a random duration for each state of the links
 	}
 	return nil
 }
 
-// degrade makes all links bad, or those of one node, or only what that node sends.
+// degrade applies the condition to a random choice of links: all links, all links of one node, or one node's outgoing
+// links.
 func (s *step) degrade(c network.Condition) error {
 	s.repair(s.heal)
 	s.degradesClients = true
@@ -82,7 +84,7 @@ func (s *step) degrade(c network.Condition) error {
 	return nil
 }
 
-// chance is up to max percent.
+// chance returns a random probability between 1 and max percent, as a fraction, and adds it to the step's log line.
 func (s *step) chance(max int) float64 {
 	percent := 1 + s.rng.IntN(max)
 	s.note("%d%% of packets", percent)

@@ -18,23 +18,23 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// Options of a run.
+// Options configure a torture run.
 type Options struct {
 	Seed   uint64
-	Time   time.Duration // of load and faults; the last checks follow
+	Time   time.Duration // duration of the workload and the faults, excluding the final checks
 	Nodes  int
-	Shards int      // 2: there are as many nodes again (shards.go)
-	Faults []string // names; empty: all
-	Mode   sim.Mode // of the nodes; Any: the seed decides
+	Shards int      // 2 adds a second shard with the same number of nodes (shards.go)
+	Faults []string // names of the faults to inject; empty means all
+	Mode   sim.Mode // durability mode; sim.Any lets the seed choose
 	Rate   int      // calls per second
-	Netns  bool     // break packets between network namespaces; Linux, root
-	Dir    string   // for data, logs and pictures of illegal histories
+	Netns  bool     // inject packet faults between network namespaces; needs Linux and root
+	Dir    string   // directory for data, logs and diagrams of non-linearizable histories
 	Exe    string   // the foxtail binary
 	Out    io.Writer
 }
 
-// setups are how nodes are started. Writes that everysec and no may lose without power can't be
-// checked, so these modes do without the loss.
+// setups lists the durability configurations from which the seed chooses. Only appendfsync always is combined with a
+// simulated power loss, because the checks cannot allow for the writes that everysec and no may lose.
 var setups = []setup{
 	{sim.Always, []string{"--kill-loses-unsynced", "yes"}},
 	{sim.Always, []string{"--kill-loses-unsynced", "yes"}},
@@ -56,20 +56,20 @@ type run struct {
 	setup   setup
 	begin   time.Time
 	nodes   []*process.Node
-	others  []*process.Node // of the second shard
-	cuts    bool            // database 0 is cut the first time that it would move, and then its slots move
+	others  []*process.Node // nodes of the second shard
+	cuts    bool            // database 0 is partitioned before its first move, and moves by slot ranges
 	links   links
-	packets *network.Switch // the same as links; nil without Options.Netns
+	packets *network.Switch // the packet switch behind links; nil without Options.Netns
 	load    *load.Load
-	lives   uint64 // that ended in disasters
-	idle    bool   // the load has ended for one
+	lives   uint64 // number of disasters so far
+	idle    bool   // the workload is stopped for a disaster
 	tally   map[string]*tally
 
-	readyURLs []string // by node, those of the second shard last
+	readyURLs []string // each node's /readyz URL, with the second shard last
 	audits    audits
 }
 
-// links between the nodes: network.Proxies or a network.Switch.
+// links injects faults into the network between the nodes. It is implemented by network.Proxies and network.Switch.
 type links interface {
 	Set(from, to int, c network.Condition)
 	Heal()
@@ -81,13 +81,13 @@ type links interface {
 	Close() error
 }
 
-// tally of a fault.
+// tally holds the statistics of one kind of fault.
 type tally struct {
 	times int
 	gap   time.Duration // the longest time without a write
 }
 
-// Run tortures a cluster and returns nil if it kept every promise.
+// Run starts a cluster, injects faults while clients use it, and returns nil if all checks pass.
 func Run(ctx context.Context, opt Options) (err error) {
 	r := &run{opt: opt, begin: time.Now(), tally: map[string]*tally{}, cuts: opt.Shards > 1 && opt.Seed%2 == 0}
 	chosen, err := r.draw()
@@ -143,8 +143,8 @@ func (r *run) clientAddrs() []string {
 	return out
 }
 
-// draw has the seed decide the setup, among those with the mode and the faults that were asked for.
-// It returns the faults.
+// draw uses the seed to pick a durability configuration that fits the requested mode and faults. It returns the faults
+// to inject.
 func (r *run) draw() (chosen []fault, err error) {
 	for _, i := range rand.New(rand.NewPCG(r.opt.Seed, 0)).Perm(len(setups)) {
 		if r.setup = setups[i]; r.opt.Mode != sim.Any && r.opt.Mode != r.setup.mode {
@@ -195,7 +195,8 @@ func (r *run) start() error {
 	return r.startShard()
 }
 
-// listAll has all nodes get the list of all addresses when they start.
+// listAll sets the join list of each node of the first shard to all addresses of that shard, for the node's next
+// start.
 func (r *run) listAll() {
 	for _, n := range r.nodes {
 		n.Join = strings.Join(r.addrs(), ",")
@@ -210,7 +211,7 @@ func (r *run) waitReady() error {
 	return ready(r.others)
 }
 
-// ready waits for the nodes of a shard.
+// ready waits until all given nodes of a shard serve reads and are voters.
 func ready(nodes []*process.Node) error {
 	for _, n := range nodes {
 		if err := n.WaitReady(); err != nil {
@@ -223,7 +224,7 @@ func ready(nodes []*process.Node) error {
 	return process.WaitVoters(nodes, len(nodes))
 }
 
-// connect makes the links, and has the nodes use them.
+// connect creates the proxies or the packet switch, and routes the nodes' traffic through them.
 func (r *run) connect() error {
 	if r.opt.Netns {
 		s, err := network.NewSwitch(len(r.nodes), r.opt.Seed)
@@ -252,7 +253,7 @@ func (r *run) connect() error {
 	return nil
 }
 
-// torture breaks and repairs until the time is over, and once at least.
+// torture injects and repairs faults until Options.Time has passed. It injects at least one fault.
 func (r *run) torture(ctx context.Context, faults []fault) error {
 	var bag []fault
 	for n := uint64(1); (n == 1 || time.Since(r.begin) < r.opt.Time) && ctx.Err() == nil; n++ {
@@ -274,23 +275,23 @@ func (r *run) torture(ctx context.Context, faults []fault) error {
 	return ctx.Err()
 }
 
-// step is one fault, perhaps with a gentle one at the same time, until the cluster
-// has recovered.
+// step is one round of a run, from the injection of a fault until the cluster has recovered. A second fault that stops
+// no node may be injected in the same round.
 type step struct {
 	*run
 	rng     *rand.Rand
 	text    strings.Builder // what was done, for the log
 	repairs []func() error
 
-	formerAddrs     []string                  // of the nodes, before the fault
-	remedies        map[remedyAt]func() error // repairs that an audit may make earlier, and that can be repeated
+	formerAddrs     []string                  // the nodes' client addresses before the fault
+	remedies        map[remedyAt]func() error // idempotent repairs that an audit may make before the fault ends
 	degradesClients bool                      // the fault also loses or delays the packets of clients
 }
 
 // note adds a detail to the log.
 func (s *step) note(format string, args ...any) { fmt.Fprintf(&s.text, ", "+format, args...) }
 
-// repair has f called when the fault ends.
+// repair registers f to be called when the fault ends.
 func (s *step) repair(f func() error) { s.repairs = append(s.repairs, f) }
 
 func (s *step) do(ctx context.Context, hit []fault) error {
@@ -372,7 +373,7 @@ func (r *run) recovered() error {
 	})
 }
 
-// withLogs adds the end of the log of each process that failed.
+// withLogs appends to a non-nil error the last log lines of each process that has failed.
 func (r *run) withLogs(err error) error {
 	if err == nil {
 		return nil

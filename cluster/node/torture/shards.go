@@ -12,9 +12,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// With Options.Shards, as many nodes again are a second shard, and clients use all of them. The clients' database moves
-// between the two while either breaks. In runs with an even seed it is cut the first time, and its slots move from then
-// on. Only the first shard has links that can be broken.
+// If Options.Shards is 2, a second shard has the same number of nodes, and clients use the nodes of both shards. The
+// clients' database moves between the shards while either shard has faults. In runs with an even seed, the database is
+// partitioned before its first move, and then moves by slot ranges. Only the first shard gets network faults.
 
 // addShard prepares the nodes of the second shard, if there is to be one.
 func (r *run) addShard(args []string) error {
@@ -98,7 +98,8 @@ func killOthers(s *step, _ int) error {
 	return nil
 }
 
-// moveDatabase has the clients' database go to the other shard, or some of its slots, and ends when they are there.
+// moveDatabase starts moving the clients' database, or some of its slots, between the shards. The fault's repair waits
+// for the move to finish.
 func moveDatabase(s *step, _ int) error {
 	if s.cuts {
 		return s.moveSlots()
@@ -112,7 +113,7 @@ func moveDatabase(s *step, _ int) error {
 	return s.wantPlace(3 - at)
 }
 
-// moveSlots has some slots go to one of the shards. The first time, it cuts the database.
+// moveSlots starts moving a random slot range to a random shard. It first partitions the database if necessary.
 func (s *step) moveSlots() error {
 	first := s.rng.IntN(engine.Parts)
 	from, _ := engine.SlotsOf(engine.PartsFrom + first)
@@ -135,7 +136,7 @@ func (s *step) moveSlots() error {
 	})
 }
 
-// gather has all databases on the first shard.
+// gather moves all of database 0 to the first shard, and waits for the move to finish.
 func (r *run) gather() error {
 	if !r.cuts {
 		at, err := r.place()
@@ -161,7 +162,7 @@ func killMoving(s *step, _ int) error {
 	if err := moveDatabase(s, -1); err != nil {
 		return err
 	}
-	time.Sleep(s.ms(0, 1500)) // how far the move gets is the fault
+	time.Sleep(s.ms(0, 1500)) // the kill hits a random point of the move
 	shard := [][]*process.Node{s.nodes, s.others}[s.rng.IntN(2)]
 	hit := shard
 	if s.rng.IntN(4) > 0 || s.setup.mode == sim.Memory {
@@ -201,7 +202,7 @@ func (r *run) place() (at int, err error) {
 	return at, err
 }
 
-// wantPlace wants database 0 to be on a shard.
+// wantPlace requests a move of database 0 to the shard, without waiting for the move to finish.
 func (r *run) wantPlace(shard int) error {
 	return process.Until("the move begins", func() error {
 		_, err := process.Ask(r.nodes[0].Addr(), "FOXTAIL", "MOVE", "DB", "0", "TO", strconv.Itoa(shard))

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/sim"
 )
 
-// simulate runs n seeds of the simulation, from the first one on. With n = 1 it prints
+// simulate runs the simulator with n consecutive seeds from opt.Seed, and returns the exit code. If n is 1, it prints
 // the trace of a failure.
 func simulate(opt sim.Options, n int) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)

@@ -29,7 +29,7 @@ func (r *run) restartAll() error {
 
 // verify reads everything again after a restart of all nodes (T3, T4, T5).
 func (r *run) verify() error {
-	if len(r.others) > 0 { // the digests are those of the first shard
+	if len(r.others) > 0 { // only the first shard's digests are compared, so move the data there
 		if err := r.gather(); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// types are drawn by their letters, so a frequent one stands here more often.
+// types has one letter (a history.Type) for each choice of key type. Repeating a letter makes that type more likely.
 const types = "rrrrrrrrrrccccaaappppeeqqqq"
 
 // kinds are the calls that clients make on keys of each type.
@@ -21,7 +21,7 @@ var kinds = map[history.Type][]history.Kind{
 	history.Queue:    {history.Read, history.Push, history.Push, history.Push, history.Pop},
 }
 
-// step does one thing. No other step uses the same value.
+// step performs one random operation. The given value is unique, so that each write can be recognized.
 func (l *Load) step(c *client, value string) {
 	switch n := c.rng.IntN(100); {
 	case n < 5:
@@ -69,8 +69,8 @@ func (l *Load) useKey(c *client, value string) {
 	l.call(c, k, in)
 }
 
-// onceKinds are the kinds of calls that may be sent again by ONCE: those that write, and neither wait nor depend on the
-// connection.
+// onceKinds lists the kinds of calls that may be retried with ONCE: writes that neither block nor depend on connection
+// state.
 var onceKinds = map[history.Kind]bool{
 	history.Write: true, history.Replace: true, history.Recreate: true, history.Add: true, history.Append: true, history.Push: true, history.Pop: true,
 }
@@ -101,10 +101,11 @@ func (l *Load) call(c *client, k *key, in history.Call) (*history.Call, outcome)
 	return &in, o
 }
 
-// expirySlack is by how much a key may expire early: the log has times in ms.
+// expirySlack is how much too early a key may appear to expire, because the log's timestamps are whole milliseconds.
 const expirySlack = 5 * time.Millisecond
 
-// useExpiring writes a key once, and reads it until it has expired, and longer (L5).
+// useExpiring writes the key with a TTL on its first use, and otherwise reads it. It reports a problem if the key has
+// expired too early (L5).
 func (l *Load) useExpiring(c *client, k *key, first bool, value string) {
 	if first {
 		in := history.Call{Kind: history.Write, Arg: value, TTL: time.Duration(100+c.rng.IntN(1500)) * time.Millisecond}
@@ -124,7 +125,7 @@ func (l *Load) useExpiring(c *client, k *key, first bool, value string) {
 	}
 }
 
-// consume takes elements from queues, and waits for them.
+// consume runs a client that takes elements from queues with blocking commands, until Stop.
 func (l *Load) consume(id int) {
 	c := l.newClient(id)
 	defer c.close()
@@ -139,8 +140,8 @@ func (l *Load) consume(id int) {
 	}
 }
 
-// readAt reads at one node only. While the node is paused or cut off, the read waits in
-// its socket, to be found when the others have a new leader.
+// readAt runs a client that reads at one node only. While that node is paused or cut off, a read waits in its socket,
+// and tests whether the node serves stale data after a new leader was elected.
 func (l *Load) readAt(id, node int) {
 	c := l.newClient(id)
 	defer c.close()
@@ -162,7 +163,7 @@ func (l *Load) writeLedger(c *client, value string) {
 	}
 }
 
-// readLedger reads a settled key, a new or an old one.
+// readLedger reads a key that is no longer written, and checks that its value is unchanged.
 func (l *Load) readLedger(c *client) {
 	l.mu.Lock()
 	n := len(l.settled)
@@ -170,7 +171,7 @@ func (l *Load) readLedger(c *client) {
 		l.mu.Unlock()
 		return
 	}
-	back := c.rng.IntN(min(n, settledMax-2*settledStep)) // not those that are being forgotten
+	back := c.rng.IntN(min(n, settledMax-2*settledStep)) // skip the oldest keys, which may be deleted meanwhile
 	if c.rng.IntN(2) == 0 {
 		back = c.rng.IntN(min(n, 8))
 	}

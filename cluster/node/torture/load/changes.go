@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// follower follows the changes of the counter that all clients share, by FOXTAIL CHANGES: each must be one more than
-// the last (L7).
+// follower is the state of a client that reads the change stream (FOXTAIL CHANGES) of the shared counter. Each change
+// must increase the counter by exactly one (L7).
 type follower struct {
-	after string // the last entry that it has; "": it has not begun
-	last  int    // value of the counter; -1: it has none yet
+	after string // ID of the last stream entry read; empty before the start
+	last  int    // last counter value seen, or -1
 }
 
 const changesKey = "{changes}"
 
-// follow reads the changes at any node, and goes on at another one when that fails.
+// follow reads the counter's change stream until Stop, and reconnects to a random node after a failure.
 func (l *Load) follow(id int) {
 	c := l.newClient(id)
 	defer c.close()
@@ -29,7 +29,8 @@ func (l *Load) follow(id int) {
 	}
 }
 
-// nextChanges reads what is new, and waits for so many milliseconds if nothing is.
+// nextChanges reads and checks the new entries of the change stream. If there are none, it blocks for up to blockMs
+// milliseconds.
 func (l *Load) nextChanges(c *client, blockMs string) outcome {
 	f := &l.follower
 	if f.after == "" {
@@ -58,7 +59,7 @@ func (l *Load) nextChanges(c *client, blockMs string) outcome {
 	return o
 }
 
-// compareChanges finds the counter as the changes say.
+// compareChanges checks that the last value in the change stream equals total, the counter's final value.
 func (l *Load) compareChanges(c *client, total int) {
 	if l.opt.Moves || l.follower.last < 0 {
 		return

@@ -11,33 +11,34 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// outcome of a call.
+// outcome says whether a call succeeded, was refused, or has an unknown result.
 type outcome int
 
 const (
 	done    outcome = iota
-	refused         // not applied
-	unknown         // it may have happened, or may happen yet
+	refused         // the call was not applied
+	unknown         // the call may have been applied, or may be applied later
 )
 
 // troubles are the codes of the error replies that docs/reference/errors.md allows (L6).
 var troubles = []string{"UNCERTAIN", "MASTERDOWN", "CLUSTERDOWN", "LOADING", "NOSPACE", "UNBLOCKED", "BUSY", "EXECABORT"}
 
-// client has a connection to some node, and makes a new one to another node when it
-// breaks. It belongs to one goroutine.
+// client is one workload client. It connects to a random node, and again whenever its connection breaks. It is not
+// safe for concurrent use.
 type client struct {
 	l         *Load
 	rng       *rand.Rand
 	id        int
-	addrs     []string // of the nodes to connect to; a part of Options.Addrs, guarded by Load.mu
+	addrs     []string // candidate nodes; a subslice of Options.Addrs, guarded by Load.mu
 	conn      *process.Conn
-	epoch     int    // connections so far
-	published int    // messages so far
-	session   string // of ONCE; "": none has begun
-	number    int    // of the last call in it
+	epoch     int    // number of connections made so far
+	published int    // number of messages published so far
+	session   string // session ID from ONCE NEW; empty before the first session
+	number    int    // last request number used in the ONCE session
 	timeout   time.Duration
 
-	isResult func(v respclient.Value) bool // of the call under way, whose result may be an error; nil: it is none
+	// isResult, if not nil, reports whether an error reply is a valid result of the current call.
+	isResult func(v respclient.Value) bool
 }
 
 const callTimeout = 5 * time.Second
@@ -53,7 +54,7 @@ func (c *client) close() {
 	}
 }
 
-// connect returns false if the node can't be reached.
+// connect connects to a random node unless the client is connected. It returns false if the attempt fails.
 func (c *client) connect() bool {
 	if c.conn != nil {
 		return true
@@ -82,7 +83,7 @@ func (c *client) do(args ...string) (respclient.Value, outcome) {
 	return c.receive(args)
 }
 
-// receive returns the reply to a command that was sent. A closed connection has none.
+// receive reads the reply to a command that was sent. If the connection is closed or fails, the outcome is unknown.
 func (c *client) receive(args []string) (v respclient.Value, o outcome) {
 	if c.conn == nil {
 		return v, unknown
@@ -108,8 +109,8 @@ func (c *client) receive(args []string) (v respclient.Value, o outcome) {
 	return v, refused
 }
 
-// once sends a command until there is a reply, mostly to another node each time. It runs once, and its history is that
-// of one call.
+// once wraps a command in ONCE, and retries it on new connections until its outcome is known. The command runs at most
+// once, so all attempts count as one call in the history.
 func (c *client) once(args ...string) (v respclient.Value, o outcome) {
 	prefix := c.nextOnce()
 	if prefix == nil {
@@ -119,7 +120,7 @@ func (c *client) once(args ...string) (v respclient.Value, o outcome) {
 	return c.insist(func() (respclient.Value, outcome) { return c.do(args...) })
 }
 
-// nextOnce returns ONCE with the next number of the client's session; nil: it has got none.
+// nextOnce returns the ONCE prefix for the client's next request, or nil if no ONCE session could be created.
 func (c *client) nextOnce() []string {
 	if c.session == "" {
 		v, o := c.do("ONCE", "NEW")
@@ -132,10 +133,11 @@ func (c *client) nextOnce() []string {
 	return []string{"ONCE", c.session, strconv.Itoa(c.number)}
 }
 
-// insist sends a request of ONCE until there is a reply.
+// insist repeats send, which sends a ONCE request, until the outcome is known or the workload stops.
 func (c *client) insist(send func() (respclient.Value, outcome)) (v respclient.Value, o outcome) {
 	for uncertain := false; ; c.l.pause(10 * time.Millisecond) {
 		switch v, o = send(); {
+		// After an attempt of unknown outcome, a refusal proves nothing: the earlier attempt may have been applied.
 		case o == done, o == refused && !uncertain:
 			return v, o
 		case c.l.stopped():
@@ -146,8 +148,8 @@ func (c *client) insist(send func() (respclient.Value, outcome)) (v respclient.V
 	}
 }
 
-// queue sends MULTI and these commands. If that fails, it closes the connection, and with
-// it the transaction.
+// queue sends MULTI and the commands, but not EXEC, and reports whether all were accepted. After a failure it closes
+// the connection, which discards the transaction.
 func (c *client) queue(commands [][]string) bool {
 	_, o := c.do("MULTI")
 	for _, args := range commands {

@@ -11,10 +11,10 @@ import (
 
 const (
 	searchers       = 4
-	perSearchOfRate = 8 // of so many calls, one concerns documents
+	perSearchOfRate = 8 // about one call in this many concerns documents
 )
 
-// searched is what the clients of documents and indexes have done (L10).
+// searched holds the history of document writes and search queries, for check L10.
 type searched struct {
 	mu      sync.Mutex
 	history documents.History
@@ -30,7 +30,7 @@ func (l *Load) search(id int) {
 		r := s.history.Next(c.rng, l.now())
 		s.mu.Unlock()
 		if l.ask(c, r); c.rng.IntN(50) == 0 {
-			c.close() // to go to another node
+			c.close() // the next request picks a node again
 		}
 		l.pause(time.Duration(c.rng.Int64N(every)))
 	}
@@ -73,7 +73,8 @@ func (l *Load) verifyIndexes(c *client) error {
 	return nil
 }
 
-// checkQueries looks for a moment for each query. REQUIRES: the clients have stopped.
+// checkQueries verifies that each search result matches the documents at some moment during the query. REQUIRES: the
+// clients have stopped.
 func (l *Load) checkQueries() {
 	if err := l.searched.history.Check(0); err != nil {
 		l.problem("L10: %v", err)

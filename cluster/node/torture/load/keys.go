@@ -12,9 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// slot is a place for a key in use. The first slot of a type gets half of the calls,
-// the second a quarter, and so on: some keys see many clients at once, others live
-// long.
+// slot holds one active key, which is replaced from time to time. It is unrelated to hash slots. The first slot of a
+// type gets half of the calls, the second a quarter, and so on, so some keys are contended and others are long-lived.
 type slot struct {
 	of    history.Type
 	place int
@@ -24,31 +23,33 @@ type slot struct {
 	key *key
 }
 
-// key is in use, or was replaced and waits for its last calls. The slot's mutex guards
-// it.
+// key is a tested key with its history. It is either active, or retired and waiting for its last calls to finish. The
+// mutex of its slot guards all fields.
 type key struct {
 	history.Key
 	slot    *slot
-	calls   []*history.Call // those that have ended
+	calls   []*history.Call // finished calls
 	begun   int
 	unknown int
-	users   int           // calls that have not ended, and the slot
-	until   time.Duration // an expiring key must exist until then; 0: its write is not acknowledged
+	users   int           // reference count: calls in progress, plus one while the key is active
+	until   time.Duration // earliest permitted expiry; 0 until the key's write is acknowledged
 }
 
 const (
 	slotsPerType = 6
-	// A key is replaced after callsMax calls, or after this many of unknown outcome: both
-	// make it hard to check.
+	// unknownMax is the number of calls of unknown outcome after which a key is replaced, because such calls make its
+	// history expensive to check.
 	unknownMax = 5
 )
 
-// callsMax is less for keys that are read as a whole.
+// callsMax is the number of calls after which a key of each type is replaced. It is lower for growing values that are
+// read as a whole.
 var callsMax = map[history.Type]int{
 	history.Register: 300, history.Counter: 300, history.Pair: 300, history.Text: 120, history.Queue: 120, history.Expiring: 60,
 }
 
-// take begins a call on a key of a type; first reports whether it is the key's first.
+// take picks an active key of the given type for one call, and reports whether the call is the key's first. The caller
+// must release the key with give.
 func (l *Load) take(c *client, of history.Type) (k *key, first bool) {
 	t := l.slots[of][min(bits.TrailingZeros64(c.rng.Uint64()), slotsPerType-1)]
 	t.mu.Lock()
@@ -70,7 +71,7 @@ func (l *Load) take(c *client, of history.Type) (k *key, first bool) {
 	return k, first
 }
 
-// give ends a call. Keys without users go to the checker.
+// give releases a reference to the key. After the last release, the key is queued for its linearizability check.
 func (l *Load) give(k *key) {
 	k.slot.mu.Lock()
 	k.users--
@@ -81,7 +82,7 @@ func (l *Load) give(k *key) {
 	}
 }
 
-// add notes a call that has ended. A read without a reply means nothing.
+// add appends a finished call to the key's history. It ignores unanswered reads, which constrain nothing.
 func (k *key) add(c *history.Call) {
 	k.slot.mu.Lock()
 	defer k.slot.mu.Unlock()
@@ -94,10 +95,10 @@ func (k *key) add(c *history.Call) {
 	k.calls = append(k.calls, c)
 }
 
-// settledKey is a key that no client changes any more, with the reply to a read.
+// settledKey is a key that no client writes any more, together with the reply that every later read must return.
 type settledKey struct {
 	history.Key
-	reply string // its fingerprint
+	reply string // fingerprint of the expected reply
 }
 
 // fingerprint replaces long replies by a digest.
@@ -110,8 +111,9 @@ func fingerprint(reply string) string {
 
 const (
 	checkLimit = 20 * time.Second
-	openMax    = 500 // keys with calls of unknown outcome that are read again at the end
-	// The number of settled keys, and how many are forgotten at once.
+	openMax    = 500 // limit on the keys with uncertain writes that are kept for the final check
+	// At most about settledMax finished keys are kept for re-reading. Beyond that, the oldest settledStep keys are
+	// deleted.
 	settledMax  = 20000
 	settledStep = 500
 )
@@ -175,8 +177,8 @@ func (l *Load) settle(k settledKey) {
 	l.settled = append(l.settled, k)
 }
 
-// forget bounds memory, also that of the nodes: it reads the oldest settled keys again
-// and deletes them.
+// forget verifies and deletes the oldest finished keys once there are more than settledMax. This bounds the memory of
+// both the workload and the nodes.
 func (l *Load) forget(c *client) {
 	l.mu.Lock()
 	var old []settledKey
@@ -186,14 +188,14 @@ func (l *Load) forget(c *client) {
 	l.mu.Unlock()
 	if old == nil || !c.connect() || l.compare(c.conn, old) != nil {
 		c.close()
-		return // again after the next key
+		return // retry after the next key is checked
 	}
 	l.mu.Lock()
 	l.settled = slices.Clone(l.settled[settledStep:])
 	l.mu.Unlock()
 	for _, k := range old {
 		if _, o := c.do("DEL", k.Name, k.Name+"a", k.Name+"b"); o != done {
-			return // the others stay, and are not read again
+			return // the remaining keys stay in the database, and are not read again
 		}
 	}
 }

@@ -13,15 +13,15 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Options of a load. Addrs is required.
+// Options configure a workload. Addrs is required.
 type Options struct {
-	Addrs []string // of the nodes, for clients
+	Addrs []string // client addresses of the nodes
 	Seed  uint64   // decides what the clients ask for
 	Rate  int      // calls per second of the workers together; 2000 if 0
 	Moves bool     // the keys move between shards
-	Pages string   // directory for pictures of illegal histories; none if empty
+	Pages string   // directory for HTML diagrams of non-linearizable histories; none if empty
 
-	Searches bool // some clients use documents, indexes and vector sets, which all nodes must know
+	Searches bool // adds clients for documents, indexes and vector sets; all nodes must support these
 }
 
 const (
@@ -31,7 +31,7 @@ const (
 	readersPerNode = 5
 	problemsMax    = 20
 
-	// Numbers of clients: workers have 0 to 11.
+	// These are the first client IDs of each kind of client. The general workers have IDs 0 to 11.
 	consumerID   = 100
 	lockerID     = 150
 	subscriberID = 200
@@ -45,8 +45,8 @@ const (
 	probeID      = 1002
 )
 
-// Load is clients at work. Its methods are safe for concurrent use, but Stop is
-// called once, and Verify after it.
+// Load is a running workload of clients that check their replies. Its methods are safe for concurrent use, but Stop
+// must be called only once, and before Verify.
 type Load struct {
 	opt     Options
 	begin   time.Time
@@ -54,32 +54,32 @@ type Load struct {
 	clients sync.WaitGroup
 	slots   map[history.Type][]*slot
 	locks   []*lock
-	left    chan *key     // to be checked
-	checked chan struct{} // closed when all are
+	left    chan *key     // retired keys that wait for their check
+	checked chan struct{} // closed after Stop, when all keys are checked
 
 	moved atomic.Bool // clocks have jumped
 	gap   gap
 
-	follower follower // of its client, and of Verify
+	follower follower // used by the change-stream client, and afterwards by Verify
 	searched searched
 	vectors  vectors
 
 	mu                      sync.Mutex
 	report                  Report
-	open                    []*key // checked, with calls of unknown outcome
+	open                    []*key // checked keys whose final values are uncertain
 	settled                 []settledKey
-	set                     *set // in use by transactions; nil: none yet
-	sets, lines             int  // so far
+	set                     *set // the keys that transactions currently use, or nil
+	sets, lines             int  // numbers of key sets and of pipelines so far
 	openSets                []*set
 	totalDone, totalUnknown int // increments of the counter that all clients share
 }
 
-// Start lets clients work until Stop.
+// Start starts the clients, which run until Stop is called.
 func Start(opt Options) *Load {
 	if opt.Rate == 0 {
 		opt.Rate = rateDefault
 	}
-	opt.Addrs = slices.Clone(opt.Addrs) // SetAddr changes them
+	opt.Addrs = slices.Clone(opt.Addrs) // copied, because SetAddr modifies the slice
 	l := &Load{
 		opt: opt, begin: time.Now(), stop: make(chan struct{}), checked: make(chan struct{}),
 		slots: map[history.Type][]*slot{}, left: make(chan *key, 256), report: Report{Errors: map[string]int{}},
@@ -109,7 +109,7 @@ func Start(opt Options) *Load {
 		many(vectorClients, vectorsID, l.useVectors)
 	}
 	l.clients.Go(l.probe)
-	if !opt.Moves { // database 0 may be cut, and can't have such a stream then
+	if !opt.Moves { // with shards, database 0 may be partitioned, which rules out this change stream
 		l.clients.Go(func() { l.follow(followerID) })
 	}
 	go l.checkKeys()
@@ -135,7 +135,7 @@ func (l *Load) pause(d time.Duration) {
 	}
 }
 
-// work does one thing after the other, at the client's share of the rate.
+// work runs a client that performs random operations at its share of Options.Rate, until Stop.
 func (l *Load) work(id int) {
 	c := l.newClient(id)
 	defer c.close()
@@ -146,7 +146,7 @@ func (l *Load) work(id int) {
 		if c.conn == nil {
 			l.pause(10 * time.Millisecond)
 		} else if c.rng.IntN(50) == 0 {
-			c.close() // to go to another node
+			c.close() // the next request picks a node again
 		}
 		if next = next.Add(every); time.Since(next) > time.Second/10 {
 			next = time.Now() // lost time is not made up for
@@ -172,14 +172,14 @@ func (l *Load) count(write bool, o outcome) {
 	}
 }
 
-// plus counts one more of something in the report.
+// plus increments a counter while holding l.mu.
 func (l *Load) plus(n *int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	*n++
 }
 
-// problem reports a broken promise.
+// problem adds a violated guarantee to the report.
 func (l *Load) problem(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -195,7 +195,7 @@ func (l *Load) SetAddr(node int, addr string) {
 	l.opt.Addrs[node] = addr
 }
 
-// Moved says that clocks have jumped: from now on keys may expire early.
+// Moved tells the workload that a node's clock has jumped. From then on, keys and locks may expire early.
 func (l *Load) Moved() { l.moved.Store(true) }
 
 // Stop ends the clients and checks the replies that they got.
@@ -220,8 +220,8 @@ func (l *Load) Stop() {
 	}
 }
 
-// Verify reads everything again at one node, which must serve reads. An error says
-// that this was not possible; what is wrong is in the report.
+// Verify reads all tracked keys again at one node, which must serve reads. It returns an error if the reads fail.
+// Wrong values are recorded in the Report instead.
 func (l *Load) Verify(addr string) error {
 	c := l.newClient(verifierID)
 	defer c.close()
@@ -260,7 +260,7 @@ func (l *Load) Verify(addr string) error {
 	if o != done {
 		return fmt.Errorf("GET total: %s", v.Str)
 	}
-	total, _ := strconv.Atoi(v.Str) // absent: 0
+	total, _ := strconv.Atoi(v.Str) // a missing key counts as 0
 	if total < l.totalDone || total > l.totalDone+l.totalUnknown {
 		l.problem("L3: the counter is %d; %d increments were acknowledged and %d more are of unknown outcome", total, l.totalDone, l.totalUnknown)
 	}
@@ -268,7 +268,7 @@ func (l *Load) Verify(addr string) error {
 	return nil
 }
 
-// compare reads settled keys again.
+// compare reads keys that are no longer written, and reports a problem for each value that has changed.
 func (l *Load) compare(conn *process.Conn, keys []settledKey) error {
 	for _, k := range keys {
 		if err := conn.Send(k.read()...); err != nil {

@@ -15,15 +15,15 @@ const (
 	lockMaxMs = 1000
 )
 
-// lock is what clients know of one lock.
+// lock records the fencing tokens that clients have received for one lock.
 type lock struct {
 	name   string
 	mu     sync.Mutex
 	told   uint64              // the highest token that a client has got
-	tokens map[uint64]struct{} // all of them
+	tokens map[uint64]struct{} // all tokens received so far
 }
 
-// lock takes locks, and releases most of them (L8).
+// lock runs a client that acquires locks, releases most of them, and checks their tokens and lifetimes (L8).
 func (l *Load) lock(id int) {
 	c := l.newClient(id)
 	defer c.close()
@@ -50,7 +50,7 @@ func (l *Load) lock(id int) {
 			l.pause(time.Duration(c.rng.IntN(ms*5/4)) * time.Millisecond)
 		}
 		if c.rng.IntN(20) == 0 {
-			continue // its time will be over
+			continue // let the lock expire
 		}
 		v, o = c.do("DELIFEQ", k.name, token)
 		if early := time.Duration(ms)*time.Millisecond - expirySlack - time.Since(asked); o == done && v.Int != 1 && early > 0 && !l.moved.Load() {
@@ -59,7 +59,8 @@ func (l *Load) lock(id int) {
 	}
 }
 
-// take notes a token. least is the highest that any client had when this one was asked for.
+// take records a fencing token, or returns a description of why the token is invalid. A token must be new, and above
+// least, the highest token that was granted before the request.
 func (k *lock) take(text string, least uint64) (fault string) {
 	token, err := strconv.ParseUint(text, 10, 53)
 	k.mu.Lock()

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// gap measures for how long no write goes through.
+// gap measures the longest period in which no write succeeded.
 type gap struct {
-	progress atomic.Int64 // writes of the probe
+	progress atomic.Int64 // number of successful probe writes
 	mu       sync.Mutex
-	last     time.Time // when one went through
+	last     time.Time // time of the last successful probe write
 	longest  time.Duration
 }
 
-// probe writes all the time, and goes to the next node when one fails.
+// probe measures availability: it writes continuously, and switches to the next node after each failure.
 func (l *Load) probe() {
 	c := l.newClient(probeID)
 	defer c.close()
@@ -37,12 +37,11 @@ func (l *Load) probe() {
 	}
 }
 
-// Progress returns how many writes of the probe went through. They go on whenever a
-// client that tries all nodes can write.
+// Progress returns the number of successful writes of a probe client that tries all nodes. The number grows whenever
+// the cluster accepts writes.
 func (l *Load) Progress() int64 { return l.gap.progress.Load() }
 
-// TakeGap returns the longest time between two writes that went through since the last
-// call.
+// TakeGap returns the longest period without a successful write since the previous call of TakeGap.
 func (l *Load) TakeGap() time.Duration {
 	l.gap.mu.Lock()
 	defer l.gap.mu.Unlock()

@@ -11,7 +11,7 @@ const (
 	channels      = 2
 	subscribers   = 3
 	subscribedFor = 15 * time.Second
-	silenceMax    = 10 * time.Second // without any message; then another node is tried
+	silenceMax    = 10 * time.Second // a subscriber reconnects after this long without a message
 )
 
 func channel(i int) string { return fmt.Sprint("channel:", i) }
@@ -36,7 +36,7 @@ func (l *Load) listen(c *client) {
 	defer close(ended)
 	go func() {
 		select {
-		case <-l.stop: // nothing is published any more, so that only this ends the wait for a message
+		case <-l.stop: // publishers have stopped, so close the connection to unblock the read
 			conn.Close()
 		case <-ended:
 		}

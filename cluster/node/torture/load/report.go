@@ -7,24 +7,24 @@ import (
 	"strings"
 )
 
-// Report says what a load has done and found.
+// Report holds the statistics of a workload, and the problems that it has found.
 type Report struct {
-	Acknowledged, Refused, Uncertain int // writes
+	Acknowledged, Refused, Uncertain int // numbers of writes, by outcome
 	Reads                            int
 	Histories, Calls, Undecided      int
-	Published, Heard                 int            // messages
-	Reread                           int            // keys
-	Changes                          int            // of the counter, that FOXTAIL CHANGES has brought
-	Locks                            int            // taken
-	Transactions                     int            // over several keys, all checked
-	Queries                          int            // that have found their index; Stop checks them
-	VectorQueries                    int            // that have found something; Stop checks them
+	Published, Heard                 int            // pub/sub messages sent and received
+	Reread                           int            // finished keys that were read again
+	Changes                          int            // entries read from the counter's change stream
+	Locks                            int            // locks acquired
+	Transactions                     int            // finished multi-key transactions
+	Queries                          int            // search queries that an existing index answered
+	VectorQueries                    int            // vector queries that returned a result
 	Errors                           map[string]int // error replies by code
-	Problems                         []string       // the first of them
+	Problems                         []string       // descriptions of the first violations found
 	ProblemsCount                    int
 }
 
-// Report returns what is known by now.
+// Report returns a copy of the current statistics and problems.
 func (l *Load) Report() Report {
 	vectorQueries := l.vectors.answered()
 	l.searched.mu.Lock()
@@ -37,7 +37,7 @@ func (l *Load) Report() Report {
 	return r
 }
 
-// Bad returns why the report does not prove that all is well, or nil.
+// Bad returns an error if a check has failed, if a check was inconclusive, or if nothing was checked.
 func (r Report) Bad() error {
 	switch {
 	case r.ProblemsCount > 0:

@@ -13,23 +13,23 @@ import (
 const (
 	transactors  = 6
 	setKeys      = 6
-	setMax       = 300 // transactions; then new keys take the place of the old ones, as their lists are long
+	setMax       = 300 // transactions after which the keys are replaced, as their lists grow long
 	pipelineMax  = 6
 	openSetsMax  = 20
-	perSetOfRate = 8 // of so many calls, one is a transaction
+	perSetOfRate = 8 // about one call in this many is a transaction
 )
 
-// set is keys that transactions use together (L9). Load.mu guards it. All have one hash tag, as they must in a database
-// that is cut.
+// set is a group of keys that transactions use together (L9). All keys share one hash tag, as a partitioned database
+// requires. Load.mu guards the fields.
 type set struct {
 	keys  []string
-	all   []*serial.Transaction // those that have ended
+	all   []*serial.Transaction // finished transactions
 	begun int
-	users int // those that have not ended, and its place in Load
+	users int // reference count: clients that use the set, plus one while it is Load.set
 	open  bool
 }
 
-// transaction is one with the way in which it is sent.
+// transaction is a transaction together with its form on the wire, such as MULTI or a script, and its ONCE prefix.
 type transaction struct {
 	*serial.Transaction
 	form serial.Form
@@ -55,13 +55,14 @@ func (l *Load) transact(id int) {
 		}
 		l.giveSet(c, s)
 		if c.rng.IntN(50) == 0 {
-			c.close() // to go to another node
+			c.close() // the next request picks a node again
 		}
 		l.pause(time.Duration(c.rng.Int64N(every) * int64(made)))
 	}
 }
 
-// takeSet begins transactions on the keys in use.
+// takeSet returns the current set of keys for transactions, and creates it if necessary. The caller must release the
+// set with giveSet.
 func (l *Load) takeSet() *set {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +77,7 @@ func (l *Load) takeSet() *set {
 	return l.set
 }
 
-// giveSet ends them. Whoever is the last to use some keys checks them.
+// giveSet releases a set of keys that takeSet returned. The last client to release a retired set checks its history.
 func (l *Load) giveSet(c *client, s *set) {
 	l.mu.Lock()
 	s.users--
@@ -99,11 +100,11 @@ func (l *Load) sent(c *client, s *set, t *transaction) {
 	t.Client, t.Begin = c.id, l.now()
 }
 
-// ended notes its outcome, and its last reply.
+// ended records a finished transaction, with its outcome and final reply, in the history of the key set.
 func (l *Load) ended(s *set, t *transaction, v respclient.Value, o outcome) {
 	t.End = l.now()
 	switch {
-	case o == done && v.Null && t.Watched > 0: // one of these keys had changed
+	case o == done && v.Null && t.Watched > 0: // EXEC aborted, because a watched key had changed
 		t.Outcome = serial.Refused
 	case o == done:
 		if err := t.Replied(t.form, t.once, v); err != nil {
@@ -123,7 +124,7 @@ func (l *Load) ended(s *set, t *transaction, v respclient.Value, o outcome) {
 	l.report.Transactions++
 }
 
-// exchange sends commands without waiting for replies, and returns the last one.
+// exchange pipelines the commands, and returns the reply to the last command.
 func (c *client) exchange(commands [][]string) (v respclient.Value, o outcome) {
 	if !c.send(commands) {
 		return v, refused
@@ -131,7 +132,8 @@ func (c *client) exchange(commands [][]string) (v respclient.Value, o outcome) {
 	return c.receiveAll(commands)
 }
 
-// send returns false if nothing was sent. When the connection breaks, there are no replies.
+// send writes the commands without reading replies. It returns false only if it could not connect, so that nothing was
+// sent. After a write error it closes the connection, and the outcomes are unknown.
 func (c *client) send(commands [][]string) bool {
 	if !c.connect() {
 		return false
@@ -151,7 +153,8 @@ func (c *client) receiveAll(commands [][]string) (v respclient.Value, o outcome)
 	return v, o
 }
 
-// transactOnce makes a transaction. Some are sent again until there is a reply.
+// transactOnce runs one random transaction. A third of the writing transactions use ONCE, and are retried until their
+// outcome is known.
 func (l *Load) transactOnce(c *client, s *set, name string) {
 	t := &transaction{Transaction: serial.Draw(c.rng, s.keys, name)}
 	t.form = t.DrawForm(c.rng)
@@ -170,7 +173,8 @@ func (l *Load) transactOnce(c *client, s *set, name string) {
 	l.ended(s, t, v, o)
 }
 
-// pipeline sends some transactions over one connection without waiting for replies: they happen in their order.
+// pipeline sends several transactions over one connection without waiting for replies, and returns their number. They
+// must take effect in that order.
 func (l *Load) pipeline(c *client, s *set, name string) int {
 	if !c.connect() {
 		return 1
@@ -181,7 +185,7 @@ func (l *Load) pipeline(c *client, s *set, name string) int {
 	l.mu.Unlock()
 	var all []*transaction
 	for i := range 2 + c.rng.IntN(pipelineMax-1) {
-		if c.conn == nil { // it broke: on another connection, the replies would be those to others
+		if c.conn == nil { // after a reconnect, replies would be matched with the wrong transactions
 			break
 		}
 		t := &transaction{Transaction: serial.Draw(c.rng, s.keys, fmt.Sprint(name, "-", i))}
@@ -197,7 +201,8 @@ func (l *Load) pipeline(c *client, s *set, name string) int {
 	return len(all)
 }
 
-// watched makes a transaction from what it has read before: it happens only if that still holds.
+// watched runs an optimistic transaction: WATCH, reads of the watched keys, and then an EXEC that must commit only if
+// those keys are unchanged.
 func (l *Load) watched(c *client, s *set, name string) {
 	t := &transaction{Transaction: serial.Draw(c.rng, s.keys, name)}
 	keys := t.Keys()
@@ -262,7 +267,7 @@ func (l *Load) checkSet(s *set) {
 	}
 }
 
-// verifySets reads the keys again whose transactions may have happened later.
+// verifySets reads and checks again the key sets whose transactions of unknown outcome may have taken effect late.
 func (l *Load) verifySets(c *client) error {
 	l.mu.Lock()
 	open := l.openSets

@@ -11,10 +11,10 @@ import (
 
 const (
 	vectorClients   = 3
-	perVectorOfRate = 10 // of so many calls, one concerns vectors
+	perVectorOfRate = 10 // about one call in this many concerns vectors
 )
 
-// vectors is what the clients of vector sets have done (L11).
+// vectors holds the history of writes and queries on vector sets, for check L11.
 type vectors struct {
 	mu      sync.Mutex
 	history vectorsets.History
@@ -30,7 +30,7 @@ func (l *Load) useVectors(id int) {
 		r := s.history.Next(c.rng, l.now())
 		s.mu.Unlock()
 		if s.ask(c, r); c.rng.IntN(50) == 0 {
-			c.close() // to go to another node
+			c.close() // the next request picks a node again
 		}
 		l.pause(time.Duration(c.rng.Int64N(every)))
 	}
@@ -66,7 +66,7 @@ func (s *vectors) verify(c *client) error {
 	return nil
 }
 
-// check compares each query with a scan. REQUIRES: the clients have stopped.
+// check compares the result of each vector query with an exhaustive search. REQUIRES: the clients have stopped.
 func (s *vectors) check(l *Load) {
 	if err := s.history.Check(0); err != nil {
 		l.problem("L11: %v", err)

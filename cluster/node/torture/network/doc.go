@@ -1,18 +1,16 @@
 // Package network breaks the links between the nodes of a cluster on one
 // machine, in two ways.
 //
-// Proxies need no privileges: one stands before each node's cluster port, and
-// the node announces the proxy's port. They break streams of bytes: what a cut
-// holds back is not lost, but arrives later, or never if the connection breaks.
+// Proxies need no privileges. A TCP proxy sits in front of each node's cluster port, and the node announces the
+// proxy's port. Proxies act on byte streams: data that a cut holds back arrives after the cut ends, unless the
+// connection breaks first.
 //
 //	links, err := network.NewProxies(ports)      // of the nodes' cluster ports
 //	links.Set(0, 2, network.Condition{Cut: true}) // nothing from node 0 reaches node 2
 //	links.Heal()
 //
-// A Switch (Linux, root) puts each node into a network namespace of its own and
-// breaks packets, also those between nodes and clients. So TCP itself is tested:
-// retransmits that back off, resets, connections of which only one end knows that
-// they are over.
+// A Switch (Linux, root) puts each node into its own network namespace and acts on IP packets, including packets
+// between nodes and clients. This exercises TCP itself: retransmission backoff, resets and half-open connections.
 //
 //	links, err := network.NewSwitch(3, seed)
 //	err = links.Start(0, cmd)                     // a process that sees links.Addr(0) and nothing else
@@ -29,18 +27,18 @@ package network
 
 import "time"
 
-// Condition is the state of one direction between two ends. The zero value is a
-// good link. Proxies know Cut, Delay and Lose only.
+// Condition describes the faults of one direction of a link. The zero value is a healthy link. Proxies support only
+// Cut, Delay and Lose.
 type Condition struct {
 	Cut    bool
 	Delay  time.Duration
-	Jitter time.Duration // each packet is late by up to so much more, so that packets overtake each other
+	Jitter time.Duration // upper bound of a random extra delay, which reorders packets
 	Rate   int           // bytes per second, 0: no limit; packets that would wait longer than queueTime are lost
 
-	// Chances of each packet. Lose only delays the data of a Proxy, as TCP
-	// sends lost packets again. Corrupt flips a bit, which a checksum detects.
+	// Lose, Double and Corrupt are the probabilities that a packet is dropped, is duplicated, or has a bit flipped,
+	// which a checksum detects. With Proxies, Lose only delays data, as TCP's retransmission would.
 	Lose, Double, Corrupt float64
 }
 
-// way is one direction between two ends.
+// way identifies a directed link by the numbers of its two endpoints.
 type way struct{ from, to int }

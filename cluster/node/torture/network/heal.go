@@ -40,7 +40,7 @@ func (n *Proxies) Refuse(node int) {
 	n.listeners[node].Close()
 }
 
-// Accept undoes Refuse.
+// Accept reopens the port of a node's proxy after Refuse has closed it.
 func (n *Proxies) Accept(node int) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -59,5 +59,5 @@ func (n *Proxies) Accept(node int) error {
 // Refuse does nothing, because the namespace of a stopped node refuses connections by itself.
 func (n *Switch) Refuse(int) {}
 
-// Accept does nothing, like Refuse.
+// Accept does nothing, because a Switch never closes a node's port.
 func (n *Switch) Accept(int) error { return nil }

@@ -2,7 +2,7 @@ package network
 
 import "encoding/binary"
 
-// Of an IPv4 packet (RFC 791) and the TCP segment in it (RFC 9293).
+// These are sizes, field offsets and field values of the IPv4 header (RFC 791) and the TCP header (RFC 9293).
 const (
 	ipMin    = 20
 	ipProto  = 9
@@ -23,7 +23,7 @@ type flow struct {
 	source, target uint16 // ports
 }
 
-// target returns the end that a packet is for, or -1.
+// target returns the number of the endpoint to which a packet is addressed, or -1 if there is none.
 func (n *Switch) target(p []byte) int {
 	if len(p) < ipMin || p[0]>>4 != 4 || [3]byte(p[ipTarget:]) != n.subnet || int(p[ipTarget+3]) > len(n.devices) {
 		return -1

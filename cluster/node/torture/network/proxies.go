@@ -20,25 +20,25 @@ type Proxies struct {
 	mu        sync.Mutex
 	ports     []int // the nodes' cluster ports
 	listeners []net.Listener
-	announced map[int]int  // nodes by all ports that they have announced so far
-	refusing  map[int]bool // by node
+	announced map[int]int  // maps every proxy port used so far to its node
+	refusing  map[int]bool // nodes whose proxy ports are closed
 	links     map[way]Condition
 	changed   chan struct{} // closed when links change
 	conns     map[*conn]bool
-	err       error // of a connection whose dialler could not be identified
+	err       error // set if the node that dialled a connection could not be identified
 }
 
 // conn is one connection through a proxy: its ends are the dialler and the node.
 type conn struct {
 	ends  [2]net.Conn
-	nodes [2]int // their numbers; that of the dialler is -1 until it is identified
-	head  []byte // what the dialler sent until then
+	nodes [2]int // node numbers of the ends; the dialler's is -1 until it is identified
+	head  []byte // bytes that the dialler has sent while it is unidentified
 	done  chan struct{}
 	once  sync.Once
 }
 
 const (
-	pieceBytes = 32 << 10 // what a delay and a chance apply to
+	pieceBytes = 32 << 10 // largest chunk that a proxy forwards; delay and loss apply per chunk
 	resendTime = 200 * time.Millisecond
 )
 
@@ -58,7 +58,7 @@ func NewProxies(ports []int) (*Proxies, error) {
 	return n, nil
 }
 
-// Port is where peers have to dial a node.
+// Port returns the port of a node's proxy, which the node's peers must dial.
 func (n *Proxies) Port(node int) int { return portOf(n.listeners[node]) }
 
 func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
@@ -84,7 +84,7 @@ func (n *Proxies) Move(node, port int) (int, error) {
 	return portOf(l), nil
 }
 
-// Set changes one direction between two nodes.
+// Set sets the condition of the directed link from one node to another.
 func (n *Proxies) Set(from, to int, c Condition) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,7 +100,7 @@ func (n *Proxies) Heal() {
 	n.wake()
 }
 
-// wake lets waiting pieces look at their link again. REQUIRES: n.mu held.
+// wake makes the goroutines that wait at a cut link check its condition again. REQUIRES: n.mu held.
 func (n *Proxies) wake() {
 	close(n.changed)
 	n.changed = make(chan struct{})
@@ -173,8 +173,8 @@ func (n *Proxies) serve(node int, dialler net.Conn) {
 	n.mu.Unlock()
 }
 
-// pump copies what one end sends. The end of the connection waits for the link as
-// data does.
+// pump forwards data from one end of the connection to the other. A cut or a delay holds back the closing of the
+// connection just as it holds back data.
 func (n *Proxies) pump(c *conn, from int) {
 	defer c.close()
 	b, known := make([]byte, pieceBytes), from == 1
@@ -196,8 +196,8 @@ func (n *Proxies) pump(c *conn, from int) {
 	}
 }
 
-// pass waits until the link lets a piece through. It returns false if the
-// connection was closed meanwhile.
+// pass blocks until the link's cut or delay allows the next chunk to be forwarded. It returns false if the connection
+// was closed meanwhile.
 func (n *Proxies) pass(c *conn, from int) bool {
 	delayed := false
 	for {
@@ -224,13 +224,13 @@ func (n *Proxies) pass(c *conn, from int) bool {
 	}
 }
 
-// Frames of the handshake are length 4 | checksum 4 | type 1 | version 1 | payload,
-// and the payload of this type ends with the dialler's address as JSON.
+// These constants describe the frames of the peer handshake. The layout, in bytes, is length 4 | checksum 4 | type 1 |
+// version 1 | payload. The payload of an authType frame ends with the dialler's address as JSON.
 const (
 	framePrefix = 8
 	frameHeader = 10
 	authType    = 3
-	authFixed   = 3*8 + 32 + 64 // numbers, proof, signature
+	authFixed   = 3*8 + 32 + 64 // bytes before the address: three numbers, a proof and a signature
 	headMax     = 64 << 10
 )
 

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	queueTime  = 200 * time.Millisecond // of a link with a rate
-	delayedMax = 16 << 10               // packets; more are lost
+	queueTime  = 200 * time.Millisecond // a rate-limited link drops packets that would wait longer
+	delayedMax = 16 << 10               // limit on delayed packets; further packets are dropped
 	packetMax  = 64 << 10
 )
 
-// Switch forwards packets between nodes 0, 1, ... and the clients' end, whose number
-// comes after theirs.
+// Switch forwards IP packets between endpoints, and injects packet faults. The nodes are endpoints 0 to n-1, and all
+// clients share endpoint n.
 type Switch struct {
-	system  // namespaces
+	system  // the nodes' network namespaces
 	subnet  [3]byte
 	devices []io.ReadWriteCloser // each read and each write is one packet
 	readers sync.WaitGroup
@@ -25,11 +25,11 @@ type Switch struct {
 	mu      sync.Mutex
 	rng     *rand.Rand
 	links   map[way]Condition
-	free    map[way]time.Time // when a link with a rate can take the next packet
-	breaks  map[way]int       // calls of Break
-	broken  map[flow]int      // the last of these calls that the connection was reset for
-	delayed []delayedPacket   // by time
-	timer   *time.Timer       // for the first of them
+	free    map[way]time.Time // when each rate-limited link can take its next packet
+	breaks  map[way]int       // number of Break calls for each link
+	broken  map[flow]int      // for each TCP flow, the last Break call that was handled
+	delayed []delayedPacket   // packets in transit, sorted by due time
+	timer   *time.Timer       // fires when the first delayed packet is due
 }
 
 type delayedPacket struct {
@@ -60,10 +60,10 @@ func start(subnet [3]byte, devices []io.ReadWriteCloser, seed uint64) *Switch {
 	return n
 }
 
-// Clients returns the number of the clients' end.
+// Clients returns the number of the endpoint that all clients share.
 func (n *Switch) Clients() int { return len(n.devices) - 1 }
 
-// Set changes one direction between two ends.
+// Set sets the condition of the directed link from one endpoint to another.
 func (n *Switch) Set(from, to int, c Condition) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,7 +73,7 @@ func (n *Switch) Set(from, to int, c Condition) {
 // Move has nothing to do: nodes dial each other directly, at any port.
 func (n *Switch) Move(_, port int) (int, error) { return port, nil }
 
-// SetAll changes both directions of all links of an end.
+// SetAll sets the condition of all links to and from an endpoint.
 func (n *Switch) SetAll(end int, c Condition) {
 	for other := range n.devices {
 		n.Set(end, other, c)
@@ -122,7 +122,8 @@ func (n *Switch) read(from int) {
 	}
 }
 
-// forward decides what becomes of a packet, which it may change.
+// forward drops, corrupts, delays, duplicates or delivers a packet, according to the link's condition. It may modify
+// p.
 func (n *Switch) forward(w way, p []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -151,7 +152,7 @@ func (n *Switch) forward(w way, p []byte) {
 
 func (n *Switch) chance(p float64) bool { return p > 0 && n.rng.Float64() < p }
 
-// send hands a packet to an end, now or later. REQUIRES: n.mu held.
+// send delivers a packet to an endpoint after the condition's delay and jitter. REQUIRES: n.mu held.
 func (n *Switch) send(to int, c Condition, p []byte) {
 	if c.Jitter > 0 {
 		c.Delay += time.Duration(n.rng.Int64N(int64(c.Jitter)))

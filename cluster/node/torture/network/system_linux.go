@@ -26,7 +26,7 @@ type space chan func()
 func newSpace() space {
 	s := make(space)
 	go func() {
-		runtime.LockOSThread() // without unlock: the runtime ends the thread
+		runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
 		for f := range s {
 			f()
 		}
@@ -34,7 +34,7 @@ func newSpace() space {
 	return s
 }
 
-// do runs f on the thread.
+// do runs f on the namespace's thread, and returns its error.
 func (s space) do(f func() error) error {
 	err := make(chan error)
 	s <- func() { err <- f() }
@@ -47,8 +47,8 @@ func (s *system) close() {
 	}
 }
 
-// NewSwitch makes namespaces for so many nodes, on a free subnet of 198.18.0.0/15,
-// which is reserved for tests of networks (RFC 2544).
+// NewSwitch returns a Switch with one network namespace for each node. It uses a free subnet of 198.18.0.0/15, which
+// is reserved for network tests (RFC 2544).
 func NewSwitch(nodes int, seed uint64) (*Switch, error) {
 	n, err := setUp(nodes, seed)
 	if errors.Is(err, os.ErrPermission) {
@@ -96,12 +96,12 @@ func setUp(nodes int, seed uint64) (n *Switch, err error) {
 	return n, nil
 }
 
-// Addr returns the IP address of an end.
+// Addr returns the IP address of an endpoint, which is a node or the clients.
 func (n *Switch) Addr(end int) string {
 	return netip.AddrFrom4([4]byte{n.subnet[0], n.subnet[1], n.subnet[2], byte(end + 1)}).String()
 }
 
-// Start starts a process in a node's namespace. It does not outlive this one.
+// Start starts cmd in a node's network namespace. The child is killed when the calling process exits.
 func (n *Switch) Start(node int, cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return n.spaces[node].do(cmd.Start)
@@ -174,7 +174,7 @@ func device(name string, addr []byte) (*os.File, error) {
 		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr)
 	}
 	if err == nil {
-		name = ifr.Name() // it may have been a pattern
+		name = ifr.Name() // the kernel may have replaced %d in the name
 		err = configure(name, addr)
 	}
 	if err != nil {

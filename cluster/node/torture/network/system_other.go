@@ -13,11 +13,11 @@ func (system) close() {}
 
 var errSystem = errors.New("network namespaces need Linux")
 
-// NewSwitch is an error on this system.
+// NewSwitch returns an error, because network namespaces need Linux.
 func NewSwitch(int, uint64) (*Switch, error) { return nil, errSystem }
 
-// Addr is "" on this system.
+// Addr returns "", because network namespaces need Linux.
 func (n *Switch) Addr(int) string { return "" }
 
-// Start is an error on this system.
+// Start returns an error, because network namespaces need Linux.
 func (n *Switch) Start(int, *exec.Cmd) error { return errSystem }

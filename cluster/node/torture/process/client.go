@@ -72,7 +72,8 @@ func Ask(addr string, args ...string) (client.Value, error) {
 	return AskWithin(2*time.Second, addr, args...)
 }
 
-// AskWithin is Ask with another timeout than its two seconds.
+// AskWithin connects, sends one command, and waits up to the timeout for the reply. It returns an error reply as an
+// error.
 func AskWithin(timeout time.Duration, addr string, args ...string) (client.Value, error) {
 	c, err := Dial(addr)
 	if err != nil {

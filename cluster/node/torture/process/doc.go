@@ -7,9 +7,7 @@
 //	leader, err := process.Leader(nodes)   // waits until there is one
 //	err = nodes[leader].Kill()             // kill -9
 //
-// Waits ask the nodes until a state is reached; they never sleep for a time that
-// should be enough.
+// The waiting functions poll the nodes until a state is reached. They never rely on a fixed sleep.
 //
-// One goroutine per process waits for its end. The methods of a Node belong to
-// one goroutine.
+// One goroutine per process waits for that process to exit. The methods of a Node are not safe for concurrent use.
 package process

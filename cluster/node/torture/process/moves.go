@@ -2,7 +2,8 @@ package process
 
 import "errors"
 
-// WaitMoves waits until nothing moves between shards, as a node sees it. Many parts take long, but none does.
+// WaitMoves waits until the node at addr reports no move between shards. Many moves may take long in total, so it
+// fails only if the list of moves stays unchanged for WaitMax.
 func WaitMoves(addr string) error {
 	for last := "none is known"; last != ""; {
 		err := Until("the moves continue", func() error {

@@ -22,20 +22,20 @@ const WaitMax = 30 * time.Second
 type Node struct {
 	Name      string
 	Exe       string // the foxtail binary
-	Host      string // IP address; "": 127.0.0.1
+	Host      string // IP address; empty means 127.0.0.1
 	Port, Bus int
 	Announced int // port of a proxy, which peers dial instead of Bus; 0: none
 	Dir       string
 	LogFile   string   // standard output and error of all starts
 	Join      string   // address of a member, "" for the first node
 	Args      []string // further arguments
-	Verb      string   // subcommand; "": serve
+	Verb      string   // subcommand; empty means "serve"
 
-	Starter func(*exec.Cmd) error // starts the process; nil: its own Start
+	Starter func(*exec.Cmd) error // starts the process; nil means exec.Cmd.Start
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process has ended
-	err    error         // how it ended; valid once exited is closed
+	err    error         // result of cmd.Wait; valid once exited is closed
 }
 
 // New prepares a node with free ports, with its data and its log below dir.
@@ -153,7 +153,7 @@ func (n *Node) WaitFor(what string, ask func() error) error {
 	return err
 }
 
-// stop ends a wait.
+// stop wraps an error that makes Until give up at once instead of retrying.
 type stop struct{ error }
 
 // PollInterval returns the pause between two checks of a wait that has lasted so long. The pause grows, because each
@@ -246,14 +246,14 @@ func (n *Node) Log() (string, error) {
 	return string(b), err
 }
 
-// logShown bounds what is shown of a log.
+// logShown is the number of bytes at the end of a node's log that LogEnd returns.
 const logShown = 4 << 10
 
-// deathLine begins what the Go runtime prints when a process crashes.
+// deathLine matches the first line of a crash report of the Go runtime.
 var deathLine = regexp.MustCompile(`(?m)^(panic: |fatal error: |SIG[A-Z]+: |runtime: |WARNING: DATA RACE|unexpected fault)`)
 
-// LogEnd returns the end of a log; after a crash, from the reason on, because the
-// stacks of many goroutines may follow it.
+// LogEnd returns the last lines of a node's log. If a crash report starts before those lines, it returns the start of
+// that report instead, because many goroutine stacks may follow the cause.
 func LogEnd(log string) string {
 	end := log
 	if len(log) > logShown {

@@ -32,8 +32,8 @@ func FreePort() (port int, err error) {
 	return 0, fmt.Errorf("no free port: %w", err)
 }
 
-// Reserve claims an unused TCP port of 127.0.0.1 until this process ends. No other call gets it, in any process, not
-// even while its node is down. The claim is the UDP port of the same number, which the kernel gives to one socket only.
+// Reserve claims an unused TCP port of 127.0.0.1 until this process ends. No other call of Reserve, in any process,
+// can get the port, even while nothing listens on it. Reserve binds the UDP port of the same number as a lock.
 func Reserve(port int) error {
 	addr := fmt.Sprint("127.0.0.1:", port)
 	claim, err := net.ListenPacket("udp", addr)
