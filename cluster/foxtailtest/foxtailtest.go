@@ -17,7 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/testserver"
 )
 
-// T is what is used of a test. *testing.T, *testing.B and *testing.F have it.
+// T is the subset of testing.TB that this package uses. *testing.T, *testing.B and *testing.F implement it.
 type T interface {
 	Helper()
 	Cleanup(func())
@@ -27,8 +27,8 @@ type T interface {
 	Fatalf(format string, args ...any)
 }
 
-// Server is one node, or a cluster. Leader, FastForward and Restart end the test by Fatalf if they fail, so the
-// test's own goroutine calls them.
+// Server is a running Foxtail node or cluster. Leader, FastForward and Node.Restart call Fatalf if they fail, so they
+// must be called from the test's own goroutine.
 type Server struct {
 	t      T
 	server *testserver.Server
@@ -38,14 +38,16 @@ type Server struct {
 //
 //	foxtailtest.Start(t, "--maxmemory", "10mb", "--requirepass", "secret")
 //
-// The data is in memory. With "--appendonly", "yes", it is in a temporary directory, or in "--dir", and survives
-// Restart. A directive for a further port can have the value "free": see Node.AddrOf.
+// By default the data is kept in memory. With "--appendonly", "yes", the data is stored in a temporary directory, or
+// in "--dir", and survives Restart. A directive for an additional port accepts the value "free", which picks an unused
+// port; Node.AddrOf returns the address.
 func Start(t T, directives ...string) *Server {
 	t.Helper()
 	return StartCluster(t, 1, directives...)
 }
 
-// StartCluster is Start for a cluster of up to nine nodes. When it returns, three survive the loss of any one.
+// StartCluster starts a cluster of up to nine nodes, with directives as on the command line. When it returns, a
+// cluster of three nodes already tolerates the failure of any one node.
 func StartCluster(t T, nodes int, directives ...string) *Server {
 	t.Helper()
 	if nodes < 1 {
@@ -95,14 +97,14 @@ func (s *Server) Leader() Node {
 	return Node{s.t, n}
 }
 
-// FastForward turns the clock of all nodes ahead. When it returns, what was due has happened at every running node:
-// keys, fields and locks have expired, and blocked calls have timed out. The clock goes on from there.
+// FastForward advances the clock of all nodes by d. When it returns, every running node has expired the keys, fields
+// and locks that became due, and has timed out the blocked calls. The clock keeps running from the new time.
 func (s *Server) FastForward(d time.Duration) {
 	s.t.Helper()
 	must(s.t, "FastForward", s.server.FastForward(d))
 }
 
-// Now returns the time of the nodes: the real one, and all that FastForward has added.
+// Now returns the nodes' current time, which is the real time plus all durations passed to FastForward.
 func (s *Server) Now() time.Time { return s.server.Now() }
 
 // Node is a node of a Server. Two values are equal if they are the same node.
@@ -111,13 +113,15 @@ type Node struct {
 	node *testserver.Node
 }
 
-// Addr returns HOST:PORT for clients. It stays the same after Restart, and refuses connections until then.
+// Addr returns the node's HOST:PORT for clients. The address stays the same across restarts, and refuses connections
+// while the node is stopped.
 func (n Node) Addr() string { return n.node.Addr() }
 
-// AddrOf returns HOST:PORT of a directive such as "sentinel-port"; "": the node has no such port.
+// AddrOf returns the HOST:PORT that a directive such as "sentinel-port" configures, or "" if the node has no such
+// port.
 func (n Node) AddrOf(directive string) string { return n.node.AddrOf(directive) }
 
-// String names the node as its lines in the log do.
+// String returns the name that identifies the node in the server's log.
 func (n Node) String() string { return n.node.String() }
 
 // Kill ends the node as if its process had died: connections break, and the others elect a leader if they must.
@@ -126,9 +130,11 @@ func (n Node) Kill() { n.node.Kill() }
 // Stop ends the node as SIGTERM does: it hands leadership over, and closes connections between requests.
 func (n Node) Stop() { n.node.Stop() }
 
-// Restart starts the node again, after Kill if it is running. It returns when the node takes writes and votes, or else
-// as soon as it listens if that may need a node that is stopped. A node in memory comes back empty, and the others
-// fill it: a test that kills most nodes needs "--appendonly", "yes".
+// Restart starts the node again, and kills it first if it is running. It returns when the node accepts writes and
+// votes. If that may depend on another stopped node, it returns as soon as the node listens.
+//
+// An in-memory node restarts empty, and copies the data from its peers. A test that kills a majority of the nodes
+// therefore needs "--appendonly", "yes".
 func (n Node) Restart() {
 	n.t.Helper()
 	must(n.t, "Restart", n.node.Restart())

@@ -12,20 +12,21 @@ const (
 	loginsMax = 100
 )
 
-// login is a user of the console. The password is kept in memory, so that each request is judged by what the
-// user may do by then.
+// login is the session of a user who has logged in to the console. The password is kept in memory, so that each
+// request is authenticated again and uses the user's current permissions.
 type login struct {
 	user, password string
 	until          time.Time
 }
 
-// logins are the users of the console, by what their browsers' cookies hold. The zero value is ready.
+// logins holds the console's sessions, indexed by cookie value. The zero value is ready to use.
 type logins struct {
 	mu sync.Mutex
 	by map[string]*login
 }
 
-// cookieName differs by port: browsers give the cookies of a machine to all its ports.
+// cookieName returns the name of the session cookie. The name includes the port, because browsers send a host's
+// cookies to all its ports.
 func cookieName(r *http.Request) string {
 	_, port, err := net.SplitHostPort(r.Host)
 	if err != nil {
@@ -34,7 +35,7 @@ func cookieName(r *http.Request) string {
 	return "foxtail-" + port
 }
 
-// of returns the login of a request, or nil.
+// of returns the session that the request's cookie identifies, or nil if that session is unknown or has expired.
 func (l *logins) of(r *http.Request) *login {
 	cookie, err := r.Cookie(cookieName(r))
 	if err != nil {
@@ -51,7 +52,7 @@ func (l *logins) of(r *http.Request) *login {
 func (l *logins) begin(w http.ResponseWriter, r *http.Request, user *login) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.by == nil || len(l.by) >= loginsMax { // the others log in again
+	if l.by == nil || len(l.by) >= loginsMax { // at the limit, drop all sessions; their users must log in again
 		l.by = map[string]*login{}
 	}
 	id := newToken()

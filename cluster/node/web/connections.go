@@ -30,13 +30,13 @@ var connsMax = func() int {
 // liveness probe, whose failure gets the node killed. The new connection evicts an older one instead.
 type connections struct {
 	mu   sync.Mutex
-	open []connection // ordered by since
+	open []connection // sorted by the time of the last state change, oldest first
 }
 
 type connection struct {
 	net.Conn
 	isIdle bool      // The connection is between two requests.
-	since  time.Time // of the last change of state
+	since  time.Time // When the connection last changed its state.
 }
 
 // track is the server's ConnState hook. The server reports a new connection on the goroutine that accepts, so further

@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// questions are the commands whose replies become metrics. Inside MULTI, SLOWLOG concerns one node.
+// questions lists the commands whose replies become metrics. SLOWLOG is wrapped in MULTI, where it covers only this
+// node instead of the whole cluster.
 var questions = [][]string{
 	{"INFO", "all"},
 	{"CONFIG", "GET", "maxclients", "maxmemory", "io-threads", "databases", "client-output-buffer-limit"},
@@ -20,19 +21,19 @@ var questions = [][]string{
 	{"MULTI"}, {"SLOWLOG", "LEN"}, {"SLOWLOG", "GET", "1"}, {"EXEC"},
 }
 
-// commonErrors are counted from zero, although INFO names an error only after its first time. Prometheus sees no
-// increase in the first value of a series, and so would miss the first burst.
+// commonErrors lists the error codes whose counters are exported from zero, although INFO shows a code only after its
+// first occurrence. Prometheus sees no increase in the first value of a series, and so would miss the first burst.
 var commonErrors = []string{
 	"OOM", "NOSPACE", "MASTERDOWN", "CLUSTERDOWN", "UNCERTAIN", "TRYAGAIN", "LOADING", "BUSY", "READONLY",
 	"NOAUTH", "WRONGPASS", "NOPERM", "ERR", "WRONGTYPE", "EXECABORT", "NOSCRIPT",
 }
 
-// collector makes metrics from the replies to questions. Of errors, and of what it does not know, it
-// makes none: the user may lack the right to a command.
+// collector turns the replies to INFO and the other commands of a scrape into Prometheus metrics. It skips unknown
+// fields, and also error replies, because the user may lack the permission for a command.
 type collector []client.Value
 
-// Describe implements prometheus.Collector. There is nothing to describe in advance, as the node's
-// replies decide what there is.
+// Describe implements prometheus.Collector. It sends no descriptors, because the set of metrics depends on the node's
+// replies.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -60,7 +61,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	config := e.config(c[1])
-	databases, _ := strconv.Atoi(config["databases"]) // 0 without the right to CONFIG: those with keys are shown
+	// Without the permission for CONFIG, the count is 0, and only databases with keys are shown.
+	databases, _ := strconv.Atoi(config["databases"])
 	e.databases(info, databases)
 	e.latency(c[2])
 	e.slowlog(c[len(c)-1])
@@ -91,7 +93,7 @@ func number(text string) (v float64, ok bool) {
 	return v, err == nil
 }
 
-// pairs reads a value like keys=1,expires=0. What is no number is left out.
+// pairs parses an INFO value such as "keys=1,expires=0". It omits values that are not numbers.
 func pairs(text string) map[string]float64 {
 	out := map[string]float64{}
 	for pair := range strings.SplitSeq(text, ",") {
@@ -105,7 +107,7 @@ func pairs(text string) map[string]float64 {
 
 type emitter struct{ out chan<- prometheus.Metric }
 
-// emit sends a metric; labels are names, each followed by its value.
+// emit sends one metric to Prometheus. The labels alternate between names and values.
 func (e emitter) emit(name, help string, kind prometheus.ValueType, v float64, labels ...string) {
 	names, values := split(labels)
 	e.out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), kind, v, values...)
@@ -143,7 +145,7 @@ func (e emitter) command(name string, calls, percentiles map[string]float64) {
 	quantiles := map[float64]float64{}
 	for p, usec := range percentiles {
 		if q, err := strconv.ParseFloat(strings.TrimPrefix(p, "p"), 64); err == nil {
-			quantiles[q] = usec // percents, as redis_exporter has them
+			quantiles[q] = usec // percentages instead of fractions, as in redis_exporter
 		}
 	}
 	if len(quantiles) > 0 {
@@ -153,8 +155,8 @@ func (e emitter) command(name string, calls, percentiles map[string]float64) {
 	}
 }
 
-// replyTimes shows how long clients waited. Of the steps that the node counts, 1, 2 and 5 of each power of ten
-// are enough here.
+// replyTimes emits the histogram of reply latencies. It keeps only the buckets whose bounds are 1, 2 or 5 times a
+// power of ten.
 func (e emitter) replyTimes(times map[string]float64) {
 	count, ok := times["count"]
 	if !ok {
@@ -171,7 +173,7 @@ func (e emitter) replyTimes(times map[string]float64) {
 	e.out <- prometheus.MustNewConstHistogram(desc, uint64(count), times["sum"]/1e6, buckets)
 }
 
-// config returns the directives in a reply to CONFIG GET, besides.
+// config emits metrics for the settings in a CONFIG GET reply, and returns those settings by name.
 func (e emitter) config(reply client.Value) map[string]string {
 	config := map[string]string{}
 	for i := 0; i+1 < len(reply.Elems); i += 2 {
@@ -198,7 +200,7 @@ func (e emitter) config(reply client.Value) map[string]string {
 	return config
 }
 
-// databases shows the first n databases, and all others with keys.
+// databases emits key counts for the first n databases, and for any other database that has keys.
 func (e emitter) databases(info map[string]string, n int) {
 	const databasesMax = 16
 	for i := range databasesMax {
@@ -244,13 +246,14 @@ func (e emitter) slowlog(exec client.Value) {
 		float64(usec)/1e6)
 }
 
-// raft shows what only a cluster of equal nodes has.
+// raft emits the metrics that Redis does not have: Raft role, ability to serve, divergence, and the state of each
+// peer.
 func (e emitter) raft(info map[string]string) {
 	for _, role := range []string{"leader", "follower", "candidate", "learner"} {
 		e.emit("foxtail_raft_role", "1 for the current Raft role of this node, 0 for the other roles.", gauge,
 			truth(info["raft_role"] == role), "role", role)
 	}
-	var shard []string // the first one has no label, as in a cluster without shards
+	var shard []string // shard 1 has no label, as in a cluster without shards
 	if n, _ := number(info["raft_shard"]); n > 1 {
 		shard = []string{"shard", info["raft_shard"]}
 	}
@@ -281,14 +284,14 @@ func (e emitter) raft(info map[string]string) {
 		peer := pairs(text)
 		e.emit("foxtail_raft_peer_connected", "1 if this node has a peer connection to the other node.", gauge,
 			peer["active"], "peer", addr)
-		if lag, ok := peer["lag"]; ok { // known at the leader
+		if lag, ok := peer["lag"]; ok { // only the leader knows the lag
 			e.emit("foxtail_raft_peer_lag", "Log entries by which the other node is behind. "+
 				"Only the leader reports the lag.", gauge, lag, "peer", addr)
 		}
 	}
 }
 
-// replication shows the server that REPLICAOF names, and the replicas of this node.
+// replication emits metrics about the Redis primary that REPLICAOF names, and about this node's Redis replicas.
 func (e emitter) replication(info map[string]string) {
 	if host := info["master_host"]; host != "" {
 		labels := []string{"master_host", host, "master_port", info["master_port"]}
@@ -324,7 +327,7 @@ func (e emitter) replication(info map[string]string) {
 	}
 }
 
-// fields shows gauges with labels.
+// fields emits a gauge with the given labels for each row whose field has a numeric value in the map.
 func (e emitter) fields(from map[string]string, rows []row, labels ...string) {
 	for _, r := range rows {
 		if v, ok := number(from[r.field]); ok {

@@ -7,16 +7,16 @@ const (
 	counter = prometheus.CounterValue
 )
 
-// row makes a metric from a field of INFO whose value is a number, "ok" or "err".
+// row maps one field of INFO to a metric. The field's value must be a number, "ok" (1) or "err" (0).
 type row struct {
 	field, name string
 	kind        prometheus.ValueType
 	help        string
-	scale       float64 // 0: 1
+	scale       float64 // factor applied to the value; 0 means no scaling
 }
 
-// table has the fields with a metric of their own. Names and types of the first part are
-// redis_exporter's.
+// table lists the INFO fields that map directly to a metric. Metrics with the prefix redis_ follow the names and types
+// of redis_exporter.
 var table = []row{
 	{field: "uptime_in_seconds", name: "redis_uptime_in_seconds", kind: gauge,
 		help: "Seconds since the process started."},

@@ -14,33 +14,34 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Node is what the pages tell about. Any goroutine may call it.
+// Node is the Foxtail node on which the HTTP endpoints report. Its methods must be safe for concurrent use.
 type Node interface {
-	// Ask runs commands as for a client that has connected from an address, and returns a reply to each.
+	// Ask runs the commands as if a client had sent them from the given address, and returns one reply for each
+	// command.
 	Ask(ctx context.Context, from string, commands ...[]string) ([]client.Value, error)
-	// Ready returns nil if the node serves, or else why it doesn't.
+	// Ready returns nil if the node can serve clients, and otherwise an error that gives the reason.
 	Ready(ctx context.Context) error
 }
 
-// Disk is what a Node may implement besides.
+// Disk is an optional interface of a Node, which provides the metric for the size of the disk.
 type Disk interface {
 	// DiskBytes returns how many bytes the node could write to an empty disk, or 0 if that is unknown.
 	DiskBytes() int64
 }
 
-// Limits for what clients may cost. Probes and Prometheus need few connections.
+// These limits bound the resources that HTTP clients can use. Probes and Prometheus need only a few connections.
 const (
 	scrapesMax  = 4
-	requestsMax = 8 // of the console
+	requestsMax = 8 // concurrent requests of the console
 	headerMax   = 8 << 10
-	sendTime    = 5 * time.Second // for a request, and for a reply
+	sendTime    = 5 * time.Second // timeout for reading a request, and for writing a response
 	idleTime    = 2 * time.Minute // Prometheus keeps its connection between scrapes
 	readyTime   = 900 * time.Millisecond
 	scrapeTime  = 3 * time.Second
 )
 
-// NewServer returns a server of all paths. Unless mayScrape is nil, it decides whether a request may
-// have the metrics.
+// NewServer returns an HTTP server for the console, /metrics, /livez and /readyz. If mayScrape is not nil, it decides
+// whether a request may access the metrics and the console's data and actions.
 func NewServer(n Node, log *slog.Logger, mayScrape func(*http.Request) bool) *http.Server {
 	p := &pages{node: n, mayScrape: mayScrape, scrapes: make(chan struct{}, scrapesMax), requests: make(chan struct{}, requestsMax)}
 	mux := http.NewServeMux()
@@ -58,8 +59,8 @@ func NewServer(n Node, log *slog.Logger, mayScrape func(*http.Request) bool) *ht
 type pages struct {
 	node      Node
 	mayScrape func(*http.Request) bool
-	scrapes   chan struct{} // has an element for each scrape under way
-	requests  chan struct{} // the same for the console
+	scrapes   chan struct{} // semaphore that limits concurrent scrapes
+	requests  chan struct{} // semaphore that limits concurrent console requests
 }
 
 func (p *pages) ready(w http.ResponseWriter, r *http.Request) {
@@ -125,7 +126,7 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
-// refuse passes an error reply on.
+// refuse sends a RESP error as an HTTP error response with a matching status code.
 func refuse(w http.ResponseWriter, e client.ReplyError) {
 	status := http.StatusServiceUnavailable
 	switch e.Code() {
