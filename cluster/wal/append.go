@@ -11,8 +11,8 @@ import (
 // the next Sync. The log keeps the entries in memory: neither they nor the bytes they
 // point to may change afterwards.
 //
-// errors.Is ErrNoSpace: the disk is full, and nothing of the updates is in the log.
-// errors.As *FatalError: the node must stop.
+// If the error matches ErrNoSpace, the disk is full, and none of the updates is in the log. After a *FatalError, the
+// node must stop.
 func (l *Log) Append(updates []Update) error {
 	if l.Wait(); l.failed != nil {
 		return l.failed
@@ -54,8 +54,8 @@ func (l *Log) rememberUpdates(updates []Update) {
 	}
 }
 
-// measure returns the size of a batch's records, and checks that its entries follow the
-// log. urgent: the batch may use the reserve.
+// measure returns the size of a batch's records, and checks that its entries continue the log. A batch without entries
+// is urgent, which means that it may use the space of Options.ReserveBytes.
 func (l *Log) measure(updates []Update) (size int64, urgent bool, err error) {
 	urgent = true
 	for i := range updates {
@@ -95,7 +95,8 @@ func (u *Update) stateSize() (size int64) {
 	return size
 }
 
-// checkFollows panics if the entries of the last update would leave a gap in the log that the others leave.
+// checkFollows panics unless the entries of the last update are consecutive, and continue the group's log as it will
+// be after the earlier updates.
 func (l *Log) checkFollows(updates []Update) {
 	u := &updates[len(updates)-1]
 	var base, last uint64
@@ -156,7 +157,7 @@ func (l *Log) remember(u *Update, places []loc) []loc {
 		l.removeGroup(g)
 	}
 	if u.Snapshot == nil && len(u.Entries) == 0 && u.HardState == nil {
-		return places // no record, so no group
+		return places // an empty update writes no record, so it must not create the group
 	}
 	g := l.groupOf(u.Group)
 	if m := u.Snapshot; m != nil {
@@ -187,9 +188,8 @@ func (l *Log) LimitTail(bytes int64) {
 	l.tailLimit = min(bytes, l.opt.TailBytes)
 }
 
-// shrinkTails drops entries from memory, first those of the group with the most, until an
-// eighth of the limit is free. Each group keeps its last one: it is applied soon, and
-// reading it back may take long.
+// shrinkTails evicts cached entries, starting with the group that caches the most bytes, until an eighth of the cache
+// limit is free. Each group keeps its newest entry, which is applied soon and may be slow to read back.
 func (l *Log) shrinkTails() {
 	want := l.tailLimit / 8 * 7
 	for l.tailBytes > want {
@@ -222,7 +222,8 @@ func (l *Log) SetSnapshot(group uint32, m *raftpb.SnapshotMetadata) error {
 	return nil
 }
 
-// snapshotRecord returns the header for a snapshot of the group's own log.
+// snapshotRecord returns the record header for a locally taken snapshot. It panics if the snapshot's index and term do
+// not match the group's log.
 func (g *group) snapshotRecord(id uint32, m *raftpb.SnapshotMetadata) header {
 	if t, ok := g.term(m.GetIndex()); g.id != id || m.GetIndex() > g.last || ok && t != m.GetTerm() {
 		panic(fmt.Sprintf("wal: group %d: snapshot (%d, term %d) is not of a log up to %d", id, m.GetIndex(),
@@ -273,7 +274,7 @@ func (l *Log) SetMeta(group uint32, data []byte) error {
 	return nil
 }
 
-// writeOne writes a single record, which may use the reserve.
+// writeOne writes a single record without syncing. On a full disk, it may use the space of Options.ReserveBytes.
 func (l *Log) writeOne(h *header, payload []byte) error {
 	if l.Wait(); l.failed != nil {
 		return l.failed

@@ -21,11 +21,12 @@ type Write struct {
 	sync   bool
 	isOpen bool // between Start and Finish
 
-	updates []Update // of an append
+	updates []Update // the updates to append; nil for other kinds of Write
 	size    int64
 	urgent  bool
 
-	// Any other Write has functions for its records and for its change in memory. The second may be nil.
+	// For a Write that is not an append, records writes to the disk, and remember, which may be nil, then updates the
+	// log in memory.
 	records  func() error
 	remember func()
 
@@ -47,7 +48,8 @@ func (l *Log) start(sync bool) *Write {
 	return w
 }
 
-// StartWrite begins Append, followed by Sync if sync is set. The updates must not change until Finish.
+// StartWrite returns a Write that appends the updates, and then syncs the log if sync is true. The updates must not
+// change until Finish.
 func (l *Log) StartWrite(updates []Update, sync bool) *Write {
 	w := l.start(sync)
 	if w.err == nil {
@@ -61,14 +63,14 @@ func (l *Log) StartWrite(updates []Update, sync bool) *Write {
 // NeedsMark reports whether Mark would write a record.
 func (l *Log) NeedsMark() bool { return !l.pending.isOpen && l.needsMark() }
 
-// StartMark begins Mark.
+// StartMark returns a Write that records how much of the log is durable. It is the asynchronous form of Mark.
 func (l *Log) StartMark() *Write {
 	w := l.start(false)
 	w.records = l.mark
 	return w
 }
 
-// StartProbe begins to write and sync a record without content, which shows whether the disk works.
+// StartProbe returns a Write that writes and syncs an empty record, to test whether the disk works.
 func (l *Log) StartProbe() *Write {
 	w := l.start(true)
 	w.records = l.writeMark
@@ -76,7 +78,8 @@ func (l *Log) StartProbe() *Write {
 	return w
 }
 
-// StartCut begins SetSnapshot, Compact up to index, and Sync. StartMove should follow.
+// StartCut returns a Write that records a snapshot, compacts the group's log up to index, and syncs. The caller should
+// then call StartMove, so that old segments can be freed.
 func (l *Log) StartCut(group uint32, m *raftpb.SnapshotMetadata, index uint64) *Write {
 	w := l.start(true)
 	g := l.Storage(group).group()
@@ -98,8 +101,8 @@ func (l *Log) StartCut(group uint32, m *raftpb.SnapshotMetadata, index uint64) *
 	return w
 }
 
-// StartMeta begins SetMeta and Sync. Run calls also once the record is durable, for a file that belongs with it.
-// REQUIRES: the log is on disk.
+// StartMeta returns a Write that stores a group's metadata and syncs. Once the record is durable, Run invokes the
+// callback, which can write a file that belongs with the metadata. REQUIRES: the log is on disk.
 func (l *Log) StartMeta(group uint32, data []byte, also func()) *Write {
 	w := l.start(true)
 	w.records = func() error {
@@ -120,8 +123,9 @@ func (l *Log) StartMeta(group uint32, data []byte, also func()) *Write {
 	return w
 }
 
-// StartMove begins to write and sync again the few entries that alone keep the oldest segment (relocate.go). There may
-// be none. ErrNoSpace from Finish is harmless, since the purpose was only to save space.
+// StartMove returns a Write that copies entries to the end of the log and syncs, if only a few entries prevent the
+// deletion of the oldest segment (relocate.go). There may be nothing to copy. ErrNoSpace from Finish is harmless,
+// because the copy only serves to free space.
 func (l *Log) StartMove() *Write {
 	l.Wait()
 	updates, err := l.updatesToMove()
@@ -132,7 +136,7 @@ func (l *Log) StartMove() *Write {
 	return w
 }
 
-// NeedsDisk reports whether Run will call the disk. It must be called before Run.
+// NeedsDisk reports whether Run will perform disk I/O. It must be called before Run.
 func (w *Write) NeedsDisk() bool { return !w.hasRun }
 
 // Syncs reports whether the Write ends with a sync, which also takes place if the disk is full.
@@ -141,7 +145,7 @@ func (w *Write) Syncs() bool { return w.sync }
 // Bytes returns the size of an append's records.
 func (w *Write) Bytes() int64 { return w.size }
 
-// Run writes and syncs. A second call only waits for the first.
+// Run performs the Write's disk I/O, and may be called on any goroutine. A second call only waits for the first.
 func (w *Write) Run() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -161,7 +165,8 @@ func (w *Write) Run() {
 	}
 }
 
-// Finish waits for Run, or calls it, and makes the change in memory. The errors are those of Append and Sync.
+// Finish completes the disk I/O, calling Run if necessary, and then applies the change to the log in memory. It
+// returns the same errors as Append and Sync.
 func (w *Write) Finish() error {
 	if !w.isOpen {
 		return w.err

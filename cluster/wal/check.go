@@ -11,10 +11,10 @@ import (
 type Report struct {
 	Segments  []SegmentReport
 	Groups    []RecoveredGroup
-	Node      []byte // what SetMeta stored for NodeMeta, as far as the log is readable
+	Node      []byte // the node's metadata (NodeMeta) from the readable part of the log
 	Snapshots []SnapReport
-	// Torn says where the next start cuts off the end of the log: an unfinished append, or, if
-	// TornDamaged, one that may have been acknowledged.
+	// TornFile and TornOffset give the position at which the next start will truncate the log. The discarded tail is
+	// an unfinished append or, if TornDamaged is set, a corrupted append that may have been acknowledged.
 	TornFile    string
 	TornOffset  int64
 	TornDamaged bool
@@ -37,7 +37,7 @@ type SegmentReport struct {
 // SnapReport describes one snapshot file.
 type SnapReport struct {
 	File string
-	Info SnapInfo // zero if Error is not nil
+	Info SnapInfo // zero if Err is not nil
 	Err  error
 }
 
@@ -61,7 +61,7 @@ func IsDataFile(name string) bool {
 	return isSegment && !spare || isSnapshot
 }
 
-// OpenRead opens the log of a stopped node for its Storages only, and changes nothing.
+// OpenRead opens the log of a stopped node read-only. Entries can be read through Log.Storage, and no file is changed.
 func OpenRead(fs FS, dir string) (*Log, error) {
 	l := &Log{fs: fs, dir: dir, groups: map[uint32]*group{}, failed: errReadOnly}
 	l.opt.setDefaults()

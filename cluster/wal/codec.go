@@ -13,8 +13,8 @@ var errShort = errors.New("payload is truncated")
 
 func le64(v uint64) []byte { return binary.LittleEndian.AppendUint64(nil, v) }
 
-// A conf state is four lists of members (a count, then the numbers) and a byte
-// for auto-leave; all numbers are uvarints.
+// encodeConf appends the encoding of a Raft configuration to b: four lists of members (each a count, then the member
+// numbers) and a byte for auto-leave. All numbers are uvarints.
 func encodeConf(b []byte, cs *raftpb.ConfState) []byte {
 	for _, list := range [][]uint64{cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing(), cs.GetLearnersNext()} {
 		b = binary.AppendUvarint(b, uint64(len(list)))
@@ -28,7 +28,7 @@ func encodeConf(b []byte, cs *raftpb.ConfState) []byte {
 	return append(b, 0)
 }
 
-// confSize is at least the encoded size.
+// confSize returns the encoded size of a Raft configuration.
 func confSize(cs *raftpb.ConfState) int { return len(encodeConf(nil, cs)) }
 
 func decodeConf(b []byte) (*raftpb.ConfState, error) {
@@ -60,7 +60,8 @@ func checkEnd(d *binread.Reader) error {
 	return nil
 }
 
-// A checkpoint is a count of groups, then the groups in ascending order.
+// encodeCheckpoint encodes the state of all groups, without their entries, for the first record of a segment. The
+// layout is the number of groups, followed by the groups in ascending order.
 func (l *Log) encodeCheckpoint() []byte {
 	b := binary.AppendUvarint(nil, uint64(len(l.ids)))
 	for _, id := range l.ids {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Version 0.1 has these names, and programs that use them keep compiling.
+// This file keeps names that version 0.1 exported, so that programs that use them still compile.
 
 // Groups returns the numbers of the log's groups in ascending order.
 //
@@ -14,7 +14,8 @@ func (l *Log) Groups() []uint32 {
 	return slices.DeleteFunc(slices.Clone(l.ids), func(id uint32) bool { return id == NodeMeta })
 }
 
-// Holder returns a group with entries in the oldest of several segments, and the size of all segments.
+// Holder returns a group whose entries prevent the deletion of the oldest segment, and the total size of all segments.
+// The boolean is false if there is no such group, or only one segment.
 //
 // Deprecated: Use [Log.Stats] for the size.
 func (l *Log) Holder() (group uint32, diskBytes int64, ok bool) {
@@ -83,8 +84,8 @@ func (st *SnapStore) Verify(info SnapInfo) error {
 // Deprecated: Use the results of [SnapReceiver.Write].
 func (r *SnapReceiver) Offset() int64 { return r.off }
 
-// StartAppend begins Append, followed by Sync if sync is set. run may be called on any goroutine, and done after it on
-// the log's goroutine. done returns all errors.
+// StartAppend is an asynchronous Append, followed by Sync if sync is true. Call the returned run function on any
+// goroutine, and then the done function on the log's goroutine. All errors are returned by done.
 //
 // Deprecated: Use [Log.StartWrite].
 func (l *Log) StartAppend(updates []Update, sync bool) (run func(), done func() error, err error) {

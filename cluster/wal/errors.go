@@ -16,8 +16,8 @@ var ErrTooBig = errors.New("wal: entry or batch too large")
 // ErrClosed is returned by a log that was closed.
 var ErrClosed = errors.New("wal: closed")
 
-// DamageError says that bytes which were durable are not what was written. The
-// node must not go on with them; it can be refilled from its peers.
+// DamageError reports that durable data is corrupted. The node must not use that data, but can be resynchronized from
+// its peers.
 type DamageError struct {
 	File   string
 	Offset int64

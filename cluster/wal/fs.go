@@ -2,9 +2,8 @@ package wal
 
 import "io"
 
-// FS is what the log and the snapshot store need of a disk. OS is the real one,
-// MemFS one in memory that can crash and fail. Names are paths with the parts
-// joined by filepath.Join.
+// FS is the file system interface of the log and the snapshot store. OS is the real file system, and MemFS is an
+// in-memory implementation that simulates crashes and failures. Names are paths built with filepath.Join.
 //
 // An error that means "the disk is full" must match errors.Is(err, ErrNoSpace);
 // a missing file must match errors.Is(err, fs.ErrNotExist).
@@ -26,7 +25,7 @@ type FS interface {
 	// Lock claims a directory for this process until the Closer is closed or
 	// the process ends. A directory in use gives a *LockedError.
 	Lock(dir string) (io.Closer, error)
-	// FreeBytes is what an ordinary process may still write.
+	// FreeBytes returns the number of bytes that an unprivileged process can still write in dir.
 	FreeBytes(dir string) (int64, error)
 }
 

@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// syncData is fdatasync: contents, and the size if it changed, without the
-// times. An interrupted call has reported nothing yet and is made again.
+// syncData calls fdatasync, which flushes a file's contents and size, but not its timestamps. It retries after EINTR,
+// because an interrupted call has not reported a result.
 func syncData(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))

@@ -4,6 +4,5 @@ package wal
 
 import "os"
 
-// syncData is the full sync; on macOS Go makes it F_FULLFSYNC, which reaches
-// the medium.
+// syncData calls fsync. On macOS, Go uses F_FULLFSYNC, which also flushes the drive's cache.
 func syncData(f *os.File) error { return f.Sync() }

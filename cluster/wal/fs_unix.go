@@ -16,7 +16,8 @@ func tryLock(f *os.File) error {
 	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 }
 
-// unlock frees the lock also if a child process that is just being started has a copy of the descriptor.
+// unlock releases the lock explicitly. Closing the file is not enough while a newly forked child process has a copy of
+// the descriptor.
 func unlock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
 func isLocked(err error) bool {

@@ -16,23 +16,23 @@ type group struct {
 	snap snapMeta
 	meta []byte
 
-	// The log is (base, last]. The places of entries in (base, have) are unknown.
-	// There are such entries only during a replay that begins after them, and a
-	// later record moves or drops them.
+	// The log holds the indexes in (base, last]. The field have is the first index whose location on disk is known. It
+	// exceeds base+1 only during a replay whose oldest segment starts after some entries; a later record then
+	// relocates or drops those entries.
 	base, baseTerm uint64
 	have           uint64
 	last           uint64
-	locs           []loc     // of have..last; unused without files
-	runs           []termRun // terms of have..last
+	locs           []loc     // disk locations of the entries [have, last]; unused for an in-memory log
+	runs           []termRun // run-length encoded terms of the entries [have, last]
 
-	bytes int64 // of the payloads in (base, last], headers included
+	bytes int64 // total record size of the entries (base, last], including headers
 
 	tail tail
 	fill fill
 }
 
-// fill gathers entries that were moved and whose old places are not known, in
-// ascending order, until they reach have. Used by a replay alone.
+// fill collects, during a replay, relocated entries whose original segment has been deleted. They are collected in
+// index order until they adjoin the entries with known locations (group.have).
 type fill struct {
 	first uint64
 	locs  []loc
@@ -41,18 +41,19 @@ type fill struct {
 
 type hardState struct{ term, vote, commit uint64 }
 
-// snapMeta describes the group's newest snapshot. index 0: none.
+// snapMeta describes a group's newest snapshot. Its index is 0 if there is no snapshot.
 type snapMeta struct {
 	index, term uint64
 	conf        []byte // encoded conf state
 }
 
-// termRun says that entries from first on have this term, up to the next run.
+// termRun describes consecutive entries with the same term. The run starts at index first, and ends before the next
+// run.
 type termRun struct{ first, term uint64 }
 
 func newGroup(id uint32) *group { return &group{id: id, have: 1} }
 
-// term of entry i; false if i is outside [base, last] or not known.
+// term returns the term of entry i, or false if i is outside [base, last] or its term is not known yet.
 func (g *group) term(i uint64) (uint64, bool) {
 	if i == g.base {
 		return g.baseTerm, true
@@ -68,9 +69,8 @@ func (g *group) term(i uint64) (uint64, bool) {
 	return 0, false
 }
 
-// place records where entry (index, term) is, and drops the log's entries from that index
-// on.
-// REQUIRES: base < index <= last+1.
+// place appends an entry's term and disk location to the group. It first drops any existing entries from that index
+// on. REQUIRES: base < index <= last+1.
 func (l *Log) place(g *group, index, term uint64, at loc) {
 	l.truncate(g, index)
 	if n := len(g.runs); n == 0 || g.runs[n-1].term != term {
@@ -84,8 +84,8 @@ func (l *Log) place(g *group, index, term uint64, at loc) {
 	}
 }
 
-// move records another place of an entry. Its old place may be unknown (see group.have).
-// REQUIRES: base < index <= last, and term is that of the entry.
+// move records the new disk location of a relocated entry. During a replay, the old location may be unknown (see
+// group.have). REQUIRES: base < index <= last, and term is the entry's term.
 func (l *Log) move(g *group, index, term uint64, at loc) {
 	if index >= g.have {
 		l.drop(g.locs[index-g.have])
@@ -105,7 +105,7 @@ func (l *Log) move(g *group, index, term uint64, at loc) {
 	}
 }
 
-// join puts the entries of the fill, which reach up to have, before the others.
+// join prepends the relocated entries collected in g.fill, which end just before g.have, to the group's known entries.
 func (l *Log) join(g *group) {
 	f := g.fill
 	g.fill = fill{}
@@ -187,7 +187,7 @@ func (l *Log) compact(g *group, index, term uint64) {
 	l.reclaim = true
 }
 
-// cutRuns drops the runs that end before have.
+// cutRuns drops the term runs that cover only compacted entries.
 func (g *group) cutRuns() {
 	k := 0
 	for k+1 < len(g.runs) && g.runs[k+1].first <= g.have {
@@ -198,16 +198,17 @@ func (g *group) cutRuns() {
 	}
 }
 
-// installed records a snapshot. replaces: the log before it is void.
+// installed records m as the group's newest snapshot. If replaces is true, as for a snapshot received from a peer, all
+// of the group's entries are discarded.
 func (l *Log) installed(g *group, m snapMeta, replaces bool) {
 	if replaces {
 		l.truncate(g, g.base+1)
 		l.compact(g, m.index, m.term)
-		if g.base != m.index { // a snapshot before the base replaces nothing
+		if g.base != m.index { // a replacing snapshot must not be older than the compacted prefix
 			panic(fmt.Sprintf("wal: group %d: snapshot %d replaces a log that begins at %d", g.id, m.index, g.base))
 		}
 	}
-	g.hard.commit = max(g.hard.commit, m.index) // what is in a snapshot was committed
+	g.hard.commit = max(g.hard.commit, m.index) // a snapshot contains only committed entries
 	g.snap = m
 }
 
@@ -241,19 +242,20 @@ func (l *Log) sizeOf(g *group, i uint64) int64 {
 	return int64(len(g.tail.at(i).GetData()))
 }
 
-// hold and drop count the entries that keep a segment alive.
+// hold increments the count of live entries of the segment at the location. A segment with live entries is not
+// deleted.
 func (l *Log) hold(at loc) { l.segmentOf(at).live++ }
 
 func (l *Log) drop(at loc) { l.segmentOf(at).live-- }
 
-// segmentOf finds a segment by the sequence in a place.
+// segmentOf returns the segment that contains the given location.
 func (l *Log) segmentOf(at loc) *segment {
 	segs := l.readable()
 	return segs[uint64(at.seq)-segs[0].seq]
 }
 
-// tail holds the newest entries of a group in memory, as the caller's own
-// objects.
+// tail caches the newest entries of a group in memory. It keeps the pointers that were passed to Append, without
+// copying the entries.
 type tail struct {
 	first uint64 // index of ents[head]
 	head  int    // ents[:head] are gone and nil
@@ -266,10 +268,11 @@ func (t *tail) len() int { return len(t.ents) - t.head }
 // at returns entry i. REQUIRES: it is in the tail.
 func (t *tail) at(i uint64) *raftpb.Entry { return t.ents[t.head+int(i-t.first)] }
 
-// tailCost is what an entry in memory is counted as.
+// tailCost returns the number of bytes that a cached entry counts against Options.TailBytes.
 func tailCost(e *raftpb.Entry) int64 { return int64(len(e.GetData())) + 128 }
 
-// push appends an entry, and returns its cost. REQUIRES: its index follows.
+// push appends an entry to the cache, and returns its accounted size. REQUIRES: e directly follows the last cached
+// entry.
 func (t *tail) push(e *raftpb.Entry) int64 {
 	if t.len() == 0 {
 		t.first = e.GetIndex()

@@ -12,18 +12,19 @@ import (
 
 // Options tune a Log. Zero values mean the defaults named here.
 type Options struct {
-	SegmentBytes int64 // size at which a new segment is begun: 64 MiB
-	ExtendBytes  int64 // zeros written ahead at a time: 1 MiB
-	ReserveBytes int64 // space that only records without entries may use: 256 KiB
-	TailBytes    int64 // newest entries kept in memory, over all groups: 32 MiB
+	SegmentBytes int64 // size at which a new segment is started; default 64 MiB
+	ExtendBytes  int64 // step by which a segment file grows; default 1 MiB
+	ReserveBytes int64 // space kept for records other than entries, such as votes; default 256 KiB
+	TailBytes    int64 // size of the cache of recent entries, for all groups together; default 32 MiB
 
-	// GraceBytes is the space that entries may still use when the disk is full (IsLow). Default: none.
+	// GraceBytes is preallocated space that entries may still use after the disk has filled up (see IsLow). The
+	// default is 0.
 	GraceBytes int64
-	// RemoveLater leaves the files of unnecessary segments to RemoveRetired.
+	// RemoveLater defers the deletion of obsolete segment files until the caller calls RemoveRetired.
 	RemoveLater bool
 
-	// Rand gives salts. Default: the system's random source. A simulator passes
-	// its own, so that a seed gives the same bytes.
+	// Rand generates the log's ID, checksum salts and nonces. The default is the system's random source. A simulator
+	// passes its own source, so that a seed always gives the same bytes.
 	Rand func() uint64
 }
 
@@ -56,53 +57,53 @@ const NodeMeta = ^uint32(0)
 
 // Limits of the format.
 const (
-	maxEntryBytes = 1 << 30 // of an entry's data
+	maxEntryBytes = 1 << 30 // largest data of one entry
 	maxBatchBytes = 8 << 30
 	maxMetaBytes  = 1 << 20
-	copyMax       = 64 << 10 // payloads above it are written from where they lie
+	copyMax       = 64 << 10 // larger payloads are written directly, without a copy into the batch buffer
 )
 
-// Update is what one group adds to the log in one Append, in this order.
+// Update holds one group's changes for an Append. The changes are applied in the order of the fields.
 type Update struct {
 	Group     uint32
 	Remove    bool                     // first forget everything about the group
 	Snapshot  *raftpb.SnapshotMetadata // a received snapshot, already in the store: it replaces the group's log
-	Entries   []*raftpb.Entry          // consecutive; they replace what the log has from the first one's index on
+	Entries   []*raftpb.Entry          // consecutive entries, which overwrite the log from their first index on
 	HardState *raftpb.HardState
 
-	moved bool // the entries are those of the log, written again
+	moved bool // Entries are existing entries that are being relocated to a newer segment
 }
 
 // Log is the write-ahead log of a node. See the package comment for which
 // goroutine may use it.
 type Log struct {
-	fs   FS // nil: in memory only
+	fs   FS // nil for an in-memory log
 	dir  string
 	opt  Options
 	lock io.Closer
-	id   uint64 // of this log, in every segment header
+	id   uint64 // random ID of this log, stored in every segment header
 
 	groups    map[uint32]*group
-	ids       []uint32 // of groups, ascending
+	ids       []uint32 // group IDs in ascending order
 	tailBytes int64
 	tailLimit int64
 
-	segs    []*segment // by sequence without gaps; the last one takes the records
+	segs    []*segment // segments in sequence order, without gaps; records are appended to the last
 	zeros   []byte
-	places  []loc   // of the entries of the batch being written
-	vote    [8]byte // being encoded
+	places  []loc   // disk locations of the entries of the batch being written
+	vote    [8]byte // scratch buffer for encoding a vote
 	w       writer
-	synced  int64 // of the last segment
+	synced  int64 // offset up to which the last segment is durable
 	chain   uint32
-	broken  bool // after the log there may be parts of a failed write: break the chain first
-	marked  bool // the last record is Mark's
-	residue bool // there is a damaged tail after the log, until the next sync
+	broken  bool // remains of a failed write may follow the log, so the next write starts with a nonce
+	marked  bool // the last record was written by Mark, and needs no sync
+	residue bool // a corrupted tail follows the last record; the next sync clears it
 	reclaim bool // a segment may have become unnecessary
 	failed  error
 
-	isLow          bool  // the file could not grow, so that entries use the grace
-	cannotAllocate bool  // the files are no Allocators
-	meanBatch      int64 // bytes of a write; recent ones weigh more
+	isLow          bool  // the disk is full, and entries use up Options.GraceBytes
+	cannotAllocate bool  // the file system does not support preallocation (Allocator)
+	meanBatch      int64 // moving average of the bytes per write
 
 	pending Write
 	retired retired
@@ -114,8 +115,8 @@ type Stats struct {
 	Appends, Syncs, Rotations, Moved, NoSpace uint64
 	BytesWritten                              uint64
 	Segments                                  int
-	DiskBytes                                 int64 // of the segments
-	TailBytes                                 int64 // of entries in memory
+	DiskBytes                                 int64 // total size of the segment files
+	TailBytes                                 int64 // size of the entries cached in memory
 }
 
 // OpenMemory returns a log without files: the same behaviour, nothing durable.
@@ -191,7 +192,7 @@ func (l *Log) mark() error {
 	return err
 }
 
-// writeMark writes a record without payload: its header says what is durable.
+// writeMark writes an empty record, whose header states the offset up to which the segment is durable.
 func (l *Log) writeMark() error {
 	l.broken = true // asks for a nonce record
 	return l.write(0, true, func() {})
@@ -199,7 +200,7 @@ func (l *Log) writeMark() error {
 
 func (l *Log) active() *segment { return l.segs[len(l.segs)-1] }
 
-// fatal makes the log refuse everything from now on.
+// fatal records the first fatal error and returns it. All later writes and syncs fail with that error.
 func (l *Log) fatal(op, file string, err error) error {
 	if l.failed == nil {
 		l.failed = &FatalError{Op: op, File: file, Err: err}
@@ -207,8 +208,8 @@ func (l *Log) fatal(op, file string, err error) error {
 	return l.failed
 }
 
-// Close syncs the log and releases the directory. One more record after the synced ones
-// lets the next Open distinguish damage in them from a torn tail.
+// Close syncs the log, closes its files, and unlocks the directory. It appends a final marker record, so that the next
+// Open can distinguish corruption of the synced records from a torn write.
 func (l *Log) Close() error {
 	if l.Wait(); errors.Is(l.failed, ErrClosed) {
 		return nil

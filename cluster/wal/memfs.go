@@ -12,29 +12,28 @@ import (
 	"time"
 )
 
-// MemFS is a disk in memory for tests and the simulator. It keeps apart what
-// was synced and what was not, so that Crash can lose the latter as a real disk
-// may: any subset of the unsynced sectors, any suffix of the unsynced names. It
-// does exactly what the random source given to Crash says.
+// MemFS is an in-memory file system for tests and the simulator. It tracks unsynced changes, so that Crash can lose
+// them as a real disk may: any subset of the unsynced sectors, and any suffix of the unsynced directory operations.
+// The random source passed to Crash fully determines the result.
 //
 // It may be used from several goroutines.
 type MemFS struct {
-	// OnSync and OnWrite may fail a call; nil means never. They are set before
-	// use, or between calls, and must not call the MemFS.
+	// OnSync and OnWrite are optional hooks that make a sync or a write fail by returning an error. Set them only
+	// while no call is in progress. They must not call the MemFS.
 	OnSync  func(name string) error
 	OnWrite func(name string, off int64, n int) error
-	// SyncCost says how long a sync of so many bytes takes on this disk;
-	// SyncTime adds it up. No call really waits.
+	// SyncCost returns the simulated duration of a sync of the given number of bytes. SyncTime returns the sum of
+	// these durations. No call actually waits.
 	SyncCost func(bytes int64) time.Duration
 
 	mu       sync.Mutex
 	dirs     map[string]*memDir
 	locked   map[string]bool
 	quota    int64
-	epoch    int // files opened before the last crash are dead
+	epoch    int // incremented by each crash, which invalidates open files and locks
 	misplace int64
-	cut      int  // power is cut at this many changes from now; 0: not planned
-	dead     bool // it is cut: nothing works before Crash
+	cut      int  // number of operations until the scheduled power cut; 0 if none is scheduled
+	dead     bool // the power is cut, and all modifications fail until Crash or Kill
 	syncTime time.Duration
 	syncs    int64
 }
@@ -60,26 +59,28 @@ func (d *memDir) change(op func(map[string]*inode)) {
 type inode struct {
 	data        []byte
 	durableSize int64
-	// undo holds, for each sector written since the last sync, its durable
-	// bytes; nil if it was after the durable end. lost is the same for sectors
-	// that a failed sync has dropped: no later sync brings them to the disk.
+	// undo holds the durable contents of each sector that was written since the last sync, or nil for a sector beyond
+	// the durable end of the file. lost holds the durable contents of sectors whose writes a failed sync has dropped;
+	// no later sync persists those writes.
 	undo, lost map[int64][]byte
 }
 
 func newInode() *inode { return &inode{undo: map[int64][]byte{}, lost: map[int64][]byte{}} }
 
-// ErrPowerCut is what every call returns between a planned power cut and Crash.
+// ErrPowerCut is returned by every modifying call of a MemFS after a scheduled power cut, until Crash or Kill is
+// called.
 var ErrPowerCut = errors.New("wal: MemFS: the power is cut")
 
-// CutPowerAfter lets n more changes (writes, syncs, names) happen and cuts the
-// power in the next one, which may be in the middle of a call of the log.
+// CutPowerAfter lets n more writes, syncs or directory operations succeed, and cuts the power during the next. The cut
+// may thus interrupt a method of the Log.
 func (m *MemFS) CutPowerAfter(n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.cut = n + 1
 }
 
-// changing counts a change. REQUIRES: m.mu held.
+// changing counts one modification toward a scheduled power cut, and returns ErrPowerCut once the power is off.
+// REQUIRES: m.mu held.
 func (m *MemFS) changing() error {
 	if m.cut > 0 {
 		if m.cut--; m.cut == 0 {
@@ -171,7 +172,7 @@ func (m *MemFS) Create(name string) (File, error) {
 	return &memFile{m: m, ino: ino, name: name, epoch: m.epoch}, nil
 }
 
-// Rename moves a file. After a loss of power, one that has changed its directory may be in both.
+// Rename moves a file. After a power failure, a file that was moved between directories may appear in both.
 func (m *MemFS) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -269,7 +270,7 @@ func (k *memLock) Close() error {
 	return nil
 }
 
-// FreeBytes is what the quota leaves.
+// FreeBytes returns the unused part of the quota, or a very large number if there is no quota.
 func (m *MemFS) FreeBytes(string) (int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -302,7 +303,7 @@ func (m *MemFS) UsedBytes() int64 {
 	return m.usedBytes()
 }
 
-// SyncTime is what the syncs so far would have cost; Syncs how many they were.
+// SyncTime returns the total simulated duration of all syncs so far, according to SyncCost.
 func (m *MemFS) SyncTime() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -332,7 +333,8 @@ func (m *MemFS) Corrupt(name string, off int64, mask byte) error {
 	return nil
 }
 
-// MisplaceNextWrite lets the next write land so many bytes from where it should.
+// MisplaceNextWrite simulates a misdirected write: it shifts the offset of the next write by the given number of
+// bytes.
 func (m *MemFS) MisplaceNextWrite(by int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -349,8 +351,7 @@ func (m *MemFS) Kill() {
 	clear(m.locked)
 }
 
-// Crash cuts the power. Of what was not synced, the random source decides what
-// the disk had already written.
+// Crash simulates a power failure. The random source decides which unsynced changes had already reached the disk.
 func (m *MemFS) Crash(r *rand.Rand) {
 	m.Kill()
 	m.mu.Lock()
@@ -372,8 +373,8 @@ func (m *MemFS) Crash(r *rand.Rand) {
 	}
 }
 
-// Clone returns a copy that shares nothing, without open files and hooks. What
-// was not synced counts as synced in it.
+// Clone returns a deep copy of the file system, without its open files and hooks. Unsynced data is durable in the
+// copy.
 func (m *MemFS) Clone() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()

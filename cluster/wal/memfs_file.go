@@ -17,8 +17,7 @@ type memFile struct {
 	closed bool
 }
 
-// check fails if the file was closed, also by a crash.
-// REQUIRES: m.mu held.
+// check returns an error if the file was closed, or was opened before the last crash. REQUIRES: m.mu held.
 func (f *memFile) check(op string) error {
 	if f.closed || f.epoch != f.m.epoch {
 		return &fs.PathError{Op: op, Path: f.name, Err: fs.ErrClosed}
@@ -183,7 +182,7 @@ func (i *inode) syncFailed() {
 	clear(i.undo)
 }
 
-// crash keeps the durable bytes, and a random part of the others.
+// crash simulates a power failure for the file: durable data survives, and so does a random part of the unsynced data.
 func (i *inode) crash(r *rand.Rand) {
 	now := i.data
 	size := i.durableSize
@@ -196,7 +195,7 @@ func (i *inode) crash(r *rand.Rand) {
 		}
 	}
 	keepChance := [...]float64{0, 1, r.Float64(), r.Float64()}[r.IntN(4)]
-	cut := int64(-1) // a write in order that stopped somewhere
+	cut := int64(-1) // if not negative, sectors were written in order up to this sector
 	sectors := sortedKeys(i.undo)
 	if len(sectors) > 0 && r.IntN(3) == 0 {
 		cut = sectors[r.IntN(len(sectors))]
@@ -220,8 +219,7 @@ func (i *inode) crash(r *rand.Rand) {
 	clear(i.lost)
 }
 
-// restore puts a sector's old bytes back; after them, and where there were
-// none, it held zeros.
+// restore resets a sector of data to its old contents, padded with zeros.
 func restore(data []byte, sector int64, old []byte) {
 	start := sector * sectorBytes
 	if start >= int64(len(data)) {

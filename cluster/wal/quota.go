@@ -7,18 +7,18 @@ import (
 	"sync"
 )
 
-// Quota is an FS with a limit for the size of all files together: a small disk, for tests
-// and for directories that share one. It counts bytes, not blocks. Safe for concurrent use.
+// Quota is an FS that limits the total size of its files. It is used in tests, and for data directories that share a
+// disk. It counts bytes, not blocks, and is safe for concurrent use.
 type Quota struct {
 	FS
 	mu    sync.Mutex
 	max   int64             // 0: no limit
-	sizes map[string]*int64 // by name; an open file keeps its own
+	sizes map[string]*int64 // file sizes by name; open files share these counters
 	used  int64
 }
 
-// NewQuota counts the files in dir, if it is there, and whatever is written
-// through the returned FS from then on.
+// NewQuota wraps fs with a limit of the given number of bytes. The files that are already in dir count against the
+// limit. It creates dir if necessary.
 func NewQuota(fs FS, dir string, bytes int64) (*Quota, error) {
 	q := &Quota{FS: fs, max: bytes, sizes: map[string]*int64{}}
 	if err := fs.MkdirAll(dir); err != nil {
@@ -54,7 +54,8 @@ func (q *Quota) Used() int64 {
 	return q.used
 }
 
-// grow makes room for a file of this size, or refuses to.
+// grow charges the quota for growing a file to the given size, or returns ErrNoSpace. f points to the file's recorded
+// size.
 func (q *Quota) grow(f *int64, size int64) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -70,7 +71,7 @@ func (q *Quota) grow(f *int64, size int64) error {
 	return nil
 }
 
-// set notes the size that a file has.
+// set updates a file's recorded size and the total usage, without checking the limit.
 func (q *Quota) set(f *int64, size int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -78,7 +79,8 @@ func (q *Quota) set(f *int64, size int64) {
 	*f = size
 }
 
-// opened wraps a file of q.FS.
+// opened returns a function that wraps the result of opening the named file, so that the file counts against the
+// quota.
 func (q *Quota) opened(name string) func(File, error) (File, error) {
 	return func(f File, err error) (File, error) {
 		if err != nil {
@@ -133,7 +135,7 @@ func (q *Quota) Remove(name string) error {
 	return nil
 }
 
-// drop forgets a name. REQUIRES: q.mu held.
+// drop removes the named file from the quota's accounting. REQUIRES: q.mu held.
 func (q *Quota) drop(name string) {
 	if size := q.sizes[name]; size != nil {
 		q.used -= *size
@@ -152,7 +154,7 @@ func (q *Quota) FreeBytes(dir string) (int64, error) {
 	return free, err
 }
 
-// quotaFile is a file that counts.
+// quotaFile is an open file whose growth counts against a Quota.
 type quotaFile struct {
 	File
 	q    *Quota

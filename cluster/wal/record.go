@@ -26,7 +26,7 @@ const (
 	sparseBit     = 1 << 15
 )
 
-// sectorBytes is what a disk writes whole or not at all.
+// sectorBytes is the size of a disk sector, which a disk is assumed to write atomically.
 const sectorBytes = 512
 
 // sectorFrom returns where the first sector begins at or after off.
@@ -35,8 +35,8 @@ func sectorFrom(off int64) int64 { return (off + sectorBytes - 1) / sectorBytes 
 // isZero reports whether there are only zeros in b.
 func isZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
-// isSparse reports whether a payload at off has only zeros in one of its sectors, but for the first
-// one if that has bytes of the header, too.
+// isSparse reports whether a payload at file offset off is all zeros within any one sector. A sector that the payload
+// shares with the record header does not count.
 func isSparse(payload []byte, off int64) bool {
 	for at := sectorFrom(off) - off; at < int64(len(payload)); at += sectorBytes {
 		if isZero(payload[at:min(at+sectorBytes, int64(len(payload)))]) {
@@ -46,20 +46,22 @@ func isSparse(payload []byte, off int64) bool {
 	return false
 }
 
-// kind is what a record means.
+// kind is the type of a log record.
 type kind uint8
 
 const (
-	kindCheckpoint kind = 1 + iota // state of all groups; first of a segment
-	kindEntry                      // one raft entry: sub, term, index; payload = data
-	kindHardState                  // term, index = commit; payload = vote
-	kindSnapshot                   // a snapshot at (term, index) is installed; sub 1: it replaces the log; payload = conf state
-	kindCompact                    // entries up to index (of term) are dropped
-	kindRemove                     // the group is gone
-	kindMeta                       // payload = opaque bytes of the group's owner
-	kindNonce                      // breaks the chain, so that parts of an interrupted write are no records
-	kindSeal                       // end of the segment; payload = sequence and salt of the next
-	kindMoved                      // an entry of the log written again, to free an old segment
+	kindCheckpoint kind = 1 + iota // state of all groups; the first record of each segment
+	kindEntry                      // a Raft entry; sub holds its type, and the payload its data
+	kindHardState                  // a Raft hard state; index holds the commit index, and the payload the vote
+	// kindSnapshot records a snapshot at (term, index). The payload is the Raft configuration. If sub is 1, the
+	// snapshot replaces the group's log.
+	kindSnapshot
+	kindCompact // drops the entries up to index; term is that entry's term
+	kindRemove  // removes the group
+	kindMeta    // opaque metadata of the group, in the payload (SetMeta)
+	kindNonce   // randomizes the checksum chain, to invalidate remains of a failed write
+	kindSeal    // ends a segment; the payload is the next segment's sequence and salt
+	kindMoved   // an entry of the log written again, to free an old segment
 	kindEnd
 )
 
@@ -83,7 +85,7 @@ type header struct {
 // align rounds up to the records' alignment.
 func align(n int64) int64 { return (n + 7) &^ 7 }
 
-// recordSize is what a record with so many bytes of payload takes.
+// recordSize returns the size on disk of a record with the given payload size, including header and padding.
 func recordSize(payload int64) int64 { return align(recordHeader + payload) }
 
 // encode writes h (without crc, which it computes and returns) into b.
@@ -108,8 +110,9 @@ func (h *header) encode(b []byte, salt uint64, off int64) uint32 {
 	return crc
 }
 
-// headerCRC folds the salt and the offset in by encrypting the seed with them
-// rather than as bytes in front: the same protection, a shorter run.
+// headerCRC returns the checksum of a record header, which also depends on the segment's salt and the record's offset
+// (W1). Both are mixed into the CRC's initial value, which protects as well as prepending them, and hashes fewer
+// bytes.
 func headerCRC(b []byte, salt uint64, off int64) uint32 {
 	x := salt ^ uint64(off)*0x9E3779B97F4A7C15
 	x ^= x >> 29
@@ -118,8 +121,8 @@ func headerCRC(b []byte, salt uint64, off int64) uint32 {
 	return crc32.Update(uint32(x), castagnoli, b[4:recordHeader])
 }
 
-// decodeHeader reads a record header. false: these bytes are not a record that
-// was written at this offset of this incarnation of the segment.
+// decodeHeader decodes a record header. It returns false unless the bytes are a valid header that was written at this
+// offset, in a segment with this salt.
 func decodeHeader(b []byte, salt uint64, off int64) (h header, ok bool) {
 	if len(b) < recordHeader || b[16] == 0 || b[16] >= byte(kindEnd) || b[17] != recordVersion {
 		return h, false

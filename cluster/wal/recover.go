@@ -9,19 +9,20 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Recovered is what Open found.
+// Recovered describes the state of the log that Open found on disk.
 type Recovered struct {
-	Fresh    bool // there was no log: this Open made one
+	Fresh    bool // no log existed, so Open created an empty log
 	Groups   []RecoveredGroup
 	Segments int
 	Records  int64
-	Bytes    int64 // of records
+	Bytes    int64 // total size of the records
 
-	// Where records were cut off that were not complete. TornFile is "" if there were none.
+	// TornFile and TornOffset give the position at which incomplete records were discarded. TornFile is empty if there
+	// were none.
 	TornFile   string
 	TornOffset int64
-	// Torn has, by group, the highest term and entry that the log may have held there. It is nil
-	// if the records were surely never synced (W8).
+	// Torn holds, for each group, the highest term and index that the discarded tail may have contained. It is nil if
+	// the discarded records were certainly never synced (W8).
 	Torn map[uint32]End
 }
 
@@ -29,7 +30,7 @@ type Recovered struct {
 type RecoveredGroup struct {
 	Group     uint32
 	HardState *raftpb.HardState
-	Snapshot  *raftpb.SnapshotMetadata // Index 0: none
+	Snapshot  *raftpb.SnapshotMetadata // the newest snapshot; its Index is 0 if there is none
 	First     uint64                   // first entry in the log
 	Last      uint64                   // last entry; First-1 if there is none
 	Meta      []byte
@@ -56,7 +57,8 @@ func Open(fs FS, dir string, opt Options) (*Log, *Recovered, error) {
 	return l, rec, nil
 }
 
-// closeFiles closes what was opened before an error, which is the one that matters.
+// closeFiles closes the segment files after a failed open. It ignores errors, because the caller reports the original
+// error.
 func (l *Log) closeFiles() {
 	for _, s := range l.segs {
 		if s.file != nil {
@@ -93,7 +95,7 @@ func (l *Log) open() (*Recovered, error) {
 	}
 	s := l.active()
 	if k := len(l.segs); k > 1 && s.used == segmentHeader {
-		if err := l.keepTail(l.segs[k-2]); err != nil { // its seal may be what was not synced (W3)
+		if err := l.keepTail(l.segs[k-2]); err != nil { // the previous segment's seal may be unsynced (W3)
 			return nil, err
 		}
 	}
@@ -120,10 +122,9 @@ func (l *Log) open() (*Recovered, error) {
 	return rec, nil
 }
 
-// keepTail makes the records of a segment durable (W5). What no record says is
-// durable is written again: if the process died of a failed sync, these bytes
-// are those of the page cache, which the system counts as clean though the
-// disk may not have them, so that a sync alone would do nothing.
+// keepTail makes the recovered records of a segment durable (W5). It rewrites all bytes that are not known to be
+// durable, and then syncs. A sync alone is not enough: after a failed fsync, the page cache may hold pages that are
+// marked clean but never reached the disk.
 func (l *Log) keepTail(s *segment) error {
 	from, end := max(int64(s.durable), segmentHeader), min(s.used, s.size)
 	buf := make([]byte, min(max(end-from, 0), 1<<20))
@@ -165,7 +166,7 @@ type replay struct {
 
 	unfinished []string // files that never became a segment
 
-	each func(s *segment, off int64, h *header) // for Check; may be nil
+	each func(s *segment, off int64, h *header) // optional callback for each valid record, used by Check
 }
 
 func (rp *replay) run() error {
@@ -269,7 +270,8 @@ func (rp *replay) segment(i int) error {
 	return rp.stopped(i, sc, stop)
 }
 
-// sealed checks that the segment a seal names is there.
+// sealed checks that the successor named in the final (seal) record of segment i exists, with the expected sequence
+// and salt.
 func (rp *replay) sealed(i int, sc *scanner) error {
 	s := rp.l.segs[i]
 	if len(sc.payload) != 16 {
@@ -286,7 +288,8 @@ func (rp *replay) sealed(i int, sc *scanner) error {
 	return nil
 }
 
-// stopped decides what an invalid record means (W2, W3).
+// stopped classifies the first invalid record of segment i. The record is either the end of the log, possibly torn, or
+// corruption of durable data, for which stopped returns a *DamageError (W2, W3).
 func (rp *replay) stopped(i int, sc *scanner, reason string) error {
 	l := rp.l
 	s := l.segs[i]
@@ -307,7 +310,7 @@ func (rp *replay) stopped(i int, sc *scanner, reason string) error {
 	}
 	unwritten, valid := sc.unwritten(s.used)
 	torn := !unwritten
-	if torn && !valid { // it may be of any group
+	if torn && !valid { // without a valid header, the record may belong to any group
 		for id, g := range l.groups {
 			rp.tornAt(id, End{g.hard.term + 1, 0})
 		}
@@ -319,13 +322,14 @@ func (rp *replay) stopped(i int, sc *scanner, reason string) error {
 		case h.kind == kindEntry:
 			rp.tornAt(h.group, End{h.term, h.index})
 		case h.kind == kindHardState:
-			rp.tornAt(h.group, End{h.term + 1, 0}) // a vote in this term
+			rp.tornAt(h.group, End{h.term + 1, 0}) // the record may have held a vote in this term
 		}
 		return h.claims(s.used)
 	})
 	if err != nil {
 		return err
 	}
+	// A later record proves that the invalid record was synced. Truncating here could drop acknowledged entries (W2).
 	if synced {
 		return s.damage(s.used, reason+", though later records say that it was durable")
 	}
@@ -399,8 +403,8 @@ func (rp *replay) record(s *segment, off int64, h *header, payload []byte) error
 	return nil
 }
 
-// checkpoint starts the groups of the first segment, and is compared with what
-// the segments before gave in the others.
+// checkpoint replays the checkpoint record that starts a segment. In the first segment, the record initializes the
+// groups. In later segments, it must match the state replayed so far.
 func (rp *replay) checkpoint(s *segment, off int64, payload []byte) error {
 	l := rp.l
 	if s != l.segs[0] {
@@ -420,7 +424,8 @@ func (rp *replay) checkpoint(s *segment, off int64, payload []byte) error {
 	return nil
 }
 
-// settle checks a group after the last record.
+// settle checks, after the replay, that none of the group's entries is missing, and that its commit index is within
+// its log.
 func (rp *replay) settle(g *group) error {
 	l := rp.l
 	if g.have != g.base+1 {
@@ -432,14 +437,14 @@ func (rp *replay) settle(g *group) error {
 	return nil
 }
 
-// scanner reads records of a segment through a window.
+// scanner reads the records of a segment through a buffer of up to windowBytes.
 type scanner struct {
 	s       *segment
 	l       *Log
 	win     []byte
 	winOff  int64
-	payload []byte // of the last record, if it is not an entry
-	err     error  // of the disk
+	payload []byte // payload of the last record read, unless that record is an entry
+	err     error  // I/O error from reading the file
 }
 
 const windowBytes = 1 << 20
@@ -467,8 +472,8 @@ func (sc *scanner) bytes(off int64, n int) []byte {
 	return sc.win[:min(n, k)]
 }
 
-// next reads the record at off that follows the chain. ok is false if there is
-// none; reason then says what is there instead.
+// next reads and validates the record at off, whose predecessor must have the checksum chain. If the record is
+// invalid, next returns false and the reason.
 func (sc *scanner) next(off int64, chain uint32) (h header, ok bool, reason string) {
 	b := sc.bytes(off, recordHeader)
 	if sc.err != nil {
@@ -526,8 +531,8 @@ func (sc *scanner) checkPayload(off int64, h *header) bool {
 	return crc == h.payloadCRC
 }
 
-// anyAfter reports whether a valid header at or after off satisfies want, whether or not it
-// belongs to the chain.
+// anyAfter reports whether any valid record header at or after off satisfies the predicate. It also considers headers
+// that do not continue the checksum chain.
 func (sc *scanner) anyAfter(off int64, want func(*header) bool) (bool, error) {
 	for off+recordHeader <= sc.s.size {
 		b := sc.bytes(off, int(min(windowBytes, sc.s.size-off)))
@@ -557,6 +562,5 @@ type End struct {
 	Index uint64 `json:"index"`
 }
 
-// Less reports whether a log that ends at e lacks entries of one that ends at o, as Raft
-// compares logs.
+// Less reports whether a log that ends at e is less up to date, by Raft's rule, than a log that ends at o.
 func (e End) Less(o End) bool { return e.Term < o.Term || e.Term == o.Term && e.Index < o.Index }

@@ -17,22 +17,22 @@ func (g *group) livesIn(seq uint64) bool {
 	return false
 }
 
-// moveForward appends updatesToMove. A crash in the middle leaves some places new and some old: both hold the same
-// entries.
+// moveForward copies the few entries that prevent the deletion of the oldest segment to the end of the log. A crash
+// during the copy is harmless, because the old and the new locations hold the same entries.
 func (l *Log) moveForward() error {
 	updates, err := l.updatesToMove()
 	if err == nil && len(updates) > 0 {
 		err = l.Append(updates)
 	}
 	if errors.Is(err, ErrNoSpace) {
-		return nil // it was only to save space
+		return nil // the copy is optional, and only serves to free space
 	}
 	return err
 }
 
-// updatesToMove returns the few entries of quiet groups, to be written again, if only they keep the oldest segment.
-// Otherwise a group with ten entries a day would keep gigabytes. They are at most a quarter of the space that they
-// free, and are all entries of a group, so that they do not keep the next segment either.
+// updatesToMove returns updates that rewrite the entries of quiet groups, if only such groups keep the oldest segment
+// alive. Otherwise a group with ten entries a day would retain gigabytes. The updates total at most a quarter of a
+// segment. They hold all entries of each group, so that the group does not retain the next segment either.
 func (l *Log) updatesToMove() (updates []Update, err error) {
 	if l.fs == nil || len(l.segs) < 3 || l.segs[0].live == 0 {
 		return nil, nil

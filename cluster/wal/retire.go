@@ -5,8 +5,8 @@ import "sync"
 // retired holds the segments that no group needs and whose files still exist (Options.RemoveLater). A restart finds
 // them at the start of the chain, and removes them.
 type retired struct {
-	removing sync.Mutex // held during a removal, so that the files go in their order
-	err      error      // of the first removal that failed; a later one would leave a gap
+	removing sync.Mutex // held during a removal, so that files are deleted oldest first
+	err      error      // first failure; it stops further removals, which would leave a gap
 
 	mu   sync.Mutex
 	list []*segment
@@ -27,7 +27,7 @@ func (r *retired) take() (s *segment) {
 	return s
 }
 
-// HasRetired reports whether RemoveRetired has work.
+// HasRetired reports whether obsolete segment files are waiting for RemoveRetired.
 func (l *Log) HasRetired() bool {
 	l.retired.mu.Lock()
 	defer l.retired.mu.Unlock()
@@ -50,12 +50,14 @@ func (l *Log) RemoveRetired() error {
 	return r.err
 }
 
-// release removes or retires the oldest segments, as far as no group needs them.
-// REQUIRES: everything appended is durable (W4).
+// release deletes the oldest segments that no group needs, or queues them for RemoveRetired if Options.RemoveLater is
+// set. REQUIRES: everything appended is durable (W4).
 func (l *Log) release() error {
 	l.reclaim = false
+	// The next segment's checkpoint must be durable, or deleting this segment could lose votes and metadata (W4).
 	for len(l.segs) > 1 && l.segs[0].live == 0 && l.segs[1].checkpointed {
 		s := l.segs[0]
+		// Another goroutine is syncing the file, so the file must stay open. A later sync retries the release.
 		if s.syncs > 0 {
 			l.reclaim = true
 			return nil
@@ -77,8 +79,8 @@ func (l *Log) remove(s *segment) error {
 	return nil
 }
 
-// removeFile syncs the directory each time: otherwise a removal could be durable before an older one, which leaves a
-// gap.
+// removeFile closes and deletes a segment file, and syncs the directory. Without that sync, a later deletion could
+// become durable first, and a crash would leave a gap in the segments.
 func (l *Log) removeFile(s *segment) *FatalError {
 	if err := s.file.Close(); err != nil {
 		return &FatalError{Op: "close", File: s.name, Err: err}

@@ -18,7 +18,7 @@ func (l *Log) rotate() error {
 	payload := append(le64(s.seq), le64(s.salt)...)
 	l.beginBatch(old)
 	if l.broken {
-		// The nonce takes the seal's place only if both fit; extend it first.
+		// Only the seal's space is guaranteed, so make room for the nonce as well.
 		if err := l.extend(old, old.used+nonceBytes+sealBytes); err != nil {
 			return l.abandon(s, err)
 		}
@@ -29,12 +29,14 @@ func (l *Log) rotate() error {
 		l.broken = true
 		return l.abandon(s, l.w.err)
 	}
-	if old.used = l.w.next; l.opt.GraceBytes > 0 { // the new segment has its own grace
+	if old.used = l.w.next; l.opt.GraceBytes > 0 { // free the old segment's unused preallocated space
 		if err := l.cutBack(old, old.used, nil); err != nil {
 			s.file.Close()
 			return err
 		}
 	}
+	// The seal must be durable before the new segment takes a record, because recovery treats an invalid record in any
+	// segment but the last as corruption (W3).
 	if err := old.file.Sync(); err != nil {
 		s.file.Close()
 		return l.fatal("sync", old.name, err)
@@ -47,7 +49,8 @@ func (l *Log) rotate() error {
 	return nil
 }
 
-// abandon takes back a new segment whose predecessor could not be sealed.
+// abandon discards a new segment after the write of its predecessor's seal has failed. Any cause other than a full
+// disk is fatal.
 func (l *Log) abandon(s *segment, err error) error {
 	if !errors.Is(err, ErrNoSpace) {
 		s.file.Close()
@@ -86,9 +89,9 @@ func (l *Log) sync() error {
 	return l.nowDurable(s, s.used)
 }
 
-// StartSync is Sync in two parts. Call run on any goroutine, also while the log appends,
-// and then done, with run's result, on the log's own. Each must be called once. Then what
-// was appended before StartSync is durable.
+// StartSync is an asynchronous Sync. Call the returned run function on any goroutine; appends may continue meanwhile.
+// Then pass its result to done, on the log's goroutine. Call each function exactly once. If done returns nil,
+// everything appended before StartSync is durable.
 func (l *Log) StartSync() (run func() error, done func(error) error) {
 	if l.Wait(); l.failed != nil || !l.unsynced() {
 		err := l.failed

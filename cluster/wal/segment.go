@@ -25,11 +25,11 @@ const (
 	segmentVersion = 1
 )
 
-// segment is one file of the chain.
+// segment is one file of the write-ahead log.
 type segment struct {
 	seq  uint64
 	salt uint64
-	crc  uint32 // of the header block: the prev of the first record
+	crc  uint32 // checksum of the segment header, which starts the records' checksum chain
 	name string // path
 	file File
 
@@ -37,21 +37,21 @@ type segment struct {
 	filled int64 // end of the zeros that were written; the space after them is only allocated
 	used   int64 // end of the records
 
-	durable uint64 // at recovery: up to where some record knew it to be durable
+	durable uint64 // during recovery, the highest offset that any record states to be durable
 
-	live  int // entries in it that a group still needs
+	live  int // number of entries in this segment that are still needed
 	syncs int // syncs under way on another goroutine
 
-	checkpointed bool // its first record is durable: older segments are not needed for state
+	checkpointed bool // the segment's first record, which holds the state of all groups, is durable
 
-	syncing struct { // for sync, on any goroutine
+	syncing struct { // serializes the sync method, which may run on any goroutine
 		sync.Mutex
-		err error // of the first sync that failed
+		err error // error of the first failed sync
 	}
 }
 
-// sync makes the file durable. The system reports a failed write to one sync only, so that a
-// later one would succeed though bytes are missing. Hence none does.
+// sync makes the file durable. After one failure, every later call returns the same error. The kernel reports a
+// write-back error only once, so a second fsync could succeed although data is missing.
 func (s *segment) sync() error {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
@@ -61,7 +61,7 @@ func (s *segment) sync() error {
 	return s.syncing.err
 }
 
-// loc is where an entry's record lies. off8 counts units of 8 bytes.
+// loc is the location of an entry's record on disk: the segment's sequence number, and the offset in units of 8 bytes.
 type loc struct {
 	seq  uint32
 	off8 uint32
@@ -72,7 +72,8 @@ func segmentName(seq uint64) string { return fmt.Sprintf("wal-%016x.seg", seq) }
 
 func spareName(seq uint64) string { return fmt.Sprintf("wal-%016x.spare", seq) }
 
-// parseName recognizes segments, and files that never became one (spare).
+// parseName extracts the sequence number from a segment's file name. The result spare is true for the temporary name
+// that a segment has while it is being created.
 func parseName(name string) (seq uint64, spare, ok bool) {
 	switch {
 	case len(name) == len("wal-0000000000000000.seg") && name[20:] == ".seg":
@@ -100,7 +101,8 @@ func encodeSegmentHeader(logID, seq, salt uint64) ([]byte, uint32) {
 	return b, crc
 }
 
-// readSegmentHeader checks the block and returns the log it belongs to.
+// readSegmentHeader reads and validates the segment's header, and returns the ID of the log to which the segment
+// belongs.
 func (s *segment) readSegmentHeader() (logID uint64, err error) {
 	b := make([]byte, segmentHeader)
 	if s.size < segmentHeader {
@@ -134,8 +136,8 @@ func (s *segment) damage(off int64, reason string) error {
 	return &DamageError{File: s.name, Offset: off, Reason: reason}
 }
 
-// newSegment makes segment seq, durably: its name appears only when the header is on the disk.
-// It has room bytes of space for records.
+// newSegment durably creates the segment with the given sequence number, and preallocates the given number of bytes
+// for records. The file gets its final name only after its header is synced.
 func (l *Log) newSegment(seq uint64, room int64) (*segment, error) {
 	s := &segment{seq: seq, salt: l.opt.Rand(), name: filepath.Join(l.dir, segmentName(seq)), used: segmentHeader}
 	unfinished := filepath.Join(l.dir, spareName(seq))
@@ -147,7 +149,7 @@ func (l *Log) newSegment(seq uint64, room int64) (*segment, error) {
 		s.file.Close()
 		var fatal *FatalError
 		if !errors.As(err, &fatal) {
-			// Not yet a segment: the file goes, and its space with it.
+			// The file has not become a segment, so delete it to free its space.
 			if rerr := l.fs.Remove(unfinished); rerr != nil && !errors.Is(rerr, fs.ErrNotExist) {
 				return nil, errors.Join(err, rerr)
 			}

@@ -26,18 +26,18 @@ const (
 	snapVersion  = 1
 	snapHeader   = 48
 	snapBlockMax = 1 << 20
-	snapBlock    = 256 << 10 // what the writer makes
+	snapBlock    = 256 << 10 // data bytes per block in newly written snapshots
 	snapTrailer  = 24
 
-	// A writer syncs after so many bytes. Otherwise syncs of the log could wait for
-	// gigabytes in the disk's queue.
+	// snapSyncBytes is the number of bytes after which a snapshot writer syncs. Otherwise a sync of the log could wait
+	// behind gigabytes in the disk's queue.
 	snapSyncBytes = 8 << 20
 
 	tmpSuffix = ".tmp"
 )
 
-// SnapStore keeps the snapshot files of a directory. It may be used from
-// several goroutines; a single writer or reader may not.
+// SnapStore manages the snapshot files of a directory. The store is safe for concurrent use, but its individual
+// writers and readers are not.
 type SnapStore struct {
 	fs   FS
 	dir  string
@@ -53,12 +53,12 @@ type SnapInfo struct {
 	Group       uint32
 	Term, Index uint64
 	Conf        *raftpb.ConfState
-	FileBytes   int64 // what a peer has to be sent
-	DataBytes   int64 // what a reader gives
+	FileBytes   int64 // size of the file, including headers and checksums
+	DataBytes   int64 // size of the data that a SnapReader returns
 	Path        string
 }
 
-// Meta is the description the raft library and the log want.
+// Meta returns the snapshot's term, index and configuration as Raft snapshot metadata.
 func (i *SnapInfo) Meta() *raftpb.SnapshotMetadata {
 	term, index := i.Term, i.Index
 	return &raftpb.SnapshotMetadata{Term: &term, Index: &index, ConfState: i.Conf}
@@ -73,8 +73,7 @@ func SnapFile(dir string, group uint32, term, index uint64) string {
 	return filepath.Join(dir, snapName(group, term, index))
 }
 
-// IsFile reports whether a file name is one of this package's: a segment or
-// a snapshot, also an unfinished one.
+// IsFile reports whether name is the name of a segment or snapshot file, finished or temporary.
 func IsFile(name string) bool {
 	if _, _, ok := parseName(name); ok {
 		return true
@@ -89,10 +88,9 @@ func parseSnapName(name string) (group uint32, term, index uint64, ok bool) {
 	return group, term, index, err == nil && name == snapName(group, term, index)
 }
 
-// OpenSnaps lists the snapshots in dir (which it makes if need be), after a
-// check of their headers and trailers, and removes what unfinished writers
-// left. A file that fails the check is in the second result and not in the
-// store: it is damaged, and stays where it is for the operator to see.
+// OpenSnaps opens the snapshot store in dir, and creates the directory if necessary. It deletes unfinished files, and
+// checks the header and trailer of each snapshot. A damaged snapshot is reported in the second result and left out of
+// the store, but stays on disk for the operator to examine.
 //
 // rand may be nil for the system's random source.
 func OpenSnaps(fsys FS, dir string, rand func() uint64) (*SnapStore, []error, error) {
@@ -156,8 +154,8 @@ func (st *SnapStore) Find(group uint32, term, index uint64) (SnapInfo, bool) {
 	return SnapInfo{}, false
 }
 
-// Prune removes a group's snapshots below index. Call it with the index of the
-// snapshot the log names, once that record is durable: a restart starts from it.
+// Prune removes a group's snapshots below index. Call it only after the log's record of the snapshot at index is
+// durable, because a restart loads the snapshot that the log names.
 func (st *SnapStore) Prune(group uint32, index uint64) error {
 	return st.removeIf(func(i *SnapInfo) bool { return i.Group == group && i.Index < index })
 }
@@ -252,7 +250,7 @@ func (t *tmpFile) install() (SnapInfo, error) {
 	return t.info, nil
 }
 
-// Abort removes what was written. After success it does nothing.
+// Abort deletes the temporary file. It does nothing if the snapshot is already installed.
 func (t *tmpFile) Abort() error {
 	if t.done {
 		return nil
@@ -305,8 +303,8 @@ func encodeSnapHeader(group uint32, term, index, salt uint64, conf []byte) []byt
 	return b
 }
 
-// blockCRC is the checksum of block number no; a trailer is the block of length
-// zero.
+// blockCRC returns the checksum of a snapshot block, which covers the file's salt and the block's number, length and
+// data. The trailer counts as a block of length zero.
 func blockCRC(salt, no uint64, length uint32, data []byte) uint32 {
 	var b [20]byte
 	le := binary.LittleEndian

@@ -13,12 +13,12 @@ const (
 	directPiece = 1 << 20
 )
 
-// alignedWriter cuts a stream into pieces whose offset, size and address are aligned. It hands on the first piece as it
-// comes, so a small snapshot needs no buffer.
+// alignedWriter buffers a stream into chunks whose file offset, size and memory address are aligned for direct I/O.
+// The first chunk passes through unbuffered, so a small snapshot needs no buffer.
 type alignedWriter struct {
 	to     io.Writer
-	passed int    // bytes of the first piece
-	piece  []byte // being filled
+	passed int    // bytes of the first, unbuffered chunk written so far
+	piece  []byte // aligned buffer for the current chunk
 }
 
 func (w *alignedWriter) Write(p []byte) (n int, err error) {

@@ -13,11 +13,12 @@ import (
 type directFile struct {
 	File
 	name    string
-	direct  *os.File // opened for the first piece
+	direct  *os.File // O_DIRECT descriptor, opened by the first aligned write
 	refused bool     // the file system has no O_DIRECT
 }
 
-// bypassCache returns a file that was just created, as a directFile if it is a snapshot.
+// bypassCache wraps a newly created snapshot file so that its aligned writes use O_DIRECT. It returns other files
+// unchanged.
 func bypassCache(f File, name string) File {
 	if !strings.HasPrefix(filepath.Base(name), "snap-") {
 		return f

@@ -39,7 +39,7 @@ func (st *SnapStore) Open(info SnapInfo) (*SnapReader, error) {
 	return r, nil
 }
 
-// OpenSnapFile reads a snapshot wherever it lies.
+// OpenSnapFile opens the snapshot file at path, which need not belong to a SnapStore.
 func OpenSnapFile(fsys FS, path string) (*SnapReader, error) {
 	f, err := fsys.OpenRead(path)
 	if err != nil {
@@ -53,14 +53,15 @@ func OpenSnapFile(fsys FS, path string) (*SnapReader, error) {
 	return r, nil
 }
 
-// ReadSnap reads a snapshot file of so many bytes as it arrives. path is for errors.
+// ReadSnap returns a reader that decodes a snapshot file of the given size from a stream. The path is used only to
+// name the file, as in error messages.
 func ReadSnap(from io.Reader, size int64, path string) (*SnapReader, error) {
 	return newSnapReader(&stream{from: from, size: size}, path)
 }
 
 // stream is a File that is read once, from its beginning to its end.
 type stream struct {
-	File // nil: a SnapReader only reads
+	File // always nil; a SnapReader calls only the methods that stream overrides
 	from io.Reader
 	size int64
 	off  int64
@@ -69,7 +70,7 @@ type stream struct {
 func (s *stream) Size() (int64, error) { return s.size, nil }
 func (s *stream) Close() error         { return nil }
 
-// ReadAt reads what comes next. REQUIRES: off is where the last call has ended.
+// ReadAt reads the next bytes of the stream. REQUIRES: off is the offset at which the previous read ended.
 func (s *stream) ReadAt(p []byte, off int64) (n int, err error) {
 	if off != s.off {
 		return 0, fmt.Errorf("offset %d was asked for, and the stream is at %d", off, s.off)
@@ -82,11 +83,10 @@ func (s *stream) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// Info describes the snapshot. DataBytes is not known before its end.
+// Info describes the snapshot. Its DataBytes is set only after the reader has reached the end.
 func (r *SnapReader) Info() SnapInfo { return r.info }
 
-// OpenRaw opens the file as it is, to be sent to a peer in pieces. The peer's
-// store checks it.
+// OpenRaw opens a snapshot file without decoding or verifying it, for sending to a peer. The peer verifies the file.
 func (st *SnapStore) OpenRaw(info SnapInfo) (File, error) {
 	f, err := st.fs.OpenRead(info.Path)
 	if err != nil {
@@ -172,7 +172,7 @@ func (r *SnapReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next reads and checks a block. io.EOF: it was the trailer.
+// next reads and verifies the next block. It returns io.EOF after a valid trailer.
 func (r *SnapReader) next() error {
 	le := binary.LittleEndian
 	if r.off+8 > r.size {
@@ -241,8 +241,8 @@ func verifySnap(f File, path string) (*SnapInfo, error) {
 	}
 }
 
-// inspectSnap checks a file's header, its trailer by itself, and that both are
-// those of a file of this name.
+// inspectSnap validates a snapshot's header and trailer without reading its blocks, and checks that the header matches
+// the file name.
 func inspectSnap(fsys FS, path string) (*SnapInfo, error) {
 	f, err := fsys.OpenRead(path)
 	if err != nil {

@@ -15,19 +15,19 @@ type SnapEncoder struct {
 	salt   uint64
 	block  []byte // header of 8 bytes, then data
 	blocks uint64
-	bytes  int64 // of data
+	bytes  int64 // data bytes written so far, excluding headers
 	err    error
 }
 
 // NewSnapEncoder begins a snapshot of the state after entry (term, index), with the members at that time. The same
 // arguments and data give the same bytes.
 func NewSnapEncoder(to io.Writer, group uint32, term, index uint64, conf *raftpb.ConfState, salt uint64) *SnapEncoder {
-	e := &SnapEncoder{to: to, salt: salt, block: make([]byte, 8, 4<<10)} // it grows to a block, if there is so much
+	e := &SnapEncoder{to: to, salt: salt, block: make([]byte, 8, 4<<10)} // the buffer grows as needed
 	_, e.err = to.Write(encodeSnapHeader(group, term, index, salt, encodeConf(nil, conf)))
 	return e
 }
 
-// SnapFileBytes returns the size of the file that a SnapEncoder makes of so many bytes of data.
+// SnapFileBytes returns the size of a snapshot file with the given configuration and number of data bytes.
 func SnapFileBytes(conf *raftpb.ConfState, data int64) int64 {
 	blocks := (data + snapBlock - 1) / snapBlock
 	return snapHeader + int64(len(encodeConf(nil, conf))) + 8*blocks + data + snapTrailer
@@ -96,7 +96,7 @@ func (st *SnapStore) Create(group uint32, term, index uint64, conf *raftpb.ConfS
 	return w, nil
 }
 
-// Write adds data. errors.Is ErrNoSpace: the disk is full.
+// Write appends data to the snapshot. If the disk is full, the error matches ErrNoSpace.
 func (w *SnapWriter) Write(p []byte) (n int, err error) { return w.encoder.Write(p) }
 
 // Finish makes the snapshot complete, durable and visible.
@@ -119,8 +119,8 @@ func (w *SnapWriter) Finish() (info SnapInfo, err error) {
 // to give up, call Abort.
 type SnapReceiver struct{ *tmpFile }
 
-// Receive begins a file of size bytes that a peer says is the snapshot of a group at
-// (term, index).
+// Receive returns a receiver for a snapshot file that a peer sends. The arguments are the peer's claims about the
+// file, which SnapReceiver.Install verifies.
 func (st *SnapStore) Receive(group uint32, term, index uint64, size int64) (*SnapReceiver, error) {
 	t, err := st.newTmp(SnapInfo{Group: group, Term: term, Index: index, FileBytes: size})
 	if err != nil {

@@ -2,7 +2,8 @@ package wal
 
 import "errors"
 
-// The last segment has space beyond its records, so that a full disk is met before any record is:
+// The last segment has preallocated space after its records, so that the log detects a full disk before a write of
+// records fails:
 //
 //	records | this batch | grace: Options.GraceBytes | reserve: Options.ReserveBytes
 //
@@ -14,12 +15,13 @@ import "errors"
 
 // Allocator is a File that can take disk space without writing it, as fallocate does.
 type Allocator interface {
-	// Allocate extends the file from its present size to a larger one. The new bytes read as zeros. After an error the
-	// size is anywhere between the two. errors.ErrUnsupported: this file system cannot do that.
+	// Allocate extends the file from its current size to a larger size. The new bytes read as zeros. After an error,
+	// the size may be anywhere between the two. It returns errors.ErrUnsupported if the file system cannot
+	// preallocate.
 	Allocate(from, to int64) error
 }
 
-// Allocate calls the method of a File that is an Allocator, and returns errors.ErrUnsupported for any other.
+// Allocate preallocates space in f if f implements Allocator, and otherwise returns errors.ErrUnsupported.
 func Allocate(f File, from, to int64) error {
 	if a, ok := f.(Allocator); ok {
 		return a.Allocate(from, to)
@@ -28,22 +30,24 @@ func Allocate(f File, from, to int64) error {
 }
 
 const (
-	// zerosPayBelow is the mean size of appends below which zeros are written ahead.
+	// zerosPayBelow is the mean append size below which the log zero-fills preallocated space, to make syncs cheaper.
 	zerosPayBelow = 32 << 10
-	// leastRoom is enough for a few entries without data.
+	// leastRoom is the remaining space below which a full log counts as exhausted. It fits a few entries without data.
 	leastRoom = 4 << 10
 )
 
-// IsLow reports whether the disk is full, so that entries use up the grace. An Append, also one without updates, finds
-// out whether the disk has space again. REQUIRES: no Write is under way.
+// IsLow reports whether the disk is full, so that new entries consume the preallocated Options.GraceBytes. Every
+// Append, even without updates, checks whether the disk has space again. REQUIRES: no Write is under way.
 func (l *Log) IsLow() bool { return l.isLow }
 
-// IsExhausted reports whether the grace is used up as well. REQUIRES: no Write is under way.
+// IsExhausted reports whether the disk is full and the preallocated Options.GraceBytes are used up too. REQUIRES: no
+// Write is under way.
 func (l *Log) IsExhausted() bool {
 	return l.isLow && l.active().size-l.active().used < l.opt.ReserveBytes+leastRoom
 }
 
-// regainSpace ends IsLow if the file can grow by more than the grace, so that the next entry does not begin it again.
+// regainSpace leaves the low-space state (IsLow) if the segment can grow again. It requires more space than
+// Options.GraceBytes, so that the next entry does not cause that state again.
 func (l *Log) regainSpace() error {
 	if !l.isLow {
 		return nil
@@ -70,6 +74,7 @@ func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 	}
 	end := s.used + size + l.overhead() + sealBytes
 	least, want := end, end
+	// Entries must leave the reserve free, so that the node can still record votes and terms on a full disk (W7).
 	if !urgent {
 		if least += l.opt.ReserveBytes; l.isLow {
 			want = least
@@ -90,7 +95,8 @@ func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 	return restore, err
 }
 
-// provide makes the file at least want bytes long, for a batch that ends at end.
+// provide grows the segment file to at least the wanted size, for a batch that ends at offset end. It returns the size
+// to which the file must be truncated if the batch's write fails.
 func (l *Log) provide(s *segment, end, want int64) (restore int64, err error) {
 	if want <= s.size {
 		return s.size, nil
@@ -108,8 +114,8 @@ func (l *Log) provide(s *segment, end, want int64) (restore int64, err error) {
 	return s.size, err
 }
 
-// provideAfterHole writes only the zeros after a large batch, since zeros in its place would double the work. The space
-// before them is a hole until the records are written.
+// provideAfterHole grows the file for a large batch by writing zeros only after the batch's end. Zero-filling the
+// batch's own range would double the I/O, so that range stays a hole until the records are written.
 func (l *Log) provideAfterHole(s *segment, end, want int64) (restore int64, err error) {
 	restore = s.size
 	s.size = max(s.size, end)
@@ -137,7 +143,8 @@ func (l *Log) grow(s *segment, size int64) error {
 	return l.extend(s, size)
 }
 
-// cutBack restores the size of a file that could not grow, and returns the cause.
+// cutBack truncates the segment file to size, usually after a failed attempt to grow it. It returns cause, or a fatal
+// error if the truncation fails.
 func (l *Log) cutBack(s *segment, size int64, cause error) error {
 	if err := s.file.Truncate(size); err != nil {
 		return l.fatal("truncate", s.name, err)

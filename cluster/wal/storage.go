@@ -21,7 +21,7 @@ var _ raft.Storage = (*Storage)(nil)
 // Storage returns the raft.Storage of a group.
 func (l *Log) Storage(group uint32) *Storage { return &Storage{l: l, id: group} }
 
-// noGroup is what a group without records looks like.
+// noGroup is the empty state that stands in for a group without records.
 var noGroup = newGroup(NodeMeta)
 
 func (s *Storage) group() *group {
@@ -114,8 +114,7 @@ func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return list, nil
 }
 
-// entrySize is the size the library counts an entry as: that of its protobuf
-// form.
+// entrySize returns the size of an entry's protobuf encoding, which the Raft library uses for its size limits.
 func entrySize(e *raftpb.Entry) uint64 {
 	n := 2 + 1 + varintLen(e.GetTerm()) + 1 + varintLen(e.GetIndex())
 	if d := uint64(len(e.GetData())); d > 0 {
@@ -141,7 +140,7 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	var list []*raftpb.Entry
 	var size uint64
-	var chunk []byte // of the segment chunkSeq, from chunkOff on
+	var chunk []byte // bytes read from segment chunkSeq, starting at chunkOff
 	var chunkSeq uint32
 	var chunkOff int64
 	for i := lo; i < hi; i++ {
@@ -173,8 +172,8 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return list, nil
 }
 
-// readAhead returns how many bytes to read at entry i's place, so that one read gets the
-// wanted entries that follow, and little else.
+// readAhead returns how many bytes to read at the location of entry i, so that one read also covers the following
+// requested entries, and little other data.
 func (l *Log) readAhead(g *group, i, hi, maxSize uint64) int64 {
 	at := g.locs[i-g.have]
 	start := int64(at.off8) * 8
@@ -194,14 +193,14 @@ func (l *Log) readAhead(g *group, i, hi, maxSize uint64) int64 {
 	return end - start
 }
 
-// stored is an entry with what it points to.
+// stored holds a raftpb.Entry together with the targets of its pointer fields, so that one allocation suffices.
 type stored struct {
 	entry       raftpb.Entry
 	term, index uint64
 	kind        raftpb.EntryType
 }
 
-// NewEntry returns an entry of a log. It takes one allocation.
+// NewEntry builds a Raft entry with a single allocation. It does not copy data.
 func NewEntry(term, index uint64, kind raftpb.EntryType, data []byte) *raftpb.Entry {
 	s := &stored{term: term, index: index, kind: kind}
 	s.entry.Term, s.entry.Index, s.entry.Type = &s.term, &s.index, &s.kind
@@ -211,7 +210,7 @@ func NewEntry(term, index uint64, kind raftpb.EntryType, data []byte) *raftpb.En
 	return &s.entry
 }
 
-// decodeEntry checks a record read back against what the log knows of it.
+// decodeEntry decodes the record of entry i, and verifies its checksums, group, index, term and length.
 func (l *Log) decodeEntry(g *group, i uint64, at loc, b []byte) (*raftpb.Entry, error) {
 	seg, off := l.segmentOf(at), int64(at.off8)*8
 	h, ok := decodeHeader(b, seg.salt, off)

@@ -1,9 +1,10 @@
 package wal
 
-// Named is an FS that notices when its files have lost their names: someone has removed, renamed or replaced their
-// directory, or has taken the volume away. The process can still write to its open files, and the next one finds
-// nothing of that.
+// Named is implemented by an FS that detects when its files are no longer reachable by their paths, because the
+// directory was removed, renamed or replaced, or the volume was detached. The process can still write to its open
+// files, but those writes would be missing after a restart.
 type Named interface {
-	// Trouble says what has happened to the files, as of a second ago or so; "": nothing. It never waits for the disk.
+	// Trouble describes what has happened to the files, or returns "" if they are in place. The result may be about a
+	// second old. Trouble never waits for the disk.
 	Trouble() string
 }

@@ -7,21 +7,19 @@ import (
 	"sync"
 )
 
-// Unsynced is an FS that keeps what was written in this process' memory until
-// it is synced. kill -9 then loses it, as a power cut would; the system's page
-// cache would have kept it. Now and then a write goes to the disk early, as
-// that cache may decide, so that what is lost has any shape. For tests. Safe
-// for concurrent use.
+// Unsynced is an FS for tests that buffers writes in process memory until they are synced. A kill -9 then loses those
+// writes as a power failure would, whereas the page cache would have kept them. Random writes reach the disk early, so
+// any subset may be lost. It is safe for concurrent use.
 type Unsynced struct {
 	FS
 	mu    sync.Mutex
-	files map[string]*unsynced // by name, as long as something is not synced
+	files map[string]*unsynced // buffered writes, by file name
 }
 
-// NewUnsynced returns an FS upon another one.
+// NewUnsynced wraps fs so that unsynced writes may be lost when the process is killed.
 func NewUnsynced(fs FS) *Unsynced { return &Unsynced{FS: fs, files: map[string]*unsynced{}} }
 
-// unsynced is what a file will hold.
+// unsynced holds the buffered writes of one file, and the file's size including those writes.
 type unsynced struct {
 	mu      sync.Mutex
 	size    int64
@@ -33,10 +31,11 @@ type piece struct {
 	data []byte
 }
 
-// One of earlyOneIn writes goes to the disk at once, by chance.
+// On average, one write in earlyOneIn reaches the disk at once, without a sync.
 const earlyOneIn = 4
 
-// opened wraps a file of u.FS. All handles of a name share what is not synced.
+// opened returns a function that wraps the result of opening the named file. All handles of a file share its buffered
+// writes.
 func (u *Unsynced) opened(name string, empty bool) func(File, error) (File, error) {
 	return func(f File, err error) (File, error) {
 		if err != nil {
@@ -96,7 +95,7 @@ type unsyncedFile struct {
 	in *unsynced
 }
 
-// ReadAt implements File: the disk, and above it what is not synced.
+// ReadAt implements File. It reads from the disk, and overlays the buffered writes.
 func (f unsyncedFile) ReadAt(p []byte, off int64) (n int, err error) {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
@@ -130,13 +129,13 @@ func (f unsyncedFile) WriteAt(p []byte, off int64) (int, error) {
 			return n, err
 		}
 	}
-	// It stays in the list: an older write must not come out on top of it.
+	// Buffer the write even if it has reached the disk. Otherwise flushing an older write could overwrite it.
 	f.in.pending = append(f.in.pending, piece{off, append([]byte(nil), p...)})
 	f.in.size = max(f.in.size, off+int64(len(p)))
 	return len(p), nil
 }
 
-// flush hands what waits to the disk. REQUIRES: f.in.mu held.
+// flush passes the buffered writes to the underlying file. REQUIRES: f.in.mu held.
 func (f unsyncedFile) flush() error {
 	for _, w := range f.in.pending {
 		if _, err := f.File.WriteAt(w.data, w.off); err != nil {

@@ -6,22 +6,22 @@ import "errors"
 type writer struct {
 	seg   *segment
 	buf   []byte
-	at    int64 // where buf goes
-	next  int64 // where the next record goes
+	at    int64 // file offset at which buf will be written
+	next  int64 // file offset of the next record
 	chain uint32
-	err   error // of a payload already written by itself
+	err   error // first write error of the batch
 
-	durable int64 // up to where seg was when the batch began (W2)
+	durable int64 // offset up to which seg was durable when the batch began (W2)
 }
 
 // sealBytes is kept free after the records of a segment, for the seal.
 const sealBytes = recordHeader + 16
 
-// nonceBytes is a nonce record: its random number is the header's index.
+// nonceBytes is the size of a nonce record, which has no payload. Its random number is in the header's index field.
 const nonceBytes = recordHeader
 
-// write makes room for size bytes of records, lets put encode them, and writes
-// them. The log in memory is unchanged but for where the next record goes.
+// write makes room for size bytes of records, calls put to encode them, and writes them to the last segment. It
+// advances the write position, but does not update the groups in memory.
 func (l *Log) write(size int64, urgent bool, put func()) error {
 	undoTo, err := l.makeRoom(size, urgent)
 	if err != nil {
@@ -35,6 +35,7 @@ func (l *Log) write(size int64, urgent bool, put func()) error {
 	if s.used == segmentHeader {
 		l.put(&header{kind: kindCheckpoint}, l.encodeCheckpoint())
 	}
+	// A random record changes the checksum chain, so that leftovers of an earlier write can never continue it (W1).
 	if l.broken {
 		l.put(&header{kind: kindNonce, index: l.opt.Rand()}, nil)
 	}
@@ -52,15 +53,15 @@ func (l *Log) write(size int64, urgent bool, put func()) error {
 	return nil
 }
 
-// beginBatch lets the writer begin after the last record.
+// beginBatch resets the writer to start a batch after the last record of s.
 func (l *Log) beginBatch(s *segment) {
 	w := &l.w
 	w.seg, w.buf, w.at, w.next, w.chain, w.err = s, w.buf[:0], s.used, s.used, l.chain, nil
 	w.durable = l.synced
 }
 
-// undo leaves the log as it was before a write that failed, durably: the caller
-// will say that nothing of the batch was done, so no restart may find it.
+// undo durably erases a batch whose write failed on a full disk. The caller reports that nothing was appended, so a
+// restart must not find any part of the batch. Any other write error is fatal.
 func (l *Log) undo(size int64) error {
 	s := l.active()
 	err := l.w.err
@@ -89,7 +90,7 @@ func (l *Log) clearTail() error {
 	size := s.size
 	s.size = min(s.used, size)
 	err := l.extend(s, size)
-	if errors.Is(err, ErrNoSpace) { // a disk that never writes in place
+	if errors.Is(err, ErrNoSpace) { // a copy-on-write file system needs space even to overwrite
 		s.size = s.used
 		err = s.file.Truncate(s.used)
 	}
@@ -127,7 +128,7 @@ func (l *Log) put(h *header, payload []byte) (off int64) {
 
 var zeroHeader [recordHeader]byte
 
-// flush writes what is gathered.
+// flush writes the batch's buffered records to the segment file, without syncing.
 func (l *Log) flush() {
 	w := &l.w
 	if w.err == nil && len(w.buf) > 0 {
@@ -137,7 +138,7 @@ func (l *Log) flush() {
 	w.buf = w.buf[:0]
 }
 
-// overhead is what the next write carries besides its own records.
+// overhead returns the size of the checkpoint and nonce records that the next write must put before its own records.
 func (l *Log) overhead() (n int64) {
 	if l.active().used == segmentHeader {
 		n += recordSize(int64(len(l.encodeCheckpoint())))
