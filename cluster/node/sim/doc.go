@@ -109,14 +109,14 @@
 //	    continue from the same log, and none serves reads from another one. Keys that are first used
 //	    after such a loss are checked as always (C7). While syncs hang, everysec loses two seconds at most.
 //	C14 All entries are soon durable at every node, as WAITAOF needs it.
-//	C15 While the cluster follows a Redis, each node has what that had at the same place of its stream, and all
-//	    of it after REPLICAOF NO ONE (source.go).
-//	C16 After each entry, one shard at most has the database, or each part of it, and in the end exactly one. Nothing
-//	    is left at others.
-//	C17 After each entry that changes keys, the stream of FOXTAIL CHANGES has another last entry. A consumer that
-//	    copies all keys and follows it has what the database was after one of the log's entries (consumer.go).
+//	C15 While the cluster replicates from Redis, each node has the primary's data as of the same offset, and all
+//	    of the primary's data after REPLICAOF NO ONE (source.go).
+//	C16 After each entry, each part of the database belongs to at most one shard, and in the end to exactly one.
+//	    No data is left at the other shards.
+//	C17 After each entry that changes keys, the stream of FOXTAIL CHANGES has a new last entry. A consumer that
+//	    copies all keys and follows the stream has the database as of some log entry (consumer.go).
 //	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
-//	    holder until that releases it, or it expires. Then each waiting client gets it (locks.go).
+//	    holder until it is released or expires. Each waiting client eventually gets the lock (locks.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
 //	C20 Each reply of FT.SEARCH and FT.AGGREGATE is that of a scan at a moment between request and reply, or in its
 //	    transaction. The pages of a cursor, read at any nodes, make up such a reply or end with an error.

@@ -1,7 +1,7 @@
 package planted
 
 var inCluster = []Mistake{
-	// Reads
+	// Deliberate bugs in linearizable reads.
 	{"follower-read", true, "is not linearizable", []change{
 		{"cluster", "Node.Read", `if g.readable() {`, `if true {`},
 	}},
@@ -18,7 +18,7 @@ var inCluster = []Mistake{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
 	}},
 
-	// Proposals
+	// Deliberate bugs in the handling of proposals.
 	{"forward-twice", false, "is applied twice", []change{
 		{"cluster", "group.acceptForwarded", `|| f.seq <= g.acceptedSeq[f.incarnation]`, ``},
 	}},
@@ -38,12 +38,12 @@ var inCluster = []Mistake{
 		{"cluster", "group.proposeDeadline", `g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)`, ``},
 	}},
 
-	// Snapshots during an open entry
+	// Deliberate bugs in snapshots that are taken while an entry is partly applied.
 	{"forecast-misses-scripts", true, "against its forecast", []change{
 		{"engine/internal/core", "forecast.note", `f.mayWait = true`, `f.mayWait = cmd.runs == 0`},
 	}},
 
-	// Updates
+	// Deliberate bugs in rolling upgrades.
 	{"level-raised-early", false, "install a newer one", []change{
 		{"cluster", "meta.raiseLevel", `a.Level - b.Level`, `b.Level - a.Level`},
 	}},
@@ -51,7 +51,7 @@ var inCluster = []Mistake{
 		{"cluster", "group.raiseLevel", `|| g.hasOlder(to)`, ``},
 	}},
 
-	// Nodes that have lost entries with their power
+	// Deliberate bugs in the handling of nodes that lost entries in a power failure.
 	{"everysec-loser-votes", false, "lost power soon after|which is in no entry|is not linearizable", []change{
 		{"cluster", "group.mayElect", `case !some:`, `case !some || true:`},
 	}},
@@ -67,7 +67,7 @@ var inCluster = []Mistake{
 		{"cluster", "writer.syncPeriodically", `max(g.durable, g.syncingUpTo)`, `g.durable`},
 	}},
 
-	// Large batches, in fragments
+	// Deliberate bugs in the fragmentation of large batches.
 	{"part-missing", true, "is not linearizable|can't be decoded", []change{
 		{"cluster", "group.cutFragment", `g.local = append(g.local, p)`,
 			`if l.cut == 0 || end == len(l.Data) || g.seq%8 != 0 { g.local = append(g.local, p) }`},
@@ -89,7 +89,7 @@ var inCluster = []Mistake{
 			`unixMs = g.n.proc.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
 	}},
 
-	// Starting and moving
+	// Deliberate bugs in node startup and address changes.
 	{"serves-without-vote", false, "liveness|never|waited", []change{
 		{"cluster", "readiness.mayServe", `r.id.Filling && !r.isFilled()`, `false`},
 	}},
@@ -101,7 +101,7 @@ var inCluster = []Mistake{
 		{"cluster", "peers.learn", `p != nil &&`, `false &&`},
 	}},
 
-	// The disk
+	// Deliberate bugs in disk persistence.
 	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
 		`continued without its entries|` +
 		`entry \d+ is \(term|others have skipped|does not start|takes the place of a lost one`, []change{
@@ -125,7 +125,7 @@ var inCluster = []Mistake{
 		{"cluster", "group.cutLog", `g.compactTo(g.checkpoints.compactable(info.Index))`, `g.lastWritten()`},
 	}},
 
-	// The state
+	// Deliberate bugs in the replicated state machine.
 	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
 		{"cluster", "group.addToRun", `g.deadlineProposed = `, `h.unixMs = g.n.proc.now.UnixMs; g.deadlineProposed = `},
 	}},
@@ -142,12 +142,12 @@ var inCluster = []Mistake{
 		{"cluster", "single", `return`, `if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
 	}},
 
-	// Change streams
+	// Deliberate bugs in change streams.
 	{"everysec-gap-unsaid", false, "does not say so", []change{
 		{"cluster", "group.mayLack", `some > 0 &&`, `false &&`},
 	}},
 
-	// The weaker modes
+	// Deliberate bugs in the modes that do not sync every write.
 	{"everysec-ahead", false, "everysec loses a second", []change{
 		{"cluster", "writer.isSyncOverdue", `return w.cfg.Sync == EverySec &&`, `return false &&`},
 	}},
@@ -155,7 +155,7 @@ var inCluster = []Mistake{
 		{"cluster", "group.hasToYield", `if !g.n.cfg.InMemory ||`, `if true ||`},
 	}},
 
-	// Disks that go back
+	// Deliberate bugs in the handling of disks that are rolled back.
 	{"disaster-term-again", false, "is lost, though|liveness|is not that of|two leaders", []change{
 		{"cluster", "group.dateTerm", `now > g.term+1`, `now == 0`},
 	}},

@@ -4,7 +4,7 @@ package planted
 const core = "engine/internal/core"
 
 var inEngine = []Mistake{
-	// Shards
+	// Deliberate bugs in sharding.
 	{"old-owner-writes", true, "is not linearizable|two shards have|which is in no entry", []change{
 		{core, "shardMoves.leave", `m.data.owned.set(db, false, number, len(m.data.dbs))`,
 			`m.data.owned.set(db, true, number, len(m.data.dbs))`},
@@ -16,7 +16,7 @@ var inEngine = []Mistake{
 		{core, "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
 	}},
 
-	// Search
+	// Deliberate bugs in search indexes.
 	{"index-misses-expiry", false, "the query|an index is not|has a key that is gone", []change{
 		{core, "events.observe", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
 	}},
@@ -41,17 +41,17 @@ var inEngine = []Mistake{
 		{"engine/internal/commands/aggregation", "progress.scan", `len(p.run) > 0`, `false`},
 	}},
 
-	// Updates
+	// Deliberate bugs in rolling upgrades.
 	{"level-of-the-program", false, "is not that of", []change{
 		{core, "currentEntry.lookup", `cmd.level <= en.level`, `cmd.level <= en.levelMax`},
 	}},
 
-	// The source of REPLICAOF
+	// Deliberate bugs in replication from a Redis primary (REPLICAOF).
 	{"source-applied-again", false, "not what the source had", []change{
 		{core, "Following.isAt", `offset == f.Offset &&`, ``},
 	}},
 
-	// Change streams
+	// Deliberate bugs in change streams.
 	{"expiry-unrecorded", true, "the stream has no entry|is not what the database was", []change{
 		{core, "Engine.passTime", `e.changes.addNoted()`, ``},
 	}},
@@ -69,12 +69,12 @@ var inEngine = []Mistake{
 		{core, "changeStreams.isPlace", `return found`, `return found || true`},
 	}},
 
-	// Eviction
+	// Deliberate bugs in eviction.
 	{"evicts-any-key", false, "is not linearizable", []change{
 		{"engine/internal/eviction", "eachCandidate", `onlyExpiring := p.Volatile`, `onlyExpiring := false`},
 	}},
 
-	// Locks
+	// Deliberate bugs in locks.
 	{"token-by-clock", false, "has token|gives client", []change{
 		{core, "Call.newToken", `max(l.last+1, uint64`, `max(0, uint64`},
 	}},
@@ -88,7 +88,7 @@ var inEngine = []Mistake{
 		{core, "locks.has", `if !l.given.WasUsed() || l.given.Len() == 0 {`, `if true {`},
 	}},
 
-	// The state
+	// Deliberate bugs in the replicated state machine.
 	{"snapshot-drops-key", true, "the state of node|is not what the database was", []change{
 		{core, "blockWriter.database", `uint64(space.Len()))
 			b.block(blockDatabase, space.AppendDeletions(head), nil)
@@ -126,7 +126,7 @@ var inEngine = []Mistake{
 			`e.blocked = blockedCalls{last: e.blocked.last, entry: &e.entry}`},
 	}},
 
-	// ONCE
+	// Deliberate bugs in the ONCE command.
 	{"once-runs-again", true, "is not linearizable", []change{
 		{core, "onceRun.asked", `case !found:`, `case !found || true:`},
 	}},
@@ -134,7 +134,7 @@ var inEngine = []Mistake{
 		{core, "ReadBelongings", `if move == 0 ||`, `if true ||`},
 	}},
 
-	// Several keys, or lists: only the check of transactions finds these
+	// Deliberate bugs in multi-key or list operations, which only the transaction checker finds.
 	{"transaction-in-part", true, "transactions is not linearizable", []change{
 		{core, "Engine.execAll", `e.execute(q.DB, q.Args, reply, true)`, `e.execute(q.DB, q.Args, reply, true)
 			if first := queued[0].Args; e.entry.index%4 == 0 && string(q.Args[0]) == "RPUSH" &&

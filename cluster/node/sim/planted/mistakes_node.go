@@ -1,18 +1,18 @@
 package planted
 
 var inNode = []Mistake{
-	// Proposals
+	// Deliberate bugs in the handling of proposals.
 	{"session-unknown-as-failed", false, "is not linearizable", []change{
 		{"cluster/node", "sessionError", `return resp.ErrUncertain`, `return resp.ErrDropped`},
 	}},
 
-	// Shards
+	// Deliberate bugs in sharding.
 	{"part-lacks-transactions", false, "is not linearizable", []change{
 		{"cluster/node", "stream.isForOthers", `from.Move != 0 && (`,
 			`from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
 	}},
 
-	// The state
+	// Deliberate bugs in the replicated state machine.
 	{"restore-ignored", true, `the state of node|entry \d+ is \(term`, []change{
 		{"cluster/node", "machine.use", `m.engine = e`, `if m.opening { m.engine = e }`},
 		{"cluster/node/sim", "machine.Restore", `take()`, `_ = take`},

@@ -2,7 +2,7 @@ package planted
 
 // inStatus lists deliberate bugs in the nodes' health reports, and in the advice of foxtail status.
 var inStatus = []Mistake{
-	// Readiness
+	// Deliberate bugs in the readiness check.
 	// A follower that hears its leader may still be far behind, or wait for its disk.
 	{"audit-ready-while-behind", true, "A1: .* ready although GET fails", []change{
 		{"resp", "serving.unavailable", `case c.IsLocal() ||`,
@@ -15,7 +15,7 @@ var inStatus = []Mistake{
 		{"cluster/node", "Core.Readiness", `return c.server.Ready()`, `return nil`},
 	}},
 
-	// The verdict
+	// Deliberate bugs in the overall verdict of foxtail status.
 	{"audit-verdict-ignores-followers", true, "A2: .* the result of GET", []change{
 		{"resp/health", "observe", `outages, isUnsure := n.outages(views)`,
 			`outages, isUnsure := n.outages(views); if n.Role != "leader" { outages, isUnsure = nil, false }`},
@@ -24,7 +24,7 @@ var inStatus = []Mistake{
 		{"resp/health", "Node.outages", `o.Reads == "" && o.Writes == ""`, `o.Reads == ""`},
 	}},
 
-	// The advice
+	// Deliberate bugs in the repair steps that foxtail status advises.
 	{"audit-useless-first-step", true, "A3: service does not return", []change{
 		{"resp/health", "noMajority", `v.regainQuorum(down, here, v.voters)`,
 			`append([]Step{v.log(down[0])}, v.regainQuorum(down, here, v.voters)...)`},

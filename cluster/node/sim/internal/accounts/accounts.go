@@ -16,7 +16,7 @@ import (
 // Never is the time of a reply that has not come.
 const Never = time.Duration(math.MaxInt64)
 
-// Login is the Command of a login that was refused.
+// Login is the value of Request.Command for a login attempt. Only refused logins are recorded in the history.
 const Login = "AUTH"
 
 // Version is the state of a user after one change.
