@@ -95,7 +95,7 @@ func (l *Log) open() (*Recovered, error) {
 	}
 	s := l.active()
 	if k := len(l.segs); k > 1 && s.used == segmentHeader {
-		if err := l.keepTail(l.segs[k-2]); err != nil { // the previous segment's seal may be unsynced (W3)
+		if err := l.persistTail(l.segs[k-2]); err != nil { // the previous segment's seal may be unsynced (W3)
 			return nil, err
 		}
 	}
@@ -104,7 +104,7 @@ func (l *Log) open() (*Recovered, error) {
 			return nil, err
 		}
 	}
-	if err := l.keepTail(s); err != nil {
+	if err := l.persistTail(s); err != nil {
 		return nil, err
 	}
 	if err := l.fs.SyncDir(l.dir); err != nil {
@@ -122,10 +122,10 @@ func (l *Log) open() (*Recovered, error) {
 	return rec, nil
 }
 
-// keepTail makes the recovered records of a segment durable (W5). It rewrites all bytes that are not known to be
+// persistTail makes the recovered records of a segment durable (W5). It rewrites all bytes that are not known to be
 // durable, and then syncs. A sync alone is not enough: after a failed fsync, the page cache may hold pages that are
 // marked clean but never reached the disk.
-func (l *Log) keepTail(s *segment) error {
+func (l *Log) persistTail(s *segment) error {
 	from, end := max(int64(s.durable), segmentHeader), min(s.used, s.size)
 	buf := make([]byte, min(max(end-from, 0), 1<<20))
 	for from < end {

@@ -7,9 +7,9 @@ type actor interface {
 	check() // fails the run if a correct cluster could not have given the replies that the actor got
 }
 
-// casts holds one constructor for each kind of actor. A constructor returns nil if the run does not use its actor.
-// Each actor's file registers the constructor in an init function.
-var casts []func(w *world) actor
+// actorFactories holds one constructor for each kind of actor. A constructor returns nil if the run does not use its
+// actor. Each actor's file registers the constructor in an init function.
+var actorFactories []func(w *world) actor
 
 // A witness is a checker that remembers the effects of log entries, and so must be told when entries are lost. Its cut
 // method is called with a group and the index of the last entry that survives.

@@ -15,7 +15,7 @@ import (
 type asyncClient struct {
 	w    *world
 	rand *rand.Rand
-	of   talking
+	of   replyHandler
 	p    *proc
 	sock *socket // nil while the client is not connected
 	in   []byte  // received bytes that do not form a complete reply yet
@@ -23,8 +23,8 @@ type asyncClient struct {
 	made int     // counts scheduled callbacks; only the latest callback runs
 }
 
-// talking is implemented by the owner of an asyncClient, to receive replies and to learn of a broken connection.
-type talking interface {
+// replyHandler is implemented by the owner of an asyncClient, to receive replies and to learn of a broken connection.
+type replyHandler interface {
 	received(v respclient.Value)
 	dropped() // the connection broke
 }
@@ -49,7 +49,7 @@ func (t *asyncClient) connect(next func()) {
 	}
 	t.then(2*dialTimeout, next)
 	made := t.made
-	t.w.net.connect(t.w.outside, p, p.acceptClient, func(sock *socket, err error) user {
+	t.w.net.connect(t.w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
 		if err != nil || t.made != made {
 			if sock != nil {
 				sock.abort()
@@ -79,7 +79,8 @@ func (t *asyncClient) send(commands ...[]string) {
 	}
 }
 
-// Writable implements user. It sometimes writes only part of the pending output, to split commands across packets.
+// Writable implements socketHandler. It sometimes writes only part of the pending output, to split commands across
+// packets.
 func (t *asyncClient) Writable() {
 	piece := len(t.out)
 	if piece > 0 && t.rand.IntN(4) == 0 {
@@ -93,10 +94,10 @@ func (t *asyncClient) Writable() {
 	t.sock.WantWrite(len(t.out) > 0)
 }
 
-// Closed implements user.
+// Closed implements socketHandler.
 func (t *asyncClient) Closed() { t.of.dropped() }
 
-// Readable implements user.
+// Readable implements socketHandler.
 func (t *asyncClient) Readable() {
 	var buf [4096]byte
 	sock := t.sock

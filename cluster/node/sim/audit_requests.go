@@ -54,7 +54,7 @@ func (q *auditRequest) start() {
 	}
 }
 
-func (q *auditRequest) connected(sock *socket, err error) user {
+func (q *auditRequest) connected(sock *socket, err error) socketHandler {
 	if err != nil || q.isDone {
 		if q.finish(respclient.Value{}, err); sock != nil {
 			sock.abort()

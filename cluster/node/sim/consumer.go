@@ -186,7 +186,7 @@ func (c *consumer) ask(words ...string) {
 		c.again()
 		return
 	}
-	c.w.net.connect(c.w.outside, p, p.acceptClient, func(s *socket, err error) user {
+	c.w.net.connect(c.w.outside, p, p.acceptClient, func(s *socket, err error) socketHandler {
 		switch {
 		case c.attempt != attempt:
 			if s != nil {
@@ -223,10 +223,10 @@ func (c *consumer) again() {
 	})
 }
 
-// Writable implements user.
+// Writable implements socketHandler.
 func (c *consumer) Writable() {}
 
-// Closed implements user.
+// Closed implements socketHandler.
 func (c *consumer) Closed() {
 	if c.sock != nil {
 		c.sock.Close()
@@ -235,7 +235,7 @@ func (c *consumer) Closed() {
 	c.again()
 }
 
-// Readable implements user.
+// Readable implements socketHandler.
 func (c *consumer) Readable() {
 	var buf [16 << 10]byte
 	for {

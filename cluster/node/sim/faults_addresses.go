@@ -19,9 +19,9 @@ func (w *world) addresses() (list []string) {
 	return list
 }
 
-// startAlike starts the initial nodes in random order, all with the same join list. Some nodes lose their disks before
-// the cluster has formed.
-func (w *world) startAlike() {
+// startWithJoinList starts the initial nodes in random order, all with the same join list. Some nodes lose their disks
+// before the cluster has formed.
+func (w *world) startWithJoinList() {
 	r := w.rng("start", 0)
 	for _, p := range w.procs[:w.size] {
 		w.after(between(r, 0, time.Second), func() { p.start("join") })
@@ -147,7 +147,7 @@ func restartVoters(f *faults, r *rand.Rand) bool {
 	f.whenCalm(func() {
 		f.changing++
 		f.restarting, f.changedAt = true, f.w.now
-		f.beAlone(func() bool { return f.restarting })
+		f.blockFaultsWhile(func() bool { return f.restarting })
 		all := f.others()
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		f.demote(all)
@@ -170,13 +170,13 @@ func (f *faults) demote(all []*proc) {
 	f.w.after(50*time.Millisecond, func() { f.demote(all) })
 }
 
-// beAlone lets no other fault begin as long as a condition holds.
-func (f *faults) beAlone(holds func() bool) {
+// blockFaultsWhile lets no other fault begin as long as a condition holds.
+func (f *faults) blockFaultsWhile(holds func() bool) {
 	if f.stopped || !holds() {
 		return
 	}
 	f.alone = max(f.alone, f.w.now+100*time.Millisecond)
-	f.w.after(50*time.Millisecond, func() { f.beAlone(holds) })
+	f.w.after(50*time.Millisecond, func() { f.blockFaultsWhile(holds) })
 }
 
 // whenTrue polls a condition, and runs the callback once the condition holds or fault injection has stopped.

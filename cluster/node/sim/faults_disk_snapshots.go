@@ -83,7 +83,7 @@ func (b *stateChecker) firstBehind(end wal.End) time.Duration {
 // putBack replaces the disk of a stopped node with an earlier copy, and tells the checkers about the rollback.
 func (p *proc) putBack(c *copied) {
 	p.use(c.fs.Clone())
-	p.goesBack(copyPutBack, c.since)
+	p.recordRollback(copyPutBack, c.since)
 	p.w.hasCopies = true
 	for _, b := range p.w.checkers {
 		for _, r := range b.replaced.all {
@@ -223,7 +223,7 @@ func (f *faults) copyAll(r *rand.Rand) {
 		for _, p := range all {
 			if since := p.lacksSince(); since < never {
 				// The entries that p lacks may exist only on disks that are about to be rolled back.
-				p.goesBack(wasBehind, since)
+				p.recordRollback(wasBehind, since)
 			}
 		}
 		f.strikeAll(all)
@@ -252,7 +252,7 @@ func (f *faults) strikeAll(all []*proc) {
 		clear(b.leaders) // term numbers may be reused after the disaster
 		b.replaced.doubted = uint64(len(b.proposals))
 	}
-	f.w.load.turnOver()
+	f.w.load.retireKeys()
 }
 
 // disasters are the faults after which a majority may lack acknowledged writes. Some runs have one disaster, followed

@@ -100,7 +100,7 @@ func cutFromLeader(f *faults, r *rand.Rand) bool {
 	l := f.w.leader(1)
 	p := f.follower(r, l)
 	if p != nil {
-		f.stallBoth(p, l, spell(r))
+		f.stallBoth(p, l, faultDuration(r))
 	}
 	return p != nil
 }
@@ -115,7 +115,7 @@ func fallBehind(f *faults, r *rand.Rand) bool {
 	path := f.w.net.path(l, p)
 	path.bytesPerS, path.segments = int64(8<<10+r.IntN(8<<10)), true
 	f.w.load.large = f.w.now + time.Second
-	f.lasts(spell(r), func() { f.w.net.fast(l, p) }).endsBy(audit.FixNetwork, l, p)
+	f.lasts(faultDuration(r), func() { f.w.net.fast(l, p) }).endsBy(audit.FixNetwork, l, p)
 	return true
 }
 
@@ -170,7 +170,7 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	f.strikeAll(f.others())
 	disks := map[*proc]*wal.MemFS{}
 	for _, p := range f.others(survivor) {
-		p.goesBack(diskLoss, always)
+		p.recordRollback(diskLoss, always)
 		p.off, disks[p] = false, p.fs
 	}
 	survivor.recoverWith(cluster.OpenCopy)

@@ -37,12 +37,12 @@ func stallOneWay(f *faults, r *rand.Rand) bool {
 	if r.IntN(2) == 0 {
 		a, b = b, a
 	}
-	f.stallFor(a, b, spell(r))
+	f.stallFor(a, b, faultDuration(r))
 	return true
 }
 
 func isolateOneWay(f *faults, r *rand.Rand) bool {
-	p, in, d := f.likelyLeader(r), r.IntN(2) == 0, spell(r)
+	p, in, d := f.likelyLeader(r), r.IntN(2) == 0, faultDuration(r)
 	for _, o := range f.others(p) {
 		if in {
 			f.stallFor(o, p, d)
@@ -54,7 +54,7 @@ func isolateOneWay(f *faults, r *rand.Rand) bool {
 }
 
 func partition(f *faults, r *rand.Rand) bool {
-	d := spell(r)
+	d := faultDuration(r)
 	side := make([]bool, len(f.w.procs))
 	for i := range side {
 		side[i] = r.IntN(2) == 0
@@ -67,7 +67,7 @@ func partition(f *faults, r *rand.Rand) bool {
 // may then be the only node that reaches a majority.
 func chain(f *faults, r *rand.Rand) bool {
 	at := r.Perm(len(f.w.procs))
-	f.separate(spell(r), func(i, j int) bool { return at[i]-at[j] > 1 || at[j]-at[i] > 1 })
+	f.separate(faultDuration(r), func(i, j int) bool { return at[i]-at[j] > 1 || at[j]-at[i] > 1 })
 	return true
 }
 
@@ -117,6 +117,6 @@ func slowPath(f *faults, r *rand.Rand) bool {
 	} else {
 		p.bytesPerS = int64(20<<10 + r.IntN(500<<10))
 	}
-	f.lasts(spell(r), func() { f.w.net.fast(a, b) }).endsBy(audit.FixNetwork, a, b)
+	f.lasts(faultDuration(r), func() { f.w.net.fast(a, b) }).endsBy(audit.FixNetwork, a, b)
 	return true
 }

@@ -133,7 +133,7 @@ func (p *proc) refill() bool {
 	if err != nil {
 		return false
 	}
-	p.goesBack(diskLoss, always)
+	p.recordRollback(diskLoss, always)
 	p.disk.damaged, p.level = false, engine.Level
 	p.start("join")
 	return true

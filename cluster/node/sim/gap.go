@@ -13,10 +13,10 @@ func (m *machine) GapEntry() []byte {
 	return append(make([]byte, proposalIDBytes), engine.GapBatch()...)
 }
 
-// saysGap fails the run if e, the first entry that replaces lost entries, is not the marker of such a loss (GapEntry).
-// Runs with upgrades or restored disk copies are exempt: older versions write no marker, and no node knows which
-// entries a disk copy lacks.
-func (b *stateChecker) saysGap(p *proc, e *cluster.Entry) {
+// checkGapMarker fails the run if e, the first entry that replaces lost entries, is not the marker of such a loss
+// (GapEntry). Runs with upgrades or restored disk copies are exempt: older versions write no marker, and no node knows
+// which entries a disk copy lacks.
+func (b *stateChecker) checkGapMarker(p *proc, e *cluster.Entry) {
 	if !b.w.updates && !b.w.hasCopies && !bytes.Equal(e.Data, p.machines[b.group].GapEntry()) {
 		b.w.failf("group %d: entry %d takes the place of a lost one, and does not say so", b.group, e.Index)
 	}

@@ -353,8 +353,8 @@ func (l *load) key(b *stateChecker, of history.Type, i int) *key {
 	return k
 }
 
-// turnOver switches the clients to new keys, because writes to the old keys may have been lost.
-func (l *load) turnOver() { clear(l.keys) }
+// retireKeys switches the clients to new keys, because writes to the old keys may have been lost.
+func (l *load) retireKeys() { clear(l.keys) }
 
 // lastReads reads every key once more, each at some node.
 func (l *load) lastReads() {

@@ -248,7 +248,7 @@ func (c *locker) next() {
 		}
 		c.then(2*dialTimeout, c.next)
 		made := c.made
-		w.net.connect(w.outside, p, p.acceptClient, func(sock *socket, err error) user {
+		w.net.connect(w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
 			if err != nil || c.made != made {
 				if sock != nil {
 					sock.abort()
@@ -407,7 +407,7 @@ func (c *locker) drop() {
 	c.again(300 * time.Millisecond)
 }
 
-// Writable implements user.
+// Writable implements socketHandler.
 func (c *locker) Writable() {
 	n, err := c.sock.Write(c.out)
 	if c.out = c.out[n:]; err != nil {
@@ -417,10 +417,10 @@ func (c *locker) Writable() {
 	c.sock.WantWrite(len(c.out) > 0)
 }
 
-// Closed implements user.
+// Closed implements socketHandler.
 func (c *locker) Closed() { c.drop() }
 
-// Readable implements user.
+// Readable implements socketHandler.
 func (c *locker) Readable() {
 	var buf [512]byte
 	for c.sock != nil {

@@ -38,13 +38,13 @@ type path struct {
 type dialing struct {
 	from, to   *proc
 	generation int
-	accept     func(s *socket) user            // called at the accepting process
-	done       func(s *socket, err error) user // called at the dialing process with the result
+	accept     func(s *socket) socketHandler            // called at the accepting process
+	done       func(s *socket, err error) socketHandler // called at the dialing process with the result
 	ended      bool
 }
 
-// user handles the events of a socket. A callback that returns a user rejects the socket by returning nil.
-type user interface {
+// socketHandler handles the events of a socket. A connection callback rejects the socket by returning a nil handler.
+type socketHandler interface {
 	Readable()
 	Writable()
 	Closed()
@@ -142,7 +142,7 @@ func (n *network) fast(from, to *proc) {
 func (n *network) dial(from *proc, addr string, done func(cluster.Socket, error) *cluster.Link) {
 	for _, p := range n.w.procs {
 		if p.addr.Bus() == addr {
-			n.connect(from, p, p.acceptPeer, func(s *socket, err error) user {
+			n.connect(from, p, p.acceptPeer, func(s *socket, err error) socketHandler {
 				if err != nil {
 					done(nil, err)
 					return nil
@@ -158,7 +158,7 @@ func (n *network) dial(from *proc, addr string, done func(cluster.Socket, error)
 	from.post(func() { done(nil, fmt.Errorf("dial %s: no such host", addr)) })
 }
 
-func (n *network) connect(from, to *proc, accept func(*socket) user, done func(*socket, error) user) {
+func (n *network) connect(from, to *proc, accept func(*socket) socketHandler, done func(*socket, error) socketHandler) {
 	d := &dialing{from: from, to: to, generation: from.generation, accept: accept, done: done}
 	n.dials = append(n.dials, d)
 	n.w.after(n.delay(from, to), d.knock)
@@ -290,7 +290,7 @@ type socket struct {
 	p          *proc
 	generation int // generation of the process that owns the socket
 	other      *socket
-	user       user
+	user       socketHandler
 	arrives    func()   // the method value s.arrive, stored for reuse
 	arriving   []packet // packets in flight from the other end
 	readable   []byte

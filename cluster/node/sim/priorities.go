@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.opt.Priorities {
 			return nil
 		}

@@ -113,7 +113,7 @@ func (c *probe) callGroup() {
 	l.send(o)
 }
 
-func (c *probe) connected(sock *socket, err error) user {
+func (c *probe) connected(sock *socket, err error) socketHandler {
 	if c.sock = sock; err != nil || c.set.isStopped {
 		c.dropped()
 		return nil

@@ -12,7 +12,7 @@ import (
 // exception is the last messages of a publishing process that has ended.
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.sessions || w.disaster || w.rng("audience", 0).IntN(2) == 0 {
 			return nil
 		}
@@ -115,7 +115,7 @@ func (c *publisher) publish() {
 	c.send(command)
 }
 
-// received implements talking.
+// received implements replyHandler.
 func (c *publisher) received(v respclient.Value) {
 	if v.IsError() {
 		c.dropped()
@@ -125,7 +125,7 @@ func (c *publisher) received(v respclient.Value) {
 	c.then(between(c.rand, 0, 200*time.Millisecond), c.next)
 }
 
-// dropped implements talking.
+// dropped implements replyHandler.
 func (c *publisher) dropped() {
 	c.hangUp()
 	c.last = nil
@@ -151,7 +151,7 @@ func (c *subscriber) next() {
 	}
 }
 
-// received implements talking.
+// received implements replyHandler.
 func (c *subscriber) received(v respclient.Value) {
 	if v.IsError() {
 		c.dropped()
@@ -187,7 +187,7 @@ func (c *subscriber) isOwed() bool {
 	return false
 }
 
-// dropped implements talking.
+// dropped implements replyHandler.
 func (c *subscriber) dropped() {
 	c.hangUp()
 	c.got = nil

@@ -60,7 +60,7 @@ func (w *world) keys() map[string]string {
 }
 
 func (c *ranger) ask() {
-	c.w.net.connect(c.w.outside, c.p, c.p.acceptClient, func(s *socket, err error) user {
+	c.w.net.connect(c.w.outside, c.p, c.p.acceptClient, func(s *socket, err error) socketHandler {
 		if err != nil {
 			c.w.failf("node %d is well, and accepts no client: %v", c.p.i, err)
 		}
@@ -99,7 +99,7 @@ func (c *ranger) compare(before, after map[string]string) {
 	}
 }
 
-// Readable implements user.
+// Readable implements socketHandler.
 func (c *ranger) Readable() {
 	var buf [16 << 10]byte
 	for c.reply == nil {
@@ -114,8 +114,8 @@ func (c *ranger) Readable() {
 	}
 }
 
-// Writable implements user.
+// Writable implements socketHandler.
 func (c *ranger) Writable() {}
 
-// Closed implements user.
+// Closed implements socketHandler.
 func (c *ranger) Closed() {}

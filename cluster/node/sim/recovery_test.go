@@ -115,7 +115,7 @@ func runRecovery(seed uint64) (outcome string, res Result) {
 
 func (x *recoveryRun) run() (outcome string) {
 	w := x.w
-	w.startAlike()
+	w.startWithJoinList()
 	w.until("all are members with their votes", formLimit, w.settled)
 	x.write()
 	w.runFor(time.Second)

@@ -30,9 +30,9 @@ const (
 	wasBehind   = "had not got all yet"
 )
 
-// goesBack records a rollback of the node's disk, whose cause act describes. Entries that were applied from the given
-// time on may now be missing from the disk.
-func (p *proc) goesBack(act string, since time.Duration) {
+// recordRollback records a rollback of the node's disk, whose cause act describes. Entries that were applied from the
+// given time on may now be missing from the disk.
+func (p *proc) recordRollback(act string, since time.Duration) {
 	now := p.localNow()
 	p.wentBack = append(p.wentBack, now)
 	if p.lacks() {
@@ -45,8 +45,8 @@ func (p *proc) goesBack(act string, since time.Duration) {
 	p.setbacks = append(p.setbacks, diskRollback{act, since, now, never})
 }
 
-// isFilled records that the node has caught up after a rollback of its disk.
-func (p *proc) isFilled() {
+// recordCaughtUp records that the node has caught up after a rollback of its disk.
+func (p *proc) recordCaughtUp() {
 	if n := len(p.setbacks); n > 0 {
 		p.setbacks[n-1].until = min(p.setbacks[n-1].until, p.localNow())
 	}
@@ -66,9 +66,9 @@ func (p *proc) losesPower() {
 		if p.disk.hangs > 0 {
 			last = min(last, p.disk.hangs)
 		}
-		p.goesBack(powerLoss, last-lossMax)
+		p.recordRollback(powerLoss, last-lossMax)
 	case cluster.No:
-		p.goesBack(powerLoss, always)
+		p.recordRollback(powerLoss, always)
 	}
 }
 
@@ -171,7 +171,7 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 			b.replaced.mayStray(p, got.prev)
 			return true
 		}
-		b.saysGap(p, e)
+		b.checkGapMarker(p, e)
 		b.replace(p, got.prev)
 		b.replaced.led = max(b.replaced.led, elected)
 	}
@@ -223,7 +223,7 @@ func (b *stateChecker) replace(p *proc, to uint64) {
 			b.replaced.mayStray(q, to)
 		}
 	}
-	b.w.load.turnOver()
+	b.w.load.retireKeys()
 	for _, a := range b.w.witnesses() {
 		a.cut(b.group, to)
 	}

@@ -101,7 +101,7 @@ func (s scenario) connect(p *proc) *scriptedClient {
 }
 
 func (c *scriptedClient) dial(then func()) {
-	c.w.net.connect(c.w.outside, c.p, c.p.acceptClient, func(sock *socket, err error) user {
+	c.w.net.connect(c.w.outside, c.p, c.p.acceptClient, func(sock *socket, err error) socketHandler {
 		if c.sock = sock; err != nil {
 			c.w.failf("node %d accepts no client: %v", c.p.i, err)
 		}

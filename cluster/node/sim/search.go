@@ -13,7 +13,7 @@ import (
 // node. Package documents checks the replies.
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if r := w.rng("searchers", 0); !w.sessions || w.source != nil || !w.shards && r.IntN(2) == 0 {
 			return nil
 		}
@@ -117,7 +117,7 @@ func (c *searcher) ask(r *documents.Request) {
 	c.send(append(append([][]string{{"MULTI"}}, r.Commands...), []string{"EXEC"})...)
 }
 
-// received implements talking.
+// received implements replyHandler.
 func (c *searcher) received(v respclient.Value) {
 	r := c.asked
 	if c.before--; c.before >= 0 {

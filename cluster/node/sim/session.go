@@ -113,7 +113,7 @@ func (s *session) connect() {
 	}
 	s.made++
 	made := s.made
-	s.l.w.net.connect(s.l.w.outside, p, p.acceptClient, func(sock *socket, err error) user {
+	s.l.w.net.connect(s.l.w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
 		switch {
 		case s.made != made:
 			if sock != nil {
@@ -236,23 +236,23 @@ func (s *session) send() {
 	s.sock.WantWrite(len(s.out) > 0)
 }
 
-// Writable implements user.
+// Writable implements socketHandler.
 func (s *session) Writable() { s.send() }
 
-// Closed implements user: the connection was reset.
+// Closed implements socketHandler: the connection was reset.
 func (s *session) Closed() {
 	s.drop()
 	s.again(0)
 }
 
-// Readable implements user.
+// Readable implements socketHandler.
 func (s *session) Readable() {
 	var buf [16 << 10]byte
 	for {
 		k, err := s.sock.Read(buf[:])
 		s.in = append(s.in, buf[:k]...)
 		if k == 0 || err != nil {
-			s.understand()
+			s.parseReplies()
 			if err != nil && s.sock != nil {
 				s.drop()
 				s.again(0)
@@ -262,8 +262,8 @@ func (s *session) Readable() {
 	}
 }
 
-// understand parses the complete replies in the input buffer, and passes each to the oldest pending request.
-func (s *session) understand() {
+// parseReplies parses the complete replies in the input buffer, and passes each to the oldest pending request.
+func (s *session) parseReplies() {
 	was := len(s.queue)
 	for len(s.in) > 0 {
 		b := bytes.NewReader(s.in)

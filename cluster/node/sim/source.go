@@ -324,7 +324,7 @@ func (o *order) ask() {
 		o.w.after(50*time.Millisecond, again)
 		return
 	}
-	o.w.net.connect(o.w.outside, p, p.acceptClient, func(s *socket, err error) user {
+	o.w.net.connect(o.w.outside, p, p.acceptClient, func(s *socket, err error) socketHandler {
 		if err != nil || o.attempt != attempt {
 			o.w.after(50*time.Millisecond, again)
 			return nil
@@ -337,7 +337,7 @@ func (o *order) ask() {
 	})
 }
 
-// Readable implements user.
+// Readable implements socketHandler.
 func (o *order) Readable() {
 	var buf [1 << 10]byte
 	n, err := o.sock.Read(buf[:])
@@ -352,10 +352,10 @@ func (o *order) Readable() {
 	}
 }
 
-// Writable implements user.
+// Writable implements socketHandler.
 func (o *order) Writable() {}
 
-// Closed implements user.
+// Closed implements socketHandler.
 func (o *order) Closed() {
 	o.sock.Close()
 	o.sock = nil

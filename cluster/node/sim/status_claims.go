@@ -15,8 +15,8 @@ import (
 // report no problem.
 
 func init() {
-	kinds = append(kinds, fault{"kill a node that may fail, as the status says", 20, takeAtItsWord})
-	casts = append(casts, func(w *world) actor {
+	kinds = append(kinds, fault{"kill a node that may fail, as the status says", 20, killNodeThatMayFail})
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.sessions {
 			return nil
 		}
@@ -64,10 +64,10 @@ func (w *world) isExplained(t health.Trouble) bool {
 		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
 }
 
-// takeAtItsWord kills a node if the status says that any one node may fail, and keeps it down until all other nodes
-// have acknowledged a write. It first ends stalls and pauses, which the status may not have detected yet. The fault is
-// skipped if a node that is down may have lost part of its log.
-func takeAtItsWord(f *faults, r *rand.Rand) bool {
+// killNodeThatMayFail kills a node if the status says that any one node may fail, and keeps it down until all other
+// nodes have acknowledged a write. It first ends stalls and pauses, which the status may not have detected yet. The
+// fault is skipped if a node that is down may have lost part of its log.
+func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	by := f.follower(r)
 	if !f.w.sessions || by == nil || f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone ||
 		slices.ContainsFunc(f.others(), func(p *proc) bool {
@@ -160,8 +160,8 @@ func (c *claims) end() {
 }
 
 // check fails the run if the cluster has lost committed entries, and a member does not report a loss. Runs with
-// upgrades or restored disk copies are exempt (see saysGap). So is the separate cluster that auditAbandoned creates,
-// which has no record of its origin.
+// upgrades or restored disk copies are exempt (see checkGapMarker). So is the separate cluster that auditAbandoned
+// creates, which has no record of its origin.
 func (c *claims) check() {
 	hasLost := slices.ContainsFunc(c.w.checkers, func(b *stateChecker) bool { return len(b.replaced.all) > 0 })
 	isExempt := c.w.updates || c.w.hasCopies || c.w.audited && c.w.disaster

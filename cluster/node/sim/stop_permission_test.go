@@ -51,7 +51,7 @@ func runStops(seed uint64) Result {
 
 func (x *stopRun) run() {
 	w := x.w
-	w.startAlike()
+	w.startWithJoinList()
 	x.ask()
 	for range 2 {
 		w.until("all are members with their votes", settleLimit, w.settled)

@@ -17,7 +17,7 @@ import (
 // there must be an order of all transactions that explains every reply (package serial).
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if r := w.rng("transactions", 0); w.sessions && w.source == nil && r.IntN(2) == 0 {
 			return newTransactions(w)
 		}
@@ -282,7 +282,7 @@ func (c *transactor) readAll() {
 	}
 }
 
-// received implements talking.
+// received implements replyHandler.
 func (c *transactor) received(v respclient.Value) {
 	if len(c.queue) == 0 {
 		c.w.failf("node %d replies to nothing: %v", c.p.i, v)

@@ -16,7 +16,7 @@ import (
 const guard = "redis.call('SET', KEYS[1], '') redis.pcall('DELIFEQ', KEYS[1], '') return ARGV[1]"
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.updates {
 			return nil
 		}

@@ -13,7 +13,7 @@ import (
 // has those clients and their checker, and this file connects the clients to the simulated cluster.
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.sessions || w.source != nil || w.rng("users", 0).IntN(2) == 0 {
 			return nil
 		}
@@ -58,7 +58,7 @@ func (x *users) NewConn(number int, received func(respclient.Value), dropped fun
 	return c, c.rand
 }
 
-// userConn implements talking and accounts.Conn.
+// userConn implements replyHandler and accounts.Conn.
 type userConn struct {
 	asyncClient
 	onReply func(respclient.Value)

@@ -13,7 +13,7 @@ import (
 // sets get links from a small size on, and these are part of the state that all nodes compare (C6).
 
 func init() {
-	casts = append(casts, func(w *world) actor {
+	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.sessions || w.source != nil || w.rng("vectors", 0).IntN(2) == 0 {
 			return nil
 		}
@@ -141,7 +141,7 @@ func (c *vectorClient) ask(r *vectorsets.Request) {
 	c.send(r.Command)
 }
 
-// received implements talking.
+// received implements replyHandler.
 func (c *vectorClient) received(v respclient.Value) {
 	r := c.asked
 	c.asked = nil
@@ -164,7 +164,7 @@ func (c *vectorClient) received(v respclient.Value) {
 	c.again()
 }
 
-// dropped implements talking. The outcome of the request stays unknown.
+// dropped implements replyHandler. The outcome of the request stays unknown.
 func (c *vectorClient) dropped() {
 	c.hangUp()
 	c.asked = nil

@@ -21,8 +21,8 @@ func (r *run) startLoad() {
 		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true})
 }
 
-// newLife stops and verifies the workload, runs the disaster, deletes all keys, and starts a new workload.
-func (s *step) newLife(disaster func() error) error {
+// runDisaster stops and verifies the workload, runs the disaster, deletes all keys, and starts a new workload.
+func (s *step) runDisaster(disaster func() error) error {
 	if err := process.Until("clients to do some of everything", func() error {
 		if r := s.load.Report(); r.Transactions < 100 || r.Histories < 10 {
 			return fmt.Errorf("%d transactions and %d histories", r.Transactions, r.Histories)
@@ -77,7 +77,7 @@ func oldCopies(s *step, _ int) error {
 	}
 	intact := s.rng.IntN(2) * s.rng.IntN(len(order)/2+1)
 	s.note("of all but %d nodes", intact)
-	return s.newLife(func() error {
+	return s.runDisaster(func() error {
 		if err := each(order, func(i int) error { return s.nodes[i].Kill() }); err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func oldCopies(s *step, _ int) error {
 // recoverOne permanently destroys all nodes except node i, recovers that node, and lets new nodes join it.
 func recoverOne(s *step, i int) error {
 	n := s.nodes[i]
-	return s.newLife(func() error {
+	return s.runDisaster(func() error {
 		for k, other := range s.nodes {
 			if k == i {
 				continue
@@ -132,7 +132,7 @@ func oldMember(s *step, _ int) error {
 	order := s.rng.Perm(len(s.nodes))
 	survivor, returned, stopped := order[0], order[1], order[2:]
 	s.note("node %d is recovered, node %d returns", survivor+1, returned+1)
-	return s.newLife(func() error {
+	return s.runDisaster(func() error {
 		if err := each(order[1:], func(i int) error { return s.nodes[i].Kill() }); err != nil {
 			return err
 		}

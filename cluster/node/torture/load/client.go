@@ -117,7 +117,7 @@ func (c *client) once(args ...string) (v respclient.Value, o outcome) {
 		return v, refused
 	}
 	args = append(prefix, args...)
-	return c.insist(func() (respclient.Value, outcome) { return c.do(args...) })
+	return c.retryUntilKnown(func() (respclient.Value, outcome) { return c.do(args...) })
 }
 
 // nextOnce returns the ONCE prefix for the client's next request, or nil if no ONCE session could be created.
@@ -133,8 +133,8 @@ func (c *client) nextOnce() []string {
 	return []string{"ONCE", c.session, strconv.Itoa(c.number)}
 }
 
-// insist repeats send, which sends a ONCE request, until the outcome is known or the workload stops.
-func (c *client) insist(send func() (respclient.Value, outcome)) (v respclient.Value, o outcome) {
+// retryUntilKnown repeats send, which sends a ONCE request, until the outcome is known or the workload stops.
+func (c *client) retryUntilKnown(send func() (respclient.Value, outcome)) (v respclient.Value, o outcome) {
 	for uncertain := false; ; c.l.pause(10 * time.Millisecond) {
 		switch v, o = send(); {
 		// After an attempt of unknown outcome, a refusal proves nothing: the earlier attempt may have been applied.

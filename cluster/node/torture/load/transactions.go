@@ -164,7 +164,7 @@ func (l *Load) transactOnce(c *client, s *set, name string) {
 			return
 		}
 		l.sent(c, s, t)
-		v, o := c.insist(send)
+		v, o := c.retryUntilKnown(send)
 		l.ended(s, t, v, o)
 		return
 	}
