@@ -47,6 +47,22 @@ func TestOneFounderAtATime(t *testing.T) {
 	}
 }
 
+func TestBootstrapAttemptAfterAWithdrawalHasAHigherNumber(t *testing.T) {
+	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
+	d := c.addNode()
+	c.start(d, "somebody:1")
+	f := &d.n.bootstrapper
+	first := f.nextRound()
+	for _, givenUp := range []bool{false, true} {
+		if err := f.agree(bootstrapVote{Founder: d.n.NodeID, Round: first, GivenUp: givenUp}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if second := f.nextRound(); second != first+1 {
+		t.Errorf("the attempt after number %d has number %d, want %d", first, second, first+1)
+	}
+}
+
 // A cluster can begin with data. Later members get it, too, and a restart does not ask for it again.
 func TestClusterBeginsWithData(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {

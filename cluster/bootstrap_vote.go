@@ -16,7 +16,7 @@ import (
 type bootstrapVote struct {
 	Founder string            `json:"founder"` // the founder's node ID
 	At      string            `json:"at"`      // the founder's client address
-	Round   uint64            `json:"round"`   // counts the founder's attempts
+	Round   uint64            `json:"round"`   // rises with each attempt of the founder
 	Present map[string]string `json:"present,omitempty"`
 	GivenUp bool              `json:"given_up,omitempty"`
 }
@@ -40,7 +40,7 @@ func (f *bootstrapper) agree(b bootstrapVote) error {
 		if now.Founder != b.Founder || now.Round != b.Round {
 			return nil
 		}
-		b = bootstrapVote{}
+		b = bootstrapVote{Round: b.Round} // nextRound needs the number
 	case now.Founder == "":
 	case now.Founder == b.Founder && now.Round <= b.Round:
 	case now.Founder != b.Founder && b.Present[now.At] != "" && b.Present[now.At] != now.Founder:
@@ -61,6 +61,11 @@ func (f *bootstrapper) agree(b bootstrapVote) error {
 	}
 	return err
 }
+
+// nextRound returns the number of this node's next attempt. If two attempts had the same number, a delayed withdrawal
+// of the first attempt would cancel an agreement that the second attempt has counted, and two clusters could form. The
+// clock keeps the number rising when an agreement with another founder has replaced the stored number.
+func (f *bootstrapper) nextRound() uint64 { return max(f.id.Agreed.Round+1, uint64(f.proc.now.UnixMs)) }
 
 // bootstrapAttempt says whom this node must ask before it begins a cluster.
 type bootstrapAttempt struct {
@@ -84,7 +89,7 @@ func (s *discovery) tryToBootstrap() {
 		s.bootstrapper.alone = true
 		return
 	}
-	b := bootstrapVote{Founder: s.id.NodeID, At: s.cfg.Announce.Client(), Round: s.id.Agreed.Round + 1,
+	b := bootstrapVote{Founder: s.id.NodeID, At: s.cfg.Announce.Client(), Round: s.bootstrapper.nextRound(),
 		Present: f.present}
 	if err := s.bootstrapper.agree(b); err != nil {
 		s.endRound(err)
