@@ -129,6 +129,15 @@ func TestInfoFieldsAreDocumented(t *testing.T) {
 			note(value)
 		}
 	}, "resp/*.go")
+	inspect(t, func(_ string, n ast.Node) {
+		if function, ok := n.(*ast.FuncDecl); ok && function.Name.Name == "Info" {
+			for n := range ast.Preorder(function) {
+				if value, ok := n.(*ast.CompositeLit); ok {
+					note(value)
+				}
+			}
+		}
+	}, "resp/internal/memory/report.go")
 	for _, f := range infoFields {
 		if !inCode[f.name] {
 			t.Errorf("infoFields describes %s, which INFO does not have", f.name)
