@@ -37,7 +37,7 @@ func (l *Log) rotate() error {
 	}
 	// The seal must be durable before the new segment takes a record, because recovery treats an invalid record in any
 	// segment but the last as corruption (W3).
-	if err := old.file.Sync(); err != nil {
+	if err := old.sync(); err != nil {
 		s.file.Close()
 		return l.fatal("sync", old.name, err)
 	}

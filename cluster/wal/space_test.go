@@ -132,6 +132,30 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	}
 }
 
+// The kernel reports a write-back error once. A background sync gets that report, and its result is still on its way to
+// the log's goroutine when the segment fills up.
+func TestNoRotationFollowsAFailedBackgroundSync(t *testing.T) {
+	m := NewMemFS()
+	l, _, err := Open(m, "d", Options{SegmentBytes: 32 << 10, ExtendBytes: 8 << 10})
+	must(t, err)
+	add := func(index uint64) error {
+		return l.Append([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(index, 1, strings.Repeat("x", 4<<10))}}})
+	}
+	must(t, add(1))
+	broken := errors.New("medium error")
+	m.OnSync = func(string) error { return broken }
+	if run, _ := l.StartSync(); run() == nil {
+		t.Fatal("the background sync succeeded")
+	}
+	m.OnSync = nil
+	for index := uint64(2); index < 20 && err == nil; index++ {
+		err = add(index)
+	}
+	if !errors.Is(err, broken) || l.stats.Rotations != 0 {
+		t.Errorf("got %v after %d rotations, want the error of the sync and no rotation", err, l.stats.Rotations)
+	}
+}
+
 func TestFailedWriteIsFinal(t *testing.T) {
 	m := NewMemFS()
 	l, _ := smallLog(t, m, false)

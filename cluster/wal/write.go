@@ -77,7 +77,7 @@ func (l *Log) undo(size int64) error {
 	if cerr := l.clearTail(); cerr != nil {
 		return cerr
 	}
-	if serr := s.file.Sync(); serr != nil {
+	if serr := s.sync(); serr != nil {
 		return l.fatal("sync", s.name, serr)
 	}
 	return err
