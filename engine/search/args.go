@@ -20,7 +20,7 @@ var (
 	errUnknown    = errors.New("Unknown argument")
 )
 
-// badArguments names the option that err is about. It returns nil for nil.
+// badArguments wraps err in a message that names the option with the bad arguments. It returns nil if err is nil.
 func badArguments(option string, err error) error {
 	if err == nil {
 		return nil
@@ -28,12 +28,12 @@ func badArguments(option string, err error) error {
 	return fmt.Errorf("Bad arguments for %s: %w", option, err)
 }
 
-// shown returns a client's text as it can stand in an error: short, and in one line.
+// shown prepares a client's text for an error message: it truncates the text to 256 bytes and puts it on one line.
 func shown(text string) string {
 	return replytext.OneLine(text[:min(len(text), 256)])
 }
 
-// cursor reads the arguments of a command from left to right. What it returns is copied.
+// cursor reads the arguments of a command from left to right. The strings that its methods return are copies.
 type cursor struct {
 	args [][]byte
 	at   int
@@ -65,7 +65,7 @@ func (c *cursor) take(keyword string) bool {
 	return true
 }
 
-// next takes an argument that is known to be there.
+// next consumes and returns the next argument. The caller must have checked that an argument is left.
 func (c *cursor) next() string {
 	c.work.Spend(1 + len(c.args[c.at])/pace.StepBytes)
 	c.at++
@@ -91,7 +91,7 @@ func (c *cursor) number() (float64, error) {
 	return n, nil
 }
 
-// integer takes a whole number that is not below least. It may be written as 3.0 or 1e3.
+// integer consumes an integer argument, which may be written as 3.0 or 1e3. least is the minimum allowed value.
 func (c *cursor) integer(least int64) (int64, error) {
 	if c.left() == 0 {
 		return 0, errNoArgument
@@ -111,7 +111,7 @@ func (c *cursor) integer(least int64) (int64, error) {
 	return n, nil
 }
 
-// list takes a count and as many arguments. The result is not nil, also for a count of 0.
+// list consumes a count n and the n arguments after it. A count of 0 gives an empty slice, not nil.
 func (c *cursor) list() ([]string, error) {
 	n, err := c.integer(0)
 	if err != nil {
@@ -127,5 +127,5 @@ func (c *cursor) list() ([]string, error) {
 	return list, nil
 }
 
-// parseNumber reads a double. Infinities are numbers; NaN and what is too large for a double are not.
+// parseNumber parses a float64. It accepts infinities, but rejects NaN and values that overflow a float64.
 func parseNumber(text []byte) (float64, bool) { return expression.ParseNumber(text) }

@@ -10,7 +10,8 @@ const (
 	MatchesAdded         // there were two matches or more, and there are new ones behind them
 )
 
-// Growing is a Document that can have ElementsAdded and MatchesAdded.
+// Growing is implemented by a Document that can return just the values that a command appended. Index.Update requires
+// this interface for the changes ElementsAdded and MatchesAdded.
 type Growing interface {
 	// Added appends the new elements or matches at a path. count and size bound the number and the bytes of all values
 	// there, the old ones included.
@@ -27,7 +28,8 @@ func (x *Index) Update(key []byte, doc Document, changes []Change) {
 	}
 }
 
-// update changes some fields of a document. If it returns false, it has changed nothing, and Put must decide.
+// update reindexes the changed fields of document number n. If it returns false, the index is unchanged, and the
+// caller must reindex the whole document with Put.
 func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	d, changed := x.def, 0
 	x.work.Spend(1 + len(x.fields)/16)
@@ -64,7 +66,8 @@ type indexUpdate struct {
 	replacesTexts bool // the text fields share one record, so all are read if one is replaced
 }
 
-// changeOf returns how a field is to be read.
+// changeOf returns the kind of change to apply to field f. This is the change at the field's path, or Replaced if the
+// field must be read again in full.
 func (u *indexUpdate) changeOf(f *Field) Change {
 	change := u.changes[f.PathIndex]
 	if u.replacesTexts && f.Type == TextField && !f.NoIndex || f.Type == VectorField && change == ElementsAdded {
@@ -73,8 +76,9 @@ func (u *indexUpdate) changeOf(f *Field) Change {
 	return change
 }
 
-// read reads the changed fields, and reports whether the document certainly still fits. The unchanged fields count
-// towards maxReading with the most that they have taken of any document.
+// read extracts the values of the changed fields. It reports whether they are valid and the document is certain to
+// stay within the size limit maxReading. Each unchanged field is assumed to have the largest size that it has had in
+// any document.
 func (u *indexUpdate) read() bool {
 	d, taken := u.x.def, 0
 	for i := range d.Fields {
@@ -97,7 +101,8 @@ func (u *indexUpdate) read() bool {
 	return taken <= maxReading
 }
 
-// readAdded reads the new values of a field. It sets v.taken to a bound for all values.
+// readAdded extracts the values that were appended to field f into v, and reports whether they are valid. It sets
+// v.taken to an upper bound on the size of the old and new values together.
 func (u *indexUpdate) readAdded(f *Field, v *fieldValues) bool {
 	var count, size int
 	u.values, count, size = u.doc.(Growing).Added(f.PathIndex, u.values[:0])
@@ -137,7 +142,8 @@ func (u *indexUpdate) apply(n uint32) {
 	}
 }
 
-// extendField appends values to a field, except for their words.
+// extendField indexes the values v that were appended to field i of a document. The caller updates the full-text
+// index.
 func (x *Index) extendField(i int, doc uint32, v *fieldValues) {
 	fx, f := &x.fields[i], &x.def.Fields[i]
 	switch fx.mostTaken = max(fx.mostTaken, v.taken); {

@@ -25,8 +25,8 @@ const (
 	fieldsFollow = "\x00ADD"
 )
 
-// Definition is what FT.CREATE and FT.ALTER have said about an index. It never changes, and neither may its fields
-// be changed: any goroutine can read it.
+// Definition holds the schema and options of an index, as given by FT.CREATE and FT.ALTER. It is immutable, so any
+// goroutine can read it. Callers must not modify its fields.
 type Definition struct {
 	Name     string
 	JSON     bool     // the documents are JSON values, not hashes
@@ -48,10 +48,10 @@ type Definition struct {
 	NoOffsets, NoHighlight, NoFields, NoFreqs, MaxTextFields, IndexAll bool
 
 	args         []string
-	covered      []string // the prefixes in order, without those that another one covers
+	covered      []string // the sorted prefixes, except those that start with another prefix
 	byName       map[string]int
 	filter       *indexFilter
-	languagePath int // in Paths, or -1
+	languagePath int // the position of LanguageField in Paths, or -1
 	scorePath    int
 	texts        []int // the positions in Fields of the text fields that are indexed
 	hasAlias     bool
@@ -59,14 +59,14 @@ type Definition struct {
 	schema       *words.Schema
 	pathAt       map[string]int // the positions in Paths
 	uses         []pathUse      // by position in Paths
-	bare         any            // see bareOf
+	bare         any            // the []fieldIndex that all empty indexes of this definition share; see bareOf
 
 	bytes            int64
-	vectorFieldBytes int64 // of an index with keys but no vectors
+	vectorFieldBytes int64 // the memory of the vector fields in an index that has keys but no vectors
 }
 
-// ParseCreate reads the arguments of FT.CREATE, the first of which is the name of the index. isPath says whether a
-// text is a JSON path; with nil, all are.
+// ParseCreate parses the arguments of FT.CREATE, starting with the index name. isPath reports whether a string is a
+// valid JSON path. If isPath is nil, paths are not validated.
 func ParseCreate(args [][]byte, isPath func(string) bool) (*Definition, error) {
 	if len(args) == 0 {
 		return nil, errors.New("No schema found")
@@ -147,10 +147,11 @@ func (d *Definition) HasFirstAdded(args [][]byte) bool {
 	return i > 0 && i < len(args) && d.Field(string(args[i])) != nil
 }
 
-// Covered returns the prefixes in order, without those that begin with another one. They must not be changed.
+// Covered returns the sorted key prefixes of the index, omitting each prefix that starts with another prefix. The
+// caller must not modify the result.
 func (d *Definition) Covered() []string { return d.covered }
 
-// CommonPrefix returns what all prefixes begin with.
+// CommonPrefix returns the longest common prefix of the index's key prefixes.
 func (d *Definition) CommonPrefix() string {
 	first, last, n := d.covered[0], d.covered[len(d.covered)-1], 0
 	for n < min(len(first), len(last)) && first[n] == last[n] {
@@ -161,7 +162,8 @@ func (d *Definition) CommonPrefix() string {
 
 // Covers reports whether the key has one of the prefixes.
 func (d *Definition) Covers(key []byte) bool {
-	// Only the last prefix that is not greater than the key can be one of it.
+	// The prefixes are sorted and none starts with another, so only the last prefix that is not greater than the key
+	// can match.
 	low, high := 0, len(d.covered)
 	for high-low > 1 {
 		if middle := (low + high) / 2; d.covered[middle] <= string(key) {
@@ -193,7 +195,8 @@ func (d *Definition) keep(args [][]byte) error {
 	return nil
 }
 
-// parseOptions reads what stands between the name and SCHEMA. Of an option that is given twice, the last counts.
+// parseOptions parses the FT.CREATE options between the index name and SCHEMA. If an option is repeated, the last
+// value wins.
 func (d *Definition) parseOptions(c *cursor) (err error) {
 	given := map[string]string{}
 	temporary := int64(-1)
@@ -282,7 +285,7 @@ func (d *Definition) setOptions(given map[string]string) error {
 	return nil
 }
 
-// finish derives what makes the definition quick to use.
+// finish computes the derived fields of a parsed definition, such as its lookup tables and its memory size.
 func (d *Definition) finish() {
 	for _, prefix := range slices.Sorted(slices.Values(d.Prefixes)) {
 		if n := len(d.covered); n == 0 || !strings.HasPrefix(prefix, d.covered[n-1]) {
@@ -321,10 +324,10 @@ func (d *Definition) finish() {
 	d.measure()
 }
 
-// pathUse says what depends on the values at a path.
+// pathUse records which parts of an index depend on the values at one document path.
 type pathUse struct {
 	fields   []int // positions in Definition.Fields
-	isGlobal bool  // the FILTER, the language or the score
+	isGlobal bool  // the path is used by the FILTER, or gives the document's language or score
 }
 
 // PathAt returns the position of a path in Paths.
@@ -337,7 +340,8 @@ var queryKinds = [...]query.FieldKind{TextField: query.TextField, TagField: quer
 	NumericField: query.NumericField, GeoField: query.GeoField, VectorField: query.VectorField,
 	ShapeField: query.ShapeField}
 
-// describeFields tells the packages query and words what they must know of the schema.
+// describeFields builds the descriptions of the schema that the packages query and words use: d.queryFields and
+// d.schema.
 func (d *Definition) describeFields() {
 	d.schema = &words.Schema{StopWords: query.DefaultStopWords, NoOffsets: d.NoOffsets, NoFreqs: d.NoFreqs}
 	if d.StopWords != nil {

@@ -7,8 +7,9 @@
 //	result, _ := search.Run([]*search.Index{x}, r, search.Env{})
 //	reply(result.Total, r.Page(result.Hits))
 //
-// It knows nothing of keyspaces, values or replies: a Document hands it the values of a key. Package query reads the
-// query language, and package words has the text fields and the scores. Errors have the words of Redis.
+// The package does not depend on keyspaces, value types or reply encoding: it reads the values of a key through the
+// Document interface. Package query parses the query language, and package words implements text fields and scoring.
+// Error messages match those of Redis. A "part" is one of the indexes that Run searches together.
 //
 // # Invariants
 //
@@ -33,8 +34,9 @@
 //	TEXT              package words
 //	VECTOR            a store of package vectors, and each document's slots in it (vector_index.go)
 //
-// Each piece notes the epoch in which it was made, and Freeze begins a new epoch. A change copies a piece of an
-// earlier epoch first. No piece is larger than about 10 KB, except lists with an entry for each 65,536 documents.
+// The structures are copy-on-write. Each piece records the epoch in which it was allocated, and Freeze begins a new
+// epoch. A write copies a piece of an earlier epoch before modifying it. No piece is larger than about 10 KB, except
+// lists with an entry for each 65,536 documents.
 //
 // Document numbers stay dense: when a ninth of them are free, the last document moves to the least free one. The first
 // page of a column grows with its documents, and an index without keys shares all its parts with other such indexes.
@@ -60,9 +62,10 @@
 //
 // # Vectors
 //
-// A graph would depend on the order of changes, so a field has none. The store compares rounded vectors, all of them or
-// those that their signs suggest, and gives two bounds of each distance. A range reads a document only if its radius
-// lies between these (vector_find.go). KNN reads documents from the least bound on, until none can be nearer than the
-// K-th (vector_nearest.go). Its documents are then ranked like any others. Every distance that is shown or decides an
-// order is calculated from the numbers of the document (vector_numbers.go).
+// A vector field has no neighbour graph, because a graph would depend on the order of writes. The store compares
+// quantized vectors, either all of them or the candidates that their sign bits select, and returns a lower and an
+// upper bound for each distance. A range query reads a document only if the radius lies between these bounds
+// (vector_find.go). KNN reads documents in order of their lower bounds, until no other document can be nearer than the
+// K-th (vector_nearest.go). The results are then ranked like any others. Every distance that is returned or decides an
+// order is calculated from the document's original vector (vector_numbers.go).
 package search

@@ -6,28 +6,29 @@ import (
 	"slices"
 )
 
-// A chunk is a list up to maxFew documents and a block of bits above. It becomes a list again at three quarters of
-// that, so that a document that comes and goes does not convert it each time.
+// maxFew is the largest number of documents that a chunk stores as a sorted list. A larger chunk uses a bitmap. The
+// bitmap becomes a list again only at three quarters of maxFew, so that repeatedly adding and removing one document
+// does not convert the chunk each time.
 const maxFew = 2048
 
 // block has a bit for each of blockSize documents.
 type block [blockWords]uint64
 
-// docSet is a set of document numbers in the layout of a roaring bitmap. Nil is the empty set. A change returns the
-// set to use from then on, and leaves what earlier epochs have seen as it is.
+// docSet is a copy-on-write set of document numbers in the layout of a roaring bitmap. Nil is the empty set. Methods
+// that modify the set return the set to use from then on, and do not affect frozen copies of the index.
 type docSet struct {
 	made   epoch
 	count  int
 	chunks []chunk // in the order of their numbers
 }
 
-// chunk has the documents of a set that lie in one block.
+// chunk holds the members of a docSet that lie in one aligned range of blockSize document numbers.
 type chunk struct {
 	made   epoch
 	number int32
 	count  int32
-	few    []uint16 // in order
-	many   *block   // instead of few
+	few    []uint16 // the low 16 bits of the document numbers, sorted
+	many   *block   // a bitmap that replaces few in a large chunk
 }
 
 func (s *docSet) len() int {
@@ -45,7 +46,8 @@ func (s *docSet) find(doc uint32) (int, bool) {
 	return slices.BinarySearchFunc(s.chunks, number, func(c chunk, n int32) int { return int(c.number - n) })
 }
 
-// writable returns the set and the position of the chunk for doc, both to be changed.
+// writable returns a version of the set that may be modified in epoch now, and the position of the chunk for doc. It
+// creates the set and the chunk if they are missing, and copies them if they are from an earlier epoch.
 func (s *docSet) writable(now epoch, doc uint32) (*docSet, int) {
 	if s == nil {
 		s = &docSet{made: now}
@@ -81,8 +83,9 @@ func (s *docSet) has(doc uint32) bool {
 	return ok
 }
 
-// place returns how many of a list that is not empty are less than low. Documents are mostly spread evenly, so it
-// tries a small window first: halving the whole list would miss the cache several times.
+// place returns the insertion position of the value low in the sorted, non-empty list few. Documents are usually
+// spread evenly, so it first tries a small window around the interpolated position. A binary search of the whole list
+// would miss the cache several times.
 func place(few []uint16, low uint16) int {
 	const reach = 24
 	guess := int(low) * len(few) / blockSize
@@ -146,7 +149,7 @@ func (s *docSet) without(now epoch, doc uint32) *docSet {
 	return s
 }
 
-// put adds or removes a document, whether the set has it or not.
+// put returns the set with doc included if isIn is true, and excluded otherwise.
 func (s *docSet) put(now epoch, doc uint32, isIn bool) *docSet {
 	switch {
 	case s.has(doc) == isIn:
@@ -157,7 +160,8 @@ func (s *docSet) put(now epoch, doc uint32, isIn bool) *docSet {
 	return s.without(now, doc)
 }
 
-// move replaces a document, if the set has it, by one that the set does not have.
+// move renumbers a member of the set from one document number to another. It does nothing if the old number is not in
+// the set. The new number must not be in the set.
 func (s *docSet) move(now epoch, from, to uint32) *docSet {
 	if !s.has(from) {
 		return s
@@ -232,8 +236,9 @@ func countOnes(words []uint64) (n int) {
 	return n
 }
 
-// numbering hands out numbers from 0, always the least that is free: pages then fill up before new ones begin.
-// Frozen copies never read it, so it stays in one epoch.
+// numbering allocates numbers from 0. It always takes the lowest free number, so that existing pages fill up before
+// new pages are allocated. Frozen copies of an index never read the free set, so it needs no copy-on-write and always
+// uses epoch 1.
 type numbering struct {
 	end  uint32
 	free *docSet

@@ -36,21 +36,21 @@ const (
 // Value is one value of a document.
 type Value struct {
 	Kind   Kind
-	Text   []byte  // of a String
-	Number float64 // of a Number; of a Bool, 1 for true
-	Elems  []Value // of an Array that is a match; arrays within it need none
+	Text   []byte  // the content of a String
+	Number float64 // the value of a Number; for a Bool, 1 means true
+	Elems  []Value // the elements of an Array that a path matched; nested arrays may leave this empty
 }
 
-// A document may take maxReading bytes in one index, where each value and each tag counts valueBytes more than its
-// length, and each number of a vector 8 bytes more. Many fields can name one large value, so the size of the document
-// is no bound.
+// maxReading limits the bytes that one index extracts from one document. Each value and each tag counts as its length
+// plus valueBytes, and each vector component adds 8 bytes. The size of the document does not bound this total, because
+// many fields can refer to the same large value.
 const (
 	maxReading = 128 << 20
 	valueBytes = 32
 )
 
-// MaxElements bounds the elements of the arrays that one path finds: it may find the same one many times. A Document
-// that has more gives Unreadable.
+// MaxElements limits the total number of elements in the arrays that one path matches. A path can match the same array
+// many times. Above the limit, Document.Values returns a value of kind Unreadable.
 const MaxElements = 1 << 20
 
 var errTooMuchToRead = errors.New("The values of the document are too large: an index takes 128 MiB of each")
@@ -62,15 +62,15 @@ type extraction struct {
 	language words.Language
 	score    float64
 
-	taken  int // see maxReading
+	taken  int // the bytes counted toward maxReading so far
 	values []Value
-	bytes  []byte // holds the last strings of fields
+	bytes  []byte // the buffer into which field strings are currently copied
 	texts  []words.Text
 	work   *pace.Meter
 	own    pace.Meter // for an extraction outside of any index
 }
 
-// All indexes share the extractions, so that a small index has no buffers.
+// extractions is a pool that all indexes share, so that a small index needs no buffers of its own.
 var extractions = sync.Pool{New: func() any { return new(extraction) }}
 
 func newReading(d *Definition, work *pace.Meter) *extraction {
@@ -80,7 +80,7 @@ func newReading(d *Definition, work *pace.Meter) *extraction {
 	return r
 }
 
-// release lets go of the document. The extraction is used again unless a large document has made it large.
+// release drops the references to the document and returns r to the pool, unless r's buffers have grown too large.
 func (r *extraction) release() {
 	room := 0
 	for i := range r.fields {
@@ -101,12 +101,12 @@ const maxBlock = 64 << 10
 
 // fieldValues are the values of one field, in the form in which they are indexed.
 type fieldValues struct {
-	isPresent bool      // also if its value is null
-	strings   [][]byte  // texts as they stand; tags in order, and each once
-	numbers   []float64 // also the cells of places, and one vector after the other
+	isPresent bool      // the document has the field, even if its value is null
+	strings   [][]byte  // unmodified texts, or sorted and deduplicated tags
+	numbers   []float64 // numeric values, geo cell numbers, or concatenated vectors
 	sortText  []byte
 	hasSort   bool // sortText is valid
-	taken     int  // see maxReading
+	taken     int  // the bytes that this field counts toward maxReading
 }
 
 func (v *fieldValues) reset() {
@@ -114,7 +114,7 @@ func (v *fieldValues) reset() {
 	v.taken = 0
 }
 
-// read takes the values of all fields. Its error says why the document does not fit.
+// read extracts all field values, the language and the score of doc. An error says why the document cannot be indexed.
 func (r *extraction) read(d *Definition, doc Document) error {
 	if len(r.fields) != len(d.Fields) {
 		r.fields = make([]fieldValues, len(d.Fields))
@@ -138,7 +138,7 @@ func (r *extraction) read(d *Definition, doc Document) error {
 
 func (r *extraction) restart() { r.bytes, r.taken = r.bytes[:0], 0 }
 
-// take counts a value, and reports whether the document is still small enough.
+// take adds the size of one value to the bytes extracted so far, and reports whether the total is within maxReading.
 func (r *extraction) take(text []byte) bool {
 	r.taken += valueBytes + len(text)
 	r.work.Spend(1 + len(text)/pace.StepBytes)
@@ -177,7 +177,7 @@ func (r *extraction) first(doc Document, path int) (Value, bool) {
 	return r.values[0], true
 }
 
-// keep copies a text, in small letters unless asIs.
+// keep copies text into r's buffer and returns the copy. The copy is lowercased unless asIs is true.
 func (r *extraction) keep(text []byte, asIs bool) []byte {
 	if cap(r.bytes)-len(r.bytes) < len(text) { // earlier strings keep their block
 		r.bytes = make([]byte, 0, max(len(text), min(2*cap(r.bytes), maxBlock), 256))
@@ -335,7 +335,7 @@ func checkJSON(f *Field, matches []Value) ([]Value, error) {
 	return matches, checkEach(f, matches)
 }
 
-// checkEach checks the values of a field that has several.
+// checkEach checks that every value of a multi-valued JSON field has a type that the field accepts.
 func checkEach(f *Field, matches []Value) error {
 	for i := range matches {
 		switch kind := matches[i].Kind; {

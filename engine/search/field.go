@@ -27,29 +27,29 @@ func (t FieldType) String() string { return typeNames[t] }
 
 // Field is one attribute of a schema.
 type Field struct {
-	Name      string // as queries know it
+	Name      string // the name used in queries
 	Path      string // the field of a hash, or the path in a JSON value
-	PathIndex int    // of Path in Definition.Paths
+	PathIndex int    // the position of Path in Definition.Paths
 	Type      FieldType
 
 	Sortable     bool
-	Unnormalized bool // UNF: it is sorted as it is written, not in small letters
+	Unnormalized bool // UNF: values are sorted without being lowercased
 	NoIndex      bool
 	IndexEmpty   bool
 	IndexMissing bool
 	SuffixTrie   bool
 
-	Weight float64 // of a text
+	Weight float64 // the scoring weight of a TEXT field
 	NoStem bool
 
-	Separator     byte // of tags; 0: a value is one tag
+	Separator     byte // separates the tags in a value; 0 means that a value is one tag
 	CaseSensitive bool
 
-	Flat   bool    // a shape lies in a plane, not on the earth
+	Flat   bool    // a GEOSHAPE field uses planar instead of spherical coordinates
 	Vector *Vector // nil for other types
 
 	position   int  // in Definition.Fields, or in Request.Distances
-	isDistance bool // it is no field of the schema, but stands for a distance in SORTBY
+	isDistance bool // this is a pseudo-field for a vector distance in SORTBY, not a schema field
 }
 
 // fieldOptions are the words that can continue the description of a field.
@@ -92,7 +92,7 @@ func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 				return fmt.Errorf("Schema is limited to %d TEXT fields", maxTextFields)
 			}
 		}
-		// Redis checks only these paths. Another one that is wrong finds nothing in any document.
+		// Redis validates only these paths. Any other invalid path is accepted and matches nothing.
 		isChecked := f.Type == VectorField || isText && d.hasAlias && !d.NoOffsets
 		if d.JSON && isChecked && isPath != nil && !isPath(f.Path) {
 			return fmt.Errorf("Invalid JSONPath '%s' in attribute '%s' in index '%s'",

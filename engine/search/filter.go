@@ -15,7 +15,9 @@ func parseExpression(text string) (*indexFilter, error) {
 	return &indexFilter{root}, err
 }
 
-// bind gives each property its path: that of the attribute with its name, or else the name itself.
+// bind resolves each property name in the FILTER expression to a document path. The name of a schema field resolves to
+// that field's path, and any other name except __key is itself the path. position maps a path to its index in
+// Definition.Paths.
 func (f *indexFilter) bind(d *Definition, position func(path string) int) {
 	_ = f.root.Bind(func(name string) (int, error) { // never fails
 		if name == "__key" {
@@ -27,8 +29,9 @@ func (f *indexFilter) bind(d *Definition, position func(path string) int) {
 	})
 }
 
-// admit reads a document if the FILTER lets it into the index. The error says why it does not fit. A document for which
-// the FILTER has no value, such as the sum of two words, is not indexed.
+// admit evaluates the index's FILTER on doc and, if the document passes, extracts its field values. An error says why
+// the document cannot be indexed. A document does not pass if the FILTER cannot be evaluated, for example because it
+// adds two words.
 func (r *extraction) admit(d *Definition, key []byte, doc Document) (passes bool, err error) {
 	if d.filter != nil {
 		r.restart()
@@ -43,12 +46,12 @@ func (r *extraction) admit(d *Definition, key []byte, doc Document) (passes bool
 	return true, r.read(d, doc)
 }
 
-// filtered is a document as the FILTER sees it.
+// filtered adapts a document to expression.Env, so that the index's FILTER can be evaluated on it.
 type filtered struct {
 	key        []byte
 	doc        Document
 	r          *extraction
-	properties []property // each is read once, however often it is named
+	properties []property // caches the values read, so that each property is read only once
 }
 
 type property struct {
@@ -63,7 +66,8 @@ func (f *filtered) Take(bytes int) bool {
 	return f.r.take(nil)
 }
 
-// Property returns the first value at a path. Arrays and objects exist, and are equal to nothing.
+// Property returns the document's first value at a path, or the key for keySlot. An array or object yields a value
+// that counts as existing but is not equal to any value.
 func (f *filtered) Property(path int) (value expression.Value) {
 	if path == keySlot {
 		return expression.StringOf(f.key)

@@ -10,9 +10,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// A place is kept as Redis keeps it: as a cell of a grid with 2^26 rows and columns, less than a meter wide. The
-// number of a cell counts row by row, so a band of latitudes is a range of numbers, and a numberColumn can hold them.
-// Products are converted before they are added to anything, so that no processor fuses the two.
+// As in Redis, a geographic position is stored as a cell, less than a meter wide, of a grid with 2^26 rows and
+// columns. Cells are numbered row by row, so a band of latitudes is a range of numbers, and a numberColumn can store
+// them. This file converts products to float64 before adding them, to prevent fused multiply-add, which rounds
+// differently.
 const (
 	gridSize     = 1 << 26
 	maxLongitude = 180.0
@@ -43,7 +44,7 @@ func parsePlace(text []byte) (float64, error) {
 	return float64(gridLine(latitude, maxLatitude)*gridSize + gridLine(longitude, maxLongitude)), nil
 }
 
-// gridLine returns the row or column for degrees from -most to most. Others get the nearest one.
+// gridLine maps a coordinate in the range [-most, most] to its grid row or column. Other coordinates are clamped.
 func gridLine(degrees, most float64) uint64 {
 	return uint64(min(max(float64(float64((degrees+most)/(2*most))*gridSize), 0), gridSize-1))
 }
@@ -66,8 +67,8 @@ func isInCircle(c query.Circle, cell float64) bool {
 	return float64(2*earthRadius*exactmath.Asin(math.Sqrt(min(h, 1)))) <= c.Meters()
 }
 
-// testOfCircle returns the test for the cells in a circle. Only those in a box around it take the exact distance,
-// which adds to steps.
+// testOfCircle returns a test for whether a geo cell lies in circle c. The test computes the exact distance only for
+// cells in the circle's bounding box, and adds the cost of that computation to *steps.
 func testOfCircle(c query.Circle, steps *int) numberTest {
 	const margin = 1e-4 // degrees: far more than a cell and all rounding
 	angle := min(c.Meters()/earthRadius, math.Pi)

@@ -8,7 +8,7 @@ import (
 // Content sums up the values that a write puts at a path, so that the growth of any number of indexes can be estimated
 // from one look at them.
 type Content struct {
-	strings, size int64 // and their bytes
+	strings, size int64 // the number of strings, and their total bytes
 	others        int64 // numbers and booleans
 	cuts          int64 // bytes that are neither letters nor digits, each of which might separate tags
 	census        words.Census
@@ -59,13 +59,15 @@ func (c *Content) AddValues(values []Value) {
 	}
 }
 
-// Done lets go of the strings.
+// Done releases the references to the strings that were passed to AddString.
 func (c *Content) Done() { c.census.Done() }
 
-// maxContent bounds each figure of a Content that is added to another. No index takes as much of one document.
+// maxContent caps the amount that one call of Content.Add adds to each counter. No index accepts more from one
+// document.
 const maxContent = maxReading
 
-// Add counts another Content so many times. If these are copies, they have no words that the first one lacks.
+// Add adds the counters of o, multiplied by times, to c. If areCopies is true, the repetitions are identical, so their
+// distinct words are counted only once.
 func (c *Content) Add(o *Content, times int, areCopies bool) {
 	add := func(sum *int64, n int64) { *sum += min(n*int64(min(times, maxContent)), maxContent) }
 	add(&c.strings, o.strings)
@@ -89,7 +91,8 @@ func (d *Definition) Scans(path int) bool {
 	return false
 }
 
-// Growth returns an upper estimate of what values at a path add to Index.Bytes, beside KeyGrowth.
+// Growth returns an upper estimate of the increase in Index.Bytes when the values summarized by c are written at a
+// path. It excludes the per-key cost, which KeyGrowth returns.
 func (d *Definition) Growth(path int, c *Content) (n int64) {
 	const firstPages = 2*columnBytes + blockSize/8 // of a sparse column
 	values, size := min(c.strings+c.others, maxContent), min(c.size, maxContent)
@@ -122,7 +125,8 @@ func (d *Definition) Growth(path int, c *Content) (n int64) {
 	return n
 }
 
-// KeyGrowth returns an upper estimate of what a key adds to Index.Bytes without any values, also if it does not fit.
+// KeyGrowth returns an upper estimate of the increase in Index.Bytes for a new key, excluding its values. The estimate
+// also covers a key whose document fails to be indexed.
 func (d *Definition) KeyGrowth(key []byte) int64 {
 	const (
 		perKey   = indexBytes + 4*columnBytes + 4*stringPageBytes + 2*numberPageBytes + words.DocumentMemory
@@ -136,8 +140,9 @@ func (d *Definition) Selects(path int) bool {
 	return d.uses[path].isGlobal && (d.filter != nil || path == d.languagePath)
 }
 
-// Refuses reports whether the values of a document at a path do not fit their fields, so that a change of them may
-// bring all its other values into the index. work is as in Index.OnWork.
+// Refuses reports whether the values of doc at a path are invalid for their fields. Such a document is not indexed, so
+// a write to that path may bring all its other values into the index. If onlyVectors is true, only vector fields are
+// checked. work receives progress reports, as described at Index.OnWork.
 func (d *Definition) Refuses(path int, doc Document, onlyVectors bool, work func(steps int)) bool {
 	r := newReading(d, nil)
 	defer r.release()

@@ -13,12 +13,12 @@ import (
 // read the copies that Freeze returns.
 type Index struct {
 	def *Definition
-	now epoch // 0 in a frozen copy
+	now epoch // the current copy-on-write epoch; 0 in a frozen copy
 
-	keys     keyTable     // of documents and of failures
-	docs     *docSet      // the keys that fit
-	failures stringColumn // for the others, the reason
-	scores   numberColumn // with a SCORE_FIELD
+	keys     keyTable     // all keys, including those that failed to be indexed
+	docs     *docSet      // the documents that were indexed successfully
+	failures stringColumn // the error message of each key that failed to be indexed
+	scores   numberColumn // the document scores, if the index has a SCORE_FIELD
 	fields   []fieldIndex
 	words    *words.Index // nil without text fields
 	isBare   bool         // it has no keys, and shares its fields and words with other such indexes
@@ -26,19 +26,19 @@ type Index struct {
 	work pace.Meter
 }
 
-// fieldIndex has the values of one field, in those parts that its type needs. A further type of field adds its part
-// here, and to set, extend, move, freeze, Memory, Digest and searcher.find.
+// fieldIndex holds the indexed values of one schema field. Only the members that the field's type needs are used. A
+// new field type must be added here and in set, extend, move, freeze, Memory, Digest and searcher.find.
 type fieldIndex struct {
 	tags    *tagIndex
-	numbers numberColumn // also places
-	sorted  stringColumn // of a sortable field that is not numeric
+	numbers numberColumn // numeric values or geo cell numbers
+	sorted  stringColumn // the sort keys of a sortable field that is not numeric
 	vectors *vectorIndex
-	missing *docSet // with INDEXMISSING
+	missing *docSet // the documents that lack the field, if it has INDEXMISSING
 
-	mostTaken int // no document has taken more of maxReading for this field
+	mostTaken int // the most bytes that this field has counted toward maxReading in any document
 }
 
-// The parts of all indexes without keys.
+// All indexes without keys share this empty tag index and this empty full-text index.
 var (
 	noTags  = newTagIndex()
 	noWords = words.New().Freeze()
@@ -56,7 +56,7 @@ func bareFields(d *Definition) []fieldIndex {
 	return fields
 }
 
-// NewIndex returns an index without documents. Its memory does not depend on the definition until it gets one.
+// NewIndex returns an empty index for d. Per-field structures are not allocated until the first document is added.
 func NewIndex(d *Definition) *Index {
 	x := &Index{def: d, now: 1}
 	x.makeBare()
@@ -77,7 +77,7 @@ func bareOf(d *Definition) []fieldIndex {
 	return fields
 }
 
-// furnish gives a bare index its own parts.
+// furnish replaces the shared, read-only structures of an empty index with its own, before the first key is added.
 func (x *Index) furnish() {
 	x.fields, x.isBare = make([]fieldIndex, len(x.fields)), false
 	for i := range x.fields {
@@ -95,7 +95,7 @@ func (x *Index) furnish() {
 	}
 }
 
-// Definition returns what the index was made for.
+// Definition returns the schema and options of the index.
 func (x *Index) Definition() *Definition { return x.def }
 
 // OnWork sets the function to which changes report their work, at least once a millisecond, in steps of 0.1 to 1 µs.
@@ -106,21 +106,21 @@ func (x *Index) OnWork(f func(steps int)) { x.work.Report = f }
 // IsBare reports whether x has no keys, and no memory of its own.
 func (x *Index) IsBare() bool { return x.isBare }
 
-// Has reports whether the key is a document of the index, or a failure.
+// Has reports whether the index knows the key, either as an indexed document or as an indexing failure.
 func (x *Index) Has(key []byte) bool {
 	_, ok := x.keys.find(key)
 	return ok
 }
 
-// HasDocument reports whether the key is a document of the index, and no failure.
+// HasDocument reports whether the key was indexed successfully.
 func (x *Index) HasDocument(key []byte) bool {
 	n, ok := x.keys.find(key)
 	return ok && x.docs.has(n)
 }
 
-// Put makes doc the content of a key, and keeps neither. The caller has checked the prefix and the type of the key.
-// A document that the FILTER rejects is removed. One with a value that does not fit its field counts as a failure,
-// and no query finds it.
+// Put indexes doc under key, replacing any previous version. It retains neither argument. The caller must have checked
+// the prefix and the type of the key. A document that the FILTER rejects is removed. A document with an invalid field
+// value is recorded as an indexing failure, and no query finds it.
 func (x *Index) Put(key []byte, doc Document) {
 	r := newReading(x.def, &x.work)
 	defer r.release()
@@ -163,7 +163,9 @@ func (x *Index) setField(i int, doc uint32, v *fieldValues) {
 	x.work.Spend((8*len(v.numbers) + len(v.sortText)) / pace.StepBytes)
 }
 
-// Fill calls put, whose calls of Put are then cheaper. It ends with a step that takes a time for each key.
+// Fill bulk-loads the index by running the callback put. Calls of Put are cheaper inside the callback, because the
+// hash table of keys is built once at the end, in time linear in the number of keys.
+//
 // REQUIRES: the index is new. put calls no method but Put and Remove, and names no key twice.
 func (x *Index) Fill(put func()) {
 	x.keys.isFilling = true
@@ -171,14 +173,14 @@ func (x *Index) Fill(put func()) {
 	x.keys.endFilling(x.now, &x.work)
 }
 
-// Remove forgets a key. It need not be there.
+// Remove deletes a key from the index, if the key is present.
 func (x *Index) Remove(key []byte) {
 	x.Discard(key)
 	x.Compact()
 }
 
-// Discard is Remove for one of many keys: it moves no document, as that may be the next one to go. If it returns true,
-// Compact must follow when all have gone, to return their memory.
+// Discard removes a key as part of a bulk removal. Unlike Remove, it does not renumber other documents, which may be
+// removed next. If any call returns true, the caller must call Compact after the last removal to free the memory.
 func (x *Index) Discard(key []byte) (needsCompact bool) {
 	n, ok := x.keys.find(key)
 	wasSparse := x.keys.isSparse()
@@ -203,7 +205,7 @@ func (x *Index) Compact() {
 	}
 }
 
-// move gives all values of a document to a free number.
+// move transfers all indexed values of a document to a new, unused document number.
 func (x *Index) move(from, to uint32) {
 	x.work.Spend(4 + 2*len(x.fields))
 	if !x.docs.has(from) {
@@ -230,7 +232,7 @@ func (x *Index) move(from, to uint32) {
 	}
 }
 
-// clear takes a document out of all that queries read.
+// clear removes document n from all structures that queries read. Its key stays in the key table.
 func (x *Index) clear(n uint32) {
 	if !x.docs.has(n) {
 		return
@@ -290,6 +292,7 @@ func (x *Index) Freeze() *Index {
 	if x.words != nil {
 		frozen.words = x.words.Freeze()
 	}
+	// Starting a new epoch makes later writes copy the pieces that they share with the frozen copy (invariant I4).
 	x.now++
 	return &frozen
 }
@@ -306,7 +309,8 @@ func (x *Index) Keys() iter.Seq[[]byte] {
 	}
 }
 
-// Failure returns the least key that does not fit, and why. Without failures, the reason is empty.
+// Failure returns the lexicographically first key that failed to be indexed, and the reason. If no key failed, the
+// reason is empty.
 func (x *Index) Failure() (key []byte, reason string) {
 	var why []byte
 	for doc, s := range x.failures.all() {

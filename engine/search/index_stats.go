@@ -2,15 +2,17 @@ package search
 
 import "bytes"
 
-// Figures are what FT.INFO tells of an index in some keyspaces.
+// Figures holds the statistics that FT.INFO reports for an index, summed over one or more keyspaces.
 type Figures struct {
 	Stats
-	Walked, Unwalked int64 // keys; the second is an estimate, and 0 only if the index is complete
+	// Walked and Unwalked count the keys that the index build has and has not yet scanned. Unwalked is an estimate,
+	// and is 0 only if the index is complete.
+	Walked, Unwalked int64
 
-	FieldBytes []int64 // of vectors, by field; empty without keyspaces
+	FieldBytes []int64 // the vector memory of each field; empty if no keyspace was counted
 
-	FailedKey []byte // the first of the keys that do not fit
-	Failure   string // why; "": none is known
+	FailedKey []byte // the lowest key that failed to be indexed
+	Failure   string // the reason why FailedKey failed, or "" if no failure is known
 }
 
 // Join adds the figures of other keyspaces.
@@ -28,7 +30,7 @@ func (f *Figures) Join(other Figures) {
 	}
 }
 
-// Numbers returns the fields that are sums.
+// Numbers returns pointers to the scalar counters of f, which are summed across keyspaces.
 func (f *Figures) Numbers() []*int64 {
 	return []*int64{
 		&f.Documents, &f.Failures, &f.Words, &f.Tags, &f.Records, &f.Positions,
@@ -37,8 +39,9 @@ func (f *Figures) Numbers() []*int64 {
 	}
 }
 
-// Report returns the reply of FT.INFO, with the entries of Redis in their order, as libraries expect them. Those for
-// what does not exist here, such as a garbage collector, are 0. hasFailed says that the index did not fit in memory.
+// Report returns the reply of FT.INFO. It has the same entries in the same order as in Redis, because client libraries
+// expect that. Entries for features that Foxtail lacks, such as a garbage collector, are 0. hasFailed says that the
+// index did not fit in memory.
 func (f Figures) Report(def *Definition, isResp3, hasFailed bool) Map {
 	const zero = int64(0)
 	mb := func(bytes int64) float64 { return float64(bytes) / (1 << 20) }

@@ -40,7 +40,8 @@ func (d *Definition) rules() Map {
 	return m
 }
 
-// info is a Map in RESP3. In RESP2 it is a list, as the flags stand at its end without a name.
+// info returns the description of the field in FT.INFO. The result is a Map in RESP3. In RESP2 it is a list, because
+// the flags are appended without a name.
 func (f *Field) info(resp3 bool) any {
 	m := Map{"identifier", f.Path, "attribute", f.Name, "type", f.Type.String()}
 	switch {
@@ -90,7 +91,7 @@ type mark struct {
 	name  string
 }
 
-// flags returns the names of those that are set.
+// flags returns the names of the given flags whose isSet is true.
 func flags(all ...mark) []any {
 	names := []any{}
 	for _, f := range all {

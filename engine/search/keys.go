@@ -18,7 +18,7 @@ type keyTable struct {
 	names   stringColumn
 	heads   array[uint32] // by bucket: its first document plus 1
 	links   array[link]   // by document
-	floors  array[string] // by block: a mark and its floor
+	floors  array[string] // for each block of documents, "=" followed by a lower bound on its keys; "" if unset
 	buckets uint32
 	numbers numbering
 
@@ -60,7 +60,7 @@ func (t *keyTable) find(key []byte) (doc uint32, ok bool) {
 	return 0, false
 }
 
-// floor returns a text that no key of a block is below. It stays as it is when keys go.
+// floor returns a lower bound on the keys in a block of document numbers. Removing keys does not raise the bound.
 func (t *keyTable) floor(block uint32) string {
 	if floor := t.floors.get(block); floor != "" {
 		return floor[1:]
@@ -75,7 +75,7 @@ func (t *keyTable) lowerFloor(now epoch, block uint32, key []byte) {
 	}
 }
 
-// add numbers a key that the table does not have.
+// add inserts a key, which must not be in the table, and returns its new document number.
 func (t *keyTable) add(now epoch, key []byte) uint32 {
 	doc := t.numbers.take()
 	t.lowerFloor(now, doc/blockSize, key)
@@ -90,7 +90,8 @@ func (t *keyTable) add(now epoch, key []byte) uint32 {
 	return doc
 }
 
-// endFilling makes the buckets for all keys at once. No bucket is split, and the cache misses of a page overlap.
+// endFilling ends a bulk load by building the hash buckets for all keys at once. This avoids bucket splits, and lets
+// the processor overlap the cache misses for a page of keys.
 func (t *keyTable) endFilling(now epoch, work *pace.Meter) {
 	t.isFilling, t.buckets = false, t.numbers.end
 	heads := make([]uint32, t.buckets)
@@ -144,7 +145,8 @@ func (t *keyTable) unlink(now epoch, doc uint32) (hash uint32) {
 // isSparse reports whether so many numbers are free that the pages of columns waste memory.
 func (t *keyTable) isSparse() bool { return t.numbers.free.len() > int(t.buckets/8) }
 
-// moveLast gives the key with the greatest number the least free one. REQUIRES: isSparse.
+// moveLast moves the key with the highest document number to the lowest free number, and returns both numbers.
+// REQUIRES: isSparse.
 func (t *keyTable) moveLast(now epoch) (from, to uint32) {
 	from = t.numbers.end - 1
 	to = t.numbers.take()
@@ -162,7 +164,7 @@ func (t *keyTable) push(now epoch, doc, hash uint32) {
 	t.heads.set(now, bucket, doc+1)
 }
 
-// spread puts the documents of a bucket where they belong now.
+// spread redistributes the documents of a bucket after the number of buckets has changed.
 func (t *keyTable) spread(now epoch, bucket uint32) {
 	at := t.heads.get(bucket)
 	t.heads.set(now, bucket, 0)

@@ -20,8 +20,8 @@ func (d *Definition) HasRulesOf(other *Definition) bool {
 	return d.schema.Level4 == other.schema.Level4
 }
 
-// Adopt gives x a definition with the same arguments, and reports whether x is still the index of its documents. If
-// not, x is unchanged, and must be built again.
+// Adopt switches x to d, which must differ from x's definition only in its feature level. If the indexed data may be
+// invalid under d's rules, Adopt returns false and leaves x unchanged, and the caller must rebuild the index.
 func (x *Index) Adopt(d *Definition) bool {
 	if x.def.HasRulesOf(d) {
 		return true
@@ -33,7 +33,8 @@ func (x *Index) Adopt(d *Definition) bool {
 	return true
 }
 
-// CheckCatalog returns the error for a database whose definitions are above a limit of a feature level.
+// CheckCatalog returns an error if a database's number of indexes, number of aliases or total size of index
+// definitions exceeds the limit of the given feature level.
 func CheckCatalog(level, indexes, aliases, bytes int) error {
 	indexesMax, aliasesMax, mebibytesMax := 200_000, 400_000, 128
 	if level < 5 {

@@ -9,9 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
-// Matches reports whether the request finds a document, by a look at that document alone. It is slow and plain, so
-// that tests can hold Run against it. The caller has checked the type of the key. For KNN, it reports whether
-// the document is one of those from which the nearest are taken.
+// Matches reports whether a single document matches the request. It is a slow, simple reference implementation with
+// which tests compare Run. The caller must have checked the type of the key. For KNN, Matches reports whether the
+// document is a candidate for the nearest neighbours.
 func (r *Request) Matches(key []byte, doc Document) (bool, error) {
 	d := r.Definition
 	m := &matcher{def: d}

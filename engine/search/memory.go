@@ -6,9 +6,10 @@ import "unsafe"
 // count the unused room in pages, slices and trees, so that the heap stays within 1.2 times their result for any shape
 // of documents (memory_test.go). Each term rises with the contents, so the sum never falls when a document is added.
 
-// The bytes of a page for pageSize documents, with its slot.
+// These constants are the sizes in bytes of each kind of column page, which covers pageSize documents. They include
+// the slot that points to the page.
 const (
-	smallPageBytes  = 1072 // of 4 bytes each
+	smallPageBytes  = 1072 // a page of 4-byte values
 	linkPageBytes   = 2096
 	stringPageBytes = 1264 // without the strings
 	numberPageBytes = 2320
@@ -16,11 +17,11 @@ const (
 
 const (
 	columnBytes    = 256  // the lists of a column's pages, and the head of its first page
-	indexBytes     = 1024 // of an index with keys, beside its fields
+	indexBytes     = 1024 // the overhead of a non-empty index, excluding its fields
 	fieldBytes     = int64(unsafe.Sizeof(fieldIndex{})) * 9 / 8
 	tagFieldBytes  = 448 // of a tagIndex, with the roots of its trees
 	vectorBytes    = 768 // of a vectorIndex and its store
-	tagBytes       = 150 // its place in the tree and in the array
+	tagBytes       = 150 // one tag's entries in the tree and in the array
 	setBytes       = 48
 	chunkBytes     = 88 // of a set
 	setRecordBytes = 4
@@ -30,8 +31,9 @@ const (
 // database exists on some nodes and not on others.
 const EmptyIndexBytes = 512
 
-// column returns the memory of the pages in which so many of all keys have a value. The values may be spread over all
-// pages. A first page can be almost three times as large as its documents need.
+// column estimates the memory of a column's pages. keys is the number of keys in the index, values is the number of
+// values in the column, and pageBytes is the size of one page. The estimate assumes that the values are spread over
+// all pages, and that the first page can be almost three times as large as its documents need.
 func column(keys, values, pageBytes int64) int64 {
 	if values == 0 {
 		return 0
@@ -41,7 +43,8 @@ func column(keys, values, pageBytes int64) int64 {
 	return columnBytes + slots*pageBytes/pageSize + emptySlots
 }
 
-// sets returns the memory of some docSets that have so many documents together.
+// sets estimates the memory of several docSets. count is the number of sets, records is the sum of their sizes, and
+// keys is the number of keys in the index.
 func sets(keys, count, records int64) int64 {
 	chunks := count + count*keys/(blockSize*8/9) // in all blocks
 	return count*setBytes + min(records, chunks)*chunkBytes + min(records*setRecordBytes, chunks*blockSize/8)
@@ -64,7 +67,8 @@ func (x *tagIndex) memory(keys int64) int64 {
 		min(2*x.records, 4*guessCount)
 }
 
-// Memory is Stats with the memory that counts for maxmemory, in a time that depends on the number of fields alone.
+// Memory returns the statistics of the index, with the byte counts set to the amounts that count toward maxmemory. Its
+// running time depends only on the number of fields.
 func (x *Index) Memory() Stats {
 	s := x.Stats()
 	x.countMemory(&s)
@@ -95,8 +99,8 @@ func (x *Index) countMemory(s *Stats) {
 	}
 }
 
-// Bytes returns the memory that the index counts for, without Definition.Bytes and EmptyIndexBytes. Indexes with the
-// same documents give the same number, whatever their history. One without keys gives 0.
+// Bytes returns the accounted memory of the index, excluding Definition.Bytes and EmptyIndexBytes. Indexes with the
+// same documents return the same number, whatever their history. An index without keys returns 0.
 func (x *Index) Bytes() int64 {
 	var s Stats
 	x.countMemory(&s)
@@ -106,7 +110,8 @@ func (x *Index) Bytes() int64 {
 // Bytes returns the memory of the definition, which all of its indexes share.
 func (d *Definition) Bytes() int64 { return d.bytes }
 
-// measure calculates the memory that the definition decides.
+// measure computes the accounted memory of the definition (d.bytes) and of its empty vector fields
+// (d.vectorFieldBytes).
 func (d *Definition) measure() {
 	const (
 		perDefinition = 2048

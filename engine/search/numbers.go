@@ -5,20 +5,20 @@ import (
 	"math"
 )
 
-// numberColumn has one or more numbers for some documents.
+// numberColumn is a sparse column that maps a document number to one or more float64 values.
 type numberColumn struct {
 	pages   pages[numberPage]
-	more    stringColumn // the numbers after the first
-	count   int64        // of all numbers
-	spare   []numberPage // see writable
+	more    stringColumn // each document's values after its first, packed as 8 bytes each
+	count   int64        // the total number of values
+	spare   []numberPage // preallocated adjacent pages; see writable
 	spareAt uint32       // the page for which spare was made
 
 	// few has the first numbers while there are no pages, so that a small index does not pay for a whole one.
 	few cells[ordinal]
 }
 
-// A column takes pages when a document from maxFewNumbers on gets a number, and gives them up when all numbers are
-// those of documents below minPaged.
+// A numberColumn switches from a small array to pages when a document numbered maxFewNumbers or higher gets a value.
+// It switches back when only documents numbered below minPaged have values.
 const (
 	maxFewNumbers = 128
 	minPaged      = 96
@@ -28,14 +28,14 @@ const (
 const maxSpare = 32
 
 type numberPage struct {
-	// No number of the page lies outside of these. They may be wider than needed, until the page is measured again.
+	// least and greatest bound all values of the page. The bounds may be loose until measure recomputes them.
 	least, greatest float64
 	has, hasMore    pageMask
-	removals        int               // since it was measured
+	removals        int               // the removals since measure last ran on the page
 	first           [pageSize]ordinal // 0, which is below all numbers, for a document without one
 }
 
-// ordinal is a number as an integer of the same order. One subtraction then tells whether it lies in a range.
+// ordinal is an order-preserving integer encoding of a float64, so a range check needs only one subtraction.
 type ordinal uint64
 
 func ordinalOf(n float64) ordinal {
@@ -110,8 +110,8 @@ func (c *numberColumn) get(doc uint32, into []float64) []float64 {
 
 func numberAt(b []byte) float64 { return math.Float64frombits(binary.LittleEndian.Uint64(b)) }
 
-// writable returns page n to be changed. New pages of a large column lie side by side, and not among those of other
-// columns: a range that picks a few numbers of each waits mostly for the translation of their addresses.
+// writable returns page n for modification. New pages of a large column are allocated contiguously, because a range
+// query that reads a few values from each page spends most of its time on TLB misses.
 func (c *numberColumn) writable(now epoch, n uint32) *numberPage {
 	s := c.pages.slot(now, n)
 	if s.page == nil && n >= maxSpare && c.count >= maxSpare*pageSize {
@@ -201,7 +201,7 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 	}
 }
 
-// shrink gives up the only page of a column if all its numbers are those of the first documents.
+// shrink converts a single-page column back to a small array if only documents numbered below minPaged have values.
 func (c *numberColumn) shrink(now epoch) {
 	if c.pages.len() != blockPages || c.pages.at(1) != nil {
 		return
@@ -233,7 +233,7 @@ func (c *numberColumn) extend(now epoch, doc uint32, numbers []float64) {
 	}
 }
 
-// move gives the numbers of a document to one that has none.
+// move transfers the values of a document to another document number, which must have no values.
 func (c *numberColumn) move(now epoch, from, to uint32) {
 	var room [4]float64
 	c.set(now, to, c.get(from, room[:0]))
@@ -261,7 +261,8 @@ func (p *numberPage) widen(n float64) {
 	}
 }
 
-// measure narrows the bounds of a page, unless its lists of numbers are so long that this would hold up a write.
+// measure recomputes the minimum and maximum of page p. It keeps the old bounds if the page has so many values that
+// reading them would delay a write.
 func (c *numberColumn) measure(p *numberPage, firstDoc uint32) {
 	p.removals = 0
 	size := 0

@@ -4,7 +4,7 @@ import "sync"
 
 var freeQueues = sync.Pool{New: func() any { return new(pageQueue) }}
 
-// pageQueue is a heap of pages, with the least head at its top.
+// pageQueue is a min-heap of document pages, ordered by queuedPage.head.
 type pageQueue struct{ pages []queuedPage }
 
 type queuedPage struct {
@@ -28,7 +28,7 @@ func (q *pageQueue) pop() queuedPage {
 	return top
 }
 
-// sink puts p at i or below, where it belongs.
+// sink stores p at heap position i and sifts it down to restore the heap order.
 func (q *pageQueue) sink(i int, p queuedPage) {
 	heap := q.pages
 	for child := 2*i + 1; child < len(heap); child = 2*i + 1 {

@@ -19,8 +19,9 @@ const (
 // copy, so it is copied before it is changed.
 type epoch = uint64
 
-// shelves is an array of slots, one for each page, that is copied on write. A copy of the struct keeps its content if
-// all later writes to the original name a later epoch. Slots stand on shelves, so that no write copies a long list.
+// shelves is a two-level copy-on-write array with one slot per page. A copy of the struct is a stable snapshot,
+// provided that all later writes to the original use a later epoch. Slots are grouped into shelves of blockPages
+// slots, so that no write has to copy a long slice.
 type shelves[S interface{ isEmpty() bool }] struct {
 	made epoch
 	list []shelf[S]
@@ -41,10 +42,10 @@ func (p *shelves[S]) at(n uint32) *S {
 	return nil
 }
 
-// len returns a number that all pages are below.
+// len returns an exclusive upper bound on the page numbers in use.
 func (p *shelves[S]) len() int { return len(p.list) * blockPages }
 
-// slot returns slot n to be changed.
+// slot returns slot n for modification. It first copies any containing slice that dates from an earlier epoch.
 func (p *shelves[S]) slot(now epoch, n uint32) *S {
 	if p.made != now {
 		p.made, p.list = now, slices.Clone(p.list)
@@ -100,7 +101,7 @@ func (p *pages[T]) read(n uint32) *T {
 	return nil
 }
 
-// write returns page n to be changed. A new page is zero.
+// write returns page n for modification, copying it if it is from an earlier epoch. A missing page is created zeroed.
 func (p *pages[T]) write(now epoch, n uint32) *T { return p.slot(now, n).write(now) }
 
 func (s *slot[T]) write(now epoch) *T {
@@ -114,8 +115,8 @@ func (s *slot[T]) write(now epoch) *T {
 	return s.page
 }
 
-// cells are the items of one page, copied on write. The first page has only as many as it needs, as most indexes with
-// many fields are small. Items beyond its length are zero.
+// cells holds the items of one copy-on-write page. The first page of a column grows on demand, because most indexes
+// with many fields are small. Items beyond the length of the slice read as zero.
 type cells[T comparable] struct {
 	made  epoch
 	items []T
@@ -128,7 +129,7 @@ func (c *cells[T]) get(n uint32) (item T) {
 	return item
 }
 
-// set changes the item of number n, which is counted from the first page.
+// set stores an item. n is the item's index in the whole column, not within this page.
 func (c *cells[T]) set(now epoch, n uint32, item T) {
 	if i := int(n % pageSize); i >= len(c.items) {
 		c.resize(now, 1<<bits.Len32(min(n, pageSize-1)))
@@ -143,7 +144,7 @@ func (c *cells[T]) set(now epoch, n uint32, item T) {
 	}
 }
 
-// used returns a number from which on all items are zero.
+// used returns the number of items up to and including the last non-zero item.
 func (c *cells[T]) used() int {
 	var zero T
 	n := len(c.items)
@@ -159,7 +160,8 @@ func (c *cells[T]) resize(now epoch, size int) {
 	c.made, c.items = now, items
 }
 
-// array has a T for each number. Those that were never set are zero, and take no memory in a page of their own.
+// array is a sparse copy-on-write array indexed by uint32. Unset items read as zero, and pages that contain only zeros
+// are not allocated.
 type array[T comparable] struct{ pages shelves[arrayPage[T]] }
 
 type arrayPage[T comparable] struct {
@@ -202,7 +204,7 @@ func (a *array[T]) set(now epoch, n uint32, item T) {
 	p.set(now, n, item)
 }
 
-// move gives an item another number.
+// move copies an item to a new index and zeroes the old index.
 func (a *array[T]) move(now epoch, from, to uint32) {
 	var zero T
 	a.set(now, to, a.get(from))

@@ -5,8 +5,9 @@ import "runtime"
 // prefetchMax is the most keys that Prefetch takes: about as many loads as a core can have in flight.
 const prefetchMax = 16
 
-// Prefetch loads into the CPU cache what Put and Remove will read for some keys, and changes nothing. In a large index,
-// a change has a dozen cache misses, one after the other. Here each loop has one for each key, and these overlap.
+// Prefetch warms the CPU cache with the data that Put and Remove will read for the given keys. It changes nothing. In
+// a large index, one write incurs a dozen sequential cache misses. Prefetch takes each step for all keys together, so
+// that their misses overlap.
 func (x *Index) Prefetch(keys [][]byte) {
 	t := &x.keys
 	if t.buckets < 4*pageSize {
@@ -43,7 +44,8 @@ func (x *Index) Prefetch(keys [][]byte) {
 	runtime.KeepAlive(sum)
 }
 
-// prefetch reads the values of documents. It returns something of them, so that the compiler keeps the loads.
+// prefetch loads the field's values for docs into the CPU cache. The result only keeps the compiler from removing the
+// loads.
 func (fx *fieldIndex) prefetch(docs []uint32) (sum uint32) {
 	if fx.tags != nil {
 		for _, doc := range docs {

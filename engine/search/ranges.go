@@ -8,10 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// Above this number of documents in a page, it is quicker to compare all of its numbers than to pick them.
+// maxPicked is the largest number of candidates in a page that a range query checks individually. With more
+// candidates, comparing all values of the page is faster.
 const maxPicked = 48
 
-// numberTest asks for numbers from low to high, both included, that fits accepts. fits may be nil.
+// numberTest matches the numbers in the closed interval [low, high] that also satisfy the optional predicate fits.
 type numberTest struct {
 	low, high float64
 	fits      func(float64) bool
@@ -35,10 +36,10 @@ func (t *numberTest) passes(n float64) bool {
 	return n >= t.low && n <= t.high && (t.fits == nil || t.fits(n))
 }
 
-// narrow leaves those documents in a block that have a number which passes.
+// narrow clears the bits in b of the documents that have no value that passes t. number is the block number of b.
 //
-// Most of its time is the wait for memory. So it first lists the documents of all pages that have few, and then
-// compares their numbers in a loop without branches, in which the processor fetches many at once.
+// Memory latency dominates the cost. So narrow first lists the candidates of all pages that have few candidates, and
+// then compares their values in a branch-free loop, in which the processor can overlap the loads.
 func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 	if !(t.low <= t.high) {
 		clear(b[:])
@@ -88,8 +89,9 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 // noNumbers stands for a page that a column lacks.
 var noNumbers numberPage
 
-// keep is narrow for a list of documents, which have one number at most. It reads nothing of a page but these numbers:
-// for so few, its bounds cost more than they save.
+// keep filters docs in place and returns the documents whose value is in t's range. docs holds offsets within the
+// block with the given number, and each document must have at most one value. keep ignores the bounds of the pages,
+// because for so few documents reading them costs more than it saves.
 func (c *numberColumn) keep(number int, docs []uint16, t *numberTest) []uint16 {
 	if !(t.low <= t.high) {
 		return nil
@@ -137,8 +139,8 @@ func outside(numbers *[64]ordinal, low, width ordinal) (found uint64) {
 	return found
 }
 
-// listOnes writes the positions of the bits of word, counted from first, and returns how many they are. It writes
-// four at a time, also beyond the last, as the end of a loop of varying length is hard for a processor to foresee.
+// listOnes writes the positions of the set bits of word, each plus first, and returns their count. It always writes
+// groups of four, possibly past the last position, because the exit of a variable-length loop is hard to predict.
 func listOnes(into []uint16, word uint64, first uint16) int {
 	count := bits.OnesCount64(word)
 	for {

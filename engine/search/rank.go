@@ -11,10 +11,10 @@ import (
 
 // ranking picks the best hits among the documents that were found.
 //
-// A page knows its least key and the bounds of its values, and so the best hit that it could hold. Pages are visited
-// in the order of these promises, until the next one is no better than the worst hit so far. For ten hits among a
-// million documents, that is a few pages. All documents are looked at where they are few, and where scores decide,
-// which have no bounds.
+// Each page stores its lowest key and the bounds of its values, which give the best hit that the page could contain
+// (its "promise"). Pages are visited in order of their promises, until the next promise is no better than the worst
+// hit kept. For ten hits among a million documents, this visits only a few pages. Every match is examined if there are
+// few matches, or if the order is by score, because pages have no score bounds.
 type ranking struct {
 	*meter
 	r         *Request
@@ -23,12 +23,12 @@ type ranking struct {
 	byScore   bool // scores decide the order
 
 	size   int
-	hits   []rankedHit // once there are size of them, a heap with the worst at 0
-	prefix []byte      // of the least keys of all pages, if keys decide the order
+	hits   []rankedHit // the best hits so far; when full, a heap with the worst hit at index 0
+	prefix []byte      // the common prefix of the lowest keys of all pages, when ordering by key
 	loaded extraction
 	loose  Field // the field of SORTBY, as it is read from documents
 
-	loadedBytes, longest int64 // of the sort values that were read from documents
+	loadedBytes, longest int64 // the total and maximum size of the sort values read from documents
 }
 
 type rankedHit struct {
@@ -56,14 +56,16 @@ func newRanking(r *Request, searchers []*searcher, size int, document func(int, 
 // isSorted reports whether the index has the values by which the field is sorted.
 func (f *Field) isSorted() bool { return f.Sortable || f.Type == NumericField && !f.isDistance }
 
-// asLoaded returns a field that reads the sort value of f from a document, where it counts as it is written.
+// asLoaded returns a copy of f with options for reading its sort value directly from a document, without lowercasing
+// the value or splitting it into tags.
 func (f *Field) asLoaded() Field {
 	loaded := *f
 	loaded.Sortable, loaded.Unnormalized, loaded.Separator = true, true, 0
 	return loaded
 }
 
-// areScattered reports whether so few documents were found that the promises of their pages would rest on others.
+// areScattered reports whether the matches are too sparse for page bounds to help, because the bounds would mostly
+// come from documents that do not match. total is the number of matches.
 func (k *ranking) areScattered(total int64) bool {
 	all := 0
 	for _, s := range k.searchers {
@@ -72,7 +74,7 @@ func (k *ranking) areScattered(total int64) bool {
 	return total <= int64(min(all/16, pageSize*k.size))
 }
 
-// best returns the best hits among the total that were found.
+// best returns the top k.size hits in reply order. total is the number of matching documents.
 func (k *ranking) best(total int64) []Hit {
 	if k.byScore || k.r.SortBy != nil && !k.r.SortBy.isSorted() {
 		for part, s := range k.searchers {
@@ -108,8 +110,9 @@ func (k *ranking) best(total int64) []Hit {
 
 func (k *ranking) isFull() bool { return len(k.hits) == k.size }
 
-// visitScattered offers all documents that were found in a part. Where keys decide, it fetches many at once,
-// and none of a block whose floor is too high: keys that count upwards, or begin with a time, leave few blocks.
+// visitScattered considers every matching document of one index part as a hit. When ordering by key, it prefetches
+// keys in batches, and skips blocks whose keys all sort after the worst hit kept. This skips most blocks if keys
+// contain an increasing counter or start with a timestamp.
 func (k *ranking) visitScattered(part int) {
 	var docs [64]uint32
 	s, n := k.searchers[part], 0
@@ -148,7 +151,7 @@ func (k *ranking) visitScattered(part int) {
 	flush()
 }
 
-// fill queues the pages that have found documents.
+// fill builds the priority queue of all pages that contain matching documents.
 func (k *ranking) fill(queue *pageQueue) {
 	queue.pages = queue.pages[:0]
 	for part, s := range k.searchers {
@@ -169,7 +172,8 @@ func (k *ranking) fill(queue *pageQueue) {
 	queue.order()
 }
 
-// fillByKeys takes the heads of the least keys from behind the prefix that all of them share.
+// fillByKeys sets the priority of each page to the first 8 bytes of its lowest key, after removing the prefix that all
+// those keys share. It stores that prefix in k.prefix.
 func (k *ranking) fillByKeys(pages []queuedPage) {
 	least := func(p queuedPage) []byte { return k.searchers[p.part].x.keys.names.pages.read(p.page).least }
 	k.prefix = least(pages[0])
@@ -184,7 +188,7 @@ func (k *ranking) fillByKeys(pages []queuedPage) {
 	}
 }
 
-// head sums up the place of a hit in the order: of two hits with different heads, the one with the smaller is first.
+// head returns an abbreviated 64-bit sort key for h. If two hits have different heads, the smaller head sorts first.
 func (k *ranking) head(h *Hit) (head uint64) {
 	switch {
 	case k.r.SortBy == nil && bytes.HasPrefix(h.Key, k.prefix):
@@ -211,7 +215,7 @@ func headOf(text []byte) uint64 {
 	return binary.BigEndian.Uint64(head[:])
 }
 
-// promise returns a hit that comes before all documents of a page, or is the first of them.
+// promise returns the best hit that a page could contain: no document of the page sorts before the result.
 func (k *ranking) promise(part int, page uint32) Hit {
 	return Hit{Key: k.searchers[part].x.keys.names.pages.read(page).least, Sort: k.bound(part, page)}
 }
@@ -234,7 +238,7 @@ func (k *ranking) bound(part int, page uint32) (v SortValue) {
 	return v
 }
 
-// visit offers the documents that were found in a page.
+// visit considers each matching document of a page for inclusion in the best hits.
 func (k *ranking) visit(part int, page uint32) {
 	s, f := k.searchers[part], k.r.SortBy
 	mask := *s.found.page(page)
@@ -248,7 +252,7 @@ func (k *ranking) visit(part int, page uint32) {
 	}
 }
 
-// consider offers a document.
+// consider computes a document's score or sort value, and adds the document to the best hits if it ranks high enough.
 func (k *ranking) consider(part int, doc uint32) {
 	s, f := k.searchers[part], k.r.SortBy
 	h := rankedHit{Hit{Part: part}, doc}
@@ -266,7 +270,7 @@ func (k *ranking) consider(part int, doc uint32) {
 	default:
 		h.Sort = k.load(part, s.x.keys.key(doc))
 	}
-	// Without its key, a hit comes first among its equals. If it is too late even so, the key is not fetched.
+	// A hit with an empty key wins all ties. If it still ranks after the worst hit, its key need not be fetched.
 	if !k.isFull() || f == nil && !k.byScore || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
 		h.Key = s.x.keys.key(doc)
 		k.offer(&h)
@@ -274,7 +278,7 @@ func (k *ranking) consider(part int, doc uint32) {
 	k.spend(2 + (len(h.Key)+len(h.Sort.Text))/256)
 }
 
-// dropWorse takes the documents out of a mask whose numbers come after that of the worst hit.
+// dropWorse clears the bits in mask of the documents whose value in page p sorts after the worst hit kept so far.
 func (k *ranking) dropWorse(p *numberPage, mask *pageMask) {
 	if p == nil {
 		*mask = pageMask{}
@@ -324,7 +328,8 @@ func (k *ranking) load(part int, key []byte) SortValue {
 	k.loaded.restart()
 	var v fieldValues
 	k.fail(k.loaded.readField(k.r.Definition, &k.loose, doc, &v)) // the same values have been indexed
-	// What the heap holds at a moment depends on the order of visits. These two bounds of it end up the same in any.
+	// The heap's actual size depends on the order of visits, which must not decide an error (invariant I1). So the
+	// limit is checked against two upper bounds whose final values are the same in any order.
 	k.loadedBytes += int64(len(v.sortText))
 	k.longest = max(k.longest, int64(len(v.sortText)))
 	if min(k.loadedBytes, k.longest*int64(k.size)) > maxLoadedBytes {
@@ -370,7 +375,8 @@ func (k *ranking) sink(heap []rankedHit, i int) {
 	}
 }
 
-// sorted empties the heap from its end, in steps that can be counted.
+// sorted returns the kept hits in reply order, with the requested scores and distances. It uses heapsort, so that it
+// can report its work as it goes.
 func (k *ranking) sorted() []Hit {
 	if len(k.hits) < k.size {
 		k.makeHeap()

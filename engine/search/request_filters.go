@@ -31,7 +31,8 @@ func (p *requestParser) parseFilter() (err error) {
 	return p.addFilter(name, n)
 }
 
-// parseBound reads one end of a FILTER, which may be infinite with the given sign alone.
+// parseBound parses the lower or upper bound of a numeric FILTER. The parameter which names the bound in errors. sign
+// is -1 or 1, and is the only sign that an infinite bound may have.
 func (p *requestParser) parseBound(which string, sign int) (bound float64, isExcluded bool, err error) {
 	text := p.c.next()
 	p.hasEmptyFilter = p.hasEmptyFilter || text == ""
@@ -72,7 +73,8 @@ func plainNode(kind query.Kind, children ...*query.Node) *query.Node {
 	return &query.Node{Kind: kind, Children: children, Mask: query.AllFields, Weight: 1, Slop: -1}
 }
 
-// bindFilter returns the node of a filter with its field. In dialect 1, a wrong field only finds nothing.
+// bindFilter resolves the field name of a FILTER or GEOFILTER and returns its query node. In dialect 1, a field that
+// is unknown or has the wrong type matches nothing instead of causing an error.
 func (p *requestParser) bindFilter(f filter) (*query.Node, error) {
 	field, n, isGeo := p.Definition.Field(f.name), f.node, f.node.Kind == query.Geo
 	switch {

@@ -73,7 +73,8 @@ func (p *requestParser) parseStyle(option string) (err error) {
 	return nil
 }
 
-// overlay returns s with those halves of top that are in use.
+// overlay returns s with its highlight settings and its summary settings each replaced by those of top, if top enables
+// them.
 func overlay(s, top words.Style) words.Style {
 	if top.Highlights {
 		s.Highlights, s.Open, s.Close = true, top.Open, top.Close
@@ -84,7 +85,8 @@ func overlay(s, top words.Style) words.Style {
 	return s
 }
 
-// prepareMarking finds the fields to mark: among those of RETURN, or else those of FIELDS, or else all.
+// prepareMarking determines which fields to highlight or summarize. The candidates are the fields in RETURN; without
+// RETURN, the fields in FIELDS; and without either, all text fields.
 func (p *requestParser) prepareMarking() error {
 	m, d := p.highlighting, p.Definition
 	if m == nil || p.NoContent {
@@ -130,8 +132,9 @@ func (p *requestParser) prepareMarking() error {
 // Marks reports whether the request has HIGHLIGHT or SUMMARIZE. Only an index of hashes can have them.
 func (r *Request) Marks() bool { return r.highlighting != nil }
 
-// Mark returns a value of a hit as HIGHLIGHT and SUMMARIZE show it, or the value itself if they leave it alone. name is
-// that of the value in the reply. doc is asked for its language; work is as in Env.
+// Mark applies HIGHLIGHT and SUMMARIZE to a field value of a hit. It returns value unchanged if neither applies to the
+// field. name is the field's name in the reply, and doc supplies the language. work receives progress reports like
+// Env.Work.
 func (r *Request) Mark(name, value []byte, doc Document, work func(steps int) error) ([]byte, error) {
 	if r.highlighting == nil {
 		return value, nil

@@ -19,13 +19,15 @@ const (
 // distanceAlias is a vector clause whose distance the reply returns under a name (AS or $YIELD_DISTANCE_AS).
 type distanceAlias struct {
 	node *query.Node
-	// A range gives its distance to a document that matches it and all that it is a part of. The whole query is known
-	// to match, so these are left: the alternatives and optional parts above it. Below a "not" it gives none.
+	// A VECTOR_RANGE clause yields a distance only for documents that match the clause and all its enclosing nodes.
+	// Every hit matches the whole query, so only the enclosing branches of Or and Optional nodes must be checked;
+	// conditions lists them. A clause under a Not (isNegated) yields no distance.
 	conditions []*query.Node
 	isNegated  bool
 }
 
-// noteVectors notes the clauses of vectors in n and below it, and the names of their distances.
+// noteVectors records the vector clauses in the subtree n, and the names of their distances. y carries the conditions
+// from n's ancestors.
 func (p *requestParser) noteVectors(n *query.Node, y distanceAlias) error {
 	if n.Kind == query.Vector {
 		p.clauses = append(p.clauses, n)
@@ -71,7 +73,8 @@ func (r *Request) nearestNeeded() int64 {
 	return min(r.Query.Nearest.K, int64(r.Offset+r.Count))
 }
 
-// checkClause checks what Redis checks only once the field has a vector.
+// checkClause validates the query vector, radius, K and options of a vector clause. As in Redis, these checks run only
+// once the field contains a vector.
 func (r *Request) checkClause(n *query.Node) error {
 	const start = "Error parsing vector similarity query: "
 	v, asked := r.Definition.Fields[n.Field.Number].Vector, n.Nearest
@@ -144,7 +147,7 @@ func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool
 	return nil
 }
 
-// isExact reports whether a clause must find all that it asks for.
+// isExact reports whether a vector clause requires an exhaustive search instead of an approximate one.
 func isExact(v *Vector, asked *query.Nearest) bool {
 	return v.Algorithm == "FLAT" || slices.ContainsFunc(asked.Options, func(option [2]string) bool {
 		return query.Lower(option[0]) == "hybrid_policy" && query.Lower(option[1]) == "adhoc_bf"

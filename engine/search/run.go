@@ -12,28 +12,31 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
-// Counts are the figures on which scores rest. Those of several shards can be added up.
+// Counts holds the corpus statistics from which scores are computed. The Counts of several shards can be summed.
 type Counts = words.Counts
 
 // Env is what a query needs from its caller.
 type Env struct {
-	// Work is told of the steps that the query takes, in batches; a step is about 10 ns. Its error ends the query,
-	// and is returned as it is. The number of steps depends on the history of an index. So it may decide where and
-	// when a query runs, but not its result, where all nodes must come to the same one. Work may be nil.
+	// Work is called periodically with the number of steps that the query has taken; a step is about 10 ns. An error
+	// from Work aborts the query and is returned unchanged. Step counts depend on the history of an index, so they may
+	// decide where and when a query runs, but never a result on which all nodes must agree. Work may be nil.
 	Work func(steps int) error
 
-	// Foresee is told of many steps before the query takes them, and Work is told of them again as it does. The same
-	// holds as for Work. It may be nil.
+	// Foresee is called with an estimated number of steps before an expensive phase. Work still receives those steps
+	// as they are taken. The rules for Work also apply to Foresee. It may be nil.
 	Foresee func(steps int) error
 
-	// Document returns the content of a key of a part: for the distances of vectors, and for a SORTBY of a field that
-	// is neither SORTABLE nor numeric. It is used until the next call. Nil stands for a document without values.
+	// Document loads the document stored under key in the given index part. The query needs it for vector distances,
+	// and for a SORTBY field that is neither SORTABLE nor numeric. The result must stay valid until the next call. A
+	// nil result means a document without values.
 	Document func(part int, key []byte) Document
 
-	// OldLimits is words.Options.OldLimits, and lifts the limit of Explain. Entries below feature level 5 set it.
+	// OldLimits selects the query limits of feature levels below 5 (see words.Options.OldLimits), and removes the size
+	// limit of Explain. It is set for log entries of those levels.
 	OldLimits bool
 
-	// Counts are those of all shards together, this one included. With nil, the parts are all that there is.
+	// Counts holds the scoring statistics summed over all shards, including this shard. Nil means that there are no
+	// other shards.
 	Counts *Counts
 }
 
@@ -47,7 +50,7 @@ type Hit struct {
 	Distances []Distance // for each of Request.Distances
 }
 
-// Distance is that of a hit from a vector of the query.
+// Distance is the distance between a hit and a query vector.
 type Distance struct {
 	IsSet  bool // false: the hit was found by another part of the query
 	Number float64
@@ -62,13 +65,15 @@ type SortValue struct {
 
 // Result is the answer to a request.
 type Result struct {
-	Total int64 // of all documents that match
-	Hits  []Hit // the best Offset+Count of them, in order: see Request.Page. For KNN, a shard has all its nearest
+	Total int64 // the number of matching documents
+	// Hits holds the best Offset+Count matches in order; see Request.Page. For KNN on one of several shards, it holds
+	// all nearest neighbours that could affect the merged reply.
+	Hits []Hit
 }
 
-// Run answers a request from the parts of an index, which have no key in common. The result does not depend on their
-// history. Nor does it depend on how the keys are spread over them, but for the few documents that an approximate
-// search of vectors misses. The parts must not change meanwhile.
+// Run executes a search request on parts, which are indexes with the same definition and disjoint keys. The result
+// does not depend on the order of earlier writes. Nor does it depend on how keys are distributed over the parts,
+// except for the few documents that an approximate vector search misses. The parts must not change during the call.
 func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	m := newMeter(env)
 	searchers, err := newSearchers(r, parts, m)
@@ -107,7 +112,7 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	return result, nil
 }
 
-// Count returns the Counts of the parts for a request.
+// Count returns the statistics needed to score request r, summed over the given indexes.
 func Count(parts []*Index, r *Request, env Env) (Counts, error) {
 	m := newMeter(env)
 	searchers, err := prepareSearchers(r, parts, m, true)
@@ -198,7 +203,7 @@ func (r *Request) NeedsCounts() bool {
 	return r.Count > 0 && (r.WithScores || r.scoresDecide())
 }
 
-// scoresDecide reports whether the order is by scores, and these can differ.
+// scoresDecide reports whether hits are ordered by score and can have different scores.
 func (r *Request) scoresDecide() bool {
 	d := r.Definition
 	if r.SortBy != nil || r.scoring == words.DocScore {

@@ -47,15 +47,17 @@ func (r *Request) Nearest() (k int64, ok bool) {
 // NormalizesScores reports whether the scores of hits are still to be divided by the best score of all shards.
 func (r *Request) NormalizesScores() bool { return r.WithScores && r.scoring == words.BM25STDNorm }
 
-// Walk offers the keys of a part that have a prefix and the type of the index, a few at a time, until visit returns
-// false. Reading documents in the order of their keyspace is faster than looking for each. If Walk returns false, it
-// has offered nothing, because too few documents were found to pay for a walk.
+// Walk iterates over the keyspace of an index part, which is faster than looking up each document. It passes batches
+// of the keys that have the given prefix and the index's value type to visit, until visit returns false. found is the
+// number of matches. If that is too small to justify the iteration, Walk visits nothing and returns false.
 type Walk func(part, found int, prefix []byte, visit func(keys [][]byte) bool) bool
 
-// Scan calls each for all documents that a request finds, whatever its LIMIT and SORTBY; for KNN, for the K nearest.
-// The order depends on the history of the parts. A hit has a score if the request has WITHSCORES. The arguments of each
-// are valid during the call, and the key of the hit as long as the keys of walk. Stored can be nil after a walk. An
-// error of each ends the scan. walk may be nil.
+// Scan invokes the callback each for every document that matches the request, ignoring LIMIT and SORTBY. For KNN, it
+// reports the K nearest documents. The order depends on the history of the indexes. Hits have scores if the request
+// has WITHSCORES. An error from the callback ends the scan.
+//
+// The callback's arguments are valid only during the call, except that a hit's key lives as long as the keys that walk
+// supplies. The Stored argument can be nil when walk is used. walk may be nil.
 func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, Stored) error) error {
 	r, m := new(Request), newMeter(env)
 	*r = *request
@@ -117,7 +119,8 @@ func (k *scanner) scanPart(s *searcher, walk Walk) {
 	}
 }
 
-// reportAll needs no look at the index, whose cache misses take a third of the time of a scan.
+// reportAll passes every key to the scan's callback, for queries that match all keys. It skips the index lookups,
+// whose cache misses take a third of the time of a scan. It returns false after an error.
 func (k *scanner) reportAll(keys [][]byte) bool {
 	k.spend(4)
 	for i := 0; i < len(keys) && k.spend(4); i++ {
@@ -153,7 +156,8 @@ func (k *scanner) report(s *searcher, doc uint32) {
 	}
 }
 
-// sharedPrefix returns a beginning of all the prefixes.
+// sharedPrefix returns a common prefix of the given strings, of at most 256 bytes. It returns nil for more than 64
+// strings.
 func sharedPrefix(prefixes []string) []byte {
 	const prefixesMax, bytesMax = 64, 256
 	if len(prefixes) > prefixesMax {

@@ -11,10 +11,11 @@ const blockSteps = 64
 
 var freeBlocks = sync.Pool{New: func() any { return new(block) }}
 
-// selection is a set of documents that a query has found so far: plain bits, by blocks. A nil block is empty.
+// selection is a temporary set of documents used during a query, stored as an uncompressed bitmap in blocks. A nil
+// block is empty.
 type selection []*block
 
-// block returns block i to be changed.
+// block returns block i for modification, allocating an empty block if needed.
 func (s selection) block(i int) *block {
 	if s[i] == nil {
 		s[i] = freeBlocks.Get().(*block)
@@ -57,7 +58,8 @@ func (s selection) all(yield func(uint32) bool) {
 	}
 }
 
-// addSet adds the documents of a set, but none in blocks that within lacks, if it is not nil. It returns its steps.
+// addSet adds the documents of set to s, and returns the work done in steps. If the selection within is not nil,
+// addSet skips the blocks that are nil there.
 func (s selection) addSet(set *docSet, within selection) (steps int) {
 	if set == nil {
 		return 0
@@ -93,7 +95,7 @@ func (s selection) or(other selection) {
 	}
 }
 
-// and keeps what other has, or with flip all ones, what it has not.
+// and intersects s with other if flip is 0. If flip has all bits set, it subtracts other from s instead.
 func (s selection) and(other selection, flip uint64) {
 	for i, b := range s {
 		if b == nil || other[i] == nil {
@@ -145,7 +147,8 @@ func (s selection) pages(yield func(uint32, *pageMask) bool) {
 	}
 }
 
-// bitmap returns the selection, which has count documents, in the form of package words.
+// bitmap converts the selection to a roaring bitmap for package words. count is the number of documents in the
+// selection.
 func (s selection) bitmap(count int) *roaring.Bitmap {
 	if count > len(s)*blockWords/4 {
 		all := make([]uint64, len(s)*blockWords)

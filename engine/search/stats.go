@@ -7,19 +7,20 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Stats are the figures of FT.INFO. They follow from the documents alone.
+// Stats holds the index statistics that FT.INFO reports. They depend only on the current documents, not on their
+// history.
 type Stats struct {
 	Documents int64
-	Failures  int64 // keys that do not fit now
+	Failures  int64 // keys whose current value could not be indexed
 	Words     int64 // different words of text fields
 	Tags      int64 // different tags, counted for each field
 	Records   int64 // pairs of a document and a word, a tag, a number or a place
-	Positions int64 // of words
+	Positions int64 // word positions stored
 
 	KeyBytes, TagBytes, NumberBytes, SortBytes, TextBytes, VectorBytes int64
 }
 
-// Add adds the figures of another part. A word or tag that both have then counts twice.
+// Add adds the statistics of another index to s. A word or tag that occurs in both indexes is counted twice.
 func (s *Stats) Add(other Stats) {
 	s.Documents += other.Documents
 	s.Failures += other.Failures
@@ -35,13 +36,13 @@ func (s *Stats) Add(other Stats) {
 	s.VectorBytes += other.VectorBytes
 }
 
-// Bytes returns the memory of all parts.
+// Bytes returns the sum of the memory fields of s.
 func (s Stats) Bytes() int64 {
 	return s.KeyBytes + s.TagBytes + s.NumberBytes + s.SortBytes + s.TextBytes + s.VectorBytes
 }
 
-// The memory in Stats is calculated from these sizes. Scripts and transactions have seen it since feature level 4, so
-// the calculation must not change. For maxmemory, Index.Bytes counts.
+// The memory fields of Stats are calculated from these sizes. Scripts and transactions have been able to read those
+// fields since feature level 4, so a change would alter the replay of old logs. maxmemory uses Index.Bytes instead.
 const (
 	bytesPerKey       = 17 // a span, a bucket, a link
 	bytesPerSpan      = 5
@@ -80,7 +81,7 @@ func (x *Index) Stats() Stats {
 	return s
 }
 
-// VectorBytes returns what the field with a position in Definition.Fields adds to Stats.VectorBytes.
+// VectorBytes returns one field's share of Stats.VectorBytes. field is a position in Definition.Fields.
 func (x *Index) VectorBytes(field int) int64 {
 	if v := x.fields[field].vectors; v != nil {
 		return v.bytes(int64(x.keys.buckets))

@@ -6,11 +6,13 @@ import (
 	"slices"
 )
 
-// A span is a place times 256, and a code: 0 for no string; isLarge, and the place is one in the page's list of large
-// strings; or else the length plus 1, and the place is an offset in the page's data.
+// isLarge is the span code of a string that is stored separately. A span locates a string in a stringPage, and is
+// encoded as position*256 + code. Code 0 means no string. With isLarge, the position indexes stringPage.large. Any
+// other code is the string's length plus 1, and the position is an offset in stringPage.data.
 const isLarge = 255
 
-// stringColumn has a run of bytes for some documents. What get returns never changes.
+// stringColumn is a sparse column that maps document numbers to byte strings. The bytes that get returns are never
+// modified.
 type stringColumn struct {
 	pages pages[stringPage]
 	bytes int64 // the lengths of all strings
@@ -19,7 +21,7 @@ type stringColumn struct {
 
 type stringPage struct {
 	spans cells[uint32]
-	data  []byte // only appended to: a frozen copy of the page shares it, and reads what it had then
+	data  []byte // the short strings; append-only, because frozen copies share the array
 	large [][]byte
 
 	least, greatest     []byte
@@ -73,7 +75,7 @@ func (c *stringColumn) set(now epoch, doc uint32, s []byte) {
 	c.add(now, doc, s)
 }
 
-// add gives a string to a document that has none. It keeps s if that is large.
+// add stores s for a document that has no string yet. A large s is retained without being copied.
 func (c *stringColumn) add(now epoch, doc uint32, s []byte) {
 	p := c.pages.write(now, doc/pageSize)
 	if p.count++; len(s)+1 >= isLarge {
@@ -90,8 +92,8 @@ func (c *stringColumn) add(now epoch, doc uint32, s []byte) {
 	p.widen(doc, p.count == 1)
 }
 
-// extend appends to the string of a document, in a time that on average does not depend on the length of that string.
-// The bounds of the page are void afterwards.
+// extend appends tail to a document's string, in amortized time independent of the string's length. Afterwards the
+// page's least and greatest strings are no longer valid bounds.
 func (c *stringColumn) extend(now epoch, doc uint32, tail []byte) {
 	old, _ := c.get(doc)
 	if len(old)+1 < isLarge {
@@ -142,7 +144,7 @@ func (c *stringColumn) remove(now epoch, doc uint32) {
 	}
 }
 
-// measure searches all strings for the bounds.
+// measure recomputes the least and the greatest string of the page.
 func (p *stringPage) measure() {
 	isFirst := true
 	for i, span := range p.spans.items {
@@ -165,7 +167,8 @@ func (p *stringPage) widen(doc uint32, isFirst bool) {
 	}
 }
 
-// findBounds points the bounds at strings that have moved, so that they keep no older array alive.
+// findBounds refreshes the slices p.least and p.greatest after strings have moved, so that the old array can be
+// garbage collected.
 func (p *stringPage) findBounds() {
 	p.least, _ = p.get(uint32(p.leastAt))
 	p.greatest, _ = p.get(uint32(p.greatestAt))
@@ -190,8 +193,8 @@ func (p *stringPage) removeLarge(now epoch, at uint32) {
 	p.large = trimmed(p.large, func(s []byte) bool { return s == nil })
 }
 
-// compact moves the strings to a new array without garbage, which has room for extra bytes. A page that has just filled
-// up gets no more than that, as it may well stay as it is.
+// compact copies the live strings to a new array with room for extra more bytes. It adds 25% spare capacity, except
+// for a page that has just become full, which may never change again.
 func (p *stringPage) compact(now epoch, extra int) {
 	size := len(p.data) - int(p.garbage) + extra
 	if p.count < pageSize || p.garbage > 0 {

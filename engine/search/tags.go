@@ -17,28 +17,30 @@ const (
 	hasSeveral   = 1<<32 - 1 // in the order of their values
 )
 
-// A field guesses the numbers of its tags once it has guessesFrom records, beside which that takes little memory.
+// A tag field gets a cache of guessCount entries, from tag hash to tag number, once it has guessesFrom (tag, document)
+// pairs. At that size the cache's memory is small in comparison.
 const (
 	guessCount  = 1024
 	guessesFrom = 4096
 )
 
-// tagIndex has the tags of one field. Tags have numbers from 1. Each document keeps those of its own, because its
-// old value is gone when the index learns of a change.
+// tagIndex is the inverted index of one TAG field. Tags are numbered from 1. The index also stores each document's tag
+// numbers, because the document's old value is gone by the time the index is updated.
 type tagIndex struct {
 	numbers dictionary.Dictionary
 	tags    sparse.Array[tag] // by number minus 1
 	ofDoc   array[uint32]
-	several stringColumn // numbers of 4 bytes
+	several stringColumn // the packed 4-byte tag numbers of documents with several tags
 	work    *pace.Meter
-	guesses *[guessCount]uint32 // by the hash of a value, the number that it may have. Frozen copies never read it
+	guesses *[guessCount]uint32 // caches tag numbers by the hash of the value; frozen copies never read it
 
 	records    int64 // pairs of a tag and a document
 	shared     int64 // tags with more than one document
 	valueBytes int64
 }
 
-// tag has its one document in only, and takes a set when a second one comes: many fields hold unique names.
+// tag is a tag value and the documents that have it. A single document is stored inline in the field only. The set
+// docs is allocated when a second document is added, because many fields hold unique values.
 type tag struct {
 	value string
 	docs  *docSet
@@ -78,7 +80,7 @@ func (x *tagIndex) get(doc uint32, into []uint32) []uint32 {
 	return into
 }
 
-// set replaces the tags of a document by values, which are in order and differ. Tags that stay are not touched.
+// set replaces the tags of a document. values must be sorted and free of duplicates. Unchanged tags are not touched.
 func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 	if old := x.ofDoc.get(doc); len(values) == 1 && old < hasUnordered { // the usual case needs no lists
 		if old != 0 {
@@ -149,7 +151,7 @@ func (x *tagIndex) extend(now epoch, doc uint32, values [][]byte) {
 	}
 }
 
-// move gives the tags of a document to one that has none.
+// move transfers the tags of a document to another document number, which must have no tags.
 func (x *tagIndex) move(now epoch, from, to uint32) {
 	var room [16]uint32
 	for _, n := range x.get(from, room[:0]) {
@@ -189,7 +191,8 @@ func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 	return n
 }
 
-// numberOf returns the number of a tag for a write. For most tags that documents share, it needs no search of the tree.
+// numberOf looks up the number of a tag during a write. A cache avoids the tree search for most tags that several
+// documents share.
 func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
 	text := unsafe.String(unsafe.SliceData(value), len(value)) // Get does not keep it
 	if x.records < guessesFrom {

@@ -9,12 +9,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// A range or a negation looks at all documents. Filters with thousands of IDs therefore join them, to look only once.
+// Evaluating a range or a negation scans all documents. A query with many of them, such as a list of thousands of IDs,
+// therefore combines them into one scan.
 
-// joinedFrom is the number of ranges or negations from which they are joined.
+// joinedFrom is the minimum number of ranges or negations that are combined into one scan of the documents.
 const joinedFrom = 16
 
-// findAny adds the documents of within that match any of the nodes. It may add some that are not in within.
+// findAny adds the documents that match any of the nodes to the selection found. Only the candidates in the selection
+// within must be checked, but matches outside that selection may be added too.
 func (s *searcher) findAny(nodes []*query.Node, found, within selection) {
 	var ranges []*query.Node
 	for _, n := range nodes {
@@ -77,7 +79,8 @@ func (s *searcher) findInRanges(nodes []*query.Node, found, within selection) {
 	}
 }
 
-// closedRanges returns disjoint ranges in ascending order that include their ends, and have the numbers of the nodes.
+// closedRanges merges the numeric ranges of nodes, which must be sorted by Min, into disjoint closed ranges in
+// ascending order.
 func closedRanges(nodes []*query.Node) (ranges []query.Range) {
 	for _, n := range nodes {
 		low, high := n.Range.Min, n.Range.Max
@@ -98,7 +101,8 @@ func closedRanges(nodes []*query.Node) (ranges []query.Range) {
 	return ranges
 }
 
-// joinNegations returns the parts of an And with one negated Or in the place of many negations.
+// joinNegations rewrites the operands of an And by De Morgan's law: if there are at least joinedFrom negations, it
+// replaces them with a single negated Or.
 func joinNegations(nodes []*query.Node) []*query.Node {
 	if len(nodes) < joinedFrom {
 		return nodes

@@ -147,7 +147,7 @@ func (v *Vector) finish() error {
 	return nil
 }
 
-// oneOf takes an argument that is one of the words in any case, and returns that word.
+// oneOf consumes the next argument if it equals one of words, ignoring case, and returns that entry of words.
 func oneOf(c *cursor, words ...string) (string, error) {
 	if c.left() == 0 {
 		return "", errNoArgument

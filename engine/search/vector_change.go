@@ -2,7 +2,8 @@ package search
 
 import "github.com/laurocaetano/foxtail/engine/search/internal/sparse"
 
-// ownerTable has the owner of each slot of a vectorIndex. Slots keep their numbers, so they may be sparse.
+// ownerTable maps each vector slot of a vectorIndex to the document that owns it. The slot numbers in use may have
+// gaps.
 type ownerTable struct{ bySlot sparse.Array[owner] }
 
 func (t *ownerTable) get(slot uint32) owner {
@@ -31,7 +32,7 @@ func (x *vectorIndex) extend(now epoch, doc uint32, numbers []float64) {
 	}
 }
 
-// move gives the vectors of a document to one that has none.
+// move transfers the vectors of a document to another document number, which must have no vectors.
 func (x *vectorIndex) move(now epoch, from, to uint32) {
 	for at := x.firsts.get(from); at != 0; x.work.Spend(1) {
 		next := x.owners.get(at - 1).next
@@ -42,17 +43,17 @@ func (x *vectorIndex) move(now epoch, from, to uint32) {
 	x.docs, x.outsized = x.docs.move(now, from, to), x.outsized.move(now, from, to)
 }
 
-// ownerBytes is what a slot takes in ownerTable and among the free numbers, at worst.
+// ownerBytes is the worst-case memory of one vector slot in ownerTable and in the set of free slots.
 const ownerBytes = 48
 
-// memory returns what the field counts for in Index.Bytes, in an index with so many keys.
+// memory returns the vector field's share of Index.Bytes. keys is the number of keys in the index.
 func (x *vectorIndex) memory(keys int64) int64 {
 	docs := int64(x.docs.len())
 	return int64(x.store.Bytes()+4*x.store.Options().Dim+x.store.Len()*ownerBytes) +
 		column(keys, docs, smallPageBytes) + x.docs.memory(keys) + x.outsized.memory(keys)
 }
 
-// growth returns an upper estimate of what so many vectors add to memory.
+// growth returns an upper estimate of the bytes needed to add the given number of vectors.
 func (x *vectorIndex) growth(vectors int64) int64 {
 	return vectors*int64(x.store.VectorBytes()+ownerBytes) + smallPageBytes + 2*(setBytes+2*chunkBytes)
 }

@@ -15,12 +15,12 @@ const comparedPerStep = 128
 
 var errVectorsTooLarge = errors.New("The vectors of a query are limited to 4,194,304 numbers")
 
-// probe is a vector of the query.
+// probe is a query vector, prepared for comparison with the vectors of one field.
 type probe struct {
 	field   *Field
-	isExact bool // all vectors are compared, and not only those that their signs suggest
+	isExact bool // compare all vectors, without preselecting by sign bits
 	numbers []float64
-	floats  []float32 // nil: it is outsized
+	floats  []float32 // numbers as float32; nil if toFloats rejects the vector
 	rounded vectors.Query
 	scratch []float32
 }
@@ -50,7 +50,7 @@ func (p *probe) distanceTo(numbers []float64) float64 {
 	return least
 }
 
-// slack bounds by how much distanceTo, which rounds to float32, differs from a true distance.
+// slack returns an upper bound on the float32 rounding error of distanceTo for a result near the given distance.
 func (p *probe) slack(distance float64) float64 {
 	if p.field.Vector.Metric == "L2" {
 		return float64(0x1p-20*math.Abs(distance)) + 0x1p-140
@@ -58,7 +58,8 @@ func (p *probe) slack(distance float64) float64 {
 	return float64(0x1p-20 * (math.Abs(distance) + 1))
 }
 
-// measurer has what the parts share when they answer clauses of vectors.
+// measurer holds the query vectors and scratch buffers that the searchers of one query share to compute vector
+// distances.
 type measurer struct {
 	env    Env
 	parts  int
@@ -107,7 +108,7 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 
 func (s *searcher) vectorsOf(f *Field) *vectorIndex { return s.x.fields[f.position].vectors }
 
-// foresee announces steps. It returns false when the query must end.
+// foresee reports an estimate of upcoming work to Env.Foresee. It returns false if the query must stop.
 func (s *searcher) foresee(steps int) bool {
 	if s.flush(); s.err == nil && s.measurer.env.Foresee != nil {
 		s.err = s.measurer.env.Foresee(steps)
@@ -115,7 +116,8 @@ func (s *searcher) foresee(steps int) bool {
 	return s.err == nil
 }
 
-// findVectors adds the documents in a range. For KNN it adds all from which keepNearest will choose.
+// findVectors adds the matches of vector clause n to the selection found. For VECTOR_RANGE these are the documents
+// within the radius. For KNN they are all eligible documents, from which keepNearest later chooses.
 func (s *searcher) findVectors(n *query.Node, found, within selection) {
 	p := s.measurer.probes[n]
 	if p == nil {
@@ -145,7 +147,7 @@ func (s *searcher) findVectors(n *query.Node, found, within selection) {
 	}
 }
 
-// stepsToCompare estimates the work of candidates.
+// stepsToCompare estimates the steps that the method candidates needs to compare p with the selected documents.
 func (s *searcher) stepsToCompare(p *probe, among selection) int {
 	x, count := s.vectorsOf(p.field), among.count()
 	if p.floats == nil {
@@ -165,7 +167,8 @@ func (s *searcher) stepsToMeasure(numbers int) int {
 	return 100 + numbers/2
 }
 
-// measure returns the distance of a document by its own numbers. After an error it means nothing.
+// measure loads a document and returns the exact distance between p and its nearest vector. The result is invalid if
+// s.err is set.
 func (s *searcher) measure(p *probe, doc uint32) float64 {
 	m := s.measurer
 	if s.err != nil {
@@ -187,7 +190,8 @@ func (s *searcher) measure(p *probe, doc uint32) float64 {
 	return p.distanceTo(m.values.numbers)
 }
 
-// narrowByDistances leaves in each part the documents that can be hits, and notes which of them have which distance.
+// narrowByDistances drops the matches that are too far from the query vector to appear in the reply. It also records,
+// in each searcher's yielding, which matches have each named distance.
 func narrowByDistances(r *Request, searchers []*searcher) {
 	found := make([]selection, len(searchers))
 	for i, s := range searchers {
@@ -215,7 +219,7 @@ func narrowByDistances(r *Request, searchers []*searcher) {
 	}
 }
 
-// findYielding returns those of the documents that were found to which a clause gives its distance.
+// findYielding returns the matching documents for which the reply includes the distance of vector clause y.
 func (s *searcher) findYielding(y distanceAlias) selection {
 	docs := s.newSelection()
 	if !y.isNegated {

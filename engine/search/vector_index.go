@@ -7,12 +7,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
-// vectorIndex has the vectors of one field, rounded to bytes. They only say which documents are worth a look: the true
-// numbers are in the documents.
+// vectorIndex holds the vectors of one field, quantized to one byte per component. They serve only to select
+// candidates; exact distances are computed from the documents.
 type vectorIndex struct {
-	dim      int
-	docs     *docSet // that have a vector
-	outsized *docSet // those of them that the store can't take, by their numbers or dimensions: all are worth a look
+	dim  int
+	docs *docSet // the documents that have a vector
+	// outsized holds the documents whose vectors have too many dimensions or too large components for the store. They
+	// are always candidates.
+	outsized *docSet
 
 	store   *vectors.Store
 	slots   numbering
@@ -59,7 +61,8 @@ func (x *vectorIndex) compact(now epoch) {
 	}
 }
 
-// moveBelow gives those vectors of a document lower slots whose slots are not below end. Their order stays.
+// moveBelow moves each vector of doc whose slot number is at least end to the lowest free slot. It preserves the order
+// of the document's vectors.
 func (x *vectorIndex) moveBelow(now epoch, doc, end uint32) {
 	for previous, at := uint32(0), x.firsts.get(doc); at != 0; previous, at = at, x.owners.get(at-1).next {
 		from := at - 1
@@ -80,7 +83,8 @@ func (x *vectorIndex) moveBelow(now epoch, doc, end uint32) {
 	}
 }
 
-// add stores vectors up to the first that is outsized, and reports whether there is none.
+// add stores the concatenated vectors in numbers for doc. It stops and returns false at the first vector that the
+// store cannot hold.
 func (x *vectorIndex) add(now epoch, doc uint32, numbers []float64) bool {
 	if x.scratch == nil {
 		x.scratch = make([]float32, x.store.Options().Dim)
@@ -137,14 +141,14 @@ func (x *vectorIndex) slotsOf(docs selection) *vectors.Bitmap {
 	return slots
 }
 
-// bytes returns the memory in an index with so many keys.
+// bytes returns the memory of the vector field as Stats reports it. keys is the number of keys in the index.
 func (x *vectorIndex) bytes(keys int64) int64 {
 	const bytesPerOwner, bytesPerFirst = 8, 4
 	stored, docs := int64(x.store.Len()), int64(x.docs.len())
 	return stored*int64(x.store.VectorBytes()+bytesPerOwner) + min(keys, docs*pageSize)*bytesPerFirst
 }
 
-// appendStored appends all that the index has of a document.
+// appendStored appends an encoding of a document's stored vectors to dst, for Index.Digest.
 func (x *vectorIndex) appendStored(dst []byte, doc uint32) []byte {
 	dst = append(dst, byte(bit(x.outsized.has(doc))))
 	for at := x.firsts.get(doc); at != 0; at = x.owners.get(at - 1).next {

@@ -18,14 +18,15 @@ type candidate struct {
 	doc       uint32
 }
 
-// measurement names the distance of a document from the vector of a clause.
+// measurement is the map key for the cached distance between a document and the query vector of a clause.
 type measurement struct {
 	clause *query.Node
 	doc    uint32
 }
 
-// keepNearest leaves the k documents that are nearest to the vector of a clause in among, which has a selection for
-// each part. It returns false if there are no more than k anyway. Equal distances are in the order of the keys.
+// keepNearest reduces the candidates to the k documents nearest to the clause's query vector, breaking ties by key.
+// The slice among holds the candidates of each searcher and is modified in place. keepNearest returns false, changing
+// nothing, if there are at most k candidates or the query is aborted before the search.
 func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k int64, mustBeExact bool) bool {
 	first, count, steps := searchers[0], 0, 0
 	p := first.measurer.probes[clause]
@@ -68,9 +69,9 @@ func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k
 	return true
 }
 
-// narrowBounds makes bounds that nearly always hold of those that always do. The latter take it that all components
-// were rounded as far as possible, and to the worse side. By chance, these errors add up to about a third of that,
-// divided by the root of their number.
+// narrowBounds raises the candidates' worst-case lower distance bounds to bounds that hold with high probability. The
+// worst case assumes that every component has the maximum rounding error in the same direction. Random errors add up
+// to about a third of that, divided by the square root of the dimension.
 func narrowBounds(all []candidate, dim int) {
 	share := min(max(3/math.Sqrt(float64(dim)), 0.2), 1)
 	for i := range all {
@@ -80,8 +81,9 @@ func narrowBounds(all []candidate, dim int) {
 	}
 }
 
-// measureNearest returns the k nearest of the candidates. It measures them from the least bound on, as long as one can
-// be among these. Those with equal bounds are measured all or none, as their order depends on history.
+// measureNearest returns the k nearest candidates. It computes exact distances in order of the lower bounds, until no
+// remaining candidate can be among the k nearest. Candidates with equal bounds are either all measured or all skipped,
+// because their order depends on the history of the index.
 func measureNearest(searchers []*searcher, p *probe, all []candidate, k int) []candidate {
 	m := searchers[0].meter
 	m.sort(all, func(a, b candidate) int { return cmp.Compare(a.low, b.low) })
@@ -116,7 +118,8 @@ func (m *meter) sort(all []candidate, compare func(a, b candidate) int) {
 	pace.SortFunc(all, compare, func(comparisons int) bool { return m.spend(comparisons / 2) })
 }
 
-// kthHigh returns a distance that k candidates are known not to exceed, or infinity. It changes their order.
+// kthHigh returns the k-th smallest upper distance bound of the candidates, or infinity if there are fewer than k. It
+// reorders the slice.
 func (m *meter) kthHigh(all []candidate, k int) float64 {
 	if len(all) < k {
 		return math.Inf(1)
@@ -125,8 +128,8 @@ func (m *meter) kthHigh(all []candidate, k int) float64 {
 	return all[k-1].high
 }
 
-// candidates returns each document of among that may be one of the k nearest, and within a radius. All documents of
-// among have a vector.
+// candidates returns the selected documents that may be both within radius of p and among its k nearest, with bounds
+// on their distances. Every document in the selection must have a vector.
 func (s *searcher) candidates(p *probe, among selection, k int, radius float64, isExact bool) (all []candidate) {
 	x, count := s.vectorsOf(p.field), among.count()
 	if count == 0 || s.err != nil {
@@ -152,8 +155,9 @@ func (s *searcher) candidates(p *probe, among selection, k int, radius float64, 
 	return all
 }
 
-// compare returns the candidates that the store knows of. The store counts vectors, of which a document may have many,
-// and tells distances apart that are equal as float32. So it is asked for more until it has gone beyond k documents.
+// compare searches the store of quantized vectors for candidates for the k nearest documents. The store counts vectors
+// rather than documents, and distinguishes distances that are equal as float32. So compare repeats the search with a
+// larger count until the results reach beyond the k-th document.
 func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool) (all []candidate) {
 	x, m := s.vectorsOf(p.field), s.measurer
 	look, docs := x.store.Signs, x.docs.len()-x.outsized.len()
@@ -188,7 +192,7 @@ func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool)
 	return all
 }
 
-// joinByDocument makes one candidate of those for the same document.
+// joinByDocument merges the candidates that belong to the same document, keeping the smallest bounds.
 func (m *meter) joinByDocument(all []candidate) []candidate {
 	m.sort(all, func(a, b candidate) int { return cmp.Compare(a.doc, b.doc) })
 	joined := all[:0]

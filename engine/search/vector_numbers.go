@@ -11,7 +11,8 @@ import (
 
 // The numbers of a vector are read into float64, which holds those of each TYPE exactly.
 
-// appendVector appends the numbers of a blob or of a JSON array. For COSINE they get the length 1, unless all are 0.
+// appendVector decodes a vector from a binary string or JSON array and appends its components to dst. For the COSINE
+// metric, a non-zero vector is normalized to unit length.
 func (v *Vector) appendVector(dst []float64, value *Value) (_ []float64, err error) {
 	switch size, count := int64(len(value.Text)), int64(len(value.Elems)); {
 	case value.Kind == String && size != v.Bytes():
@@ -101,7 +102,8 @@ func (v *Vector) convert(numbers []float64, elems []Value) error {
 	return nil
 }
 
-// toFloat32 rounds to a float32. Go leaves it to the processor what becomes of a number that is too large for that.
+// toFloat32 rounds n to float32 precision. It handles overflow explicitly, because Go leaves that result to the
+// processor.
 func toFloat32(n float64) float64 {
 	if math.Abs(n) >= 0x1p128-0x1p103 {
 		return math.Copysign(math.Inf(1), n)
@@ -109,7 +111,8 @@ func toFloat32(n float64) float64 {
 	return float64(float32(n))
 }
 
-// rounded returns the nearest float with so many binary digits, none of them below 2^least. From end on it is infinite.
+// rounded rounds n to a smaller floating-point format. digits is the number of significand bits, and 2^least is the
+// smallest positive value. If the rounded magnitude is at least end, the result is +Inf.
 func rounded(n float64, digits, least int, end float64) float64 {
 	_, exponent := math.Frexp(n)
 	last := max(exponent-digits, least)
@@ -131,7 +134,7 @@ func sumOfSquares(numbers []float64) float64 {
 	return (a + b) + (c + d)
 }
 
-// normalize divides numbers, whose squares have the sum, by their length.
+// normalize scales the vector in numbers to unit length. sum is the sum of the squares of its components.
 func (v *Vector) normalize(numbers []float64, sum float64) {
 	if sum < 0x1p-200 || sum > 0x1p200 {
 		_, exponent := math.Frexp(max(slices.Max(numbers), -slices.Min(numbers)))
@@ -151,10 +154,11 @@ func (v *Vector) normalize(numbers []float64, sum float64) {
 	}
 }
 
-// maxPlain is the greatest number with which no sum of products overflows a float32.
+// maxPlain limits the magnitude of vector components, so that no dot product overflows a float32.
 const maxPlain = 0x1p48
 
-// toFloats puts the numbers into floats, if these have room and none is beyond maxPlain. Else the vector is outsized.
+// toFloats converts numbers to float32 and stores them in floats. It returns false if floats is too short or a
+// magnitude exceeds maxPlain. Such a vector is called outsized.
 func toFloats(floats []float32, numbers []float64) (isPlain bool) {
 	if len(numbers) > len(floats) {
 		return false
@@ -168,7 +172,8 @@ func toFloats(floats []float32, numbers []float64) (isPlain bool) {
 	return true
 }
 
-// narrowDistance is for all types but FLOAT64. It has the digits of a float32, and adds few numbers as Redis does.
+// narrowDistance returns the distance between a and b with float32 precision, for all element types except FLOAT64.
+// Below 16 dimensions it sums in the same way as Redis.
 func (v *Vector) narrowDistance(a, b []float32) float64 {
 	var sum float32
 	switch isL2 := v.Metric == "L2"; {

@@ -10,9 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// overlay has the uses that replace or complete those of a record, so that appending a text need not copy the record.
-// Each change makes a new overlay, and now and then merges it into the record. Words with many positions stay in the
-// overlay, where their positions grow in place.
+// overlay holds recent changes to the word occurrences in a document's record, so that appending text need not copy
+// the record. Each change creates a new overlay, which is occasionally merged into the record. Words with many
+// positions stay in the overlay, where their position lists grow in place.
 type overlay struct {
 	changed []changed // in the order of the words' numbers
 	ends    fieldEnds
@@ -23,7 +23,8 @@ type overlay struct {
 	copied      int // bytes of positions that are in the record as well
 }
 
-// changed is a use in an overlay. Only the latest overlay appends to its positions, so a frozen copy reads what it had.
+// changed holds the occurrences of one word in an overlay. Only the latest overlay appends to the position list, so
+// the bytes that a frozen copy reads never change.
 type changed struct {
 	use
 	word uint32
@@ -31,7 +32,7 @@ type changed struct {
 }
 
 const (
-	// manyPositions is the size of a word's positions from which it stays in the overlay.
+	// manyPositions is the size in bytes of a position list from which its word stays in the overlay during a merge.
 	manyPositions = 512
 	// minOverlaid is the size of a record below which a merge is too quick to be worth the memory of an overlay.
 	minOverlaid = 4096
@@ -49,9 +50,9 @@ func (o *overlay) find(word uint32) *changed {
 	return &o.changed[i]
 }
 
-// Extend adds values to the end of one field of a document that x has, with the same result as a Put of all its texts.
-// It tokenizes only the new values, and writes only the uses of their words and of the words in later fields, whose
-// positions move. REQUIRES: the document keeps its language, and s.NoFreqs is false, as the counts are needed.
+// Extend appends values to one field of an indexed document, with the same result as a Put of all its texts. It
+// tokenizes only the new values, and rewrites only the entries of their words and of the words in later fields, whose
+// positions shift. REQUIRES: the document keeps its language, and s.NoFreqs is false, because word counts are needed.
 func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]byte) {
 	if len(values) == 0 {
 		return
@@ -92,7 +93,8 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 	c.release()
 }
 
-// includeLater includes the words that a document has in the fields after one.
+// includeLater adds to the collector the document's words that occur in fields after the given field, because their
+// positions must shift.
 func (c *collector) includeLater(l *list, o *overlay, field int) {
 	later := laterThan(field)
 	for i := range o.changed {
@@ -111,7 +113,7 @@ func (c *collector) includeLater(l *list, o *overlay, field int) {
 	}
 }
 
-// laterThan returns the mask of the fields after one.
+// laterThan returns the mask of all text fields with a higher number than field.
 func laterThan(field int) (m query.Mask) {
 	for i := range m {
 		m[i] = ^uint64(0) << max(field+1-64*i, 0)
@@ -119,7 +121,8 @@ func laterThan(field int) (m query.Mask) {
 	return m
 }
 
-// movedEnds returns the ends of fields after that of one has moved.
+// movedEnds returns the end positions of a document's fields after the given field has grown. from and to are the old
+// and new end of that field; later fields shift by the difference.
 func movedEnds(old fieldEnds, field int, from, to uint32) (ends fieldEnds) {
 	for f, end := range old.all {
 		if f < field {
@@ -135,8 +138,8 @@ func movedEnds(old fieldEnds, field int, from, to uint32) (ends fieldEnds) {
 	return ends
 }
 
-// rewrite gives o the new uses of the words that were found behind the position cut. It updates their postings, and
-// r.maxCount.
+// rewrite stores in o the updated occurrences of the collected words, for text inserted after word position cut. It
+// also updates the words' posting lists and r.maxCount.
 func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 	x, old := c.x, o.changed
 	o.changed = make([]changed, 0, len(old)+c.count)
@@ -177,7 +180,7 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 	o.changed = append(o.changed, old...)
 }
 
-// grow appends steps to the positions.
+// grow appends steps, which are varint-encoded position deltas, to u.positions.
 func (u *changed) grow(steps []byte, work *pace.Meter) {
 	if size := len(u.positions) + len(steps); size > cap(u.positions) {
 		u.positions = pace.Append(work, make([]byte, 0, size+size/8+8), u.positions)
@@ -205,8 +208,8 @@ func (u *changed) splitAt(cut uint32, work *pace.Meter) {
 	u.later = u.later[at:]
 }
 
-// insert adds the positions of f between the two parts, and moves the later ones by width. Afterwards u refers to no
-// part of a record.
+// insert adds the positions of f between u.positions and u.later, and shifts the positions in u.later by width.
+// Afterwards u shares no memory with a record.
 func (u *changed) insert(f *found, width uint32, work *pace.Meter) {
 	var room [binary.MaxVarintLen64]byte
 	last := u.last
@@ -222,8 +225,8 @@ func (u *changed) insert(f *found, width uint32, work *pace.Meter) {
 	}
 }
 
-// merge writes the overlay into a new list of the record. Uses with at least so many bytes of positions stay in the
-// overlay, and get an entry without positions.
+// merge folds the overlay into a new word list for the record. A word with at least stayFrom bytes of positions stays
+// in the overlay, and its list entry has no positions.
 func (r *record) merge(stayFrom int, work *pace.Meter) {
 	o := r.over
 	top := list{entries: make([]entry, 0, len(o.changed))}

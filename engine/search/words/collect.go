@@ -14,14 +14,14 @@ import (
 // valueGap is the distance between the last word of a value and the first of the next value of the same field.
 const valueGap = 100
 
-// maxKept is the number of words, or bytes, up to which a collector serves the next change.
+// maxKept limits the buffer sizes, in words or bytes, of a collector that is returned to the pool for reuse.
 const maxKept = 1 << 14
 
 // foundChunk is the size of the chunks of collector.found. One slice would take too long to grow for a large document.
 const foundChunk = 256
 
-// collector turns the texts of one document into uses of words. All indexes share the collectors, so that a small
-// index has no buffers.
+// collector tokenizes the texts of one document and gathers the occurrences of each word. All indexes share a pool of
+// collectors, so that a small index needs no buffers of its own.
 type collector struct {
 	x        *Index
 	schema   *Schema
@@ -31,7 +31,7 @@ type collector struct {
 
 	tokens  tokenizer
 	found   []*[foundChunk]found
-	count   int      // of found
+	count   int      // the number of entries used in found
 	order   []uint64 // a word's number in the upper half, and its place in found
 	encoded []byte
 	ends    fieldEnds
@@ -65,7 +65,7 @@ func (c *collector) release() {
 
 func (c *collector) at(i uint32) *found { return &c.found[i/foundChunk][i%foundChunk] }
 
-// read notes the words of a text. follows says that its field has had a value before.
+// read tokenizes text and records its words. follows is true if text is not the first value of its field.
 func (c *collector) read(text Text, follows bool) {
 	x, t, f := c.x, &c.tokens, c.schema.Fields[text.Field]
 	if follows {
