@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// attributes reads "{$name: value; ...}" behind an arrow, and applies them to n unless that is nil.
+// attributes parses the list "{$name: value; ...}" that follows "=>", and applies the attributes to n if n is not nil.
 func (p *parser) attributes(n *Node) {
 	p.expect(tokOpenBrace)
 	var list [][2]string

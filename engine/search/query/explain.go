@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Explain returns the text of FT.EXPLAIN for a tree that Parse has made with o. stem returns the stem of a Word and
-// the fields in which that counts, or false if the word stands for itself alone. It may be nil.
+// Explain returns the FT.EXPLAIN output for a tree that Parse built with o. The optional callback stem returns the
+// stem of a Word node and the fields in which the stem is searched, or false if the word is not stemmed.
 func Explain(n *Node, o Options, stem func(*Node) (string, Mask, bool)) string {
 	e := explainer{Options: o, stem: stem}
 	e.node(n, 0)
@@ -19,7 +19,7 @@ func Explain(n *Node, o Options, stem func(*Node) (string, Mask, bool)) string {
 type explainer struct {
 	strings.Builder
 	Options
-	counted int // bytes of which Work has heard
+	counted int // the output bytes already reported to Work
 	stem    func(*Node) (string, Mask, bool)
 }
 
@@ -69,7 +69,7 @@ func (e *explainer) word(depth int, m Mask, text string, weight float64) {
 	e.WriteByte('\n')
 }
 
-// words explains a Word: with its stem, or as the words of a tag.
+// words prints a Word node. A stemmed word is printed as a UNION with its stem, and a multi-word tag as an INTERSECT.
 func (e *explainer) words(n *Node, depth int) {
 	var stem string
 	var stemMask Mask

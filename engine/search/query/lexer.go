@@ -160,7 +160,8 @@ func (l *lexer) termKind(term string) tokenKind {
 	return tokTerm
 }
 
-// affix reads what stands beside the star of a prefix, suffix or infix, and with hasStar the star behind it.
+// affix scans the text of a prefix, suffix or infix pattern at the start of s. If hasStar is true, a "*" must follow
+// the text and is included in the length.
 func (l *lexer) affix(s string, hasStar bool) (length int, t token) {
 	offer := func(n int, text string, isParam bool) {
 		if hasStar {
@@ -189,7 +190,8 @@ func (l *lexer) affix(s string, hasStar bool) (length int, t token) {
 	return length, t
 }
 
-// comparison reads "@field >= 5", where the field ends at end.
+// comparison scans a token such as "@field >= 5", and returns its length, or 0. end is the offset just after the field
+// name.
 func (l *lexer) comparison(s string, end int) (int, token) {
 	if l.isFirst {
 		return 0, token{}
@@ -295,7 +297,8 @@ func (l *lexer) numberLength(s string) int {
 	return i
 }
 
-// infinityLength takes "-info" for a negated word, where Redis reads minus infinity and "o".
+// infinityLength returns the length of an optionally signed "inf" at the start of s, or 0. It returns 0 for "-info",
+// which is a negated word here, whereas Redis reads minus infinity followed by "o".
 func (l *lexer) infinityLength(s string) int {
 	i := signLength(s)
 	if len(s) < i+3 || s[i:i+3] != "inf" && (l.isFirst || !isKeyword(s[i:i+3], "inf")) || termLength(s[i:]) > 3 {

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// MinAffix is the least length, in bytes, of a prefix, suffix or infix that stands for anything, by default.
+	// MinAffix is the default minimum length in bytes of a prefix, suffix or infix pattern. Shorter patterns match
+	// nothing.
 	MinAffix = 2
 	// MaxExpansions is the number of words that one pattern or fuzzy word may stand for, up to feature level 4.
 	MaxExpansions = 200
@@ -16,11 +17,12 @@ const (
 	maxDistance = 3
 )
 
-// ErrTooManyExpansions is the error of a query that passes MaxExpansions.
+// ErrTooManyExpansions is returned when a pattern matches more than MaxExpansions words.
 var ErrTooManyExpansions = fmt.Errorf(
 	"Max prefix expansions limit was reached: a pattern stands for more than %d words", MaxExpansions)
 
-// SetMinAffix puts another length in the place of MinAffix, for n and all below it.
+// SetMinAffix sets the minimum length of prefix, suffix and infix patterns for n and its descendants, overriding
+// MinAffix.
 func (n *Node) SetMinAffix(bytes int) {
 	n.minAffix = bytes
 	for _, c := range n.Children {
@@ -28,12 +30,13 @@ func (n *Node) SetMinAffix(bytes int) {
 	}
 }
 
-// IsTooShort reports whether n is a prefix, suffix or infix below the least length. Nothing fits it.
+// IsTooShort reports whether n is a prefix, suffix or infix pattern shorter than the minimum length. Such a pattern
+// matches nothing.
 func (n *Node) IsTooShort() bool {
 	return n.Kind >= Prefix && n.Kind <= Infix && len(n.Text) < cmp.Or(n.minAffix, MinAffix)
 }
 
-// Start returns what all values that fit n begin with.
+// Start returns the literal prefix that every value matching n must have. The prefix may be empty.
 func (n *Node) Start() string {
 	switch n.Kind {
 	case Word, Prefix:
@@ -47,7 +50,7 @@ func (n *Node) Start() string {
 	return ""
 }
 
-// Fits reports whether n, of a Kind that IsText, stands for a word or tag as it is indexed.
+// Fits reports whether value, a word or tag in its indexed form, matches the word or pattern n.
 func (n *Node) Fits(value string) bool {
 	if n.IsTooShort() {
 		return false
@@ -69,7 +72,8 @@ func (n *Node) Fits(value string) bool {
 	return false
 }
 
-// FitsCounting is Fits that tells spend of its work, in the steps of Cost. It returns false if spend does.
+// FitsCounting reports whether value matches n, like Fits, and reports its work to spend in the units of Cost. If
+// spend returns false, FitsCounting stops and returns false.
 func (n *Node) FitsCounting(value string, spend func(steps int) bool) bool {
 	cost := n.Cost(value)
 	switch {
@@ -109,8 +113,8 @@ func runeLength(s string) int {
 	return n
 }
 
-// fitsWildcard goes back to the last star alone, so its time is at most the product of the lengths.
-// spend may be nil.
+// fitsWildcard reports whether s matches a pattern with * and ?. It backtracks only to the last star, so its time is
+// at most the product of the lengths. spend receives work reports and may be nil.
 func fitsWildcard(pattern, s string, spend func(steps int) bool) bool {
 	p, i, star, resume := 0, 0, -1, 0
 	for turn := 0; i < len(s); turn++ {
@@ -135,8 +139,8 @@ func fitsWildcard(pattern, s string, spend func(steps int) bool) bool {
 	return strings.TrimLeft(pattern[p:], "*") == ""
 }
 
-// isWithin reports whether so many insertions, removals and replacements of letters make b of a.
-// It branches three ways at a difference, so it has at most 27 paths.
+// isWithin reports whether the Levenshtein distance between a and b is at most changes. It branches three ways at each
+// difference, so the maximum distance of 3 gives at most 27 paths.
 func isWithin(a, b string, changes int) bool {
 	if d := len(a) - len(b); max(d, -d) > changes*utf8.UTFMax {
 		return false

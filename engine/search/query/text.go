@@ -29,7 +29,7 @@ func Lower(s string) string {
 	return s
 }
 
-// AppendLower appends Lower of text to b.
+// AppendLower appends the lowercase form of text to b, by the same rules as Lower.
 func AppendLower(b, text []byte) []byte {
 	for i := 0; i < len(text); {
 		c := text[i]
@@ -70,7 +70,7 @@ type StopWords struct {
 	longest int
 }
 
-// DefaultStopWords has those of an index that names none.
+// DefaultStopWords is the stop word list of an index that was created without STOPWORDS.
 var DefaultStopWords = NewStopWords(strings.Fields(`a an and are as at be but by for if in into is it no not of
 	on or such that the their then there these they this to was will with`))
 

@@ -128,7 +128,7 @@ func stemWeight(weight float64) uint32 {
 
 func addUpTo(a, b uint32) uint32 { return uint32(min(uint64(a)+uint64(b), math.MaxUint32)) }
 
-// include adds a word to those that were found, without an occurrence.
+// include makes sure that c.found has an entry for the word with the given number, without recording an occurrence.
 func (c *collector) include(number uint32) *word {
 	w := c.x.word(number)
 	if w.slot == 0 {
@@ -146,7 +146,7 @@ func (c *collector) include(number uint32) *word {
 	return w
 }
 
-// note takes one occurrence of a word.
+// note records an occurrence of the word with the given number at the current position.
 func (c *collector) note(number uint32, field int, weight uint32) *word {
 	w := c.include(number)
 	f := c.at(w.slot - 1)
@@ -175,7 +175,7 @@ func (c *collector) inOrder(yield func(*found) bool) {
 	}
 }
 
-// record returns the record of all that was read.
+// record encodes the collected words as the document's record.
 func (c *collector) record() record {
 	r := record{length: c.length, positions: c.positions}
 	r.entries = make([]entry, 0, c.count)
@@ -197,7 +197,7 @@ func (c *collector) record() record {
 	return r
 }
 
-// contentOf returns a hash of all that a record depends on. It is never 0.
+// contentOf returns a non-zero hash of a document's language and texts, which Put uses to detect unchanged documents.
 func contentOf(l Language, texts []Text, work *pace.Meter) uint64 {
 	sum := uint64(l)
 	for _, text := range texts {

@@ -10,8 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// Counts has all that the scores of one query need to know of other documents. Those of several parts and shards
-// add up to those of one index with all their documents. The zero value counts nothing.
+// Counts holds the corpus statistics needed to score one query: the number of documents, their total length, and each
+// term's document frequency. Summing the Counts of several indexes gives the Counts of their union. The zero value is
+// empty.
 type Counts struct {
 	Documents int64
 	Length    int64
@@ -24,7 +25,7 @@ type countKey struct {
 	text string // empty for a tag
 }
 
-// Counts returns those of the part.
+// Counts returns the scoring statistics of the query for the index that s searches.
 func (s *Search) Counts() (Counts, error) {
 	c := Counts{Documents: s.x.stats.Documents, Length: s.x.stats.Length, having: map[countKey]int64{}}
 	for _, st := range s.steps {
@@ -38,7 +39,8 @@ func (s *Search) Counts() (Counts, error) {
 			n := int64(s.x.words.Get(k.word).count)
 			s.spend(10)
 			if st.node.Kind != query.Word && t.mask != query.AllFields {
-				// A shard where the word is in other fields alone does not know that it counts.
+				// Count only the documents with the word in the requested fields. A shard that has the word only in
+				// other fields does not expand the pattern to this word, and so could not count it.
 				n = 0
 				s.visit(s.x, k.word, t.mask, func(uint32) bool { n++; return true })
 			}
@@ -62,7 +64,8 @@ func (c *Counts) Add(o Counts) {
 	}
 }
 
-// Check returns query.ErrTooManyExpansions if a pattern stands for too many words in all that c has counted.
+// Check returns query.ErrTooManyExpansions if a pattern of the query matches more than query.MaxExpansions distinct
+// words in c.
 func (c *Counts) Check() error {
 	words := map[int]int{}
 	for key := range c.having {
@@ -94,7 +97,7 @@ func (c *Counts) Append(b []byte) []byte {
 
 var errBadCounts = errors.New("counts of words are damaged or of an unknown version")
 
-// ParseCounts reads what Append has written, and nothing more.
+// ParseCounts decodes the output of Counts.Append. Trailing bytes are an error.
 func ParseCounts(b []byte) (Counts, error) {
 	if len(b) == 0 || b[0] != countsVersion {
 		return Counts{}, errBadCounts

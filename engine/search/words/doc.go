@@ -22,9 +22,10 @@
 //
 // # A function of the contents
 //
-// The numbers of words and documents depend on history. Results, scores, Stats and Memory
-// do not, nor on how the documents are divided into parts and shards: scores take the sum of all Counts. The steps
-// that Options.Work hears of do depend on history, a little: they must not decide a reply that all nodes compute.
+// The numbers assigned to words and documents depend on the order of writes. Results, scores, Stats and Memory do not.
+// Nor do results and scores depend on how the documents are divided among indexes ("parts") and shards, because
+// scoring uses the sum of all Counts. The steps reported to Options.Work depend slightly on the order of writes, so
+// they must not decide a reply that all nodes compute.
 //
 // The stemmers are generated code without tables from Go; another version of their module may give other stems.
 //

@@ -10,15 +10,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// Style says what HIGHLIGHT and SUMMARIZE make of a text.
+// Style holds the formatting options of HIGHLIGHT and SUMMARIZE.
 type Style struct {
 	Highlights  bool
-	Open, Close string // stand around each word of the query
+	Open, Close string // the tags inserted before and after each matched word
 
 	Summarizes bool
-	Fragments  int    // the greatest number of them
-	Length     int    // of the context of a fragment, in words
-	Separator  string // stands behind each fragment
+	Fragments  int    // the maximum number of fragments in a summary
+	Length     int    // the size of a fragment's context, in words
+	Separator  string // appended to each fragment
 }
 
 // DefaultStyle has Redis' defaults. It neither highlights nor summarizes.
@@ -44,8 +44,8 @@ type Marker struct {
 	hasStems bool
 }
 
-// NewMarker returns the marker of the words of a query, but for negated ones. As in Redis, it marks them in all
-// fields, whatever fields the query names. It ignores the errors of o.Work.
+// NewMarker returns a Marker for all non-negated words of a query. As in Redis, the words are marked in every field,
+// even if the query restricts them to some fields. Errors from o.Work are ignored.
 func NewMarker(root *query.Node, o Options) *Marker {
 	m := &Marker{schema: o.Schema, terms: map[string]int{}}
 	q := &Query{Options: o}
@@ -75,15 +75,15 @@ func NewMarker(root *query.Node, o Options) *Marker {
 
 func isComposite(n *query.Node) bool { return !n.Kind.IsText() }
 
-// mark is a word of the query in a text.
+// mark is the byte range of one occurrence of a query word in a text.
 type mark struct{ start, end uint32 }
 
-// fragment is a row of words of the query that stand close to each other.
+// fragment is a passage of a text in which query words occur close together. It is a candidate for the summary.
 type fragment struct {
 	start, end  int
 	first, last int // positions
 	words       int
-	nodes       int // how many different ones it has
+	nodes       int // the number of distinct query terms in the fragment
 	marks       int // where its marks begin, if they are kept
 }
 
@@ -95,15 +95,15 @@ type marking struct {
 	meter  Query
 	pace   pace.Meter
 
-	words     int         // of the query
-	marks     []mark      // of all of them if they get tags; else none
+	words     int         // the occurrences of query words found so far
+	marks     []mark      // the ranges of those occurrences; empty unless they get tags
 	fragments []fragment  // the best ones so far and the latest ones, if the style summarizes
-	begun     int         // fragments
+	begun     int         // the number of fragments started so far
 	seenIn    map[int]int // by node: the last fragment that has it, counted from 1
 }
 
-// Append appends to b a value of a text field, with the number of that field, as the style shows it. l is the
-// language of its document. work is as in Options.
+// Append highlights or summarizes text according to s, and appends the result to b. field is the number of the text
+// field, and l is the document's language. work receives progress reports like Options.Work.
 func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work func(int) error) ([]byte, error) {
 	if !s.Highlights {
 		s.Open, s.Close = "", ""
@@ -156,7 +156,8 @@ func (m *Marker) find(k *marking, field int, l Language) {
 	}
 }
 
-// findRun returns the first run that begins with the word of t, and moves t to the last word of that run; -1: none.
+// findRun looks for a multi-character Chinese query word that starts at the tokenizer's current word. It returns the
+// index of the first match in m.runs and advances t to the end of the match, or returns -1.
 func (m *Marker) findRun(k *marking, t *tokenizer, word string) int {
 	for i, run := range m.runs {
 		if !run[0].FitsCounting(word, k.meter.spend) {
@@ -178,7 +179,7 @@ func (m *Marker) findRun(k *marking, t *tokenizer, word string) int {
 	return -1
 }
 
-// add takes a word of the query.
+// add records that a query word occurs at text[start:end], and updates the marks and summary fragments.
 func (k *marking) add(start, end, position, node int) {
 	k.words++
 	markup := int64(k.words) * int64(len(k.Open)+len(k.Close))
@@ -204,14 +205,14 @@ func (k *marking) add(start, end, position, node int) {
 	}
 }
 
-// keepBest leaves the fragments with most words of the query, and of equal ones the first.
+// keepBest keeps the k.Fragments fragments with the most distinct query terms. Earlier fragments win ties.
 func (k *marking) keepBest() {
 	better := func(a, b fragment) int { return cmp.Or(b.nodes-a.nodes, a.start-b.start) }
 	pace.SortFunc(k.fragments, better, k.meter.spend)
 	k.fragments = k.fragments[:min(k.Fragments, len(k.fragments))]
 }
 
-// appendMarked appends text[start:end], which holds the marks.
+// appendMarked appends text[start:end] to b, with highlight tags around each mark. All marks must lie in that range.
 func (k *marking) appendMarked(b []byte, start, end int, marks []mark) []byte {
 	b = slices.Grow(b, end-start+len(marks)*(len(k.Open)+len(k.Close)))
 	for _, m := range marks {
@@ -243,7 +244,7 @@ func (k *marking) appendHead(b []byte) []byte {
 	return b
 }
 
-// tick counts the work for a piece of a text when a position is at its end.
+// tick reports work once every pace.Piece bytes of a loop over text. at is the current byte offset.
 func (k *marking) tick(at int) {
 	if at%pace.Piece == pace.Piece-1 {
 		k.meter.spend(pace.Piece / 8)
@@ -277,8 +278,8 @@ func (k *marking) appendSummary(b []byte) []byte {
 	return b
 }
 
-// widen returns the bounds of a fragment with its context. As in Redis, the words at low and high are left out,
-// also where they are whole.
+// widen returns the byte range of fragment f with its surrounding context, which is limited by the offsets low and
+// high. As in Redis, the words at those offsets are omitted even if they are complete.
 func (k *marking) widen(f fragment, low, high int) (start, end int) {
 	if k.breaks == atHan {
 		return min(k.characterEnd(low), f.start), max(k.characterEnd(high+1), f.end)
@@ -297,7 +298,7 @@ func (k *marking) widen(f fragment, low, high int) (start, end int) {
 	return min(k.characterEnd(low), f.start), k.characterEnd(high + 1)
 }
 
-// characterEnd returns the first place of the text, from at on, that is not inside a character.
+// characterEnd rounds a byte offset in the text up to the nearest UTF-8 character boundary.
 func (k *marking) characterEnd(at int) int {
 	for last := min(at+utf8.UTFMax-1, len(k.text)); at < last && !utf8.RuneStart(k.text[at]); {
 		at++

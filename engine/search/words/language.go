@@ -32,7 +32,7 @@ type Language uint8
 // Chinese has no spaces between its words (segment.go).
 const Chinese Language = 5
 
-// languages has those that Redis knows. In one without a stemmer, a word stands for itself alone.
+// languages lists the languages that Redis supports. If a language has no stemmer here, its words match only exactly.
 var languages = [...]struct {
 	name string
 	stem func(*snowballstem.Env) bool

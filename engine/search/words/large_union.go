@@ -13,7 +13,8 @@ import (
 const (
 	// wideFrom is the number of children from which a union gets a wideUnion.
 	wideFrom = 128
-	// maxPairs bounds the pairs of one Search. Further children are asked about each document.
+	// maxPairs limits the precomputed (document, child) pairs of one Search. Children beyond the limit are evaluated
+	// for every document.
 	maxPairs = 8 << 20
 )
 
@@ -22,7 +23,7 @@ type wideUnion struct {
 	pairs  []uint64 // a document in the upper half and the place of a child that matches it, in ascending order
 	common []uint32 // the places of the children that are not in pairs
 
-	look   uint64 // Search.looks for which chosen holds
+	look   uint64 // the value of Search.looks when chosen was computed
 	places []uint32
 	chosen []*step
 }
@@ -32,7 +33,8 @@ func (q *Query) isWide(st *step) bool {
 	return len(st.children) >= wideFrom && (st.node.Kind == query.Or || st.node.Kind == query.Tag) && !q.OldLimits
 }
 
-// invert makes the wideUnion of a step. It looks at other documents, so no document may be in the middle of its score.
+// invert builds the map from documents to matching children (a wideUnion) for the union st. It can change the search's
+// current document, so it must not be called while a document is being scored.
 func (s *Search) invert(st *step) {
 	u := &wideUnion{}
 	for i, c := range st.children {
@@ -53,7 +55,8 @@ func (s *Search) invert(st *step) {
 	s.state(st).wide = u
 }
 
-// candidates returns the children of a step, in their order, without some that the document does not match.
+// candidates returns, in order, the children of st that the current document may match. For a large union, it omits
+// children that are known not to match.
 func (s *Search) candidates(st *step) []*step {
 	if len(st.children) < wideFrom || s.state(st).wide == nil {
 		return st.children

@@ -13,15 +13,15 @@ func (x *Index) Bytes() int64 {
 	return 220*x.stats.Words + 80*x.stats.Documents + 19*x.stats.Records + x.textBytes + x.entryBytes
 }
 
-// What a word, a document, and a word in a document take beside their texts and positions, with the unused room in
-// slices and trees.
+// These constants are the memory overhead per distinct word, per document, and per (word, document) pair. They include
+// unused capacity in slices and trees, and exclude texts and positions.
 const (
 	bytesPerWord     = 260
 	bytesPerDocument = 120
 	bytesPerRecord   = 22
 )
 
-// Memory returns the memory that x counts as. It depends on the contents alone.
+// Memory returns the bytes that x counts toward maxmemory. The result depends only on the contents of x.
 func (x *Index) Memory() int64 {
 	return bytesPerWord*x.stats.Words + bytesPerDocument*x.stats.Documents + bytesPerRecord*x.stats.Records +
 		(x.textBytes+x.entryBytes)*9/8
@@ -30,7 +30,8 @@ func (x *Index) Memory() int64 {
 // DocumentMemory is what a document without words adds to Memory.
 const DocumentMemory = bytesPerDocument
 
-// Census has upper bounds of the words in some texts.
+// Census accumulates upper bounds on the number and size of the words in texts, to estimate index growth before a
+// write.
 type Census struct {
 	Words          int64
 	Distinct, Size int64 // different words, and their bytes
@@ -39,8 +40,8 @@ type Census struct {
 }
 
 const (
-	censusFrom  = 256     // words before the first look for repetitions
-	censusSlots = 1 << 15 // at most
+	censusFrom  = 256     // the number of words after which Census starts to detect duplicates
+	censusSlots = 1 << 15 // the maximum size of Census.recent
 )
 
 // Add counts the words of a text in any language. It keeps parts of the text until Done.
@@ -75,7 +76,7 @@ func (c *Census) addWord(word []byte) {
 	c.Distinct, c.Size = c.Distinct+1, c.Size+int64(len(word))
 }
 
-// Done lets go of the texts.
+// Done releases the references to the texts that were passed to Add.
 func (c *Census) Done() { c.recent = nil }
 
 // Memory returns an upper bound of what the words add to Index.Memory in one field.

@@ -39,7 +39,8 @@ type run struct {
 	epoch epoch
 }
 
-// edit returns the run to which doc belongs, for a change, with its index and the place of doc in it.
+// edit returns a writable version of the run in which doc belongs, the run's index, and the position of doc in the
+// run.
 func (p *postings) edit(doc uint32, now epoch) (r *run, i, at int) {
 	if p.epoch != now {
 		p.runs, p.epoch = slices.Clone(p.runs), now
@@ -57,7 +58,7 @@ func (p *postings) edit(doc uint32, now epoch) (r *run, i, at int) {
 	return r, i, at
 }
 
-// add takes a document that p does not have.
+// add inserts a posting. Its document must not be in p already.
 func (p *postings) add(e posting, now epoch) {
 	if p.count++; p.count == 1 {
 		p.runs, p.epoch = []run{{[]posting{e}, now}}, now
@@ -65,7 +66,7 @@ func (p *postings) add(e posting, now epoch) {
 	}
 	r, i, at := p.edit(e.doc, now)
 	if len(r.list) == maxRun {
-		// Numbers that only rise leave full runs behind.
+		// When appending, start a new run instead of splitting, so that ascending inserts produce full runs.
 		if at == maxRun && i == len(p.runs)-1 {
 			p.runs = append(p.runs, run{[]posting{e}, now})
 			return
@@ -78,7 +79,8 @@ func (p *postings) add(e posting, now epoch) {
 	r.list = slices.Insert(r.list, at, e)
 }
 
-// remove drops a document that p has. Runs stay at least half full, and two neighbors have more than half of maxRun.
+// remove deletes the posting of doc, which must exist. It shrinks a run that uses less than half of its capacity, and
+// merges adjacent runs that together hold at most maxRun/2 postings.
 func (p *postings) remove(doc uint32, now epoch) {
 	p.count--
 	r, i, at := p.edit(doc, now)
@@ -103,7 +105,7 @@ func (p *postings) dropRun(i int) {
 	}
 }
 
-// move replaces a document that p has by one that it does not have.
+// move replaces an existing document's posting with a posting for a document that is not yet in p.
 func (p *postings) move(from uint32, to posting, now epoch) {
 	if p.count == 1 {
 		r, _, _ := p.edit(from, now)

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// maxHeld bounds the positions that are read of one document: a long one times many children must not fill the memory.
+// maxHeld limits the word positions decoded for one document, so that a long document and a query with many terms
+// cannot exhaust memory.
 const maxHeld = maxKeptBytes / 4
 
 // hold counts positions that were read, and reports whether the query continues.
@@ -19,7 +20,7 @@ func (s *Search) hold(positions int) bool {
 	return s.err == nil
 }
 
-// decode appends the positions of a use.
+// decode appends the word positions that are delta-encoded in u to list.
 func (s *Search) decode(list []uint32, u use) []uint32 {
 	position := uint32(0)
 	for _, data := range [...][]byte{u.positions, u.later} {
@@ -37,7 +38,8 @@ func (s *Search) decode(list []uint32, u use) []uint32 {
 	return list
 }
 
-// appendPositions appends where the document, which matches st, has the words by which it does.
+// appendPositions appends the positions of the words that make the current document match st. The document must match
+// st.
 func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
 	if st.isWords {
 		for _, h := range s.hits(st) {
@@ -55,8 +57,8 @@ func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
 	return list
 }
 
-// positionsOf returns, for each child of st that the document matches by words, their positions in ascending order.
-// The caller may change the outer slice.
+// positionsOf returns one sorted list of word positions for each child of st that matches words in the current
+// document. The caller may modify the outer slice.
 func (s *Search) positionsOf(st *step) [][]uint32 {
 	state := s.state(st)
 	if state.positions == nil {
@@ -88,8 +90,8 @@ func (s *Search) positionsOf(st *step) [][]uint32 {
 	return lists
 }
 
-// isNear reports whether the children of an And, which the document all matches, stand as slop and order ask.
-// Children without words do not count.
+// isNear reports whether the current document satisfies the slop and order constraints of the And step st. The
+// document must match all children. Children without words are ignored.
 func (s *Search) isNear(st *step) bool {
 	lists := s.positionsOf(st)
 	switch {
@@ -103,8 +105,9 @@ func (s *Search) isNear(st *step) bool {
 	return s.isNearInAnyOrder(lists, int64(st.slop))
 }
 
-// isNearInOrder follows each position of the first list by the nearest ones of the others. As in Redis, one word
-// can serve for two children in a row, unless the least distance is 1.
+// isNearInOrder reports whether one position can be chosen from each list, in order, with at most slop words in
+// between. least is the minimum distance between consecutive positions. If it is 0, one word can satisfy two
+// consecutive lists, as in Redis.
 func (s *Search) isNearInOrder(lists [][]uint32, slop int64, least uint32) bool {
 	for _, last := range lists[0] {
 		between := int64(0)
@@ -127,7 +130,8 @@ func (s *Search) isNearInOrder(lists [][]uint32, slop int64, least uint32) bool 
 	return false
 }
 
-// isNearInAnyOrder moves a window that has one position of each list. One word can't serve for all children.
+// isNearInAnyOrder reports whether some window contains a position from each list and at most slop other words. A
+// single position cannot satisfy all lists.
 func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
 	for s.spend(1 + len(lists)/8) {
 		lowest, high := 0, uint32(0)
@@ -146,7 +150,8 @@ func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
 	return false
 }
 
-// leastDistance returns how close a position of a is to one of b. It stops at a distance of 1.
+// leastDistance returns the smallest distance between positions in the sorted lists a and b. It stops early at a
+// distance of 1 or less.
 func (s *Search) leastDistance(a, b []uint32) uint32 {
 	least := ^uint32(0)
 	for len(a) > 0 && len(b) > 0 && least > 1 && ((len(a)+len(b))%4096 != 0 || s.spend(1024)) {

@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// record has all that the index knows of a document. What it points to never changes.
+// record is the forward index of one document: its words with their counts and positions. The data that a record
+// references is immutable.
 type record struct {
 	list             // its data ends with the fieldEnds of the document
 	over    *overlay // nil unless texts were appended (append_text.go)
@@ -20,7 +21,7 @@ type record struct {
 	positions uint32
 }
 
-// list has the uses of words by one document.
+// list encodes the fields, frequency and positions of each word in one document.
 type list struct {
 	entries []entry // in the order of the numbers of their words
 	data    []byte  // for each entry: varints of the two halves of its mask, its count, and the steps between positions
@@ -48,10 +49,10 @@ func (e fieldEnds) all(yield func(field int, end uint32) bool) {
 	}
 }
 
-// use is how one document has one word.
+// use describes the occurrences of one word in one document.
 type use struct {
 	fields    query.Mask
-	count     uint32 // how often, each time by the weight of the field
+	count     uint32 // the number of occurrences, weighted by field
 	positions []byte
 	later     []byte // in an overlay, the steps that follow positions
 }
@@ -65,7 +66,7 @@ func (u use) appendHead(data []byte) []byte {
 	return data
 }
 
-// size returns the bytes of the use in a list.
+// size returns the encoded size of u in bytes.
 func (u use) size() int {
 	var room [3 * binary.MaxVarintLen64]byte
 	return len(u.appendHead(room[:0])) + len(u.positions) + len(u.later)
@@ -84,7 +85,7 @@ func (l *list) find(word uint32) (int, bool) {
 	return low, low < len(l.entries) && l.entries[low].word == word
 }
 
-// start returns where the data of entry i begins. With len(l.entries), that is the size of all.
+// start returns the offset of entry i in l.data. For i == len(l.entries), it returns the total size of the entries.
 func (l *list) start(i int) int {
 	if i == 0 {
 		return 0
@@ -139,7 +140,7 @@ func (l *list) take(from *list, first, end int, work *pace.Meter) {
 	}
 }
 
-// useOf returns how the document has a word.
+// useOf returns the occurrences of a word in the document, and whether the word occurs at all.
 func (r *record) useOf(word uint32) (u use, ok bool) {
 	if c := r.over.find(word); c != nil {
 		return c.use, true

@@ -15,7 +15,7 @@ var (
 	errTooManyWords   = fmt.Errorf("Query is too long: the limit is %d terms", query.MaxParts)
 )
 
-// Segmenter cuts the words of a query as the texts of an index are cut.
+// Segmenter splits the words of a query by the same rules that tokenize the indexed documents.
 type Segmenter struct {
 	Schema   *Schema
 	Language Language // of the query
@@ -27,7 +27,8 @@ type Segmenter struct {
 	err  error
 }
 
-// Segment changes a query that has just been parsed.
+// Segment rewrites a freshly parsed query tree in place, splitting words at white space and Han characters. It does
+// nothing under the rules of feature level 4.
 func (g *Segmenter) Segment(root *query.Node) error {
 	if !g.Schema.Level4 {
 		g.segment(root)
@@ -91,7 +92,8 @@ func become(n *query.Node, kind query.Kind, parts ...*query.Node) {
 	}
 }
 
-// splitWord makes an And of a word that has separators: in a parameter, in quotes, or beyond ASCII.
+// splitWord replaces a word node that contains separators with an And of its pieces. Such a word comes from a
+// parameter or a quoted string, or contains a non-ASCII separator.
 func (g *Segmenter) splitWord(n *query.Node) {
 	b := atSpaces
 	if !g.HasOthers || g.Language == Chinese {
@@ -150,7 +152,8 @@ func (g *Segmenter) splitHan(n *query.Node) {
 	}
 }
 
-// join changes n for the parts that splitHan has found.
+// join rewrites n to match the sequence of characters in parts, the unsplit word, or either, depending on whether the
+// index may hold Chinese documents, other documents, or both.
 func (g *Segmenter) join(n *query.Node, parts []*query.Node) {
 	isAffix := n.Kind != query.Fuzzy && n.Kind != query.Wildcard
 	if !isAffix {

@@ -18,7 +18,7 @@ type tokenizer struct {
 	start, end int    // where the text has the word
 	word       []byte // in lower case, without escapes; valid until the next call of next
 	plain      []byte
-	work       *pace.Meter // is told only of long texts
+	work       *pace.Meter // receives work reports, only for long texts
 }
 
 // reset begins a text, which ends at its first zero byte, as in Redis.
@@ -69,7 +69,7 @@ func (t *tokenizer) breakAt(at int) (length int, isWord bool) {
 	return t.breaks.at(t.text[at:])
 }
 
-// tick counts the work for a piece of the text when a position is at its end.
+// tick reports work once every pace.Piece bytes of a loop over text. at is the current byte offset.
 func (t *tokenizer) tick(at int) {
 	if at%pace.Piece == pace.Piece-1 {
 		t.work.Spend(pace.Piece / 128)
@@ -95,7 +95,7 @@ func (t *tokenizer) next() bool {
 	return false
 }
 
-// AppendLower is query.AppendLower that counts the work for a long text.
+// AppendLower appends the lowercase form of text to dst. For a long text, it reports progress to work.
 func AppendLower(dst, text []byte, work *pace.Meter) []byte {
 	for dst = slices.Grow(dst, len(text)); len(text) > pace.Piece; work.Spend(pace.Piece / 32) {
 		var piece []byte

@@ -10,7 +10,8 @@ type Dictionary struct{ hidden any }
 // New returns an empty dictionary.
 func New() Dictionary { return Dictionary{btree.NewMap[string, uint32](32)} }
 
-// tree is a function, because importers read the signatures of all methods.
+// tree returns the B-tree inside d. It is not a method, because a method's signature would expose the generic type to
+// importing packages, which would then compile it again.
 func tree(d Dictionary) *btree.Map[string, uint32] { return d.hidden.(*btree.Map[string, uint32]) }
 
 // Copy returns an independent copy in constant time.

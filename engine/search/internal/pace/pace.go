@@ -23,7 +23,7 @@ type Meter struct {
 	steps  int
 }
 
-// Spend counts steps. It may block for a long time.
+// Spend records steps of work. When a batch is full it calls Report, which may block for a long time.
 func (m *Meter) Spend(steps int) {
 	if m != nil {
 		if m.steps += steps; m.steps >= batch {
@@ -39,7 +39,7 @@ func (m *Meter) flush() {
 	}
 }
 
-// Append appends src to dst in pieces.
+// Append appends src to dst, and reports the work to m after every Piece bytes.
 func Append(m *Meter, dst, src []byte) []byte {
 	if len(src) > Piece {
 		dst = slices.Grow(dst, len(src))
@@ -55,7 +55,8 @@ func Append(m *Meter, dst, src []byte) []byte {
 // shortSort is the length of a list that is sorted in less than a millisecond.
 const shortSort = 2048
 
-// Sort is SortFunc in ascending order.
+// Sort sorts list in ascending order, and reports the number of comparisons to spend. If spend returns false, Sort
+// stops early.
 func Sort[T cmp.Ordered](list []T, spend func(comparisons int) bool) {
 	if len(list) > shortSort {
 		SortFunc(list, cmp.Compare[T], spend)
@@ -64,7 +65,8 @@ func Sort[T cmp.Ordered](list []T, spend func(comparisons int) bool) {
 	}
 }
 
-// SortFunc sorts a list, and tells spend of the comparisons. If that returns false, it ends soon, in any order.
+// SortFunc sorts list by compare, and reports the number of comparisons to spend. If spend returns false, SortFunc
+// stops early and leaves the list in an unspecified order.
 func SortFunc[T any](list []T, compare func(a, b T) int, spend func(comparisons int) bool) {
 	if len(list) <= shortSort {
 		if spend(len(list) * bits.Len(uint(len(list)))) {

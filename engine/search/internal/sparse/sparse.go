@@ -12,8 +12,9 @@ const (
 	groupSize = width * width
 )
 
-// Array maps numbers to items. A copy of the struct keeps its content if all later changes of the original name a later
-// epoch. A pointer to an item is valid until an item is added or deleted.
+// Array is a sparse copy-on-write array. A copy of the struct is a stable snapshot, provided that all later writes to
+// the original pass a higher epoch number (the parameter now). A pointer to an item is valid until an item is added or
+// deleted.
 type Array[T any] struct {
 	made   uint64
 	groups []group[T]
@@ -40,7 +41,7 @@ func (n *node[T]) resize(room int) {
 	n.items = append(slices.Grow([]T(nil), room), n.items...)
 }
 
-// edit returns item i, and adds it if it is missing. An empty node gets room for so many items.
+// edit returns item i for modification, adding it if it is missing. room is the initial capacity for an empty node.
 func (n *node[T]) edit(now uint64, i uint32, room int) (item *T, isNew bool) {
 	if n.made != now {
 		n.made, n.items = now, slices.Clone(n.items)
@@ -140,7 +141,7 @@ func (a *Array[T]) Free() uint32 {
 	return free
 }
 
-// End returns a number that all items are below.
+// End returns an exclusive upper bound on the indexes in use.
 func (a *Array[T]) End() uint32 {
 	if len(a.groups) == 0 {
 		return 0
