@@ -67,7 +67,7 @@ type extraction struct {
 	bytes  []byte // the buffer into which field strings are currently copied
 	texts  []words.Text
 	work   *pace.Meter
-	own    pace.Meter // for an extraction outside of any index
+	own    pace.Meter // the meter used when no index supplies a meter
 }
 
 // extractions is a pool that all indexes share, so that a small index needs no buffers of its own.

@@ -10,7 +10,7 @@ import (
 // FieldType says how the values of a field are indexed.
 type FieldType uint8
 
-// These are the types of fields. Shapes are checked and shown, but no query can ask for them.
+// These are the field types. GEOSHAPE fields are validated and listed by FT.INFO, but cannot be queried.
 const (
 	TextField FieldType = iota
 	TagField

@@ -5,7 +5,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 )
 
-// indexFilter is the FILTER of a definition. The slots of its properties are positions in Definition.Paths, or keySlot.
+// indexFilter is the parsed FILTER expression of FT.CREATE. Each property in it is bound to a position in
+// Definition.Paths, or to keySlot for the key.
 type indexFilter struct{ root *expression.Node }
 
 const keySlot = -1

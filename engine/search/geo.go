@@ -19,7 +19,7 @@ const (
 	maxLongitude = 180.0
 	maxLatitude  = 85.05112878
 	earthRadius  = 6372797.560856 // meters
-	radian       = math.Pi / 180  // of a degree
+	radian       = math.Pi / 180  // radians per degree
 
 	distanceSteps = 40 // the work of one exact distance
 )

@@ -81,7 +81,7 @@ func (c *Content) Add(o *Content, times int, areCopies bool) {
 	add(&c.census.Size, o.census.Size)
 }
 
-// Scans reports whether the growth for the values at a path depends on the words or tags in them.
+// Scans reports whether estimating the index growth for a path requires scanning its strings for words or tags.
 func (d *Definition) Scans(path int) bool {
 	for _, i := range d.uses[path].fields {
 		if f := &d.Fields[i]; !f.NoIndex && (f.Type == TextField || f.Type == TagField && f.Separator != 0) {

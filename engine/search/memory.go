@@ -23,7 +23,7 @@ const (
 	vectorBytes    = 768 // of a vectorIndex and its store
 	tagBytes       = 150 // one tag's entries in the tree and in the array
 	setBytes       = 48
-	chunkBytes     = 88 // of a set
+	chunkBytes     = 88 // one chunk of a docSet
 	setRecordBytes = 4
 )
 

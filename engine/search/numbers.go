@@ -32,7 +32,7 @@ type numberPage struct {
 	least, greatest float64
 	has, hasMore    pageMask
 	removals        int               // the removals since measure last ran on the page
-	first           [pageSize]ordinal // 0, which is below all numbers, for a document without one
+	first           [pageSize]ordinal // each document's first value, or 0 (below all values) for none
 }
 
 // ordinal is an order-preserving integer encoding of a float64, so a range check needs only one subtraction.

@@ -8,7 +8,7 @@ var freeQueues = sync.Pool{New: func() any { return new(pageQueue) }}
 type pageQueue struct{ pages []queuedPage }
 
 type queuedPage struct {
-	head uint64 // see ranking.head
+	head uint64 // the abbreviated sort key of the page's best possible hit
 	part int32
 	page uint32
 }

@@ -171,7 +171,7 @@ type arrayPage[T comparable] struct {
 
 func (p arrayPage[T]) isEmpty() bool { return p.count == 0 }
 
-// page returns the items of page n. Those beyond its length are zero.
+// page returns the items of page n. The slice may be shorter than pageSize; the missing items are zero.
 func (a *array[T]) page(n uint32) []T {
 	if p := a.pages.at(n); p != nil {
 		return p.items

@@ -53,7 +53,7 @@ func newRanking(r *Request, searchers []*searcher, size int, document func(int, 
 	return k
 }
 
-// isSorted reports whether the index has the values by which the field is sorted.
+// isSorted reports whether the index stores the field's sort keys, so that SORTBY need not load documents.
 func (f *Field) isSorted() bool { return f.Sortable || f.Type == NumericField && !f.isDistance }
 
 // asLoaded returns a copy of f with options for reading its sort value directly from a document, without lowercasing
@@ -220,7 +220,8 @@ func (k *ranking) promise(part int, page uint32) Hit {
 	return Hit{Key: k.searchers[part].x.keys.names.pages.read(page).least, Sort: k.bound(part, page)}
 }
 
-// bound returns a sort value that no document of a page comes before.
+// bound returns the best SORTBY value that a page can contain: its lower bound for ascending order, or its upper bound
+// for descending order.
 func (k *ranking) bound(part int, page uint32) (v SortValue) {
 	if k.r.SortBy == nil {
 		return v

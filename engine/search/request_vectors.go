@@ -13,7 +13,7 @@ import (
 const (
 	maxNearest      = 1 << 58 // the greatest K, as in Redis
 	maxDistances    = 32      // names of distances in one query
-	maxQueryNumbers = 1 << 22 // of all vectors in one query
+	maxQueryNumbers = 1 << 22 // the total components of all vectors in one query
 )
 
 // distanceAlias is a vector clause whose distance the reply returns under a name (AS or $YIELD_DISTANCE_AS).

@@ -15,7 +15,7 @@ import (
 // Counts holds the corpus statistics from which scores are computed. The Counts of several shards can be summed.
 type Counts = words.Counts
 
-// Env is what a query needs from its caller.
+// Env holds the callbacks and settings that the caller supplies to run a query.
 type Env struct {
 	// Work is called periodically with the number of steps that the query has taken; a step is about 10 ns. An error
 	// from Work aborts the query and is returned unchanged. Step counts depend on the history of an index, so they may

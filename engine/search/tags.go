@@ -11,10 +11,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/internal/sparse"
 )
 
-// These stand in tagIndex.ofDoc for a document whose tags are in tagIndex.several.
+// These marker values in tagIndex.ofDoc mean that the document has several tags, which are listed in tagIndex.several.
 const (
-	hasUnordered = 1<<32 - 2 // in any order, as some were appended
-	hasSeveral   = 1<<32 - 1 // in the order of their values
+	hasUnordered = 1<<32 - 2 // the list is unsorted, because tags were appended
+	hasSeveral   = 1<<32 - 1 // the list is sorted by tag value
 )
 
 // A tag field gets a cache of guessCount entries, from tag hash to tag number, once it has guessesFrom (tag, document)
@@ -28,7 +28,7 @@ const (
 // numbers, because the document's old value is gone by the time the index is updated.
 type tagIndex struct {
 	numbers dictionary.Dictionary
-	tags    sparse.Array[tag] // by number minus 1
+	tags    sparse.Array[tag] // indexed by tag number minus 1
 	ofDoc   array[uint32]
 	several stringColumn // the packed 4-byte tag numbers of documents with several tags
 	work    *pace.Meter

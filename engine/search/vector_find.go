@@ -37,7 +37,7 @@ func newProbe(f *Field, asked *query.Nearest) (*probe, error) {
 	return p, nil
 }
 
-// distanceTo returns the distance of the nearest of some vectors.
+// distanceTo returns the smallest distance between p and the vectors concatenated in numbers.
 func (p *probe) distanceTo(numbers []float64) float64 {
 	v, least := p.field.Vector, math.Inf(1)
 	for vector := range slices.Chunk(numbers, len(p.numbers)) {
@@ -233,7 +233,8 @@ func (s *searcher) findYielding(y distanceAlias) selection {
 	return docs
 }
 
-// yielded returns one of Request.Distances for a document that was found.
+// yielded returns the value of the named distance r.Distances[i] for a matching document. The result is unset if its
+// clause does not apply to the document.
 func (s *searcher) yielded(r *Request, i int, doc uint32) Distance {
 	n := r.yields[i].node
 	if !s.yielding[i].has(doc) {

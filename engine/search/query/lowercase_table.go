@@ -1,7 +1,8 @@
 package query
 
-// capitals has the letters beyond ASCII that have a lower case in Unicode 15.0.0: from first to last, every
-// step-th is shift away from it. A change would change which documents a query finds, and so needs a new level.
+// capitals lists the non-ASCII letters that have a lowercase form in Unicode 15.0.0. Each entry covers the runes
+// first, first+step, ... last; adding shift gives the lowercase rune. A change to the table would change query
+// results, and so needs a new feature level.
 var capitals = [...]struct{ first, last, step, shift rune }{
 	{0xc0, 0xd6, 1, 32}, {0xd8, 0xde, 1, 32}, {0x100, 0x12e, 2, 1}, {0x132, 0x136, 2, 1},
 	{0x139, 0x147, 2, 1}, {0x14a, 0x176, 2, 1}, {0x178, 0x178, 1, -121}, {0x179, 0x17d, 2, 1},

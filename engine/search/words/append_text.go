@@ -18,7 +18,7 @@ type overlay struct {
 	ends    fieldEnds
 
 	words, size int // entries and bytes of the record with its overlay
-	field       int // changed has all words of the fields after this one
+	field       int // all words of higher-numbered fields are already in changed
 	needed      int // entries of changed that the next change would bring back after a merge, at most
 	copied      int // bytes of positions that are in the record as well
 }
@@ -38,7 +38,7 @@ const (
 	minOverlaid = 4096
 )
 
-// find returns the use of a word, or nil. o may be nil.
+// find returns the overlay's entry for a word, or nil. o may be nil.
 func (o *overlay) find(word uint32) *changed {
 	if o == nil {
 		return nil

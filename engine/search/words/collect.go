@@ -27,7 +27,7 @@ type collector struct {
 	schema   *Schema
 	language Language
 
-	position, length, positions uint32 // so far; see record
+	position, length, positions uint32 // the current word position, and running totals for the record
 
 	tokens  tokenizer
 	found   []*[foundChunk]found
@@ -37,7 +37,7 @@ type collector struct {
 	ends    fieldEnds
 }
 
-// found is a word of the document.
+// found accumulates the occurrences of one word while a document is tokenized.
 type found struct {
 	use
 	word, last uint32
@@ -98,7 +98,7 @@ func (c *collector) read(text Text, follows bool) {
 	x.dependsOnLevel = x.dependsOnLevel || c.schema.Level4 && (t.sawBreak || c.language == Chinese)
 }
 
-// noteStem notes the stem of a word that was just noted, if that differs from the word.
+// noteStem records an occurrence of w's stem at the current position, unless the stem equals the word.
 func (c *collector) noteStem(w *word, field int, weight uint32) {
 	x, slot := c.x, w.slot
 	isNew := !w.hasStem || w.language != c.language

@@ -10,10 +10,11 @@ import (
 // posting says that a document has a word.
 type posting struct {
 	doc    uint32
-	fields uint32 // see shortMask
+	fields uint32 // a bit mask of the fields that contain the word
 }
 
-// laterFields is the bit of a posting for all text fields from the 32nd on. The record of the document says which.
+// laterFields is the bit in posting.fields that the 32nd and all later text fields share. The document's record has
+// the exact field mask.
 const laterFields = 1 << 31
 
 func shortMask(m query.Mask) uint32 {

@@ -29,7 +29,7 @@ type list struct {
 
 type entry struct {
 	word uint32
-	end  uint32 // of its part of data
+	end  uint32 // the offset in list.data at which the entry ends
 }
 
 // fieldEnds has two varints for each field with a value, in order: its number and its last position.
@@ -54,7 +54,7 @@ type use struct {
 	fields    query.Mask
 	count     uint32 // the number of occurrences, weighted by field
 	positions []byte
-	later     []byte // in an overlay, the steps that follow positions
+	later     []byte // in an overlay, the position deltas after the insertion point
 }
 
 func (u use) isIn(m query.Mask) bool { return u.fields.And(m) != query.Mask{} }

@@ -21,7 +21,7 @@ type Segmenter struct {
 	Language Language // of the query
 	// The index may have documents in Chinese, and documents in other languages.
 	HasChinese, HasOthers bool
-	Work                  func(steps int) // as in query.Options; must not be nil
+	Work                  func(steps int) // receives progress reports; must not be nil
 
 	made int // nodes
 	err  error
@@ -51,7 +51,8 @@ func (g *Segmenter) segment(n *query.Node) {
 	}
 }
 
-// segmentPhrase keeps the words of a phrase on one level, where their positions are compared exactly.
+// segmentPhrase splits the words of a quoted phrase and makes the pieces direct children of n, so that their positions
+// are compared exactly.
 func (g *Segmenter) segmentPhrase(n *query.Node) {
 	var all []*query.Node
 	for _, c := range n.Children {

@@ -12,7 +12,7 @@ type breaks uint8
 const (
 	atSpaces   breaks = iota // at all white space
 	atHan                    // also at Chinese punctuation, and each Han character is a word
-	atNoOthers               // the rule of feature level 4
+	atNoOthers               // only at ASCII separators, as in feature level 4
 )
 
 func (s *Schema) breaksFor(l Language) breaks {
