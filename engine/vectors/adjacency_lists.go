@@ -11,15 +11,16 @@ const (
 	levelBits = 4 // each level has a sixteenth of the slots of the level below
 	levels    = 6
 
-	// twinLayer is no level. It chains the vectors that are equal to one in the graph: see linker.joinTwin.
+	// twinLayer is an extra layer outside the HNSW hierarchy. It chains duplicate vectors ("twins") to the equal
+	// vector in the graph; see linker.joinTwin.
 	twinLayer = levels
 	layers    = levels + 1
 
 	listsPerPage = 4 // few, as new links change lists all over the graph, and each change may copy a page
 )
 
-// levelOf returns the highest level on which a slot has links. Of 16 neighbouring slots on a level, one is also on the
-// next. Which one is scrambled, as clients may add their vectors in a pattern.
+// levelOf returns the highest graph level on which a slot has links. Of every 16 consecutive slots on a level, exactly
+// one is also on the next level. A hash chooses that slot, because clients may add their vectors in a regular pattern.
 func levelOf(slot uint32) int {
 	level := 0
 	for ; level < levels-1; level++ {
@@ -48,14 +49,15 @@ func layersOf(slot uint32) iter.Seq[int] {
 	}
 }
 
-// lists has the links of one layer. A list is its length and then its links, so that it fills whole cache lines.
+// lists stores the adjacency lists of one graph layer. Each list is stored as its length followed by its links, so
+// that it fills whole cache lines.
 type lists struct {
 	pages paged[uint32]
-	width uint32 // numbers of a list, with its length
+	width uint32 // the uint32 values per list, including the length
 	shift uint8  // turns a slot into the number of its list
 }
 
-// most returns how many links a list holds.
+// most returns the maximum number of links in a list.
 func (l *lists) most() int { return int(l.width) - 1 }
 
 // address returns where the list of a slot begins, or nil.
@@ -79,7 +81,8 @@ func listAt(address unsafe.Pointer) []uint32 {
 	return unsafe.Slice(list, *list+1)[1:]
 }
 
-// set keeps up to keep links of a slot and appends others. Both together must fit into a list.
+// set truncates a slot's list to its first keep links, and appends the links in added. The result must fit in the
+// list.
 func (l *lists) set(slot uint32, keep int, added []uint32) {
 	had := len(l.of(slot))
 	if keep = min(keep, had); keep == had && len(added) == 0 {

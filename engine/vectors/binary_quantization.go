@@ -8,20 +8,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
 )
 
-// signPiece is the number of words of 64 slots that a search by signs takes at a time.
+// signPiece is the batch size of a sign-bit search, in bitmap words of 64 slots each.
 const signPiece = 32
 
-// signScratch is the memory of a Query for searches by signs.
+// signScratch holds a Query's buffers for Store.Signs. The "level" of a vector is the Hamming distance between its
+// sign bits and those of the query.
 type signScratch struct {
 	rotated []float32
 	own     []uint64  // the signs of the query
-	cosines []float64 // by level: see highestCosines
-	counts  []int32   // by level
-	levels  []uint16  // by slot
+	cosines []float64 // the highest plausible cosine for each level
+	counts  []int32   // the number of candidates at each level
+	levels  []uint16  // the level of each slot
 	open    []uint64  // the slots that are searched, and were not looked at yet
 }
 
-// SignsCost estimates the work that Signs reports for so many vectors within its Bitmap. It is at most ScanCost.
+// SignsCost estimates the work that Signs reports when it searches the given number of vectors. The result is at most
+// ScanCost.
 func (s *Store) SignsCost(vectors int) int {
 	if s.signs.words == 0 {
 		return s.ScanCost(vectors)
@@ -30,12 +32,13 @@ func (s *Store) SignsCost(vectors int) int {
 	return min(s.ScanCost(vectors), s.levelsCost()+s.ScanCost(fixed+vectors/share))
 }
 
-// levelsCost is the work of finding the levels of all vectors. Empty slots don't count, as they differ between nodes.
+// levelsCost returns the work of comparing the query's sign bits with those of all vectors. Empty slots are not
+// counted, because they differ between nodes.
 func (s *Store) levelsCost() int { return s.count * 8 * s.signs.words }
 
-// Signs is Scan that compares only the vectors whose signs say that they may be wanted. It finds a wanted vector with
-// a probability above 0.99, whatever the vectors look like; where their signs tell little, it compares more, up to all.
-// Which vectors it returns does not depend on their slots.
+// Signs is an approximate version of Scan that preselects vectors by their sign bits (binary quantization). It finds
+// each wanted vector with a probability above 0.99 for any data. If the sign bits discriminate poorly, it compares
+// more vectors, possibly all. The result does not depend on which slots the vectors occupy.
 func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool) {
 	if s.signs.words == 0 || w.Count <= 0 || q.head.scale == 0 {
 		return s.Scan(q, w, found)
@@ -66,7 +69,9 @@ func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool
 	return found, false
 }
 
-// findLevels notes the level of each slot, and returns the lowest one up to which there are so many open slots.
+// findLevels computes each slot's level, the Hamming distance between its sign bits and the query's. It returns the
+// lowest level at or below which the number of candidates reaches the parameter least. isDone is false if the search
+// was aborted.
 func (n *nearest) findLevels(least int) (level int, isDone bool) {
 	s, m := n.store, &n.query.signs
 	own := s.signs.of(n.query)
@@ -98,7 +103,8 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 	return level, true
 }
 
-// lastLevel returns the highest level at which a vector of any length may still be wanted, or -1.
+// lastLevel returns the largest Hamming distance of sign bits at which a vector of any norm may still be within the
+// search's distance limit, or -1 if there is none.
 func (n *nearest) lastLevel() int {
 	t, metric, own := &n.store.signs, n.store.options.Metric, n.query.head.length
 	cosines := n.query.signs.cosines
@@ -118,15 +124,15 @@ func (n *nearest) lastLevel() int {
 	}) - 1
 }
 
-// compareUpTo compares the open slots up to a level, except those whose lengths rule them out. It returns false if the
-// search is to end.
+// compareUpTo computes distances for the remaining candidates whose sign bits differ from the query's in at most level
+// positions, except those that their norms rule out. It returns false if the search was aborted.
 func (n *nearest) compareUpTo(level int) bool {
 	if level < 0 {
 		return true
 	}
 	s, m := n.store, &n.query.signs
 	metric, own := s.options.Metric, n.query.head.length
-	limit := n.limit // as it falls during the round, it depends on the order of slots
+	limit := n.limit // a fixed copy, so that the result does not depend on slot order
 	var masks [signPiece]uint64
 	for first := 0; first < len(m.open); first += signPiece {
 		open := m.open[first:min(first+signPiece, len(m.open))]

@@ -8,18 +8,22 @@ import (
 )
 
 const (
-	// signsFromDim is the number of dimensions from which vectors have signs. Below, their steps are hardly larger.
+	// signsFromDim is the minimum dimension for which sign bits are stored. With fewer dimensions, the quantized
+	// vector is hardly larger than its sign bits.
 	signsFromDim = 33
-	// A vector has a sign for each component, within these limits.
+	// minSigns and maxSigns bound the number of sign bits per vector, which is otherwise the dimension rounded up to
+	// 64.
 	minSigns, maxSigns = 128, 1536
 )
 
-// signTable has the signs of the vectors of a Store. They follow from the steps, and are in no snapshot.
+// signTable holds the sign bits of the vectors of a Store. They are derived from the quantized components, so
+// snapshots omit them.
 type signTable struct {
-	words  int  // of a vector; 0: the Store has no signs
+	words  int  // the 64-bit words per vector; 0 if the Store has no sign bits
 	groups rows // the signs of kernel.Group slots
-	// lengths has a float64 by slot, unless the metric is Cosine. All that it ever had are from shortest to longest.
-	// These two depend on the past, so they may only save time, and never change a result.
+	// lengths holds the norm of each slot's vector as a float64, unless the metric is Cosine. shortest and longest
+	// bound all norms ever stored. These bounds depend on history, so they may save time but must never change a
+	// result.
 	lengths           rows
 	shortest, longest float64
 }
@@ -44,7 +48,7 @@ func (t *signTable) clone() signTable {
 	return c
 }
 
-// of returns the signs of q, in its memory.
+// of computes the sign bits of q. The result is stored in q's scratch memory.
 func (t *signTable) of(q *Query) []uint64 {
 	m := &q.signs
 	m.rotated, m.own = resized(m.rotated, 2*max(roundUp(len(q.steps), 64), minSigns)), resized(m.own, t.words)
@@ -80,8 +84,9 @@ func (t *signTable) clear(s *Store, slot uint32) {
 
 func (t *signTable) length(slot uint32) float64 { return *(*float64)(t.lengths.at(slot)) }
 
-// levels sets out to the number of signs in which the slots from first on differ from own. Both first and len(out) are
-// multiples of kernel.Group. A slot that is not set gets any level up to the number of signs.
+// levels fills out with the Hamming distances between the sign bits in own and those of consecutive slots, starting at
+// slot first. Both first and len(out) must be multiples of kernel.Group. An empty slot gets an arbitrary value up to
+// the number of sign bits.
 func (t *signTable) levels(own []uint64, first int, out []uint16) {
 	for len(out) > 0 {
 		p, groups := t.groups.run(uint32(first / kernel.Group))
@@ -95,11 +100,12 @@ func (t *signTable) levels(own []uint64, first int, out []uint16) {
 	}
 }
 
-// signDeviations is by how many standard deviations the level of a wanted vector may be too high before it is missed.
+// signDeviations is the safety margin of a sign-bit search, in standard deviations. A vector is missed only if its
+// Hamming distance from the query exceeds the expected value by more than this margin.
 const signDeviations = 2.0
 
-// highestCosines returns, for each level from 0 to signs, the highest cosine that a vector at this level is believed
-// to have. It never rises with the level.
+// highestCosines returns, for each Hamming distance from 0 to signs, an upper confidence bound on the cosine
+// similarity of a vector at that distance. The values never increase with the distance.
 func highestCosines(cosines []float64, signs int) []float64 {
 	cosines = resized(cosines, signs+1)
 	n, z := float64(signs), signDeviations

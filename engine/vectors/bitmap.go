@@ -9,7 +9,7 @@ type Bitmap struct {
 	Words []uint64
 }
 
-// NewBitmap returns an empty set with words for so many slots.
+// NewBitmap returns an empty set with room for the given number of slots.
 func NewBitmap(slots int) *Bitmap { return &Bitmap{make([]uint64, (slots+63)/64)} }
 
 // Set adds a slot.

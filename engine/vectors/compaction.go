@@ -6,15 +6,15 @@ import "slices"
 // progress is replicated, so a new leader resumes the round. Each stage is one pass over the slots, in many edits.
 type compaction struct {
 	stage compactionStage
-	next  uint32 // slot
+	next  uint32 // the slot at which the stage resumes
 }
 
 type compactionStage uint8
 
 const (
-	dooming  compactionStage = iota // removed vectors become doomed, and no new link leads to them
-	mending                         // links are led around the doomed, whose own lists show the way
-	emptying                        // nothing leads to the doomed any more, except their own lists, which are emptied
+	dooming  compactionStage = iota // mark removed vectors as doomed, so no new link points to them
+	mending                         // replace links to doomed vectors with links to their neighbours
+	emptying                        // clear the doomed vectors' own lists, the last links to them
 	freeing
 )
 
@@ -22,7 +22,8 @@ func (x *Index) removedWord(slot uint32) uint64 { return x.linked.word(slot) &^ 
 
 func (x *Index) survivorWord(slot uint32) uint64 { return x.linked.word(slot) &^ x.doomed.word(slot) }
 
-// compact does a slice of a round, with half of the limits: the other half is for waiting vectors.
+// compact advances the current compaction round. It uses at most about half of the work limits, leaving the other half
+// for linking new vectors.
 func (w *worker) compact() {
 	x := w.x
 	if x.doomed.count == 0 {
@@ -47,7 +48,8 @@ func (w *worker) compact() {
 	}
 }
 
-// pass goes on with a stage, for the slots that word has, and reports whether the stage is over.
+// pass resumes the current compaction stage by calling do for each slot in a set, until the work limit is reached.
+// word returns the set's bitmap word for a slot. pass reports whether the stage is complete.
 func (w *worker) pass(word func(slot uint32) uint64, do func(slot uint32)) bool {
 	t := &w.x.compaction
 	for slot := range slotsIn(t.next, w.x.slots, word) {
@@ -61,7 +63,8 @@ func (w *worker) pass(word func(slot uint32) uint64, do func(slot uint32)) bool 
 	return true
 }
 
-// doom dooms a removed vector. If equal ones hang on it, the first live one of them takes its part in the graph.
+// doom marks a removed vector to be freed by the current compaction round. If duplicates are chained to the vector,
+// the first live duplicate takes its place in the graph.
 func (w *worker) doom(slot uint32) {
 	x := w.x
 	x.doomed.add(slot)
@@ -88,7 +91,7 @@ func (w *worker) chooseStarts() {
 	}
 }
 
-// mend replaces the links of a slot that lead to doomed vectors.
+// mend replaces the links from slot to vectors that the current compaction round will free.
 func (w *worker) mend(slot uint32) {
 	x := w.x
 	for layer := range layersOf(slot) {
@@ -106,8 +109,8 @@ func (w *worker) mend(slot uint32) {
 	}
 }
 
-// leadAround replaces links to doomed vectors by some of what these lead to. A vector that loses most of its links may
-// be the last of its region, so it searches for new ones.
+// leadAround replaces slot's links to vectors that are about to be freed with links to some of their neighbours. A
+// vector that loses most of its links may be the last of its region, so a graph search finds new neighbours for it.
 func (w *worker) leadAround(level int, slot uint32) {
 	var linksMemory, chosenMemory [maxWidth]uint32
 	x, old := w.x, w.x.layers[level].of(slot)

@@ -12,21 +12,26 @@ import (
 const (
 	// compareBatch is the number of vectors that one call of a kernel compares.
 	compareBatch = 64
-	// prefetchBytes is how much of a vector is asked for ahead. The processor goes on from there by itself.
+	// prefetchBytes is the maximum number of bytes of a vector that are prefetched explicitly. The hardware prefetcher
+	// loads the rest.
 	prefetchBytes = 1024
-	// A long sort reports its work after so many comparisons, each of which counts as comparisonBytes.
+	// A long sort reports its work every sortedAtOnce comparisons. Each comparison is charged as comparisonBytes
+	// bytes.
 	sortedAtOnce, comparisonBytes = 16 << 10, 64
-	// cosineNoise is more than the error that the float32 of scales and lengths bring into a cosine.
+	// cosineNoise is an upper bound on the error in a cosine that comes from storing scales and norms with float32
+	// precision.
 	cosineNoise = 0x1p-21
 )
 
-// Distances sets out[i] to the distance of q from slots[i], by their steps or bits: fast, and good enough to find the
-// way. Distances are finite; those of IP may be negative. It changes nothing and does not allocate.
+// Distances sets out[i] to the approximate distance between q and the vector in slots[i], computed from the quantized
+// vectors. This is fast, and accurate enough to navigate the graph. The distances are finite, and may be negative for
+// IP. Distances does not modify s or allocate.
 func (s *Store) Distances(q *Query, slots []uint32, out []float32) {
 	s.distances(q.steps[:s.bodyBytes], &q.head, slots, out)
 }
 
-// SlotDistances is Distances from the vector of a slot. It is symmetric.
+// SlotDistances sets out[i] to the approximate distance between the stored vectors in slot from and slots[i]. The
+// distance is symmetric.
 func (s *Store) SlotDistances(from uint32, slots []uint32, out []float32) {
 	body := s.body(from)
 	s.distances(s.stepsAt(body), headOf(body), slots, out)
@@ -53,7 +58,7 @@ func (s *Store) distances(steps []int8, head *vectorHead, slots []uint32, out []
 	}
 }
 
-// fetch sets bodies to those of slots, and has the processor load them all at once.
+// fetch sets bodies[i] to the address of the quantized vector in slots[i], and prefetches all those vectors.
 func (s *Store) fetch(slots []uint32, bodies []unsafe.Pointer) {
 	bodies = bodies[:len(slots)]
 	for i, slot := range slots {
@@ -65,7 +70,8 @@ func (s *Store) fetch(slots []uint32, bodies []unsafe.Pointer) {
 	}
 }
 
-// fetchRun sets bodies to those of the slots from first on. The processor sees by itself that it should load them.
+// fetchRun fills bodies with the addresses of the quantized vectors in consecutive slots, starting at first.
+// Sequential access needs no explicit prefetch.
 func (s *Store) fetchRun(first uint32, bodies []unsafe.Pointer) {
 	for size := s.records.size; len(bodies) > 0; {
 		record, n := s.records.run(first)
@@ -77,7 +83,8 @@ func (s *Store) fetchRun(first uint32, bodies []unsafe.Pointer) {
 	}
 }
 
-// multiply sets out to the products of steps with bodies or, for Bits, to the numbers of bits that differ.
+// multiply sets out[i] to the dot product of the quantized vector steps and the vector at bodies[i]. For the form
+// Bits, it computes Hamming distances instead.
 func (s *Store) multiply(steps []int8, bodies []unsafe.Pointer, out []int32) {
 	if s.options.Form == Bits {
 		kernel.Hammings(unsafe.Slice((*uint64)(unsafe.Pointer(&steps[0])), len(steps)/8), bodies, out)
@@ -124,10 +131,12 @@ func cosineDistance(a, b []float32, squaresOfA float64) float64 {
 	return min(max(1-kernel.Dot(a, b)/math.Sqrt(squares), 0), 2)
 }
 
-// Refine gives each of found the best distance that the Store knows, and returns the count nearest in order. All that
-// tie with the last of them follow, and equal distances are in the order of slots. Only Slot needs to be set.
+// Refine recomputes the distances in found as precisely as the Store allows, and returns the count nearest vectors in
+// order, followed by any that tie with the last. Equal distances are ordered by slot. Only Slot needs to be set in
+// found.
 //
-// Floats give the true distance. Bytes give that of the query, not rounded, from the stored steps.
+// The form Floats gives exact distances. The form Bytes gives the distance between the unquantized query and the
+// quantized stored vector.
 func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest []Found, isDone bool) {
 	for batch := range slices.Chunk(found, compareBatch) {
 		if s.options.Form == Floats {

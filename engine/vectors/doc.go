@@ -1,19 +1,22 @@
 // Package vectors finds the nearest neighbours of a vector, with the same result on every node and processor.
 //
-// A [Store] has vectors by slot, and two searches that need no upkeep and are a function of the set of vectors, not of
-// their slots: [Store.Scan] and [Store.Signs]. An [Index] adds links between the vectors of large sets, which are
-// state, and picks among the three ways. Every search ends with [Store.Refine], or with the caller's own floats.
+// A [Store] holds vectors in numbered slots. Its two searches, [Store.Scan] and [Store.Signs], need no maintenance,
+// and their results depend only on the set of vectors, not on their slots. An [Index] adds a neighbour graph for large
+// sets, which is replicated state, and chooses among the three search methods. Every search ends by reranking its
+// candidates, with [Store.Refine] or with the caller's original vectors.
 //
 // # Steps
 //
-// A vector is kept as steps from -127 to 127 of its greatest component, behind a head with its length and 1 / the
-// length of the steps. Products of steps are exact, and lengths are in 64 bits, so no finite vector overflows. Steps
-// give a direction only: dividing by their own length cancels the part of the rounding error that matters most for
-// near neighbours. All three metrics follow from that cosine and the true lengths.
+// Each component of a vector is quantized to an integer from -127 to 127, called a step, where 127 stands for the
+// largest magnitude. A header stores the vector's norm (its "length") and the reciprocal norm of the steps. Dot
+// products of steps are exact, and norms are float64, so no finite vector overflows. The steps represent only a
+// direction: dividing by their own norm cancels the part of the rounding error that matters most for near neighbours.
+// All three metrics are derived from the resulting cosine and the true norms.
 //
-// Rounding turns a vector by an angle that has a bound, and so has the error of each distance. Scan keeps all that may
-// be among the nearest within that bound. Refine orders them by the floats, if the Store has them. Else it uses what
-// rounding took from the query, so that only the error of the stored vector remains.
+// Quantization rotates a vector by a bounded angle, so the error of each distance is bounded too. Scan keeps every
+// vector that may be among the nearest within that bound. Refine orders these by their original components, if the
+// Store has them. Otherwise it uses the query's quantization residuals, so that only the error of the stored vector
+// remains.
 //
 // # Signs
 //

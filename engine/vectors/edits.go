@@ -11,12 +11,12 @@ import (
 
 const editsVersion = 1
 
-// ErrStale is the error of Apply for edits that were made after other edits than those which the index has had.
+// ErrStale is returned by Apply if the edits were computed for a different version of the index's graph.
 var ErrStale = errors.New("edits are for another state of the index")
 
 var editsTable = crc32.MakeTable(crc32.Castagnoli)
 
-// edits are what Work has chosen. Applying them compares no vectors, and only writes numbers to places.
+// edits is a batch of graph changes computed by Work. Applying the batch requires no distance computations.
 //
 // As bytes: version, after, isReset, compaction, the four lists of slots, the changes, and a checksum of all that.
 type edits struct {
@@ -27,7 +27,7 @@ type edits struct {
 
 	linked, doomed, freed []uint32 // each in rising order
 
-	changes []byte // of lists: layer, slot, how many links stay, how many follow, and these
+	changes []byte // encoded list changes: layer, slot, links kept, links added, and the added links
 }
 
 const changeHead = 7
@@ -37,7 +37,7 @@ func (e *edits) addChange(layer int, slot uint32, keep int, added []uint32) {
 	e.changes = appendCounted(append(e.changes, byte(keep), byte(len(added))), added)
 }
 
-// nextChange reads a change. Its links are in the memory of links.
+// nextChange decodes one adjacency list change from r. The returned slice reuses the buffer links.
 func nextChange(r *indexReader, links []uint32) (layer int, slot uint32, keep int, added []uint32) {
 	head := r.take(changeHead)
 	if head == nil {
@@ -106,7 +106,8 @@ func (x *Index) Apply(encoded []byte) error {
 	return nil
 }
 
-// finish does the part of the edits that Work, too, leaves for the end.
+// finish performs the last steps of a batch of edits, for both Apply and Work: it resets the graph if requested, frees
+// slots, and advances the stamp that identifies the graph's version.
 func (x *Index) finish(e *edits, encoded []byte) {
 	if e.isReset {
 		x.dropLinks()
@@ -120,7 +121,8 @@ func (x *Index) finish(e *edits, encoded []byte) {
 	if x.linked.count == 0 && x.used.count == x.Len() && x.Len() < x.options.LinkFrom {
 		x.isLinking = false
 	}
-	// The stamp depends on what the edits were. With a count, edits would fit after those of a former leader.
+	// The stamp hashes the content of the edits. With a plain counter, a batch could be accepted on top of a different
+	// batch from a former leader.
 	sum := binary.LittleEndian.Uint32(encoded[len(encoded)-4:])
 	x.stamp = (bits.RotateLeft64(x.stamp, 29) + uint64(sum) + 1) * 0x9e3779b97f4a7c15
 	x.edits++
@@ -156,8 +158,9 @@ func (x *Index) checkSlots(e *edits) error {
 	return nil
 }
 
-// checkChanges does not make sure that no link is left to a slot that is freed, as that would take a pass over all
-// lists. Such a link does no harm: searches return only live vectors.
+// checkChanges validates the adjacency list changes in e. It does not check for remaining links to freed slots,
+// because that would require a pass over all lists. Such links are harmless, because searches return only live
+// vectors.
 func (x *Index) checkChanges(e *edits) error {
 	var links [maxWidth]uint32
 	for r := readerOf(e.changes); len(r.Rest) > 0; {

@@ -5,13 +5,15 @@ import "slices"
 const (
 	minEffort = 32
 	maxEffort = 1024
-	// descentWidth is how many vectors are followed on the levels above those that get links.
+	// descentWidth is the beam width used during insertion on the graph levels above those where the vector gets
+	// links.
 	descentWidth = 8
-	// farCandidates is how many vectors that the level above has found are candidates for links in any case.
+	// farCandidates is the number of search results from the level above that always remain candidates for links.
 	farCandidates = 48
-	// clearlyNearer is the share of a distance below which a chosen link makes another one needless, on the lowest
-	// level. With 1, as in HNSW and on the upper levels, a walk compares more for the same recall. With much less,
-	// near vectors fill the lists, and few links are left between groups.
+	// clearlyNearer is the pruning factor for neighbour selection on the lowest level. A candidate is dropped if its
+	// distance to an already chosen neighbour is below this fraction of its distance to the vector. With 1, as in HNSW
+	// and on the upper levels, a search needs more comparisons for the same recall. With a much lower value, near
+	// vectors fill the lists, and few links remain between clusters.
 	clearlyNearer = 0.88
 )
 
@@ -20,23 +22,23 @@ type linker struct {
 	graphSearch
 	own     Query
 	edits   edits
-	changes int // in edits
+	changes int // the number of list changes recorded in edits
 
-	near   [levels][]beamItem // what survey has found
-	rivals []beamItem         // for the places of a list
+	near   [levels][]beamItem // the neighbour candidates that survey found, by level
+	rivals []beamItem         // a buffer of candidates that compete for a list
 	// The candidates of choose that are left, their distances to the vector, and those to the last choice.
 	left         []uint32
 	toOwn, toNew []float32
 }
 
-// setList keeps the first links of a list and appends others.
+// setList truncates an adjacency list to keep links, appends the links in added, and records the change in l.edits.
 func (l *linker) setList(layer int, slot uint32, keep int, added ...uint32) {
 	l.x.layers[layer].set(slot, keep, added)
 	l.edits.addChange(layer, slot, keep, added)
 	l.changes++
 }
 
-// replaceList is setList for a whole list.
+// replaceList sets an adjacency list to links, and records only the suffix that differs in l.edits.
 func (l *linker) replaceList(layer int, slot uint32, links []uint32) {
 	old, keep := l.x.layers[layer].of(slot), 0
 	for keep < min(len(old), len(links)) && old[keep] == links[keep] {
@@ -47,7 +49,7 @@ func (l *linker) replaceList(layer int, slot uint32, links []uint32) {
 	}
 }
 
-// link gives a waiting vector its links.
+// link inserts an unlinked vector into the graph, or chains it to an identical vector.
 func (l *linker) link(slot uint32) {
 	l.survey(slot, 0, levelOf(slot))
 	if !l.joinTwin(slot) {
@@ -63,7 +65,7 @@ func (l *linker) enter(slot uint32) {
 	l.x.offerStart(slot)
 }
 
-// offerStart makes a vector a start if it is among those of the highest levels.
+// offerStart adds slot to the graph's entry points if its level is among the maxStarts highest.
 func (x *Index) offerStart(slot uint32) {
 	level, at := levelOf(slot), len(x.starts)
 	for at > 0 && levelOf(x.starts[at-1]) < level {
@@ -74,7 +76,7 @@ func (x *Index) offerStart(slot uint32) {
 	}
 }
 
-// survey fills near, for the levels from low to high, with vectors near a slot that it may get links to.
+// survey searches the graph for neighbour candidates of slot on levels low to high, and stores them in l.near.
 func (l *linker) survey(slot uint32, low, high int) {
 	l.x.store.PrepareSlot(l.query, slot)
 	for level := range l.near {
@@ -94,7 +96,8 @@ func (l *linker) survey(slot uint32, low, high int) {
 	}
 }
 
-// descend is one walk of survey. It returns how many of the last beam may get links.
+// descend searches from the top of the graph down to level low with the given beam size, and adds slot's neighbour
+// candidates on levels low to high to l.near. It returns the number of candidates after adding the last level's beam.
 func (l *linker) descend(slot uint32, size, low, high int) (found int) {
 	top := l.start(size)
 	for level := max(top, high); level >= low; level-- {
@@ -116,7 +119,7 @@ func (l *linker) descend(slot uint32, size, low, high int) (found int) {
 	return found
 }
 
-// note adds those of found to near that a slot may get links to on a level.
+// note appends to l.near[level] the search results that are valid link targets for slot on that level.
 func (l *linker) note(slot uint32, level int, found []beamItem) {
 	for _, it := range found {
 		if other := it.slot(); other != slot && (level == 0 || isOn(level, other)) && l.x.mayLeadTo(other) {
@@ -128,8 +131,9 @@ func (l *linker) note(slot uint32, level int, found []beamItem) {
 // mayLeadTo reports whether a new link may lead to a slot.
 func (x *Index) mayLeadTo(slot uint32) bool { return x.linked.has(slot) && !x.doomed.has(slot) }
 
-// joinTwin hangs a vector on an equal one, if survey has found one. Only the first of equal vectors is in the graph:
-// many would fill each other's lists and every beam that comes near, and so cut off all that lies behind them.
+// joinTwin chains slot to an identical vector, if survey found one, and reports whether it did. Only the first of
+// several identical vectors is in the graph. Otherwise duplicates would fill each other's lists and every nearby
+// search beam, making the vectors behind them unreachable.
 func (l *linker) joinTwin(slot uint32) bool {
 	if len(l.near[0]) == 0 {
 		return false
@@ -148,7 +152,7 @@ func (l *linker) joinTwin(slot uint32) bool {
 	return true
 }
 
-// nextTwinIn returns the first vector after a slot in its chain for which isWanted is true.
+// nextTwinIn follows the chain of duplicate vectors after slot, and returns the first for which isWanted is true.
 func (x *Index) nextTwinIn(slot uint32, isWanted func(slot uint32) bool) (next uint32, exists bool) {
 	for range x.linked.count { // bad edits may have made a ring
 		if slot, exists = x.nextTwin(slot); !exists || isWanted(slot) {
@@ -158,8 +162,8 @@ func (x *Index) nextTwinIn(slot uint32, isWanted func(slot uint32) bool) (next u
 	return 0, false
 }
 
-// connect gives a slot links on a level to some of what survey has found, and these a link back. It keeps the links
-// that it has, except to doomed vectors.
+// connect links slot to a selection of the candidates in l.near[level], and adds the reverse links. Existing links are
+// kept, except those to vectors that compaction is about to free.
 func (l *linker) connect(level int, slot uint32) {
 	var chosenMemory, linksMemory [maxWidth]uint32
 	lists := &l.x.layers[level]
@@ -183,7 +187,8 @@ func (l *linker) connect(level int, slot uint32) {
 	}
 }
 
-// survivors appends the links of a slot to links that lead to other vectors which are not doomed.
+// survivors appends slot's neighbours on a level to links, omitting slot itself and vectors that compaction is about
+// to free.
 func (x *Index) survivors(links []uint32, level int, slot uint32) []uint32 {
 	for _, to := range x.layers[level].of(slot) {
 		if to != slot && x.mayLeadTo(to) {
@@ -207,7 +212,8 @@ func (l *linker) appendLink(level int, from, to uint32) bool {
 	return true
 }
 
-// addLink is appendLink that chooses a full list anew.
+// addLink adds a link between two slots. If the source's list is full, addLink selects its neighbours again with the
+// new link as a candidate. It reports whether the link ends up in the list.
 func (l *linker) addLink(level int, from, to uint32) bool {
 	if l.appendLink(level, from, to) {
 		return true
@@ -231,7 +237,8 @@ func (l *linker) rank(from uint32, slots []uint32) []beamItem {
 	return l.rivals
 }
 
-// distancesFrom returns distances that last until its next call.
+// distancesFrom returns the distances between one stored vector and each of slots. The result is valid until the next
+// call.
 func (l *linker) distancesFrom(from uint32, slots []uint32) []float32 {
 	l.toNew = resized(l.toNew, len(slots))
 	l.x.store.SlotDistances(from, slots, l.toNew)
@@ -239,8 +246,9 @@ func (l *linker) distancesFrom(from uint32, slots []uint32) []float32 {
 	return l.toNew
 }
 
-// choose appends up to most candidates to chosen that lie in different directions from a vector: the nearest, and each
-// further one that is not clearly nearer to one of those than to the vector. The candidates are in order.
+// choose selects neighbours in diverse directions (the HNSW heuristic) and appends them to chosen. It takes the
+// nearest candidate, and then each candidate that is not clearly nearer to an already selected neighbour than to the
+// vector. candidates must be sorted by distance, and most is the maximum number to select.
 func (l *linker) choose(level int, chosen []uint32, candidates []beamItem, most int) []uint32 {
 	l.left, l.toOwn = resized(l.left, len(candidates)), resized(l.toOwn, len(candidates))
 	left, toOwn, share := l.left, l.toOwn, float32(1)

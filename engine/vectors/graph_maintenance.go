@@ -8,7 +8,7 @@ import (
 
 const (
 	defaultVectors = 32
-	// For each of Limits.Vectors, one call of Work ends at about:
+	// One call of Work stops at about these amounts, each multiplied by Limits.Vectors.
 	changesPerVector = 20      // changed lists
 	workPerVector    = 2 << 20 // work, in the unit of a Meter
 	freedPerVector   = 4       // freed slots
@@ -22,7 +22,8 @@ type Limits struct {
 	Vectors int
 }
 
-// NeedsWork reports whether Work has something to do. Without further writes, edits make it false at last.
+// NeedsWork reports whether Work has something to do. Without further writes, applying Work's edits eventually makes
+// it false.
 func (x *Index) NeedsWork() bool { return x.Pending() > 0 }
 
 // Pending returns the number of vectors that Work has yet to link or to free. A few removed vectors, up to an eighth
@@ -47,7 +48,8 @@ func (x *Index) needsReset() bool {
 
 func (x *Index) needsCompaction() bool { return x.doomed.count > 0 || 8*x.removed > x.linked.count }
 
-// worker chooses edits, and makes each change to its index at once, as the next choice builds on it.
+// worker computes one batch of graph edits. It applies each change to its own index immediately, because later choices
+// depend on earlier changes.
 type worker struct {
 	linker
 	vectors int // Limits.Vectors
@@ -56,8 +58,9 @@ type worker struct {
 
 var spareWorkers = sync.Pool{New: func() any { return new(worker) }}
 
-// Work chooses edits for Apply, or returns nil if there is nothing to do. x is a clone, and gets the edits itself:
-// so Work can go on while they are on their way, and they must be applied in their order.
+// Work computes a batch of graph maintenance edits for Apply, or returns nil if there is nothing to do. x must be a
+// clone, because Work also applies the edits to x. Work can thus be called again while earlier batches are being
+// replicated. Batches must be applied in order.
 func (x *Index) Work(l Limits) []byte {
 	if !x.NeedsWork() {
 		return nil
@@ -93,13 +96,14 @@ func (w *worker) run() {
 	w.edits.starts, w.edits.compaction = x.starts, x.compaction
 }
 
-// hasUsed reports whether the call has used so many halves of its limits.
+// hasUsed reports whether the current Work call has used half of its budget (halves is 1) or all of it (halves is 2).
 func (w *worker) hasUsed(halves int) bool {
 	n := int64(halves * w.vectors)
 	return 2*int64(w.changes) >= n*changesPerVector || 2*int64(w.work) >= n*workPerVector
 }
 
-// freeAll frees the first slots that word has, and at least one.
+// freeAll schedules the lowest slots of a set to be freed, up to the limit for one batch. word returns the set's
+// bitmap word for a slot.
 func (w *worker) freeAll(word func(slot uint32) uint64) {
 	left := w.vectors * freedPerVector
 	for slot := range slotsIn(0, w.x.slots, word) {

@@ -33,7 +33,8 @@ const (
 	stride = 4
 	// shortBeam is the size up to which it is faster to rewrite all of a beam than to look for a place.
 	shortBeam = 48
-	// stepBytes is what a walk pays for each vector beside its bytes, in the unit of a Meter.
+	// stepBytes is the overhead that a graph search is charged per visited vector, in addition to the vector's size,
+	// in Meter units.
 	stepBytes = 400
 )
 
@@ -48,20 +49,20 @@ type graphSearch struct {
 	meter Meter
 
 	beam []beamItem // the nearest so far, in order
-	size int        // of a full beam
+	size int        // the capacity of the beam
 
 	seen      []uint64 // a bit for each slot
 	visited   []uint32 // the slots in seen
-	compared  int      // how many of visited
+	compared  int      // the number of entries in visited that have been compared
 	distances []float32
 	items     []beamItem
 
 	work         int  // in the unit of a Meter, since the search got its query
-	isEnded      bool // by meter
+	isEnded      bool // meter has aborted the search
 	avoidsDoomed bool
 }
 
-// begin empties the search, and gives it a beam of a size.
+// begin resets the search, and sets the capacity of its beam to size.
 func (w *graphSearch) begin(size int) {
 	w.forget()
 	if words := int(w.x.slots/64) + 1; len(w.seen) < words {
@@ -70,7 +71,8 @@ func (w *graphSearch) begin(size int) {
 	w.beam, w.size = slices.Grow(w.beam[:0], size), size
 }
 
-// start begins a walk for the size nearest vectors, and returns the highest level whose links are of use.
+// start seeds a search with the graph's entry points, using a beam of the given size. It returns the level at which
+// the descent begins.
 func (w *graphSearch) start(size int) (level int) {
 	w.begin(size)
 	starts := w.x.starts
@@ -90,7 +92,8 @@ func (w *graphSearch) forget() {
 	w.visited, w.compared = w.visited[:0], 0
 }
 
-// visit notes those of slots for the next compare that the walk has not seen. It has no branch to mispredict.
+// visit queues the slots that the search has not yet seen for the next call of compare. The loop is branch-free to
+// avoid mispredictions.
 func (w *graphSearch) visit(slots []uint32) {
 	n, seen := len(w.visited), w.seen
 	visited := slices.Grow(w.visited, len(slots))[:n+len(slots)]
@@ -103,7 +106,8 @@ func (w *graphSearch) visit(slots []uint32) {
 	w.visited = visited[:n]
 }
 
-// skip marks a slot as seen without comparing it, and reports whether it was new. Nothing may wait for compare.
+// skip marks a slot as seen without computing its distance, and reports whether the slot was new. No slots may be
+// queued for compare.
 func (w *graphSearch) skip(slot uint32) bool {
 	w.visit([]uint32{slot})
 	isNew := len(w.visited) > w.compared
@@ -111,7 +115,8 @@ func (w *graphSearch) skip(slot uint32) bool {
 	return isNew
 }
 
-// compare puts what was visited into the beam, as far as it is near enough, and returns the first place that changed.
+// compare computes the distances of the queued slots, and inserts those that are near enough into the beam. It returns
+// the first beam position that changed.
 func (w *graphSearch) compare() (changed int) {
 	slots := w.visited[w.compared:]
 	w.compared = len(w.visited)
@@ -144,7 +149,7 @@ func (w *graphSearch) charge(vectors int) {
 	w.isEnded = w.isEnded || !w.meter.allows(work)
 }
 
-// stepCost returns the work of comparing so many vectors that links lead to.
+// stepCost returns the work, in Meter units, of visiting the given number of vectors in a graph search.
 func (x *Index) stepCost(vectors int) int { return x.store.ScanCost(vectors) + vectors*stepBytes }
 
 // isBelow returns 1 if a is below b, and else 0.
@@ -153,7 +158,7 @@ func isBelow(a, b beamItem) int {
 	return int(borrow)
 }
 
-// placeOf returns how many items of the beam are below one.
+// placeOf returns the number of beam items that sort before the given item.
 func (w *graphSearch) placeOf(it beamItem) (at int) {
 	beam := w.beam
 	if len(beam) == 0 {
@@ -183,7 +188,8 @@ func (w *graphSearch) insert(it beamItem) {
 	}
 }
 
-// walk follows links of a level until it has followed those of the first width vectors of the beam.
+// walk runs the beam search on one level, until the neighbours of the nearest width vectors in the beam have all been
+// visited.
 func (w *graphSearch) walk(level, width int) {
 	lists := &w.x.layers[level]
 	for i := range w.beam {

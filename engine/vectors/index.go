@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// DefaultLinkFrom is the number of vectors from which an Index gets links. With an effort of 100, a walk takes as
-	// long as to compare 2000 vectors, and to link one takes as long as two walks (BenchmarkIndex).
+	// DefaultLinkFrom is the number of vectors at which an Index starts to build a graph. With an effort of 100, a
+	// graph search takes as long as comparing 2000 vectors, and inserting a vector takes as long as two searches
+	// (BenchmarkIndex).
 	DefaultLinkFrom = 4096
 
 	defaultM      = 16
 	defaultEffort = 200
 	maxM          = 4096
-	maxWidth      = 128 // of a list, so an M above 64 means 64
+	maxWidth      = 128 // the maximum list width, so an M above 64 acts as 64
 	maxStarts     = 32
-	maxSlots      = 1 << 31 // see beamItem
+	maxSlots      = 1 << 31 // a beamItem has 31 bits for the slot
 )
 
 // ErrFull is the error of an Index that has no slot left.
@@ -30,13 +31,13 @@ type IndexOptions struct {
 	// M is the number of links that a new vector chooses. With links that lead back it gets fewer than twice as many.
 	// 0 stands for 16.
 	M int
-	// LinkFrom is the number of vectors from which there are links; 0 stands for DefaultLinkFrom. They are dropped
-	// below half of it. With less than the default, which is for tests, searches follow links even where that does not
-	// pay.
+	// LinkFrom is the number of vectors at which the index starts to build a graph; 0 selects DefaultLinkFrom. The
+	// graph is dropped below half of this number. Values below the default are for tests, and make searches use the
+	// graph even where a scan is cheaper.
 	LinkFrom int
 }
 
-// Check returns an error if no Index has these options.
+// Check returns an error if the options are invalid.
 func (o IndexOptions) Check() error {
 	if o.M != 0 && (o.M < 2 || o.M > maxM) || o.LinkFrom < 0 {
 		return errors.New("invalid options of links")
@@ -46,10 +47,11 @@ func (o IndexOptions) Check() error {
 
 // Index is a Store that chooses its slots and, if it is large, has a graph that leads searches to near vectors.
 //
-// All of it is state: the same calls of Add, Remove and Apply give the same slots, results and snapshots on every node.
-// None of these three compares vectors. Searches find a new vector at once, as they compare all that wait for links.
-// One node chooses links by Work, on a clone, and all nodes write them down by Apply. That is safe beside any writes,
-// because only edits change links and, as long as edits may be on their way, only edits free slots:
+// The whole Index is replicated state: the same calls of Add, Remove and Apply give the same slots, results and
+// snapshots on every node. None of these methods computes distances. Searches find a new vector immediately, because
+// they also scan the vectors that are waiting for links. One node computes graph edits by calling Work on a clone, and
+// all nodes install them with Apply. Intervening writes are safe, because only edits change links, and only edits free
+// slots while edits may be in flight. A slot goes through these states:
 //
 //	free --Add--> waiting --edits--> linked --Remove--> removed --edits--> doomed --edits--> free
 //
@@ -62,7 +64,7 @@ type Index struct {
 	effort  int
 	store   *Store
 
-	slots   uint32  // all slots that were ever used are below
+	slots   uint32  // an exclusive upper bound on all slots ever used
 	used    slotSet // not free
 	live    slotSet // used, and not removed
 	linked  slotSet // used, and not waiting
@@ -75,7 +77,7 @@ type Index struct {
 	starts     []uint32 // the linked vectors of the highest levels, the highest first; never changed in place
 	compaction compaction
 	edits      uint64
-	stamp      uint64 // stands for all edits so far
+	stamp      uint64 // a hash of all edits applied so far
 }
 
 // NewIndex returns an empty Index. The options must pass Check.
@@ -86,7 +88,7 @@ func NewIndex(o IndexOptions) *Index {
 	return x
 }
 
-// dropLinks lets all vectors wait.
+// dropLinks discards the graph, so that all vectors are unlinked.
 func (x *Index) dropLinks() {
 	x.linked, x.doomed, x.removed, x.starts = slotSet{}, slotSet{}, 0, nil
 	for level := range levels {
@@ -112,7 +114,8 @@ func (x *Index) Options() IndexOptions { return x.options }
 // Store returns the vectors, for reading only. It also has those that are removed and not yet freed.
 func (x *Index) Store() *Store { return x.store }
 
-// Effort returns how many near vectors Work looks for to choose the links of one.
+// Effort returns the number of neighbour candidates that Work searches for when it links a vector (efConstruction in
+// HNSW).
 func (x *Index) Effort() int { return x.effort }
 
 // SetEffort sets Effort, for all vectors that get links from now on. Work keeps it between 32 and 1024.
@@ -121,13 +124,14 @@ func (x *Index) SetEffort(effort int) { x.effort = min(max(effort, 1), maxSlots-
 // Len returns the number of vectors.
 func (x *Index) Len() int { return x.live.count }
 
-// Slots returns a number above all slots.
+// Slots returns an exclusive upper bound on the slot numbers ever used.
 func (x *Index) Slots() int { return int(x.slots) }
 
 // Has reports whether a slot has a vector that is not removed.
 func (x *Index) Has(slot uint32) bool { return x.live.has(slot) }
 
-// Waiting returns the number of vectors without links. In a small index these are all.
+// Waiting returns the number of vectors that are not in the graph. For an index too small to have a graph, this equals
+// Len.
 func (x *Index) Waiting() int { return x.Len() - (x.linked.count - x.removed) }
 
 // Edits returns how many edits were applied.
@@ -161,7 +165,8 @@ func (x *Index) Add(v []float32) (slot uint32, err error) {
 	return x.AddWith(func(s *Store, slot uint32) error { return s.Set(slot, v) })
 }
 
-// AddWith is Add for a vector in another form. set sets the slot, or changes nothing and returns an error.
+// AddWith allocates the lowest free slot, calls set to store a vector there, and returns the slot. If set returns an
+// error, it must leave the Store unchanged.
 func (x *Index) AddWith(set func(s *Store, slot uint32) error) (slot uint32, err error) {
 	if slot = x.used.firstAbsent(x.lowFree); slot >= maxSlots {
 		return 0, ErrFull
@@ -211,8 +216,8 @@ func (x *Index) free(slot uint32) {
 	x.lowFree = min(x.lowFree, slot)
 }
 
-// Links appends the vectors to links that a slot leads to on the lowest level, and the next one that is equal to it.
-// Removed vectors are left out.
+// Links appends to links the next duplicate of slot's vector, if any, and slot's neighbours on the lowest graph level.
+// Removed vectors are omitted.
 func (x *Index) Links(slot uint32, links []uint32) []uint32 {
 	start := len(links)
 	for _, layer := range [...]int{twinLayer, 0} {
@@ -233,7 +238,8 @@ func (x *Index) nextTwin(slot uint32) (next uint32, exists bool) {
 	return 0, false
 }
 
-// isFollower reports whether a vector hangs on an equal one. Its only link then leads to itself.
+// isFollower reports whether a vector is a duplicate that is chained to an identical vector instead of being in the
+// graph. Such a vector is marked by a single link to itself.
 func (x *Index) isFollower(slot uint32) bool {
 	list := x.layers[0].of(slot)
 	return len(list) == 1 && list[0] == slot

@@ -14,10 +14,12 @@ const indexVersion = 1
 
 var errIndexDamaged = errors.New("the index of vectors is damaged")
 
-// AppendTo appends all state of x to b, for a format that has a checksum. Equal indexes give equal bytes.
+// AppendTo appends the serialized index to b. Equal indexes give equal bytes. The enclosing format must provide the
+// checksum.
 func (x *Index) AppendTo(b []byte) []byte { return x.Encode(b, nil) }
 
-// Encode is AppendTo that calls flush, unless that is nil, whenever b has 64 KB, and goes on with what flush returns.
+// Encode appends the serialized index to b. If flush is not nil, Encode calls it whenever the buffer reaches 64 KB,
+// and continues with the buffer that flush returns.
 //
 // The version, the options and the numbers of the index come first. Then, for each 64 slots: a word of each of the four
 // sets, and for each used slot its vector and, if it is linked, its lists.
@@ -59,7 +61,8 @@ func DecodeIndex(b []byte) (x *Index, rest []byte, err error) {
 	return x, r.Rest, nil
 }
 
-// ReadIndex is DecodeIndex for bytes that need not be in memory at once. It calls Advance on from.
+// ReadIndex decodes and validates an index from a streaming reader, so the input need not be in memory all at once. It
+// calls the reader's Advance method.
 func ReadIndex(from *binread.Reader) (*Index, error) {
 	r := indexReader{Reader: *from}
 	x, err := r.index()
@@ -88,7 +91,8 @@ func (r *indexReader) index() (x *Index, err error) {
 	if r.Failed || reached > slots || x.checkSets() != nil {
 		return nil, errIndexDamaged
 	}
-	// Apply cannot rule out links to free slots, and to follow them these need memory. Few bytes must not take much.
+	// Apply cannot rule out links to free slots, so the store must reserve those slots for searches to read. The size
+	// check keeps a small input from causing a large allocation.
 	if x.used.firstAbsent(0) < reached && x.checkLinks() != nil {
 		if int64(reached)*int64(x.store.ScanCost(1)) > 64*int64(r.taken)+1<<20 {
 			return nil, errIndexDamaged
@@ -98,7 +102,8 @@ func (r *indexReader) index() (x *Index, err error) {
 	return x, nil
 }
 
-// decodeSlots reads 64 slots, and returns a number above all that their links lead to.
+// decodeSlots decodes the 64 slots that start at first, and returns an exclusive upper bound on the targets of their
+// links.
 func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
 	for _, set := range x.sets() {
 		set.setWord(first, r.uint64())
@@ -176,7 +181,7 @@ func appendCompaction(b []byte, t compaction) []byte {
 	return binary.LittleEndian.AppendUint32(append(b, byte(t.stage)), t.next)
 }
 
-// appendSlots appends the number of slots, and these.
+// appendSlots appends len(slots) and then each slot, as little-endian uint32 values.
 func appendSlots(b []byte, slots []uint32) []byte {
 	return appendCounted(binary.LittleEndian.AppendUint32(b, uint32(len(slots))), slots)
 }
@@ -189,7 +194,7 @@ func appendCounted(b []byte, numbers []uint32) []byte {
 	return b
 }
 
-// indexReader reads snapshots and edits. What is missing reads as zero, and sets Failed.
+// indexReader decodes snapshots and edits. Reading past the end of the input returns zeros and sets Failed.
 type indexReader struct {
 	binread.Reader
 	taken int // bytes so far

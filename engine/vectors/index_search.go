@@ -6,9 +6,10 @@ import (
 )
 
 const (
-	// maxBeam is the greatest beam. To insert into a longer one takes longer than to compare.
+	// maxBeam is the maximum beam size. Inserting into a larger beam would take longer than computing a distance.
 	maxBeam = 1 << 14
-	// filterEffort is the least effort with a filter. What matches may lie at the edge of what a walk sees.
+	// filterEffort is the minimum Search.Effort when a filter is used, because the matching vectors may lie at the
+	// edge of the searched region.
 	filterEffort = 64
 	// fewWaiting is the number of waiting vectors up to which a search compares them as part of its walk.
 	fewWaiting = 4096
@@ -16,12 +17,12 @@ const (
 
 // Search says what Index.Search looks for.
 type Search struct {
-	Count  int     // so many of the nearest
-	Effort int     // how many near vectors a walk keeps, at least Count: more find more, and take longer
+	Count  int     // the number of nearest vectors to return
+	Effort int     // the beam size, at least Count; larger is slower but more accurate
 	Exact  bool    // compare all vectors
 	Within *Bitmap // nil: all slots. It may have slots that are removed or free
-	// Known are slots that count as found if they are within. With the slot that a query was made from, no search
-	// misses that vector.
+	// Known lists slots that are always candidates, provided that they are live and pass Within. Listing the slot from
+	// which the query was made ensures that the search does not miss that vector.
 	Known []uint32
 	Work  Meter
 }
@@ -35,12 +36,12 @@ type searcher struct {
 
 var spareSearchers = sync.Pool{New: func() any { return new(searcher) }}
 
-// Search appends the vectors to found that are nearest to q, the nearest first, and at equal distances in the order of
-// slots. It appends s.Count of them, or all that are within. The result is a function of the state of x.
+// Search appends the s.Count vectors nearest to q to found, or fewer if fewer pass the filter s.Within. They are
+// ordered by distance and then by slot. The result depends only on the state of x.
 //
-// It follows links where that is cheaper than to compare all vectors that are within. If a walk meets too few of these,
-// because a filter leaves only far ones or the near ones are removed, it is made again with a longer beam, or all are
-// compared after all. So a filter costs time and no recall.
+// Search uses the graph if that is cheaper than a scan. If the graph search finds too few matches, because the near
+// vectors are filtered out or removed, Search retries with a larger beam or falls back to a scan. A filter therefore
+// costs time but does not reduce recall.
 //
 // If s.Work ends the search, Search appends nothing and returns false.
 func (x *Index) Search(q *Query, s Search, found []Found) (_ []Found, isDone bool) {
@@ -85,7 +86,7 @@ func (x *Index) Cost(count, effort int, exact bool) int {
 	return x.scanCost(x.Len()) + sorting
 }
 
-// scanCost returns the work of searching so many vectors without links.
+// scanCost estimates the work of searching the given number of vectors without using the graph.
 func (x *Index) scanCost(vectors int) int {
 	if vectors < DefaultLinkFrom {
 		return x.store.ScanCost(vectors)
@@ -93,7 +94,8 @@ func (x *Index) scanCost(vectors int) int {
 	return x.store.SignsCost(vectors)
 }
 
-// beamFor returns the size of a beam that has wanted vectors which match, if those are spread evenly.
+// beamFor returns the beam size needed to find the wanted number of matching vectors, assuming an even distribution.
+// matches is the number of matching vectors in the graph.
 func (x *Index) beamFor(wanted, matches int) int {
 	if matches == 0 || wanted > maxBeam {
 		return maxBeam + 1
@@ -137,7 +139,8 @@ func (r *searcher) find(found []Found) []Found {
 	return found
 }
 
-// walkFarEnough fills the beam with linked vectors that match. It returns false if to compare all is better.
+// walkFarEnough searches the graph with growing beams until the beam holds enough matching vectors. It returns false
+// if the caller should scan instead.
 func (r *searcher) walkFarEnough() bool {
 	x, s := r.x, &r.search
 	wanted, matches := max(s.Effort, s.Count), x.Len()-x.Waiting()
@@ -164,10 +167,11 @@ func (r *searcher) walkFarEnough() bool {
 	return false
 }
 
-// upperWidth returns how many of a beam are followed on the upper levels.
+// upperWidth returns how many beam entries are expanded on the upper graph levels, for a beam of the given size.
 func upperWidth(size int) int { return 2 + size/32 }
 
-// keepMatches leaves the first wanted vectors in the beam that match, among them those that follow an equal one.
+// keepMatches reduces the beam to the nearest live vectors that pass the filter, including duplicates chained to beam
+// entries. wanted is the maximum number to keep.
 func (r *searcher) keepMatches(wanted int) {
 	x, kept, steps := r.x, r.items[:0], 0
 	for _, it := range r.beam {
@@ -189,7 +193,8 @@ func (r *searcher) keepMatches(wanted int) {
 	r.beam, r.size, r.items = append(r.beam[:0], kept...), wanted, kept
 }
 
-// compareWaiting puts the waiting vectors into the beam that match and are near enough.
+// compareWaiting scans the vectors that are not yet in the graph, and adds those that pass the filter and are near
+// enough to the beam.
 func (r *searcher) compareWaiting() {
 	r.forget()
 	for slot := range r.x.used.without(&r.x.linked) {
@@ -205,7 +210,8 @@ func (r *searcher) compareWaiting() {
 	r.compare()
 }
 
-// subsetOf returns the slots that word has and that are within.
+// subsetOf returns the intersection of a slot set with the search's filter. word returns the set's bitmap word for a
+// slot.
 func (r *searcher) subsetOf(word func(slot uint32) uint64) *Bitmap {
 	r.subset.Words = resized(r.subset.Words, (r.x.Slots()+63)/64)
 	for i := range r.subset.Words {
@@ -216,7 +222,9 @@ func (r *searcher) subsetOf(word func(slot uint32) uint64) *Bitmap {
 	return &r.subset
 }
 
-// scan appends candidates among up to so many vectors, without links. Small sets and filters get the exact result.
+// scan appends search candidates to found without using the graph. vectors is an upper bound on the number of slots to
+// search. The scan is exhaustive for exact searches, filtered searches and small sets; otherwise it preselects by sign
+// bits.
 func (r *searcher) scan(within *Bitmap, vectors int, found []Found) []Found {
 	if r.isEnded {
 		return found

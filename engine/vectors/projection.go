@@ -9,18 +9,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
 )
 
-// Projection turns vectors into shorter ones: REDUCE. It never changes, so clones of a set may share it.
+// Projection reduces the dimension of vectors, for the REDUCE option. It is immutable, so clones of a set may share
+// it.
 //
-// Its own matrix is that of later versions of Redis 8: the first rows of a Hadamard matrix, divided by the root of the
-// number of columns. That takes no memory, and a vector takes n log n additions. A set that comes from Redis may bring
-// another matrix: 8.0 draws one at random.
+// The default matrix is that of later versions of Redis 8: the first rows of a Hadamard matrix, divided by the square
+// root of the number of columns. It needs no storage, and projecting a vector takes n log n additions. A set imported
+// from Redis may bring another matrix, because Redis 8.0 generates a random one.
 type Projection struct {
 	in, out int
 	matrix  []float32 // out rows of in numbers; nil: Hadamard's
 }
 
-// NewProjection returns the projection from in to out components, each from 1 to MaxDim. With a nil matrix it has its
-// own; else it keeps matrix, which has out rows of in finite numbers.
+// NewProjection returns a projection with input dimension in and output dimension out, each from 1 to MaxDim. A nil
+// matrix selects the default. Otherwise matrix holds out × in finite numbers in row-major order, and may be retained.
 func NewProjection(in, out int, matrix []float32) (*Projection, error) {
 	if min(in, out) < 1 || max(in, out) > MaxDim || matrix != nil && int64(len(matrix)) != int64(in)*int64(out) {
 		return nil, errors.New("invalid dimensions of a projection")
@@ -45,13 +46,13 @@ func (p *Projection) In() int { return p.in }
 // Out returns the number of components that Apply gives.
 func (p *Projection) Out() int { return p.out }
 
-// Matrix returns the matrix that p was given, not to be changed, or nil if it has its own.
+// Matrix returns the custom matrix of p, which must not be modified, or nil if p uses the default matrix.
 func (p *Projection) Matrix() []float32 { return p.matrix }
 
 // Bytes returns the memory of p.
 func (p *Projection) Bytes() int { return 48 + 4*len(p.matrix) }
 
-// AppendRow appends row i of the matrix, given or own, to row.
+// AppendRow appends row i of the projection matrix, whether custom or default, to row.
 func (p *Projection) AppendRow(row []float32, i int) []float32 {
 	if p.matrix != nil {
 		return append(row, p.matrix[i*p.in:][:p.in]...)
@@ -69,7 +70,8 @@ func (p *Projection) unit() float32 { return float32(1 / math.Sqrt(float64(p.in)
 // float32 becomes the greatest one.
 func (p *Projection) Apply(out, v []float32) ([]float32, error) { return p.ApplyWith(out, v, nil) }
 
-// ApplyWith is Apply that tells work, unless it is nil, how many numbers of a given matrix it has read.
+// ApplyWith appends the projection of v to out, like Apply. With a custom matrix, it calls work, if not nil, with the
+// number of entries read after each row.
 func (p *Projection) ApplyWith(out, v []float32, work func(numbers int)) ([]float32, error) {
 	if len(v) != p.in {
 		return out, ErrDim

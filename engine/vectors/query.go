@@ -7,17 +7,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
 )
 
-// Query is a vector that is prepared for the searches of a Store, or of its clones, and the memory that they need.
-// Prepare fills the zero value, and allocates nothing when it fills it again. One goroutine uses it at a time.
+// Query holds a query vector, quantized for a Store and its clones, and the buffers for searching. Store.Prepare
+// initializes a zero Query, and does not allocate when a Query is reused. A Query is not safe for concurrent use.
 type Query struct {
 	head   vectorHead
-	steps  []int8    // the body, as a Store keeps it: in the form Bits, eight bits each
-	floats []float32 // in the form Floats
-	// rests are what rounding took from the steps. With them a query adds nearly no error to that of a stored vector.
+	steps  []int8    // the quantized components; for the form Bits, eight per byte
+	floats []float32 // the exact components, for the form Floats
+	// rests holds the quantization residual of each component. With the residuals, the query adds almost no error to
+	// that of a stored vector.
 	rests     []int8
 	fineScale float64 // 1 / length of the steps with their rests; 0: there are no rests
 
-	highs []float64 // see nearest
+	highs []float64 // a heap of upper distance bounds, used by scans
 	signs signScratch
 }
 
@@ -35,7 +36,7 @@ func IsFinite(v []float32) bool {
 	return isFinite
 }
 
-// Prepare makes q a query for v, of which it keeps no reference. It returns ErrDim, ErrNotFinite or nil.
+// Prepare quantizes v into q for searching s. It does not retain v. It returns ErrDim, ErrNotFinite or nil.
 func (s *Store) Prepare(q *Query, v []float32) error {
 	if len(v) != s.options.Dim {
 		return ErrDim
@@ -68,7 +69,8 @@ func (s *Store) Prepare(q *Query, v []float32) error {
 	return nil
 }
 
-// round makes steps of v, such that its greatest component, top, has the greatest step.
+// round quantizes v into q.steps and q.rests, scaled so that top, the largest magnitude in v, maps to kernel.MaxStep.
+// length is the norm of v.
 func (q *Query) round(v []float32, top float32, length float64) {
 	q.head.peak = float32(float64(top) / q.head.length) // by the length as it is kept, so that both give top back
 	if top < 0x1p-100 {                                 // the factor would be infinite
@@ -86,7 +88,7 @@ func (q *Query) round(v []float32, top float32, length float64) {
 	q.head.scale, q.fineScale = scaleOf(q.steps), 1/(length*float64(factor))
 }
 
-// scaleOf returns 1 / length of steps, or 0 if that is 0.
+// scaleOf returns the reciprocal of the Euclidean norm of a quantized vector, or 0 for a zero vector.
 func scaleOf(steps []int8) float32 {
 	var squares [1]int32
 	kernel.Dots(steps, []unsafe.Pointer{unsafe.Pointer(&steps[0])}, squares[:])

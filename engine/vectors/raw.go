@@ -13,7 +13,7 @@ type Raw struct {
 	// Data has, in little-endian order, a step for each component (Bytes), words of 64 bits (Bits), or the components
 	// divided by Length (Floats).
 	Data   []byte
-	Length float32 // of the vector; the greatest float32 if it is longer
+	Length float32 // the vector's norm, clamped to the largest float32
 	Range  float32 // Bytes: the component of a step of 127, divided by Length
 }
 
@@ -49,7 +49,7 @@ func (s *Store) Raw(buffer []byte, slot uint32) Raw {
 	return r
 }
 
-// SetRaw is Set for a Raw from anywhere. After an error nothing has changed.
+// SetRaw validates a vector in Redis' representation and stores it in slot. After an error, the Store is unchanged.
 func (s *Store) SetRaw(slot uint32, r Raw) error {
 	if len(r.Data) != s.RawBytes() {
 		return ErrDim
@@ -68,7 +68,8 @@ func (s *Store) EncodedBytes() int {
 	return s.RawBytes() + 8 + 4
 }
 
-// AppendEncoded appends all that is state of a slot to b, for a format that has a version and a checksum.
+// AppendEncoded appends the serialized vector in slot to b. The enclosing format must provide a version and a
+// checksum.
 func (s *Store) AppendEncoded(b []byte, slot uint32) []byte {
 	body := s.checkedBody(slot)
 	if s.options.Form == Floats {
@@ -82,7 +83,8 @@ func (s *Store) AppendEncoded(b []byte, slot uint32) []byte {
 	return binary.LittleEndian.AppendUint32(b, math.Float32bits(headOf(body).peak))
 }
 
-// SetEncoded is Set for what AppendEncoded has appended, and checks it. After an error nothing has changed.
+// SetEncoded validates the output of AppendEncoded and stores the vector in slot. After an error, the Store is
+// unchanged.
 func (s *Store) SetEncoded(slot uint32, b []byte) error {
 	if len(b) != s.EncodedBytes() {
 		return ErrDamaged
@@ -95,7 +97,8 @@ func (s *Store) SetEncoded(slot uint32, b []byte) error {
 	return s.setData(slot, b[:s.RawBytes()], head, 1)
 }
 
-// setData stores steps or bits with a head that lacks its scale, or floats times factor.
+// setData validates and stores a serialized vector. For quantized forms, head supplies the norm and peak, and the
+// scale is recomputed. For the form Floats, each component is multiplied by factor.
 func (s *Store) setData(slot uint32, data []byte, head vectorHead, factor float64) error {
 	const maxLength = 0x1p136 // of MaxDim times the greatest float32
 	if !(head.length >= 0 && head.length <= maxLength && head.peak >= 0 && head.peak <= math.MaxFloat32) {

@@ -28,8 +28,8 @@ type rows struct {
 	size       int    // bytes of a row: a multiple of 8
 	reciprocal uint64 // divides by perBlock
 	perBlock   uint32 // rows of a block
-	end        uint32 // at takes all rows below
-	live       uint32 // rows
+	end        uint32 // the method at accepts all row numbers below end
+	live       uint32 // the number of live rows
 	open       uint32 // the block that was last made dense. It is expected to fill, so it may waste more
 	pages      []rowPage
 }
@@ -41,10 +41,12 @@ type rowPage struct {
 	isOwn  bool                       // no clone shares blocks and fills
 }
 
-// blockFill counts the rows of a block. A dense block has memory for its first stored places, among them all below end.
+// blockFill counts the rows of a block that have memory (stored) and that are in use (live). A dense block stores a
+// prefix of its rows, which includes all its rows below rows.end.
 type blockFill struct{ stored, live uint16 }
 
-// isLive tells whether a row is live. The owner of the rows knows that anyway, so the rows only count.
+// isLive is a callback that reports whether a row is in use. The owner of a rows array already tracks this, so the
+// array keeps only counts.
 type isLive func(row uint32) bool
 
 func newRows(size, blockBytes int) rows {
@@ -102,7 +104,7 @@ func (r *rows) change(row uint32) unsafe.Pointer {
 	return r.at(row)
 }
 
-// put is add for a new row, and else change.
+// put returns the address of a row for writing. If isNew is true, it first adds the row.
 func (r *rows) put(row uint32, isNew bool, has isLive) unsafe.Pointer {
 	if isNew {
 		return r.add(row, has)
@@ -138,7 +140,7 @@ func (r *rows) makeRoom(block uint32, has isLive) {
 	r.trim(before, has)
 }
 
-// remove ends the life of a row. REQUIRES: has no longer reports the row.
+// remove releases a row. REQUIRES: has(row) is already false.
 func (r *rows) remove(row uint32, has isLive) {
 	block, _ := r.locate(row)
 	r.ownPage(block)
@@ -160,10 +162,11 @@ func (r *rows) trim(block uint32, has isLive) {
 	}
 }
 
-// reserve lets at take all rows below a number.
+// reserve extends the array so that every row below end can be read.
 func (r *rows) reserve(end uint32, has isLive) { r.extend(end, math.MaxUint32, has) }
 
-// extend raises end. A last block that is dense and too short for that is packed, unless the caller takes care of it.
+// extend raises r.end to end. If the previous last block is dense and too short for the new end, extend packs it,
+// unless it is block number callers, which the caller rebuilds itself.
 func (r *rows) extend(end, callers uint32, has isLive) {
 	if end <= r.end {
 		return

@@ -5,14 +5,16 @@ import (
 	"unsafe"
 )
 
-// A packed block has a packedWord for each 32 of its places, and then the rows that it stores, in their order. Its
-// pointer is that of its second byte, which tells it from a dense block without a load from memory.
+// packedWord records which of 32 consecutive rows a packed block stores. A packed block consists of its packedWords
+// followed by the stored rows in order. Pointers to packed blocks are tagged by adding 1, which distinguishes them
+// from dense blocks without a memory load.
 type packedWord struct {
-	places uint32 // that are stored
+	places uint32 // a bit for each stored row
 	before uint32 // how many rows of earlier words are stored
 }
 
-// zeros is a row without memory, and also the head of a packed block without rows. It is never written.
+// zeros is shared read-only memory. It serves as the content of unallocated rows and as the header of empty packed
+// blocks.
 var zeros [(vectorHeadBytes + MaxDim) / 8]uint64
 
 func emptyBlock() unsafe.Pointer { return unsafe.Add(unsafe.Pointer(&zeros), 1) }
@@ -39,7 +41,8 @@ func (r *rows) packedRow(p unsafe.Pointer, place uint32) unsafe.Pointer {
 	return unsafe.Add(p, r.packedHeadBytes()-1+rank*r.size)
 }
 
-// packedRun is run for a packed block.
+// packedRun returns the address of a row in the packed block p, and a count of contiguous rows starting there. If the
+// row is not stored, it returns nil and a count of missing rows.
 func (r *rows) packedRun(p unsafe.Pointer, place uint32) (unsafe.Pointer, int) {
 	rest := packedWordAt(p, place).places >> (place % 32)
 	if rest&1 != 0 {
@@ -54,7 +57,7 @@ func copyBytes(to, from unsafe.Pointer, n int) {
 	copy(unsafe.Slice((*byte)(to), n), unsafe.Slice((*byte)(from), n))
 }
 
-// copyOf returns a copy of a block that stores a row.
+// copyOf returns a copy of a block, which must store at least one row.
 func (r *rows) copyOf(block uint32) unsafe.Pointer {
 	p, bytes, tag := r.block(block), int(r.fill(block).stored)*r.size, 0
 	if isPacked(p) {
@@ -89,7 +92,7 @@ func (r *rows) pack(block uint32, has isLive) {
 	r.setBlock(block, p, n)
 }
 
-// unpack replaces a block by a dense one with memory for so many places.
+// unpack replaces a block with a dense block. places is the number of rows to allocate.
 func (r *rows) unpack(block, places uint32) {
 	old, p := r.block(block), newBlock(int(places)*r.size)
 	if !isPacked(old) {

@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// Meter is told of the work of a search as it goes, in bytes that were compared. If it returns false, the search ends
-// without a result. nil allows all.
+// Meter is a callback that receives the work of a running search, measured in bytes compared. If it returns false, the
+// search is aborted without a result. A nil Meter imposes no limit.
 type Meter func(bytes int) (goOn bool)
 
 func (m Meter) allows(bytes int) bool { return m == nil || m(bytes) }
@@ -24,16 +24,16 @@ type Found struct {
 
 // Wanted says what Scan and Signs look for.
 type Wanted struct {
-	Count     int // so many of the nearest; math.MaxInt for all within Radius
+	Count     int // the number of nearest vectors; math.MaxInt for all within Radius
 	Radius    float64
 	HasRadius bool    // no distance above Radius is wanted
 	Within    *Bitmap // nil: all slots
 	Work      Meter
 }
 
-// Scan compares q with all vectors within w.Within, and appends each one to found that may be wanted, given the errors
-// of rounding: a few more than w.Count, in no order. So whoever orders them by their true distances, or by Refine, has
-// the exact result with all its ties. Which vectors these are does not depend on their slots.
+// Scan compares q with every vector in w.Within. It appends to found, unordered, every vector that could be among the
+// w.Count nearest given the quantization error, which is usually a few more than w.Count. Reranking them by exact
+// distance, or with Refine, gives the exact result including ties. The set of vectors does not depend on their slots.
 //
 // If w.Work ends the search, Scan appends nothing and returns false.
 func (s *Store) Scan(q *Query, w Wanted, found []Found) (_ []Found, isDone bool) {
@@ -49,10 +49,11 @@ func (s *Store) Scan(q *Query, w Wanted, found []Found) (_ []Found, isDone bool)
 	return n.finish()
 }
 
-// ScanCost returns the work that Scan reports for so many vectors.
+// ScanCost returns the work that Scan reports for comparing the given number of vectors.
 func (s *Store) ScanCost(vectors int) int { return vectors * s.records.size }
 
-// nearest compares vectors in batches, and keeps those that may be wanted.
+// nearest is the state of one scan. It compares vectors with the query in batches, and keeps those that could be among
+// the nearest.
 type nearest struct {
 	store *Store
 	query *Query
@@ -65,11 +66,11 @@ type nearest struct {
 	limit float64
 
 	found   []Found
-	start   int // of this search in found
+	start   int // the index in found of this search's first result
 	pruneAt int // length of found at which those beyond limit are dropped
 
 	slots   [compareBatch]uint32 // in rising order
-	pending int                  // in slots
+	pending int                  // the number of entries used in slots
 }
 
 func (s *Store) newNearest(q *Query, w Wanted, found []Found) nearest {
@@ -84,7 +85,7 @@ func (s *Store) newNearest(q *Query, w Wanted, found []Found) nearest {
 	return n
 }
 
-// addWord adds the slots from 64*i on that word has. It returns false if the search is to end.
+// addWord queues slot 64*i+b for comparison, for each bit b set in word. It returns false if the search was aborted.
 func (n *nearest) addWord(i int, word uint64) bool {
 	for ; word != 0; word &= word - 1 {
 		n.slots[n.pending] = uint32(64*i + bits.TrailingZeros64(word))
@@ -119,8 +120,8 @@ func (n *nearest) flush() bool {
 	return n.work.allows(s.ScanCost(len(slots)))
 }
 
-// skip returns how many of the first bodies are plainly not wanted. It is the inner loop of a scan, and only saves
-// time: it takes errors for larger than consider does.
+// skip returns the number of leading vectors in bodies that are certainly too far from the query. It is the inner loop
+// of a scan. It assumes larger errors than consider does, so it saves time without changing the result.
 func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 	if n.store.options.Form == Bits {
 		most := float64((n.limit + cosineNoise) * float64(n.store.options.Dim) / 2)
@@ -149,7 +150,8 @@ func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 	return len(bodies)
 }
 
-// noise bounds what a distance is off by through the rounding of two lengths with this sum, beyond cosineNoise.
+// noise bounds the distance error, in addition to cosineNoise, that comes from rounding the norms of two vectors.
+// lengths is the sum of the two norms.
 func (m Metric) noise(lengths float64) float64 {
 	switch m {
 	case IP:
@@ -160,8 +162,8 @@ func (m Metric) noise(lengths float64) float64 {
 	return 0
 }
 
-// consider keeps a vector if it may be wanted. sines is the sum of the sines of the angles by which rounding may have
-// turned it and the query.
+// consider adds a vector to the results if its distance could be within n.limit. sines is the sum of the sines of the
+// largest angles by which quantization may have rotated the vector and the query.
 func (n *nearest) consider(slot uint32, cosine, sines, length float64) {
 	metric, own := n.store.options.Metric, n.query.head.length
 	f := Found{Slot: slot, Distance: metric.of(cosine, own, length)}
@@ -196,7 +198,8 @@ func cosineError(cosine, sines float64) float64 {
 	return float64(angle*(sine+float64(angle/2))) + cosineNoise
 }
 
-// lower notes that a vector is no farther than high.
+// lower records high as an upper bound on one vector's distance, and tightens n.limit to the n.count-th smallest such
+// bound.
 func (n *nearest) lower(high float64) {
 	heap := n.query.highs
 	switch {

@@ -33,7 +33,7 @@ func (s *slotSet) page(slot uint32) *setPage {
 	return &emptySetPage
 }
 
-// word returns the bits of 64 slots, among which is slot.
+// word returns the 64-bit bitmap word that contains the bit for slot.
 func (s *slotSet) word(slot uint32) uint64 { return s.page(slot).words[slot/64%setPageWords] }
 
 func (s *slotSet) has(slot uint32) bool { return s.word(slot)>>(slot%64)&1 != 0 }
@@ -62,7 +62,8 @@ func (s *slotSet) setWord(slot uint32, word uint64) {
 	s.count += more
 }
 
-// firstAbsent returns the lowest slot that s does not have, given that it has all below from.
+// firstAbsent returns the lowest slot that is not in s. The search starts at the given slot; all lower slots must be
+// in s.
 func (s *slotSet) firstAbsent(from uint32) uint32 {
 	for slot := from &^ 63; ; slot += 64 {
 		for s.page(slot).count == setPageSlots {
@@ -93,7 +94,8 @@ func (s *slotSet) without(part *slotSet) iter.Seq[uint32] {
 	}
 }
 
-// slotsIn returns the slots from from to below end that word has. Like slotSet.word, that takes any slot of the 64.
+// slotsIn yields the slots of a set in ascending order, from the given slot through the bitmap word that contains
+// end-1. word returns the set's bitmap word for a slot, as slotSet.word does.
 func slotsIn(from, end uint32, word func(slot uint32) uint64) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for at := from; at < end; at = at&^63 + 64 {

@@ -12,16 +12,16 @@ import (
 // MaxDim is the greatest number of components of a vector.
 const MaxDim = 1 << 16
 
-// Form says what a Store keeps of a vector. The numbers are in snapshots.
+// Form is the quantization with which a Store keeps its vectors. The numeric values are stored in snapshots.
 type Form uint8
 
 const (
-	Bytes  Form = iota // a step from -127 to 127 for each component: Q8
+	Bytes  Form = iota // an integer from -127 to 127 per component: Q8
 	Bits               // whether each component is above 0: BIN
-	Floats             // the components as they are, and their steps to search by: NOQUANT
+	Floats             // the exact components, plus a Q8 copy for searching: NOQUANT
 )
 
-// Metric says what the distance of two vectors is. The numbers are in snapshots.
+// Metric selects the distance function. The numeric values are stored in snapshots.
 type Metric uint8
 
 const (
@@ -44,7 +44,7 @@ var (
 	ErrDamaged   = errors.New("the stored form of the vector is damaged")
 )
 
-// Check returns an error if no Store has these options.
+// Check returns an error if the options are invalid.
 func (o StoreOptions) Check() error {
 	if o.Dim < 1 || o.Dim > MaxDim || o.Form > Floats || o.Metric > L2 || o.Form == Bits && o.Metric != Cosine {
 		return errors.New("invalid dimensions, form or metric of vectors")
@@ -52,26 +52,27 @@ func (o StoreOptions) Check() error {
 	return nil
 }
 
-// vectorHead lies before the steps or bits of a vector, so that one miss of the cache brings both.
+// vectorHead holds the scaling factors of a quantized vector. It is stored directly before the components, so that one
+// cache miss loads both.
 type vectorHead struct {
-	length float64 // of the vector as it was given. It has the digits of a float32, but may be beyond its range
-	scale  float32 // 1 / length of the steps; 0 if all are 0
+	length float64 // the original norm, with float32 precision but a wider range
+	scale  float32 // 1 / norm of the quantized components; 0 if all are 0
 	peak   float32 // greatest component / length
 }
 
 const vectorHeadBytes = int(unsafe.Sizeof(vectorHead{}))
 
-// headOf returns the head of the steps or bits at body.
+// headOf returns the header that precedes the quantized components at body.
 func headOf(body unsafe.Pointer) *vectorHead {
 	return (*vectorHead)(unsafe.Add(body, -vectorHeadBytes))
 }
 
-// Store has vectors by slots that the caller chooses. A slot that is not set takes little memory, but dense slots are
-// searched faster. Any number of goroutines may read a Store that none changes. Methods that read a slot need one that
-// is set.
+// Store holds vectors in numbered slots that the caller chooses. An empty slot takes little memory, but contiguous
+// slots are searched faster. Concurrent reads are safe while no goroutine modifies the Store. Methods that read a slot
+// require that it holds a vector.
 type Store struct {
 	options   StoreOptions
-	bodyBytes int // of the steps or bits of a vector, with padding
+	bodyBytes int // the size of one quantized vector, with padding
 	count     int
 	slots     int
 	records   rows // by slot: a vectorHead and the body
@@ -101,7 +102,7 @@ func (s *Store) Options() StoreOptions { return s.options }
 // Len returns the number of slots that are set.
 func (s *Store) Len() int { return s.count }
 
-// Slots returns a number above all slots that were ever set.
+// Slots returns an exclusive upper bound on the slot numbers that were ever set.
 func (s *Store) Slots() int { return s.slots }
 
 // VectorBytes returns the memory of one vector.
@@ -125,7 +126,8 @@ func (s *Store) Clone() *Store {
 // Has reports whether a slot is set.
 func (s *Store) Has(slot uint32) bool { return s.word(int(slot/64), nil)>>(slot%64)&1 != 0 }
 
-// word returns which of the slots from 64*i on are set and within a Bitmap.
+// word returns a bitmap of the occupied slots from 64*i to 64*i+63, intersected with the filter within unless that is
+// nil.
 func (s *Store) word(i int, within *Bitmap) uint64 {
 	mask := uint64(math.MaxUint64)
 	if within != nil {
@@ -139,7 +141,7 @@ func (s *Store) word(i int, within *Bitmap) uint64 {
 	return 0
 }
 
-// words sets out to a bit for each slot from 0 on that is set and within a Bitmap.
+// words fills out with the bitmap of occupied slots, intersected with the filter within unless that is nil.
 func (s *Store) words(within *Bitmap, out []uint64) {
 	for i := 0; i < len(out); {
 		p, n := s.present.run(uint32(i))
@@ -157,7 +159,7 @@ func (s *Store) words(within *Bitmap, out []uint64) {
 	}
 }
 
-// spareQueries has the memory in which vectors are rounded before they are stored.
+// spareQueries pools the buffers in which vectors are quantized before they are stored.
 var spareQueries = sync.Pool{New: func() any { return new(Query) }}
 
 // Set stores v at a slot, in place of what was there. After ErrDim or ErrNotFinite nothing has changed.
@@ -189,7 +191,7 @@ func (s *Store) put(slot uint32, q *Query) {
 	}
 }
 
-// Clear removes the vector of a slot, if it has one, and returns its memory.
+// Clear removes the vector in slot, if there is one, and frees its memory.
 func (s *Store) Clear(slot uint32) {
 	if !s.Has(slot) {
 		return
@@ -223,15 +225,16 @@ func (s *Store) hasGroup(group uint32) bool {
 	return s.word(int(slot/64), nil)>>(slot%64)&(1<<kernel.Group-1) != 0
 }
 
-// Reserve lets Distances and SlotDistances take all slots below a number. A slot that is not set counts as a vector of
-// zeros there.
+// Reserve makes every slot number below slots a valid argument for Distances and SlotDistances, which treat an empty
+// slot as a zero vector.
 func (s *Store) Reserve(slots int) { s.records.reserve(uint32(max(slots, 0)), s.Has) }
 
 func (s *Store) body(slot uint32) unsafe.Pointer {
 	return unsafe.Add(s.records.at(slot), vectorHeadBytes)
 }
 
-// checkedBody is body for methods that are not in a hurry.
+// checkedBody returns the address of a slot's quantized components, and panics if the slot is empty. Hot paths use
+// body, which omits the check.
 func (s *Store) checkedBody(slot uint32) unsafe.Pointer {
 	if !s.Has(slot) {
 		panic("vectors: the slot is not set")
@@ -245,7 +248,7 @@ func (s *Store) floatsOf(slot uint32) []float32 {
 	return unsafe.Slice((*float32)(s.floats.at(slot)), s.options.Dim)
 }
 
-// Vector appends the components of a slot to v, as well as the form has kept them. Bits give 1 or -1.
+// Vector appends the dequantized components of the vector in slot to v. For the form Bits, each component is 1 or -1.
 func (s *Store) Vector(v []float32, slot uint32) []float32 {
 	body := s.checkedBody(slot)
 	steps, head := s.stepsAt(body), headOf(body)

@@ -28,7 +28,8 @@ func eachField(json string, f func(name string, at int) bool) {
 	}
 }
 
-// fieldOf returns the value of a field. It has none if it is absent, malformed, or has an object in it.
+// fieldOf returns the value of a top-level field of json. ok is false if the field is absent or malformed, or contains
+// an object.
 func fieldOf(json, name string) (v value, ok bool) {
 	eachField(json, func(other string, at int) bool {
 		if other != name {
@@ -45,7 +46,8 @@ func isNumberByte(c byte) bool {
 	return isDigit(c) || c == '-' || c == '+' || c == '.' || c|0x20 == 'e'
 }
 
-// wordAt returns the word of JSON that begins at a place, and its value.
+// wordAt returns the JSON literal (true, false or null) at the given offset and its value, or "" if there is no
+// literal.
 func wordAt(json string, at int) (word string, v value) {
 	switch rest := json[at:]; {
 	case strings.HasPrefix(rest, "true"):
@@ -58,7 +60,8 @@ func wordAt(json string, at int) (word string, v value) {
 	return "", v
 }
 
-// skipValue returns the end of a value, or -1. It checks no more than it takes to find that.
+// skipValue returns the offset after the JSON value at the given offset, or -1. It validates only as much as is needed
+// to find the end.
 func skipValue(json string, at int) int {
 	switch c := byteAt(json, at); {
 	case c == '"':

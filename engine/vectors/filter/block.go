@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// What one text may add to columns. This bounds the time of Set, and of a filter for one block.
+// These constants limit how much of one element's JSON attributes is stored in columns. They bound the time of Set,
+// and of evaluating a filter on one block.
 const (
 	textFieldsMax  = 64
-	textMembersMax = 64  // of all its lists together
-	nameLenMax     = 128 // of a field
+	textMembersMax = 64  // the total members of an element's lists
+	nameLenMax     = 128 // the length of a field name
 	sharedLenMax   = 256 // a longer string is not compared with those that the column has
 )
 
-// What the parts take of memory, with the room that slices keep for growing.
+// These constants are the accounted sizes in bytes of the column structures, including spare slice capacity.
 const (
 	blockBytes   = 80
 	textBytes    = 20
@@ -25,30 +26,31 @@ const (
 	stringBytes  = 40
 )
 
-// block has the attributes of 64 slots. A set of them is a uint64 with a bit for each.
+// block holds the attributes of 64 consecutive slots. Subsets of these slots are represented as uint64 bit masks.
 type block struct {
-	slots   uint64 // those with attributes
-	partial uint64 // those with fields that are in no column
+	slots   uint64 // the slots that have attributes
+	partial uint64 // the slots with fields that were omitted from the columns
 	fields  []field
-	texts   []string // of slots, in their order
+	texts   []string // the JSON texts, in slot order
 	owner   *owner
 }
 
-// field is what it takes to find a column without reading it.
+// field is a block's directory entry for a column. The hash of the name lets lookups skip other columns without
+// loading them.
 type field struct {
 	hash   uint32
-	slots  uint64 // those that have the field
+	slots  uint64 // the slots that have the field
 	column *column
 }
 
 type column struct {
 	name string
 	values
-	members *values // of its lists; nil exactly if it has none
+	members *values // the members of list values; nil if the column has no lists
 	owner   *owner
 }
 
-// values says which slots have which value. Each entry has a slot.
+// values maps each distinct value to the mask of slots that have it. No entry has an empty mask.
 type values struct {
 	numbers      []numberEntry
 	strings      []stringEntry
@@ -64,10 +66,11 @@ type stringEntry struct {
 	text      string
 	slots     uint64
 	hash      uint32
-	isNumeric bool // as a number it is not 0
+	isNumeric bool // the string converts to a non-zero number
 }
 
-// hashOf spares most comparisons of strings, which would each wait for memory. It reads at most 64 bytes.
+// hashOf hashes the length and at most 64 bytes of s. Comparing hashes first avoids most string comparisons and their
+// cache misses.
 func hashOf(s string) uint32 {
 	h := uint32(len(s))
 	for i := 0; i < len(s); i++ {
@@ -114,7 +117,8 @@ func (w *writer) add(json string) {
 	}
 }
 
-// addFields returns whether all fields that a filter can name are within the limits.
+// addFields adds the top-level fields of json to the block's columns. It returns false if a limit forced it to omit a
+// field.
 func (w *writer) addFields(json string) (complete bool) {
 	var room [textFieldsMax]string
 	seen, membersLeft, complete := room[:0], textMembersMax, true
@@ -183,8 +187,9 @@ func (w *writer) addValue(to *values, v value) {
 	}
 }
 
-// addString keeps a part of the text as long as one slot has the string. One that is shared gets a copy, or it would
-// keep all of a text alive that is gone.
+// addString records that the writer's slot has the string v. While only one slot has the string, the entry points into
+// that slot's JSON text. A shared string is copied, because it would otherwise keep the whole text alive after that
+// slot is removed.
 func (w *writer) addString(to *values, v value) {
 	hash := hashOf(v.text)
 	for i := range to.strings {

@@ -8,10 +8,12 @@ const (
 	pageSlots  = pageBlocks * blockSlots
 )
 
-// owner is for copy-on-write: a part with the owner of its Columns belongs to those alone. Readers do not look at it.
+// owner is an identity token for copy-on-write. A page, block or column with the same owner as its Columns is not
+// shared, and may be modified in place. Readers ignore the token.
 type owner struct{ _ byte }
 
-// Columns has the attributes of elements by their slots. The zero value is empty. It must not be copied but by Clone.
+// Columns stores the JSON attributes of a vector set's elements, by slot. The zero value is empty. Copy it only with
+// Clone.
 type Columns struct {
 	owner *owner // nil: all is shared, also the array of pages
 	pages []page
@@ -27,7 +29,7 @@ type page struct {
 type totals struct {
 	texts        int
 	textBytes    int64
-	partialBytes int64 // of the texts with fields that are in no column
+	partialBytes int64 // the size of the texts with fields omitted from the columns
 	columnBytes  int64
 }
 
@@ -58,7 +60,8 @@ func (c *Columns) Get(slot uint32) string {
 // Clear removes the attributes of a slot, if it has any.
 func (c *Columns) Clear(slot uint32) { c.Set(slot, "") }
 
-// Set replaces the attributes of a slot, and keeps json. Any bytes are taken; none remove the attributes.
+// Set replaces the attributes of a slot with json, which it retains and which need not be valid JSON. An empty string
+// removes the attributes.
 func (c *Columns) Set(slot uint32, json string) {
 	if c.Get(slot) == json {
 		return
@@ -77,7 +80,8 @@ func (c *Columns) Set(slot uint32, json string) {
 	}
 }
 
-// ownBlock returns the place of a slot's block, which it makes or copies so that c may change it.
+// ownBlock returns the address of the pointer to slot's block, after creating or copying the block so that c may
+// modify it.
 func (c *Columns) ownBlock(slot uint32) **block {
 	if c.owner == nil {
 		c.owner, c.pages = new(owner), slices.Clone(c.pages)
@@ -99,7 +103,7 @@ func (c *Columns) ownBlock(slot uint32) **block {
 	return at
 }
 
-// reaching returns s, made longer if it has no place i.
+// reaching returns s, extended with zero values if necessary so that i is a valid index.
 func reaching[T any](s []T, i int) []T {
 	if i < len(s) {
 		return s

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 )
 
-// What things take, in nanoseconds.
+// These constants are the estimated costs of evaluation steps, and the interval between work reports, in nanoseconds.
 const (
 	nodeCost     = 16
 	numberCost   = 40 // reading a string as a number
@@ -39,7 +39,7 @@ func (m *meter) flush() {
 	m.unreported = 0
 }
 
-// evaluator works out expressions for one element. Once the meter has ended, its results mean nothing.
+// evaluator evaluates expressions for one element. Its results are invalid once the meter has aborted the work.
 type evaluator struct {
 	meter
 	fields [][blockSlots]value // by the number of the field, and the place of the element in its block
@@ -78,7 +78,7 @@ func (e *evaluator) eval(n *node) value {
 	return numberValue(e.calculate(n.op, a.number(), b.number()))
 }
 
-// cost returns about what it takes to compare a value, or to search it.
+// cost estimates the nanoseconds needed to compare v or to search in it.
 func (v value) cost() int {
 	if v.kind != kindString {
 		return 0
@@ -125,12 +125,12 @@ func (e *evaluator) calculate(o op, x, y float64) float64 {
 
 func isWhole(x float64) bool { return math.Abs(x) <= 1<<53 && x == math.Trunc(x) }
 
-// numberRange has the numbers from low to high, with both.
+// numberRange is the closed interval [low, high].
 type numberRange struct{ low, high float64 }
 
 func (r numberRange) has(x float64) bool { return x >= r.low && x <= r.high }
 
-// rangeOf returns the numbers that stand in a relation to x.
+// rangeOf returns the interval of all numbers y for which the comparison "y relation x" is true.
 func rangeOf(relation op, x float64) numberRange {
 	inf := math.Inf(1)
 	switch {

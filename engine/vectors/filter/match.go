@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
-// What things take, in nanoseconds.
+// These constants are the estimated costs, in nanoseconds, of visiting a block, a column and a column entry.
 const (
 	blockCost  = 20
 	columnCost = 30
@@ -39,13 +39,14 @@ func (c *Columns) Match(e *Expr, work func(ns int) bool) *vectors.Bitmap {
 	return &vectors.Bitmap{Words: words}
 }
 
-// Cost returns about how many nanoseconds Match takes. Only Match knows what searching in strings and lists adds.
+// Cost estimates the nanoseconds that Match takes, excluding searches inside strings and lists, whose cost is not
+// known in advance.
 func (c *Columns) Cost(e *Expr) int64 {
 	return int64(c.texts)*int64(1+e.root.cost(true)) + c.partialBytes*jsonByteCost*int64(len(e.names))
 }
 
-// Bound returns about the most nanoseconds that Match can add to Cost: each operator may go through all of each text,
-// and compare a constant with each.
+// Bound estimates the worst-case nanoseconds that Match can take in addition to Cost. It assumes that every operator
+// scans every JSON text, and that every string constant is compared with every text.
 func (c *Columns) Bound(e *Expr) float64 {
 	operators, constantBytes := e.root.size()
 	return float64(float64(c.textBytes)*float64(jsonByteCost*operators)) +
@@ -65,7 +66,8 @@ func (n *node) size() (operators, constantBytes int) {
 	return 1 + leftOperators + rightOperators, leftBytes + rightBytes
 }
 
-// cost returns what a node takes for each slot. Only one that gives a truth can be worked out for a whole block.
+// cost estimates the nanoseconds per slot to evaluate n. asTruth says that only n's truth value is needed; only then
+// can n be evaluated for a whole block at once.
 func (n *node) cost(asTruth bool) int {
 	switch {
 	case n == nil || n.op == opConstant:
@@ -100,7 +102,7 @@ type matcher struct {
 type foundField struct {
 	hash     uint32
 	column   *column
-	isSpread bool // evaluator.fields has its values
+	isSpread bool // the column has been expanded into evaluator.fields
 }
 
 func (m *matcher) match(b *block) (matches uint64) {
@@ -124,7 +126,7 @@ func (m *matcher) match(b *block) (matches uint64) {
 	return matches
 }
 
-// matchesText needs no columns.
+// matchesText evaluates the expression for one element by parsing its JSON text, without using the columns.
 func (m *matcher) matchesText(json string) bool {
 	for i, name := range m.expr.names {
 		if !m.spend(jsonByteCost * len(json)) {
@@ -146,7 +148,7 @@ func (m *matcher) valuesOf(field int) *[blockSlots]value {
 	return &m.fields[field]
 }
 
-// truth returns those of some slots for which a node is true.
+// truth returns the subset of the slot mask among for which expression n is true.
 func (m *matcher) truth(n *node, among uint64) uint64 {
 	if among == 0 || m.ended {
 		return 0
@@ -206,7 +208,8 @@ func (m *matcher) truthOfEach(n *node, among uint64) (matches uint64) {
 	return matches
 }
 
-// spread gives the evaluator the values of the fields below a node.
+// spread expands the columns that expression n uses into per-slot arrays, so that n can be evaluated one element at a
+// time.
 func (m *matcher) spread(n *node) {
 	if n == nil {
 		return
@@ -251,7 +254,8 @@ func (m *matcher) falseIn(v *values) uint64 {
 	return slots
 }
 
-// numbersWithin has no branch that depends on the numbers.
+// numbersWithin returns the mask of slots whose value is a number in r. It is written to avoid data-dependent
+// branches.
 func (v *values) numbersWithin(r numberRange) (slots uint64) {
 	for _, e := range v.numbers {
 		with := slots | e.slots
@@ -305,8 +309,8 @@ func (m *matcher) equal(v *values, w value) (slots uint64) {
 	return slots
 }
 
-// containing returns the slots whose list has a member, or whose string has a part. It may leave out those that are
-// not among some.
+// containing returns the slots whose value in c is a list with part as a member, or a string with part as a substring.
+// Slots outside the mask among may be omitted.
 func (m *matcher) containing(c *column, part value, among uint64) (slots uint64) {
 	if m.visit(&c.values); c.members != nil {
 		slots = m.equal(c.members, part)

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/replytext"
 )
 
-// The limits of an expression. That of tokens also limits the depth of its tree.
+// These constants limit the size of an expression. tokensMax also bounds the depth of its tree.
 const (
 	bytesMax   = 1 << 20
 	tokensMax  = 8192
@@ -25,7 +25,7 @@ type SyntaxError struct {
 	Near string // the expression from the mistake on, or all of it
 }
 
-// Error returns the words of Redis, in one line.
+// Error returns the same message as Redis, on one line.
 func (e *SyntaxError) Error() string {
 	return "syntax error in FILTER expression near: " + replytext.OneLine(e.Near)
 }
@@ -40,7 +40,7 @@ func syntaxError(text string, at int) error {
 // Expr is a parsed expression. It never changes, so goroutines may share it.
 type Expr struct {
 	root  *node
-	names []string // of its fields, each once
+	names []string // the distinct field names in the expression
 }
 
 // node is an operand or an operator. If a comparison has one constant, that is its right operand.
@@ -101,13 +101,14 @@ func (o op) precedence() int {
 	return 3
 }
 
-// stacks are those of the shunting yard. Like Redis, it only counts operands, and so takes "1 2 +" for a sum.
+// stacks holds the two stacks of the shunting-yard algorithm. Like Redis, the parser checks only the number of
+// operands, so it accepts "1 2 +" as a sum.
 type stacks struct {
 	operands, operators []*node
 	failed              bool
 }
 
-// tree links tokens and returns their root, or nil if they are no expression.
+// tree links tokens into an expression tree and returns its root, or nil if they do not form a valid expression.
 func tree(tokens []node) *node {
 	var s stacks
 	for i := range tokens {
@@ -135,7 +136,7 @@ func tree(tokens []node) *node {
 	return s.operands[0]
 }
 
-// reduce gives their operands to the last operators, as far as they have at least a precedence.
+// reduce pops operators of at least the given precedence, attaches their operands, and pushes the results as operands.
 func (s *stacks) reduce(precedence int) {
 	for len(s.operators) > 0 && s.operators[len(s.operators)-1].op.precedence() >= precedence {
 		n := s.operators[len(s.operators)-1]
@@ -164,7 +165,8 @@ var mirrored = map[op]op{
 	opEqual: opEqual, opUnequal: opUnequal,
 }
 
-// simplify works out an operator of constants, and puts a comparison's constant on the right.
+// simplify folds an operator whose operands are all constants, and moves the constant of a comparison to the right
+// side.
 func (n *node) simplify() {
 	if n.left.op != opConstant {
 		return

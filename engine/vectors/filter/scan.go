@@ -28,7 +28,8 @@ const (
 	opOr
 )
 
-// spellings has the longer of two that begin alike first.
+// spellings lists the text of each operator. An operator comes before any operator that is its prefix, so the longest
+// match wins.
 var spellings = [...]struct {
 	text string
 	op   op
@@ -39,7 +40,7 @@ var spellings = [...]struct {
 	{"+", opPlus}, {"-", opMinus},
 }
 
-// scanner cuts an expression into nodes without operands. After a mistake, at is the place that the error shows.
+// scanner tokenizes an expression into unlinked nodes. After an error, the field at holds the offset to report.
 type scanner struct {
 	text    string
 	at      int
@@ -99,7 +100,7 @@ func (s *scanner) operator() (n node, ok bool) {
 	return n, false
 }
 
-// number reads no sign in an exponent, as Redis does not.
+// number scans a numeric literal. As in Redis, the exponent cannot have a sign.
 func (s *scanner) number() (v value, ok bool) {
 	from := s.at
 	s.at = skip(s.text, from+1, func(c byte) bool { return isDigit(c) || c == '.' || c|0x20 == 'e' })

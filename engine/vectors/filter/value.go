@@ -63,7 +63,7 @@ func (v value) equals(w value) bool {
 // numberLenMax is the length of the longest text that Redis reads as a number.
 const numberLenMax = 255
 
-// parseNumber returns what C's strtod makes of s, if that reads all of it; else 0.
+// parseNumber parses s by the rules of C's strtod. It returns 0 and false unless the whole string is a number.
 func parseNumber(s string) (f float64, ok bool) {
 	if len(s) > numberLenMax {
 		return 0, false
@@ -116,7 +116,7 @@ func closingQuote(s string, at int) int {
 	return -1
 }
 
-// stringValue returns the string that stands between two quotes.
+// stringValue returns the value of a string literal, resolving escapes. s is the text between the quotes.
 func stringValue(s string) value {
 	if strings.IndexByte(s, '\\') < 0 {
 		return value{kind: kindString, text: s}
@@ -142,7 +142,7 @@ func isLetter(c byte) bool   { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 func isSpace(c byte) bool    { return c == ' ' || c >= '\t' && c <= '\r' }
 func isNameByte(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' || c == '-' }
 
-// skip returns the first place from at on whose byte is not of a class.
+// skip advances the offset at past all bytes of s for which class returns true, and returns the new offset.
 func skip(s string, at int, class func(byte) bool) int {
 	for at < len(s) && class(s[at]) {
 		at++

@@ -21,15 +21,16 @@ const (
 	knownMin  = 4  // with fewer links from the index, a node is searched for
 )
 
-// Source is what a Graph is made for.
+// Source is the input of Build: the vectors and any links already known between them.
 type Source struct {
 	Store *vectors.Store
-	Slots []uint32 // of the vectors, each once
-	M     int      // of the set, at least 4
+	Slots []uint32 // the slots of the vectors, without duplicates
+	M     int      // the M parameter of the vector set, at least 4
 
 	// Links appends the vectors that a slot is known to be near to; they must be among Slots. It may be nil.
 	Links func(slot uint32, links []uint32) []uint32
-	// Compared is told now and then how many more vectors were compared, and may end the work. It may be nil.
+	// Compared is called periodically with the number of vectors compared since the last call. Returning false aborts
+	// the build. Compared may be nil.
 	Compared func(vectors int) (goOn bool)
 }
 
@@ -40,10 +41,10 @@ type Graph struct {
 	layers []layer
 }
 
-// layer has the links of the first nodes.
+// layer holds the adjacency lists of one graph level, which contains the nodes 0 to len(edges)-1.
 type layer struct {
 	edges  [][]edge
-	degree int // that a node may have
+	degree int // the maximum number of links per node
 }
 
 type edge struct {
@@ -51,10 +52,10 @@ type edge struct {
 	distance float32
 }
 
-// Slot returns the vector of a node.
+// Slot returns the Store slot that holds a node's vector.
 func (g *Graph) Slot(node int) uint32 { return g.slots[node] }
 
-// Level returns the highest layer that has a node.
+// Level returns the highest layer that contains the given node.
 func (g *Graph) Level(node int) (level int) {
 	for level+1 < len(g.layers) && node < len(g.layers[level+1].edges) {
 		level++
@@ -70,13 +71,14 @@ func (g *Graph) Links(node, level int, links []uint32) []uint32 {
 	return links
 }
 
-// Comparisons returns about how many vectors Build compares for so many without links.
+// Comparisons estimates the distance computations that Build needs for the given number of vectors without known
+// links.
 func Comparisons(vectors int) int { return vectors * min(vectors, 16*beamSize) }
 
-// Bytes returns about how much memory Build takes for so many vectors.
+// Bytes estimates the memory that Build needs for the given number of vectors and the HNSW parameter m.
 func Bytes(vectors, m int) int { return vectors * (48 + 8*min(2*min(m, mMax), vectors)) }
 
-// Build makes the graph of some vectors. It returns nil if Compared has ended it.
+// Build constructs the HNSW graph for the vectors of s. It returns nil if s.Compared aborts the build.
 func Build(s Source) *Graph {
 	b := builder{Source: s, Graph: Graph{slots: mixed(s.Slots)}, seenBy: make([]uint32, len(s.Slots))}
 	m := min(s.M, mMax)
@@ -102,7 +104,7 @@ func Build(s Source) *Graph {
 	return &Graph{b.slots, b.layers}
 }
 
-// mixed returns slots in an order whose every beginning is spread over all of them.
+// mixed returns a deterministic permutation of slots in which every prefix is an evenly spread sample of the input.
 func mixed(slots []uint32) []uint32 {
 	n := uint64(len(slots))
 	stride := n * 618 / 1000
@@ -157,7 +159,8 @@ func (b *builder) count(compared int) {
 	b.ended = b.ended || b.Compared != nil && !b.Compared(compared)
 }
 
-// takeOver makes the known links mutual, as far as there is room, and returns which nodes had enough of them.
+// takeOver copies the links from Source.Links into the lowest layer as bidirectional edges, where there is room. It
+// reports for each node whether the source had at least knownMin links.
 func (b *builder) takeOver() (isKnown []bool) {
 	isKnown = make([]bool, len(b.slots))
 	if b.Source.Links == nil {
@@ -198,7 +201,8 @@ func (b *builder) insert(node uint32) {
 	}
 }
 
-// approach follows the links of the beam until it has the nearest nodes that they lead to.
+// approach runs a beam search for node's nearest neighbours in layer l, starting from the current beam. size is the
+// beam size.
 func (b *builder) approach(l *layer, node uint32, size int) {
 	b.search++
 	b.seenBy[node] = b.search
@@ -231,8 +235,8 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 	}
 }
 
-// choose links a node with those of the beam that are nearer to it than to any that it has got, so that its links go in
-// all directions. Then it fills up with the nearest.
+// choose links node to the beam candidates that are nearer to node than to any neighbour already chosen, so that the
+// links point in diverse directions. It then adds the nearest remaining candidates, up to half the layer's degree.
 func (b *builder) choose(l *layer, node uint32) {
 	wanted := (l.degree + 1) / 2
 	b.nodes = b.nodes[:0]
@@ -267,8 +271,9 @@ func (l *layer) join(from uint32, e edge) {
 	l.edges[e.to] = append(l.edges[e.to], edge{from, e.distance})
 }
 
-// makeRoom reports whether a node has room for an edge. A full one gives up its longest link with a node that has
-// enough others, for a shorter one or for a node that has too few.
+// makeRoom tries to make room at node for the edge wish, and reports whether there is room. A full node drops its
+// longest edge to a neighbour that has enough other edges, but only if wish is shorter or its target has too few
+// edges.
 func (l *layer) makeRoom(node uint32, wish edge) bool {
 	edges := l.edges[node]
 	if len(edges) < l.degree {
@@ -289,8 +294,8 @@ func (l *layer) makeRoom(node uint32, wish edge) bool {
 	return true
 }
 
-// joinParts links the first node of each part of the lowest layer with the node before it. Redis finds what a filter
-// wants only along links, however far it is.
+// joinParts makes the lowest layer connected, by linking the first node of each connected component to the preceding
+// node. Redis finds the matches of a filter only by following links, however distant they are.
 func (b *builder) joinParts() {
 	l := &b.layers[0]
 	b.search++

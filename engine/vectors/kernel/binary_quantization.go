@@ -3,13 +3,16 @@ package kernel
 import "math/bits"
 
 const (
-	// Group is the number of vectors whose signs lie together: the first word of each, then the second, and so on.
+	// Group is the number of vectors whose sign bits are interleaved in memory: the first word of each vector, then
+	// the second, and so on.
 	Group = 8
-	// MaxSignWords is the most words of signs that a vector may have: their counts of bits are added in bytes.
+	// MaxSignWords is the maximum number of 64-bit words of sign bits per vector. The limit exists because bit counts
+	// are accumulated in 8-bit lanes.
 	MaxSignWords = 31
 )
 
-// Levels sets out[i] to the number of signs in which q differs from vector i of groups, which has whole groups.
+// Levels sets out[i] to the Hamming distance between q and vector i in groups. groups must hold complete interleaved
+// groups of Group vectors.
 func Levels(q, groups []uint64, out []uint16) {
 	if len(q) == 0 || len(q) > MaxSignWords || len(groups)%(Group*len(q)) != 0 {
 		panic("kernel: signs are not in whole groups")
@@ -27,10 +30,12 @@ func AtMost(levels []uint16, limit uint16, out []uint64) {
 	}
 }
 
-// flipWindow is the number of pairs after which the flips of a stage of a rotation repeat.
+// flipWindow is the number of component pairs that a stage of RotatedSigns processes with one window of the table
+// flips.
 const flipWindow = 1024
 
-// flips are fixed, random bits at the place of a float's sign. Results of searches depend on them.
+// flips is a fixed pseudorandom table of float32 sign-bit masks for RotatedSigns. Changing it would change search
+// results.
 var flips = func() (f [2 * flipWindow]uint32) {
 	state := uint64(1)
 	for i := range f {
@@ -40,8 +45,8 @@ var flips = func() (f [2 * flipWindow]uint32) {
 	return f
 }()
 
-// RotatedSigns turns steps by a fixed, random rotation, and sets out to the signs of the first components. Whatever two
-// vectors look like, such a sign differs with a probability of their angle / pi.
+// RotatedSigns applies a fixed pseudorandom rotation to the quantized vector steps, and stores the sign bits of the
+// leading components in out. For any two vectors, each bit differs with a probability of their angle divided by pi.
 //
 // scratch has two halves of equal length: a multiple of 64, and enough for the steps and for the bits of out. The
 // rotation depends on that length. len(steps) is a multiple of Width.

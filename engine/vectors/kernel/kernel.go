@@ -19,21 +19,23 @@ import (
 const (
 	// Width is the number of components that the loops take at a time.
 	Width = 16
-	// MaxStep is the greatest step. -128 is none: AVX2 cannot negate it.
+	// MaxStep is the largest magnitude of a quantized component. -128 is excluded because AVX2 cannot negate it.
 	MaxStep = 127
-	// RestsPerStep is the number of parts into which Round divides a step for what it has rounded away.
+	// RestsPerStep is the resolution of the residuals that Round returns: a residual of 1 is 1/RestsPerStep of a
+	// quantization step.
 	RestsPerStep = 254
 )
 
-// portable is the choice of plain Go. Each processor numbers its own choices from there on, and one that has a choice
-// has all lower ones. Calls go by a switch: through a table of functions, all their arguments would escape to the heap.
+// portable identifies the pure Go implementation. Each architecture numbers its SIMD implementations upward from here,
+// and a processor that supports one supports all lower ones. Calls are dispatched by a switch, because a function
+// table would make all arguments escape to the heap.
 const portable = 0
 
-// chosen is changed only by tests.
+// chosen is the implementation in use. Only tests change it.
 var chosen = best
 
-// Dots sets out[i] to the product of q with the len(q) steps at at[i]. len(q) is a multiple of Width, from Width to
-// 65,536.
+// Dots sets out[i] to the dot product of q and the int8 vector of the same length that at[i] points to. len(q) must be
+// a multiple of Width, from Width to 65,536.
 func Dots(q []int8, at []unsafe.Pointer, out []int32) {
 	if len(q) == 0 || len(q)%Width != 0 {
 		panic("kernel: steps are not padded")
@@ -43,7 +45,7 @@ func Dots(q []int8, at []unsafe.Pointer, out []int32) {
 	}
 }
 
-// Prefetch asks the processor to load so many bytes at each of at into its cache.
+// Prefetch asks the processor to load the given number of bytes at each address into its cache.
 func Prefetch(at []unsafe.Pointer, bytes int) {
 	if len(at) > 0 && bytes > 0 {
 		prefetch(at, bytes)
@@ -103,8 +105,8 @@ func Top(v []float32) (top float32, isFinite bool) {
 	return math.Float32frombits(most), most < infinity
 }
 
-// Round sets steps[i] to v[i]*factor, rounded to the nearest even number, and rests[i] to what that has rounded away,
-// in parts of which RestsPerStep make a step. No product may round to more than MaxStep.
+// Round quantizes v. It sets steps[i] to v[i]*factor rounded to the nearest integer, with ties to even, and rests[i]
+// to the residual in units of 1/RestsPerStep. No product may round to more than MaxStep.
 func Round(v []float32, factor float32, steps, rests []int8) {
 	whole := len(v) &^ (Width - 1)
 	if steps, rests = steps[:len(v)], rests[:len(v)]; whole > 0 {
