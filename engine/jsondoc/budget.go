@@ -1,11 +1,11 @@
 package jsondoc
 
-// Error is an error in the words of a reply.
+// Error is an error whose text is sent to the client as the reply.
 type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// Errors of limits.
+// These errors report that a limit was exceeded.
 const (
 	ErrSteps    Error = "ERR the path takes too many steps for a document of this size"
 	ErrMatches  Error = "ERR the path has too many matches"
@@ -14,17 +14,18 @@ const (
 	ErrLongText Error = "ERR the reply would be longer than 512 MiB"
 )
 
-// Budget limits work, in steps of about the time that a look at one value takes. The same work on equal documents
-// takes the same steps on every node.
+// Budget limits the work of an operation. Work is counted in steps, each about the time needed to examine one value.
+// The same operation on equal documents takes the same number of steps on every node.
 type Budget struct {
 	Limit int
 	Spent int
 
-	// Pause, if set, gets the steps now and then. It may take long, but must not change the document.
+	// Pause, if set, is called periodically with the steps done since its last call. It may block, but must not modify
+	// the document.
 	Pause    func(steps int)
 	unpaused int // steps since its last call
-	// Yield, if set, is like Pause for work that has no steps, such as the growth of a buffer. Its calls may differ
-	// between nodes, so it must not affect a result.
+	// Yield, if set, is called periodically during unmetered work, such as growing a buffer. The calls may differ
+	// between nodes, so Yield must not affect a result.
 	Yield     func(steps int)
 	unyielded int // steps since its last call
 	// Strict refuses regular expressions whose compilation, which cannot pause, takes long.
@@ -42,8 +43,8 @@ const (
 	bytesPerStep = 64
 )
 
-// StepsFor returns the limit for a command whose documents and arguments have so many bytes: enough to change each
-// value, but not to go through them all for each.
+// StepsFor returns the step limit for a command whose documents and arguments total size bytes. The limit is enough to
+// change every value, but not for quadratic work.
 func StepsFor(size int) int { return stepsBase + min(size, stepsMax/stepsPerByte)*stepsPerByte }
 
 // BudgetFor returns the budget for paths in a document.
@@ -62,7 +63,7 @@ func (b *Budget) Spend(steps int) bool {
 // Stop ends the work as if the limit had been passed. Pause may call it.
 func (b *Budget) Stop() { b.stopped = true }
 
-// progress counts work for Pause alone.
+// progress accumulates steps toward the next call of Pause, without counting them against the limit.
 func (b *Budget) progress(steps int) {
 	if b.unpaused += steps; b.unpaused >= pauseSteps {
 		if b.Pause != nil {
@@ -72,7 +73,7 @@ func (b *Budget) progress(steps int) {
 	}
 }
 
-// yield counts work for Yield alone.
+// yield accumulates steps toward the next call of Yield, without counting them against the limit.
 func (b *Budget) yield(steps int) {
 	if b.unyielded += steps; b.unyielded >= pauseSteps {
 		if b.Yield != nil {
@@ -90,7 +91,7 @@ func (b *Budget) Err() error {
 	return nil
 }
 
-// StepsToRead returns the work of going through all of a value.
+// StepsToRead returns the Budget steps charged for traversing all of v.
 func (v Value) StepsToRead() int {
 	if v.IsContainer() {
 		return 1 + v.Size()/4

@@ -1,4 +1,5 @@
-// Package jsondoc is a JSON document as a key holds it, and the paths into it. It knows no commands and no keys.
+// Package jsondoc implements stored JSON documents and JSONPath queries on them. It does not depend on commands or
+// keys.
 //
 //	doc, err := jsondoc.Parse(text)
 //	path, err := jsondoc.ParsePath([]byte("$.items[?(@.price > 10)].name"))

@@ -1,13 +1,13 @@
 package jsondoc
 
-// Doc is a document that can be changed, by an Editor. Not safe for concurrent use, but for this: while a Doc is
-// cloned and the clone is changed, other goroutines may read its Value.
+// Doc is a mutable document, which is modified through an Editor. It is not safe for concurrent use, with one
+// exception: other goroutines may read its Value while the Doc is cloned and the clone is modified.
 type Doc struct {
 	root  Value
 	owner *token
 }
 
-// NewDoc returns a document with a value. Changes of the document never show in the value.
+// NewDoc returns a document whose initial content is v. Editing the document never modifies v.
 func NewDoc(v Value) Doc { return Doc{root: v} }
 
 // Value returns the content.
@@ -38,17 +38,18 @@ type Editor struct {
 
 	chunk   []byte  // memory for packed containers
 	steps   []step  // from the root to the match
-	parents []Value // in which they are taken
+	parents []Value // the value at each level of steps, ending with the match
 }
 
-// Holder has a document.
+// Holder is the owner of a document, from which an Editor obtains write access.
 type Holder interface {
 	// Writable returns the document, or a clone, to be changed. An Editor calls it once, when a change is certain.
 	Writable() *Doc
 }
 
-// Begin starts to change the document in which f has located matches. Changes spend from the same budget.
-// REQUIRES: if there are several matches, the Doc is a new one or a clone: changes must not move what they refer to.
+// Begin prepares e to edit the document in which f has located matches. Edits are charged to f's budget. REQUIRES: if
+// there are several matches, the Doc is new or a clone, so that edits do not move the bytes to which the matches
+// refer.
 func (e *Editor) Begin(h Holder, f *Finder) {
 	e.root, e.holder, e.doc, e.found, e.budget, e.chunk = f.root, h, nil, f, f.budget, e.chunk[:0]
 }
@@ -56,7 +57,7 @@ func (e *Editor) Begin(h Holder, f *Finder) {
 // Result returns the document as it is now, and whether it has changed. It is valid until the next Begin.
 func (e *Editor) Result() (v Value, changed bool) { return e.root, e.doc != nil }
 
-// Reset lets go of the document.
+// Reset drops the Editor's references to the document.
 func (e *Editor) Reset() {
 	e.root, e.doc, e.steps, e.parents = Value{}, nil, kept(e.steps), kept(e.parents)
 }
@@ -89,8 +90,8 @@ func (e *Editor) alloc(n int) []byte {
 	return e.chunk[at : at : at+n]
 }
 
-// Seek goes to a match, where the next change happens, and returns its value as it is now. It returns false if
-// earlier changes have removed the match. It spends the steps for the way there and back.
+// Seek selects m as the target of the next edit, and returns its current value. It returns false if earlier edits have
+// removed the match. It charges the budget for descending to the match and for rewriting its ancestors.
 func (e *Editor) Seek(m Match) (Value, bool) {
 	clear(e.parents)
 	e.steps, e.parents = e.found.appendSteps(e.steps[:0], m), e.parents[:0]
@@ -111,13 +112,15 @@ func (e *Editor) Seek(m Match) (Value, bool) {
 // current is the value that Seek has returned.
 func (e *Editor) current() Value { return e.parents[len(e.steps)] }
 
-// Shape is what an Editor must know of values to keep the limits.
+// Shape holds the total size and maximum nesting depth of values, which an Editor needs to enforce SizeMax and
+// DepthMax.
 type Shape struct{ size, height int }
 
-// ShapeOf returns the shape of values. It goes through them.
+// ShapeOf traverses values and returns their total size and maximum nesting depth.
 func ShapeOf(values ...Value) Shape { return new(Budget).ShapeOf(values...) }
 
-// ShapeOf is the function ShapeOf that may pause, but spends no steps.
+// ShapeOf returns the total size and maximum nesting depth of values. It may call b.Pause, but does not count against
+// the limit.
 func (b *Budget) ShapeOf(values ...Value) (s Shape) {
 	for _, v := range values {
 		s = Shape{s.size + v.Size(), max(s.height, v.height(b))}
@@ -125,7 +128,8 @@ func (b *Budget) ShapeOf(values ...Value) (s Shape) {
 	return s
 }
 
-// admit checks that the document can get values so many levels below the match, and lose freed bytes for them.
+// admit returns an error if adding values of shape s would exceed the depth, size or step limit. The parameter below
+// is the depth of the new values relative to the current match, and freed is the number of bytes that they replace.
 func (e *Editor) admit(s Shape, below, freed int) error {
 	const heads = 4 * DepthMax // the lengths of containers may grow, too
 	grown := s.size - freed
@@ -142,7 +146,7 @@ func (e *Editor) admit(s Shape, below, freed int) error {
 	return e.budget.Err()
 }
 
-// store puts v in the place of the container at a depth on the way to the match, or of the match itself.
+// store replaces the value at the given depth on the path to the current match with v, and updates its ancestors.
 func (e *Editor) store(depth int, v Value) {
 	for i := depth - 1; i >= 0; i-- {
 		v = e.with(e.parents[i], e.steps[i], put, v)
@@ -150,7 +154,7 @@ func (e *Editor) store(depth int, v Value) {
 	e.root, e.writable().root = v, v
 }
 
-// Replace gives the match another value, whose shape is s.
+// Replace sets the match selected by Seek to v. s must be the Shape of v.
 func (e *Editor) Replace(v Value, s Shape) error {
 	err := e.admit(s, 0, e.current().Size())
 	if err == nil {
@@ -179,7 +183,8 @@ func (e *Editor) Clear() error {
 	return e.Replace(Value{b: appendInt(e.alloc(1), 0)}, Shape{})
 }
 
-// AddMember gives an object the member that the last step of a path names. REQUIRES: p.Parent says that it does.
+// AddMember adds a member with value v and shape s to the currently selected object. The last step of p gives the
+// name. REQUIRES: p ends with a name, as reported by p.Parent.
 func (e *Editor) AddMember(p *Path, v Value, s Shape) error {
 	name := p.segments[len(p.segments)-1].step
 	err := e.admit(Shape{s.size + len(name.name), s.height}, 1, 0)
@@ -222,7 +227,8 @@ func (e *Editor) Insert(at int, values []Value, s Shape) error {
 	return nil
 }
 
-// Cut removes the elements of an array from one index up to another, and then all from an index of the rest on.
+// Cut removes the elements [from, to) of the currently selected array, and then truncates the array to at most keep
+// elements.
 func (e *Editor) Cut(from, to, keep int) error {
 	v := e.current()
 	if !e.budget.Spend(4 * v.StepsToEnter()) {
@@ -243,7 +249,7 @@ func (e *Editor) Merge(patch Value, s Shape) error {
 	return err
 }
 
-// merged returns v with a patch. v may be the zero Value.
+// merged returns the result of applying a JSON merge patch to v. v may be the zero Value.
 func (e *Editor) merged(v, patch Value) Value {
 	if patch.Kind() != Object {
 		return patch
@@ -263,7 +269,7 @@ func (e *Editor) merged(v, patch Value) Value {
 	return v
 }
 
-// with returns a container with one change.
+// with returns container c after putting v, inserting v, or removing the entry at step s.
 func (e *Editor) with(c Value, s step, how change, v Value) Value {
 	if t, _ := c.floats(); t != 0 {
 		return e.withFloat(c, s.index, how, v)
@@ -297,7 +303,7 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 	return Value{t: t}.packedIfSmall()
 }
 
-// without returns an array without the elements from one index up to another.
+// without returns array c with the elements [from, to) removed.
 func (e *Editor) without(c Value, from, to int) Value {
 	switch t, _ := c.floats(); {
 	case from >= to:

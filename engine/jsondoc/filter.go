@@ -18,7 +18,7 @@ type (
 		segments []segment
 	}
 
-	// A test has one value if it holds, and else none.
+	// The following types are predicates. They push one value if they are true, and no value if they are false.
 	anyOf      []expr
 	allOf      []expr
 	negation   struct{ of expr }
@@ -37,13 +37,13 @@ func (f *Finder) operands(e expr, current Value) []Value {
 	return f.values[start:]
 }
 
-// pop leaves so many values on the stack.
+// pop truncates the operand stack to the given length.
 func (f *Finder) pop(to int) {
 	clear(f.values[to:])
 	f.values = f.values[:to]
 }
 
-// holds reports whether an expression has a value.
+// holds reports whether e is true for the current value, which means that e yields at least one value.
 func (f *Finder) holds(e expr, current Value) bool {
 	defer f.pop(len(f.values))
 	return len(f.operands(e, current)) > 0
@@ -100,7 +100,8 @@ type relation struct {
 	holds func(f *Finder, left, right []Value) bool
 }
 
-// relations has longer tokens before those with which they begin.
+// relations lists the comparison operators of filters. A token comes before any token that is its prefix, so the
+// longest match wins.
 var relations = []relation{
 	{"==", forAnyPair((*Finder).equal)},
 	{"!=", not(forAnyPair((*Finder).equal))},
@@ -119,7 +120,7 @@ var relations = []relation{
 	{"empty", forAnyPair((*Finder).isEmpty)},
 }
 
-// forAnyPair makes a relation that holds if a test does for one value of each side.
+// forAnyPair returns a relation that is true if test is true for any pair of a left value and a right value.
 func forAnyPair(test func(f *Finder, a, b Value) bool) func(*Finder, []Value, []Value) bool {
 	return func(f *Finder, left, right []Value) bool {
 		for _, a := range left {
@@ -146,7 +147,8 @@ func ordered(least, most int) func(*Finder, []Value, []Value) bool {
 	})
 }
 
-// compare returns the order of two values that are no containers, and both numbers or of the same kind.
+// compare orders two scalar values. ok is false if they are not comparable: both must be numbers, or scalars of the
+// same kind.
 func compare(a, b Value, budget *Budget) (order int, ok bool) {
 	switch kind := a.Kind(); {
 	case kind == Integer && b.Kind() == Integer:
@@ -193,8 +195,8 @@ func equal(a, b Value, isStrict bool, budget *Budget) bool {
 	return true
 }
 
-// Index returns the first index, from one up to another, at which an array has a value; -1 if there is none, or the
-// budget has ended. 1 and 1.0 are different.
+// Index returns the first index in [from, to) at which array v has an element equal to wanted. It returns -1 if there
+// is none or the budget is exhausted. 1 and 1.0 are not equal.
 func (v Value) Index(wanted Value, from, to int, budget *Budget) int {
 	found := -1
 	v.elementsFrom(from, func(_ []byte, element Value) bool {

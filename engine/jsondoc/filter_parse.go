@@ -5,7 +5,8 @@ import "strings"
 // nestingMax is how many expressions of a path may be inside each other.
 const nestingMax = 64
 
-// nest counts a level of expressions, and reports whether it is allowed. The caller decrements depth in any case.
+// nest increments the expression depth, and reports whether parsing may continue. The caller must decrement r.depth in
+// either case.
 func (r *pathReader) nest() bool {
 	if r.depth++; r.depth > nestingMax && r.err == nil {
 		r.err, r.at = Error("ERR the path is nested too deeply"), len(r.text)
@@ -50,7 +51,8 @@ func (r *pathReader) test() expr {
 	return left
 }
 
-// arithmetic reads a sum, or for the operators "*/%" a product. Each operator counts as a level.
+// arithmetic parses a sum if signs is "+-", or a product if signs is "*/%". Each operator counts toward the nesting
+// limit.
 func (r *pathReader) arithmetic(signs string) expr {
 	defer func(depth int) { r.depth = depth }(r.depth)
 	operand := r.factor
@@ -106,7 +108,8 @@ func callAt(text []byte, at int) int {
 	return end - at
 }
 
-// call reads a function's name, and the arguments that follow those given. REQUIRES: callAt.
+// call parses a function call. args holds any implicit leading arguments, such as x in x.length(). REQUIRES: callAt
+// finds a call at the current position.
 func (r *pathReader) call(args ...expr) expr {
 	defer func() { r.depth-- }()
 	name := r.text[r.at:][:callAt(r.text, r.at)]

@@ -7,13 +7,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/pieces"
 )
 
-// MatchesMax is the most values that a path may match, and the most containers around them.
+// MatchesMax is the maximum number of values that a path may match. The matches and their enclosing containers
+// together are limited to twice this number.
 const MatchesMax = 1 << 21
 
 // Match is a value that a path has found.
 type Match struct {
 	Value
-	place int32 // in Finder.places
+	place int32 // an index into Finder.places
 }
 
 // place is where a value is in the document. The root is number 0.
@@ -22,12 +23,14 @@ type place struct {
 	parent, depth int32
 }
 
-// Finder finds the matches of paths, and uses its memory again for each.
+// Finder evaluates paths on documents. It reuses its buffers between evaluations.
 type Finder struct {
 	Matches []Match // in the order of the path
 
-	places  []place
-	trail   []place // from the root to the value that is looked at; parent is its own number, once it has one
+	places []place
+	// trail is the path from the root to the current value. Here, each entry's parent field holds the entry's own
+	// index in places, or 0 if it is not yet recorded.
+	trail   []place
 	locates bool
 
 	root   Value
@@ -56,10 +59,11 @@ func (p *Path) Values(dst []Value, doc Value, b *Budget) ([]Value, error) {
 	return f.values, cmp.Or(f.err, b.Err())
 }
 
-// Find sets Matches, to be read.
+// Find evaluates p on doc and stores the results in f.Matches. The matches have no locations, so they cannot be
+// edited.
 func (f *Finder) Find(p *Path, doc Value, b *Budget) error { return f.find(p, doc, b, false) }
 
-// Locate sets Matches, for an Editor.
+// Locate evaluates p on doc and stores the results in f.Matches, with the locations that an Editor needs.
 func (f *Finder) Locate(p *Path, doc Value, b *Budget) error { return f.find(p, doc, b, true) }
 
 func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
@@ -79,19 +83,19 @@ func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
 	return cmp.Or(f.err, b.Err())
 }
 
-// Reset lets go of the document.
+// Reset clears the matches and drops the Finder's references to the document.
 func (f *Finder) Reset() {
 	f.Matches, f.places, f.values = kept(f.Matches), kept(f.places), kept(f.values)
 	f.root, f.err, f.patterns, f.made = Value{}, nil, nil, 0
 }
 
-// Bytes estimates the memory of the matches and of the values that were computed, by their numbers alone.
+// Bytes estimates the memory of the matches and computed values. It uses counts, not buffer capacities.
 func (f *Finder) Bytes() int {
 	const itemBytes = 128 // with what a command keeps for a match, and room to grow
 	return itemBytes*(len(f.Matches)+len(f.places)+len(f.values)) + f.made
 }
 
-// spend reports whether the search goes on.
+// spend charges steps to the budget, and reports whether the search may continue.
 func (f *Finder) spend(steps int) bool { return f.budget.Spend(steps) && f.err == nil }
 
 // walk finds the matches of segments in v. Like all that it calls, it returns false if the search must end.
@@ -123,7 +127,8 @@ func (f *Finder) choose(s *segment, rest []segment, v Value) bool {
 	return f.each(v, s.filter, rest)
 }
 
-// take returns the child of a step whose index may count from the end, and the step whose index does not.
+// take returns the child of v that step s selects. A negative index counts from the end, and the returned step has the
+// resolved index.
 func take(v Value, s step, b *Budget) (Value, step) {
 	b.Spend(v.StepsToEnter() + len(s.name)/bytesPerStep)
 	if s.index < 0 {
@@ -137,7 +142,8 @@ func (f *Finder) follow(v Value, s step, rest []segment) bool {
 	return f.spend(0) && (!child.exists() || f.enter(s, child, rest))
 }
 
-// each goes on in the children that pass a filter; in all if that is nil.
+// each evaluates the remaining path segments on every child of v that passes filter. A nil filter accepts all
+// children.
 func (f *Finder) each(v Value, filter expr, rest []segment) bool {
 	if v.t != nil && !f.spend(v.Len()) { // the members are put in order first
 		return false
@@ -176,7 +182,8 @@ func (f *Finder) slice(v Value, s *segment, rest []segment) bool {
 	return ok
 }
 
-// enter goes on in a child.
+// enter evaluates the remaining path segments on child. If locations are needed, it records s as the step to that
+// child.
 func (f *Finder) enter(s step, child Value, rest []segment) bool {
 	if !f.locates || f.isInner {
 		return f.walk(rest, child)
@@ -215,7 +222,7 @@ func (f *Finder) match(v Value) bool {
 	return f.spend(4)
 }
 
-// appendSteps appends the way from the root to a match. REQUIRES: steps is empty.
+// appendSteps appends the names and indexes that lead from the root to m. REQUIRES: steps is empty.
 func (f *Finder) appendSteps(steps []step, m Match) []step {
 	for at := m.place; at != 0; at = f.places[at].parent {
 		steps = append(steps, f.places[at].step)
@@ -224,7 +231,8 @@ func (f *Finder) appendSteps(steps []step, m Match) []step {
 	return steps
 }
 
-// KeepOutermost removes the matches of p that are inside others, and those that came before. REQUIRES: Locate.
+// KeepOutermost removes duplicate matches of p, and matches nested inside other matches. REQUIRES: the matches come
+// from Locate.
 func (f *Finder) KeepOutermost(p *Path) {
 	if !p.mayOverlap || len(f.Matches) < 2 {
 		return

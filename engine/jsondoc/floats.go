@@ -16,7 +16,7 @@ import (
 // An element reads as the shortest decimal that rounds to the float, so only sizes show whether an array is a float
 // array. An edit that brings any other value turns it into an ordinary array.
 
-// FloatType is a type of binary floats. Snapshots have these numbers.
+// FloatType is the element format of a float array. The numeric values are stored in snapshots.
 type FloatType uint8
 
 const (
@@ -32,7 +32,8 @@ var floatTypes = [...]struct {
 }{FP16: {"F16", 2, 10, 15}, BF16: {"BF16", 2, 7, 127}, FP32: {"F32", 4, 23, 127}, FP64: {"F64", 8, 52, 1023}}
 
 const (
-	// floatsMark begins no element of a finished array.
+	// floatsMark is the first content byte of a float array. It is unambiguous because no element of a stored array
+	// starts with this tag.
 	floatsMark = tagTree
 	// floatsMax is the most bytes of floats in one array, since an edit copies them all.
 	floatsMax = 128 << 10
@@ -61,7 +62,7 @@ func (t FloatType) round(f float64) (bits uint64, fits bool) {
 	return bits | math.Float64bits(f)>>63<<(8*ft.width-1), bits < uint64(2*ft.bias+1)<<ft.mantissa
 }
 
-// exact returns the value of a float.
+// exact decodes the bits of a float of type t to a float64, without rounding.
 func (t FloatType) exact(bits uint64) float64 {
 	ft := &floatTypes[t]
 	significand, exponent := bits&(1<<ft.mantissa-1), int(bits>>ft.mantissa)&(2*ft.bias+1)
@@ -103,7 +104,8 @@ func (t FloatType) appendBits(dst []byte, bits uint64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, bits)[:len(dst)+t.width()]
 }
 
-// appendDecimal packs a float as the Number that it reads as.
+// appendDecimal appends the float with the given bits to dst as a packed Number, using the shortest decimal that
+// round-trips.
 func (t FloatType) appendDecimal(dst []byte, bits uint64) []byte {
 	switch t {
 	case FP64:
@@ -114,7 +116,8 @@ func (t FloatType) appendDecimal(dst []byte, bits uint64) []byte {
 	return appendFloat(dst, t.shortHalf(bits), 64)
 }
 
-// holds returns the float that reads exactly as a value, if there is one.
+// holds reports whether v can be stored as a float of type t and read back with identical text, and returns that
+// float's bits.
 func (t FloatType) holds(v Value) (bits uint64, ok bool) {
 	if v.Kind() != Number || len(v.b) > decimalMax {
 		return 0, false
@@ -135,7 +138,7 @@ func (v Value) floats() (t FloatType, floats []byte) {
 	return 0, nil
 }
 
-// each goes through floats from an index on. The values stay valid.
+// each yields the packed floats as Values, starting at the given index. The Values remain valid after the call.
 func (t FloatType) each(floats []byte, from int, yield func([]byte, Value) bool) {
 	var chunk []byte
 	for at := min(from, len(floats)) * t.width(); at < len(floats); at += t.width() {
@@ -157,7 +160,7 @@ func (t FloatType) at(floats []byte, i int) Value {
 	return Value{b: t.appendDecimal(make([]byte, 0, decimalMax), t.bitsAt(floats[i*t.width():]))}
 }
 
-// ordinary returns floats as an ordinary array.
+// ordinary converts packed binary floats to a regular JSON array of decimal numbers.
 func (t FloatType) ordinary(floats []byte, owner *token) Value {
 	b := builder{owner: owner, limit: runMax()}
 	t.each(floats, 0, func(_ []byte, v Value) bool {
@@ -184,7 +187,8 @@ func (v Value) growthMax() int {
 	return 0
 }
 
-// withFloat is with for a float array.
+// withFloat returns the float array c after a put, insert or removal at index i. The result is an ordinary array if v
+// cannot be stored exactly, or the array grows too large.
 func (e *Editor) withFloat(c Value, i int, how change, v Value) Value {
 	t, floats := c.floats()
 	if how == remove {
@@ -199,7 +203,7 @@ func (e *Editor) withFloat(c Value, i int, how change, v Value) Value {
 	return e.with(t.ordinary(floats, e.owner()), step{index: i}, how, v)
 }
 
-// spliced returns a float array with other floats in the place of those from one index up to another.
+// spliced returns the float array c with the elements [from, to) replaced by the packed floats in added.
 func (e *Editor) spliced(c Value, from, to int, added []byte) Value {
 	t, floats := c.floats()
 	from, to = min(from*t.width(), len(floats)), min(to*t.width(), len(floats))
@@ -212,7 +216,8 @@ func (e *Editor) spliced(c Value, from, to int, added []byte) Value {
 // packedFrom is the number of elements from which Parser.PacksFloats makes a float array.
 const packedFrom = 16
 
-// floatArray returns the elements of an array as the float array that the parser is to make; else the zero Value.
+// floatArray converts packed array elements to a float array if p.Floats or p.PacksFloats calls for that. Otherwise it
+// returns the zero Value.
 func (p *Parser) floatArray(elements []byte) Value {
 	count := 0
 	if len(elements) == 0 || !eachElement(elements, func(_ []byte, v Value) bool { count++; return v.IsNumber() }) {
@@ -235,7 +240,8 @@ func (p *Parser) floatArray(elements []byte) Value {
 	return Value{}
 }
 
-// rounded returns numbers as an array of the type Parser.Floats, or fails.
+// rounded rounds the packed numeric elements to the type p.Floats and returns them as an array. It sets p.err if a
+// number is out of range.
 func (p *Parser) rounded(elements []byte) Value {
 	t, long, floats := p.Floats, builder{limit: runMax()}, []byte(nil)
 	unpack := func() {

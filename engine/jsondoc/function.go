@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Expressions that compute: functions, arithmetic, and operators for sets. What has no result, such as a division by
-// zero or an unknown function, has no value, and is no error.
+// This file implements the functions, arithmetic and set operators of paths. An undefined result, such as that of a
+// division by zero or an unknown function, yields no value and is not an error.
 
 // call applies a function, or an arithmetic operator.
 type call struct {
@@ -15,11 +15,12 @@ type call struct {
 	args []expr
 }
 
-// function gives results for arguments, in memory that is not theirs.
+// function is a built-in function or operator of path expressions. The slice that apply returns must not alias its
+// arguments.
 type function struct {
-	arity     int // 0: any
+	arity     int // the number of arguments; 0 allows any number
 	apply     func(f *Finder, args []operand) []Value
-	givesList bool // also a single result is a list
+	givesList bool // the result is a list even if it has only one value
 }
 
 // operand is the values of an argument.
@@ -44,7 +45,8 @@ func (e *call) push(f *Finder, current Value) {
 	}
 }
 
-// hasRoom pays for so many more values, and reports whether the search goes on.
+// hasRoom charges the budget for the given number of new values and checks MatchesMax. It reports whether the search
+// may continue.
 func (f *Finder) hasRoom(values int) bool {
 	if len(f.values)+values > MatchesMax {
 		f.err = ErrMatches
@@ -52,7 +54,8 @@ func (f *Finder) hasRoom(values int) bool {
 	return f.spend(values)
 }
 
-// mayMake pays for so many bytes of computed values, and reports whether the search goes on.
+// mayMake charges the budget for the given bytes of computed values and checks SizeMax. It reports whether the search
+// may continue.
 func (f *Finder) mayMake(bytes int) bool {
 	if f.made += bytes; f.made > SizeMax {
 		f.err = ErrTooLarge
@@ -60,7 +63,7 @@ func (f *Finder) mayMake(bytes int) bool {
 	return f.spend(bytes / 16)
 }
 
-// one returns the value of an operand that is no list; null if it has none.
+// one returns the operand's single value, or JSON null if the operand is empty or a list.
 func (o operand) one() Value {
 	if o.isList || len(o.values) == 0 {
 		return NullValue
@@ -87,7 +90,7 @@ func floatResult(x float64) []Value {
 	return []Value{{b: appendFloat(nil, x, 64)}}
 }
 
-// float returns a number, and NaN for any other value.
+// float returns v as a float64, or NaN if v is not a number or the budget is exhausted.
 func (f *Finder) float(v Value) float64 {
 	if !v.IsNumber() || !f.spend(Add.Steps(v, v)) {
 		return math.NaN()
@@ -95,7 +98,8 @@ func (f *Finder) float(v Value) float64 {
 	return v.Float()
 }
 
-// arithmetic makes an operator. Its result is an Integer if both operands are, and onInts has one.
+// arithmetic builds a binary operator. The result is an Integer if both operands are Integers and onInts succeeds.
+// Otherwise onFloats computes the result.
 func arithmetic(onInts func(x, y int64) (int64, bool), onFloats func(x, y float64) float64) function {
 	return function{arity: 2, apply: func(f *Finder, args []operand) []Value {
 		a, b := args[0].one(), args[1].one()
@@ -148,7 +152,7 @@ var functions = map[string]function{
 	"search":  matching("", ""),
 }
 
-// length returns the characters of a string, or the children of a container; -1 for other values.
+// length returns the number of characters in a string or of children in a container, and -1 for other values.
 func (f *Finder) length(v Value) int {
 	switch {
 	case v.Kind() == String && f.spend(v.StepsToRead()):
@@ -272,7 +276,8 @@ func keysOf(f *Finder, args []operand) (names []Value) {
 	return names
 }
 
-// appended returns a list with one more value. Several to append become one array.
+// appended implements append(): it returns the items of the first argument followed by the second argument. If the
+// second argument is a list, it is appended as one array.
 func appended(f *Finder, args []operand) []Value {
 	list, last := f.items(args[0]), args[1].values
 	if !args[0].isList && args[0].one().Kind() != Array {
@@ -304,7 +309,7 @@ func matching(before, after string) function {
 	}}
 }
 
-// isIn reports whether a value is among several, or an element of one array.
+// isIn reports whether v equals a member of set. If set is a single array, the array's elements are the members.
 func (f *Finder) isIn(v Value, set []Value) bool {
 	isEqual := func(item Value) bool { return f.equal(v, item) }
 	return f.spend(len(set)) && slices.ContainsFunc(f.items(operand{set, len(set) > 1}), isEqual)
@@ -314,7 +319,8 @@ func anyIn(f *Finder, left, right []Value) bool {
 	return slices.ContainsFunc(left, func(v Value) bool { return f.spend(1) && f.isIn(v, right) })
 }
 
-// elementsIn makes a relation for an array on the left: that all of its elements are on the right, or that one is.
+// elementsIn returns a relation that tests whether the elements of an array on the left occur in the right operand. If
+// all is true, every element must occur; otherwise one is enough.
 func elementsIn(all bool) func(*Finder, []Value, []Value) bool {
 	return func(f *Finder, left, right []Value) bool {
 		return slices.ContainsFunc(left, func(v Value) bool {

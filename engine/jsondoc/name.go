@@ -29,7 +29,8 @@ var commonNames = [nameCoded]string(strings.Fields(`
 	company profile details info context input output children parent features format length unit uuid
 	region host service in_stock discount notes subject sender from to`))
 
-// commonSlots finds a common name by its hash: its number plus one, in the first free slot from there on.
+// commonSlots is a hash table with linear probing for commonNames. Each entry is a name's index plus one, or 0 if
+// empty.
 var commonSlots = func() (slots [1024]uint8) {
 	for i, name := range commonNames {
 		at := nameHash([]byte(name))
@@ -46,7 +47,8 @@ func nameHash(s []byte) int {
 	return int(word * 0x9e3779b1 >> 22)
 }
 
-// The characters that have codes: one of the first row takes five bits, one of the others ten. 0 fills the last byte.
+// Names are compressed with 5-bit codes. A character of alphabets[0] takes one code. codeUpper and codeOther are
+// escape codes that select alphabets[1] and alphabets[2] for the next code. Zero bits pad the last byte.
 const (
 	codeUpper = 30
 	codeOther = 31
@@ -89,7 +91,8 @@ func packName(dst, s []byte) []byte {
 	return append(appendHead(dst[:start], nameLong, len(s)), s...)
 }
 
-// appendCodes returns false if the name is too long for codes, or a character has none.
+// appendCodes appends the 5-bit encoding of the name s to dst. It returns false if s is too long or contains a
+// character without a code.
 func appendCodes(dst, s []byte) (_ []byte, ok bool) {
 	if 5*len(s) > 8*(namePlain-nameCoded) {
 		return dst, false

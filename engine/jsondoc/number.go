@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 )
 
-// digits are the characters of a decimal by their four bits. 15 fills the last byte.
+// digits maps the 4-bit codes of a packed decimal to characters. Code 15 pads the last byte.
 const digits = "0123456789.-+eE"
 
 var digitCodes = func() (t [256]byte) {
@@ -57,7 +57,7 @@ func (v Value) appendDecimalText(dst []byte) []byte {
 	return dst
 }
 
-// Int returns an Integer.
+// Int returns the value of v, which must be of kind Integer.
 func (v Value) Int() (n int64) {
 	if v.b[0] >= tagSmallInt {
 		return int64(v.b[0] - tagSmallInt)
@@ -155,7 +155,7 @@ func (op Operation) Steps(a, b Value) int {
 	return n
 }
 
-// powerSteps is the work of a power that is rounded in the same way everywhere.
+// powerSteps is the Budget cost of exactmath.Pow, which rounds identically on all processors.
 const powerSteps = 256
 
 func (op Operation) onFloats(x, y float64) float64 {

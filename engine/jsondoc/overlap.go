@@ -9,10 +9,12 @@ import (
 // This file compares the path of a write with a path that somebody reads, so that a search index can tell which of its
 // values a write may have changed.
 
-// PlainSizeMax is the size of a document up to which no plain path passes the limit of BudgetFor.
+// PlainSizeMax is the document size up to which evaluating a plain path (see IsPlain) never exceeds the step limit of
+// BudgetFor.
 const PlainSizeMax = 16 << 20
 
-// plainNamesMax bounds the names in a plain path with wildcards, as each costs steps at every value that it visits.
+// plainNamesMax limits the total bytes of member names in a path with wildcards for which IsPlain is true, because
+// each name costs steps at every value visited.
 const plainNamesMax = 256
 
 // IsPlain reports whether a path has only names, indexes, slices and wildcards. Its matches then depend on nothing but
@@ -46,8 +48,8 @@ func (s *segment) name() []byte {
 	return s.step.name
 }
 
-// Touches reports whether a change or removal of the matches of p may change those of a plain path. If the change is a
-// merge, patch is its value, and else nil.
+// Touches reports whether a write or removal at path p may change the values that the path read selects. read must
+// satisfy IsPlain. patch is the merge patch if the write is a merge, and nil otherwise.
 func (p *Path) Touches(read *Path, patch *Value) bool {
 	for i := range min(len(p.segments), len(read.segments)) {
 		if p.segments[i].isRecursive {
@@ -72,8 +74,9 @@ func (p *Path) Touches(read *Path, patch *Value) bool {
 	return true
 }
 
-// ReadsArray reports whether a plain path finds the one match of p itself, or goes into each of its elements by a
-// static path. REQUIRES: p is static.
+// ReadsArray reports how the plain path read relates to the array at path p. The first result is true if read selects
+// the array itself. The second is true if read continues from the array with a wildcard and then a static path.
+// REQUIRES: p is static.
 func (p *Path) ReadsArray(read *Path) (itself, elements bool) {
 	n := len(p.segments)
 	if len(read.segments) < n || !slices.EqualFunc(p.segments, read.segments[:n], func(a, b segment) bool {
@@ -85,15 +88,15 @@ func (p *Path) ReadsArray(read *Path) (itself, elements bool) {
 	return len(read.segments) == n, len(read.segments) > n && read.segments[n].selector == selectAll && rest.IsStatic()
 }
 
-// MayReveal reports whether a write can make a path find values that were in the document before: by a filter, or if
-// the write shifts elements, by their positions.
+// MayReveal reports whether a write can make p match existing values that it did not match before. This can happen if
+// p has a filter, or if p selects by position and the write moves array elements, which shifts indicates.
 func (p *Path) MayReveal(shifts bool) bool {
 	return slices.ContainsFunc(p.segments, func(s segment) bool {
 		return s.selector == selectIf || shifts && s.selector != selectAll && s.step.name == nil
 	})
 }
 
-// Repeats returns a bound of how often a path finds one value.
+// Repeats returns an upper bound on the number of times that p can match the same value.
 func (p *Path) Repeats() int {
 	n, isNested := 1, false
 	for i := range p.segments {

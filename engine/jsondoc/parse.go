@@ -10,37 +10,37 @@ import (
 	"unicode/utf8"
 )
 
-// ErrNotUTF8 is the error for a text or a path with other bytes.
+// ErrNotUTF8 is returned for a JSON text or a path that is not valid UTF-8.
 const ErrNotUTF8 Error = "Couldn't parse as UTF-8 string"
 
-// Parse returns the value of a JSON text, in memory of its own. Of members with the same name, the first gives the
-// place and the last the value.
+// Parse parses a JSON text into a newly allocated Value. If an object repeats a name, the member has the position of
+// the first occurrence and the value of the last.
 func Parse(text []byte) (Value, error) {
 	var p Parser
 	return p.Parse(text)
 }
 
-// ParseStored is Parse for a text that AppendStoredPieces has made.
+// ParseStored parses the output of AppendStoredPieces, which is JSON extended with binary float arrays.
 func ParseStored(text []byte) (Value, error) { return (&Parser{isStored: true}).Parse(text) }
 
 // Parser parses texts without an allocation for small ones. Its values are valid until Reset.
 type Parser struct {
-	// Pause, if set, is as that of a Budget.
+	// Pause, if set, is called periodically with the steps done, like Budget.Pause.
 	Pause func(steps int)
 	// Floats, if set, rounds the arrays that have only numbers to this type, and makes float arrays of them.
 	Floats FloatType
-	// PacksFloats makes float arrays of the long arrays that read the same in that form.
+	// PacksFloats stores long numeric arrays as binary floats if every element then reads back with identical text.
 	PacksFloats bool
 
 	isStored bool // the text is from AppendStoredPieces
 
 	buf     []byte
-	members []member // of the objects that are open
-	trees   []*tree  // that tagTree refers to
+	members []member // the members of the objects being parsed
+	trees   []*tree  // the large containers that tagTree entries in buf refer to
 	scratch []byte   // a string without its escapes
 
 	text        []byte
-	at, checked int // what has been read, and what had at the last checkpoint
+	at, checked int // the current offset in text, and the offset at the last checkpoint
 	err         error
 }
 
@@ -50,7 +50,7 @@ type member struct{ name, value int32 }
 // keptMax is the most elements that a buffer may have to be kept for the next command.
 const keptMax = 16 << 10
 
-// kept empties a buffer, or gives it up.
+// kept clears s and returns it with length 0 for reuse, or returns nil if its capacity exceeds keptMax.
 func kept[T any](s []T) []T {
 	if cap(s) > keptMax {
 		return nil
@@ -59,15 +59,15 @@ func kept[T any](s []T) []T {
 	return s[:0]
 }
 
-// Reset takes back the memory of all values.
+// Reset reclaims the Parser's buffers, which invalidates all values that it has returned.
 func (p *Parser) Reset() {
 	p.buf, p.members, p.scratch = kept(p.buf[:0]), kept(p.members[:0]), kept(p.scratch[:0])
 }
 
-// Parse is as the function Parse.
+// Parse parses a JSON text into the Parser's buffer. The result is valid until Reset.
 func (p *Parser) Parse(text []byte) (Value, error) { return p.parseAt(text, 1) }
 
-// parseAt parses a value that has a depth in its document.
+// parseAt parses text as a value at the given nesting depth of a document, where the root has depth 1.
 func (p *Parser) parseAt(text []byte, depth int) (Value, error) {
 	if !utf8.Valid(text) {
 		return Value{}, ErrNotUTF8
@@ -89,7 +89,7 @@ func (p *Parser) parseAt(text []byte, depth int) (Value, error) {
 	return v, nil
 }
 
-// fail names the last byte that has been read, and returns false.
+// fail records a syntax error with the line and column of the last byte read, and returns false.
 func (p *Parser) fail(what string) bool {
 	read := p.text[:p.at]
 	line, column := 1+bytes.Count(read, []byte{'\n'}), p.at-1-bytes.LastIndexByte(read, '\n')
@@ -102,7 +102,7 @@ func (p *Parser) failAtNext(what string) bool {
 	return p.fail(what)
 }
 
-// skipSpace reports whether more follows.
+// skipSpace skips white space, and reports whether any input remains.
 func (p *Parser) skipSpace() bool {
 	for ; p.at < len(p.text); p.at++ {
 		if ch := p.text[p.at]; ch > ' ' || ch != ' ' && ch != '\n' && ch != '\t' && ch != '\r' {
@@ -172,7 +172,7 @@ func (p *Parser) word(word string, tag byte) bool {
 	return true
 }
 
-// digits reads one or more. n is their value if they are fewer than 19.
+// digits consumes one or more decimal digits. n is their value, and is valid only for fewer than 19 digits.
 func (p *Parser) digits() (n int64, ok bool) {
 	start := p.at
 	for ; p.at < len(p.text) && isDigit(p.text[p.at]); p.at++ {
@@ -249,7 +249,7 @@ func ordinaryPrefix(s []byte) (n int) {
 	return n
 }
 
-// str reads a string. Its bytes are valid until the next.
+// str parses a string literal and returns its unescaped bytes, which are valid until the next call.
 func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 	p.at++
 	p.scratch = p.scratch[:0]
@@ -390,7 +390,8 @@ func (p *Parser) name() bool {
 	return p.take(':') || p.failAtNext("expected `:`")
 }
 
-// checkpoint lets a long text be interrupted, and ends one that is far too long.
+// checkpoint reports progress to Pause. It fails with ErrTooLarge and returns false if the output has grown far beyond
+// SizeMax.
 func (p *Parser) checkpoint() bool {
 	p.worked((p.at - p.checked) / 4)
 	if p.checked = p.at; len(p.buf) > 4*SizeMax {
@@ -405,7 +406,8 @@ func (p *Parser) worked(steps int) {
 	}
 }
 
-// setLength completes the head of the container at start, for whose length one byte was left.
+// setLength writes the content length into the header of the container at offset start of p.buf. One byte was reserved
+// for the length, so a longer varint shifts the content.
 func (p *Parser) setLength(start int) {
 	n := len(p.buf) - start - 2
 	if more := varintSize(n) - 1; more > 0 {
@@ -415,7 +417,8 @@ func (p *Parser) setLength(start int) {
 	binary.PutUvarint(p.buf[start+1:], uint64(n))
 }
 
-// replace puts v in the place of the container at start, and of the trees in it.
+// replace substitutes v for the container at offset start of p.buf. It also drops the container's nested trees by
+// truncating p.trees to the length trees.
 func (p *Parser) replace(start, trees int, v Value) {
 	p.buf, p.trees = append(p.buf[:start], v.b...), p.trees[:trees]
 	if v.t != nil {
@@ -438,7 +441,8 @@ func (p *Parser) nameOf(m member) []byte {
 	return p.buf[m.name : int(m.name)+nameSize(p.buf[m.name:])]
 }
 
-// mayRepeat returns false if all names are different. With many, it does not look.
+// mayRepeat reports whether members may contain duplicate names. For more than 128 members it returns true without
+// checking.
 func (p *Parser) mayRepeat(members []member) bool {
 	if len(members) > 128 {
 		return true

@@ -36,16 +36,17 @@ const (
 type segment struct {
 	selector    selector
 	isRecursive bool // it follows .., and chooses at all depths
-	step        step // of selectOne; its index is the start of a slice
+	step        step // the child for selectOne; for a slice, index is the start
 	end, stride int
 	union       []step
 	filter      expr
 }
 
-// ErrComputed is the error for a path that computes, where places in a document are needed.
+// ErrComputed is returned when a computed path, such as $.a + 1, is used where locations in a document are required.
 const ErrComputed Error = "ERR computed/projection expressions are only supported by JSON.GET/JSON.MGET/JSON.RESP"
 
-// Computes reports whether the matches of the path are results, and not parts of the document. Only Find takes it.
+// Computes reports whether the path is an expression, such as $.a + 1, whose results are not parts of the document.
+// Only Finder.Find can evaluate such a path.
 func (p *Path) Computes() bool { return p.computed != nil }
 
 // ReadsValues reports whether text is a valid path that has a filter or computes a result. The matches of all other
@@ -56,7 +57,8 @@ func ReadsValues(text []byte) bool {
 	return p.Parse(text) == nil && (p.Computes() || slices.ContainsFunc(p.segments, hasFilter))
 }
 
-// ParsePath parses a path that does not compute. It keeps no reference to the text.
+// ParsePath parses a path that selects parts of a document. It returns ErrComputed for an expression such as $.a + 1.
+// It does not retain text.
 func ParsePath(text []byte) (*Path, error) {
 	p := new(Path)
 	if err := p.Parse(text); err != nil {
@@ -80,7 +82,8 @@ func IsLegacy(text []byte) bool {
 	return len(text) == 0 || text[0] != '$' && text[0] != '('
 }
 
-// IsLegacy is as the function IsLegacy, but false for a path that computes.
+// IsLegacy reports whether p uses the legacy dialect, for which commands return one match instead of a list. It is
+// false for computed paths.
 func (p *Path) IsLegacy() bool { return p.isLegacy }
 
 // IsRoot reports whether the path names the whole document.
@@ -102,7 +105,7 @@ func (p *Path) Parent() (parent Path, endsWithName bool) {
 	return Path{segments: p.segments[:last]}, p.segments[last].step.name != nil
 }
 
-// Parse makes p another path, in the same memory. A static path then needs no allocation.
+// Parse parses text into p, reusing p's buffers, so that parsing a static path usually needs no allocation.
 func (p *Path) Parse(text []byte) error {
 	*p = Path{segments: kept(p.segments), names: kept(p.names[:0]), isLegacy: IsLegacy(text)}
 	switch {
@@ -113,7 +116,7 @@ func (p *Path) Parse(text []byte) error {
 	case !utf8.Valid(text):
 		return ErrNotUTF8
 	}
-	if p.isLegacy { // it stands for this, whose positions errors name
+	if p.isLegacy { // convert to JSONPath; error positions refer to the converted text
 		if p.names = append(p.names, '$'); !bytes.HasPrefix(text, []byte{'.'}) {
 			p.names = append(p.names, '.')
 		}
@@ -129,7 +132,7 @@ func (p *Path) Parse(text []byte) error {
 	return p.parseExpression(text)
 }
 
-// parseExpression parses what is more than $ and segments.
+// parseExpression parses a path that is not just $ followed by segments, such as arithmetic or a function call.
 func (p *Path) parseExpression(text []byte) error {
 	r := pathReader{path: p, text: text}
 	e := r.arithmetic("+-")
@@ -155,7 +158,7 @@ type pathReader struct {
 	path  *Path
 	text  []byte
 	at    int
-	depth int // of expressions
+	depth int // the current nesting depth of expressions
 	err   error
 }
 
@@ -287,7 +290,7 @@ func (r *pathReader) bracket(s *segment) {
 	r.expect("]")
 }
 
-// add makes a segment a union, with one step more.
+// add appends another name or index to the segment, converting the segment to a union if necessary.
 func (s *segment) add(next step) {
 	if s.selector != selectUnion {
 		s.selector, s.union = selectUnion, []step{s.step}
@@ -306,7 +309,8 @@ func (r *pathReader) slice(s *segment) {
 	}
 }
 
-// index reads an integer, if one follows. One beyond all lengths becomes a smaller one that is, too.
+// index parses an integer, if one follows. Its magnitude is clamped to math.MaxInt32, which exceeds every array
+// length.
 func (r *pathReader) index() (n int, ok bool) {
 	at, sign := r.skipSpace(), 1
 	if r.peek() == '-' {

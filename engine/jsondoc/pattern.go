@@ -8,9 +8,9 @@ import (
 
 // Limits of the regular expressions of one search.
 const (
-	patternBytesMax = 4096    // a longer one is an error
-	patternSizeMax  = 1 << 16 // and so is one of more instructions
-	patternsMax     = 16      // that are kept
+	patternBytesMax = 4096    // the maximum length of a pattern
+	patternSizeMax  = 1 << 16 // the maximum number of compiled instructions
+	patternsMax     = 16      // the number of compiled patterns that are cached
 )
 
 // ErrPattern is the error for a regular expression above the limits.
@@ -19,11 +19,11 @@ const ErrPattern Error = "ERR the regular expression is too large"
 // pattern is a compiled regular expression.
 type pattern struct {
 	re   *regexp.Regexp // nil if it is not valid: it then matches nothing
-	size int            // about its instructions: matching takes at most so many for a byte
+	size int            // the estimated instruction count, which bounds the work per byte
 }
 
-// patterns has the patterns of one search by their text. None is kept for the next, whose steps would then depend on
-// what this node has done before.
+// patterns caches compiled regular expressions by their text during one search. The cache is not kept between
+// searches, because step counts would then depend on the node's earlier commands.
 type patterns map[string]pattern
 
 // search reports whether a regular expression matches a part of a string.
@@ -57,7 +57,8 @@ func (p pattern) matches(s []byte, b *Budget) bool {
 	return p.re.MatchReader(&pausingRunes{bytes.NewReader(s), b, 1 + p.size/8})
 }
 
-// pausingRunes counts so many steps of progress for each character that a match reads.
+// pausingRunes is an io.RuneReader that reports progress to a Budget for each character, so that a long regular
+// expression match can pause.
 type pausingRunes struct {
 	text   *bytes.Reader
 	budget *Budget
@@ -93,13 +94,14 @@ func (f *Finder) compile(expression string) pattern {
 	return pattern{re, size}
 }
 
-// foldStepsMax is the most foldSteps of a pattern that ignores case, for a strict Budget: 16 ranges beyond ASCII.
+// foldStepsMax limits the foldSteps estimate of a case-insensitive pattern when Budget.Strict is set. It allows 16
+// non-ASCII character ranges.
 const foldStepsMax = 1 << 21
 
 var ignoresCase = regexp.MustCompile(`\(\?[msU]*i`)
 
-// foldSteps is the work for classes of characters that may be large: those of Unicode, and ranges beyond ASCII, for
-// each of whose letters the other cases may be looked up.
+// foldSteps estimates the steps to compile the potentially large character classes of a regular expression: Unicode
+// classes, and non-ASCII ranges, in which every letter may need case folding.
 func foldSteps(expression string) (steps int) {
 	for i := 0; i+1 < len(expression); i++ {
 		switch ch, next := expression[i], expression[i+1]; {

@@ -20,17 +20,17 @@ type Printer struct {
 	// once for each level. Space follows a colon.
 	Indent, Newline, Space []byte
 
-	// Budget pays for the text. If it is nil, there is no limit, also none of length.
+	// Budget is charged for the output. If it is nil, neither the work nor the length of the output is limited.
 	Budget *Budget
 	// Err is the first error. After it, Text is incomplete.
 	Err error
 
-	flush    func([]byte) []byte // of AppendTextPieces
-	isStored bool                // for AppendStoredPieces
+	flush    func([]byte) []byte // the callback of AppendTextPieces, or nil
+	isStored bool                // write float arrays in the snapshot syntax
 
 	depth   int
 	isEmpty bool // the open container has nothing yet
-	paid    int  // bytes of Text
+	paid    int  // the bytes of Text already charged to Budget
 }
 
 // Value appends a value.
@@ -88,7 +88,8 @@ func (p *Printer) newLine() {
 	}
 }
 
-// pay pays for the text so far, and for more bytes to come. It reports whether there has been no error.
+// pay charges the budget for the output so far plus the given number of upcoming bytes. It returns false if an error
+// has occurred.
 func (p *Printer) pay(more int) bool {
 	if p.Budget != nil && p.Err == nil {
 		steps := (len(p.Text) + more - p.paid) / 16
@@ -103,11 +104,11 @@ func (p *Printer) pay(more int) bool {
 	return p.Err == nil
 }
 
-// unpaidMax is the length of text after which a container pays.
+// unpaidMax is the number of output bytes after which printing a container charges the budget.
 const unpaidMax = 4096
 
-// reserve makes room for so many bytes, and for the short values up to the next payment. A long text thus grows in
-// pieces, between which the budget yields. REQUIRES: the printer has a budget.
+// reserve grows p.Text by the given number of bytes, plus room for the short values printed before the budget is next
+// charged. A long text is copied in pieces, with calls of Budget.Yield in between. REQUIRES: the printer has a budget.
 func (p *Printer) reserve(bytes int) {
 	p.Text = pieces.Reserve(p.Text, bytes+4*unpaidMax, p.Budget.yield)
 }

@@ -5,15 +5,17 @@ import "slices"
 // pieceBytes is the size of the pieces in which the text of a large document is written and read.
 const pieceBytes = 64 << 10
 
-// AppendTextPieces is AppendText for a text that must not be in memory at once. Whenever buf is long, it calls flush,
-// which takes all of buf and returns the next buffer. It returns the last piece. If flush is nil, there is only one.
+// AppendTextPieces writes v as compact JSON without holding the whole text in memory. Whenever the buffer reaches
+// pieceBytes, it calls flush, which consumes the buffer and returns the next one. The result is the unflushed
+// remainder, or the whole text if flush is nil.
 func (v Value) AppendTextPieces(buf []byte, flush func([]byte) []byte) []byte {
 	p := Printer{Text: buf, flush: flush}
 	p.value(v)
 	return p.Text
 }
 
-// AppendStoredPieces is AppendTextPieces for a snapshot. Its text keeps float arrays, in a form that is not JSON.
+// AppendStoredPieces writes v for a snapshot, using flush as AppendTextPieces does. Float arrays keep their binary
+// values, in a syntax that is not JSON.
 func (v Value) AppendStoredPieces(buf []byte, flush func([]byte) []byte) []byte {
 	p := Printer{Text: buf, flush: flush, isStored: true}
 	p.value(v)
@@ -26,7 +28,7 @@ func (p *Printer) flushIfFull() {
 	}
 }
 
-// inPieces prints a long string or a large object, and reports whether v is one.
+// inPieces prints v incrementally if it is a long string or a large object, and reports whether it did.
 func (p *Printer) inPieces(v Value) bool {
 	switch {
 	case len(v.b) > pieceBytes && v.Kind() == String:
@@ -46,11 +48,12 @@ func (p *Printer) inPieces(v Value) bool {
 	return true
 }
 
-// slotsAtOnce is how many members may always be put in order at once. Only tests change it.
+// slotsAtOnce is the number of object members up to which streaming output sorts all members in one pass. Only tests
+// change it.
 var slotsAtOnce = 64 << 10
 
-// membersInPasses is members with memory for about a sixteenth of the members. Each pass through the leaves finds the
-// members of one range of serial numbers.
+// membersInPasses yields an object's members in insertion order, using memory for only about a sixteenth of them. Each
+// pass over the leaves collects the members in one range of serial numbers.
 func (t *tree) membersInPasses(yield func([]byte, Value) bool) {
 	var counts [4096]int // of members, by range
 	width := t.serial/len(counts) + 1

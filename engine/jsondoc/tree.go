@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// packedMax is the most content of a container that is no tree. Only tests change it.
+// packedMax is the content size in bytes above which a container is stored as a B-tree. Only tests change it.
 var packedMax = 4096
 
 // kidsMax is the most children of a node. Only tests change it.
@@ -15,25 +15,28 @@ var kidsMax = 16
 // runMax is the size from which a leaf is split, and from which an entry has a leaf of its own.
 func runMax() int { return packedMax / 4 }
 
-// token marks the trees and nodes that one Doc may change in place. nil is nobody's.
+// token identifies the Doc that owns a tree or node, and so may modify it in place. A nil token means that no Doc owns
+// it.
 type token struct{ _ byte }
 
-// tree is a large container.
+// tree is a large array or object, stored as a copy-on-write B-tree.
 type tree struct {
 	owner  *token
 	root   *node // never a leaf
 	kind   Kind
-	serial int // of the next member
+	serial int // the insertion sequence number for the next member
 }
 
-// node is an inner node or a leaf. A leaf has a run of entries, or one large entry whose value is apart.
+// node is an inner node or a leaf of a tree. A leaf holds either several packed entries, or one large entry whose
+// value is stored separately.
 type node struct {
 	count int // entries below it
-	size  int // their packed names and values
+	size  int // the bytes of those entries' packed names and values
 	kids  []*node
 
-	// run has the entries of a leaf: values, or in an object names, serial numbers as varints, and values. In an inner
-	// node of an object it begins with a name that is above all names of the nodes before, and above none of its own.
+	// run holds the packed entries of a leaf: values for an array, and (name, varint serial number, value) for an
+	// object. In an inner node of an object, run starts with the separator key, which is greater than all names in
+	// earlier nodes and not greater than any name in this node.
 	run   []byte
 	large Value
 	owner *token
@@ -71,7 +74,8 @@ func (n *node) entryAt(at int, isMember bool) (e entry, end int) {
 	return e, at
 }
 
-// route returns the child of an inner node that has the entry of a step, or should get it, and the step within it.
+// route returns the index of the child of inner node n in which the entry for s belongs, and s adjusted to be relative
+// to that child.
 func (n *node) route(s step) (int, step) {
 	if s.name == nil {
 		i := 0
@@ -92,8 +96,8 @@ func (n *node) route(s step) (int, step) {
 	return low, s
 }
 
-// seek returns the offset of a step's entry in a leaf. If there is none, it returns where it belongs: in a large leaf,
-// 0 for before it, and 1 for after.
+// seek returns the offset in leaf n of the entry that s selects, or its insertion offset if it is missing. For a leaf
+// with one large entry, the insertion offset is 0 for before that entry and 1 for after it.
 func (n *node) seek(s step) (at int, found bool) {
 	if n.large.exists() {
 		order := min(s.index, 1)
@@ -123,7 +127,7 @@ func (n *node) seek(s step) (at int, found bool) {
 	return at, false
 }
 
-// get returns the value of a step; the zero Value if there is none.
+// get returns the value with the name or index s in the subtree n, or the zero Value if there is none.
 func (n *node) get(s step) Value {
 	for i := 0; n.kids != nil; n = n.kids[i] {
 		i, s = n.route(s)
@@ -155,7 +159,7 @@ func (n *node) elements(from int, yield func([]byte, Value) bool) bool {
 	return true
 }
 
-// slot is where a member is.
+// slot records the leaf, offset and serial number of an object member, for sorting members into insertion order.
 type slot struct {
 	leaf       *node
 	at, serial int
@@ -172,7 +176,7 @@ func (n *node) eachSlot(f func(slot)) {
 	}
 }
 
-// members goes through an object by its serial numbers.
+// members yields the members of an object in insertion order.
 func (t *tree) members(yield func([]byte, Value) bool) {
 	slots := make([]slot, 0, t.root.count)
 	t.root.eachSlot(func(s slot) { slots = append(slots, s) })
@@ -198,7 +202,7 @@ func (t *tree) members(yield func([]byte, Value) bool) {
 	}
 }
 
-// builder makes leaves of entries in their order. It copies their bytes.
+// builder bulk-loads a tree from entries that are added in order. It copies their bytes.
 type builder struct {
 	owner  *token
 	limit  int // a leaf ends when it has so many bytes
@@ -235,7 +239,7 @@ func (b *builder) flush() {
 	}
 }
 
-// tree returns the container of all entries. REQUIRES: there is one.
+// tree returns a tree of all added entries. REQUIRES: at least one entry has been added.
 func (b *builder) tree(kind Kind, serial int) Value {
 	b.flush()
 	for level := b.leaves; ; {
@@ -263,7 +267,8 @@ func (n *node) recount() {
 	}
 }
 
-// asTree returns a packed container as a tree, against J1: the caller makes it larger. REQUIRES: it is not empty.
+// asTree converts a packed container to a tree. The caller must then grow it beyond packedMax, because only large
+// containers may be trees (invariant J1). REQUIRES: v is not empty.
 func (v Value) asTree(owner *token) Value {
 	var entries []entry
 	for name, child := range v.children {
@@ -279,7 +284,8 @@ func (v Value) asTree(owner *token) Value {
 	return b.tree(v.Kind(), len(entries))
 }
 
-// packedIfSmall restores J1 for a tree that has lost content.
+// packedIfSmall converts the tree v to the packed form if its content is at most packedMax bytes, as invariant J1
+// requires.
 func (v Value) packedIfSmall() Value {
 	if v.t.root.size > packedMax {
 		return v

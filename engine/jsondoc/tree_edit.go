@@ -2,16 +2,16 @@ package jsondoc
 
 import "slices"
 
-// change is what happens to the entry of a step.
+// change is the kind of edit applied to one entry of a container.
 type change uint8
 
 const (
-	put    change = iota // it gets a value, and is added if it is missing
-	insert               // an element is added before it
+	put    change = iota // set the entry's value, adding the entry if it is missing
+	insert               // insert an array element before the entry
 	remove
 )
 
-// ownTree returns t, or a copy, to be changed in place.
+// ownTree returns t if o owns it, and otherwise a copy that o owns. The result may be modified in place.
 func (o *token) ownTree(t *tree) *tree {
 	if t.owner != o {
 		t = &tree{o, t.root, t.kind, t.serial}
@@ -20,7 +20,7 @@ func (o *token) ownTree(t *tree) *tree {
 	return t
 }
 
-// own returns n, or a copy, to be changed in place.
+// own returns n if o owns it, and otherwise a copy that o owns. The result may be modified in place.
 func (o *token) own(n *node) *node {
 	if n.owner == o {
 		return n
@@ -115,7 +115,8 @@ func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
 	return nil
 }
 
-// editLarge is editLeaf for a leaf with a large entry. at is from seek.
+// editLarge applies an edit to a leaf that holds one large entry. It returns the replacement leaves, or nil if it
+// edited the leaf in place. at is the position that node.seek returned.
 func (t *tree) editLarge(leaf *node, e entry, how change, found bool, at int) []*node {
 	switch {
 	case how == remove:
@@ -133,8 +134,8 @@ func (t *tree) editLarge(leaf *node, e entry, how change, found bool, at int) []
 	return slices.Insert(b.leaves, 1-at, leaf)
 }
 
-// splitLeaf returns the leaves for the entries of a leaf, with e in the place of those from at to end. A leaf that
-// grows at its end stays full, as the next entry most likely comes there, too.
+// splitLeaf replaces the bytes leaf.run[at:end] with entry e, and returns the entries divided into new leaves. When
+// appending to an array leaf, the old entries stay in one full leaf, because the next edit is likely to append too.
 func (t *tree) splitLeaf(leaf *node, at, end int, e entry) []*node {
 	b := builder{owner: t.owner, limit: runMax() * 2 / 3}
 	if at == len(leaf.run) && t.kind == Array {
@@ -154,7 +155,7 @@ func (t *tree) splitLeaf(leaf *node, at, end int, e entry) []*node {
 	return b.leaves
 }
 
-// joinSmall makes one of neighbours that are small, so that the nodes take little memory beside their entries.
+// joinSmall merges adjacent small children of n, to keep the memory overhead of nodes low.
 func (n *node) joinSmall() {
 	for i := len(n.kids) - 1; i > 0; i-- {
 		a, b := n.kids[i-1], n.kids[i]
@@ -178,7 +179,7 @@ func joinInner(a, b *node) *node {
 	return n
 }
 
-// cut removes the elements from one index up to another below a node that its caller owns.
+// cut removes the array elements [from, to) from the subtree n, which the caller must own.
 func (n *node) cut(from, to int) {
 	if n.kids == nil {
 		start := skipElements(n.run, from)

@@ -34,7 +34,7 @@ const (
 	tagArray   // length as a varint, elements
 	tagObject  // length as a varint, names and values
 	tagString  // length as a varint, bytes that need no escape
-	tagEscaped // the same, where some do
+	tagEscaped // like tagString, but some bytes need an escape in JSON
 	tagDecimal // length as a varint, the text of a number (number.go)
 
 	tagInt          = 8   // up to 15: 1 to 8 bytes, little-endian, with sign
@@ -44,7 +44,8 @@ const (
 	tagShortString  = 128 // up to 255: tagString of 0 to 127 bytes
 )
 
-// tags has the kind of each tag, and the size of its values; 0: a varint tells it.
+// tags maps each tag byte to the kind and packed size of its values. Size 0 means that a varint length follows the
+// tag.
 var tags = func() (t [256]struct {
 	kind Kind
 	size uint8
@@ -81,7 +82,7 @@ type Value struct {
 	t *tree
 }
 
-// Values without content.
+// These are the shared values null, false, true, [] and {}.
 var (
 	NullValue   = Value{b: []byte{tagNull}}
 	falseValue  = Value{b: []byte{tagFalse}}
@@ -261,8 +262,8 @@ func (v Value) Elements() iter.Seq[Value] {
 	}
 }
 
-// Members goes through an object in its order. A name is valid until the next.
-// REQUIRES: the value is an Object.
+// Members iterates over the members of an object in order. Each name is valid only until the next iteration. REQUIRES:
+// the value is an Object.
 func (v Value) Members() iter.Seq2[[]byte, Value] {
 	return func(yield func([]byte, Value) bool) {
 		var buf []byte
@@ -273,7 +274,7 @@ func (v Value) Members() iter.Seq2[[]byte, Value] {
 	}
 }
 
-// At returns the element of an array at an index from 0 on, if there is one.
+// At returns the array element at the zero-based index i, and whether it exists.
 func (v Value) At(i int) (Value, bool) {
 	child := v.child(step{index: i})
 	return child, child.exists()
@@ -285,7 +286,8 @@ type step struct {
 	index int
 }
 
-// child returns the zero Value if there is no such child, also in what is no container.
+// child returns the member or element of v that s selects. It returns the zero Value if there is no such child or v is
+// not a container.
 func (v Value) child(s step) Value {
 	if kind := v.Kind(); kind < Array || (kind == Object) != (s.name != nil) {
 		return Value{}
@@ -303,8 +305,8 @@ func (v Value) child(s step) Value {
 	return Value{}
 }
 
-// locate returns where an entry of a packed container begins, where its value does, and where it ends. All are the
-// end of b if there is none.
+// locate finds the entry that s selects in the packed container content b. It returns the offsets of the entry's
+// start, its value and its end. All three are len(b) if there is no such entry.
 func locate(b []byte, s step) (start, at, end int) {
 	if s.name == nil {
 		if start = skipElements(b, s.index); start < len(b) {
@@ -321,7 +323,7 @@ func locate(b []byte, s step) (start, at, end int) {
 	return start, start, start
 }
 
-// height returns how many containers are inside each other in the value.
+// height returns the nesting depth of containers in v, which is 0 for a scalar.
 func (v Value) height(b *Budget) (n int) {
 	if !v.IsContainer() {
 		return 0
