@@ -43,7 +43,7 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	if changed == 0 || !x.docs.has(n) {
 		return changed == 0
 	}
-	u := indexUpdate{extraction: newReading(d, &x.work), x: x, doc: doc, changes: changes}
+	u := indexUpdate{extraction: newExtraction(d, &x.work), x: x, doc: doc, changes: changes}
 	defer u.release()
 	for _, i := range d.texts {
 		change := changes[d.Fields[i].PathIndex]

@@ -73,7 +73,7 @@ type extraction struct {
 // extractions is a pool that all indexes share, so that a small index needs no buffers of its own.
 var extractions = sync.Pool{New: func() any { return new(extraction) }}
 
-func newReading(d *Definition, work *pace.Meter) *extraction {
+func newExtraction(d *Definition, work *pace.Meter) *extraction {
 	r := extractions.Get().(*extraction)
 	r.fields, r.work = slices.Grow(r.fields[:0], len(d.Fields))[:len(d.Fields)], work
 	r.restart()

@@ -144,7 +144,7 @@ func (d *Definition) Selects(path int) bool {
 // a write to that path may bring all its other values into the index. If onlyVectors is true, only vector fields are
 // checked. work receives progress reports, as described at Index.OnWork.
 func (d *Definition) Refuses(path int, doc Document, onlyVectors bool, work func(steps int)) bool {
-	r := newReading(d, nil)
+	r := newExtraction(d, nil)
 	defer r.release()
 	r.own.Report, r.work = work, &r.own
 	for _, i := range d.uses[path].fields {

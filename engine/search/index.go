@@ -77,8 +77,9 @@ func bareOf(d *Definition) []fieldIndex {
 	return fields
 }
 
-// furnish replaces the shared, read-only structures of an empty index with its own, before the first key is added.
-func (x *Index) furnish() {
+// allocateFields gives an empty index its own structures in place of the shared read-only ones, before the first key
+// is added.
+func (x *Index) allocateFields() {
 	x.fields, x.isBare = make([]fieldIndex, len(x.fields)), false
 	for i := range x.fields {
 		if fx, bare := &x.fields[i], &bareOf(x.def)[i]; bare.tags != nil {
@@ -122,7 +123,7 @@ func (x *Index) HasDocument(key []byte) bool {
 // the prefix and the type of the key. A document that the FILTER rejects is removed. A document with an invalid field
 // value is recorded as an indexing failure, and no query finds it.
 func (x *Index) Put(key []byte, doc Document) {
-	r := newReading(x.def, &x.work)
+	r := newExtraction(x.def, &x.work)
 	defer r.release()
 	x.work.Spend(1 + len(x.fields) + len(key)/pace.StepBytes)
 	passes, err := r.admit(x.def, key, doc)
@@ -133,7 +134,7 @@ func (x *Index) Put(key []byte, doc Document) {
 	n, ok := x.keys.find(key)
 	if !ok {
 		if x.isBare {
-			x.furnish()
+			x.allocateFields()
 		}
 		n = x.keys.add(x.now, key)
 	}

@@ -100,7 +100,7 @@ func (w *worker) mend(slot uint32) {
 			continue
 		}
 		if layer != twinLayer {
-			w.leadAround(layer, slot)
+			w.bypassDoomed(layer, slot)
 		} else if next, exists := x.nextTwinIn(slot, x.mayLeadTo); exists {
 			w.setList(layer, slot, 0, next)
 		} else {
@@ -109,9 +109,9 @@ func (w *worker) mend(slot uint32) {
 	}
 }
 
-// leadAround replaces slot's links to vectors that are about to be freed with links to some of their neighbours. A
+// bypassDoomed replaces slot's links to vectors that are about to be freed with links to some of their neighbours. A
 // vector that loses most of its links may be the last of its region, so a graph search finds new neighbours for it.
-func (w *worker) leadAround(level int, slot uint32) {
+func (w *worker) bypassDoomed(level int, slot uint32) {
 	var linksMemory, chosenMemory [maxWidth]uint32
 	x, old := w.x, w.x.layers[level].of(slot)
 	links := x.survivors(linksMemory[:0], level, slot)
