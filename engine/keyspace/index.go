@@ -200,8 +200,8 @@ func (x *index) remove(hash uint32, h handle) {
 	g.slots[i] = 0
 	g.n--
 	x.n--
-	if len(g.slots) > segmentSteps[0] && g.n < len(g.slots)/4 {
-		x.replace(hash, g, buildSegment(g.slots, 2*g.n, g.depth))
+	if len(g.slots) > segmentSteps[0] && g.n < len(g.slots)/2 {
+		x.replace(hash, g, buildSegment(g.slots, g.n+g.n/8, g.depth))
 	}
 }
 

@@ -9,14 +9,11 @@ type compaction struct {
 	next    uint32 // page to look at
 	end     uint32 // pages that existed when it began (K7)
 	usedAt  int    // arena.used when the last pass ended: another one needs a change
-	deleted int    // keys since the last slice of a pass
+	deleted int    // keys since the last pass; during a pass, those that have not paid for moves yet
 }
 
 // compactMin is the waste that is not worth a pass.
 const compactMin = 1 << 20
-
-// compactExtraMax is how many records one call of Maintain may move beyond its budget.
-const compactExtraMax = 1024
 
 // Maintain frees the records that only released snapshots needed, then compacts the arena, then sorts keys that wait.
 // It does work for about budget records, and reports whether there is more to do. It changes no state, so that each
@@ -46,7 +43,9 @@ func (s *Space) reclaim(budget int) bool {
 		return false
 	}
 	// A busy cache frees slots faster than a fixed budget reclaims them, so deletions pay for moves.
-	budget, s.compact.deleted = budget+min(2*s.compact.deleted, compactExtraMax), 0
+	// Each call spends an eighth of that credit, so that a burst of deletions does not make one call long.
+	spent := s.compact.deleted / 8
+	budget, s.compact.deleted = budget+3*spent, s.compact.deleted-spent
 	for budget > 0 {
 		used, more := s.compactSlice(budget)
 		if budget -= used; !more {
