@@ -37,6 +37,14 @@ func classSize(c int) int {
 var allocSizes = [...]int{64, 128, 256, 384, 512, 768, 1024, 1280, 1536, 1792, 2048, 2688, 3072, 4096, 5376, 6144, 8192, 9472,
 	10240, 10880, 12288, 13568, 14336, 16384, 18432, 20480, 21760, 24576, 27264, 28672, 32768}
 
+// Go's allocator gives a page a span of its own if the page's size is a multiple of spanUnit. Other pages share a span,
+// whose memory serves no other size until all of its pages are free. A cache whose values change their size would keep
+// many such spans half empty, so pageBytes counts sharedSpanCost as additional waste of a page that shares its span.
+const (
+	spanUnit       = 8 << 10
+	sharedSpanCost = 0.03
+)
+
 // pageBytes chooses the bytes of a page for about want slots of size bytes: the largest of nearly the least waste.
 func pageBytes(size, want int) int {
 	target := max(min(want, 256)*size, size)
@@ -45,7 +53,11 @@ func pageBytes(size, want int) int {
 	}
 	best, bestWaste := 0, 1.0
 	try := func(n int) {
-		if waste := float64(n-min(n/size, 256)*size) / float64(n); waste <= bestWaste+0.003 {
+		waste := float64(n-min(n/size, 256)*size) / float64(n)
+		if n%spanUnit != 0 {
+			waste += sharedSpanCost
+		}
+		if waste <= bestWaste+0.003 {
 			best, bestWaste = n, min(waste, bestWaste)
 		}
 	}

@@ -25,3 +25,11 @@ func TestCompactionKeepsUpWithABusyCache(t *testing.T) {
 		}
 	}
 }
+
+func TestFullPagesOfSmallRecordsHaveTheirOwnSpans(t *testing.T) {
+	for class := classOf(32); class <= classOf(512); class++ {
+		if size := classSize(class); pageBytes(size, 256)%spanUnit != 0 {
+			t.Errorf("slots of %d bytes get pages of %d, want a multiple of %d", size, pageBytes(size, 256), spanUnit)
+		}
+	}
+}
