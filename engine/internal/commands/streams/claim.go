@@ -178,7 +178,7 @@ func cmdXnack(c *core.Call) {
 	key := c.Args[1]
 	o, ok := parseXnack(c)
 	if !ok || !affordsFinding(c, s, o.ids, 0) || !affordsResending(c, key) ||
-		o.force && !c.Fits(len(o.ids)*value.PendingBytes) {
+		o.force && !c.Fits(len(o.ids)*pendingCharge(c)) {
 		return
 	}
 	s = c.EditStream(key)

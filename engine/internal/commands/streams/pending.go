@@ -249,7 +249,7 @@ func cmdXclaim(c *core.Call) {
 		c.CountSteps(1)
 	}
 	o, ok := parseXclaim(c, at)
-	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.Fits(len(ids)*value.PendingBytes) {
+	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.Fits(len(ids)*pendingCharge(c)) {
 		return
 	}
 	s = c.EditStream(key)
