@@ -19,7 +19,6 @@ import (
 
 var (
 	rewrite = flag.Bool("rewrite", false, "write what the bare engine answers into testdata/*.txt")
-	long    = flag.Bool("long", false, "also build and run the engine for other processors")
 )
 
 func TestSessions(t *testing.T) {

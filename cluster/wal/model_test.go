@@ -17,7 +17,6 @@ import (
 )
 
 var (
-	long     = flag.Bool("long", false, "run the long versions of the tests")
 	seedFlag = flag.Uint64("seed", 0, "run one seed of the crash test")
 )
 

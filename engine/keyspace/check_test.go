@@ -2,14 +2,11 @@ package keyspace
 
 import (
 	"bytes"
-	"flag"
 	"math/bits"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 )
-
-var long = flag.Bool("long", false, "run the long tests")
 
 var testSeed = [4]uint64{0x9f86d081884c7d65, 0x9a2feaa0c55ad015, 0xa3bf4f1b2b0b822c, 0xd15d6c15b0f00a08}
 

@@ -2,7 +2,6 @@ package search
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -15,8 +14,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
-
-var long = flag.Bool("long", false, "run the random tests with many seeds")
 
 func seeds() uint64 { return tier.Size[uint64](4, 16, 200) }
 

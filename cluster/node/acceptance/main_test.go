@@ -1,7 +1,6 @@
 package acceptance
 
 import (
-	"flag"
 	"os"
 	"testing"
 
@@ -9,8 +8,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
-
-var long = flag.Bool("long", false, "as many rounds as a release takes")
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 

@@ -293,7 +293,7 @@ func TestVectorSetsCountAsMemory(t *testing.T) {
 	const count, dim = 200, 256
 	n := vectorNode(t, count, dim)
 	used := n.e.MemoryUsed()
-	if n.e.Evict(&n.batch, Eviction{false, EvictLRM}, used/2, 10, n.nowMs) != 1 {
+	if n.e.Evict(&n.batch, Eviction{Volatile: false, By: EvictLRM}, used/2, 10, n.nowMs) != 1 {
 		t.Fatal("the set is not chosen for eviction")
 	}
 	n.apply()

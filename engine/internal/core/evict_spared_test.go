@@ -16,9 +16,9 @@ func eachPolicy(t *testing.T, test func(t *testing.T, p Eviction)) {
 		if name == "" {
 			continue
 		}
-		t.Run("volatile-"+name, func(t *testing.T) { test(t, Eviction{true, EvictionOrder(by)}) })
+		t.Run("volatile-"+name, func(t *testing.T) { test(t, Eviction{Volatile: true, By: EvictionOrder(by)}) })
 		if name != "ttl" {
-			t.Run("allkeys-"+name, func(t *testing.T) { test(t, Eviction{false, EvictionOrder(by)}) })
+			t.Run("allkeys-"+name, func(t *testing.T) { test(t, Eviction{By: EvictionOrder(by)}) })
 		}
 	}
 }
@@ -203,7 +203,7 @@ func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 // Even then, a key stays that has become a lock or been blessed since it was chosen, or has lost the deadline that the
 // policy asks for.
 func TestEvictionLooksAgainAtChangedKeys(t *testing.T) {
-	c := newLimitedCache(t, Eviction{true, EvictLRU}, 0)
+	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	for range 2 {
 		c.add(0, "MSETEX 4 blessed x lock x lasting x other x PX 1000000")
 		c.turn()
@@ -219,7 +219,7 @@ func TestEvictionLooksAgainAtChangedKeys(t *testing.T) {
 
 // SWAPDB brings other keys of the same names.
 func TestEvictionSparesSwappedKeys(t *testing.T) {
-	c := newLimitedCache(t, Eviction{true, EvictLRU}, 0)
+	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	c.add(0, "SET k x PX 1000000")
 	c.add(1, "SET k lasting")
 	c.turn()

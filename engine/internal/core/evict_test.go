@@ -60,7 +60,7 @@ func (n *node) countKeys(from, to int) (count int) {
 func TestEvictionKeepsWhatIsUsed(t *testing.T) {
 	for _, by := range []EvictionOrder{EvictLRU, EvictLFU, EvictLRM, EvictTTL} {
 		for _, volatile := range []bool{false, true} {
-			n := evictHalf(t, Eviction{volatile, by})
+			n := evictHalf(t, Eviction{Volatile: volatile, By: by})
 			if hot := n.countKeys(0, 200); hot < 195 {
 				t.Errorf("policy %d, volatile %v: %d of 200 used keys are left", by, volatile, hot)
 			}

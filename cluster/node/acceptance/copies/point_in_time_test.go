@@ -2,7 +2,6 @@ package copies
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -14,8 +13,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
-
-var long = flag.Bool("long", false, "restore 20 moments")
 
 // Random moments are restored as a client saw them, while others wrote, and the nodes were killed: most often the
 // leader, which archives.

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
-
-var long = flag.Bool("long", false, "build a release, too")
 
 // module is the directory of the module, and files that of what is tested.
 const (

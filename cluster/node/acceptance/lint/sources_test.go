@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -13,8 +12,6 @@ import (
 	"sync"
 	"testing"
 )
-
-var long = flag.Bool("long", false, "run go vet and staticcheck as well")
 
 // root is the directory of the module.
 const root = "../../../.."
