@@ -11,7 +11,7 @@ import (
 // propose a request. The commands of a script are known only when the script runs, so the engine checks those against
 // the user that proposed the script (BatchWriter.AsUser), with the same result on every node.
 
-// Denial is what a user lacks for a command.
+// Denial is the result of an ACL check: Allowed, or the kind of permission that the user lacks.
 type Denial uint8
 
 const (
@@ -35,13 +35,14 @@ const (
 // NoPermCommand is the reply to a command that its user may not run.
 func NoPermCommand(user, name string) Error {
 	who := "User " + user
-	if user == "" { // where that is not known
+	if user == "" { // the caller does not know the user's name
 		who = "This user"
 	}
 	return Error(OneLine("NOPERM " + who + " has no permissions to run the '" + name + "' command"))
 }
 
-// Reply is the error for a command that Check denies because of object.
+// Reply returns the error reply for a denied command, or "" for Allowed. d and object are the results of
+// ACLUser.Check.
 func (d Denial) Reply(user string, cmd *Command, object string) Error {
 	switch d {
 	case Allowed:
@@ -59,15 +60,17 @@ func (d Denial) Reply(user string, cmd *Command, object string) Error {
 	return NoPermKey
 }
 
-// Check reports what the user lacks for a command in a database, and which command, database, key
-// or channel is the reason. One selector that allows the command is enough. Else the selector counts that denies
-// it last, and of equal ones that with the last argument.
+// Check decides whether the user may run a command in database db. It returns Allowed if any selector allows the
+// command. Otherwise it returns the kind of denial, and the name of the denied command, database, key or channel.
+//
+// If the selectors deny the command for different reasons, the highest Denial value is reported. Among equal values,
+// the denial of the later argument is reported.
 func (u *ACLUser) Check(db int, cmd *Command, args [][]byte) (worst Denial, object string) {
 	return u.checkAt(Level, db, cmd, args)
 }
 
-// checkAt is Check by the rules of a feature level. An entry is checked by the rules of its own level, so that an old
-// log replays to the same state.
+// checkAt checks the user's permissions for a command as Check does, but with the rules of the given feature level. A
+// log entry is checked at its own level, so that an old log replays to the same state.
 func (u *ACLUser) checkAt(level, db int, cmd *Command, args [][]byte) (worst Denial, object string) {
 	cmd = cmd.keysAt(level)
 	at := func(object string) int {
@@ -116,7 +119,8 @@ func (u *ACLUser) ChannelOK(channel []byte, isPattern bool) bool {
 
 const sortOption = " option of SORT"
 
-// keysOK reports whether the selector allows the command's keys; bad is the first that it denies.
+// keysOK reports whether the selector allows all keys of the command. If not, bad is the first denied key or SORT
+// option.
 func keysOK(s *ACLSelector, cmd *Command, args [][]byte) (bad string, ok bool) {
 	if s.AllKeys {
 		return "", true

@@ -8,12 +8,13 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
-// AnyDB stands for a database that is not known yet: that of a command between MULTI and EXEC,
-// where a SELECT may come before it. EXEC checks again.
+// AnyDB is passed to an ACL check when the database is not known yet. This applies to a command that is queued after
+// MULTI, because a queued SELECT may precede it. EXEC repeats the check with the real database.
 const AnyDB = -1
 
-// usesSelectedDB reports whether the command needs access to the selected database, by the rules of a feature level.
-// From level 6 the answer is yes unless the row says otherwise, so a new row cannot escape the rules about databases.
+// usesSelectedDB reports whether the command needs ACL access to the selected database at the given feature level.
+// From level 6, every command needs that access unless its definition opts out, so that a new command cannot bypass
+// database restrictions by accident.
 func (c *Command) usesSelectedDB(level int) bool {
 	switch {
 	case len(c.Keys) > 0:
@@ -26,8 +27,8 @@ func (c *Command) usesSelectedDB(level int) bool {
 	return !c.Has(IgnoresDB) && !strings.HasSuffix(c.Name, "|help")
 }
 
-// deniedDB returns the first database that a command in db uses and the selector does not allow;
-// "": there is none.
+// deniedDB returns the first database that the command uses and the selector forbids, or "" if all are allowed. db is
+// the selected database.
 func deniedDB(s *ACLSelector, level, db int, cmd *Command, args [][]byte) string {
 	if !s.OnlyDBs {
 		return ""
@@ -51,7 +52,8 @@ func deniedDB(s *ACLSelector, level, db int, cmd *Command, args [][]byte) string
 	return ""
 }
 
-// tooNewRules returns the error for rules that not all nodes know yet.
+// tooNewRules returns a syntax error if the ACL rules refer to databases while the feature level is below 2, because
+// some nodes may not support such rules yet. Otherwise it returns "".
 func tooNewRules(level int, rules []string) Error {
 	if level >= 2 {
 		return ""

@@ -1,23 +1,26 @@
 package core
 
-// opAdmin changes what is in no database: users, settings, the feed, or all that shards share. It has three lists of
-// words: what it does and a name, the base rules of a user, and the words of the change.
+// opAdmin is the log operation that changes state outside the databases: users, settings, the replication feed, or the
+// state shared by all shards. Its payload is three lists of strings: the action and a name, the base rules of a user,
+// and the arguments of the action.
 const opAdmin = 6
 
-// What an opAdmin does. These words are in the log.
+// These are the actions of an opAdmin operation. The strings are part of the log format.
 const (
 	adminSetUser     = "set"
 	adminDelUsers    = "del"
 	adminLoadUsers   = "load"
 	adminImportUsers = "import"
 	adminSettings    = "settings"
-	adminFeed        = "feed" // the name is a FeedWish
+	adminFeed        = "feed" // the operation's name field holds a FeedWish
 	adminShared      = "common"
 )
 
 func (b *BatchWriter) admin(what, name string, base, words []string) {
 	b.begin(opAdmin)
-	b.sync() // who has no right any more has none after a loss of power, and settings are the same on all nodes
+	// Force an fsync, so that a power loss neither restores a revoked permission nor leaves nodes with different
+	// settings.
+	b.sync()
 	for _, list := range [][]string{{what, name}, base, words} {
 		b.uint(uint64(len(list)))
 		for _, w := range list {

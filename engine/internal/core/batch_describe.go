@@ -2,19 +2,23 @@ package core
 
 import "fmt"
 
-// Change is a command of an entry, for people to read.
+// Change describes one command of a log entry, for tools that display the log.
 type Change struct {
 	DB     int
-	Args   [][]byte // point into the entry
-	User   string   // whose rights its scripts have; "": all rights
-	Queued bool     // in a MULTI block, which does nothing if a watched key has changed
-	Copy   bool     // it is FLUSHALL before a full copy. If that is of a database that moves, it empties only this
-	Links  bool     // it is no command: Args are the key of a vector set, and edits of its links
-	Set    uint64   // the identity of that set
+	Args   [][]byte // the command and its arguments, which point into the entry's data
+	User   string   // the ACL user whose permissions apply to the command's scripts; "" allows everything
+	Queued bool     // the command is part of a transaction, which is skipped if a watched key has changed
+	// Copy marks the FLUSHALL that precedes a full resynchronization. When a database moves between shards, this
+	// FLUSHALL empties only that database.
+	Copy bool
+	// Links marks an update of a vector set's graph, which is not a command. Args then holds the key and the encoded
+	// edits.
+	Links bool
+	Set   uint64 // the ID of the vector set, if Links is true
 }
 
-// Changes returns the commands in the data of an entry. What a node has proposed of itself is there as a command
-// that does the same. After an error, the first commands are there.
+// Changes decodes the commands in the data of a log entry. An internal operation, such as an eviction, is returned as
+// the equivalent command. On an error, list holds the commands decoded so far.
 func Changes(data []byte) (list []Change, err error) {
 	var r batchReader
 	r.begin(data)
@@ -46,7 +50,8 @@ func Changes(data []byte) (list []Change, err error) {
 	return list, r.err
 }
 
-// changes reads an operation of a kind.
+// changes decodes the payload of one operation of the given kind, and returns the commands that describe the
+// operation.
 func (r *batchReader) changes(kind byte) (list []Change) {
 	switch kind {
 	case opCommand:
@@ -82,7 +87,7 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 	case opFollow:
 		return r.followChange()
 	case opMove:
-		r.moveChange() // no client has asked for it
+		r.moveChange() // skipped, because a shard move is not a client's change
 	case opLinks:
 		db, key, id, edits := r.links()
 		return []Change{{DB: shown(db), Args: [][]byte{key, edits}, Links: true, Set: id}}
@@ -102,7 +107,8 @@ func (r *batchReader) adminChange() []Change {
 		return nil
 	}
 	if head[0] == adminFeed || head[0] == adminShared {
-		return nil // replicas come and go; the first shard's log has the change
+		// Feed operations only track replicas, and a change of shared state is listed in the first shard's log.
+		return nil
 	}
 	command := map[string][]string{
 		adminSetUser: {"ACL", "SETUSER", head[1]}, adminDelUsers: {"ACL", "DELUSER"}, adminSettings: {"CONFIG", "SET"},

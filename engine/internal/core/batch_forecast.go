@@ -2,10 +2,12 @@ package core
 
 import "strings"
 
-// unpriced lists frequent commands that state no price while no search index exists, and so never wait for a verdict.
-// The value of each name has the options with which the command does state a price. The flag Fast cannot replace this
-// list, because a fast command may call Affords. A missing name only costs time, but a wrong name can leave an
-// in-memory quorum without a snapshot (TestForecastOfUnpricedCommands).
+// unpriced lists frequent commands that charge no work to the meter while no search index exists. They therefore never
+// wait for a verdict, the log entry that keeps or kills a long command. Each name maps to the options with which the
+// command does charge work.
+//
+// The flag Fast cannot replace this list, because a fast command may call Affords. A missing name only costs time, but
+// a wrong name can leave an in-memory quorum without a snapshot (TestForecastOfUnpricedCommands).
 var unpriced = func() (names Names[*[]string]) {
 	for name := range strings.FieldsSeq(`del unlink exists rename expire pexpire expireat pexpireat persist lock
 		get getset getdel getex setex psetex setnx mset msetnx incr decr incrby decrby append
@@ -18,9 +20,10 @@ var unpriced = func() (names Names[*[]string]) {
 	return names
 }()
 
-// Forecast tells from the data of the next entry whether the entry can come to wait for a verdict. If mayWait is false,
-// the entry certainly does not wait. hasUnprovenScript is true if the entry runs a script that has not always ended
-// soon. Forecast changes nothing. REQUIRES: no entry is being applied.
+// Forecast predicts whether applying the given entry data may have to wait for a verdict, the later log entry that
+// keeps or kills a long command. If mayWait is false, the entry certainly does not wait. hasUnprovenScript is true if
+// the entry runs a script that is not known to be short (BatchWriter.EndsSoon). Forecast changes nothing. REQUIRES: no
+// entry is being applied.
 func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 	f := forecast{hasIndexes: b.memory.indexes.used}
 	r := &f.reader
@@ -58,7 +61,7 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 type forecast struct {
 	reader     batchReader
 	hasIndexes bool
-	soon       bool // the next operation has the attribute opSoon
+	soon       bool // the scripts of the next operation are known to be short (opSoon)
 
 	mayWait, hasUnprovenScript bool
 }
@@ -76,13 +79,14 @@ func (f *forecast) readCommands(count int) {
 	f.soon = false
 }
 
-// forecastArgsMax is the most arguments of a command that a forecast reads, because a forecast cannot be suspended.
+// forecastArgsMax is the maximum number of arguments that Forecast examines in one command. The limit is needed
+// because Forecast cannot yield to other work.
 const forecastArgsMax = 1 << 16
 
 func (f *forecast) readCommand(argc int) {
 	r := &f.reader
 	name := r.bytes()
-	if argc > 3 && EqualFold(name, "once") { // as in SplitOnce
+	if argc > 3 && EqualFold(name, "once") { // skip the ONCE prefix, as SplitOnce does
 		r.bytes()
 		r.bytes()
 		name, argc = r.bytes(), argc-3
@@ -101,7 +105,8 @@ func (f *forecast) readCommand(argc int) {
 	}
 }
 
-// note notes a command that may state a price. An unknown command is nil.
+// note records that the entry contains a command that may run long, and so may make the entry wait. cmd is nil for an
+// unknown command, which is ignored.
 func (f *forecast) note(cmd *Command) {
 	if cmd != nil {
 		f.mayWait = true

@@ -1,6 +1,6 @@
 package core
 
-// largeArgMin is the size from which a BatchWriter checks whether it builds the batch around an argument.
+// largeArgMin is the size in bytes from which a BatchWriter tries to avoid copies of an argument (see Around).
 const largeArgMin = 64 << 10
 
 // Around builds a batch around the large argument buf[from:to], which it does not copy. encode must add the operations,
@@ -36,7 +36,7 @@ func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
 	return buf[: room+len(b.data) : room+len(b.data)]
 }
 
-// appendLargeArg appends the bytes of an argument, unless the batch is built around them.
+// appendLargeArg appends arg to data. If arg is the argument that Around leaves in place, only its offset is recorded.
 func (b *BatchWriter) appendLargeArg(data, arg []byte) []byte {
 	if len(arg) == len(b.omitted) && &arg[0] == &b.omitted[0] {
 		b.omitted, b.gap = nil, len(data)

@@ -8,21 +8,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// servedReply holds the reply to a blocked call that may take many elements. The entry cannot be suspended while a
-// reply to another client is incomplete, so the client gets this one when the call has ended.
+// servedReply buffers the reply to an unblocked call that may return many elements. Apply cannot yield while a reply
+// to another client is partly written, so the buffered reply is sent only after the call has finished.
 type servedReply struct{ replies.Recorder }
 
 func newServedReply() *servedReply {
 	return &servedReply{replies.Recorder{Reply: Discard, Protocol: 3, BytesMax: math.MaxInt}}
 }
 
-// mayTakeMany reports whether a blocked call gets its reply through a servedReply.
+// mayTakeMany reports whether serving the blocked call from rec may return so many elements that the reply is buffered
+// in a servedReply.
 func mayTakeMany(call *blocking.Call, rec Record, found bool, level int) bool {
 	if !found || value.Len(rec) <= ShortRead {
 		return false
 	}
-	// With several streams in a reply, playTo could not give it the form of RESP2. From level 5 on, a long
-	// stream comes once (isServedOnce).
+	// playTo cannot convert a reply with several streams to RESP2. From level 5 on, a long stream appears only once in
+	// a reply, even if the call repeats its key (isServedOnce).
 	return call.Kind != value.TypeNone && (call.Kind != value.TypeStream || level >= 5 || namesKeysOnce(call))
 }
 
@@ -30,8 +31,8 @@ func namesKeysOnce(call *blocking.Call) bool {
 	return len(call.Args)-blocking.ParseRead(call.Args).KeysAt == 2*len(call.Keys)
 }
 
-// playTo hands the reply to its client. Only one reply of a blocked call depends on the protocol: that of XREAD and
-// XREADGROUP, which is a map of one stream in RESP3, and an array of one pair in RESP2.
+// playTo sends the buffered reply to the client, converted to the client's protocol. Only XREAD and XREADGROUP need a
+// conversion: their reply is a map with one stream in RESP3, and an array with one pair in RESP2.
 func (r *servedReply) playTo(client Reply) {
 	if client == Discard {
 		return
@@ -45,5 +46,6 @@ func (r *servedReply) playTo(client Reply) {
 	replies.Play(recorded, client)
 }
 
-// ParseBlockedRead is blocking.ParseRead for the command families.
+// ParseBlockedRead parses the arguments of a blocked XREAD or XREADGROUP. It makes blocking.ParseRead available to the
+// command packages.
 func ParseBlockedRead(args [][]byte) blocking.Read { return blocking.ParseRead(args) }

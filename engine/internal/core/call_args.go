@@ -23,7 +23,7 @@ const (
 // with an error.
 func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 	if c.serving != nil {
-		return 0, true // the call has waited; its deadline is known
+		return 0, true // a retry of a blocked call, whose deadline is already stored
 	}
 	if seconds, isInt := value.ParseInt(c.Args[i]); isInt && seconds >= 0 && seconds <= math.MaxInt64/1000 {
 		return c.deadlineAfter(seconds * 1000)
@@ -52,7 +52,8 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 	return c.deadlineAfter(ms)
 }
 
-// ArgTimeoutMs is ArgTimeout for a timeout in milliseconds.
+// ArgTimeoutMs parses argument i as a timeout in whole milliseconds, and returns the time at which the timeout ends,
+// or 0 for never. If ok is false, ArgTimeoutMs has replied with an error.
 func (c *Call) ArgTimeoutMs(i int) (deadlineMs int64, ok bool) {
 	if c.serving != nil {
 		return 0, true
@@ -82,7 +83,7 @@ func (c *Call) deadlineAfter(ms int64) (deadlineMs int64, ok bool) {
 // ErrLexRange is the reply to an argument that ParseLexBound refuses.
 const ErrLexRange Error = "ERR min or max not valid string range item"
 
-// EqualFold reports whether b is a word, in any case. REQUIRES: word is in lower case.
+// EqualFold reports whether b equals word, ignoring ASCII case. REQUIRES: word is in lower case.
 func EqualFold(b []byte, word string) bool {
 	if len(b) != len(word) {
 		return false
@@ -170,7 +171,7 @@ func ExpireUnitOf(arg []byte) ExpireUnit {
 }
 
 // ArgDeadline converts an expiry argument into Unix milliseconds. If ok is false, ArgDeadline has replied with an
-// error, because the time is out of range, or is relative and not positive.
+// error, because the argument is not a positive integer or the time is out of range.
 func (c *Call) ArgDeadline(arg []byte, unit ExpireUnit) (unixMs int64, ok bool) {
 	n, isInt := value.ParseInt(arg)
 	if !isInt {
@@ -208,7 +209,8 @@ func InvalidExpireError(cmd *Command) Error {
 	return Error("ERR invalid expire time in '" + cmd.Name + "' command")
 }
 
-// ReplyString is Call.ReplyValue, and also counts the steps for a long value.
+// ReplyString replies with the string in rec. Unlike Call.ReplyValue, it also reports the work of sending a long
+// string to Call.CountSteps.
 func ReplyString(c *Call, rec Record) {
 	c.ReplyValue(rec)
 	if n := len(rec.Value()); n >= largeElement {
@@ -216,7 +218,8 @@ func ReplyString(c *Call, rec Record) {
 	}
 }
 
-// NewVectorSetID returns an identity for a set that is new under its key. It is exact as a number of Lua or JavaScript.
+// NewVectorSetID returns a random ID for a vector set that is newly stored at a key. The ID is below 2^53, so Lua and
+// JavaScript numbers represent it exactly.
 func NewVectorSetID(c *Call) uint64 { return c.Rand().Uint64N(1 << 53) }
 
 // ParseIntIn parses an integer, and reports whether the integer is between least and most, inclusive.

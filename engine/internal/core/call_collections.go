@@ -7,9 +7,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// The collections that keys hold. read* returns one to be read only, which is empty if the
-// key is absent; ok false: the key has another type, and WRONGTYPE has been replied. edit*
-// returns one to be changed, from what Find returned; save must follow before the next edit*.
+// This file gives handlers access to collections. The Read methods return a read-only collection, which is empty if
+// the key is absent. If their result ok is false, the key has another type and they have replied with WRONGTYPE. The
+// Edit methods take the results of Find and return a mutable collection, which the handler must pass to Save before
+// the next Edit.
 
 // ReadHash returns the hash at key for reading, without expired fields. An absent key is an empty hash. If ok is false,
 // the key has another type, and ReadHash has replied with WRONGTYPE.
@@ -20,12 +21,12 @@ func (c *Call) ReadHash(key []byte) (h value.Hash, ok bool) {
 	return h, ok
 }
 
-// FindHash is Find for a write to a hash. FindHash first removes expired fields.
+// FindHash looks up a hash that the command will modify, and removes its expired fields. The results are as for Find.
 func (c *Call) FindHash(key []byte) (rec Record, found, ok bool) {
 	return c.findFields(key, value.TypeHash)
 }
 
-// FindSet is Find for a write to a set. FindSet first removes expired members.
+// FindSet looks up a set that the command will modify, and removes its expired members. The results are as for Find.
 func (c *Call) FindSet(key []byte) (rec Record, found, ok bool) {
 	return c.findFields(key, value.TypeSet)
 }
@@ -43,13 +44,15 @@ func (c *Call) withoutDue(key []byte, t value.Type) (Record, bool) {
 	f := &c.e.feed
 	touched := len(f.touched)
 	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
-	if t == value.TypeSet { // the command may still fail, and must not go into the feed for this
+	// The command may still fail, so the expiry alone must not cause the command to be sent to replicas.
+	if t == value.TypeSet {
 		f.touched = f.touched[:touched]
 	}
 	return c.findIn(c.db, key)
 }
 
-// ReadSet is like ReadHash for a set.
+// ReadSet returns the set at key for reading, without expired members. An absent key is an empty set. If ok is false,
+// ReadSet has replied with WRONGTYPE.
 func (c *Call) ReadSet(key []byte) (s value.Set, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeSet)
 	if !found || !ok {
@@ -69,13 +72,15 @@ func (c *Call) SetOf(key []byte, rec Record) value.Set {
 	return s
 }
 
-// ReadZset is like ReadHash for a sorted set.
+// ReadZset returns the sorted set at key for reading. An absent key is an empty sorted set. If ok is false, ReadZset
+// has replied with WRONGTYPE.
 func (c *Call) ReadZset(key []byte) (s value.Zset, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeZset)
 	return value.ReadZset(rec, found && ok), ok
 }
 
-// ReadList is like ReadHash for a list, but returns nil if the key is absent.
+// ReadList returns the list at key for reading, or nil if the key is absent. If ok is false, ReadList has replied with
+// WRONGTYPE.
 func (c *Call) ReadList(key []byte) (l *value.List, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeList)
 	if !found || !ok {
@@ -92,22 +97,23 @@ func (c *Call) EditHash(key []byte, rec Record, found bool) value.Hash {
 	return c.Workspace().Hash(rec, found, c.mutable(key, rec, found))
 }
 
-// EditSet is like EditHash for a set.
+// EditSet returns the set at key for changing, given the results of FindSet. Call Save before the next edit.
 func (c *Call) EditSet(key []byte, rec Record, found bool) value.Set {
 	return c.Workspace().Set(rec, found, c.mutable(key, rec, found))
 }
 
-// EditZset is like EditHash for a sorted set.
+// EditZset returns the sorted set at key for changing, given the results of Find. Call Save before the next edit.
 func (c *Call) EditZset(key []byte, rec Record, found bool) value.Zset {
 	return c.Workspace().Zset(rec, found, c.mutable(key, rec, found))
 }
 
-// EditList is like EditHash for a list.
+// EditList returns the list at key for changing, given the results of Find. Call Save before the next edit.
 func (c *Call) EditList(key []byte, rec Record, found bool) *value.List {
 	return c.Workspace().List(rec, found, c.mutable(key, rec, found))
 }
 
-// mutable returns the object of a record, to be changed in place; nil if it has none.
+// mutable returns the object at key for modification in place, or nil if the key is absent or its value is stored as
+// plain bytes.
 func (c *Call) mutable(key []byte, rec Record, found bool) keyspace.Object {
 	if !found || rec.Object() == nil {
 		return nil
@@ -154,7 +160,8 @@ func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event s
 // Workspace returns the memory in which small collections are edited. The next command uses that memory again.
 func (c *Call) Workspace() *value.Workspace { return &buffersOf(c).work }
 
-// ReadStream is like ReadHash for a stream, but returns nil if the key is absent.
+// ReadStream returns the stream at key for reading, or nil if the key is absent. If ok is false, ReadStream has
+// replied with WRONGTYPE.
 func (c *Call) ReadStream(key []byte) (s *value.Stream, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeStream)
 	if !found || !ok {

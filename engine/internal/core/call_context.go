@@ -4,9 +4,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// The circumstances of a call, which a handler may read but not change.
+// This file has the accessors for the context in which a call runs, which a handler may read but not change.
 
-// Command returns the row of the command that is running.
+// Command returns the command table entry of the running command.
 func (c *Call) Command() *Command { return c.cmd }
 
 // Level returns the cluster feature level of the log. A handler whose result changes between releases must keep the
@@ -43,7 +43,8 @@ func (c *Call) InScript() bool { return c.inScript }
 // command has succeeded there, so a handler accepts what that server accepts.
 func (c *Call) IsFromPrimary() bool { return c.e.source.obeys }
 
-// HasReplicas reports whether the replication feed is on. If not, a handler need not describe its effect.
+// HasReplicas reports whether the engine produces a replication stream for Redis replicas. If not, a handler can skip
+// building the commands that replicate its changes.
 func (c *Call) HasReplicas() bool { return c.e.feed.on }
 
 // MayBlock reports whether the handler may call Block. Transactions, scripts and long commands cannot block.
@@ -62,8 +63,8 @@ func (c *Call) ReadBudget() int { return c.budget }
 // command again on a ReadView.
 func (c *Call) DeferRead() { c.long = true }
 
-// SetSpent states work, in steps, that is known only after the command has run. A calling script pays for these steps,
-// so they must follow from the arguments and the logical state alone.
+// SetSpent reports a number of work steps that is known only after the command has run. The steps count against a
+// calling script's budget, so they must depend only on the arguments and the logical state.
 func (c *Call) SetSpent(steps int) { c.spent = steps }
 
 // SilentCopy returns a copy of c that discards replies and changes nothing, for parsing arguments ahead of the handler.
@@ -76,7 +77,7 @@ func SilentCopy(c *Call) Call {
 // BufferID names the reusable memory of one command family.
 type BufferID int
 
-// The families that keep memory between calls.
+// These IDs name the command families that keep buffers between calls.
 const (
 	BufferJSON BufferID = iota
 	BufferVectors

@@ -8,24 +8,26 @@ package core
 //     in advance, and else by a Tally.
 //   - A write that can take more memory than its arguments is priced by Call.Fits, or by a ResultSize.
 
-// StepsFor returns the steps for copying, hashing or comparing one element of so many bytes.
+// StepsFor returns the number of work steps for copying, hashing or comparing one element of the given size.
 func StepsFor(bytes int) int { return 1 + bytes/BytesPerStep }
 
-// largeElement is the size from which a single element counts steps of its own in a reply.
+// largeElement is the size in bytes from which replying with a single element counts as extra work steps.
 const largeElement = 4 << 10
 
-// CountServingSteps is Call.CountSteps for a loop that also runs when a blocked call is served. The entry can then be
-// suspended only if the reply is held back.
+// CountServingSteps reports work as Call.CountSteps does, for loops that also run when a blocked call is served. While
+// such a call is served, Apply can yield only if the call's reply is being buffered.
 func CountServingSteps(c *Call, steps int) {
 	if c.CountSteps(steps); c.serving != nil && pausesOf(c) != nil {
 		c.e.pauses.ifDue(false)
 	}
 }
 
-// Affords states the price of the work that a handler is about to do, as Call.Charge does. If it returns false, the
-// handler must return without a reply: either the read is too long for the event loop, or the command had bypassed the
-// meter because Redis calls it fast, and has now run again under the meter.
-// REQUIRES: the handler has neither replied nor written, and will not block.
+// Affords declares the estimated cost (price) of the work that a handler is about to do, as Call.Charge does, and
+// reports whether the handler may continue.
+//
+// If Affords returns false, the handler must return without a reply. Either the call is a read that is too long for
+// the event loop, or the command had bypassed the work meter because Redis marks it as fast, and Affords has now rerun
+// it under the meter. REQUIRES: the handler has neither replied nor written, and will not block.
 func Affords(c *Call, price int) bool {
 	m := &c.e.meter
 	switch {
@@ -36,7 +38,7 @@ func Affords(c *Call, price int) bool {
 		return true
 	case !c.metered && c.applying && m.on:
 		if c.cmd.Flags&Write != 0 {
-			c.e.stats.writes-- // the second run counts
+			c.e.stats.writes-- // the rerun counts this write again
 		}
 		m.run(c)
 		return false
@@ -49,14 +51,17 @@ func Affords(c *Call, price int) bool {
 	return true
 }
 
-// repeatedPriceMax is the highest price of the repetitions in one reply: some seconds.
+// repeatedPriceMax limits the work for data that one reply repeats, for example because the request names a key many
+// times. The limit corresponds to a few seconds.
 const repeatedPriceMax = 100_000_000
 
 const errRepeatedReply Error = "ERR the reply would be too large: the request repeats too many keys, IDs or patterns"
 
-// MayRepeat limits the price of a reply that repeats data, from level 5 on. A verdict cannot end such a reply, because
-// the meter must ask for the verdict as soon as it cannot hold the reply back any more. If MayRepeat returns false, it
-// has replied with an error.
+// MayRepeat reports whether a reply may repeat data at the given cost (price). If not, MayRepeat has replied with an
+// error. The limit applies inside log entries from level 5 on.
+//
+// A fixed limit is needed because such a command cannot be killed midway: the decision to keep the command is made as
+// soon as the reply outgrows the meter's buffer.
 func MayRepeat(c *Call, price int) bool {
 	if price > repeatedPriceMax && c.applying && c.e.entry.level >= 5 {
 		c.Err(errRepeatedReply)
@@ -65,23 +70,25 @@ func MayRepeat(c *Call, price int) bool {
 	return true
 }
 
-// IsUnpriced reports whether prices at most decide if the call, a read, may finish on the event loop. Such prices may
-// follow the real work, since no result depends on them.
+// IsUnpriced reports whether the call is a plain read, whose cost estimates (prices) only decide whether it may finish
+// on the event loop. No result depends on such estimates, so they may reflect the node's real work and differ between
+// nodes.
 func IsUnpriced(c *Call) bool { return !c.applying && !c.inScript && !c.metered }
 
-// Tally prices work whose amount shows only while the handler does it. The steps must follow from the arguments and
-// the logical state alone.
+// Tally charges work to the meter incrementally, for handlers that cannot compute the amount in advance. The steps
+// must depend only on the arguments and the logical state.
 type Tally struct {
 	c       *Call
 	Total   int // steps so far
 	unpaid  int
-	Stopped bool // the handler must return without a reply, as after Affords
+	Stopped bool // Affords has returned false, so the handler must return without a reply
 }
 
 // NewTally returns an empty tally for a call.
 func NewTally(c *Call) Tally { return Tally{c: c} }
 
-// Add counts steps, and reports whether the handler may continue. REQUIRES: as for Affords.
+// Add charges work steps, and reports whether the handler may continue. REQUIRES: the handler has neither replied nor
+// written, and will not block.
 func (t *Tally) Add(steps int) bool {
 	t.c.CountSteps(steps) // first, because Affords may end the command after the work for these steps
 	t.Total, t.unpaid = t.Total+steps, t.unpaid+steps
@@ -96,7 +103,8 @@ func (t *Tally) Add(steps int) bool {
 	return !t.Stopped
 }
 
-// AddRepeatedly states the same prices as n calls of Add, in fewer calls.
+// AddRepeatedly charges the same work as n calls of Add(steps), but more efficiently. It reports whether the handler
+// may continue.
 func (t *Tally) AddRepeatedly(steps, n int) bool {
 	for n > 0 {
 		some := min(n, max((PriceMin-t.unpaid+steps-1)/steps, 1))
@@ -107,18 +115,19 @@ func (t *Tally) AddRepeatedly(steps, n int) bool {
 	return true
 }
 
-// ResultSize prices the memory of a result that a write builds aside, while the result grows. An estimate in advance
-// would refuse the intersection of two large sets even if it is empty.
+// ResultSize checks a growing result against the memory limit, while a write builds the result outside the keyspace. A
+// worst-case estimate in advance would refuse the intersection of two large sets even if the intersection is empty.
 type ResultSize struct {
-	c              *Call // nil: nothing is priced, because the command only reads
+	c              *Call // nil for a read-only command, whose result is not checked
 	bytes, checked int
 	Refused        bool // the reply is -OOM, and the handler must return
 }
 
-// NewResultSize returns an empty account of the result of a write.
+// NewResultSize returns a ResultSize that checks the result of the write c against the memory limit.
 func NewResultSize(c *Call) ResultSize { return ResultSize{c: c} }
 
-// IsPriced reports whether g belongs to a write. The zero value prices nothing.
+// IsPriced reports whether g checks the memory limit, which it does only for a write. The zero ResultSize checks
+// nothing.
 func (g *ResultSize) IsPriced() bool { return g.c != nil }
 
 // growthStep is how many bytes a result may grow between two checks.
@@ -132,7 +141,8 @@ func (g *ResultSize) Add(bytes int) bool {
 	return !g.Refused
 }
 
-// Fits reports whether all bytes so far fit. REQUIRES: as for Call.Fits.
+// Fits reports whether the bytes added so far fit within the memory limit. If not, the call has replied with -OOM.
+// REQUIRES: the preconditions of Call.Fits hold.
 func (g *ResultSize) Fits() bool {
 	if !g.Refused && g.c != nil {
 		g.Refused, g.checked = !g.c.Fits(g.bytes), g.bytes
@@ -140,8 +150,8 @@ func (g *ResultSize) Fits() bool {
 	return !g.Refused
 }
 
-// IsMetered reports whether prices of work or memory have any effect on the call. If not, a handler can skip
-// computing an expensive price.
+// IsMetered reports whether limits on work or memory apply to the call. If not, a handler can skip an expensive
+// estimate of its cost.
 func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.active }
 
 // MemoryLeft returns the bytes between the accounted memory of the keys and the ceiling of the memory limit.

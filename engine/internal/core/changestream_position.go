@@ -4,22 +4,23 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A place in a change stream is an ID after which somebody reads on. The entry with this ID may belong to a history
-// that is gone: a backup was restored, a node went on without the others, or the power took what was not on a disk.
-// Then the reader has seen changes that never were. From level 3 on, it hears of that:
+// A position in a change stream is the ID after which a consumer resumes reading. The entry with that ID may belong to
+// a lost history: a backup was restored, one node was recovered without the others, or a power loss destroyed unsynced
+// entries. The consumer has then seen changes that no longer exist. From level 3 on, such a consumer gets an error:
 //
-//   - P1 Where entries may have been lost, an entry of the log says so (GapBatch). All places of before are none any
-//     more. This is also right for readers whose last entry is still there, as they may have read keys that were
-//     changed later; and for groups, which may have read more.
-//   - P2 No two histories give the same ID, also if a clock was set back: what an ID adds to the one before depends on
-//     the seed of its entry in the log. So an ID that the stream does not have is one of another history, even if
-//     nobody knows of a loss, as after all disks were put back from copies. The last number of an ID is not 0: that is
-//     a time, from which on anybody may read.
+//   - P1 A log entry (GapBatch) marks each point where entries may have been lost, and invalidates all earlier
+//     positions. This includes consumers whose last entry still exists, because they may have read keys that were
+//     changed later. It also includes consumer groups, which may have read further.
+//   - P2 Two histories do not produce the same ID, even if a clock was set back, because the increment between IDs
+//     depends on the random seed of the log entry. So an ID that is not in the stream comes from another history, even
+//     if the loss went unnoticed, as when all disks are restored from copies. An entry's sequence number is never 0:
+//     such an ID denotes a time, from which any consumer may read.
 
-// opGap is an operation of level 3: before this entry, others may be missing.
+// opGap is the log operation that records that earlier log entries may have been lost (since level 3).
 const opGap = 15
 
-// GapBatch returns the data of an entry that says that entries before it may be missing.
+// GapBatch returns the data for a log entry that records that earlier entries may have been lost. Applying the entry
+// invalidates the positions of all change stream consumers.
 func GapBatch() []byte {
 	var b BatchWriter
 	b.begin(opGap)
@@ -29,12 +30,15 @@ func GapBatch() []byte {
 }
 
 const (
-	// so the numbers take little room, and two histories that share a millisecond hardly ever share an ID
+	// changeStepMax bounds the random increment between the sequence numbers of change stream IDs. It is small enough
+	// for a compact encoding, and large enough that two diverged histories rarely produce the same ID in one
+	// millisecond.
 	changeStepMax = 1 << 23
-	changeSeqMax  = 1 << 53 // programs may read them as floating point numbers
+	changeSeqMax  = 1 << 53 // bounds sequence numbers, because clients may parse them as doubles
 )
 
-// nextID returns the ID of a new entry, which is also above one that XSETID has taken back.
+// nextID returns the ID for a new change stream entry. The ID is greater than both s.Last and since, because XSETID
+// may have lowered s.Last. ok is false if the IDs are exhausted.
 func (cs *changeStreams) nextID(s *value.Stream, since value.StreamID) (id value.StreamID, ok bool) {
 	last, step := s.Last, uint64(0)
 	if last.Before(since) {
@@ -56,7 +60,7 @@ func (cs *changeStreams) nextID(s *value.Stream, since value.StreamID) (id value
 	return value.StreamID{Ms: last.Ms, Seq: step}, last.Ms != 0
 }
 
-// oldestPlace returns the ID after which nothing was removed or lost.
+// oldestPlace returns the oldest ID from which a consumer can resume: no later entry was removed or lost.
 func (r *changeStream) oldestPlace(s *value.Stream) value.StreamID {
 	if r.since.Before(s.MaxRemoved) {
 		return s.MaxRemoved
@@ -64,7 +68,8 @@ func (r *changeStream) oldestPlace(s *value.Stream) value.StreamID {
 	return r.since
 }
 
-// isPlace reports whether the stream has all that has changed for somebody who has all up to an ID.
+// isPlace reports whether a consumer that has read the change stream up to id can resume there without missing a
+// change.
 func (cs *changeStreams) isPlace(r *changeStream, s *value.Stream, id value.StreamID) bool {
 	oldest := r.oldestPlace(s)
 	switch {
@@ -77,12 +82,14 @@ func (cs *changeStreams) isPlace(r *changeStream, s *value.Stream, id value.Stre
 	return found
 }
 
-// lastIsPlace reports whether the last ID stays a place when others follow: it does not if XSETID has made it.
+// lastIsPlace reports whether consumers can still resume from the stream's current last ID after more entries are
+// added. They cannot if XSETID has set an ID that belongs to no entry.
 func (r *changeStream) lastIsPlace(s *value.Stream) bool {
 	return s.Last == s.LastID() || s.Last == r.oldestPlace(s)
 }
 
-// applyGap begins all change streams anew, with the entries that they have.
+// applyGap invalidates all consumer positions in all change streams, because log entries may have been lost. The
+// streams keep their entries.
 func (cs *changeStreams) applyGap() {
 	for db := range cs.data.dbs {
 		d := &cs.data.dbs[db]
@@ -112,7 +119,8 @@ func (cs *changeStreams) applyGap() {
 	}
 }
 
-// moveGroups takes their place from groups that had read nothing. They may have done so since.
+// moveGroups moves consumer groups that have read nothing to the invalid position 0-1, so that their next read fails.
+// Such a group may have read entries in the lost part of the log.
 func (cs *changeStreams) moveGroups(db int, key []byte, s *value.Stream) {
 	var unread []*value.StreamGroup
 	s.Groups.Scan(func(x value.StreamGroupItem) bool {
@@ -130,7 +138,8 @@ func (cs *changeStreams) moveGroups(db int, key []byte, s *value.Stream) {
 	}
 }
 
-// IsTrimmed reports whether key is a change stream that has lost the position after which a blocked call waits.
+// IsTrimmed reports whether key is a change stream that no longer has all changes after the given ID, at which a
+// blocked call waits.
 func (c *Call) IsTrimmed(key []byte, s *value.Stream, after value.StreamID) bool {
 	d := &c.e.data.dbs[c.db]
 	i := d.changeStreamAt(key)

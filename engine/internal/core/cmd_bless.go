@@ -4,8 +4,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// BLESS gives a key the flag NO-EVICT, which eviction spares (evict.go). The flag is in the key's record. It stays when
-// the value is replaced, goes with the key when that is renamed, moved or copied, and ends when the key does.
+// BLESS sets the flag NO-EVICT, which protects a key from eviction (evict.go). The flag is stored in the key's record.
+// It survives a replacement of the value, follows the key through RENAME, MOVE and COPY, and is removed with the key.
 
 const noEvict = "NO-EVICT"
 
@@ -50,7 +50,8 @@ func cmdBlessGet(c *Call) {
 var _ = Register("bless|scan", -4, ReadOnly|CatKeyspace, cmdBlessScan).SinceLevel(4).Priced(blessScanPrice).
 	ForWholeDB(JoinNone, replyEndOfScan).With(ByCursor)
 
-// cmdBlessScan walks through all keys, as the blessed ones have no index. COUNT is for those that it replies with.
+// cmdBlessScan implements BLESS SCAN, which lists the keys that are protected from eviction. It scans all keys,
+// because protected keys have no index. COUNT refers to the keys returned, not the keys examined.
 func cmdBlessScan(c *Call) {
 	cursor, isInt := value.ParseCursor(c.Args[2])
 	count := int64(blessScanCount)
@@ -80,24 +81,20 @@ func cmdBlessScan(c *Call) {
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))
 }
 
-// blessScanCount is the COUNT of a BLESS SCAN without one.
+// blessScanCount is the default COUNT of BLESS SCAN.
 const blessScanCount = 1024
 
 func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
 	return min(h.caller.e.data.lenOf(h.db), scanWork)
 }
 
-// blessedIn returns the number of blessed keys that a database has here.
+// blessedIn returns the number of keys of database db on this shard that BLESS protects from eviction.
 func (ds *dataset) blessedIn(db int) (n int) {
 	for _, space := range ds.spaces(db) {
 		n += space.Blessed()
 	}
 	return n
 }
-
-// IsBlessed and BlessAgain are for commands that replace a value by deleting its key first:
-//
-//	defer c.BlessAgain(key, c.IsBlessed(key))
 
 // IsBlessed reports whether key is protected from eviction (BLESS). A command that replaces a value by deleting the key
 // first keeps that protection:
@@ -111,14 +108,15 @@ func (c *Call) IsBlessed(key []byte) bool {
 	return found && rec.Blessed()
 }
 
-// BlessAgain restores the protection that IsBlessed has reported, if the key exists.
+// BlessAgain protects key from eviction again after its value was replaced, if wasBlessed is true and the key exists.
 func (c *Call) BlessAgain(key []byte, wasBlessed bool) {
 	if wasBlessed {
 		c.space().Bless(key, true, c.e.entry.index)
 	}
 }
 
-// sendBlessing follows the value of a key that replicas get anew.
+// sendBlessing sends BLESS SET to replicas if key is protected from eviction. It is called after the key's whole value
+// was sent.
 func (f *replicationFeed) sendBlessing(db int, key []byte) {
 	if space := f.data.dbs[db].space; space != nil && space.Blessed() > 0 {
 		if rec, found := space.Get(key); found && rec.Blessed() {
@@ -127,14 +125,15 @@ func (f *replicationFeed) sendBlessing(db int, key []byte) {
 	}
 }
 
-// sendEnd says that a blessed key ends. A replica that only got another value for it would keep the flag.
+// sendEnd sends DEL to replicas for a removed key that was protected from eviction. A replica that received only a new
+// value for the key would keep the protection.
 func (f *replicationFeed) sendEnd(db int, key []byte) {
 	if f.on {
 		f.send(db, "DEL", key)
 	}
 }
 
-// CommandsFor returns the commands that make the key or the library of a record of an RDB file.
+// CommandsFor returns the commands that recreate the key or the function library in an RDB record.
 func CommandsFor(r *value.RDBRecord) [][][]byte {
 	if r.Function != nil {
 		return [][][]byte{{[]byte("FUNCTION"), []byte("LOAD"), r.Function}}

@@ -8,17 +8,17 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// ErrSlot is for an argument that ParseSlot does not take.
+// ErrSlot is the error reply for an invalid hash slot number.
 const ErrSlot Error = "ERR Invalid or out of range slot"
 
-// ParseSlot reads the number of a slot.
+// ParseSlot parses a hash slot number, and reports whether the number is valid.
 func ParseSlot(arg []byte) (slot int, ok bool) {
 	n, ok := value.ParseInt(arg)
 	return int(n), ok && n >= 0 && n < Slots
 }
 
-// Unlike SCAN, it goes through all shards for a client of Redis Cluster, too. Any node takes any cursor, so the cursors
-// are those of SCAN, and need no tag that leads to a node.
+// Unlike SCAN, CLUSTERSCAN covers all shards even for a Redis Cluster client. Every node accepts every cursor, so
+// CLUSTERSCAN uses SCAN's cursors, without a hash tag that routes to a node.
 var _ = Register("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).SinceLevel(4).
 	Priced(func(*Pricer, *Command, [][]byte) int { return scanWork }).
 	ForWholeDB(JoinNone, nil).With(ByCursor)
@@ -42,12 +42,12 @@ func cmdClusterscan(c *Call) {
 		c.Err(Error(OneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
 		return
 	}
-	if slot >= 0 { // keys are not kept by slot: hardly any of those that it looks at is one for the reply
+	if slot >= 0 { // keys are not indexed by slot, so very few of the examined keys will match
 		o.Count = scanWork
 	}
 	matcher := NewGlobFilter(c, o.Pattern)
 	keys, next := c.collect(nil, cursor, o.Count, func(key []byte, rec Record) bool {
-		c.CountSteps(len(key) / glob.BytesPerStep) // for its slot
+		c.CountSteps(len(key) / glob.BytesPerStep) // the work of computing the key's slot
 		return (slot < 0 || SlotOf(key) == slot) && matcher.Keeps(key) &&
 			(o.typeName == nil || value.TypeOf(rec) == want)
 	})
@@ -56,7 +56,8 @@ func cmdClusterscan(c *Call) {
 	}
 }
 
-// takeSlotOption takes SLOT out of the arguments, so that those of SCAN are left; -1: it is not there.
+// takeSlotOption parses the option SLOT and removes it from c.Args, leaving only SCAN's options. slot is -1 if the
+// option is missing. If ok is false, takeSlotOption has replied with an error.
 func (c *Call) takeSlotOption() (slot int, ok bool) {
 	slot = -1
 	for i := 2; i+1 < len(c.Args); i += 2 {

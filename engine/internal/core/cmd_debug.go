@@ -10,15 +10,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// debugRows are the subcommands of DEBUG that read the data. They are in no
-// table: package resp runs them as reads.
+// debugRows defines the DEBUG subcommands that read the data. They are not in the command table: package resp runs
+// them as reads.
 var debugRows = []*Command{
 	{Name: "object", Arity: -3, Flags: ReadOnly, Do: cmdDebugObject, Keys: []KeySpec{KeyAt(2, KeyRO)}},
 	{Name: "digest", Arity: 2, Flags: ReadOnly, Do: cmdDebugDigest},
 	{Name: "digest-value", Arity: -2, Flags: ReadOnly, Do: cmdDebugDigestValue, Keys: []KeySpec{KeysFrom(2, KeyRO)}},
 }
 
-// DebugCommand returns the read for a subcommand of DEBUG, or nil.
+// DebugCommand returns the definition of a DEBUG subcommand that reads the data, or nil for any other subcommand.
 func DebugCommand(sub []byte) *Command {
 	for _, row := range debugRows {
 		if EqualFold(sub, row.Name) {
@@ -46,8 +46,9 @@ func cmdDebugObject(c *Call) {
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
-// encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots
-// and links, which are others at a replica of the cluster.
+// encodeState encodes the type, expiry time and value of rec in the snapshot format, and passes the output to flush in
+// chunks (see pieceEncoder). It omits the slot numbers and graph edges of a vector set, which differ on a replica of
+// the cluster.
 func encodeState(dst []byte, rec Record, flush func([]byte) []byte) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
 	if rec.Blessed() {
@@ -78,7 +79,7 @@ func (d *stateDigest) write(p []byte) []byte {
 	return p[:0]
 }
 
-// finish adds what a key holds, returns the digest, and begins the next one.
+// finish hashes the value of rec, returns the digest, and resets the hash for the next key.
 func (d *stateDigest) finish(rec Record) [sha1.Size]byte {
 	d.buf = d.hash.Sum(d.write(encodeState(d.buf[:0], rec, d.write)))
 	d.hash.Reset()

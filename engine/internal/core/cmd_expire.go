@@ -4,8 +4,8 @@ import (
 	"math"
 )
 
-// The expiry commands. A relative time counts from the entry's time. A
-// remaining time is shown by the clock of the node that replies.
+// This file has the expiry commands. A relative expiry time is added to the log entry's time. A remaining TTL is
+// computed from the clock of the node that replies.
 
 var _ = Register("expire", -3, Write|Fast|CatKeyspace, cmdExpire, KeyAt(1, KeyRW|KeyUpdate)).SentBy(ReplicateDeadline)
 
@@ -55,8 +55,8 @@ func (c *Call) parseExpireConditions() (o ExpireConditions, ok bool) {
 	return o, true
 }
 
-// Allow reports whether the conditions permit the new deadline. An old deadline
-// of 0 means none, which is later than any.
+// Allow reports whether the conditions permit changing an expiry time from old to new. If old is 0, the key does not
+// expire, which compares as later than any time.
 func (o ExpireConditions) Allow(old, new int64) bool {
 	switch {
 	case o.NX && old != 0, o.XX && old == 0:
@@ -89,6 +89,7 @@ func (c *Call) expire(unit ExpireUnit) {
 		c.Int(0)
 		return
 	}
+	// If a power loss undid the extension of a lock, two clients could hold the lock. So the reply waits for an fsync.
 	if c.e.locks.has(rec) {
 		c.promise()
 	}

@@ -12,15 +12,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// loadedHit is a hit of a query with all that its reply has. A text that is nil stands for null.
+// loadedHit is one search result with all the data for its reply. A nil byte slice is sent as null.
 type loadedHit struct {
 	key              []byte
 	score            float64
 	payload, sortKey []byte
-	content          [][]byte // names and values in turn
+	content          [][]byte // alternating field names and values
 }
 
-// contentBytesMax bounds the content of a query's hits. Each name and value counts contentOverhead more.
+// contentBytesMax limits the total size of the fields that one query returns. Each name and each value counts as its
+// length plus contentOverhead.
 const (
 	contentBytesMax = 512 << 20
 	contentOverhead = 24
@@ -28,37 +29,38 @@ const (
 
 var errContentTooLarge = errors.New("The result has more than 512 MiB: ask for less with LIMIT or RETURN")
 
-// contentLoader copies what a request returns out of the documents.
+// contentLoader copies the fields that a search request returns out of the matching documents.
 type contentLoader struct {
 	*searchRun
 	request *search.Request
-	fields  []returnedField // of RETURN, or else that of SORTBY, if there is one
+	fields  []returnedField // the fields of RETURN or, without RETURN, the SORTBY field if there is one
 
-	distances [][]byte // the names of the request's distances; nil for one that RETURN leaves out
+	distances [][]byte // the names of the request's vector distances; nil for a distance that RETURN omits
 
 	hit   loadedHit
-	text  []byte   // the value that is being made
-	room  []byte   // what is left of a block for texts
-	items [][]byte // of the hit
+	text  []byte   // buffer for formatting the current value
+	room  []byte   // the unused rest of the block from which keep allocates copies
+	items [][]byte // the field names and values of the current hit
 	bytes int
-	err   error // the first one
+	err   error // the first error, which ends the loading
 }
 
 type returnedField struct {
 	search.Returned
 	name, field []byte
-	path        *jsondoc.Path // in a JSON value; nil: it has nothing, or isUnparsed
+	path        *jsondoc.Path // the parsed JSONPath; nil if there is no valid path, or if isUnparsed is set
 	isUnparsed  bool
 }
 
-// documentWork counts the work of a JSON path. It can't end the query, but the next call of work finds the same reason.
+// documentWork counts the steps of evaluating a JSONPath. It cannot abort the query, but the next call of
+// searchRun.work detects an exceeded limit.
 func (s *searchRun) documentWork(steps int) {
 	s.steps += steps
 	s.c.CountSteps(steps)
 }
 
-// parsedPathsMax bounds the bytes of the paths of RETURN that are kept parsed, as each takes about fifty then. Further
-// ones are parsed for each hit.
+// parsedPathsMax limits the total length of the RETURN paths that are kept in parsed form, which takes about fifty
+// bytes per byte of text. Further paths are parsed again for each hit.
 const parsedPathsMax = 256 << 10
 
 // keptHitsMax is how many hits a streamed reply keeps loaded.
@@ -95,7 +97,8 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed 
 	return loaded, reload, l.err
 }
 
-// chooseFields puts the field of SORTBY first, as Redis does. Distances come before it.
+// chooseFields determines the fields that each hit returns, in Redis' order: vector distances, the SORTBY field, and
+// then the other fields.
 func (l *contentLoader) chooseFields() {
 	l.distances = make([][]byte, len(l.request.Distances))
 	for i, name := range l.request.Distances {
@@ -138,7 +141,8 @@ func (l *contentLoader) parsePath(text string) *jsondoc.Path {
 	return pathOrNil(text)
 }
 
-// isHidden reports whether a field is no content: it is for the index itself, or a distance has taken its name.
+// isHidden reports whether a document field is omitted from results, because it is the index's language, score or
+// payload field, or because a vector distance has the same name.
 func (l *contentLoader) isHidden(name []byte) bool {
 	d := l.def
 	return slices.Contains(l.request.Distances, string(name)) || len(name) > 0 &&
@@ -211,7 +215,8 @@ func (l *contentLoader) sortKey(v search.SortValue) []byte {
 	return l.keep(append(append(l.text[:0], '$'), v.Text...))
 }
 
-// addSorted adds the field of SORTBY, if there is one. If it is sortable, it has the value that the index has.
+// addSorted adds the SORTBY field, if any, to the current hit. A SORTABLE field gets the value v from the index
+// instead of the document's value.
 func (l *contentLoader) addSorted(v search.SortValue) {
 	switch by := l.request.SortBy; {
 	case len(l.fields) == 0:
@@ -225,7 +230,7 @@ func (l *contentLoader) addSorted(v search.SortValue) {
 	}
 }
 
-// addHash adds all fields of a hash, and first that of SORTBY.
+// addHash adds all fields of a hash document to the current hit, starting with the SORTBY field.
 func (l *contentLoader) addHash(sort search.SortValue) {
 	var first []byte
 	if len(l.fields) > 0 {
@@ -250,7 +255,7 @@ func (l *contentLoader) addHash(sort search.SortValue) {
 	})
 }
 
-// addField adds a field of RETURN, if the document has it.
+// addField adds a field that RETURN requests to the current hit, if the document has the field.
 func (l *contentLoader) addField(f *returnedField) {
 	l.count(0)
 	path := f.path
@@ -286,7 +291,8 @@ func (l *contentLoader) addField(f *returnedField) {
 	}
 }
 
-// addMatches adds what a path has found: the first match, or from dialect 3 on the text of an array with all of them.
+// addMatches adds the result of a JSONPath to the current hit: the first match or, from dialect 3 on, a JSON array of
+// all matches.
 func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	if len(matches) == 0 || l.err != nil {
 		return
@@ -315,7 +321,7 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	l.add(name, text)
 }
 
-// appendText appends a value as JSON, and counts the work for a large one while it does.
+// appendText appends the JSON text of v to dst. For a large value, it reports work steps during the serialization.
 func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 	if v.Size() <= scratchBytesMax {
 		return v.AppendText(dst)
@@ -327,19 +333,19 @@ func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 		l.count(min(steps, ShortRead) / JsonStepsPerElement * BytesPerStep)
 	}}
 	p := jsondoc.Printer{Text: dst, Budget: &budget}
-	if p.Value(v); p.Err != nil && l.err == nil { // its limit is the same
+	if p.Value(v); p.Err != nil && l.err == nil { // the printer's size limit equals contentBytesMax
 		l.err = errContentTooLarge
 	}
 	return p.Text
 }
 
-// add adds a name, which stays as it is, and a copy of a value.
+// add adds a field to the current hit. It copies text, but retains name without a copy.
 func (l *contentLoader) add(name, text []byte) {
 	l.bytes += len(name) + contentOverhead
 	l.items = append(l.items, name, l.keep(text))
 }
 
-// keep returns a copy of a text, which is not nil.
+// keep returns a copy of text, and counts its size against the result limit. The copy is nil only after an error.
 func (l *contentLoader) keep(text []byte) []byte {
 	l.bytes += len(text) + contentOverhead
 	if l.count(len(text)); l.err != nil {
@@ -358,7 +364,7 @@ func (l *contentLoader) keep(text []byte) []byte {
 	return kept
 }
 
-// count counts the work for one thing of so many bytes, and sets err if the query must end.
+// count records the work for one item of the given size. It sets l.err if the query has exceeded a limit.
 func (l *contentLoader) count(bytes int) {
 	switch {
 	case l.err != nil:
@@ -369,7 +375,8 @@ func (l *contentLoader) count(bytes int) {
 	}
 }
 
-// appendShown adds a number as Redis shows it in the content of a hit: an integer, or 12 digits.
+// appendShown appends n as Redis formats a number in search results: as an integer if n is integral, and otherwise
+// with 12 significant digits.
 func appendShown(dst []byte, n float64) []byte {
 	if n == math.Trunc(n) && math.Abs(n) < 1<<63 {
 		return strconv.AppendInt(dst, int64(n), 10)
@@ -377,7 +384,7 @@ func appendShown(dst []byte, n float64) []byte {
 	return appendDigits(dst, n, 12)
 }
 
-// appendDigits adds a number as printf's %g does with a precision.
+// appendDigits appends n as C's printf does for %g with the given number of significant digits.
 func appendDigits(dst []byte, n float64, digits int) []byte {
 	switch {
 	case math.IsInf(n, 1):

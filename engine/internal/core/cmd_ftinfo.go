@@ -21,7 +21,7 @@ func cmdFtList(c *Call) {
 	}
 }
 
-// replyWord replies a simple string, unless that can't hold the text.
+// replyWord sends text as a simple string, or as a bulk string if text contains a line break.
 func replyWord(r Reply, text string) {
 	if strings.ContainsAny(text, "\r\n") {
 		r.BulkString(text)
@@ -46,11 +46,13 @@ func cmdFtAliaslist(c *Call) {
 	}
 }
 
-// failuresSearchedMax is among how many failures of a keyspace FT.INFO looks for the first, which it does on the loop.
+// failuresSearchedMax is the largest number of indexing failures in a keyspace for which FT.INFO still looks up the
+// first failure. The limit is needed because the lookup runs on the event loop.
 const failuresSearchedMax = 50_000
 
-// figures returns those of an index in some keyspaces. In Apply it is completed first (X3). A read builds one slice, so
-// that a small index is never seen unfinished. If ok is false, it has replied that the index does not fit.
+// figures returns the statistics of an index, summed over the keyspaces with the given numbers. Inside Apply, the
+// index is fully built first (X3 in indexes.go). A read performs one build step, so that a small index never appears
+// unfinished. If ok is false, figures has replied that the index does not fit in memory.
 func (c *Call) figures(def *definition, numbers []int) (sum search.Figures, ok bool) {
 	ix := &c.e.indexes
 	switch {
@@ -97,7 +99,8 @@ func replyInfo(r Reply, def *definition, f search.Figures) {
 	replyTree(r, f.Report(def.Definition, r.Proto() == 3, def.state == indexFailed))
 }
 
-// replyTree replies with a value of search.Definition.Info, in which bytes may stand, too.
+// replyTree sends a nested value of maps, arrays and scalars, such as search.Definition.Info returns. A byte slice is
+// sent as a bulk string.
 func replyTree(r Reply, v any) {
 	var items []any
 	switch v := v.(type) {

@@ -1,13 +1,13 @@
 package core
 
-// keyOverhead estimates what the keyspace needs for a key beyond its bytes: the
-// record's header, and its places in the hash index and in the ordered tree.
+// keyOverhead estimates the bytes that a key needs beyond its name and value: the record header, and the entries in
+// the hash index and the ordered tree.
 const keyOverhead = 40
 
 var _ = Register("memory|usage", -3, ReadOnly, cmdMemoryUsage, KeyAt(2, KeyRO)).WalksKeys(1)
 
-// cmdMemoryUsage replies with the memory of a key. The lengths of all that it
-// holds are known, so SAMPLES is checked and has no effect.
+// cmdMemoryUsage implements MEMORY USAGE. The size of a value is known without sampling, so SAMPLES is validated and
+// then ignored.
 func cmdMemoryUsage(c *Call) {
 	for i := 3; i < len(c.Args); i += 2 {
 		if !c.ArgIs(i, "samples") || i+1 == len(c.Args) {

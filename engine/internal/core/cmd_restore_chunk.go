@@ -8,20 +8,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// RESTORE key ttl piece ... PIECE id offset size takes the bytes at an offset of a payload of that size
-// (restore_chunks.go).
+// This file implements "RESTORE key ttl piece ... PIECE id offset size", which transfers a large payload in chunks,
+// called pieces. offset is the position of the piece, and size is the length of the whole payload (restore_chunks.go).
 
 const (
-	// PiecesLevel is the level from which RESTORE takes pieces.
+	// PiecesLevel is the first feature level at which RESTORE accepts a payload in chunks, with the option PIECE.
 	PiecesLevel = 5
-	// PiecesFrom is the size of a payload from which senders should use pieces.
+	// PiecesFrom is the size in bytes from which senders should split a RESTORE payload into chunks.
 	PiecesFrom = 4 << 20
 	// PieceBytes is the size of the pieces that EachPiece makes.
 	PieceBytes = 1 << 20
 
 	pieceBytesMax    = 16 << 20
 	transferBytesMax = 1 << 40
-	// stringPayloadOverhead is the most that the payload of a string has beside the string.
+	// stringPayloadOverhead is the maximum number of bytes that the DUMP format adds to a string.
 	stringPayloadOverhead = 20
 )
 
@@ -32,8 +32,9 @@ const (
 	errTransfers   Error = "ERR too many payloads are being restored in pieces: try again later"
 )
 
-// EachPiece reads a payload of a size, and calls do with each piece and the arguments that follow the other options of
-// its RESTORE. Both are valid during the call only. id tells transfers to the same key apart, and is not negative.
+// EachPiece splits a RESTORE payload of the given size into chunks. It passes each chunk to the callback, together
+// with the PIECE option that must end the chunk's RESTORE command. Both slices are valid only during the callback. id
+// distinguishes transfers to the same key, and must not be negative.
 func EachPiece(payload io.Reader, size int, id int64, do func(piece []byte, option [][]byte, isLast bool) error) error {
 	buf := make([]byte, min(size, PieceBytes))
 	for offset := 0; offset < size; offset += len(buf) {
@@ -50,22 +51,23 @@ func EachPiece(payload io.Reader, size int, id int64, do func(piece []byte, opti
 	return nil
 }
 
-// restorePiece is the option PIECE, which is the last one.
+// restorePiece is the parsed PIECE option, which must be the last option of RESTORE.
 type restorePiece struct {
 	name         transferName
 	offset, size int
 }
 
-// pieceArgs is how many arguments the option has, with its name.
+// pieceArgs is the number of arguments in RESTORE's option "PIECE id offset size".
 const pieceArgs = 4
 
-// hasPiece reports whether the arguments of RESTORE end with the option.
+// hasPiece reports whether the arguments of RESTORE end with the option PIECE.
 func hasPiece(c *Call) bool {
 	at := len(c.Args) - pieceArgs
 	return at >= 4 && c.e.entry.level >= PiecesLevel && c.ArgIs(at, "piece")
 }
 
-// pieceOf reads the option without a reply. REQUIRES: hasPiece.
+// pieceOf parses the PIECE option of RESTORE. It returns any error instead of replying. REQUIRES: hasPiece returns
+// true.
 func pieceOf(c *Call) (p restorePiece, fault Error) {
 	if c.inScript || c.inExec && !c.e.source.obeys {
 		return p, errPieceNested
@@ -87,7 +89,8 @@ func pieceOf(c *Call) (p restorePiece, fault Error) {
 	return p, ""
 }
 
-// undone ends the transfer of a call that was unwound (T2).
+// undone discards the partly received payload of a RESTORE ... PIECE call that was rolled back (T2 in
+// restore_chunks.go).
 func (ts *chunkedRestores) undone(c *Call) {
 	if len(ts.list) == 0 || c.cmd.Name != "restore" && c.cmd.Name != "restore-asking" || !hasPiece(c) {
 		return
@@ -97,7 +100,8 @@ func (ts *chunkedRestores) undone(c *Call) {
 	}
 }
 
-// restoreInPieces is the rest of RESTORE with the option. Any error of its own ends the transfer.
+// restoreInPieces adds the chunk of a RESTORE ... PIECE call to its transfer, and stores the value after the last
+// chunk. Once the option has been parsed, any error discards the transfer.
 func restoreInPieces(c *Call, ttl int64, exists bool) {
 	p, fault := pieceOf(c)
 	if fault != "" {
@@ -117,7 +121,7 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 	case t.size != p.size || p.offset != t.received && !isRepeated:
 		c.Err(errPieceOrder)
 		return
-	case isRepeated: // the outcome of the first attempt was unknown
+	case isRepeated: // the sender is retrying a piece whose outcome was unknown
 	case t.received == 0 && t.began == 0 && len(ts.list) >= transfersMax:
 		c.Err(errTransfers)
 		return
@@ -138,14 +142,15 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 	}
 }
 
-// affordsString prices the buffer of a string, which the first piece allocates. If it returns false, it has replied.
+// affordsString charges the work and checks the memory limit for the buffer of a whole string, which the first chunk
+// of a RESTORE allocates. If affordsString returns false, it has replied with an error.
 func affordsString(c *Call, size int) bool {
 	c.Charge(size / BytesPerStep)
 	return c.Fits(size)
 }
 
-// readTransfer builds the value of a complete transfer, and frees the pieces meanwhile. If it returns false, it has
-// replied.
+// readTransfer decodes a RESTORE payload whose chunks have all arrived, and frees the chunks as it proceeds. If ok is
+// false, readTransfer has replied with an error.
 func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 	price := payloadPrice{c: c}
 	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.e.source.obeys)
@@ -164,8 +169,8 @@ func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 	return v, ok
 }
 
-// previewPayload opens the payload of RESTORE before the command runs, and changes nothing. head is the beginning of
-// the value, and read builds all of it. ok false: the command will not create a key.
+// previewPayload opens the payload of RESTORE before the command runs, and changes nothing. head is the start of the
+// encoded value, and read decodes the whole value. ok is false if the command will not create a key.
 func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (value.Stored, bool), ok bool) {
 	if !hasPiece(c) {
 		p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
@@ -185,8 +190,9 @@ func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (va
 	}, ok
 }
 
-// EachCommandFor calls do with each command that CommandsFor returns, or with those for the pieces of a record whose
-// payload is Long. The arguments are valid during the call only. id is as for EachPiece.
+// EachCommandFor passes to the callback each command that recreates an RDB record (see CommandsFor). A large payload,
+// r.Long, becomes a series of RESTORE ... PIECE commands with the transfer ID id. The arguments are valid only during
+// the callback.
 func EachCommandFor(r *value.RDBRecord, id int64, do func(args [][]byte) error) error {
 	commands := CommandsFor(r)
 	if r.Long != nil {
@@ -208,8 +214,8 @@ func EachCommandFor(r *value.RDBRecord, id int64, do func(args [][]byte) error) 
 	return nil
 }
 
-// SplitRestore cuts a RESTORE with a long payload into pieces. It calls do with the commands for all but the last,
-// which have no visible effect, and returns the last command. Any other command is returned as it is.
+// SplitRestore splits a RESTORE with a large payload into RESTORE ... PIECE commands. It returns the last command, and
+// passes the earlier commands, which have no visible effect, to the callback. Any other command is returned unchanged.
 func SplitRestore(args [][]byte, id int64, do func(args [][]byte) error) (last [][]byte, err error) {
 	if len(args) < 4 || !EqualFold(args[0], "restore") || len(args[3]) < PiecesFrom {
 		return args, nil

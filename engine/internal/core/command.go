@@ -35,29 +35,30 @@ const (
 	// Slow marks a read whose cost grows with the keyspace (KEYS): it may run
 	// in the background, on a snapshot.
 	Slow
-	// Log marks a command that goes through the log as a Write does, and that
-	// Redis does not call one: a script, or what changes the script cache.
+	// Log marks a command that goes through the Raft log although Redis does not flag it as a write, such as EVAL or
+	// SCRIPT LOAD.
 	Log
 	// UnblockOnDelete marks a command whose blocked calls end when their key is deleted.
 	UnblockOnDelete
-	// Cheap marks a command of constant time that Redis does not call fast.
+	// Cheap marks a constant-time command that lacks the flag "fast" in Redis.
 	Cheap
-	// FiltersKeys marks a read whose arguments do not show its keys: it replies with those that its user may read.
+	// FiltersKeys marks a read whose arguments do not name its keys. The handler returns only keys that the user may
+	// read.
 	FiltersKeys
 )
 
 // Logged reports whether a command changes state and so goes through the log.
 func (f Flags) Logged() bool { return f&(Write|Log) != 0 }
 
-// firstCategory is the number of the first ACL category among the flags, and
-// SessionFlags that of the first flag that package resp defines.
+// firstCategory is the bit position of the first ACL category in Flags. SessionFlags is the bit position of the first
+// flag that package resp defines.
 const (
 	firstCategory = 32
 	SessionFlags  = 56
 )
 
-// The ACL categories (@string, @write, ...). A row has those that do not follow
-// from its other flags.
+// These flags are the ACL categories, such as @string and @write. A command's definition lists only the categories
+// that its other flags do not imply.
 const (
 	CatKeyspace Flags = 1 << (firstCategory + iota)
 	CatRead
@@ -104,16 +105,18 @@ const (
 	KeyVariable
 )
 
-// KeySpec finds keys among the arguments, in the form of Redis 7's key
-// specifications. Begin: at argument Index, or, if Keyword is set, after that
-// word searched from argument From (negative: backwards from the end). Find:
-// a range to Last (relative to the first key; negative: from the end) by Step
-// and Limit, or, if KeyNum is set, as many keys as the argument at
-// KeyNumIndex (relative to the beginning) says, from FirstKey by Step.
+// KeySpec locates keys among a command's arguments, in the form of Redis 7's key specifications.
+//
+// The search begins at argument Index. If Keyword is set, it begins after that word, which is searched from argument
+// From. A negative From searches backwards from the end.
+//
+// The keys then form a range up to Last, with Redis' Step and Limit. Last is relative to the first key, or to the end
+// if negative. If KeyNum is set, the argument at KeyNumIndex gives the number of keys instead, and the keys start at
+// FirstKey, Step apart. Both positions are relative to the beginning of the search.
 type KeySpec struct {
 	Flags   KeyFlags
-	Unknown bool // the arguments do not show which keys (SORT ... GET)
-	Sorted  bool // the key, of an Unknown one, that SORT's option STORE names
+	Unknown bool // the key names cannot be derived from the arguments, as in SORT ... GET
+	Sorted  bool // together with Unknown, marks the destination key of SORT ... STORE
 	Index   int
 	Keyword string
 	From    int
@@ -123,75 +126,81 @@ type KeySpec struct {
 	KeyNum                bool
 	KeyNumIndex, FirstKey int
 
-	depends func(args [][]byte) KeyFlags // if not nil: what it does for these arguments
+	depends func(args [][]byte) KeyFlags // if not nil, returns the key flags for the given arguments
 
-	// reads reports whether the command reads the value of the key at an argument although its flags lack KeyAccess,
-	// as a JSONPath filter does; nil: it never does.
+	// ReadsValue reports whether the command reads the value of the key args[key] although Flags lacks KeyAccess, as a
+	// JSONPath filter does. It is nil if the command never does so.
 	ReadsValue func(args [][]byte, key int) bool
 
-	// begins finds the first key as the command's handler does, in place of Keyword; 0: there is none. A search
-	// for a word can't tell an option from a name, nor which of two options counts.
+	// begins returns the position of the first key, or 0 if there is no key, by parsing the arguments as the handler
+	// does. It replaces the search for Keyword, which cannot tell an option from a name, nor which of two repeated
+	// options applies.
 	begins func(args [][]byte) int
 }
 
-// Command is one row of the command table, the only truth about a command but
-// for what commands.txt says: dispatch, arity, read or write path, COMMAND, ACL
-// and key slots are derived from it.
+// Command is one entry (row) of the command table. Dispatch, arity checks, the choice of the read or write path,
+// COMMAND replies, ACL checks and key slots all derive from it. Only the documentation is elsewhere, in commands.txt.
 type Command struct {
 	Name  string // lower case; "config|get" for a subcommand
-	Arity int    // counts the name (and for a subcommand the parent's); negative: at least
+	Arity int    // the number of arguments, including command and subcommand names; -n means at least n
 	Flags Flags
 	Keys  []KeySpec
 	Sub   []*Command
 
-	// Do runs the command. It is nil for a command that only has subcommands,
-	// and for those that sessions run.
+	// Do runs the command. It is nil for a command that only has subcommands, and for commands that the session layer
+	// implements.
 	Do func(c *Call)
 
-	// ready reports whether a blocked call can be served from key, and is as blockedCalls.canServe. It is
-	// nil if any key of the call's type can serve it.
+	// ready reports whether a key can serve a blocked call of this command; blockedCalls.canServe describes the
+	// results. If ready is nil, any key of the expected type can serve the call.
 	ready readyFunc
 
-	// Spread is set for a command that speaks for a whole database, and DBs for one that names databases.
+	// Spread is set for a command that covers a whole database, such as DBSIZE. DBs is set for a command that has
+	// database numbers among its arguments.
 	Spread *Spread
 	DBs    *DBSpec
 
 	traits Traits
 
-	// send tells the feed what the command has done; nil: the feed gets the new values of its keys.
+	// send writes the command's effect to the replication stream. If send is nil, replicas receive the new values of
+	// the changed keys.
 	send Effect
 
-	// price is the price of a call in a script beyond its reply, in steps.
+	// price returns the steps that a script is charged for calling the command, in addition to the cost of the reply.
 	price func(h *Pricer, cmd *Command, args [][]byte) int
 
-	// mayMultiply is set by multiplies; nil: the command stores no more than its arguments.
+	// mayMultiply reports whether a call may need much more memory than its arguments (see Multiplies). It is nil if
+	// the command never stores more than its arguments.
 	mayMultiply func(c *Call) bool
 
-	overwrites bool // set by Overwrites
+	overwrites bool // the command replaces a value of any type with a string; see Overwrites
 
-	// level is the first Level that has the command; 0 and 1: it was always there.
+	// level is the first feature level that has the command. Both 0 and 1 mean that every level has the command.
 	level int
 
-	// lockOf is as Engine.ConcernsLock; nil: it never does.
+	// lockOf reports whether a call with these arguments affects a lock (see Engine.ConcernsLock). It is nil if the
+	// command never does.
 	lockOf func(given *locktokens.Set, args [][]byte) bool
 
-	// source is the number of the argument that is a Lua script; 0: none is.
+	// source is the position of the argument that holds Lua source code, or 0 if there is no such argument.
 	source int
 
-	// runs says how argument 1 names the script that the command runs; 0: it runs none.
+	// runs says how argument 1 identifies the script to run. It is 0 if the command runs no script.
 	runs scriptName
 
-	// exposes is the number of the argument with a pattern of keys whose values the command copies to where others
-	// can read them; 0: none has.
+	// exposes is the position of a key pattern argument, or 0. The command copies the values of matching keys to a
+	// place where others can read them, so its user needs read access to all those keys.
 	exposes int
 
-	// indexOf returns the name of the search index that a read waits for; nil: it needs none.
+	// indexOf returns the name of the search index that must be built before the read can run. It is nil if the
+	// command needs no index.
 	indexOf func(args [][]byte) []byte
-	// visitor does the command for some parts of database 0, if it needs their documents (search_relay.go).
+	// visitor runs a search command on one shard's portion of a partitioned database 0. It is set for commands that
+	// need the documents of all shards (search_relay.go).
 	visitor visitor
 }
 
-// scriptName is a way to name a script.
+// scriptName says how a command identifies its script: by source code, by SHA-1 digest, or by function name.
 type scriptName uint8
 
 const (
@@ -202,7 +211,7 @@ const (
 
 type readyFunc func(c *Call, key []byte, rec Record, found bool) (ready bool, againMs int64)
 
-// IsSub reports whether the row is a subcommand.
+// IsSub reports whether c is a subcommand, such as CONFIG GET.
 func (c *Command) IsSub() bool { return strings.Contains(c.Name, "|") }
 
 // readsByPattern reports whether the command reads keys whose names it makes from
@@ -211,7 +220,8 @@ func (c *Command) readsByPattern() bool {
 	return slices.ContainsFunc(c.Keys, func(k KeySpec) bool { return k.isPattern() })
 }
 
-// NewCommand makes a row. MovableKeys follows from the keys.
+// NewCommand returns a command definition without registering it. It adds the flag MovableKeys if any key has no fixed
+// position.
 func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 	c := &Command{Name: name, Arity: arity, Flags: flags, Keys: keys}
 	for i := range keys {
@@ -222,7 +232,7 @@ func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 	return c
 }
 
-// Register adds a row to the command table. The row stands above the command's handler:
+// Register adds a command to the command table. By convention, the call is placed directly above the handler:
 //
 //	var _ = core.Register("get", 2, core.ReadOnly|core.Fast|core.CatString, cmdGet, core.KeyAt(1, core.KeyRO))
 //
@@ -244,14 +254,15 @@ func (c *Command) ReadyWhen(ready readyFunc) *Command {
 	return c
 }
 
-// Priced sets the function that prices a call before the call runs, in steps. Scripts pay that price, and the meter
-// uses it to find long commands, so a released price must never change.
+// Priced sets the function that estimates the cost of a call in steps, before the call runs. The estimate counts
+// against a script's budget, and decides which commands count as long. So it must never change once released, or old
+// logs would replay differently.
 func (c *Command) Priced(price func(h *Pricer, cmd *Command, args [][]byte) int) *Command {
 	c.price = price
 	return c
 }
 
-// WalksKeys sets the price of a command that visits all elements of its keys, with so many steps for each element.
+// WalksKeys sets the estimated cost of a command that visits all elements of its keys. steps is the cost per element.
 func (c *Command) WalksKeys(steps int) *Command {
 	return c.Priced(func(h *Pricer, cmd *Command,
 		args [][]byte) int {
@@ -265,19 +276,19 @@ func (c *Command) SinceLevel(level int) *Command {
 	return c
 }
 
-// holding sets source.
+// holding declares the position of the argument that holds Lua source code.
 func (c *Command) holding(source int) *Command {
 	c.source = source
 	return c
 }
 
-// running sets runs.
+// running declares that the command runs a script, and how argument 1 identifies that script.
 func (c *Command) running(by scriptName) *Command {
 	c.runs = by
 	return c
 }
 
-// exposing sets exposes.
+// exposing declares the position of a key pattern argument. The user must have read access to all matching keys.
 func (c *Command) exposing(pattern int) *Command {
 	c.exposes = pattern
 	return c

@@ -2,8 +2,8 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 
-// HandleHelp is the handler of the subcommand HELP of any command. A script can store the reply, so old levels keep
-// their texts.
+// HandleHelp implements the HELP subcommand of any command. Older feature levels keep their old help texts, because a
+// script can store the reply in a key.
 func HandleHelp(c *Call) {
 	if c.e.entry.level < 5 {
 		cmddocs.ReplyHelpOfLevel4(c, c.Args[0])
@@ -20,7 +20,7 @@ func (c *Command) Doc() *cmddocs.Doc {
 	return &cmddocs.Doc{}
 }
 
-// ReplyDocs replies one pair of COMMAND DOCS: the full name, then its map.
+// ReplyDocs writes the command's entry in a COMMAND DOCS reply: the full name, followed by the documentation map.
 func (c *Command) ReplyDocs(r Reply) {
 	isPattern := make([]bool, len(c.Keys))
 	for i := range c.Keys {

@@ -6,7 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 )
 
-// The replies of COMMAND INFO, derived from the rows.
+// This file builds the replies of COMMAND INFO from the command table.
 
 var flagNames = []struct {
 	flag Flags
@@ -47,7 +47,7 @@ func categoryAt(i int) Flags {
 	return CatKeyspace << i
 }
 
-// CategoryNamed is the category of a name, 0 if there is none.
+// CategoryNamed returns the flag of the ACL category with the given name, or 0 for an unknown name.
 func CategoryNamed(name string) Flags {
 	for i, n := range CategoryNames {
 		if strings.EqualFold(name, n) {
@@ -68,8 +68,7 @@ func (f Flags) categoryNames() []string {
 	return names
 }
 
-// Categories are the flags of the command with all its ACL categories: its own
-// and those that follow from the others.
+// Categories returns the command's flags, plus the ACL categories that those flags imply, such as @write for Write.
 func (c *Command) Categories() Flags {
 	cat := c.Flags
 	if c.Flags&Write != 0 {
@@ -115,8 +114,8 @@ func (f KeyFlags) Names() []string {
 	return names
 }
 
-// KeyRange is the old form of the key specs: first, last (negative: from the
-// end) and step, all 0 where the specs have no such form.
+// KeyRange returns the legacy key positions of COMMAND INFO: first key, last key and step. A negative last counts from
+// the end. All results are 0 if the keys do not form such a range.
 func (c *Command) KeyRange() (first, last, step int) {
 	if len(c.Keys) == 1 {
 		if k := &c.Keys[0]; k.isRange() {
@@ -152,7 +151,7 @@ func (k *KeySpec) lastAbsolute() int {
 	return k.Last
 }
 
-// ReplyInfo replies one element of COMMAND INFO.
+// ReplyInfo writes the command's entry in a COMMAND INFO reply.
 func (c *Command) ReplyInfo(r Reply) {
 	doc := c.Doc()
 	first, last, step := c.KeyRange()
@@ -177,7 +176,7 @@ func (c *Command) ReplyInfo(r Reply) {
 		c.Keys[i].reply(r, note)
 	}
 	if len(c.Sub) == 0 {
-		r.Set(0) // as Redis: an empty set, but an array of subcommands
+		r.Set(0) // Redis sends a set if there are no subcommands, and an array otherwise
 		return
 	}
 	r.Array(len(c.Sub))

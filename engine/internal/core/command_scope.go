@@ -6,30 +6,35 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A row also says what its command concerns besides its keys: whole databases, other databases, channels, or what
-// all shards share. Rights, shards and cluster mode ask the row, and know no command by its name. A command that
-// works on the keys among its arguments needs nothing of this file.
+// A command's definition also declares the resources that the command uses besides its keys: whole databases, other
+// databases, channels, or the state that all shards share. ACL checks, shard routing and cluster mode read these
+// declarations instead of testing command names. A command that only uses the keys in its arguments needs nothing from
+// this file.
 
 // Traits are the properties of a command that Redis has no flag for.
 type Traits uint32
 
 const (
-	// IgnoresDB marks a command that does the same whichever database is selected, also one of another shard. A
-	// command without this trait needs the user's access to the selected database (usesSelectedDB).
+	// IgnoresDB marks a command that behaves the same in every selected database, even a database on another shard. A
+	// command without this trait needs ACL access to the selected database (usesSelectedDB).
 	IgnoresDB Traits = 1 << iota
 	// AllDBs marks a command for all databases, which runs at every shard.
 	AllDBs
-	// AnyShard marks a command with a Spread that asks a random shard first, each with the chance of its keys.
+	// AnyShard marks a whole-database command, such as RANDOMKEY, that is first sent to a random shard. Shards are
+	// weighted by their number of keys.
 	AnyShard
-	// ByCursor marks a command with a Spread that runs at one shard at a time: ScanPart of its cursor says where.
+	// ByCursor marks a whole-database command, such as SCAN, that runs on one shard at a time. The cursor determines
+	// the shard (ScanPart).
 	ByCursor
-	// ChangesShared marks a command that changes what all shards share, and so runs on the first one.
+	// ChangesShared marks a command that changes cluster-wide state, such as functions, and so runs on the first
+	// shard.
 	ChangesShared
-	// KillsScript marks a command that ends the running script. Sessions run it, as the engine is busy then.
+	// KillsScript marks a command that aborts the running script. The session handles such a command, because the
+	// engine is busy with the script.
 	KillsScript
-	// ShowsScript marks a read that sessions reply to by Engine.FunctionStats while a script runs.
+	// ShowsScript marks a read that the session answers with Engine.FunctionStats while a script is running.
 	ShowsScript
-	// Wraps marks a command that has another one among its arguments: see SplitOnce.
+	// Wraps marks a command, such as ONCE, whose arguments contain another command (see SplitOnce).
 	Wraps
 	// BlocksOnRequest marks a Blocking write that blocks only with the option BLOCK.
 	BlocksOnRequest
@@ -39,74 +44,80 @@ const (
 	NamesChannels
 	// NamesPatterns marks a command whose arguments are all patterns of channels.
 	NamesPatterns
-	// UsesFieldsets marks a command that reads or changes the fieldsets of its connection: see Fieldset.
+	// UsesFieldsets marks a command that reads or changes the connection's named lists of hash fields (see Fieldset).
 	UsesFieldsets
-	// Relays marks a command that brings another one from shard to shard, and that no client may send: see Hop.
+	// Relays marks an internal command that carries a search command from shard to shard (see Hop). Clients may not
+	// send such a command.
 	Relays
-	// SetsFields marks a command that changes no fields of its hash but those at its arguments 2, 4 and so on.
+	// SetsFields marks a hash command that changes only the fields named by arguments 2, 4, 6 and so on, as HSET does.
 	SetsFields
-	// isQuery marks a command whose handler states its price by Call.query, so the meter ignores the price of its row.
+	// isQuery marks a search command whose handler reports its own cost with Call.query. The work meter then ignores
+	// the estimate that Command.Priced has set.
 	isQuery
 )
 
-// With adds traits to a row.
+// With adds traits to the command, and returns c.
 func (c *Command) With(traits Traits) *Command {
 	c.traits |= traits
 	return c
 }
 
-// Has reports whether the row has one of these traits.
+// Has reports whether the command has any of the given traits.
 func (c *Command) Has(traits Traits) bool { return c.traits&traits != 0 }
 
-// CursorAt returns which argument is the cursor of a command with ByCursor: the first after its name.
+// CursorAt returns the position of the cursor argument of a ByCursor command. The cursor directly follows the command
+// or subcommand name.
 func (c *Command) CursorAt() int { return 1 + strings.Count(c.Name, "|") }
 
-// Spread says how a command that speaks for a whole database gets one reply when several shards have its keys.
+// Spread describes how to combine the replies to a whole-database command, such as DBSIZE, when the database spans
+// several shards.
 type Spread struct {
 	Join Join
-	// Empty replies to a client of Redis Cluster for a shard without any part of database 0. If it is nil, such a
-	// client gets the reply for all shards, as other clients do.
+	// Empty writes the reply that a Redis Cluster client gets from a shard that owns no slots. If Empty is nil, such a
+	// client gets the combined reply of all shards, as other clients do.
 	Empty func(r Reply)
 }
 
-// Join says how the replies of two shards become one.
+// Join selects how the replies of two shards are merged into one reply.
 type Join uint8
 
 const (
 	JoinNone   Join = iota // only one shard is asked (ByCursor)
 	JoinFirst              // the first reply that is not null
-	JoinSum                // the sum of the numbers at the same place
-	JoinMin                // the least of the numbers at the same place
-	JoinArrays             // all elements of both
-	JoinRanges             // the keys of both in order, as ReadRangeOptions says
-	JoinRelay              // each shard adds to what those before it have found, and the last one replies: see Hop
+	JoinSum                // the element-wise sum of the integers
+	JoinMin                // the element-wise minimum of the integers
+	JoinArrays             // the concatenation of both arrays
+	JoinRanges             // a sorted merge of two RANGE replies, following the command's options
+	JoinRelay              // each shard extends the partial result, and the last shard replies; see Hop
 )
 
-// ForWholeDB sets Spread.
+// ForWholeDB declares that the command covers a whole database, and how the replies of several shards are merged (see
+// Spread).
 func (c *Command) ForWholeDB(join Join, empty func(r Reply)) *Command {
 	c.Spread = &Spread{Join: join, Empty: empty}
 	return c
 }
 
-// needsAllParts reports whether a command of the engine is for all keys of the selected database, and no other.
+// needsAllParts reports whether c is an engine command that covers all keys of the selected database, and no other
+// database.
 func (c *Command) needsAllParts() bool { return c.Spread != nil && c.Do != nil && !c.Has(AllDBs) }
 
-// DBSpec finds the numbers of databases among the arguments of a command.
+// DBSpec describes which arguments of a command are database numbers.
 type DBSpec struct {
-	From    int    // the arguments from this one on are databases
-	Count   int    // if it is set, only so many are
-	Keyword string // if it is set, only those after this word are; in lower case
-	// Key is the argument that names a key in such a database. If it is 0, the command is for these databases as a
-	// whole, and does not use the selected one.
+	From    int    // the position of the first argument that may be a database number
+	Count   int    // if not 0, the maximum number of arguments to consider
+	Keyword string // if set, only an argument directly after this lower-case word is a database number
+	// Key is the position of the argument that names a key in the target database. If Key is 0, the command applies to
+	// the named databases as a whole, and does not use the selected database.
 	Key int
 
-	// InCluster is the reply to a client of Redis Cluster, which knows only database 0. If AllowsZero is set, the
-	// client gets it only if it names another one.
+	// InCluster is the error reply for Redis Cluster clients, which may use only database 0. If AllowsZero is set, the
+	// error applies only if the command names a database other than 0.
 	InCluster  Error
 	AllowsZero bool
 }
 
-// NamingDBs sets DBs.
+// NamingDBs declares which arguments of the command are database numbers.
 func (c *Command) NamingDBs(spec DBSpec) *Command {
 	c.DBs = &spec
 	return c
@@ -132,7 +143,8 @@ func (c *Command) DBsOf(args [][]byte) (dbs [][]byte) {
 	return dbs
 }
 
-// RefusedInCluster returns the error for a client of Redis Cluster whose command names databases; "": it may run.
+// RefusedInCluster returns the error for a Redis Cluster client whose command names a database, or "" if the command
+// may run.
 func (c *Command) RefusedInCluster(args [][]byte) Error {
 	for _, arg := range c.DBsOf(args) {
 		if db, isInt := value.ParseInt(arg); !c.DBs.AllowsZero || isInt && db != 0 {

@@ -5,27 +5,29 @@ import (
 	"strconv"
 )
 
-// Some state belongs to a database and is none of its keys. When the database moves to another shard, or a part of
-// database 0 does, its keys come by the feed's commands. Its metadata comes in one go, just before the mark that says
-// that it has left: after that, nothing changes it. As other replicas must take no notice, it is in PINGs, as the
-// mark is.
+// A database has metadata besides its keys, such as lock tokens. When a database or a slot range moves to another
+// shard, its keys travel as commands in the replication stream. The metadata is sent all at once, just before the
+// marker that ends the move, because nothing changes the metadata after that. Like the marker, the metadata is wrapped
+// in PING commands, so that ordinary replicas ignore it.
 
 // dbMetadata is one kind of state that belongs to a database and moves with the database, such as its locks.
 type dbMetadata interface {
-	// pack calls yield with all that belongs to a database or part, in pieces that can be unpacked on their own.
+	// pack encodes the metadata of a database or slot range, and passes it to yield in chunks that can be unpacked
+	// independently.
 	pack(number int, yield func(piece []byte))
-	// unpack takes over a piece, for a database or part that moves here. It may come twice.
+	// unpack imports a chunk of metadata for a database or slot range that is moving to this shard. The same chunk may
+	// arrive twice.
 	unpack(number int, d *payload)
-	// drop forgets what belongs to a database or part that is elsewhere.
+	// drop discards the metadata of a database or slot range that another shard owns.
 	drop(number int)
 }
 
-// packedMax is the size up to which a piece is filled.
+// packedMax is the target size in bytes of one chunk of database metadata.
 const packedMax = 64 << 10
 
 const packedPrefix = "has "
 
-// packMetadata adds to the feed what the shard must get that the database has left for.
+// packMetadata appends the metadata of a moving database to the replication stream, for the destination shard.
 func (m *shardMoves) packMetadata(move uint64, number int) {
 	for kind, b := range m.metadata {
 		b.pack(number, func(piece []byte) {
@@ -35,7 +37,8 @@ func (m *shardMoves) packMetadata(move uint64, number int) {
 	}
 }
 
-// ReadBelongings returns the packed database metadata, such as locks, that a command in the stream of a move carries.
+// ReadBelongings extracts encoded database metadata, such as lock tokens, from a command in the replication stream. ok
+// is false unless the command carries metadata for the given shard move.
 func ReadBelongings(args [][]byte, move uint64) (packed []byte, ok bool) {
 	if move == 0 || len(args) != 2 || !EqualFold(args[0], "ping") {
 		return nil, false
@@ -43,7 +46,8 @@ func ReadBelongings(args [][]byte, move uint64) (packed []byte, ok bool) {
 	return bytes.CutPrefix(args[1], strconv.AppendUint([]byte(packedPrefix), move, 10))
 }
 
-// Unpack adds the operation that takes over what ReadBelongings has returned.
+// Unpack adds an operation that imports the metadata of a database that is moving to this shard. packed is a result of
+// ReadBelongings.
 func (b *BatchWriter) Unpack(move uint64, db int, packed []byte) {
 	b.move(moveUnpack, move, db)
 	b.bytes(packed)

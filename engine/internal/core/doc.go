@@ -78,33 +78,35 @@
 //
 // # Blocked calls
 //
-// A blocking command that finds nothing becomes a blocked call (blocked.go). Blocked
-// calls are state like any other: they are in the snapshot and the same on every
-// replica. Whatever puts a value under a key, or removes it, signals the key (Call.Signal). After the
-// command or transaction, the calls that are blocked on signalled keys run again, in the
-// order in which they came (blocked_serve.go), and Sink.Unblock takes each reply to the
-// client, on the one node that has it. A timeout takes effect by an entry: see Deadline.
+// A blocking command that finds no data becomes a blocked call (blocked.go). Blocked calls are replicated state: they
+// are in the snapshot, and are the same on every node. Every operation that stores or removes a value signals the key
+// (Call.Signal). After the command or transaction, the calls that are blocked on signalled keys run again in arrival
+// order (blocked_serve.go). On the node to which the client is connected, Sink.Unblock delivers the reply. A timeout
+// takes effect only when a log entry advances the clock: see Engine.Deadline.
 //
-// A new blocking command has the flag Blocking. Its handler looks at WaitKeys of its keys,
-// replies from the first that has something, and else calls Block. If a key of the right
-// type may still have nothing for the call (XREAD), or an absent one serves it (LOCK), its row says so by ReadyWhen.
+// A new blocking command needs the flag Blocking. Its handler examines the keys that Call.WaitKeys returns, replies
+// from the first key that has data, and otherwise calls Block. By default, any key of the right type can serve the
+// call. The row defines another condition with ReadyWhen if such a key may have nothing new (XREAD), or if an absent
+// key serves the call (LOCK).
 //
-// An element that is popped for a client that has gone is lost. So a session whose client
-// goes, or whose node stops, ends the call by an Unblock operation. No element is popped
-// for the clients of a process that may be dead (blocked_origin.go).
+// An element that is popped for a disconnected client is lost. So when a client disconnects or its node stops, the
+// session ends the call with an Unblock operation. No element is popped for the clients of a process that may be dead
+// (blocked_origin.go).
 //
 // # Search indexes
 //
-// The definitions of a database's indexes are state (indexes_catalog.go); the indexes are not. Each node derives them
-// from its keys: Maintain in slices, and Apply when a command needs one. They follow the events of each command, so a
-// handler does nothing for them but Notify. indexes.go has the invariants, and indexes_state.go those of memory.
+// The definitions of a database's indexes are replicated state (indexes_catalog.go), but the indexes themselves are
+// not. Each node builds its indexes from its keys: incrementally in Maintain, and in Apply when a command needs an
+// index. Keyspace events keep the indexes up to date, so a handler only has to call Notify. indexes.go lists the
+// invariants of indexes, and indexes_state.go the invariants of their memory accounting.
 //
-// An index leaves out keys and fields that are past their deadline, even while they are still there. A query could
-// skip them instead, but it would have to know deadlines for its total, for its scores and on a ReadView, which has no
-// order of deadlines.
+// An index leaves out expired keys and fields, even before they are removed from the keyspace. A query could skip them
+// instead, but would then need their expiry times to compute its total and its scores, also on a ReadView, which does
+// not keep keys sorted by expiry time.
 //
-// How many steps a query takes depends on the history of its index. So steps decide only whether it runs on a ReadView,
-// or when an entry is suspended. TIMEOUT uses the clock of a ReadView, or inside an entry a verdict of the leader.
+// The number of steps that a query takes depends on the history of its index, which differs between nodes. So steps
+// decide only whether the query runs on a ReadView, and when an entry is suspended. On a ReadView, TIMEOUT uses the
+// view's clock. Inside an entry, the leader enforces TIMEOUT by proposing a verdict.
 //
 // # Threads
 //
@@ -116,12 +118,12 @@
 //   - E1 The state after an entry depends on nothing but the entries up to it:
 //     no clock, no global randomness, no order of a Go map, no address, no rounding that
 //     a processor or a version of Go chooses (package exactmath).
-//   - E2 Reads change no state: they treat a key past its deadline as absent, and an entry
-//     removes it, or a command of the source that the cluster follows.
+//   - E2 Reads change no state: they treat an expired key as absent. A log entry removes the key or, while the cluster
+//     replicates a Redis primary, a command from that primary does.
 //   - E3 Nothing that a client sends makes Apply fail or panic: a command that can't run gets
 //     an error and changes nothing. Apply fails only for data that this version can't decode.
 //   - E4 A change of a key sets its version to the entry's index, and so do its deletion
 //     and FLUSHDB: WATCH misses no change.
-//   - E5 An element goes to the call that has been blocked longest, but never to one of a
-//     process that may be dead (blocked_origin.go).
+//   - E5 An element goes to the call that has been blocked longest, but never to a call from a process that may be dead
+//     (blocked_origin.go).
 package core

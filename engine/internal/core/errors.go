@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/replytext"
 )
 
-// Error replies of more than one command family, in Redis' words.
+// These error replies are shared by several command families. Their texts match Redis.
 const (
 	ErrWrongType     Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
 	ErrSyntax        Error = "ERR syntax error"
@@ -35,7 +35,7 @@ func errArity(c *Command) Error {
 // ArityError is the reply to a command with a wrong number of arguments.
 func (c *Command) ArityError() Error { return errArity(c) }
 
-// ArityOK reports whether n arguments (the name counted) fit the command.
+// ArityOK reports whether the command accepts n arguments, including the command name.
 func (c *Command) ArityOK(n int) bool {
 	if c.Arity >= 0 {
 		return n == c.Arity
@@ -43,8 +43,8 @@ func (c *Command) ArityOK(n int) bool {
 	return n >= -c.Arity
 }
 
-// UnknownCommand is the reply to a name that is in no table. The text is
-// bounded: the name is cut at 128 bytes, and so are the arguments together.
+// UnknownCommand returns the error reply for an unknown command name. The reply quotes at most 128 bytes of the name,
+// and about 128 bytes of all arguments together.
 func UnknownCommand(args [][]byte) Error {
 	const most = 128
 	var b strings.Builder
@@ -66,8 +66,8 @@ func UnknownSubcommand(parent *Command, args [][]byte) Error {
 		strings.ToUpper(parent.Name))))
 }
 
-// Truncate shortens a client's bytes for an error text: to at most so many bytes, and at the first zero byte, where
-// Redis ends the text.
+// Truncate shortens client input for quoting in an error message. It cuts b at the first zero byte, as Redis does, and
+// then limits the result to the given maximum length.
 func Truncate(b []byte, most int) []byte {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]
@@ -75,5 +75,5 @@ func Truncate(b []byte, most int) []byte {
 	return b[:min(len(b), most)]
 }
 
-// OneLine keeps a client's bytes from breaking the frame of an error reply.
+// OneLine returns s without line breaks, so that quoted client input cannot break the RESP framing of an error reply.
 func OneLine(s string) string { return replytext.OneLine(strings.Trim(s, "\r\n")) }

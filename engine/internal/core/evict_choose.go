@@ -5,9 +5,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
 )
 
-// Evict adds the operations of one step of eviction to b, and returns their number. bytes is the excess over the limit.
-// It may be 0 or negative, since postponed writes demand eviction too. A step frees only a part of a large excess, so
-// call Evict again when b has been applied. One in oneOf sampled keys is evicted.
+// Evict adds the operations for one step of eviction to b, and returns their number. bytes is the memory use above the
+// limit. It may be 0 or negative, because writes that wait for memory also cause eviction. oneOf is the number of keys
+// that are sampled for each evicted key. A step frees only part of a large excess, so call Evict again after b has
+// been applied.
 func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
 	ev, used, limit := &e.eviction, e.memory.used(), e.memory.ownLimit
 	if bytes = max(bytes, ev.demands.Excess(used, limit.Bytes, nowMs)); bytes <= 0 || !e.CanEvict(p) {
@@ -15,14 +16,16 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 	}
 	step := eviction.Step{Policy: p, Keys: ev, Excess: bytes, Total: ev.data.memoryUsed(), OneOf: oneOf, Use: ev.use,
 		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand()}
-	if indexes := ev.data.indexes.bytes(); indexes > 0 { // a key takes its share of them along
+	if indexes := ev.data.indexes.bytes(); indexes > 0 { // evicting a key also frees its share of the indexes
 		step.Excess = int(float64(bytes)*float64(step.Total)/float64(step.Total+indexes)) + 1
 	}
 	if used <= limit.Ceiling() { // Above the ceiling, the bound on memory matters more than a postponed write.
 		step.Needed = &ev.demands
 	}
 	since := ev.entry.applied
-	if ev.chooser.MostStayed() && ev.entry.level >= 4 { // V3
+	// Most keys of the last step changed before they could be evicted. Skip the check for changes, or writers could
+	// outrun eviction (V3).
+	if ev.chooser.MostStayed() && ev.entry.level >= 4 {
 		if since = evictAny; p.Volatile {
 			since = evictExpiring
 		}

@@ -2,7 +2,8 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/internal/keyuse"
 
-// TrackUse makes the engine note when keys are used; on is false where no policy asks for it.
+// TrackUse turns the recording of key accesses on or off. Pass false if the eviction policy needs no access
+// statistics.
 func (e *Engine) TrackUse(on bool) {
 	switch {
 	case !on:
@@ -12,20 +13,20 @@ func (e *Engine) TrackUse(on bool) {
 	}
 }
 
-// LFU has the directives of a node for counting how often keys are used.
+// LFU holds a node's settings for counting key accesses under an LFU eviction policy.
 type LFU struct {
 	Selected                bool // the eviction policy is an LFU policy
 	LogFactor, DecayMinutes int64
 }
 
-// SetLFU applies the directives. Call it after TrackUse.
+// SetLFU applies the LFU settings to eviction and OBJECT FREQ. Call it after TrackUse.
 func SetLFU(e *Engine, lfu LFU) {
 	if e.eviction.showsCounts = lfu.Selected; e.eviction.use != nil {
 		e.eviction.use.Tune(lfu.LogFactor, lfu.DecayMinutes)
 	}
 }
 
-// used notes that a call looks a key up or changes it.
+// used records a read or write of key in the access statistics for eviction.
 func (c *Call) used(key []byte) {
 	if u := c.e.eviction.use; u != nil {
 		u.MakeRoom(c.space().Len(), c.e.memory.ownLimit.Bytes)
@@ -33,7 +34,7 @@ func (c *Call) used(key []byte) {
 	}
 }
 
-// TakeUsed returns the hashes of the keys that were read here since the last call.
+// TakeUsed returns the hashes of the keys that were read on this node since the last call of TakeUsed.
 func (e *Engine) TakeUsed() (hashes []uint32) {
 	if e.eviction.use == nil {
 		return nil
@@ -41,7 +42,8 @@ func (e *Engine) TakeUsed() (hashes []uint32) {
 	return e.eviction.use.TakeNews()
 }
 
-// Used notes that another node has read keys.
+// Used adds key reads from another node to the access statistics for eviction. hashes is the result of TakeUsed on
+// that node.
 func (e *Engine) Used(hashes []uint32, nowMs int64) {
 	if e.eviction.use != nil {
 		e.eviction.use.MakeRoom(0, 0)
@@ -53,7 +55,8 @@ func (e *Engine) Used(hashes []uint32, nowMs int64) {
 
 var _ = Register("object|freq", 3, ReadOnly|CatKeyspace, cmdObjectFreq, KeyAt(2, KeyRO))
 
-// cmdObjectFreq replies with this node's count. A log entry must give the same reply on all nodes, so it gets none.
+// cmdObjectFreq implements OBJECT FREQ with this node's access count. Inside a log entry it replies with an error,
+// because the counts differ between nodes and an entry must give the same reply on all nodes.
 func cmdObjectFreq(c *Call) {
 	key, ev := c.Args[2], &c.e.eviction
 	switch _, found := c.findIn(c.db, key); {

@@ -7,13 +7,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A fieldset belongs to a connection, which the engine does not know. So the session puts the names of the fields in
-// the place of the fieldset's name. The command then means the same in the log, in a transaction and at another shard.
+// A fieldset is a named list of hash fields for HIMPORT. It belongs to a connection, and the engine knows nothing of
+// connections. So the session replaces the fieldset's name with the encoded field names. The command then has the same
+// meaning in the log, in a transaction and on another shard.
 
-// FieldsetMark begins a list of fields. Each follows as its length, a colon, and its name.
+// FieldsetMark is the prefix of an encoded list of hash fields. Each field follows as its length, a colon, and its
+// name.
 const FieldsetMark = "\x00fields:"
 
-// Fieldset returns what HIMPORT SET takes in the place of the name of a fieldset with these fields.
+// Fieldset encodes a list of hash field names. The session passes the result to HIMPORT SET in place of the fieldset's
+// name.
 func Fieldset(fields [][]byte) []byte {
 	list := []byte(FieldsetMark)
 	for _, field := range fields {
@@ -22,10 +25,11 @@ func Fieldset(fields [][]byte) []byte {
 	return list
 }
 
-// IsFieldset reports whether an argument begins as a result of Fieldset does.
+// IsFieldset reports whether arg has the prefix of a field list that Fieldset has encoded.
 func IsFieldset(arg []byte) bool { return bytes.HasPrefix(arg, []byte(FieldsetMark)) }
 
-// NextField returns the first field of a list, and the list of the others; ok false: there is none.
+// NextField splits an encoded field list into its first field and the rest. ok is false if the list is empty or
+// malformed.
 func NextField(list []byte) (field, rest []byte, ok bool) {
 	size, rest, _ := bytes.Cut(list, []byte(":"))
 	n, ok := value.ParseInt(size)
