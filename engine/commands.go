@@ -11,16 +11,17 @@ import (
 
 // The command table, replies and errors.
 
-// Call is one execution of a command, for its handler.
+// Call is the context that a handler receives for one execution of a command.
 type Call = core.Call
 
-// DebugCommand returns the read for a subcommand of DEBUG, or nil.
+// DebugCommand returns the definition of a DEBUG subcommand that reads the data, or nil for any other subcommand.
 func DebugCommand(sub []byte) *Command { return core.DebugCommand(sub) }
 
-// Fieldset returns what HIMPORT SET takes in the place of the name of a fieldset with these fields.
+// Fieldset encodes a list of hash field names. The session passes the result to HIMPORT SET in place of the fieldset's
+// name.
 func Fieldset(fields [][]byte) []byte { return core.Fieldset(fields) }
 
-// IsFieldset reports whether an argument begins as a result of Fieldset does.
+// IsFieldset reports whether arg has the prefix of a field list that Fieldset has encoded.
 func IsFieldset(arg []byte) bool { return core.IsFieldset(arg) }
 
 // RangeOptions are the options of RANGE.
@@ -34,11 +35,11 @@ func ReadRangeOptions(args [][]byte) (o RangeOptions, fault Error) {
 // KeySpec finds keys among the arguments, in the form of Redis 7's key specifications.
 type KeySpec = core.KeySpec
 
-// Command is one row of the command table, the only truth about a command but for what commands.txt says: dispatch,
-// arity, read or write path, COMMAND, ACL and key slots are derived from it.
+// Command is one entry of the command table. Dispatch, arity checks, the choice of the read or write path, COMMAND
+// replies, ACL checks and key slots all derive from it. Only the documentation is elsewhere, in commands.txt.
 type Command = core.Command
 
-// NewCommand makes a row.
+// NewCommand returns a command definition without adding it to the command table.
 func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 	return core.NewCommand(name, arity, flags, keys...)
 }
@@ -49,37 +50,40 @@ var CategoryNames = core.CategoryNames
 // Category is the name that version 0.1 had for the ACL categories among the Flags.
 type Category = Flags
 
-// CategoryNamed is the category of a name, 0 if there is none.
+// CategoryNamed returns the flag of the ACL category with the given name, or 0 for an unknown name.
 func CategoryNamed(name string) Flags { return core.CategoryNamed(name) }
 
-// Spread says how a command that speaks for a whole database gets one reply when several shards have its keys.
+// Spread describes how to combine the replies to a whole-database command, such as DBSIZE, when the database spans
+// several shards.
 type Spread = core.Spread
 
-// DBSpec finds the numbers of databases among the arguments of a command.
+// DBSpec describes which arguments of a command are database numbers.
 type DBSpec = core.DBSpec
 
-// Doc is what commands.txt says about a command.
+// Doc is the documentation of one command, from commands.txt.
 type Doc = cmddocs.Doc
 
-// Note explains one option of a command, or one form of a language that its arguments use.
+// Note documents one option of a command, or one construct of a language that the command accepts, such as the query
+// syntax.
 type Note = cmddocs.Note
 
-// Docs lists all entries in the order of commands.txt.
+// Docs returns the documentation of all commands, in the order of commands.txt.
 func Docs() []*Doc { return cmddocs.All() }
 
-// DocOf returns the entry of "set" or "config|get", nil if there is none.
+// DocOf returns the documentation for a command name such as "set" or "config|get", or nil for an unknown name.
 func DocOf(name string) *Doc { return cmddocs.Find(name) }
 
 // ReplyHelp lists the usable subcommands of a command.
 func ReplyHelp(r Reply, name []byte) { cmddocs.ReplyHelp(r, name) }
 
-// Help returns what commands.txt says about a command, for a terminal: CONFIG GET is two words.
+// Help returns the documentation of a command, formatted for a terminal. Pass a subcommand such as CONFIG GET as two
+// words.
 func Help(words []string) string { return cmddocs.Help(words) }
 
 // Arg is one argument of a command, as COMMAND DOCS describes it.
 type Arg = cmdsyntax.Arg
 
-// These constants are described at core.ErrWrongType.
+// These error replies are shared by many commands. Their texts match Redis.
 const (
 	ErrWrongType     = core.ErrWrongType
 	ErrSyntax        = core.ErrSyntax
@@ -94,7 +98,7 @@ const (
 	ErrTooLong       = core.ErrTooLong
 )
 
-// UnknownCommand is the reply to a name that is in no table.
+// UnknownCommand returns the error reply for an unknown command name.
 func UnknownCommand(args [][]byte) Error { return core.UnknownCommand(args) }
 
 // UnknownSubcommand is the reply to an unknown subcommand of parent.
@@ -126,7 +130,7 @@ const (
 	NotifyTypeChanged = core.NotifyTypeChanged
 )
 
-// Event is one change of a key, as an applied entry made it.
+// Event is a keyspace event: one change of a key by an applied log entry.
 type Event = core.Event
 
 // Listener receives the events of applied entries in order, on the goroutine that applies them.
@@ -135,21 +139,23 @@ type Listener = core.Listener
 // Match reports whether s matches the glob-style pattern as Redis understands it: * ? [abc] [^a-z] and \ to escape.
 func Match(pattern, s []byte) bool { return glob.Match(pattern, s) }
 
-// MatchWithin is Match with a limit on the work, which is counted in bytes of the pattern that are tried.
+// MatchWithin matches s against a glob pattern, but gives up when the work exceeds limit. Work is measured in pattern
+// bytes tried.
 func MatchWithin(pattern, s []byte, limit int) (matched bool, work int) {
 	return glob.MatchWithin(pattern, s, limit)
 }
 
-// EqualFold reports whether b is a word, in any case.
+// EqualFold reports whether b equals word, ignoring ASCII case. word must be in lower case.
 func EqualFold(b []byte, word string) bool { return core.EqualFold(b, word) }
 
-// KeyAt is one key, at argument i.
+// KeyAt returns the key specification for a single key at argument i.
 func KeyAt(i int, does KeyFlags) KeySpec { return core.KeyAt(i, does) }
 
-// KeysFrom is all arguments from i on.
+// KeysFrom returns a key specification in which argument i and all later arguments are keys.
 func KeysFrom(i int, does KeyFlags) KeySpec { return core.KeysFrom(i, does) }
 
-// KeysOfOption is all arguments after such a word.
+// KeysOfOption returns a key specification in which all arguments after a keyword are keys. The second parameter is
+// the position at which the search for the keyword starts.
 func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
 	return core.KeysOfOption(word, from, does)
 }
@@ -160,38 +166,43 @@ type Error = core.Error
 // Reply writes a reply to a client.
 type Reply = core.Reply
 
-// BigNumber replies an integer of any size: a bulk string in RESP2, and where r knows no other form.
+// BigNumber replies with an integer of any size. It sends a bulk string in RESP2, or if r does not support big
+// numbers.
 func BigNumber(r Reply, decimal string) { replies.BigNumber(r, decimal) }
 
 // Decimal replies with a finite number that may have more digits than a double.
 func Decimal(r Reply, digits string) { longdouble.ReplyDigits(r, digits) }
 
-// Discard is for replies that no client of this node waits for.
+// Discard is a Reply that drops its output. It is used when no client of this node waits for the reply.
 var Discard = core.Discard
 
-// IsScriptError reports, during Reply.Err, whether the error comes from a script that has run or is a reply that ONCE
-// repeats.
+// IsScriptError reports whether the error that is being passed to Reply.Err comes from a script that has run, or is a
+// stored reply that ONCE repeats. Such an error does not mean that the request was refused. Call it only during
+// Reply.Err.
 func IsScriptError(e *Engine) bool { return core.IsScriptError(e) }
 
-// Message is what a script has published.
+// Message is a pub/sub message that a script has published.
 type Message = core.Message
 
-// Arrange sorts rows by name and puts subcommands into their commands, which it makes where there is no row.
+// Arrange sorts command definitions by name, and attaches each subcommand to its parent command. It creates any
+// missing parent.
 func Arrange(rows []*Command) ([]*Command, error) { return core.Arrange(rows) }
 
-// Names finds values by the names of commands in any case: open addressing over a power of two.
+// Names is a case-insensitive map from command names to values. It is an open-addressing hash table whose size is a
+// power of two.
 type Names[T any] = core.Names[T]
 
-// NameMax bounds the work spent on a name that no command can have.
+// NameMax is an upper bound on the length of a command name. It limits the work of looking up an overlong name.
 const NameMax = core.NameMax
 
-// Lookup finds a command by its name in any case, also one that is not in use yet; nil if the engine has none.
+// Lookup returns the command with the given name, ignoring case, or nil if there is none. It also finds commands that
+// the cluster's feature level does not enable yet.
 func Lookup(name []byte) *Command { return core.Lookup(name) }
 
-// LookupSub finds a subcommand by its name in any case.
+// LookupSub returns the subcommand of parent with the given name, ignoring case.
 func LookupSub(parent *Command, name []byte) *Command { return core.LookupSub(parent, name) }
 
-// Commands lists the rows of this package by name, subcommands among them.
+// Commands returns all commands and subcommands of the engine, sorted by name.
 func Commands() []*Command { return core.Commands() }
 
 // VectorPacker turns the VALUES of VADD into FP32 before the command goes into the log.

@@ -32,7 +32,7 @@ type EncodingLimits = value.Limits
 // Deprecated: Use [BlockOptions].
 type Wait = BlockOptions
 
-// Beside is a state for reads on another goroutine.
+// Beside is a frozen view of the data, for reads on another goroutine.
 //
 // Deprecated: Use [ReadView].
 type Beside = ReadView
@@ -108,9 +108,9 @@ func (b *Batch) Full() { b.OverMaxMemory() }
 // Deprecated: Use the method Around of [BatchWriter], which takes the room as an argument.
 const AdoptRoom = 64
 
-// Adopt is Command without a copy of the large argument args[big], which lies at buf[at:]. The batch then owns buf.
-// Adopt returns false and changes nothing if the batch is not empty, if the other arguments do not fit around the
-// large one, or if that argument is below 64 KiB, where a copy is cheap.
+// Adopt adds a command to the batch without copying the large argument args[big], which lies at buf[at:]. The batch
+// then owns buf. Adopt returns false and changes nothing if the batch is not empty, if the other arguments do not fit
+// in buf around the large argument, or if that argument is below 64 KiB, where a copy is cheap.
 func (b *Batch) Adopt(db int, args [][]byte, big int, buf []byte, at int) bool {
 	if b.Size() > 0 {
 		return false
@@ -119,10 +119,12 @@ func (b *Batch) Adopt(db int, args [][]byte, big int, buf []byte, at int) bool {
 	return b.whole != nil
 }
 
-// Whole returns Bytes with the free bytes in front of them after Adopt, and nil otherwise.
+// Whole returns the encoded batch together with the free space that Adopt has left in front of it. It returns nil
+// unless Adopt has succeeded.
 func (b *Batch) Whole() []byte { return b.whole }
 
-// Reset empties the batch. It keeps the memory, unless that was adopted and so belongs to an entry.
+// Reset empties the batch. It keeps the buffer for reuse, unless the buffer came from Adopt and so belongs to a log
+// entry.
 func (b *Batch) Reset() {
 	if b.whole != nil {
 		*b = Batch{}

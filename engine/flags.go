@@ -37,10 +37,10 @@ const (
 	FiltersKeys     = core.FiltersKeys
 )
 
-// SessionFlags is described at core.SessionFlags.
+// SessionFlags is the bit position in Flags of the first flag that package resp defines.
 const SessionFlags = core.SessionFlags
 
-// These constants are described at core.CatKeyspace.
+// These flags are the ACL categories, such as @string and @write.
 const (
 	CatKeyspace    = core.CatKeyspace
 	CatRead        = core.CatRead
@@ -108,7 +108,7 @@ const (
 	Relays          = core.Relays
 )
 
-// Join says how the replies of two shards become one.
+// Join selects how the replies of two shards are merged into one reply.
 type Join = core.Join
 
 // These constants are values of Join.

@@ -8,60 +8,67 @@ import (
 
 // Shards, hash slots, and the state that moves between shards.
 
-// ReadBelongings returns the packed database metadata, such as locks, that a command in the stream of a move carries.
+// ReadBelongings extracts encoded database metadata, such as lock tokens, from a command in the replication stream. ok
+// is false unless the command carries metadata for the given shard move.
 func ReadBelongings(args [][]byte, move uint64) (packed []byte, ok bool) {
 	return core.ReadBelongings(args, move)
 }
 
-// ErrSlot is for an argument that ParseSlot does not take.
+// ErrSlot is the error reply for an invalid hash slot number.
 const ErrSlot = core.ErrSlot
 
-// ParseSlot reads the number of a slot.
+// ParseSlot parses a hash slot number, and reports whether the number is valid.
 func ParseSlot(arg []byte) (slot int, ok bool) { return core.ParseSlot(arg) }
 
-// ScanOwn is the first cursor for a client that asks each shard for its own keys.
+// ScanOwn is the initial cursor for a SCAN that covers only the keys of one shard, for clients that scan each shard
+// separately.
 const ScanOwn = core.ScanOwn
 
-// ScanPart returns the part where a scan of database 0 continues.
+// ScanPart returns the number of the slot range in which a SCAN of database 0 continues from cursor.
 func ScanPart(cursor []byte) int { return core.ScanPart(cursor) }
 
-// Holding is what a shard has of a database, or of a part of database 0.
+// Holding describes whether a shard owns a database or slot range, and the state of its last move between shards.
 type Holding = core.Holding
 
-// Gathered is the state of a shard that is no longer part of a cluster.
+// Gathered holds the state of a shard outside a running cluster, while the states of several shards are merged for a
+// restore.
 type Gathered = core.Gathered
 
-// Lineage is equal for all states that stem from the same first entry: it stays when a cluster is restored or
-// recovered, and no other cluster has it.
+// Lineage identifies the history of a cluster: all states that derive from the same first log entry have the same
+// Lineage. It survives restores and recovery, and differs between unrelated clusters.
 type Lineage = core.Lineage
 
-// ReadLineage reads as much of a snapshot as it takes to tell its Lineage.
+// ReadLineage returns the Lineage of a snapshot, reading only as much of r as necessary.
 func ReadLineage(r io.Reader) (Lineage, error) { return core.ReadLineage(r) }
 
-// ReadLeft reports whether a command of the stream is the mark of a move, and returns the time there.
+// ReadLeft reports whether a command in the replication stream is the marker that ends the shard move with the given
+// number. It also returns the source shard's time at that marker.
 func ReadLeft(args [][]byte, number uint64) (unixMs int64, ok bool) {
 	return core.ReadLeft(args, number)
 }
 
-// ErrElsewhere is described at core.ErrElsewhere.
+// ErrElsewhere is the reply to an operation that was not executed because it needs a database on another shard.
 const ErrElsewhere = core.ErrElsewhere
 
-// Hop says where a relayed command goes next.
+// Hop describes the next step of a search command that is relayed from shard to shard.
 type Hop = core.Hop
 
-// HopWord begins a reply that is a Hop: an array of this status and the fields, as three integers and a bulk string.
+// HopWord marks a reply that encodes a Hop. Such a reply is an array of the simple string HopWord and the Hop's
+// fields, as three integers and a bulk string.
 const HopWord = core.HopWord
 
-// FirstHop returns where a command begins.
+// FirstHop returns the first step of a search command that is relayed from shard to shard.
 func FirstHop(cmd *Command) Hop { return core.FirstHop(cmd) }
 
-// Relayed returns the command inside one with the trait Relays, and whether this is its first hop.
+// Relayed unwraps the client's command from an internal relay command (see Relays), and reports whether this is the
+// first step of the relay.
 func Relayed(args [][]byte) (inner [][]byte, isFirst bool) { return core.Relayed(args) }
 
-// Shared is what all shards share.
+// Shared is a versioned, encoded copy of the state that all shards share: users, settings, functions and loaded
+// scripts.
 type Shared = core.Shared
 
-// ErrShared is the reply to a change of what all shards share, on one that takes it over.
+// ErrShared is the reply to a change of users, settings, functions or scripts on any shard but the first.
 const ErrShared = core.ErrShared
 
 // Common is another name of Shared.
@@ -70,7 +77,8 @@ type Common = core.Common
 // ErrCommon is another name of ErrShared.
 const ErrCommon = core.ErrCommon
 
-// These constants are described at core.Slots.
+// Slots is the number of hash slots. Parts is the number of slot ranges into which database 0 is partitioned. The
+// ranges are numbered like databases, starting at PartsFrom. Numbers is the total count of databases and ranges.
 const (
 	Slots     = core.Slots
 	Parts     = core.Parts
@@ -78,17 +86,17 @@ const (
 	Numbers   = core.Numbers
 )
 
-// ErrCrossSlot is for whatever needs keys of several slots, once database 0 is cut.
+// ErrCrossSlot is the reply to a request with keys in several hash slots, once database 0 is partitioned.
 const ErrCrossSlot = core.ErrCrossSlot
 
-// SlotOf returns the slot of a key: the CRC-16 of what is between its first braces, or of all of it.
+// SlotOf returns the hash slot of a key, from the CRC-16 of its hash tag, or of the whole key if there is no tag.
 func SlotOf(key []byte) int { return core.SlotOf(key) }
 
-// PartOf returns the number of the part with a slot.
+// PartOf returns the number of the slot range (part) of database 0 that contains slot.
 func PartOf(slot int) int { return core.PartOf(slot) }
 
-// SlotsOf returns the first and the last slot of a part.
+// SlotsOf returns the first and the last hash slot of a slot range (part) of database 0.
 func SlotsOf(part int) (first, last int) { return core.SlotsOf(part) }
 
-// SlotFor returns the slot of all keys that a command has; -1: it has none.
+// SlotFor returns the hash slot that all keys of a command share, or -1 if the command has no keys.
 func SlotFor(cmd *Command, args [][]byte) (slot int, fault Error) { return core.SlotFor(cmd, args) }
