@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/userreport"
 )
 
-// path is where aclfile lies; "" if there is none.
+// path returns the path of the configured aclfile, or "" if there is none. A relative path is resolved against the
+// data directory.
 func (a *access) path() string {
 	path := a.cfg.Str("aclfile")
 	if path == "" || filepath.IsAbs(path) {
@@ -21,8 +22,9 @@ func (a *access) readFile() (lines []string, err error) {
 	return acl.ReadFileWarning(a.path(), a.knownRule, a.log.Warn)
 }
 
-// endLoading is called when the node has the users of the cluster, which replace those of aclfile. A node of the first
-// shard logs a warning if the two differ.
+// endLoading switches from the users of the local aclfile to the cluster's replicated users, once the node has loaded
+// them. lines is the content of the file. A node of the first shard (isHome) logs a warning if the file differs from
+// the replicated users.
 func (a *access) endLoading(isHome bool, lines []string) {
 	a.users.SetFile(nil)
 	if a.files == nil {
@@ -35,7 +37,8 @@ func (a *access) endLoading(isHome bool, lines []string) {
 	}
 }
 
-// statusFields are the fields of RAFT STATUS about users, which package health reads.
+// statusFields returns the RAFT STATUS fields that report problems with users, as alternating names and values.
+// Package health reads these fields.
 func (a *access) statusFields() (texts []string) {
 	if a.files == nil {
 		return nil

@@ -8,13 +8,15 @@ import (
 // Every operation that a client causes carries the permit that admitted the operation, so that the engine can check the
 // operation again if the users have changed in the meantime (engine/internal/core/gate.go).
 
-// beginRequest states that the next operation stands for a session command of a client.
+// beginRequest records in the batch that the next operation comes from the session command cmd, such as ACL SETUSER,
+// and was authorized by p. The engine can then check the permission again when it applies the operation.
 func (b *Batch) beginRequest(p *engine.Permit, cmd *command) {
 	b.enc.Admit(p)
 	b.enc.Request(cmd.row, nil)
 }
 
-// noteRefusal adds a refusal by the engine to ACL LOG, on the node that has the client.
+// noteRefusal adds an ACL denial that the engine found during apply to ACL LOG, if the denied client is connected to
+// this node.
 func (l *blockedCalls) noteRefusal(r engine.Refusal, blockedID uint64, inExec bool) {
 	c, context := l.execution.caller, "toplevel"
 	if blockedID != 0 {

@@ -14,7 +14,8 @@ import (
 //     command takes effect: in the log for a write (admission.go), and by access.renew for a read.
 //   - Any other verdict is final. So before it, the node proves that its users are current (recency.go).
 
-// authorize judges a request by its session and its user. It returns the zero decision if the request may proceed.
+// authorize checks that the session is authenticated and that its user may make the request. It returns the zero
+// decision if the request may proceed, and otherwise a decision to hold, refuse or drop the request.
 func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	isOpen := c.isOpen(cmd)
 	// Clients ask a Sentinel for the master during an election, so only a login waits there.
@@ -56,8 +57,9 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	return decision{}
 }
 
-// isJudgedElsewhere reports whether a request can only take effect at another shard, which checks the credentials of an
-// unconfirmed session itself. So a node whose own shard has lost its quorum still serves the healthy shards.
+// isJudgedElsewhere reports whether a request can only take effect at another shard. That shard checks the credentials
+// itself if this node could not verify them, so a node whose own shard has lost its quorum can still forward requests
+// to healthy shards.
 func (a *access) isJudgedElsewhere(c *Conn, cmd *command, args [][]byte) bool {
 	if !a.mayDelegate(c) {
 		return false
@@ -73,7 +75,7 @@ func (a *access) isJudgedElsewhere(c *Conn, cmd *command, args [][]byte) bool {
 
 // mayDelegate reports whether another shard would check the credentials of this session.
 func (a *access) mayDelegate(c *Conn) bool {
-	// Nodes of earlier versions would take the session for confirmed.
+	// Nodes of earlier versions would assume that this node has verified the login.
 	return c.srv.layout.places.Shards && c.mode == Standalone && a.engine().Level() >= credentialsLevel
 }
 
@@ -85,15 +87,18 @@ func runElsewhere(c *Conn, steps []queuedCommand) bool {
 	return slices.ContainsFunc(steps, isElsewhere) && !slices.ContainsFunc(steps, isOfSession)
 }
 
-// credentialsLevel is the feature level from which all nodes know Greeting.Presented.
+// credentialsLevel is the feature level from which all nodes verify the credentials that a forwarded session presents
+// (Greeting.Presented).
 const credentialsLevel = 6
 
-// clearanceOf returns the clearance of a request, which for a few commands depends on more than the row.
+// clearanceOf returns the rule that says whether the node must prove that its users are up to date before it runs the
+// request, and who may make the request if the node cannot. The rule comes from the command table, adjusted for
+// transactions and for the arguments of a few commands.
 func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance.Rule {
 	rule := cmd.clearance
 	switch {
 	case c.multi != nil && cmd.row.Flags&notQueued == 0:
-		rule.SkipsRead = true // The command is only queued, and EXEC has it judged again.
+		rule.SkipsRead = true // The command is only queued now, and is authorized again at EXEC.
 	case c.multi != nil && cmd.row.Flags&runsQueued != 0:
 		rule.SkipsRead = !slices.ContainsFunc(c.multi.steps, func(st queuedCommand) bool {
 			return !st.cmd.clearance.SkipsRead || c.permit.Check(engine.AnyDB, st.cmd.row, st.args).Err != ""
@@ -107,8 +112,9 @@ func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance.Rule {
 	return rule
 }
 
-// reachOf returns who may make a request in an unconfirmed session. A change of the cluster's settings or members is no
-// repair of this node, even if the same request also changes this node.
+// reachOf returns which clients may make the request while the node cannot verify logins against up-to-date users.
+// This exception exists to diagnose and repair the node, so it never covers a request that changes the cluster's
+// settings or members, even if the request also changes this node.
 func (a *access) reachOf(cmd *command, args [][]byte) clearance.Reach {
 	changesCluster := cmd.shared
 	switch cmd.name {
@@ -123,15 +129,17 @@ func (a *access) reachOf(cmd *command, args [][]byte) clearance.Reach {
 	return cmd.clearance.Unconfirmed
 }
 
-// mayAdministerWhileLoading reports whether a command may run before the users are loaded. The configuration may lack
-// the cluster's password, so until then only a password shows who is an administrator. RAFT STATUS, which explains why
-// a node does not finish loading, needs none from this machine, or while the node knows no cluster.
+// mayAdministerWhileLoading reports whether a command may run before the cluster's users are loaded. The local
+// configuration may lack the cluster's password, so administrative commands are refused for a default user who has not
+// given a password. RAFT STATUS, which explains why loading does not finish, needs no password from a local client or
+// while the node belongs to no cluster.
 func (a *access) mayAdministerWhileLoading(c *Conn, cmd *command) bool {
 	return cmd.row.Flags&engine.Admin == 0 || c.userName != "default" || a.hasProof(&c.identity) ||
 		cmd.name == "raft|status" && (isLoopback(c.sock) || a.replica.Status().Number == 0)
 }
 
-// unprovenError returns the reply to a request that the node cannot judge.
+// unprovenError returns the error for a request that cannot be authorized because the node cannot prove that its users
+// are up to date.
 func (a *access) unprovenError(c *Conn) engine.Error {
 	switch {
 	case a.gate.Has(flow.Loading):
@@ -142,8 +150,9 @@ func (a *access) unprovenError(c *Conn) engine.Error {
 	return c.mode.translate(errMasterDown)
 }
 
-// refresh gives a session the permit that its identity has now. An unconfirmed session keeps the permit of a user that
-// the node does not know, because the node may only be behind. Confirming the session decides.
+// refresh updates a session's permissions from the node's current users. A session whose login is not yet confirmed
+// stays open even if the node does not know its user, because the node may only be lagging. The later confirmation
+// decides whether the login is valid.
 func (a *access) refresh(c *Conn) {
 	if c.standing == confirmed {
 		c.bind(a.engine().Gate.Permit(c.permit.Identity))
@@ -157,8 +166,8 @@ func (a *access) isOutdated(op *operation) bool {
 	return op.permit != nil && op.permit.Revision != a.engine().UsersChanged()
 }
 
-// renew judges a read again that is about to run, and returns the error if the user may no longer make the read. args
-// are nil for a transaction.
+// renew checks the permissions of a queued read again just before the read runs, and returns the error if the user has
+// lost them. args is nil for a transaction.
 func (a *access) renew(c *Conn, op *operation, args [][]byte) engine.Error {
 	a.refresh(c)
 	if op.permit = c.permit; op.exec == nil {
@@ -167,7 +176,8 @@ func (a *access) renew(c *Conn, op *operation, args [][]byte) engine.Error {
 	return a.deniesAny(c, op.exec)
 }
 
-// deniesAny is denies for the commands of a transaction, each in the database in which it runs.
+// deniesAny checks each command of a transaction against the user's ACL, for the database in which the command runs.
+// It logs the first denial and returns its error, or "" if all commands are allowed.
 func (a *access) deniesAny(c *Conn, ex *exec) engine.Error {
 	for i := 0; c.user != nil && i < len(ex.steps); i++ {
 		st := &ex.steps[i]

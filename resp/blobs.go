@@ -12,16 +12,17 @@ import (
 // a transaction, the batch is built around it in that buffer, which the log and the keyspace then share.
 // Otherwise the batch has a copy, and only the keyspace keeps the Blob (engine.Original).
 
-// entryRoom is the least number of bytes that Batch.Buffer has in front of the batch.
+// entryRoom is the minimum number of bytes that Batch.Buffer reserves for the log entry's header.
 const entryRoom = 64
 
-// blobSource is a Socket that may have the next argument in a Blob already.
+// blobSource is a Socket that may already hold the next large argument in a separate buffer (wire.Blob), which the
+// connection can take over without copying.
 type blobSource interface {
 	TakeBlob(size int) (b wire.Blob, ok bool)
 }
 
-// beginBlob gives the incoming argument a Blob, if it is large and the limits allow that. Otherwise the input buffer
-// grows with the bytes that arrive.
+// beginBlob gives the argument that is being received a buffer of its final size (wire.Blob), if the argument is large
+// and the client memory limits allow it. Otherwise the input buffer grows as the bytes arrive.
 func (a *upload) beginBlob() {
 	c := a.conn
 	size, arrived := c.in.Incoming()
@@ -42,10 +43,11 @@ func (a *upload) beginBlob() {
 		earlier = c.multi.size
 	}
 	c.in.ReadIntoBlob(earlier)
-	c.count() // at once, because other connections may ask in the same turn
+	c.count() // Count the buffer now, because other connections may check the limit in the same iteration.
 }
 
-// reserveMax returns the largest buffer that the limits for clients allow for an announced size.
+// reserveMax returns how many bytes may be allocated in advance for an argument whose length a client has announced,
+// within client-query-buffer-limit and maxmemory-clients.
 func (l *clients) reserveMax() int64 {
 	if l.lim.clientBytes <= 0 {
 		return l.lim.queryBuffer
@@ -53,8 +55,8 @@ func (l *clients) reserveMax() int64 {
 	return min(l.lim.queryBuffer, int64(l.lim.clientBytes-l.bytes))
 }
 
-// keepArgs returns arguments that stay valid while the connection waits for their command. Those in Blobs or in a large
-// input buffer are not copied, because package wire never overwrites a buffer of that size.
+// keepArgs returns a version of args that stays valid while the connection waits for the command. Arguments in a
+// wire.Blob or in a large input buffer are not copied, because package wire never overwrites a buffer of that size.
 func keepArgs(in *wire.Input, args [][]byte) [][]byte {
 	if in.FrameBufferSize() < growInBackgroundMin || len(args) > input.ManyArgs {
 		return in.Keep(args)
@@ -62,10 +64,12 @@ func keepArgs(in *wire.Input, args [][]byte) [][]byte {
 	return slices.Clone(args)
 }
 
-// encodeInBlob is Conn.encode for a command that has a Blob. It returns nil if the command must be copied instead.
+// encodeInBlob encodes a command as a new batch inside the buffer of its large argument (wire.Blob), which avoids
+// copying that argument, and submits the batch. It returns nil if the command must be copied into an ordinary batch
+// instead.
 func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch {
 	blob, ok := c.in.TakeBlob(args)
-	if !ok || cmd.row.Flags&engine.CatVectorSet != 0 { // vectors are packed
+	if !ok || cmd.row.Flags&engine.CatVectorSet != 0 { // Vectors are re-encoded, so they need a copy.
 		return nil
 	}
 	argsAt := 0
@@ -87,8 +91,9 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 	return b
 }
 
-// batchAround returns a batch that lies in a Blob, and has the one operation that encode adds. size is that of the
-// request. The result is nil if the Blob has too little room for the rest of the operation.
+// batchAround builds a batch in blob's buffer, around the large argument that is already there. encode must add the
+// batch's only operation, and size is the length of the request in bytes. The result is nil if the buffer has too
+// little room for the rest of the operation.
 func (w *writes) batchAround(blob wire.Blob, size int, encode func(b *Batch)) *Batch {
 	if size > len(blob.Buf) {
 		return nil
@@ -101,7 +106,8 @@ func (w *writes) batchAround(blob wire.Blob, size int, encode func(b *Batch)) *B
 	return b
 }
 
-// offerOriginals lets the keyspace keep arguments in Blobs, which are about to be copied into a batch.
+// offerOriginals registers large arguments that have their own buffers and are about to be copied into the batch. The
+// engine can then store those buffers as values instead of making another copy.
 func (b *Batch) offerOriginals(inBlobs [][]byte) {
 	for _, arg := range inBlobs {
 		b.enc.OfferOriginal(arg)
@@ -109,11 +115,13 @@ func (b *Batch) offerOriginals(inBlobs [][]byte) {
 	b.hasBlobs = b.hasBlobs || len(inBlobs) > 0
 }
 
-// Originals returns the value of engine.Entry.Originals for the batch's entry.
+// Originals returns the original buffers of the large arguments that were copied into the batch. The caller passes
+// them in engine.Entry.Originals, so that the engine can store them without copying.
 func (b *Batch) Originals() []engine.Original { return b.enc.Originals() }
 
-// encodeLarge has encode add the one operation of a large batch, whose request has so many bytes. A batch with copies
-// of Blobs gets a Buffer, so that the log does not copy them again.
+// encodeLarge allocates room for a request of size bytes, and calls encode to add the only operation of a large batch.
+// If the batch contains copies of wire.Blob arguments, it is encoded into memory that the log may keep (see Buffer),
+// which saves another copy.
 func (b *Batch) encodeLarge(size int, encode func()) {
 	if !b.hasBlobs {
 		b.enc.Grow(b.Size() + size)
@@ -123,7 +131,8 @@ func (b *Batch) encodeLarge(size int, encode func()) {
 	b.buffer = b.enc.Into(wire.NewBlob(b.Size()+size, 0).Buf, entryRoom, encode)
 }
 
-// submit proposes a batch that cannot grow: at once if it may be overtaken, else behind the writes gathered so far.
+// submit schedules a complete batch for proposal. A large batch, which has no ordering guarantee, is proposed
+// immediately. Any other batch is queued after the writes collected so far.
 func (w *writes) submit(b *Batch) {
 	if b.large {
 		w.propose(b)
@@ -137,11 +146,13 @@ func (w *writes) submit(b *Batch) {
 	w.sealed = append(w.sealed, b)
 }
 
-// blobWindowBytes bounds the batches of a blobWindow that are in flight, and likewise those that wait.
+// blobWindowBytes limits the total size of a blobWindow's batches in flight. The same limit applies separately to the
+// batches that wait to be proposed.
 const blobWindowBytes = 8 << 20
 
-// blobWindow limits by bytes, instead of by batchesInFlight, the batches in Blobs and those that were sealed early for
-// them. Such batches can't grow while they wait, so many must be in flight to share a sync.
+// blobWindow is the flow control for batches that were built around one large argument, and for batches that were
+// closed early to precede them. It limits these batches by total bytes instead of by number (batchesInFlight). They
+// cannot collect more writes while they wait, so many must be in flight to share one fsync.
 type blobWindow struct {
 	waiting, inFlight batchCount
 }
@@ -152,13 +163,13 @@ func (n *batchCount) add(b *Batch, sign int) {
 	n.batches, n.bytes = n.batches+sign, n.bytes+sign*b.Size()
 }
 
-// admit adds a batch that is about to be sealed.
+// admit counts b among the window's batches that wait to be proposed.
 func (w *blobWindow) admit(b *Batch) {
 	b.countedIn = &w.waiting
 	b.countedIn.add(b, 1)
 }
 
-// proposed moves a batch to those in flight, if it is in the window.
+// proposed moves b from the waiting count to the in-flight count. It does nothing if the window does not count b.
 func (w *blobWindow) proposed(b *Batch) {
 	if b.countedIn != nil {
 		w.remove(b)
@@ -167,7 +178,7 @@ func (w *blobWindow) proposed(b *Batch) {
 	}
 }
 
-// remove takes a batch out, if it is in the window.
+// remove subtracts b from the window's counts. It does nothing if the window does not count b.
 func (w *blobWindow) remove(b *Batch) {
 	if b.countedIn != nil {
 		b.countedIn.add(b, -1)

@@ -2,24 +2,24 @@ package resp
 
 import "time"
 
-// ids gives clients IDs that no other client in the cluster has. Those of a node grow. They are below
-// 2^53, as some client libraries read them as floating-point numbers.
+// ids generates client IDs that are unique in the cluster and increase on each node. The IDs are below 2^53, because
+// some client libraries read them as floating-point numbers.
 //
 //	ID = count * 1000 + number of the node
 //
-// The count begins with the milliseconds since 2026 at the start of the process. So a restarted node gives no ID
-// again, unless it had more than a thousand new clients a second all the time.
+// When the process starts, the count is set to the milliseconds since 2026. A restarted node therefore reuses no ID,
+// unless it accepted more than a thousand clients per second on average.
 type ids struct {
 	*env
 	count  uint64
-	number uint64 // of the node, below idNodes; as long as it is not known, random and above that
+	number uint64 // the node number modulo idNodes; a random value from idNodes up until the number is known
 	known  bool
 }
 
 const (
 	idStep   = 1000
 	idNodes  = 900     // nodes whose numbers differ by a multiple of this are never in a cluster together
-	idCounts = 1 << 42 // 140 years
+	idCounts = 1 << 42 // the range of the initial count: about 140 years in milliseconds
 )
 
 var idEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
@@ -35,7 +35,7 @@ func (i *ids) next() uint64 {
 	return i.unique(i.count)
 }
 
-// unique makes a number of this node one that is unique in the cluster.
+// unique turns n, which is unique on this node, into an ID that is unique in the cluster by appending the node number.
 func (i *ids) unique(n uint64) uint64 {
 	if !i.known {
 		if number := i.replica.Status().Number; number != 0 {

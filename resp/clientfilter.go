@@ -8,7 +8,8 @@ import (
 // clientFilter chooses the connections of CLIENT LIST and CLIENT KILL.
 type clientFilter struct{ clientfilter.Filter }
 
-// matches reports whether a client is chosen. me is the client that asks, or nil if that client is at another node.
+// matches reports whether the filter selects the client c. me is the client that sent the command, or nil if the
+// command came from another node.
 func (f *clientFilter) matches(c, me *Conn) bool {
 	now := c.srv.now.Mono
 	return f.Matches(&clientfilter.Client{ID: c.id, DB: c.db, Age: now - c.created, Idle: now - c.active,

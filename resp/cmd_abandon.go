@@ -10,7 +10,8 @@ import (
 
 var _ = sessionCommand("foxtail|abandon", 4, admin|engine.NoMulti, cmdFoxtailAbandon)
 
-// cmdFoxtailAbandon gives up the data of a shard, as an operator says that it is lost.
+// cmdFoxtailAbandon implements FOXTAIL ABANDON SHARD, with which an operator declares a shard's data permanently lost
+// so that the shard restarts empty.
 func cmdFoxtailAbandon(c *Conn, args [][]byte, r engine.Reply) {
 	shard, ok := value.ParseInt(args[3])
 	switch {
@@ -26,7 +27,8 @@ func cmdFoxtailAbandon(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// errDown returns the reply to a command for a shard of which no node can be asked.
+// errDown returns the -MASTERDOWN error for a command whose shard has no reachable node. If the shard has lost all its
+// data, the error explains how to recover.
 func (l *layout) errDown(shard uint32) engine.Error {
 	if l.shards != nil && slices.Contains(l.shards.Lost(), shard) {
 		return engine.Error(fmt.Sprintf("MASTERDOWN shard %d has lost all its data: the command was not applied. "+

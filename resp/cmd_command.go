@@ -22,7 +22,7 @@ func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 // but replies show the original name, because the new name may be a secret.
 type visibleCommands struct {
 	table   *table
-	renames *rename.Table // nil: there are none
+	renames *rename.Table // nil if no commands are renamed
 }
 
 func (c *Conn) commands() visibleCommands { return visibleCommands{c.srv.table, c.renames} }
@@ -35,7 +35,8 @@ func (o visibleCommands) list() []*command {
 	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.Removes(c.name) })
 }
 
-// find returns the command that a client gets by a name, or nil.
+// find looks up a command by the name that the client must use after rename-command. It returns nil for an unknown
+// name.
 func (o visibleCommands) find(name []byte) *command {
 	request := [][]byte{name}
 	if o.renames != nil && !o.renames.Apply(request) {
@@ -44,10 +45,12 @@ func (o visibleCommands) find(name []byte) *command {
 	return o.table.find(request[0])
 }
 
-// named returns the command "get" or "config|set", or nil.
+// named looks up a command or subcommand by its full name, such as "get" or "config|set". It returns nil for an
+// unknown name.
 func (t *table) named(name []byte) *command { return visibleCommands{table: t}.named(name) }
 
-// named is table.named by the client's names.
+// named looks up a command or subcommand by its full name, such as "config|set", taking rename-command into account.
+// It returns nil for an unknown name.
 func (o visibleCommands) named(name []byte) *command {
 	parent, sub, nested := strings.Cut(string(clip(name)), "|")
 	cmd := o.find([]byte(parent))
@@ -157,7 +160,7 @@ func (o visibleCommands) subject(args [][]byte) (*command, engine.Error) {
 	return cmd, ""
 }
 
-// withoutOnce returns the command that has the keys of a request.
+// withoutOnce returns the inner command if the request is wrapped in ONCE, and otherwise returns args unchanged.
 func (o visibleCommands) withoutOnce(args [][]byte) [][]byte {
 	if cmd := o.find(args[0]); cmd != nil && cmd.once && len(args) > 3 {
 		return args[3:]

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
-// COMMANDLOG has three logs. SLOWLOG is the first of them.
+// COMMANDLOG has three logs: slow calls, large requests and large replies. SLOWLOG accesses the log of slow calls.
 
 var _ = sessionCommand("commandlog|help", 2, anytime, cmdHelp)
 var _ = sessionCommand("commandlog|get", 4, anytime|engine.Admin, cmdCommandlogGet).onAllNodes(answerCommandlogGet)
@@ -53,7 +53,8 @@ func answerCommandlogGet(s *Server, args [][]byte) (texts []string) {
 	return texts
 }
 
-// parseCommandlogGet takes SLOWLOG GET as well, which has no kind of log, and maybe no count.
+// parseCommandlogGet parses COMMANDLOG GET or SLOWLOG GET, and returns which log to read and how many entries. SLOWLOG
+// GET always reads the slow log, and its count is optional.
 func parseCommandlogGet(args [][]byte) (log, count int, e engine.Error) {
 	switch {
 	case len(args) == 2:
@@ -72,7 +73,8 @@ func parseCommandlogGet(args [][]byte) (log, count int, e engine.Error) {
 	return log, int(n), e
 }
 
-// parseLog returns the log that an argument names. SLOWLOG has no such argument.
+// parseLog returns the index of the command log that args[i] names. For SLOWLOG, which has no such argument, it
+// returns the slow log.
 func parseLog(args [][]byte, i int) (log int, e engine.Error) {
 	if engine.EqualFold(args[0], "slowlog") {
 		return stats.SlowCalls, ""

@@ -51,7 +51,8 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// debugRead runs a read that is in no table.
+// debugRead runs a DEBUG subcommand that reads the keyspace. row describes the subcommand, which is not in the command
+// table.
 func debugRead(c *Conn, row *engine.Command, args [][]byte, r engine.Reply) {
 	cmd := &command{row: row, name: "debug", kind: kindRead}
 	if c.inExec {
@@ -61,9 +62,9 @@ func debugRead(c *Conn, row *engine.Command, args [][]byte, r engine.Reply) {
 	c.read(cmd, args)
 }
 
-// debugSleep makes this connection wait, like a WAIT that is never satisfied.
+// debugSleep implements DEBUG SLEEP. It blocks only the calling connection, and not the server.
 func debugSleep(c *Conn, args [][]byte, r engine.Reply) {
-	// Redis reads what it can of a number, and sleeps for 0 s otherwise.
+	// As in Redis, an invalid duration means 0 seconds and is not an error.
 	f, err := strconv.ParseFloat(string(clip(args[2])), 64)
 	if err != nil || !(f > 0) || c.inExec {
 		r.OK()
@@ -96,7 +97,8 @@ func debugClockOffset(c *Conn, arg []byte, r engine.Reply) {
 
 // FastForwarder is an Operator that can turn the clocks of all nodes ahead.
 type FastForwarder interface {
-	// FastForward calls done, on the loop, when what was due by then has happened at every node.
+	// FastForward advances the clocks by d. It calls done on the event loop when every node has processed the events,
+	// such as expirations, that became due.
 	FastForward(d time.Duration, done func(error))
 }
 
@@ -118,7 +120,8 @@ func debugFastForward(c *Conn, arg []byte, r engine.Reply) {
 	}
 }
 
-// debugProtocol replies with an example of a type, for tests of clients.
+// debugProtocol implements DEBUG PROTOCOL, which replies with a sample value of the named RESP type for testing client
+// libraries.
 func debugProtocol(c *Conn, kind string, r engine.Reply) {
 	switch kind {
 	case "string":

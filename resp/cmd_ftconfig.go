@@ -8,9 +8,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// FT.CONFIG is the older way to the directives of search, by other names.
+// FT.CONFIG is the legacy interface to the search-* directives, which it knows under different names.
 
-// searchOption is an option of FT.CONFIG. It is a directive, or has a fixed value.
+// searchOption is an option of FT.CONFIG. It is either an alias for a configuration directive or a constant with the
+// value in fixed.
 type searchOption struct{ name, directive, fixed string }
 
 var searchOptions = []searchOption{
@@ -74,7 +75,7 @@ func cmdFtConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// asConfigSet returns the arguments of FT.CONFIG SET as CONFIG SET needs them.
+// asConfigSet converts the arguments of FT.CONFIG SET to those of the equivalent CONFIG SET.
 func asConfigSet(args [][]byte) [][]byte {
 	o, _ := searchOptionNamed(args[2])
 	return [][]byte{args[0], args[1], []byte(o.directive), args[3]}

@@ -70,8 +70,8 @@ func cmdLatencyDoctor(c *Conn, _ [][]byte, r engine.Reply) {
 
 var _ = sessionCommand("latency|histogram", -2, admin, cmdLatencyHistogram)
 
-// cmdLatencyHistogram replies with cumulative counts by powers of two in
-// microseconds.
+// cmdLatencyHistogram implements LATENCY HISTOGRAM. For each command it replies with cumulative call counts, in
+// buckets whose bounds are powers of two in microseconds.
 func cmdLatencyHistogram(c *Conn, args [][]byte, r engine.Reply) {
 	var used []*command
 	add := func(cmd *command) {
@@ -85,7 +85,7 @@ func cmdLatencyHistogram(c *Conn, args [][]byte, r engine.Reply) {
 	}
 	for _, name := range args[2:] {
 		if cmd := t.named(name); cmd != nil {
-			t.each(func(sub *command) { // a container with all its subcommands
+			t.each(func(sub *command) { // Include the command's subcommands.
 				if sub == cmd || strings.HasPrefix(sub.name, cmd.name+"|") {
 					add(sub)
 				}

@@ -29,7 +29,7 @@ var _ = sessionCommand("memory|doctor", 2, 0, cmdMemoryDoctor)
 
 func cmdMemoryDoctor(c *Conn, _ [][]byte, r engine.Reply) { c.srv.memory.report().Doctor(r) }
 
-// report reads the present figures.
+// report returns the current memory statistics for INFO and MEMORY, and updates the recorded peak.
 func (x *maxMemory) report() *memory.Report {
 	x.process.Read()
 	used := emptyBytes + x.engine().MemoryUsed()

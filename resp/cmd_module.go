@@ -6,15 +6,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Documents, search, vector sets and Bloom filters are part of the engine. In Redis they are modules, and libraries
-// look for their names before they send a command. Libraries send newer commands to higher versions, so the versions
-// follow the level.
+// These lists are the modules that the server reports. JSON, search, vector sets and Bloom filters are built into the
+// engine, but client libraries look for the Redis module names before they use these features. Libraries also choose
+// commands by module version, so the reported versions depend on the feature level.
 var (
 	modulesOfRedis80 = []module{{"ReJSON", 80000}, {"search", 80000}, {"vectorset", 1}}
 	modulesOfRedis84 = []module{{"ReJSON", 80400}, {"search", 80400}, {"vectorset", 1}, {"bf", 80400}}
 )
 
-// modulesLevel is that of the engine from which on it has their commands.
+// modulesLevel is the first feature level at which the engine has commands of Redis modules, such as JSON and search.
 const modulesLevel = 4
 
 type module struct {

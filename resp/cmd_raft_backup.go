@@ -12,7 +12,7 @@ import (
 
 var _ = sessionCommand("raft|backup", -3, admin|engine.NoMulti, cmdRaftBackup)
 
-// cmdRaftBackup replies with what a backup is made of, in pieces. Package backup sends it.
+// cmdRaftBackup implements RAFT BACKUP, with which package backup downloads a snapshot and the log in chunks.
 func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	what := strings.ToLower(string(clip(args[2])))
 	if len(args) > 4 && what == "shard" && !engine.EqualFold(args[4], "shard") {
@@ -63,8 +63,9 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// backupOfShard has a node of a shard reply to the rest of the command: a backup may run where it reaches only this
-// node. The connection stays with that one while it can.
+// backupOfShard implements RAFT BACKUP SHARD, which runs the remaining arguments as a RAFT BACKUP command on a node of
+// the given shard. This lets a backup tool work when it can reach only this node. The connection keeps using the same
+// remote node for as long as possible.
 func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	number, err := strconv.ParseUint(string(args[3]), 10, 32)
 	shard, l := uint32(number), &c.srv.layout
@@ -86,7 +87,7 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 type backupOperator interface {
 	// OpenBase opens the oldest snapshot from which the log continues.
 	OpenBase() (OpenSnapshot, error)
-	// BackedUp records that a backup is complete that began so many milliseconds ago.
+	// BackedUp records the completion of a backup that began agoMs milliseconds ago.
 	BackedUp(agoMs int64)
 }
 

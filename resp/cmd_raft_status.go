@@ -15,8 +15,8 @@ import (
 var _ = sessionCommand("raft|status", -2, admin|engine.NoMulti|duringPause, cmdRaftStatus).
 	onAllNodes(answerRaftStatus)
 
-// cmdRaftStatus replies with a map for each member, in the order of their numbers. Package health reads it. With
-// PROBE, each node first tries a read and a write (serving_check.go).
+// cmdRaftStatus implements RAFT STATUS, which package health parses. It replies with a map of status fields for each
+// member, ordered by node number. With PROBE, each node first tries a read and a write (serving_check.go).
 func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args) > 2 && !isProbe(args) {
 		r.Err(engine.ErrSyntax)
@@ -34,8 +34,8 @@ func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-// ClusterStatus returns what RAFT STATUS replies: names and values for each member. replies are the NodeStatus of other
-// nodes.
+// ClusterStatus builds the reply to RAFT STATUS: for each member, a list of alternating field names and values.
+// replies holds the results of NodeStatus from the other nodes.
 func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	parts := [][]string{s.NodeStatus()}
 	for _, texts := range replies {
@@ -45,7 +45,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	}
 	st := s.replica.Status()
 	g := st.data()
-	if len(g.Members) == 0 { // it has no cluster yet
+	if len(g.Members) == 0 { // This node has not joined a cluster yet.
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
 	g = s.layout.withAdmitted(g)
@@ -66,7 +66,8 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	return members
 }
 
-// shardFields returns a shard's number and, once database 0 is cut, its slots.
+// shardFields returns the RAFT STATUS fields that describe a shard: its number and, if database 0 is partitioned, its
+// slots.
 func (l *layout) shardFields(number uint32) []string {
 	fields := []string{"shard", fmt.Sprint(number)}
 	if l.places.Cut {
@@ -83,7 +84,7 @@ func isProbe(args [][]byte) bool {
 
 func answerRaftStatus(s *Server, _ [][]byte) []string { return s.NodeStatus() }
 
-// statusFields are the fields of INFO that nodes tell each other.
+// statusFields lists the INFO fields that each node reports for RAFT STATUS.
 var statusFields = []string{
 	"foxtail_version", "uptime_in_seconds", "loading", "availability_zone", "leader_priority",
 	"raft_role", "raft_term", "raft_leader", "raft_applied_index",
@@ -93,11 +94,11 @@ var statusFields = []string{
 	"raft_fsync_mean_usec", "raft_fsync_worst_usec", "raft_disk_slow", "raft_disk_free_bytes", "raft_state_differs",
 	"raft_brake_cause", "raft_brake_member", "raft_outpaced",
 	"total_commands_processed", "instantaneous_ops_per_sec", "total_error_replies", "keyspace_hits", "keyspace_misses", "expired_keys", "evicted_keys",
-	"master_host", "master_port", "master_link_status", "master_link_error", // of REPLICAOF
+	"master_host", "master_port", "master_link_status", "master_link_error", // the link to the REPLICAOF source
 }
 
-// NodeStatus returns names, each followed by its value: raft_node_id, statusFields, what INFO lacks, and how
-// this node sees the others.
+// NodeStatus returns this node's report for RAFT STATUS, as alternating field names and values. The report has the
+// node's ID, the INFO fields in statusFields, further diagnostic fields, and the node's view of each peer.
 func (s *Server) NodeStatus() (texts []string) {
 	source := &infoSource{Server: s, status: s.replica.Status(), data: s.engine().Stats()}
 	values, peers := map[string]string{}, []string{"raft_node_id", source.status.NodeID}
@@ -126,7 +127,7 @@ func (s *Server) NodeStatus() (texts []string) {
 	for _, db := range source.data.DBs {
 		keys += db.Keys
 	}
-	if s.layout.places.Shards { // backups see by it whether a database has come or gone
+	if s.layout.places.Shards { // A backup uses this sum to detect that a database has moved to or from the shard.
 		moves := uint64(0)
 		for number := range engine.Numbers {
 			moves += s.engine().LastMove(number)
@@ -152,13 +153,15 @@ func (s *Server) NodeStatus() (texts []string) {
 		clockFields(&source.status.Clocks), peers)
 }
 
-// peerPrefix begins the fields in which INFO tells of the other members.
+// peerPrefix is the name prefix of the INFO fields that describe other members.
 const peerPrefix = "raft_peer"
 
-// peerDown, with an ID, names for how many seconds a node has had no link to another.
+// peerDown, followed by a node ID, is the name of the status field that gives the seconds since the reporting node
+// lost its connection to that node.
 const peerDown = peerPrefix + "_down_seconds:"
 
-// mergeStatus returns what is known of a member: here, at the leader, and at the member itself.
+// mergeStatus returns the RAFT STATUS fields of the member m. It combines this node's view, the member's own report,
+// and the other nodes' observations, such as the lag that the leader sees. parts holds one NodeStatus result per node.
 func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	var own, unreached []string
 	linked, lag := m.Active, ""
@@ -221,7 +224,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	return append(fields, own...)
 }
 
-// toldBy returns the first value that a node has for a field.
+// toldBy returns the first non-empty value of the named field in the nodes' status reports (parts), or "" if there is
+// none.
 func toldBy(parts [][]string, name string) string {
 	for _, part := range parts {
 		if text := valueOf(part, name); text != "" {
@@ -231,8 +235,8 @@ func toldBy(parts [][]string, name string) string {
 	return ""
 }
 
-// downSeconds returns for how long no node has had a link to a member. It is empty if that was so before any
-// of them has looked.
+// downSeconds returns for how many seconds no node has been connected to the member with the given ID, according to
+// the nodes' status reports (parts). It returns "" if no node saw the connection fail.
 func downSeconds(id string, parts [][]string) (seconds string) {
 	least := int64(math.MaxInt64)
 	for _, part := range parts {
@@ -243,8 +247,8 @@ func downSeconds(id string, parts [][]string) (seconds string) {
 	return seconds
 }
 
-// readPeer reads a field of INFO that tells of another member. lag is empty where it is unknown. id is empty
-// if it is another field.
+// readPeer parses a raft_peerN field of INFO, which describes another member. id is empty for any other field, and lag
+// is empty if the reporting node does not know it.
 func readPeer(name, text string) (id, addr string, active bool, lag string) {
 	if !strings.HasPrefix(name, peerPrefix) || strings.HasSuffix(name, "_trouble") ||
 		strings.HasPrefix(name, peerLaunch) {
@@ -267,7 +271,7 @@ func readPeer(name, text string) (id, addr string, active bool, lag string) {
 	return id, addr, active, lag
 }
 
-// withoutPeers returns a part without what it says of others, and without the ID.
+// withoutPeers returns a node's status report without the node ID and without the fields that describe other members.
 func withoutPeers(part []string) (own []string) {
 	for i := 0; i < len(part); i += 2 {
 		if !strings.HasPrefix(part[i], peerPrefix) && part[i] != "raft_node_id" {

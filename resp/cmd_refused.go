@@ -2,7 +2,7 @@ package resp
 
 import "github.com/laurocaetano/foxtail/engine"
 
-// Commands of Redis that are known and refused, with what to do instead.
+// This file registers the Redis commands that are not supported. Each replies with an error that names an alternative.
 
 const (
 	errModule engine.Error = "ERR Loading modules is not supported. Use scripts or functions (EVAL, " +

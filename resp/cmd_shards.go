@@ -75,10 +75,11 @@ func (l *layout) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	}
 }
 
-// moveGroup is the moves of parts of database 0 that are next to each other, or of one database.
+// moveGroup is one line in a list of moves between shards: either one database, or adjacent slot blocks of database 0
+// with the same source and destination.
 type moveGroup struct {
 	balance.Move
-	last int // number
+	last int // the number of the group's last slot block; equal to DB for a single move
 }
 
 func groupMoves(moves []balance.Move) (groups []moveGroup) {
@@ -96,7 +97,8 @@ func (g moveGroup) String() string {
 	return fmt.Sprintf("%s from shard %d to %d", nameOf(g.DB, g.last), g.From, g.To)
 }
 
-// nameOf returns what a user calls databases, or parts of database 0 that are next to each other.
+// nameOf returns the display name, such as "database 3" or "slots 0-255", for a database or for the slot blocks of
+// database 0 numbered first to last.
 func nameOf(first, last int) string {
 	if first < engine.PartsFrom {
 		return fmt.Sprint("database ", first)
@@ -106,7 +108,8 @@ func nameOf(first, last int) string {
 	return fmt.Sprint("slots ", slotRange{from, to})
 }
 
-// progress says how much is at the shard that gets it; "": nothing is.
+// progress returns a suffix for the move's description: why the move is waiting, or how many keys have been copied. It
+// returns "" if there is nothing to report yet.
 func (g moveGroup) progress(from *shardView, all []shardView) string {
 	if i := slices.IndexFunc(from.Waiting, func(w WaitingMove) bool { return w.Move == g.Move }); i >= 0 {
 		return ": " + from.Waiting[i].Why
@@ -134,7 +137,8 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 
 var _ = sessionCommand("foxtail|move", 6, admin|engine.NoMulti, cmdFoxtailMove)
 
-// cmdFoxtailMove has a database move, or slots of database 0.
+// cmdFoxtailMove implements FOXTAIL MOVE, which starts moving a database or a slot range of database 0 to another
+// shard.
 func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
 	to, ok := value.ParseInt(args[5])
@@ -177,7 +181,8 @@ func (l *layout) databaseToMove(arg []byte) ([]int, engine.Error) {
 	return []int{int(db)}, ""
 }
 
-// partsToMove returns the parts with a range of slots that are not on a shard, or are about to leave it.
+// partsToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to reach
+// the destination shard. Parts that are already on that shard and are not moving are omitted.
 func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Error) {
 	var slots slotRange
 	if n, err := fmt.Sscanf(text, "%d-%d", &slots.first, &slots.last); n != 2 || err != nil || slots.String() != text {
@@ -207,7 +212,8 @@ func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Erro
 	return parts, ""
 }
 
-// lacksRoom returns why databases do not fit into a shard; "": they do.
+// lacksRoom returns an error if moving the given databases would take the destination shard above maxmemory while
+// eviction is off. Otherwise it returns "".
 func (l *layout) lacksRoom(list []shardView, numbers []int, to uint32) engine.Error {
 	there, bytes := 0, 0
 	for i := range list {
@@ -227,7 +233,8 @@ func (l *layout) lacksRoom(list []shardView, numbers []int, to uint32) engine.Er
 		nameOf(numbers[0], numbers[len(numbers)-1]), bytes, to, there, l.lim.maxMemory))
 }
 
-// wantMoves wants one move after the other, as group 0 may refuse one.
+// wantMoves requests the moves from the metadata Raft group one at a time, and stops at the first refusal. It calls
+// done with that error, or with nil when all moves were accepted.
 func (l *layout) wantMoves(moves []balance.Move, done func(error)) {
 	began := 0
 	var next func(error)

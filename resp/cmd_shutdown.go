@@ -11,9 +11,9 @@ const errShutdown engine.Error = "ERR Errors trying to SHUTDOWN. Check logs."
 
 var _ = sessionCommand("shutdown", -1, admin|engine.NoMulti|engine.AllowBusy, cmdShutdown)
 
-// cmdShutdown ends this node. As in Redis, its client gets no reply: client libraries take the end of
-// the connection for success, and a reply for an error. So the RDB file that SAVE or a save point asks for is
-// written first. If that fails, only a node in memory goes on: any other has its log.
+// cmdShutdown implements SHUTDOWN for this node. As in Redis, success has no reply: client libraries treat a closed
+// connection as success and any reply as an error. An RDB file that SAVE or a save point requires is therefore written
+// first. If that fails, only an in-memory node cancels the shutdown, because other nodes still have their log.
 func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	given := map[string]bool{}
 	for _, a := range args[1:] {
@@ -46,7 +46,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 func (s *Server) saveAndShutdown(save, now, force bool) {
-	// A part of the data must not replace the last file.
+	// Do not save while loading or copying, because incomplete data must not replace the last RDB file.
 	if !save || s.gate.Has(flow.Loading) || s.engine().Following().Copying {
 		s.replica.Shutdown(now)
 		return

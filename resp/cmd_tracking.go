@@ -57,18 +57,18 @@ func (l *clients) invalidationReceiver(id uint64) tracking.Receiver {
 	return nil
 }
 
-// tracks reports whether the keys of the current command must be noted.
+// tracks reports whether CLIENT TRACKING must record the keys that the connection's current command reads.
 func (c *Conn) tracks() bool { return c.track != nil && c.track.CachesNext() }
 
-// noteRead notes the keys of a read, so that the client gets their invalidations. What a script reads is
-// noted while it runs.
+// noteRead records the keys of a read for CLIENT TRACKING, so that the client is notified when they change. Scripts
+// are skipped, because their keys are recorded while they run.
 func (c *Conn) noteRead(cmd *command, args [][]byte) {
 	if c.track != nil && cmd.row != nil && cmd.row.Flags&engine.CatScripting == 0 {
 		c.srv.pushes.tracking.NoteRead(c.track, cmd.row, args)
 	}
 }
 
-// parseTracking reads the options.
+// parseTracking parses the options that follow CLIENT TRACKING ON or OFF.
 func parseTracking(c *Conn, args [][]byte) (m tracking.Mode, e engine.Error) {
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
@@ -124,8 +124,8 @@ func cmdClientCaching(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// endCaching is called before each command. CLIENT CACHING holds for one command or transaction
-// only.
+// endCaching clears the flag set by CLIENT CACHING once the next command or transaction has run. It is called before
+// each command.
 func (c *Conn) endCaching() {
 	if c.multi == nil && c.last != nil && c.last.row.Flags&duringPause == 0 {
 		c.track.Caching = false
@@ -136,8 +136,8 @@ var _ = sessionCommand("client|getredir", 2, ofOwnSession, cmdClientGetredir)
 
 func cmdClientGetredir(c *Conn, _ [][]byte, r engine.Reply) { r.Int(c.redirection()) }
 
-// redirection returns the ID of the connection that gets the invalidations: 0
-// for this one, -1 if it does not track.
+// redirection returns the client ID to which this connection's invalidation messages are redirected. It returns 0 if
+// they are not redirected, and -1 if tracking is off.
 func (c *Conn) redirection() int64 {
 	if c.track == nil {
 		return -1

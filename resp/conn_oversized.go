@@ -13,13 +13,13 @@ const errOversized engine.Error = input.ErrOversized
 const (
 	// stepBookkeeping is the memory that a command of a transaction takes besides its arguments.
 	stepBookkeeping = 128
-	// discardedSizeMin is the size up to which a request is always parsed, so that EXEC and DISCARD can end a
-	// transaction that has left no room.
+	// discardedSizeMin is the size up to which a request is never discarded as oversized. It lets EXEC and DISCARD end
+	// a transaction that has used up its memory allowance.
 	discardedSizeMin = 64 << 10
 )
 
-// requestMemoryMax returns the memory that a request or a transaction may take, if there is a bound. Requests from
-// other nodes have none: the node of the client has checked them.
+// requestMemoryMax returns the maximum memory, in bytes, for one request or transaction. ok is false if no limit
+// applies: either the node has no memory limit, or the request was forwarded by a node that has already checked it.
 func requestMemoryMax(c *Conn) (most int, ok bool) {
 	limit := c.srv.memory.limit()
 	return limit.Ceiling(), limit.Bytes > 0 && c.mode != Forwarded
@@ -47,7 +47,8 @@ func discardOversized(c *Conn) bool {
 	return true
 }
 
-// refuseDiscarded replies to a request that was discarded. args holds only its name.
+// refuseDiscarded replies with an error to a request that was discarded for being too large. args holds only the
+// command name.
 func refuseDiscarded(c *Conn, args [][]byte) {
 	if c.prepare(args) {
 		c.rejectUnresolved(nil, args[0], errOversized)

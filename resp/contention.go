@@ -21,52 +21,57 @@ import (
 // Claims only change when requests run, never their results. They are not part of the replicated state.
 type contention struct {
 	*env
-	blocked *blockedCalls // knows this node's origin
+	blocked *blockedCalls // provides the origin ID of this process
 	bell    *turn.Bell
 
 	keys    map[uint64][]claim // by a hash of database and key, the oldest claim first
 	retryAt time.Duration      // when the gate admits the delayed WATCH commands again
 }
 
-// contender identifies the clients of one node that compete for a watched key. Transactions relayed from other shards'
-// nodes are slower, so the relaying node, which alone can tell them apart, counts them as a separate contender.
+// contender identifies a group of clients that compete for a watched key: all clients of the node with the given
+// origin ID. Transactions that were forwarded from other shards are slower, so the node that runs them counts them as
+// a separate contender (isRelayed). Other nodes cannot tell them apart.
 type contender struct {
 	origin    uint64
 	isRelayed bool
 }
 
-// contenderOf returns the contender of a connection of this node, which may be nil.
+// contenderOf returns the contender to which the local connection c belongs. c may be nil.
 func contenderOf(origin uint64, c *Conn) contender {
 	return contender{origin, c != nil && c.mode == Forwarded}
 }
 
-// claim is a contender whose transactions fail on a key.
+// claim records that one node's transactions have failed because a watched key changed. After claimFailures failures,
+// other nodes delay their WATCH of the key so that this node can commit.
 type claim struct {
 	contender contender
 	failures  int
 	failedAt  time.Duration
-	patience  time.Duration // for how long others wait for its next attempt
+	patience  time.Duration // how long other nodes wait for the contender's next attempt
 	until     time.Duration
 }
 
 const (
 	claimFailures    = 2
 	contendedKeysMax = 1024
-	watchedKeysMax   = 1024 // of one transaction, which are compared with the claims
-	claimsMax        = 8    // on one key
-	// attemptRoundTrips is the time of WATCH, GET and EXEC at a follower, with a margin.
+	watchedKeysMax   = 1024 // how many watched keys of one transaction are checked for claims
+	claimsMax        = 8    // the maximum number of claims on one key
+	// attemptRoundTrips is the expected duration of WATCH, GET and EXEC at a follower, in network round trips and with
+	// a margin.
 	attemptRoundTrips = 6
-	// Others wait for a claimant for so many round trips between nodes at most, plus claimSlack. A client that pauses
-	// for longer between its attempts would slow the others more than they slow that client, and gets no claim.
+	// claimRoundTrips limits how long other nodes wait for the holder of a claim: this many round trips between nodes,
+	// plus claimSlack. A client that pauses longer between attempts gets no claim, because it would slow the others
+	// more than they slow it.
 	claimRoundTrips = 20
 	claimSlack      = 10 * time.Millisecond
 	claimTimeMax    = time.Second
 	claimForgetTime = 4 * claimTimeMax
 )
 
-// Leadership is implemented by a Replica that knows enough of its leader to shorten and to order WATCH.
+// Leadership is an optional interface of Replica. The server uses it to answer WATCH faster on the leader, and to
+// choose the delays that make WATCH fair between nodes.
 type Leadership interface {
-	// LeadsAndIsLevel reports whether this node takes itself for the leader, and has applied all that it has committed.
+	// LeadsAndIsLevel reports whether this node believes that it is the leader and has applied all committed entries.
 	LeadsAndIsLevel() bool
 	// RoundTrip returns the recent time of a round trip to a quorum; 0 if there are no other voters.
 	RoundTrip() time.Duration
@@ -101,7 +106,8 @@ func (f foreignSink) WatchFailed(origin uint64, changed engine.Watch) {
 	f.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contender{origin: origin})
 }
 
-// noteCommits ends the claims of a contender on the keys of its transaction.
+// noteCommits removes a contender's priority claims on the watched keys after its transaction has committed, and wakes
+// the WATCH commands that were delayed.
 func (n *contention) noteCommits(by contender, watches []engine.Watch) {
 	if len(n.keys) == 0 {
 		return
@@ -166,7 +172,8 @@ func (n *contention) roundTrip() time.Duration {
 	return 0
 }
 
-// claimant returns the claim that goes first; nil if there is none.
+// claimant returns the claim that currently has priority on a key: the oldest unexpired claim with at least
+// claimFailures failures. It returns nil if there is none.
 func (n *contention) claimant(claims []claim) *claim {
 	for i := range claims {
 		if c := &claims[i]; c.failures >= claimFailures && n.now.Mono < c.until {
@@ -176,7 +183,8 @@ func (n *contention) claimant(claims []claim) *claim {
 	return nil
 }
 
-// delays reports whether a WATCH waits for the transaction of another node.
+// delays reports whether a WATCH must wait because another node's transactions keep failing on one of the keys and
+// have priority. If so, it schedules a retry.
 func (n *contention) delays(c *Conn, args [][]byte) bool {
 	if len(n.keys) == 0 || c.multi != nil {
 		return false
@@ -202,7 +210,7 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 	return true
 }
 
-// turn lets the delayed connections look again when a claim has changed or expired.
+// turn retries the delayed WATCH commands when another node's priority claim has changed or expired.
 func (n *contention) turn(now time.Duration) turn.Wake {
 	if now < n.retryAt {
 		return turn.At(n.retryAt)

@@ -8,10 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Once database 0 is cut, a command, a transaction or a script there has keys of one slot only. So each node notes who
-// has needed several, before an operator cuts it.
+// Once database 0 is partitioned by hash slot, a command, transaction or script in it may use keys of only one slot.
+// Until then, each node records which clients use several slots, so that an operator is warned before partitioning.
 
-// mayCross reports whether a command can have keys of several slots. EXEC has those of its commands.
+// mayCross reports whether a command can use keys from more than one hash slot. This includes EXEC, which uses the
+// keys of the queued commands.
 func mayCross(row *engine.Command) bool {
 	for i := range row.Keys {
 		if k := &row.Keys[i]; i > 0 || k.Last != 0 || k.KeyNum {
@@ -26,13 +27,14 @@ func takesWholeDBs(row *engine.Command) bool {
 	return row.Do != nil && row.DBs != nil && row.DBs.Key == 0
 }
 
-// noteCrossing notes a command that has keys of several slots.
+// noteCrossing checks whether a request uses several hash slots of database 0. If so, it records the request as one
+// that would fail after partitioning.
 func (c *Conn) noteCrossing(cmd *command, args [][]byte) {
 	switch {
 	case c.srv.layout.places.Cut:
 		cmd.mayCross = false
 		return
-	case cmd.kind == kindSession, len(args) < 3: // EXEC counts the keys of WATCH
+	case cmd.kind == kindSession, len(args) < 3: // The keys of WATCH are checked at EXEC.
 		return
 	}
 	isZero := func(db []byte) bool { return string(db) == "0" }
@@ -42,7 +44,7 @@ func (c *Conn) noteCrossing(cmd *command, args [][]byte) {
 	}
 }
 
-// crosses notes that a client needs several slots by a command.
+// crosses records this client as an example of using cmd across hash slots. Later calls of cmd are no longer checked.
 func (c *Conn) crosses(cmd *command) {
 	cmd.mayCross, cmd.crosses = false, c.sock.RemoteAddr()
 	if c.name != "" {
@@ -73,10 +75,11 @@ func (ex *exec) crossesSlots(watches []engine.Watch) bool {
 	return false
 }
 
-// changesCommand is a crossing that lasts as long as there is a stream of all changes.
+// changesCommand is the command name under which a change stream on database 0 is reported as a cross-slot use. The
+// stream prevents partitioning for as long as it exists.
 const changesCommand = "FOXTAIL CHANGES"
 
-// crossSlotUse is a command by which a client has needed several slots.
+// crossSlotUse names a command that was used with keys of several hash slots, and a client that did so.
 type crossSlotUse struct{ command, client string }
 
 func (x *crossSlotUse) values() []any { return []any{&x.command, &x.client} }

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// The Go client is package client. These are the names that it had here in version 0.1, for programs that use them.
+// These aliases keep programs working that use the Go client by its version 0.1 names. The client is now in package
+// client.
 type (
 	Client         = client.Client
 	ClientOptions  = client.Options
@@ -16,7 +17,7 @@ type (
 	UncertainError = client.UncertainError
 )
 
-// Released versions have these names for types of this package.
+// These aliases keep the type names of earlier releases working.
 type (
 	Face      = ListenerMode
 	FaceKind  = ListenerMode
@@ -25,18 +26,18 @@ type (
 	Places    = Placement
 )
 
-// Far is the name that released versions have for Forwarded.
+// Far is the former name of Forwarded, kept for compatibility.
 const Far = Forwarded
 
-// ErrClientClosed is client.ErrClosed.
+// ErrClientClosed is the former name of client.ErrClosed, kept for compatibility.
 var ErrClientClosed = client.ErrClosed
 
-// Dial is client.Dial.
+// Dial connects to a cluster by calling client.Dial. It is kept for compatibility with version 0.1.
 func Dial(ctx context.Context, addrs []string, opt ClientOptions) (*Client, error) {
 	return client.Dial(ctx, addrs, opt)
 }
 
-// KeySlot is engine.SlotOf, under the name that it had in version 0.1.
+// KeySlot returns the hash slot of key. It is the version 0.1 name of engine.SlotOf.
 func KeySlot(key []byte) int { return engine.SlotOf(key) }
 
 // Deprecated: Use [QuarantinedLog].

@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// env is what all parts of a server have: the node that they run in, its settings, and the time.
+// env holds the dependencies that all components of a Server share, such as the configuration, the engine, the Raft
+// replica and the current time.
 type env struct {
 	cfg     *config.Config
 	lim     limits // the settings that the hot path needs, from cfg
@@ -25,15 +26,15 @@ type env struct {
 	stats   stats.Counters
 	rand    *rand.Rand
 
-	now     Instant // of this turn
+	now     Instant // the time of the current event loop iteration
 	started Instant
-	clock   func() time.Duration // Options.Clock
+	clock   func() time.Duration // the clock for timing commands (Options.Clock); may be nil
 
-	background func(work, done func()) // Options.Background
+	background func(work, done func()) // runs work off the event loop (Options.Background); may be nil
 	waitFor    func(*sync.Cond)
 
-	proposing turn.List // has its turns just before a batch is proposed, unless that has to wait
-	flushing  turn.List // has them after entries were applied, before replies are written
+	proposing turn.List // the tasks that run just before a batch is proposed, unless the proposal must wait
+	flushing  turn.List // the tasks that run after entries are applied and before replies are sent
 }
 
 func newEnv(opt *Options) env {
@@ -56,10 +57,12 @@ func newEnv(opt *Options) env {
 	return e
 }
 
-// turnTime returns the time of the current turn, in the form that the packages below internal use.
+// turnTime returns the monotonic time and the Unix time of the current event loop iteration, in the form that the
+// internal packages use.
 func (e *env) turnTime() (mono time.Duration, unixMs int64) { return e.now.Mono, e.now.UnixMs }
 
-// inBackground runs work in the background, if there is one, and done after it.
+// inBackground runs work off the event loop and then calls done on the loop. If no background executor is configured,
+// it calls both directly.
 func (e *env) inBackground(work, done func()) {
 	if e.background == nil {
 		work()
@@ -69,5 +72,6 @@ func (e *env) inBackground(work, done func()) {
 	e.background(work, done)
 }
 
-// sharesSettings reports whether the log may have settings: all nodes know them.
+// sharesSettings reports whether all nodes support cluster-wide settings that are replicated through the log (feature
+// level 2).
 func (e *env) sharesSettings() bool { return e.replica.Status().Level >= 2 }

@@ -8,11 +8,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/join"
 )
 
-// Some commands speak for a whole database. Once database 0 is cut and its parts are on several shards, they run at
-// each of these, one after the other, and the client gets one reply. Clients of Redis Cluster add the masters up
-// themselves: to them, a node speaks for its own shard.
+// Some commands, such as DBSIZE, cover a whole database. When database 0 is partitioned over several shards, such a
+// command runs on each shard in turn, and the replies are merged. Redis Cluster clients query each master themselves,
+// so a node gives them only its own shard's result.
 
-// shardsFor returns the shards at which a command for a whole database runs; nil: it runs where that is.
+// shardsFor returns the shards on which a whole-database command, such as DBSIZE, must run. It returns nil if the
+// command is routed to a single shard in the ordinary way.
 func (l *layout) shardsFor(db int, cmd *command) []uint32 {
 	switch {
 	case cmd.row.Has(engine.AllDBs):
@@ -21,14 +22,14 @@ func (l *layout) shardsFor(db int, cmd *command) []uint32 {
 		return nil
 	}
 	list := l.places.ofParts()
-	if cmd.row.Has(engine.AnyShard) { // the parts have about as many keys
+	if cmd.row.Has(engine.AnyShard) { // Start at a random slot block, as the blocks have similar key counts.
 		at := l.places.Of[engine.PartsFrom+l.rand.IntN(engine.Parts)]
 		list = slices.Insert(slices.DeleteFunc(list, func(shard uint32) bool { return shard == at }), 0, at)
 	}
 	return list
 }
 
-// addReply adds what a shard has replied.
+// addReply merges one shard's reply into the combined reply of a command that runs on several shards.
 func (call *forwardedCall) addReply(message []byte) {
 	if call.sofar == nil {
 		call.sofar = bytes.Clone(message)

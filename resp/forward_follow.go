@@ -2,18 +2,19 @@ package resp
 
 import "time"
 
-// A session at another shard opens at that shard's leader. A leader gives way when its links or its disk are slow, so a
-// session that stayed there would keep a client of two healthy nodes slow. The session therefore follows the leader.
+// A forwarded session connects to the target shard's leader, and reconnects when the leader changes. A leader steps
+// down when its network or disk is slow, so a session that stayed with the old leader would remain slow.
 
 // supersedable is a ForwardSocket that can tell whether a new session would open at another node.
 type supersedable interface{ IsSuperseded() bool }
 
-// followPeriod is the time between two such checks, which keeps their cost away from most requests.
+// followPeriod is the interval at which a forwarded session checks whether its shard has a new leader. Most requests
+// thus avoid the cost of the check.
 const followPeriod = 100 * time.Millisecond
 
-// followLeader ends a superseded session before a call is sent, so that the call opens a new session. If replies are
-// outstanding, the session stays, and the result is true: the call must then be a barrier, because a client that always
-// has requests under way would otherwise never leave.
+// followLeader closes the session before a call is sent if the shard has a new leader, so that the call opens a
+// session there. If replies are outstanding, it keeps the session and returns true. The caller must then stop parsing
+// until the call is answered, or a client that always has requests in flight would never switch.
 func (f *forwardSession) followLeader(call *forwardedCall) (mustDrain bool) {
 	now := f.conn.srv.now.Mono
 	// Watched keys belong to the session. So may the state of a request that names its shard, such as a backup.

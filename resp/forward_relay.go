@@ -8,23 +8,24 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// A command with engine.JoinRelay goes from shard to shard, and each says where it goes next
+// A command with engine.JoinRelay visits several shards in steps called hops. Each shard's reply names the next hop
 // (engine/internal/core/search_relay.go).
 
 func (c *command) isRelayed() bool {
 	return c.row.Spread != nil && c.row.Spread.Join == engine.JoinRelay
 }
 
-// beginRelay makes the call the first hop of its command.
+// beginRelay prepares the call for the first step (hop) of a command that is relayed from shard to shard.
 func (call *forwardedCall) beginRelay() {
 	hop := engine.FirstHop(call.cmd.row)
 	call.hop, call.shard, call.after = &hop, 0, nil
 	if !hop.Writes {
-		call.once = nil // a kept hop would be stale, and a read can run again
+		call.once = nil // A result saved by ONCE would be stale, and a read is safe to repeat.
 	}
 }
 
-// takeHop reports whether a reply says where the call goes next. If so, the call is that hop from now on.
+// takeHop reports whether a shard's reply names the next step (hop) of a relayed command instead of a final result. If
+// so, it updates the call to perform that step.
 func (call *forwardedCall) takeHop(message []byte) bool {
 	if call.hop == nil || !bytes.HasPrefix(message, []byte("*5\r\n+"+engine.HopWord+"\r\n")) {
 		return false
@@ -41,14 +42,15 @@ func (call *forwardedCall) takeHop(message []byte) bool {
 	return true
 }
 
-// sendHop sends the next hop, now or when its shard can be reached.
+// sendHop sends the next step of a relayed command to its shard, or schedules a retry if the shard is unreachable.
 func (c *Conn) sendHop(call *forwardedCall) {
 	if !c.forwardAgain(call.place(&c.srv.layout)).send(call) {
 		call.sendAgain(c)
 	}
 }
 
-// refusesHop returns why a command with engine.Relays may not run. The node of the client has checked its rights.
+// refusesHop validates the internal command that carries one step of a relayed command, and returns an error or "".
+// Only forwarded sessions may send it. The client's own node has already checked the permissions.
 func (c *Conn) refusesHop(args [][]byte) engine.Error {
 	if c.mode != Forwarded {
 		return engine.UnknownCommand(args)
