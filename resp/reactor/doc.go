@@ -30,9 +30,9 @@
 //
 // R4. Functions given to Post run inside Wait, in their order, on the loop.
 //
-// R5. Closed is reported once, and only where nothing can be read (reading is
-// off, or an error): the peer is gone. Where reading is on, Readable comes and
-// Read returns what is left, then the error or io.EOF.
+// R5. Closed means that the peer is gone. It is reported once, and only if nothing can be read, because reading is off
+// or the socket has failed. While reading is on, Readable is reported instead, and Read returns the remaining input
+// and then the error or io.EOF.
 //
 // R6. No connection can starve another: each is reported once per Wait, the
 // kernel reports ready connections round-robin, and a listener hands out a bounded
@@ -40,7 +40,7 @@
 //
 // R7. Without events, posts and a timer, no CPU time is used.
 //
-// R8. What a connection has written after Gather is sent by the next Wait.
+// R8. After Conn.Gather, written data may be buffered until the next Wait sends it.
 //
 // # Ways to wait
 //

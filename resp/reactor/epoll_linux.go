@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	epollEventsMax = 1024 // per wait; the kernel goes on with the others next time
-	acceptsMax     = 128  // per listener and wait
-	// acceptPause is how long a listener rests when the process may open no more
-	// files and not even the spare one helps.
+	epollEventsMax = 1024 // the most events per wait; the kernel reports the rest in the next wait
+	acceptsMax     = 128  // the most connections that one listener accepts per wait
+	// acceptPause is how long a listener stops accepting when the process is out of file descriptors and even
+	// releasing the reserve descriptor does not help.
 	acceptPause = 100 * time.Millisecond
 )
 
 // epoll watches the descriptors of plain sockets.
 type epoll struct {
 	fd, wakeFd int
-	reserveFd  int // given up for a moment to accept and refuse when files run out
+	reserveFd  int // a spare descriptor, released briefly to accept and close a connection when none is free
 	ready      [epollEventsMax]unix.EpollEvent
 	byFd       []watched
 	generation int32
-	resumeAt   time.Time // when resting listeners try again
+	resumeAt   time.Time // when the paused listeners accept again
 	resting    []*epollListener
 	gather     gatherer
 	pace       pace
@@ -85,7 +85,7 @@ func (p *epoll) control(op, fd int, mask uint32) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(p.fd, op, fd, &ev))
 }
 
-// forget is called before fd is closed, which takes it out of the epoll set.
+// forget removes fd from the descriptor table. The caller then closes fd, which removes it from the epoll set.
 func (p *epoll) forget(fd int) { p.byFd[fd] = watched{} }
 
 func (p *epoll) wake() {
@@ -94,7 +94,8 @@ func (p *epoll) wake() {
 	_, _ = unix.Write(p.wakeFd, one[:])
 }
 
-// poll returns what is ready. It never blocks, so it need not inform the scheduler.
+// poll fills p.ready with the pending events and returns their number. It never blocks, so it uses a raw system call
+// that bypasses Go's scheduler.
 func (p *epoll) poll() (int, error) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready[0])), epollEventsMax, 0, 0, 0)
 	if errno == unix.EINTR {
@@ -106,9 +107,10 @@ func (p *epoll) poll() (int, error) {
 	return int(n), nil
 }
 
-// block waits. It tells the scheduler, so that other goroutines get the
-// processor meanwhile. Both alternatives cost an idle node more CPU time: waiting for sockets and the disk without
-// telling the scheduler, and parking the loop in Go's own poller (1.3 % of a core at the leader instead of 0.8 %).
+// block waits for events until the timeout (negative for none), and returns their number. It uses an ordinary system
+// call, so that other goroutines get the processor meanwhile. Both alternatives cost an idle node more CPU time:
+// waiting for sockets and the disk in raw system calls, and parking the loop in Go's own poller (1.3 % of a core at
+// the leader instead of 0.8 %).
 func (p *epoll) block(timeout time.Duration) (int, error) {
 	began := time.Now()
 	p.pace.begin(began)
@@ -155,7 +157,8 @@ func (p *epoll) wait(r *Reactor, timeout time.Duration) error {
 	return nil
 }
 
-// connOf returns the connection that an event is for; nil: it is for something else, or closed.
+// connOf returns the connection that an event belongs to. It returns nil if the event is not for a connection or the
+// connection has been closed.
 func (p *epoll) connOf(ev *unix.EpollEvent) *epollConn {
 	if w := &p.byFd[ev.Fd]; w.generation == ev.Pad {
 		return w.conn
@@ -177,7 +180,8 @@ func (p *epoll) dispatch(r *Reactor, ev *unix.EpollEvent) {
 	}
 }
 
-// resume lets resting listeners try again and shortens the wait to their time.
+// resume re-enables the paused listeners if their pause is over. Otherwise it shortens *timeout so that the wait ends
+// with the pause.
 func (p *epoll) resume(timeout *time.Duration) {
 	if len(p.resting) == 0 {
 		return
@@ -218,12 +222,12 @@ func (p *epoll) close() error {
 	return errors.Join(errs...)
 }
 
-// epollListener accepts on a descriptor of its own.
+// epollListener is a listening socket that epoll watches, using a duplicate of the net.Listener's descriptor.
 type epollListener struct {
 	p     *epoll
 	owner *Listener
 	fd    int
-	unix  string // path, else ""
+	unix  string // the path of a Unix socket, or ""
 }
 
 func (l *epollListener) setOwner(owner *Listener) { l.owner = owner }
@@ -248,8 +252,8 @@ func (p *epoll) listen(_ *Reactor, ln net.Listener) (listener, error) {
 	return l, ln.Close()
 }
 
-// dup copies the descriptor out of a Go socket: Go's own poller lets it go when
-// the original is closed.
+// dup duplicates the file descriptor of a Go socket. Once the original is closed, Go's own poller no longer watches
+// the socket.
 func dup(sc syscall.Conn) (int, error) {
 	raw, err := sc.SyscallConn()
 	if err != nil {
@@ -278,8 +282,8 @@ func (l *epollListener) close() error {
 	return err
 }
 
-// accept takes waiting connections in. When the process may open no more files
-// it refuses one for each that waits, else the kernel would report them for ever.
+// accept accepts up to acceptsMax pending connections. If the process is out of file descriptors, it accepts and
+// immediately closes them, because the kernel would otherwise keep reporting them.
 func (l *epollListener) accept(r *Reactor) {
 	for range acceptsMax {
 		fd, sa, err := unix.Accept4(l.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)

@@ -11,52 +11,56 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// gatherer makes the system calls of many connections in one, as a short request costs little else: one reads what has
-// come for all that epoll reports, and one sends all that was written since the last Wait. Without a ring it still
-// reads for all at once, a call for each, so that the loop can Peek.
+// gatherer batches the socket I/O of many connections with io_uring, because system calls dominate the cost of short
+// requests. One call reads all ready connections, and one sends all data written since the last Wait. Without io_uring
+// it still reads the ready connections in advance, with one call each, so that the loop can use Peek.
 type gatherer struct {
 	ring    *ring
-	input   []byte       // a piece for each connection that is read
-	reads   []*epollConn // have got one
-	unread  []*epollConn // have not read all of it
+	input   []byte       // the read buffer, with gatherReadMax bytes for each connection
+	reads   []*epollConn // the connections that were read in the last batch
+	unread  []*epollConn // the connections whose owners have not consumed all buffered input
 	output  []byte
 	written []written
-	leaving atomic.Int32 // connections that are closed and have a rest to send
+	leaving atomic.Int32 // the number of closed connections that are still sending buffered data
 }
 
-// written is a piece of output.
+// written is the range of gatherer.output that one connection has written and that is not yet sent.
 type written struct {
 	conn     *epollConn
 	from, to int
 }
 
 const (
-	gatherReadMax  = 4 << 10 // connections that get more are read one by one: there, the work for the bytes is what counts
+	// gatherReadMax is the size of a batched read. A connection that receives more is read individually, because
+	// processing the bytes then costs more than the system call.
+	gatherReadMax  = 4 << 10
 	gatherWriteMax = 8 << 10
 
-	// unsentMax is how long a closed connection has for what its socket had no room for, and unsentConns how many may
-	// use that time: others lose the rest, as each takes a file that no limit of clients counts.
+	// unsentMax is how long a closed connection may take to send its remaining output. At most unsentConns connections
+	// do so at a time, because each holds a descriptor that no client limit counts. Further connections lose that
+	// output.
 	unsentMax   = 10 * time.Second
 	unsentConns = 16
 )
 
-// gathering is what a connection has in hand that the owner or the peer has not got yet.
+// gathering is a connection's state for batched I/O: input that the owner has not read yet, and output that the socket
+// has not accepted yet.
 type gathering struct {
-	reads    bool // together with others
-	on       bool // the ring makes its calls, also the writes
+	reads    bool // the connection takes part in batched reads
+	on       bool // reads and writes go through io_uring
 	input    []byte
-	inputErr error // comes after it
+	inputErr error // the error to return after the buffered input
 	isBulk   bool
-	isLast   bool // the peer sends nothing more, so the owner may close soon: it must know what the socket has taken
+	isLast   bool // the peer has sent EOF, so the owner may close soon and writes are no longer deferred
 
-	isWritten bool   // in gatherer.written
-	unsent    []byte // what Write has taken and the socket has not
+	isWritten bool   // the connection has output in gatherer.written
+	unsent    []byte // data that Write has accepted but the socket has not
 	unsentErr error
-	ends      bool // CloseWrite was called meanwhile
+	ends      bool // CloseWrite was called and takes effect once unsent is empty
 }
 
-// newInput makes gatherer.input. The kernel gives this memory as it is used. Go would touch all of it, which a start
-// would wait for.
+// newInput allocates the buffer for batched reads with mmap, so that the kernel provides pages only as they are used.
+// Go's allocator would touch all pages and delay startup.
 func newInput() ([]byte, error) {
 	input, err := unix.Mmap(-1, 0, epollEventsMax*gatherReadMax, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	return input, os.NewSyscallError("mmap", err)
@@ -76,7 +80,7 @@ func (p *epoll) api() string {
 
 func (c *epollConn) gather() { c.gathers.reads, c.gathers.on = true, c.p.gather.ring != nil }
 
-// read reads for all connections that are ready.
+// read reads ahead from all ready connections that take part in batched reads, and buffers their input for Conn.Read.
 func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 	for i := range ready {
 		c := p.connOf(&ready[i])
@@ -85,7 +89,7 @@ func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 			g.reads = append(g.reads, c)
 		}
 	}
-	if len(g.reads) == 1 { // the ring costs more than one call
+	if len(g.reads) == 1 { // For a single connection, io_uring costs more than a direct read.
 		g.reads[0], g.reads = nil, g.reads[:0]
 	}
 	if g.ring == nil {
@@ -107,7 +111,7 @@ func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 	}
 }
 
-// received is called with what the ring, or receive, has returned.
+// received stores the result of a batched read into piece. n is the byte count, 0 for EOF, or a negative errno.
 func (c *epollConn) received(piece []byte, n int32) {
 	switch h := &c.gathers; {
 	case n > 0:
@@ -124,7 +128,7 @@ func (c *epollConn) peek() []byte { return c.gathers.input }
 
 func (c *epollConn) hasInput() bool { return len(c.gathers.input) > 0 || c.gathers.inputErr != nil }
 
-// keepUnread saves what was not read since the last Wait, before its place is used again.
+// keepUnread copies unconsumed input out of the shared read buffer before the next batch overwrites it.
 func (g *gatherer) keepUnread() {
 	for _, c := range g.reads {
 		if c.hasInput() && !c.closed {
@@ -136,7 +140,7 @@ func (g *gatherer) keepUnread() {
 	g.reads = g.reads[:0]
 }
 
-// reportUnread reports connections that have input in hand.
+// reportUnread adds a Readable event for each connection that still has buffered input, which epoll cannot see.
 func (g *gatherer) reportUnread(r *Reactor) {
 	g.keepUnread()
 	left := g.unread[:0]
@@ -153,7 +157,8 @@ func (g *gatherer) reportUnread(r *Reactor) {
 	g.unread = left
 }
 
-// writeLater takes p to be sent with the next Wait.
+// writeLater buffers p so that the next Wait sends it together with other connections' output. Large writes are sent
+// immediately.
 func (c *epollConn) writeLater(p []byte) (int, error) {
 	g, h := &c.p.gather, &c.gathers
 	c.sendAll()
@@ -175,7 +180,7 @@ func (c *epollConn) writeLater(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// send sends all that was written.
+// send writes the buffered output of all connections to their sockets in one system call.
 func (g *gatherer) send() {
 	if len(g.written) == 1 {
 		w := &g.written[0]
@@ -197,14 +202,16 @@ func (g *gatherer) send() {
 	g.written, g.output = g.written[:0], g.output[:0]
 }
 
-// sendAll sends what was written, as something follows that must not overtake it.
+// sendAll sends the pending write batch if it contains output of this connection. Callers use it before an operation
+// that must not overtake that output.
 func (c *epollConn) sendAll() {
 	if c.gathers.isWritten {
 		c.p.gather.send()
 	}
 }
 
-// sent is called with what the socket had no room for.
+// sent records the result of a write. rest is the data that the socket did not accept, and is kept until the socket
+// becomes writable.
 func (c *epollConn) sent(rest []byte, err error) {
 	h := &c.gathers
 	h.isWritten, h.unsentErr = false, err
@@ -214,7 +221,8 @@ func (c *epollConn) sent(rest []byte, err error) {
 	}
 }
 
-// sendRest goes on once the socket has room.
+// sendRest writes the connection's leftover output when the socket has become writable, and then performs a deferred
+// CloseWrite.
 func (c *epollConn) sendRest() {
 	h := &c.gathers
 	n, err := c.writeNow(h.unsent)
@@ -227,7 +235,8 @@ func (c *epollConn) sendRest() {
 	}
 }
 
-// closeLater closes the connection once the socket has taken the rest.
+// closeLater starts a goroutine that sends the connection's remaining output, for at most unsentMax, and then closes
+// the socket.
 func (c *epollConn) closeLater() error {
 	leaving := &c.p.gather.leaving
 	if err := c.p.control(unix.EPOLL_CTL_DEL, c.fd, 0); err != nil && !c.parted {
@@ -238,7 +247,7 @@ func (c *epollConn) closeLater() error {
 	leaving.Add(1)
 	go func() {
 		defer leaving.Add(-1)
-		// The client is gone for us: nobody is left to hear of an error.
+		// The owner has already closed the connection, so errors cannot be reported.
 		if file.SetWriteDeadline(time.Now().Add(unsentMax)) == nil {
 			_, _ = file.Write(rest)
 		}

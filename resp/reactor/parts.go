@@ -1,7 +1,8 @@
 package reactor
 
-// WriteParts is Write for the concatenation of three slices, any of which may be empty. It does not copy them into one.
-// It is meant for large data between a header and a trailer, and does not wait to be gathered with other writes.
+// WriteParts writes three slices, any of which may be empty, as if they were concatenated but without copying them. It
+// is meant for large data between a header and a trailer, and is not batched with other writes. As with Write, a short
+// count means that the socket is full.
 func (c *Conn) WriteParts(parts [3][]byte) (n int, err error) {
 	if c.closed {
 		return 0, ErrClosed

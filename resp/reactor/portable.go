@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	edgeChunkSize  = 16 << 10  // read ahead of the loop, per connection
-	edgeOutputSize = 256 << 10 // written ahead of the peer, per connection
+	edgeChunkSize  = 16 << 10  // the read-ahead buffer of each connection, in bytes
+	edgeOutputSize = 256 << 10 // the most output that each connection buffers, in bytes
 	// edgeLinger is how long a closed connection may take to send what Write has
 	// accepted.
 	edgeLinger = 5 * time.Second
-	// edgeAcceptPause is the rest after an accept that failed.
+	// edgeAcceptPause is the delay before a failed accept is retried.
 	edgeAcceptPause = 50 * time.Millisecond
 )
 
-// portable serves connections by goroutines. Those that may be ready stand in a list
-// that the loop goes through once per Wait.
+// portable serves connections with reader and writer goroutines instead of epoll. The goroutines add possibly ready
+// connections to a list, which the event loop checks once per Wait.
 type portable struct {
 	r     *Reactor
-	woken chan struct{} // room for one; wakes a reactor that has no poller
+	woken chan struct{} // has capacity 1, and wakes a reactor that has no poller
 	timer *time.Timer
 
 	mu struct {
 		sync.Mutex
-		listed   []*portableConn // may be ready
+		listed   []*portableConn // the connections that may be ready
 		accepted []acceptedConn
 	}
 	reserveFd []*portableConn
@@ -83,8 +83,8 @@ func (e *portable) list(c *portableConn) {
 	}
 }
 
-// collect adds the events of what is ready. A connection that is reported stays
-// in the list, at its end, until it is looked at and not ready: level-triggered.
+// collect adds events for the ready and newly accepted connections. A reported connection stays listed until a later
+// call finds it not ready, which makes the events level-triggered.
 func (e *portable) collect() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -123,16 +123,16 @@ func (e *portable) collect() {
 	e.mu.accepted = e.mu.accepted[:0]
 }
 
-// portableListener accepts one connection at a time: the next when the loop has
-// taken the last.
+// portableListener accepts connections on a goroutine. It accepts the next connection only after the event loop has
+// taken the previous one.
 type portableListener struct {
 	e      *portable
 	owner  *Listener
 	ln     net.Listener
 	unix   string
-	taken  chan struct{} // room for one
+	taken  chan struct{} // signals that the loop has taken the accepted connection; capacity 1
 	done   chan struct{}
-	closed bool // the loop's
+	closed bool // used only by the event loop
 }
 
 func (e *portable) listen(owner *Listener, ln net.Listener) (listener, error) {
@@ -150,7 +150,7 @@ func (l *portableListener) run() {
 	for {
 		nc, err := l.ln.Accept()
 		if err != nil {
-			// Closed, or out of files: then others must be closed first.
+			// The listener is closed, or the process must wait for a free file descriptor.
 			pause.Reset(edgeAcceptPause)
 			select {
 			case <-l.done:
@@ -190,26 +190,26 @@ func (l *portableListener) close() error {
 	return err
 }
 
-// portableConn is a connection served by a reader and, once written to, a writer.
+// portableConn is a connection that is served by a reader goroutine and, after the first write, a writer goroutine.
 type portableConn struct {
 	*Conn
 	e    *portable
 	nc   net.Conn
 	unix string
 
-	gathers bool // Gather was called; the loop's
+	gathers bool // Gather was called; used only by the event loop
 
 	// Guarded by e.mu.
 	next                polledTLS // takes over after the handshake; no writer starts while it is set
 	listed              bool
 	wantRead, wantWrite bool
 	chunk               []byte // read and not yet consumed; the reader waits while there is any
-	readErr             error  // after chunk
-	reported            bool   // Closed was
+	readErr             error  // the error to return after chunk is consumed
+	reported            bool   // the Closed event has been reported
 	out                 []byte // accepted and not yet taken by the writer
 	writeErr            error
-	writing             bool // the writer runs
-	lastWrite           bool // nothing follows out
+	writing             bool // the writer goroutine is running
+	lastWrite           bool // the write side is to be closed once out is sent
 	ended               bool // closed by the loop
 	consumed            *sync.Cond
 	written             *sync.Cond
@@ -221,7 +221,7 @@ func (e *portable) adopt(nc net.Conn) *Conn {
 	return e.serve(nc, "").Conn
 }
 
-// serve starts the reader. REQUIRES: e.mu held.
+// serve registers nc with the reactor and starts its reader goroutine. REQUIRES: e.mu held.
 func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 	c := &portableConn{e: e, nc: nc, unix: unix, wantRead: true}
 	if e.r.poll != nil {
@@ -240,7 +240,8 @@ func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 	return c
 }
 
-// begin makes the handshake, if there is one. Then it leaves the connection to the loop, or becomes its reader.
+// begin runs on the connection's goroutine and performs the TLS handshake, if any. If handsOver is true, it then
+// passes the connection to the poller. Otherwise it continues as the reader goroutine.
 func (c *portableConn) begin(handsOver bool) {
 	if secure, ok := c.nc.(*tls.Conn); ok {
 		// A failure closes the connection: the read tells the loop of it.
@@ -263,13 +264,14 @@ func (c *portableConn) handOver() {
 	case c.ended:
 	case c.next.takeOver(c) == nil:
 		c.wantRead, c.wantWrite = false, false // it may still be listed
-	default: // the process may open no more files: goroutines need none
+	default: // No descriptor is free for the poller. The goroutines need no extra descriptor.
 		c.stay()
 		go c.reader()
 	}
 }
 
-// stay leaves the connection with its goroutines for good. REQUIRES: e.mu held.
+// stay cancels the planned handover to the poller, so that goroutines serve the connection permanently. REQUIRES: e.mu
+// held.
 func (c *portableConn) stay() {
 	if c.next == nil {
 		return
@@ -279,7 +281,7 @@ func (c *portableConn) stay() {
 	}
 }
 
-// wakeWriter has the writer look for work. REQUIRES: e.mu held.
+// wakeWriter signals the writer goroutine, and starts it if necessary. REQUIRES: e.mu held.
 func (c *portableConn) wakeWriter() {
 	if !c.writing && c.next == nil {
 		c.writing = true
@@ -338,8 +340,8 @@ func (c *portableConn) write(p []byte) (int, error) {
 	return n, nil
 }
 
-// writer sends what write has accepted. While it sends one buffer the other
-// gathers; after an error it goes on only to wait for the end.
+// writer is the goroutine that sends the connection's buffered output. It alternates between two buffers, so that
+// write can fill one while the other is sent. It exits after a write error or when the connection is closed.
 func (c *portableConn) writer() {
 	var sending []byte
 	c.e.mu.Lock()
@@ -372,7 +374,7 @@ func (c *portableConn) writer() {
 			return
 		}
 	}
-	// Only here when ended: the connection is this goroutine's to close.
+	// The loop has closed the connection, and left closing the socket to this goroutine.
 	c.e.mu.Unlock()
 	_ = c.nc.Close()
 	c.e.mu.Lock()
@@ -402,7 +404,8 @@ func (c *portableConn) closeWrite() error {
 	return nil
 }
 
-// gather matters only if the poller takes the connection over.
+// gather records that batched I/O was requested. The request takes effect only if the poller takes over the connection
+// after a TLS handshake.
 func (c *portableConn) gather() { c.gathers = true }
 
 func (c *portableConn) want(read, on bool) {
@@ -468,8 +471,8 @@ func (c *portableConn) setKeepAlive(seconds int) error {
 	})
 }
 
-// removeStale removes the file of a Unix socket on which no process listens any
-// more: what a killed process leaves would keep its successor from starting.
+// removeStale removes the file of a Unix socket on which no process listens. A file left by a killed process would
+// otherwise prevent a restart.
 func removeStale(path string) {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode()&os.ModeSocket == 0 {

@@ -28,7 +28,7 @@ type Event struct {
 
 // Reactor watches sockets for one goroutine.
 type Reactor struct {
-	poll     poller // nil: all connections are portable
+	poll     poller // nil if goroutines serve all connections
 	portable portable
 	tls      tlsShared
 	events   []Event
@@ -36,7 +36,7 @@ type Reactor struct {
 	lns      map[*Listener]struct{}
 	closed   bool
 
-	dialing context.Context // ends with the reactor
+	dialing context.Context // cancels pending dials when the reactor closes
 	cancel  context.CancelFunc
 
 	// asleep is set while the loop is in, or about to enter, a blocking wait:
@@ -58,11 +58,12 @@ type poller interface {
 	wait(r *Reactor, timeout time.Duration) error
 	wake()
 	listen(r *Reactor, ln net.Listener) (listener, error)
-	// adopt takes a plain socket over; ok is false if nc is none.
+	// adopt takes over a plain TCP or Unix socket. ok is false for any other kind of connection.
 	adopt(r *Reactor, nc net.Conn) (c *Conn, ok bool, err error)
-	// prepareTLS returns what can serve nc after its handshake, or nil.
+	// prepareTLS returns the polledTLS that will serve nc after its TLS handshake, or nil if the poller cannot serve
+	// nc.
 	prepareTLS(nc net.Conn) polledTLS
-	// useRing has the connections that gather use io_uring.
+	// useRing enables io_uring for the connections that call Gather.
 	useRing() error
 	api() string
 	close() error
@@ -70,7 +71,7 @@ type poller interface {
 
 // Listener accepts connections; they arrive as events.
 type Listener struct {
-	// Data is the owner's.
+	// Data is for the caller's own use. The reactor ignores it.
 	Data any
 
 	r    *Reactor
@@ -92,14 +93,14 @@ func (l *Listener) Close() error {
 	return l.l.close()
 }
 
-// Conn is a connection. Its methods belong to the loop (R1).
+// Conn is a non-blocking connection. Only the event loop's goroutine may call its methods (rule R1 in doc.go).
 type Conn struct {
-	// Data is the owner's.
+	// Data is for the caller's own use. The reactor ignores it.
 	Data any
 
 	r      *Reactor
 	s      socket
-	event  int // place in r.events, if r.events[event].Conn is this
+	event  int // the index of this connection's event in r.events; valid only if that event names this Conn
 	closed bool
 }
 
@@ -116,8 +117,8 @@ type socket interface {
 	setKeepAlive(seconds int) error
 }
 
-// Read reads what is there. (0, nil) means nothing now, io.EOF that the peer
-// has closed its side.
+// Read reads the available input without blocking. It returns (0, nil) if there is none, and io.EOF if the peer has
+// closed its side.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.closed {
 		return 0, ErrClosed
@@ -125,8 +126,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return c.s.read(p)
 }
 
-// Write writes what fits; n < len(p) without an error means the connection is
-// full, or has encrypted enough for one turn, and WantWrite(true) tells when it takes more.
+// Write writes as much of p as it can without blocking. A short count without an error means that the socket is full,
+// or that the TLS encryption limit for one call was reached. Use WantWrite(true) to get an event when more can be
+// written.
 func (c *Conn) Write(p []byte) (int, error) {
 	if c.closed {
 		return 0, ErrClosed
@@ -134,8 +136,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.s.write(p)
 }
 
-// Gather has the connection's reads made together with those of others, and its writes, too, if UseRing was successful.
-// Then what is written leaves with the next Wait, so this is not for those who do long work between the two.
+// Gather makes the reactor batch this connection's reads with those of other connections, and also its writes if
+// UseRing succeeded. Written data is then sent only by the next Wait, so do not use Gather if long work may come
+// between Write and Wait.
 func (c *Conn) Gather() {
 	if !c.closed {
 		c.s.gather()
@@ -156,15 +159,16 @@ func (c *Conn) WantWrite(on bool) {
 	}
 }
 
-// Cork(true) lets what is written wait, so that CloseWrite can send it in one packet with the end: the peer never sees
-// the one without the other. Cork(false) sends it. Portable connections and Unix sockets send it at once.
+// Cork sets TCP_CORK. While it is on, written data is held back so that CloseWrite can send the data and the FIN in
+// one packet. Cork(false) sends the held data. Cork has no effect on Unix sockets and on connections served by
+// goroutines.
 func (c *Conn) Cork(on bool) {
 	if !c.closed {
 		c.s.cork(on)
 	}
 }
 
-// CloseWrite tells the peer that nothing follows what Write accepted. What the peer sends can still be read.
+// CloseWrite closes the write side after the data that Write has accepted is sent. The connection can still be read.
 func (c *Conn) CloseWrite() error {
 	if c.closed {
 		return ErrClosed
@@ -192,8 +196,8 @@ func (c *Conn) RemoteAddr() string { return c.s.remoteAddr() }
 // LocalAddr is our own address.
 func (c *Conn) LocalAddr() string { return c.s.localAddr() }
 
-// SetKeepAlive lets the kernel probe an idle peer after so many seconds, with
-// three probes a third of that apart, as Redis does; 0 switches it off.
+// SetKeepAlive enables TCP keepalive after the given idle time. As in Redis, the kernel sends three probes at
+// intervals of a third of that time. Zero disables keepalive.
 func (c *Conn) SetKeepAlive(seconds int) error {
 	if c.closed {
 		return ErrClosed
@@ -201,7 +205,7 @@ func (c *Conn) SetKeepAlive(seconds int) error {
 	return c.s.setKeepAlive(seconds)
 }
 
-// New returns the best reactor of this system.
+// New returns a reactor that uses epoll on Linux and goroutines on other systems.
 func New() (*Reactor, error) {
 	poll, err := newPoller()
 	if err != nil {
@@ -210,7 +214,8 @@ func New() (*Reactor, error) {
 	return newReactor(poll), nil
 }
 
-// UseRing lets connections gather their system calls by io_uring. It fails where the system has none or forbids it.
+// UseRing enables io_uring, which batches the system calls of connections that call Gather. It fails if the system
+// lacks or forbids io_uring.
 func (r *Reactor) UseRing() error {
 	if r.poll == nil {
 		return errors.ErrUnsupported
@@ -218,7 +223,8 @@ func (r *Reactor) UseRing() error {
 	return r.poll.useRing()
 }
 
-// API names what serves the connections: go, epoll, or io_uring with it.
+// API returns the name of the I/O mechanism in use: "go" for goroutines, "epoll", or "io_uring" for epoll with
+// io_uring.
 func (r *Reactor) API() string {
 	if r.poll == nil {
 		return "go"
@@ -253,7 +259,7 @@ func (r *Reactor) post(f func()) bool {
 	return !closed
 }
 
-// wake ends a blocking wait. What the loop is to see must be in place before.
+// wake interrupts a blocking Wait. The caller must first store the work that the event loop should find.
 func (r *Reactor) wake() {
 	if !r.asleep.CompareAndSwap(true, false) {
 		return
@@ -264,14 +270,13 @@ func (r *Reactor) wake() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.mu.closed { // or else the descriptor may be another's by now
+	if !r.mu.closed { // After Close, the descriptor number may have been reused.
 		r.poll.wake()
 	}
 }
 
-// Wait runs posted functions and returns the sockets that are ready, blocking
-// until there is one, something was posted, or until has passed (the zero time:
-// never). The slice is reused by the next call.
+// Wait runs the posted functions and returns the events of ready sockets. It blocks until a socket is ready, a
+// function is posted or the deadline passes. A zero until means no deadline. The next call reuses the returned slice.
 func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	if r.closed {
 		return nil, ErrClosed
@@ -300,8 +305,8 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	return r.events, nil
 }
 
-// sleep looks for ready sockets and, if there are none, blocks. After a turn with a single event the look would rarely
-// find any, so the blocking call does both.
+// sleep collects ready sockets, and blocks for up to timeout if there are none. It tries a non-blocking poll first
+// only if the previous Wait had several events (wasBusy), because otherwise that poll would rarely find any.
 func (r *Reactor) sleep(timeout time.Duration, wasBusy bool) error {
 	if r.poll != nil && (timeout == 0 || wasBusy) {
 		if err := r.poll.wait(r, 0); err != nil {
@@ -328,7 +333,7 @@ func (r *Reactor) sleep(timeout time.Duration, wasBusy bool) error {
 	return nil
 }
 
-// idle tells that neither posts nor portable connections wait for the loop.
+// idle reports whether there are no posted functions and no goroutine-served connections for the event loop to handle.
 func (r *Reactor) idle() bool {
 	r.mu.Lock()
 	posts := len(r.mu.posts)
@@ -351,7 +356,7 @@ func (r *Reactor) runPosts() bool {
 	return len(posts) > 0
 }
 
-// add announces that c is ready for something.
+// add appends ev to the result of the current Wait, or merges it into the connection's existing event.
 func (r *Reactor) add(ev Event) {
 	if i := ev.Conn.event; i < len(r.events) && r.events[i].Conn == ev.Conn {
 		has := &r.events[i]
@@ -369,8 +374,8 @@ func (r *Reactor) Listen(network, addr string) (*Listener, error) {
 	return r.ListenTLS(network, addr, nil)
 }
 
-// ListenTLS is Listen for connections that speak TLS, or plain ones if secure is
-// nil. They are reported before their handshake, which may take handshakeTimeout.
+// ListenTLS listens for TLS connections, or for plain connections if secure is nil. A new connection is reported
+// before its handshake, which may take up to handshakeTimeout.
 func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener, error) {
 	if r.closed {
 		return nil, ErrClosed
@@ -401,8 +406,7 @@ func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener
 	return l, nil
 }
 
-// Adopt serves an open connection, whatever it is made of. The reactor owns it
-// from now on.
+// Adopt makes the reactor serve an open net.Conn of any type. The reactor owns nc from then on.
 func (r *Reactor) Adopt(nc net.Conn) (*Conn, error) {
 	if r.closed {
 		return nil, errors.Join(ErrClosed, nc.Close())
@@ -425,8 +429,8 @@ func (r *Reactor) Dial(addr string, timeout time.Duration, done func(*Conn, erro
 	r.DialTLS(addr, timeout, nil, done)
 }
 
-// DialTLS is Dial for a connection that speaks TLS, or a plain one if secure is
-// nil. Its handshake is over when done is called; timeout bounds it anew.
+// DialTLS connects to addr with TLS, or without if secure is nil, and calls done on the event loop after the
+// handshake. The timeout applies separately to connecting and to the handshake.
 func (r *Reactor) DialTLS(addr string, timeout time.Duration, secure *tls.Config, done func(*Conn, error)) {
 	network := "tcp"
 	if len(addr) > 0 && (addr[0] == '/' || addr[0] == '.') {
@@ -452,7 +456,7 @@ func (r *Reactor) DialTLS(addr string, timeout time.Duration, secure *tls.Config
 	}()
 }
 
-// handshake ends with c ready for use, or closed.
+// handshake performs the TLS handshake within the timeout, and closes c if the handshake fails.
 func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -9,25 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ring is an io_uring that makes several system calls in one. None of them may wait, so all are done when it returns:
-// nothing is under way while Go moves on. So no memory has to be pinned and nothing cancelled, and any thread may use
-// the ring.
+// ring is an io_uring instance that performs several socket operations in one system call. All operations are
+// non-blocking and complete before that call returns. Memory therefore needs no pinning, nothing has to be cancelled,
+// and any thread may use the ring.
 type ring struct {
 	fd            int
 	memory, calls []byte // shared with the kernel
 	queue         *[ringSize]ringCall
 	results       *[2 * ringSize]ringResult
-	tail          *uint32 // of queue: the kernel takes calls up to here
-	resultHead    *uint32 // of results: the kernel puts them from resultHead to resultTail
+	tail          *uint32 // the tail of the submission queue
+	resultHead    *uint32 // the head of the completion queue
 	resultTail    *uint32
 
 	added    int
-	expected int // results: those of calls that succeed are not always asked for
+	expected int // the number of completions to wait for; successful sends produce none
 	returned [ringSize]int32
 }
 
-// ringSize is how many calls can be made in one. Go's scheduler does not know of it, so a garbage collection may have
-// to wait that long.
+// ringSize is the maximum number of operations in one io_uring system call. The call bypasses Go's scheduler, so a
+// garbage collection may have to wait for all of them.
 const ringSize = 128
 
 // ringCall is the kernel's io_uring_sqe.
@@ -63,19 +63,19 @@ type ringParams struct {
 type ringOffsets struct {
 	head, tail, mask, size uint32
 	_                      uint32
-	entries, order, _      uint32 // one of the two is of use, depending on the ring
+	entries, order, _      uint32 // entries applies to the completion ring, and order to the submission ring
 	_                      uint64
 }
 
-// What is used of the kernel's interface.
+// These constants are the opcodes, flags and offsets of the kernel's io_uring interface that this package uses.
 const (
 	ringSend    = 26
 	ringReceive = 27
 
 	ringSubmitAll    = 1 << 7  // a call that fails does not keep back the others
 	ringCooperative  = 1 << 8  // the thread is not interrupted for results
-	ringRecent       = 1 << 13 // since Linux 6.3
-	ringOnlyFailures = 1 << 6  // there is no result if the call has done all
+	ringRecent       = 1 << 13 // a feature bit that kernels report since Linux 6.3
+	ringOnlyFailures = 1 << 6  // a fully successful operation produces no completion
 	ringGetResults   = 1 << 0
 
 	ringCallsAt = 0x10000000
@@ -112,7 +112,8 @@ func newRing() (*ring, error) {
 	return g, nil
 }
 
-// add adds a call, of which there may be ringSize. data must stay where it is until run returns.
+// add queues a send or receive for the next run. At most ringSize operations may be queued, and data must stay valid
+// until run returns.
 func (g *ring) add(op uint8, fd int, data []byte) {
 	call := &g.queue[(*g.tail+uint32(g.added))%ringSize]
 	*call = ringCall{op: op, fd: int32(fd), data: uintptr(unsafe.Pointer(&data[0])), size: uint32(len(data)), msgFlags: unix.MSG_DONTWAIT, id: uint64(g.added)}
@@ -125,8 +126,9 @@ func (g *ring) add(op uint8, fd int, data []byte) {
 	g.added++
 }
 
-// run makes the calls, and returns what each has returned: a size, or an error's number below zero. What the kernel had
-// no memory for looks as if the socket had not been ready, so that it is done by a call of its own.
+// run performs the queued operations and returns the result of each: a byte count or a negative errno. An operation
+// that the kernel did not accept, for lack of memory, gets -EAGAIN, so that the caller retries it with an ordinary
+// system call.
 func (g *ring) run() []int32 {
 	added, flags := g.added, uintptr(0)
 	if g.expected > 0 {

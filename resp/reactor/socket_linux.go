@@ -27,7 +27,7 @@ type epollConn struct {
 	gathers gathering
 }
 
-// conn watches a socket.
+// conn creates a connection for the socket fd and adds it to the epoll set.
 func (p *epoll) conn(r *Reactor, fd int) (*epollConn, error) {
 	c := &epollConn{p: p, fd: fd, mask: unix.EPOLLIN}
 	c.Conn = Conn{r: r, s: c}
@@ -67,7 +67,7 @@ func (c *epollConn) dispatch(r *Reactor, mask uint32) {
 	if mask&unix.EPOLLOUT != 0 && len(c.gathers.unsent) > 0 {
 		c.sendRest()
 		if mask &^= unix.EPOLLOUT; mask == 0 {
-			return // the owner hears of room with the next Wait
+			return // The next Wait reports the socket as writable.
 		}
 	}
 	ev := Event{
@@ -110,8 +110,8 @@ func (c *epollConn) read(p []byte) (int, error) {
 	}
 }
 
-// receive returns a size, or an error's number below zero. It and writeNow use the calls for sockets: read and write
-// go through the layer of files first.
+// receive reads from the socket without blocking, and returns the byte count or a negative errno. It uses recvfrom, as
+// writeNow uses sendto, to avoid the kernel's file layer that read and write pass through.
 func (c *epollConn) receive(p []byte) int32 {
 	for {
 		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])),
@@ -139,7 +139,7 @@ func (c *epollConn) writeNow(p []byte) (int, error) {
 		switch {
 		case errno == 0:
 			sent += int(n)
-			// A short write means full; asking again would only say so.
+			// A short write means that the socket is full, so another call would only return EAGAIN.
 			return sent, nil
 		case errno == unix.EAGAIN:
 			return sent, nil
@@ -197,7 +197,7 @@ func (c *epollConn) want(read, on bool) {
 	c.watch()
 }
 
-// watch tells the kernel what is of interest.
+// watch updates the connection's event mask in epoll, and adds EPOLLOUT while there is unsent output.
 func (c *epollConn) watch() {
 	mask, op := c.mask, unix.EPOLL_CTL_MOD
 	if len(c.gathers.unsent) > 0 {
@@ -239,8 +239,8 @@ func (c *epollConn) close() error {
 	return os.NewSyscallError("close", unix.Close(c.fd))
 }
 
-// name gets the addresses, once, while the kernel still knows the peer's. REQUIRES: fd
-// is open.
+// name caches the socket's local and remote addresses, so that they stay available after the connection ends.
+// REQUIRES: fd is open.
 func (c *epollConn) name() {
 	if c.remote == nil {
 		c.remote, _ = unix.Getpeername(c.fd)

@@ -6,12 +6,13 @@ import (
 	"net"
 )
 
-// TLSClient is tls.Client for a connection that will be given to Adopt. The loop can then serve it without goroutines.
+// TLSClient wraps nc in a TLS client connection for Adopt. Unlike a result of tls.Client, the connection can be served
+// by the event loop without goroutines after its handshake.
 func TLSClient(nc net.Conn, secure *tls.Config) *tls.Conn {
 	return tls.Client(&transport{Conn: nc}, secure)
 }
 
-// tlsListener is what tls.NewListener returns, for connections that the loop can take over.
+// tlsListener accepts TLS connections that the event loop can take over after their handshake.
 type tlsListener struct {
 	net.Listener
 	secure *tls.Config
@@ -25,7 +26,8 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	return tls.Server(&transport{Conn: nc}, l.secure), nil
 }
 
-// transport carries the records of a tls.Conn: by a socket that blocks during the handshake, then by the loop.
+// transport is the connection underneath a tls.Conn. It uses a blocking socket during the handshake, and the event
+// loop's non-blocking I/O afterwards.
 type transport struct {
 	net.Conn               // closed once loop is set
 	loop     io.ReadWriter // never blocks
@@ -59,20 +61,23 @@ func socketOf(nc net.Conn) net.Conn {
 // polledTLS is a TLS connection that the poller serves after the handshake. Until then a portableConn serves its Conn.
 type polledTLS interface {
 	conn() *Conn
-	// takeOver goes on where from has stopped, whose goroutines have ended. After an error, from is as it was.
+	// takeOver moves the connection and its pending state to the poller. The goroutines of the portableConn must have
+	// ended. After an error, the portableConn is unchanged.
 	takeOver(from *portableConn) error
-	// report adds an event if Read has something that the socket does not show. If not, it returns false.
+	// report adds a Readable event if the TLS layer may hold buffered input that epoll cannot see, and reports whether
+	// it did.
 	report() bool
 }
 
-// tlsShared is what all polledTLS of a reactor share.
+// tlsShared is the state shared by all TLS connections that a reactor's event loop serves.
 type tlsShared struct {
 	turn    uint64      // counts the calls of Wait
-	holding []polledTLS // may have something to report
+	holding []polledTLS // the connections that may have buffered input
 	records []byte      // encrypted and not yet given to the socket; empty between two calls of a Conn
 }
 
-// beginTurn reports the connections that have input in hand (R2).
+// beginTurn runs at the start of each Wait, and reports the TLS connections with buffered input as readable (rule R2
+// in doc.go).
 func (s *tlsShared) beginTurn() {
 	s.turn++
 	left := s.holding[:0]

@@ -11,33 +11,35 @@ import (
 )
 
 const (
-	recordSizeMax = 16 << 10 // of plaintext, by the protocol
+	recordSizeMax = 16 << 10 // the most plaintext that one TLS record can hold
 
-	// tlsReadMax is how much is decrypted for a connection between two Waits. Each record with data counts as a full
-	// one: crypto/tls lets 16 without data go before it, and those that renew keys take microseconds each.
+	// tlsReadMax limits the bytes decrypted for one connection between two calls of Wait. Each data record counts as a
+	// full record, because crypto/tls allows 16 records without data before it, and each key update among those takes
+	// microseconds.
 	tlsReadMax = 32 * recordSizeMax
-	// tlsWriteMax is how much one Write encrypts, in pieces of tlsPieceSize. It stops at the first piece that the
-	// socket does not take whole, so a slow reader costs the memory of one.
+	// tlsWriteMax limits the bytes that one Write encrypts. Write works in pieces of tlsPieceSize and stops when the
+	// socket does not accept a whole piece, so at most one piece is buffered for a slow reader.
 	tlsWriteMax  = 256 << 10
 	tlsPieceSize = 64 << 10
-	// tlsUnsentMax ends a peer that asks for new keys again and again, and does not read the replies.
+	// tlsUnsentMax is the amount of unsent output at which a TLS connection fails. It stops a peer that keeps
+	// requesting key updates without reading the responses.
 	tlsUnsentMax = edgeOutputSize + tlsPieceSize
 )
 
 var errUnreadRecords = errors.New("tls: the peer asks for records that it does not read")
 
-// tlsConn decrypts and encrypts on the loop. Its records go through an epollConn, which keeps what the socket has no
-// room for, as it does for connections that gather.
+// tlsConn is a TLS connection that is decrypted and encrypted on the event loop. The embedded epollConn carries the
+// records, and buffers those that the socket does not accept.
 type tlsConn struct {
 	epollConn
 	secure *tls.Conn
 
-	holds     bool  // Read may return something, whatever the socket says
+	holds     bool  // Read may return data or an error even if the socket is not readable
 	isListed  bool  // in tlsShared.holding
-	isDrained bool  // during a Read: the socket has given all that it had
-	readErr   error // follows what was read
+	isDrained bool  // the current Read has emptied the socket
+	readErr   error // the error to return after the decrypted data
 
-	turn    uint64 // for which allowed holds
+	turn    uint64 // the Wait call to which allowed applies
 	allowed int    // what is left of tlsReadMax
 }
 
@@ -122,7 +124,8 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 	return 0, c.readErr
 }
 
-// list has the next Wait call report, if that has something to say.
+// list adds the connection to tlsShared.holding if it may have buffered input, so that the next Wait reports it as
+// readable.
 func (c *tlsConn) list() {
 	if c.holds && !c.isListed {
 		c.isListed = true
@@ -145,7 +148,7 @@ func (c *tlsConn) want(read, on bool) {
 func (c *tlsConn) write(p []byte) (n int, err error) {
 	p = p[:min(len(p), tlsWriteMax)]
 	for {
-		// What is encrypted can't be taken back, so all before it must have left.
+		// Encryption cannot be undone, so encrypt more only when all earlier records have been sent.
 		if c.sendAll(); n == len(p) || len(c.gathers.unsent) > 0 || c.gathers.unsentErr != nil {
 			return n, c.gathers.unsentErr
 		}
@@ -159,7 +162,7 @@ func (c *tlsConn) write(p []byte) (n int, err error) {
 	}
 }
 
-// encrypt sends all of p, now or later.
+// encrypt encrypts all of p and sends the records. Records that the socket does not accept are buffered.
 func (c *tlsConn) encrypt(p []byte) error {
 	_, err := c.secure.Write(p)
 	return errors.Join(err, c.send())
@@ -181,7 +184,7 @@ func (c *tlsConn) send() error {
 	return h.unsentErr
 }
 
-// notifyClose tells the peer that it has got all (close_notify), once.
+// notifyClose sends the TLS close_notify alert, unless it has already been sent.
 func (c *tlsConn) notifyClose() error {
 	err := c.secure.CloseWrite()
 	return errors.Join(err, c.send())
@@ -203,10 +206,12 @@ func (c *tlsConn) close() error {
 func (c *tlsConn) remoteAddr() string { return netAddrString(c.secure.RemoteAddr(), c.unix) }
 func (c *tlsConn) localAddr() string  { return netAddrString(c.secure.LocalAddr(), c.unix) }
 
-// records is a tlsConn as its tls.Conn sees it.
+// records is the non-blocking io.ReadWriter through which crypto/tls reads and writes the encrypted records of a
+// tlsConn.
 type records tlsConn
 
-// Read gives what the socket has. What it leaves there, epoll or the gatherer reports again.
+// Read returns the encrypted bytes that are available, or errNotNow. Any bytes left in the socket cause another
+// Readable event.
 func (c *records) Read(p []byte) (int, error) {
 	if c.isDrained || c.allowed <= 0 {
 		return 0, errNotNow
@@ -216,18 +221,18 @@ func (c *records) Read(p []byte) (int, error) {
 		return 0, errNotNow
 	}
 	c.allowed -= n
-	c.isDrained = n < len(p) // asking again would only say so
+	c.isDrained = n < len(p) // After a short read, another call would find nothing.
 	return n, err
 }
 
-// Write takes all: after a short write, a tls.Conn is of no more use.
+// Write buffers all of p and never fails, because a short write would permanently break the tls.Conn.
 func (c *records) Write(p []byte) (int, error) {
 	c.r.tls.records = append(c.r.tls.records, p...)
 	return len(p), nil
 }
 
-// errNotNow says that nothing can be read now. It is a timeout, as from a deadline: a tls.Conn keeps the part of a
-// record that it has, and goes on with the next Read.
+// errNotNow means that no input is available. It presents itself as a timeout, so that tls.Conn keeps a partly read
+// record and continues it in the next Read.
 var errNotNow error = notNow{}
 
 type notNow struct{}

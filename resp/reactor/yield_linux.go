@@ -16,13 +16,14 @@ type pace struct {
 }
 
 const (
-	pacePause    = 30 * time.Millisecond // so long without a new wait ends steady use
-	paceSteady   = 60 * time.Millisecond // use is steady after so long without a pause
-	paceYieldMin = 6 * time.Millisecond  // between two yields
-	paceYieldMax = 8 * time.Millisecond  // a wait ends then; rounded up, this is still within the monitor's 10 ms
+	pacePause    = 30 * time.Millisecond // steady use ends if no wait begins for this long
+	paceSteady   = 60 * time.Millisecond // use counts as steady after this long without a pause
+	paceYieldMin = 6 * time.Millisecond  // the minimum interval between two yields
+	// the maximum interval between yields; rounded up, still within the monitor's 10 ms
+	paceYieldMax = 8 * time.Millisecond
 )
 
-// begin notes that a wait begins.
+// begin records the start of a blocking wait, in order to detect whether the loop is in steady use.
 func (p *pace) begin(now time.Time) {
 	if now.Sub(p.lastWait) > pacePause {
 		p.steadyFrom = now
@@ -30,8 +31,8 @@ func (p *pace) begin(now time.Time) {
 	p.lastWait = now
 }
 
-// next returns how much of the rest of a wait (negative: unlimited) the next system call takes, and whether to yield
-// before that call.
+// next returns the timeout for the next blocking system call, and whether to yield to the scheduler first. rest is the
+// remaining wait time, and is negative for no limit.
 func (p *pace) next(now time.Time, rest time.Duration) (slice time.Duration, yields bool) {
 	if now.Sub(p.lastWait) > pacePause || p.lastWait.Sub(p.steadyFrom) < paceSteady {
 		return rest, false

@@ -2,7 +2,7 @@ package wire
 
 import "github.com/laurocaetano/foxtail/engine"
 
-// Ask runs a command that reads on a state without clients, and returns the reply as one would get it.
+// Ask runs a read-only command directly on the engine e, without a server, and returns the reply encoded in RESP2.
 func Ask(e *engine.Engine, db int, words ...string) (reply []byte) {
 	args := make([][]byte, len(words))
 	for i, w := range words {
@@ -16,7 +16,7 @@ func Ask(e *engine.Engine, db int, words ...string) (reply []byte) {
 		e.View(db, cmd, args, 0, &w, 0)
 	}
 	for w.Len() > 0 {
-		p := w.Pending() // a part of it: large values are not copied into the rest
+		p := w.Pending() // Large values are returned as separate pieces.
 		reply = append(reply, p...)
 		w.Sent(len(p))
 	}

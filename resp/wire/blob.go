@@ -11,7 +11,8 @@ import (
 const (
 	// BlobMin is the size from which an argument may be read into a Blob.
 	BlobMin = 64 << 10
-	// blobShare bounds the memory that a client can claim by announcing a size: one part in so many must have arrived.
+	// blobShare limits the memory that a client can claim just by announcing a length: a Blob is allocated only after
+	// 1/blobShare of the argument has arrived.
 	blobShare = 128
 	// blobRoom is the least room on each side of a Blob's argument.
 	blobRoom = 256
@@ -28,8 +29,8 @@ type Blob struct {
 	From, To int
 }
 
-// NewBlob allocates a Blob for an argument that follows so many bytes of its request or transaction. If those are too
-// many for the argument to dominate a log entry, the Blob has no room for them.
+// NewBlob allocates a Blob for an argument of size bytes. before is the number of bytes that precede the argument in
+// its request or transaction. The Blob reserves room for those bytes only if they are at most 1/32 of size.
 func NewBlob(size, before int) Blob {
 	room := blobRoom + size/512
 	from := room
@@ -40,7 +41,8 @@ func NewBlob(size, before int) Blob {
 	return Blob{Buf: buf[:cap(buf)], From: from, To: from + size}
 }
 
-// DeservesBlob reports whether an argument is large, and enough of it has arrived to allocate all of it.
+// DeservesBlob reports whether an argument of size bytes should get a buffer of its full size now: it must be large,
+// and at least 1/blobShare of it must have arrived.
 func DeservesBlob(size, arrived int) bool { return size >= BlobMin && arrived >= size/blobShare }
 
 // Bytes returns the argument.
@@ -51,13 +53,14 @@ func (b Blob) Is(arg []byte) bool {
 	return len(arg) > 0 && len(arg) == b.To-b.From && &arg[0] == &b.Buf[b.From]
 }
 
-// blobs are the arguments of an Input that lie outside its buffer. Its frame has their headers, but not their bytes.
+// blobs tracks the large arguments of an Input that have their own buffers. The input buffer holds the RESP headers of
+// these arguments, but not their bytes.
 type blobs struct {
-	open    []placedBlob // of the incomplete command
-	size    int          // of the arguments in open
-	lacking int          // of the last of these
-	done    []placedBlob // of the last command that had any
-	memory  int          // of open and done
+	open    []placedBlob // the Blobs of the command that is being received
+	size    int          // the total length of the arguments in open
+	lacking int          // the bytes of the last open Blob that have not arrived yet
+	done    []placedBlob // the Blobs of the last complete command that had any
+	memory  int          // the total buffer size of open and done
 
 	ahead *splitFrame // the part of the incomplete command that Growth has split; may be nil
 
@@ -89,8 +92,8 @@ func (in *Input) ReadIntoBlob(earlier int) {
 	in.UseBlob(b)
 }
 
-// UseBlob takes b for the bytes of the incoming argument, so the input continues with the line end after them.
-// REQUIRES: Incoming reports an argument of that size, of which nothing has arrived.
+// UseBlob makes b the content of the argument that is being received. Parsing continues with the CRLF after the
+// argument. REQUIRES: Incoming reports an argument of b's size, of which nothing has arrived.
 func (in *Input) UseBlob(b Blob) {
 	s := &in.blobs
 	s.open = append(s.open, placedBlob{b, in.args - in.left})
@@ -107,20 +110,22 @@ func (in *Input) UseBlob(b Blob) {
 // IsInBlob reports whether the next bytes belong to an argument that has a Blob.
 func (in *Input) IsInBlob() bool { return in.blobs.lacking > 0 }
 
-// space is Input.Space while a Blob lacks bytes.
+// space returns the part of the incomplete Blob into which the next socket read should go.
 func (s *blobs) space() []byte {
 	b := &s.open[len(s.open)-1]
 	return b.Buf[b.To-s.lacking:][:min(s.lacking+readAheadMax, blobReadSizeMax)]
 }
 
-// filled takes over n bytes that were read into space, and returns those that follow the argument.
+// filled records that n bytes were read into the slice that space returned. It returns the bytes that lie beyond the
+// end of the argument.
 func (s *blobs) filled(n int) (beyond []byte) {
 	b, extra := &s.open[len(s.open)-1], max(0, n-s.lacking)
 	s.lacking -= n - extra
 	return b.Buf[b.To:][:extra]
 }
 
-// splitFrame is the first arguments of a frame.
+// splitFrame is the progress of splitting a RESP request into arguments: the arguments so far, and where the next one
+// starts.
 type splitFrame struct {
 	args [][]byte
 	next int // the offset of the next argument in the frame, if there are args
@@ -145,7 +150,7 @@ func (s *blobs) cut(from splitFrame, frame []byte, count int) splitFrame {
 	return splitFrame{args, i}
 }
 
-// finish ends the open command, and returns the size of its arguments in Blobs.
+// finish marks the Blobs of the current command as complete, and returns the total length of their arguments.
 func (s *blobs) finish() (size int) {
 	size, s.nextRead = s.size, 4<<10+s.size/blobShare
 	s.release()
@@ -185,8 +190,8 @@ func (in *Input) InBlobs(args [][]byte) (large [][]byte) {
 	return large
 }
 
-// Keep is engine.CloneArgs, except that arguments in Blobs are not copied. Nor is a command with hundreds of thousands
-// of arguments, whose memory the Input never reuses.
+// Keep returns a version of args that stays valid after further reads. It copies the arguments, except those whose
+// memory the Input never reuses: arguments in Blobs, and those of a command with hundreds of thousands of arguments.
 func (in *Input) Keep(args [][]byte) [][]byte {
 	if len(args) > input.ManyArgs {
 		return args
@@ -210,7 +215,8 @@ func (in *Input) Keep(args [][]byte) [][]byte {
 	return kept
 }
 
-// FrameBufferSize is BufferSize without Blobs.
+// FrameBufferSize returns the capacity of the connection's private input buffer. It excludes the separate buffers of
+// large arguments (Blobs).
 func (in *Input) FrameBufferSize() int {
 	if in.shared.holder == in {
 		return cap(in.own)

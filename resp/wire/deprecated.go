@@ -32,16 +32,16 @@ const (
 	Push      = client.Push
 )
 
-// DefaultReplySizeMax is client.DefaultReplySizeMax.
+// DefaultReplySizeMax is the former name of client.DefaultReplySizeMax, kept for compatibility.
 const DefaultReplySizeMax = client.DefaultReplySizeMax
 
-// ErrReply is client.ErrReply.
+// ErrReply is the former name of client.ErrReply, kept for compatibility.
 var ErrReply = client.ErrReply
 
-// ReadReply is client.ReadReply.
+// ReadReply decodes one reply from r. It is the former name of client.ReadReply.
 func ReadReply(r *bufio.Reader, sizeMax int) (Value, error) { return client.ReadReply(r, sizeMax) }
 
-// AppendCommand is client.AppendCommand.
+// AppendCommand appends a RESP-encoded command to b. It is the former name of client.AppendCommand.
 func AppendCommand[T ~string | ~[]byte](b []byte, args ...T) []byte {
 	return client.AppendCommand(b, args...)
 }
@@ -58,7 +58,7 @@ func AskTLS(addr string, secure *tls.Config, commands ...[]string) (Value, error
 // Deprecated: Use [Writer.RawRef].
 func (w *Writer) Lend(data []byte) { w.RawRef(data) }
 
-// BulkLent is Bulk of bytes that never change again.
+// BulkLent appends p as a bulk string, possibly without copying it. p must never change again.
 //
 // Deprecated: Use [Writer.BulkRef].
 func (w *Writer) BulkLent(p []byte) { w.BulkRef(p) }

@@ -32,7 +32,8 @@ func (in *Input) Discard() {
 	in.bulk, in.blobs = in.bulk+in.blobs.lacking, blobs{}
 }
 
-// skip is Next for a command that is being discarded. The headers are checked as usual.
+// skip consumes the buffered bytes of a command that is being discarded, and still validates its headers. At the end
+// of the command it returns the command's name and ErrDiscarded.
 func (in *Input) skip(authenticated bool) ([][]byte, error) {
 	for in.left > 0 && (in.bulk >= 0 || in.bulkHeader(authenticated)) {
 		n := min(in.bulk, len(in.buf)-in.pos)

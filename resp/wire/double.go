@@ -2,7 +2,7 @@ package wire
 
 import "github.com/laurocaetano/foxtail/engine/fpconv"
 
-// doubleSizeMax is more than any form AppendDouble gives.
+// doubleSizeMax is an upper bound on the number of bytes that AppendDouble appends.
 const doubleSizeMax = 32
 
 // AppendDouble appends f as Redis 7.2 prints doubles: whole numbers within

@@ -1,17 +1,17 @@
 package wire
 
-// Nearly every command is short, and arrives whole. Such a one is split in a single pass that keeps no positions.
-// Whatever is unusual about a frame, errors too, is left to the parser of parser.go.
+// Nearly every command is short and arrives complete. This file parses such commands in a single pass without saving
+// state. Unusual and malformed requests are left to the general parser in parser.go.
 
 const (
-	shortArgsMax = 9    // of a short command: one digit
-	shortSizeMax = 9999 // of each of them; no limit for a client that has not authenticated is lower
+	shortArgsMax = 9    // the most arguments on the fast path, so the count has one digit
+	shortSizeMax = 9999 // the longest argument on the fast path; below the limit for unauthenticated clients
 
-	// ShortMax is above the size of any command of a Series.
+	// ShortMax is an upper bound on the encoded size of a command in a Series.
 	ShortMax = shortArgsMax * (shortSizeMax + 16)
 )
 
-// shortCount returns the number of arguments of the frame at i, if they are few; else 0.
+// shortCount returns the argument count of the request at offset i if the count has one digit, and otherwise 0.
 func shortCount(buf []byte, i int) int {
 	if len(buf)-i < 4 || buf[i] != '*' || buf[i+2] != '\r' || buf[i+1]-'0' > shortArgsMax {
 		return 0
@@ -19,7 +19,8 @@ func shortCount(buf []byte, i int) int {
 	return int(buf[i+1] - '0')
 }
 
-// splitShort appends the n arguments that begin at i, and returns where they end: 0 unless all are short and complete.
+// splitShort parses n bulk strings from offset i, appends them to args, and returns the offset after them. end is 0 if
+// any of them is incomplete, malformed or longer than shortSizeMax.
 func splitShort(args [][]byte, buf []byte, i, n int) (_ [][]byte, end int) {
 	for ; n > 0; n-- {
 		if len(buf)-i < len("$0\r\n\r\n") {
@@ -53,15 +54,17 @@ func splitShort(args [][]byte, buf []byte, i, n int) (_ [][]byte, end int) {
 	return args, i
 }
 
-// takesShort reports whether a frame begins at pos, and the limits allow all short ones.
+// takesShort reports whether the fast path may parse the next request: the parser is between requests, has seen no
+// error, and proto-max-bulk-len allows arguments of shortSizeMax bytes.
 func (in *Input) takesShort() bool {
 	return in.left == 0 && in.err == nil && in.shared.Limits.BulkSizeMax >= shortSizeMax
 }
 
-// consume ends the current command at end.
+// consume marks the input up to the offset end as parsed, and records the size of the command.
 func (in *Input) consume(end int) { in.size, in.head, in.pos, in.scan = end-in.head, end, end, end }
 
-// FirstKey returns the first argument of the short command that p begins with, or nil.
+// FirstKey returns the argument after the command name in the request at the start of p, which is usually a key. It
+// returns nil if the fast path cannot parse that far.
 func FirstKey(p []byte) []byte {
 	var two [2][]byte
 	if shortCount(p, 0) >= len(two) {
@@ -72,16 +75,17 @@ func FirstKey(p []byte) []byte {
 	return nil
 }
 
-// Series are short commands that follow each other, and have the same name and number of arguments.
+// Series is a run of consecutive short commands in a pipeline that have the same name and the same number of
+// arguments.
 type Series struct {
-	head []byte // with which each begins: the number and the name
-	n    int    // of arguments, with the name
+	head []byte // the common encoded prefix: the argument count and the command name
+	n    int    // the number of arguments per command, including the name
 	args [][]byte
 	ends []int
 }
 
-// BeginSeries reports whether the command that Next has just returned, which has these arguments, is followed by one
-// that looks like it.
+// BeginSeries reports whether the next buffered command has the same name and argument count as args, which Next has
+// just returned. If so, it prepares s for Peek.
 func (in *Input) BeginSeries(s *Series, args [][]byte) bool {
 	if in.size >= BlobMin { // the buffer may hold only a part of the command
 		return false
@@ -97,8 +101,8 @@ func (in *Input) BeginSeries(s *Series, args [][]byte) bool {
 	return shortCount(frame, 0) == len(args) && len(args[0]) < 100 && in.takesShort()
 }
 
-// Peek splits the next commands of the series, so many at most, and returns their number. It consumes none. What it
-// finds is valid as long as a result of Next.
+// Peek parses the next commands of the series without consuming them, and returns their number, which the parameter
+// most limits. Their arguments are valid until the next call of Next or Space.
 func (in *Input) Peek(s *Series, most int) int {
 	buf, at, head := in.buf, in.head, s.head
 	args, ends := s.args[:0], s.ends[:0]
@@ -115,13 +119,13 @@ func (in *Input) Peek(s *Series, most int) int {
 // Args returns the arguments of command i of those that Peek has found.
 func (s *Series) Args(i int) [][]byte { return s.args[i*s.n : (i+1)*s.n : (i+1)*s.n] }
 
-// Take consumes command i of those that Peek has found, which must be the next, as Next would.
+// Take consumes the i-th command that Peek found and returns its arguments. The commands must be taken in order.
 func (in *Input) Take(s *Series, i int) [][]byte {
 	in.consume(s.ends[i])
 	return s.Args(i)
 }
 
-// End lets go of the input's buffer.
+// End clears the series' references to the input buffer, so that the buffer can be freed.
 func (s *Series) End() {
 	clear(s.args[:cap(s.args)])
 	s.head = nil

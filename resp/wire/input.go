@@ -10,12 +10,11 @@ import (
 // Input is the unparsed input of one connection. An idle connection has no buffer,
 // and an incomplete frame is not parsed from its start again.
 //
-// Reads go into a buffer that all connections share, and most commands run from
-// there. What is left when the turn of the connection ends moves to a buffer of its
-// own (Park). The next read appends to it: in the shared buffer if it is small, else
-// in its own, which grows with the bytes that arrive.
+// Reads go into a buffer that all connections share, and most commands run from there. Before another connection
+// reads, Park moves any unparsed bytes to a private buffer. For the next read, a small remainder is copied back to the
+// shared buffer. A large remainder stays in the private buffer, which grows as bytes arrive.
 //
-// An Input must stay where it is once it is used: the Scratch points to it.
+// An Input must not be moved or copied after its first use, because the Scratch points to it.
 type Input struct {
 	shared *Scratch
 
@@ -24,15 +23,15 @@ type Input struct {
 	buf  []byte
 	own  []byte // our own buffer while buf is the shared one, if small enough to keep
 	head int
-	size int // of the command that Next returned last
+	size int // the encoded size of the command that Next returned last
 
-	// The frame that begins at head, as far as it was checked.
-	pos  int   // the first byte not yet understood
-	scan int   // no line ends before it
+	// These fields are the parser's progress in the request that begins at head.
+	pos  int   // the offset of the first unparsed byte
+	scan int   // the offset at which the search for a line end resumes
 	args int   // arguments that the header announces
 	left int   // arguments still to come; 0: the header is not read yet
 	bulk int   // size of the argument at pos; -1: its header is not read yet
-	err  error // a protocol error is final
+	err  error // the first protocol error, after which parsing never resumes
 
 	blobs blobs
 
@@ -41,7 +40,7 @@ type Input struct {
 }
 
 const (
-	// parkedSizeMax is the largest tail moved in front of a read in the shared buffer.
+	// parkedSizeMax is the largest amount of unparsed input that is copied back into the shared buffer before a read.
 	parkedSizeMax = 16 << 10
 	// ownSizeKept is the largest buffer a connection keeps while it is empty.
 	ownSizeKept = 1 << 10
@@ -54,7 +53,8 @@ func NewInput(shared *Scratch) Input { return Input{shared: shared, bulk: -1} }
 // command: what client-query-buffer-limit bounds.
 func (in *Input) Buffered() int { return in.framed() + in.blobs.size - in.blobs.lacking }
 
-// framed is Buffered without the bytes in Blobs.
+// framed returns the number of unconsumed bytes in the input buffer, excluding large arguments that have their own
+// buffers (Blobs).
 func (in *Input) framed() int { return len(in.buf) - in.head }
 
 // Held returns the used and the free bytes of the current buffer, as CLIENT LIST
@@ -78,9 +78,9 @@ func (in *Input) Lacking() int {
 	return max(0, in.pos+in.bulk+2-len(in.buf)) + in.blobs.lacking
 }
 
-// Space returns where the next bytes are to be read to; Filled says how many
-// came. Between the two no other Input of the same Scratch may be used, and
-// arguments returned by any Next of that Scratch are no longer valid.
+// Space returns the buffer for the next socket read. The caller must then call Filled with the byte count, and must
+// not use another Input of the same Scratch in between. Space invalidates the arguments that Next has returned for any
+// Input of that Scratch.
 func (in *Input) Space() []byte {
 	if in.blobs.lacking > 0 {
 		return in.blobs.space()
@@ -108,7 +108,7 @@ func (in *Input) Space() []byte {
 	return free[:min(len(free), readSizeMax)]
 }
 
-// Filled takes over n bytes read into what Space returned.
+// Filled records that n bytes were read into the buffer that Space returned.
 func (in *Input) Filled(n int) {
 	if in.blobs.lacking > 0 {
 		in.buf = append(in.buf, in.blobs.filled(n)...)
@@ -145,7 +145,7 @@ func (in *Input) Close() {
 	in.head, in.pos, in.scan, in.left, in.bulk = 0, 0, 0, 0, -1
 }
 
-// release drops a buffer of our own that is empty and not small.
+// release frees the connection's private buffer if it is empty and larger than ownSizeKept.
 func (in *Input) release() {
 	if in.framed() > 0 {
 		return
@@ -226,14 +226,15 @@ func (in *Input) nextSize() int {
 // therefore stay valid while more input is read, and the caller need not copy them.
 const appendOnlyMin = 512 << 10
 
-// bigSizeMin is the size of a buffer from which making it takes notable time.
+// bigSizeMin is the buffer size from which allocating and copying take long enough to delay the event loop.
 const bigSizeMin = 1 << 20
 
-// Growth lets a large argument grow in the background, because a new buffer of many
-// megabytes takes long. If the next Space needs one, Growth returns a function that
-// makes it on any goroutine; pass the result to Grown. In between only Close may be
-// called. Shortly before the end of a command with very many arguments, the function
-// splits those arguments instead, and returns the same buffer.
+// Growth lets the caller enlarge a large input buffer in the background. If the next Space would need a new buffer of
+// a megabyte or more, Growth returns a function that builds the buffer on any goroutine. The caller passes that
+// function's result to Grown, and may call only Close in between.
+//
+// Near the end of a command with very many arguments, the function instead splits those arguments and returns the same
+// buffer. Growth returns nil if there is no such work.
 func (in *Input) Growth() func() []byte {
 	rest, size := in.buf[in.head:], in.nextSize()
 	if in.shared.holder == in || size < bigSizeMin || in.blobs.lacking > 0 || !in.full() {
@@ -243,8 +244,9 @@ func (in *Input) Growth() func() []byte {
 	return func() []byte { return enlarge(rest, size) }
 }
 
-// splitAhead is Growth for a buffer that is large enough. The arguments stay valid if the buffer is replaced later,
-// because a buffer with so many arguments is larger than appendOnlyMin.
+// splitAhead returns a function that splits the arguments of a huge, nearly complete command in the background, or nil
+// if there is no such command. The arguments stay valid if the buffer is replaced later, because a buffer with so many
+// arguments exceeds appendOnlyMin and is never overwritten.
 func (in *Input) splitAhead() func() []byte {
 	const leftMax = bigReadSizeMax / len("$0\r\n\r\n") // One read cannot bring more arguments.
 	if in.args <= input.ManyArgs || in.left == 0 || in.left > leftMax || in.blobs.ahead != nil || in.discarded != nil {
@@ -258,8 +260,8 @@ func (in *Input) splitAhead() func() []byte {
 	}
 }
 
-// enlarge copies in pieces and yields after each. A goroutine that copies can't be
-// stopped, and when the garbage collector waits for it, all others wait, too.
+// enlarge returns a copy of rest with capacity size. It copies in pieces and yields after each, because a copy cannot
+// be preempted, and a garbage collection that waits for it would stall all goroutines.
 func enlarge(rest []byte, size int) []byte {
 	b := make([]byte, 0, size)
 	for len(rest) > 0 {
@@ -273,7 +275,7 @@ func enlarge(rest []byte, size int) []byte {
 // Growing reports whether Grown must be called next.
 func (in *Input) Growing() bool { return in.growing }
 
-// Grown takes the result of Growth.
+// Grown installs the buffer that the function from Growth has returned, after which the Input can be used again.
 func (in *Input) Grown(buf []byte) {
 	in.buf, in.growing = buf, false
 	in.rebase()

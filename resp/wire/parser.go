@@ -134,7 +134,8 @@ func (in *Input) splitResumed(slots [][]byte) [][]byte {
 	return in.blobs.cut(from, frame, in.args).args
 }
 
-// slots returns the shared argument slots, empty. It replaces those of a huge command.
+// slots returns the shared argument slice with length 0. If a huge command has enlarged the slice, a small slice
+// replaces it.
 func (in *Input) slots() [][]byte {
 	s := in.shared
 	if cap(s.args) > argsKept {
@@ -167,7 +168,8 @@ func (in *Input) bulkHeader(authenticated bool) bool {
 	return true
 }
 
-// errNumber marks a header that is no number. The caller replaces it.
+// errNumber means that a RESP header does not contain a valid number. The caller of header replaces it with the
+// specific error for an array or a bulk string.
 var errNumber = protocolError("invalid length")
 
 // header reads "*N\r\n" or "$N\r\n" at pos and moves past it. As in Redis, the
@@ -196,7 +198,8 @@ func (in *Input) header(tooLong error) (n int64, ok bool) {
 	return in.headerSlow(want, tooLong)
 }
 
-// headerSlow is header for the rare cases: incomplete lines, signs, errors.
+// headerSlow parses a RESP length header in the rare cases that header does not handle: incomplete lines, signs and
+// errors.
 func (in *Input) headerSlow(want byte, tooLong error) (n int64, ok bool) {
 	end, found, long := in.line('\r')
 	if long {
@@ -222,7 +225,7 @@ func (in *Input) headerSlow(want byte, tooLong error) (n int64, ok bool) {
 	return n, true
 }
 
-// inline takes the line at pos as a command.
+// inline parses the line at pos as an inline command, which is plain text instead of a RESP array.
 func (in *Input) inline() (args [][]byte, complete bool) {
 	end, found, long := in.line('\n')
 	if long {

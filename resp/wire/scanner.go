@@ -5,10 +5,11 @@ import (
 	"strconv"
 )
 
-// Scanner finds where a reply ends in bytes that come in pieces. It trusts who sends them.
+// Scanner finds the end of a RESP reply that arrives in pieces. It does not validate its input, so the sender must be
+// trusted.
 type Scanner struct {
-	at    int // of what comes next
-	body  int // bytes of a string still to come, with its end
+	at    int // the offset of the next byte to scan
+	body  int // the length of the pending string, including its CRLF
 	left  int // values still to come
 	begun bool
 }
@@ -37,7 +38,7 @@ func (s *Scanner) End(b []byte) int {
 	return s.at
 }
 
-// head takes the first line of a value.
+// head parses the first line of a RESP value, and records how many bytes or nested values follow.
 func (s *Scanner) head(line []byte) {
 	s.left--
 	size := 0

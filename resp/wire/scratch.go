@@ -5,20 +5,20 @@ import "sync/atomic"
 // readSizeMax bounds one read of a connection, so that the others get their turn.
 const readSizeMax = 64 << 10
 
-// bigReadSizeMax is the same while a large argument arrives: fewer system calls,
-// and still no copy that delays other connections.
+// bigReadSizeMax limits one read while a large argument arrives. It is large enough to save system calls, and small
+// enough not to delay other connections.
 const bigReadSizeMax = 256 << 10
 
 const (
-	replySizeMin  = 4 << 10  // a reply buffer when it is made
-	replySizeKept = 64 << 10 // what a peer may have taken of a reply before the rest is moved
-	replySizeMax  = 1 << 20  // a larger buffer goes back to the collector
-	repliesKept   = 8 << 20  // bytes of buffers waiting for the next turn
+	replySizeMin  = 4 << 10  // the initial capacity of a reply buffer
+	replySizeKept = 64 << 10 // the number of sent bytes above which a reply buffer may be compacted
+	replySizeMax  = 1 << 20  // the largest reply buffer that is reused
+	repliesKept   = 8 << 20  // the total capacity of the pooled reply buffers
 	argsKept      = 1 << 10  // argument slots kept between commands
 )
 
-// Limits bound what a peer may make us hold. They may be changed between two
-// calls of Next.
+// Limits bounds the memory that one client can make the server hold. The limits may be changed between two calls of
+// Next.
 type Limits struct {
 	// BulkSizeMax is proto-max-bulk-len.
 	BulkSizeMax int64
@@ -33,24 +33,22 @@ var DefaultLimits = Limits{BulkSizeMax: 512 << 20, UnsentMax: unsentMax}
 // unsentMax has room for two values of the largest size.
 const unsentMax = 1 << 30
 
-// Scratch is what all connections of one loop share, so that an idle
-// connection owns no buffer at all: the buffer reads go to, the argument slots
-// of the command being executed, and reply buffers between turns. It belongs to
-// the goroutine of the loop.
+// Scratch holds the buffers that all connections of one event loop share, so that an idle connection needs none: the
+// read buffer, the current command's argument slice and a pool of reply buffers. Only the loop's goroutine may use it.
 type Scratch struct {
 	Limits Limits
 	Budget *Budget // nil: replies are bounded only by Limits
 
 	charged atomic.Int64
 	read    []byte
-	holder  *Input // whose bytes lie in read; nil if none
+	holder  *Input // the Input that currently uses the read buffer, or nil
 	args    [][]byte
 	replies [][]byte
-	kept    int  // bytes of replies
-	apart   bool // see Apart
+	kept    int  // the total capacity of the buffers in replies
+	apart   bool // this Scratch was made by Apart and pools no buffers
 }
 
-// NewScratch makes the shared part of one loop.
+// NewScratch returns the shared buffers for the connections of one event loop.
 func NewScratch(limits Limits) *Scratch {
 	return &Scratch{
 		Limits: limits,
@@ -60,7 +58,8 @@ func NewScratch(limits Limits) *Scratch {
 	}
 }
 
-// Apart is a Scratch with the same limits for a writer on another goroutine.
+// Apart returns a Scratch that has the same limits and Budget but shares no buffers, so that a Writer can use it on
+// another goroutine.
 func (s *Scratch) Apart() *Scratch { return &Scratch{Limits: s.Limits, Budget: s.Budget, apart: true} }
 
 // replyBuffer returns an empty buffer.
@@ -86,7 +85,7 @@ func (s *Scratch) unsentMax() int {
 	return s.Limits.UnsentMax
 }
 
-// giveBack keeps a buffer for the next reply, unless enough are kept.
+// giveBack returns b to the pool of reply buffers, unless the pool is full or b has an unsuitable size.
 func (s *Scratch) giveBack(b []byte) {
 	if s == nil || s.apart || cap(b) > replySizeMax || cap(b) < replySizeMin || s.kept+cap(b) > repliesKept {
 		return

@@ -14,17 +14,17 @@ type Writer struct {
 	proto  int
 	buf    []byte    // nil when empty
 	sent   int       // buf[:sent] is sent
-	refs   []bulkRef // output between the bytes of buf, in order
+	refs   []bulkRef // large slices to send in between the bytes of buf, in order
 	rest   int       // unsent bytes of refs
 	owned  int       // the part of rest that was copied, and that only this writer holds
-	limit  int       // of len(buf): above it, take calls check
+	limit  int       // the length of buf above which the size limits must be checked
 	over   bool      // replies were dropped: the connection must be closed
 
 	limited  bool // between BeginLimited and EndLimited
 	exceeded bool // the limited reply was dropped
-	refused  bool // the reason is the Budget
-	begun    int  // the Mark where it begins
-	copyMax  int  // of Copied, for the limited reply
+	refused  bool // the limited reply was dropped because the Budget is used up
+	begun    int  // the output offset at which the limited reply begins
+	copyMax  int  // the value of Copied above which the limited reply is dropped
 }
 
 var _ engine.Reply = (*Writer)(nil)
@@ -43,9 +43,9 @@ func (w *Writer) Proto() int { return w.proto }
 // SetProto changes the protocol of the replies that follow.
 func (w *Writer) SetProto(proto int) { w.proto = proto }
 
-// bulkRef is a piece of output that lies elsewhere.
+// bulkRef is a large piece of output that is referenced instead of being copied into the Writer's buffer.
 type bulkRef struct {
-	at    int // its place in buf
+	at    int // the offset in buf at which data is inserted
 	data  []byte
 	owned bool // data is a copy, not a stored value
 }
@@ -68,11 +68,12 @@ func (w *Writer) Pending() []byte {
 // Len is the size of the output not yet sent.
 func (w *Writer) Len() int { return len(w.buf) - w.sent + w.rest }
 
-// BufferSize is the memory held for output, with what it refers to.
+// BufferSize returns the bytes held for output: the buffer's capacity plus the unsent data that is referenced instead
+// of copied.
 func (w *Writer) BufferSize() int { return cap(w.buf) + w.rest }
 
-// Sent removes the first n bytes of Pending. Without output the Writer returns its
-// buffer.
+// Sent removes the first n bytes of Pending after they were written to the socket. When no output remains, the Writer
+// returns its buffer to the pool.
 func (w *Writer) Sent(n int) {
 	if len(w.refs) > 0 && w.refs[0].at == w.sent {
 		w.sentRef(n)
@@ -103,7 +104,8 @@ func (w *Writer) sentRef(n int) {
 	}
 }
 
-// forget takes n bytes of a reference out of the sums.
+// forget subtracts n bytes of ref from the writer's counts of unsent data, and refunds them to the Budget if they were
+// a copy.
 func (w *Writer) forget(ref *bulkRef, n int) {
 	if w.rest -= n; ref.owned {
 		w.owned -= n
@@ -111,8 +113,7 @@ func (w *Writer) forget(ref *bulkRef, n int) {
 	}
 }
 
-// RawRef is Raw of bytes that never change again: if they are many, it does not copy
-// them.
+// RawRef appends already encoded replies. Large data is referenced instead of copied, so it must never change again.
 func (w *Writer) RawRef(data []byte) {
 	if w.shared.refusesRef(w.rest) {
 		w.refuse()
@@ -125,7 +126,7 @@ func (w *Writer) addRef(data []byte, owned bool) {
 		w.Raw(data)
 		return
 	}
-	w.buf = w.take() // may find that there is too much
+	w.buf = w.take() // This may drop the output if a limit is exceeded.
 	if w.over || w.exceeded {
 		return
 	}
@@ -168,7 +169,7 @@ func (w *Writer) MoveSince(mark int, to *Writer) {
 	w.Rollback(mark)
 }
 
-// BulkRef is Bulk of bytes that never change again.
+// BulkRef appends p as a bulk string. A large p is referenced instead of copied, so it must never change again.
 func (w *Writer) BulkRef(p []byte) {
 	if len(p) < refMin {
 		w.Bulk(p)
@@ -190,7 +191,7 @@ func (w *Writer) Reset() {
 	w.setLimit()
 }
 
-// Mark is a place in the output for Rollback; Sent makes it invalid.
+// Mark returns the current end of the output, for a later Rollback or MoveSince. A call of Sent invalidates the mark.
 func (w *Writer) Mark() int { return w.Len() }
 
 // Rollback takes back what was appended since Mark: CLIENT REPLY OFF and SKIP
@@ -244,7 +245,7 @@ func (w *Writer) Raw(b []byte) {
 // OK appends the status OK.
 func (w *Writer) OK() { w.buf = append(w.take(), "+OK\r\n"...) }
 
-// Null appends the absent value.
+// Null appends a null reply, which is a null bulk string in RESP2.
 func (w *Writer) Null() {
 	if w.proto == 3 {
 		w.buf = append(w.take(), "_\r\n"...)
@@ -253,7 +254,7 @@ func (w *Writer) Null() {
 	w.buf = append(w.take(), "$-1\r\n"...)
 }
 
-// NullArray appends the absent array.
+// NullArray appends a null reply, which is a null array in RESP2.
 func (w *Writer) NullArray() {
 	if w.proto == 3 {
 		w.buf = append(w.take(), "_\r\n"...)
@@ -268,7 +269,8 @@ func (w *Writer) Status(s string) { w.line('+', s) }
 // Err appends an error.
 func (w *Writer) Err(e engine.Error) { w.line('-', string(e)) }
 
-// line appends a reply of one line: it replaces line ends in s, which may be a client's.
+// line appends a single-line reply with the given type byte. It replaces CR and LF with spaces, because s may contain
+// client input.
 func (w *Writer) line(kind byte, s string) {
 	b := append(w.take(), kind)
 	start := len(b)
@@ -310,7 +312,7 @@ func (w *Writer) Double(f float64) {
 	w.buf = append(append(appendHeader(w.take(), '$', len(text)), text...), '\r', '\n')
 }
 
-// Decimal is Double for a number that is given by its digits.
+// Decimal appends an already formatted number as a RESP3 double, or as a bulk string in RESP2.
 func (w *Writer) Decimal(digits string) {
 	if w.proto == 3 {
 		w.line(',', digits)
@@ -357,8 +359,9 @@ func (w *Writer) hasRoomForShort(n int) bool {
 	return n < 1000 && cap(w.buf)-len(w.buf) >= n+len("$999\r\n\r\n")
 }
 
-// frameShort appends a bulk string of n bytes, and returns these for the caller to fill. It stores only a new length of
-// the buffer, where append stores three words, one of them behind a write barrier. REQUIRES: hasRoomForShort.
+// frameShort appends the framing of an n-byte bulk string, and returns the payload for the caller to fill. It is
+// faster than append because it updates only the slice's length, which needs no write barrier. REQUIRES:
+// hasRoomForShort.
 func (w *Writer) frameShort(n int) []byte {
 	at := len(w.buf)
 	b, size := w.buf[at:at+n+len("$999\r\n\r\n")], uint(n)
@@ -395,10 +398,10 @@ func (w *Writer) Verbatim(format string, p []byte) {
 	w.Raw(crlf)
 }
 
-// Array announces n elements.
+// Array appends the header of an array with n elements.
 func (w *Writer) Array(n int) { w.buf = w.header('*', n) }
 
-// Map announces n pairs; an array of 2n elements in RESP2.
+// Map appends the header of a map with n pairs, or of an array with 2n elements in RESP2.
 func (w *Writer) Map(n int) {
 	if w.proto == 3 {
 		w.buf = w.header('%', n)
@@ -407,7 +410,7 @@ func (w *Writer) Map(n int) {
 	w.buf = w.header('*', 2*n)
 }
 
-// Set announces n elements; an array in RESP2.
+// Set appends the header of a set with n elements, or of an array in RESP2.
 func (w *Writer) Set(n int) { w.aggregate('~', n) }
 
 // Push announces an out-of-band message of n elements; an array in RESP2.

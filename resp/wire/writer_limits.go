@@ -5,8 +5,9 @@ import "sync/atomic"
 // A large output is a list of pieces, not one buffer. A buffer that grew would be copied as a whole, which takes twice
 // the memory and makes the garbage collector, and so the event loop, wait. Pieces are also freed as they are sent.
 const (
-	sealMin   = 256 << 10        // size of a piece
-	sealFirst = 2 * replySizeMax // of the first piece on the loop, so that ordinary pipelines reuse their buffers
+	sealMin = 256 << 10 // size of a piece
+	// the size of the first piece on the event loop, so that ordinary pipelines reuse their buffers
+	sealFirst = 2 * replySizeMax
 
 	// unbudgetedMax is how much a writer may copy even when the Budget is used up, so that one client with a huge
 	// reply does not make the ordinary replies of others fail.
@@ -16,9 +17,9 @@ const (
 	Overdraft = 8 << 20
 )
 
-// Budget is the memory that all writers of a Scratch, and of those made by Apart, may take for replies. Writers charge
-// it piece by piece while they build a reply. The owner corrects it in each turn, so a writer that is dropped without
-// a refund leaks nothing.
+// Budget limits the total reply memory of all writers that share a Scratch, including those created through Apart.
+// Writers charge it piece by piece while they build a reply. The server recomputes the usage in each event loop
+// iteration, so a writer that is dropped without a refund leaks nothing.
 type Budget struct {
 	// IsHeapFull reports whether the process is near its memory limit. Any goroutine calls it.
 	IsHeapFull func() bool
@@ -48,13 +49,15 @@ func (s *Scratch) charge(n int) {
 // Charged returns how much the writer of a Scratch made by Apart has charged. Any goroutine may call it.
 func (s *Scratch) Charged() int { return int(s.charged.Load()) }
 
-// refusesRef reports whether a writer that refers to so many bytes may refer to no more. References to stored values
-// are free, unless the values have been overwritten since. Only the size of the heap shows that.
+// refusesRef reports whether a writer that already references rest bytes must not reference more stored values.
+// References normally cost no memory, but they keep overwritten values alive. They are therefore refused only if they
+// exceed the Budget and the heap is nearly full.
 func (s *Scratch) refusesRef(rest int) bool {
 	return s != nil && s.Budget != nil && int64(rest) > s.Budget.size.Load() && s.Budget.IsHeapFull()
 }
 
-// Copied is the part of BufferSize that only this writer holds, without stored values and unused capacity.
+// Copied returns the number of output bytes that this writer has copied. It excludes referenced stored values and
+// unused capacity.
 func (w *Writer) Copied() int { return len(w.buf) + w.owned }
 
 // BeginLimited begins a reply that is dropped if it copies more than n bytes, or more than the Budget has left.
@@ -136,7 +139,8 @@ func (w *Writer) isOverBudget() bool {
 	return left < -Overdraft && own > unbudgetedMax
 }
 
-// refuse drops the limited reply, or else all output.
+// refuse handles an exhausted Budget. It drops only the current reply if that began with BeginLimited, and otherwise
+// all output.
 func (w *Writer) refuse() {
 	if !w.limited {
 		w.Overflow()
@@ -146,9 +150,10 @@ func (w *Writer) refuse() {
 	w.Rollback(w.begun)
 }
 
-// seal turns the buffer into references and begins a new one.
+// seal moves the current buffer to the list of finished output pieces, charges it to the Budget, and starts a new
+// buffer.
 func (w *Writer) seal() {
-	first := len(w.refs) // of those inside the buffer: the others stay as they are
+	first := len(w.refs) // Find the first reference inside the buffer. Earlier references stay unchanged.
 	for first > 0 && w.refs[first-1].at > 0 {
 		first--
 	}
@@ -170,7 +175,8 @@ func (w *Writer) seal() {
 	w.buf, w.sent = make([]byte, 0, sealMin+replySizeMin), 0
 }
 
-// drops reports whether n more bytes would be dropped anyway.
+// drops reports whether appending n bytes is pointless because the output has overflowed or the reply would exceed its
+// limit. In the second case it marks the reply as dropped.
 func (w *Writer) drops(n int) bool {
 	if w.limited && w.Copied()+n > w.copyMax {
 		w.exceeded = true

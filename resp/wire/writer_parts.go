@@ -1,10 +1,12 @@
 package wire
 
-// HasRefs reports whether the unsent output refers to large data that lies elsewhere.
+// HasRefs reports whether the unsent output includes large data that is referenced instead of stored in the writer's
+// buffer.
 func (w *Writer) HasRefs() bool { return len(w.refs) > 0 }
 
-// PendingParts is Pending for the next three pieces: the first reference, and the output before and after it. Together
-// they have at most limit bytes, which size returns. REQUIRES: HasRefs.
+// PendingParts returns the next unsent output as three slices for a vectored write: buffered bytes, the first
+// referenced value, and the buffered bytes after it. size is their total length, which is at most limit. REQUIRES:
+// HasRefs.
 func (w *Writer) PendingParts(limit int) (parts [3][]byte, size int) {
 	ref, end := &w.refs[0], len(w.buf)
 	if len(w.refs) > 1 {
@@ -17,7 +19,8 @@ func (w *Writer) PendingParts(limit int) (parts [3][]byte, size int) {
 	return parts, size
 }
 
-// SentParts is Sent for the first n bytes of PendingParts.
+// SentParts removes the first n bytes of the unsent output after they were written. Unlike with Sent, they may span
+// several pieces.
 func (w *Writer) SentParts(n int) {
 	for n > 0 {
 		k := min(n, len(w.Pending()))
