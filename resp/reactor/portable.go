@@ -33,7 +33,7 @@ type portable struct {
 		listed   []*portableConn // the connections that may be ready
 		accepted []acceptedConn
 	}
-	reserveFd []*portableConn
+	spareList []*portableConn
 }
 
 type acceptedConn struct {
@@ -92,7 +92,7 @@ func (e *portable) collect() {
 		return
 	}
 	listed := e.mu.listed
-	e.mu.listed = e.reserveFd[:0]
+	e.mu.listed = e.spareList[:0]
 	for i, c := range listed {
 		listed[i] = nil
 		c.listed = false
@@ -109,7 +109,7 @@ func (e *portable) collect() {
 		}
 		e.list(c)
 	}
-	e.reserveFd = listed
+	e.spareList = listed
 	for i, a := range e.mu.accepted {
 		e.mu.accepted[i] = acceptedConn{}
 		if a.l.closed {
