@@ -34,11 +34,12 @@ func (c *Conn) screen(cmd *command, args [][]byte) (problem engine.Error, holds 
 	}
 }
 
-// holdsWrites reports whether a request that is about to join the batch has to wait for the replica's memory instead.
-// It is asked last, because only then it is known that a request goes through the log of this node.
+// holdsWrites reports whether a request that is about to join the batch must wait until the replica has memory for
+// more writes. This check comes last, because only then is it known that the request goes through this node's log.
 func (s *Server) holdsWrites() bool { return s.gate.Check(flow.WritesHeld) != 0 && s.isThrottling() }
 
-// staticClass returns the conditions to which a command is subject by its row alone.
+// staticClass returns the node conditions, such as loading or a client pause, that can refuse or delay the command.
+// The result depends only on the command's kind and flags; classOf adjusts the result for each request.
 func (cmd *command) staticClass() (class flow.Conditions) {
 	flags := cmd.row.Flags
 	if flags&engine.Loading == 0 {
@@ -62,7 +63,8 @@ func (cmd *command) staticClass() (class flow.Conditions) {
 	return class | flow.AllPaused
 }
 
-// classOf returns the conditions to which a request is subject.
+// classOf returns the node conditions, such as loading or full memory, that can refuse or delay this request, given
+// its arguments and the state of the connection.
 func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 	class := cmd.class
 	if cmd.watches && c.multi == nil { // Redis allows WATCH while it loads, but here there is no log to watch yet.
@@ -97,7 +99,8 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 	return class
 }
 
-// pauseExemption returns flow.WritesPaused for a write that changes no data, such as a script that declares so.
+// pauseExemption returns the condition from which a request is exempt, or 0. While writes are paused, the result is
+// flow.WritesPaused for a write command that changes no data, such as a script that is declared read-only.
 func (e *env) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
 	if cmd.kind == kindWrite && e.gate.Check(flow.WritesPaused) != 0 && e.engine().ChangesNoData(cmd.row, args) {
 		return flow.WritesPaused

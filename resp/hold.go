@@ -2,15 +2,17 @@ package resp
 
 import "github.com/laurocaetano/foxtail/resp/internal/flow"
 
-// heldRequest belongs to the request that waits to be admitted again. That request stops the parsing, so a connection
-// has at most one, and it is the newest request of the queue.
+// heldRequest stores a request that cannot start yet, for example during CLIENT PAUSE, and is dispatched again later.
+// A held request stops the parsing, so a connection has at most one, which is the newest request in its queue.
 type heldRequest struct {
 	args  [][]byte
-	size  int // the memory of args
+	size  int // size is the memory that args uses, in bytes.
 	place flow.Place
-	then  func() // takes the place of args for an HTTP request, which its front still has
+	// then resumes a held HTTP request. Such a request has no args, because the HTTP layer still stores the request.
+	then func()
 
-	upload *upload // the large request of the connection, whether it is held or not; may be nil
+	// upload tracks the connection's large request, whether that request is held or not. The field may be nil.
+	upload *upload
 }
 
 // hold keeps a request until its wait is over and all earlier requests have their replies. cmd and args are nil for
@@ -27,7 +29,8 @@ func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	c.unparsed = true
 }
 
-// wake is called by the gate when the reason for a held request has ended. The request then only waits for its turn.
+// wake is called by the gate when the condition that held the connection's request has ended. The request then waits
+// only for the earlier requests of the connection.
 func (c *Conn) wake() {
 	c.queue.Move(c.queue.Back(), flow.Order)
 	c.queueFlush()
@@ -42,7 +45,7 @@ func (c *Conn) release() (args [][]byte) {
 	return args
 }
 
-// resume admits the held request again, or continues the read that has yielded.
+// resume dispatches the connection's held request again, or continues a read that paused to let other clients run.
 func (c *Conn) resume() {
 	if c.queue.Front().Op.yielded {
 		c.drain()

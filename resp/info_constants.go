@@ -1,8 +1,7 @@
 package resp
 
-// infoNever are fields of Redis that count or measure what does not happen here,
-// so that 0 is the truth: forks, defragmentation,
-// I/O threads, eviction. Tools that read them get a number.
+// infoNever lists, by section, the INFO fields that are always 0. They measure Redis features that Foxtail does not
+// have, such as forks, defragmentation and I/O threads, and are reported so that monitoring tools find a number.
 var infoNever = map[string][]string{
 	"memory": {
 		"used_memory_startup", "used_memory_lua", "used_memory_vm_eval", "used_memory_vm_functions",

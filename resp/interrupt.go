@@ -17,12 +17,14 @@ const (
 	errStopping      engine.Error = "MASTERDOWN this node is shutting down, the command was not applied"
 	errUnblocked     engine.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-	// silenceMax is the time from the last activity of a half-closed connection to flow.Silence.
+	// silenceMax is how long a half-closed connection may be inactive before the event flow.Silence ends its waiting
+	// requests.
 	silenceMax = 2 * time.Second
 )
 
-// interrupts repeats the events that last. A connection that is ending still parses the requests that have arrived, and
-// a request may change its wait, as BLPOP does when its entry finds no element. The event must reach those waits too.
+// interrupts delivers events such as a disconnect or a shutdown to waiting requests, and repeats permanent events in
+// every event loop iteration. The repetition is needed because new waits can begin after the event: a closing
+// connection still parses the requests that have arrived, and BLPOP blocks only once its log entry finds no element.
 type interrupts struct {
 	*env
 	clients *clients
@@ -30,14 +32,16 @@ type interrupts struct {
 	busy    *busy
 	bell    *turn.Bell
 
-	ending []*Conn // the connections that have had a lasting event
+	// ending lists the connections that have had a permanent event, such as EOF, and are not closed yet.
+	ending []*Conn
 }
 
 func (x *interrupts) init(e *env, clients *clients, writes *writes, busy *busy) {
 	*x = interrupts{env: e, clients: clients, writes: writes, busy: busy, bell: e.flushing.AddIdle(x.turn)}
 }
 
-// raise interrupts all connections, and the operations of the server itself that are not proposed yet.
+// raise delivers an event to all connections. If the event cancels unproposed writes, raise also fails the server's
+// internal operations that are not proposed yet.
 func (x *interrupts) raise(e flow.Event) {
 	if flow.Entry.On(e) == flow.Recall {
 		x.writes.refuseAll(x.errorOf(e))
@@ -45,7 +49,8 @@ func (x *interrupts) raise(e flow.Event) {
 	x.clients.each(func(c *Conn) { c.interrupt(e) })
 }
 
-// noteEOF is called when the client has closed its side of the connection. The time until flow.Silence begins now.
+// noteEOF is called when the client has closed its side of the connection. It delivers the event flow.EOF, and starts
+// the inactivity timeout silenceMax.
 func (x *interrupts) noteEOF(c *Conn) {
 	c.active = x.now.Mono
 	c.interrupt(flow.EOF)
@@ -98,8 +103,9 @@ func (x *interrupts) errorOf(e flow.Event) engine.Error {
 	return errReadAbandoned
 }
 
-// woken is the result of CLIENT UNBLOCK. A call that waits in the engine has not ended yet, because only the log
-// decides whether CLIENT UNBLOCK comes before an element. The caller proposes to end the call that has engineID.
+// woken is the result of CLIENT UNBLOCK. hasEnded is true if the blocked command was ended directly. A command that is
+// blocked in the engine can be ended only through the log, which orders the unblocking against arriving elements. In
+// that case engineID identifies the command, and the caller must propose the unblocking.
 type woken struct {
 	hasEnded bool
 	engineID uint64
@@ -159,7 +165,7 @@ func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	}
 }
 
-// unblockMode returns how the engine ends a call for an event.
+// unblockMode returns whether a blocked command that the event ends gets an error or a timeout reply.
 func unblockMode(e flow.Event) engine.UnblockMode {
 	if e == flow.UnblockError {
 		return engine.UnblockError
@@ -193,7 +199,8 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 	return woken{hasEnded: true}
 }
 
-// interrupt ends a call that another shard has, or is to have. It reports whether CLIENT UNBLOCK has reached the call.
+// interrupt ends a command that was forwarded to another shard, or that waits to be forwarded. It reports whether
+// CLIENT UNBLOCK has reached the command.
 func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken bool) {
 	c := call.conn
 	switch ending {

@@ -2,20 +2,21 @@ package resp
 
 import "encoding/binary"
 
-// launches knows how each node was started, in the form of package launch. A node tells the others when it reaches
-// them, so that RAFT STATUS has the command that starts it when it is gone.
+// launches records how each node was started, as text in the format of package launch. Each node sends its text to the
+// nodes to which it connects, so that RAFT STATUS can show the command that restarts a node that is down. The message
+// holds the 8-byte node number and the text:
 //
 //	message = node 8 | text
 type launches struct {
 	*env
-	own    string            // Options.Launch
-	others map[uint64]string // by number
+	own    string            // own describes how this node was started (Options.Launch).
+	others map[uint64]string // others describes how the other nodes were started, by node number.
 }
 
 const (
-	// launchMax is the most bytes that are kept for a node.
+	// launchMax is the maximum size, in bytes, of the text that describes how one node was started.
 	launchMax = 16 << 10
-	// peerLaunch, with an ID, is the field in which a node passes on how one was started that it can't reach.
+	// peerLaunch, followed by a node ID, names the RAFT STATUS field that says how an unreachable node was started.
 	peerLaunch = peerPrefix + "_launch:"
 )
 
@@ -40,7 +41,8 @@ func (l *launches) onMessage(body []byte) error {
 	return nil
 }
 
-// fields returns names and values for RAFT STATUS: of this node, and of the members that it has no link to.
+// fields returns the RAFT STATUS fields, as alternating names and values, that say how this node and the unreachable
+// members were started.
 func (l *launches) fields(members []MemberStatus) (texts []string) {
 	if l.own != "" {
 		texts = append(texts, "launch", l.own)

@@ -8,47 +8,53 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/cause"
 )
 
-// layout knows where things are: the databases on the shards, and the nodes of each shard.
+// layout is this node's view of the cluster topology: which shard stores each database, and which nodes form each
+// shard.
 type layout struct {
 	*env
 	serving *serving
-	shards  Shards // nil: there is one only
+	shards  Shards // shards is nil if the cluster has only one shard.
 
-	places       *Placement
-	changes      uint64                      // of places, so far
-	slotsLeaders [engine.Numbers]slotsLeader // by database, or part
+	places  *Placement
+	changes uint64 // changes counts the changes of places.
+	// slotsLeaders is indexed by the number of a database, or of a slot range of database 0.
+	slotsLeaders [engine.Numbers]slotsLeader
 	failing      failingMoves
 }
 
-// Shards are those of the cluster. Places says which databases they have.
+// Shards lets the server list the shards of the cluster and move databases between them. The current assignment of
+// databases to shards is in Placement.
 type Shards interface {
-	// All returns all shards, by number. It allocates.
+	// All returns all shards, ordered by number. It allocates.
 	All() []Shard
-	// Moves returns the moves that are wanted and have not ended.
+	// Moves returns the database moves that have been requested and have not finished.
 	Moves() []balance.Move
-	// Move wants a database to go to another shard. done is called when the cluster knows that.
+	// Move requests that a database be moved to another shard. done is called when the cluster has recorded the
+	// request.
 	Move(db int, to uint32, done func(error))
-	// Cut wants database 0 to be cut. done is called when the cluster knows that.
+	// Cut requests that database 0 be partitioned by hash slot. done is called when the cluster has recorded the
+	// request.
 	Cut(done func(error))
 	// Lost returns the shards that have lost all their data, and wait for FOXTAIL ABANDON. It may allocate.
 	Lost() []uint32
 }
 
-// Shard is one of them, as this node sees it.
+// Shard describes one shard of the cluster, as far as this node knows.
 type Shard struct {
 	Number  uint32
 	Voters  int
 	Members []MemberStatus
-	Waiting []WaitingMove // of databases that leave it
+	Waiting []WaitingMove // Waiting lists the stalled moves of databases that are leaving this shard.
 }
 
-// WaitingMove is one that does not go on, or whose database is there while its old shard keeps a copy.
+// WaitingMove is a stalled database move. Either the move makes no progress, or the database has arrived but its old
+// shard still keeps a copy.
 type WaitingMove struct {
 	balance.Move
-	Why string // and what an operator can do
+	Why string // Why explains the stall, and what an operator can do about it.
 }
 
-// homeShard is where what all shards share is changed.
+// homeShard is the number of the first shard, which orders all changes of cluster-wide state such as the users.
 const homeShard = 1
 
 // ownShard returns the number of this node's shard.
@@ -73,7 +79,8 @@ func (l *layout) otherShards() []Shard {
 	return slices.DeleteFunc(l.allShards(), func(x Shard) bool { return x.Number == l.ownShard() })
 }
 
-// hasMoved reports whether a database is not on the first shard as a whole, or is about to leave it.
+// hasMoved reports whether any database is on a shard other than the first, a move is pending, or database 0 is
+// partitioned by hash slot.
 func (l *layout) hasMoved() bool {
 	for number := range l.places.Of {
 		if l.shardOf(number) != homeShard {
@@ -90,16 +97,18 @@ func (l *layout) moves() []balance.Move {
 	return l.shards.Moves()
 }
 
-// leads is false if another node leads and it is known which, or if this node is unavailable.
+// leads reports whether this node presents itself to clients as the primary. That is the case if the node is
+// available, and either is the leader or knows no leader.
 func (l *layout) leads() bool {
 	leader, here := l.replica.Leader()
 	return (here || leader == 0) && l.serving.unavailable() == cause.None
 }
 
-// leaderFirst returns the nodes of a shard that keep accepts, the leader first. This node takes the place of a leader
-// that is missing, or that keep has left out, because every node takes every command. If this node is unavailable,
-// another node takes that place. An unavailable node comes first only if no other can: it must not be called the
-// master.
+// leaderFirst returns the nodes of a shard that pass the filter keep, and this node's status. The first node is the
+// one to advertise as the master, normally the leader.
+//
+// If the leader is unknown or filtered out, this node comes first instead, because every node accepts every command.
+// An unavailable node, including this node, comes first only if there is no alternative.
 func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes []MemberStatus, st Status) {
 	st = l.replica.Status()
 	if nodes = l.nodesOf(shard, &st, keep); len(nodes) == 0 {
@@ -108,7 +117,8 @@ func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes
 	return nodes, st
 }
 
-// self returns this node as others are to see it. They may not know yet what is new.
+// self returns the member record that describes this node. The record is built from local state, because the
+// replicated member list may not have the latest addresses and availability yet.
 func (l *layout) self(st *Status) MemberStatus {
 	a := l.cfg.Announce()
 	serves := l.serving.unavailable() == cause.None
@@ -117,7 +127,8 @@ func (l *layout) self(st *Status) MemberStatus {
 		Serving: ServingState{Unavailable: !serves}}
 }
 
-// nodesOf returns the nodes of a shard that keep accepts, the leader first, or what takes its place.
+// nodesOf returns the nodes of a shard that pass the filter keep, starting with the leader or its best substitute. It
+// returns nil if none of those nodes may be advertised as the master.
 func (l *layout) nodesOf(shard uint32, st *Status, keep func(*MemberStatus) bool) (nodes []MemberStatus) {
 	members, first := l.membersOf(shard, st)
 	for i := range members {
@@ -134,7 +145,8 @@ func (l *layout) nodesOf(shard uint32, st *Status, keep func(*MemberStatus) bool
 	return nil
 }
 
-// membersOf returns all nodes of a shard, and the numbers of those that may come first.
+// membersOf returns all nodes of a shard. first lists the numbers of the nodes that may be advertised as the shard's
+// master, in order of preference.
 func (l *layout) membersOf(shard uint32, st *Status) (members []MemberStatus, first []uint64) {
 	if shard == l.ownShard() {
 		g, own := st.data(), l.self(st)

@@ -10,9 +10,11 @@ const (
 	Cluster
 	// Sentinel is Redis Sentinel. Clients ask for the primary, and connect to it.
 	Sentinel
-	// Forwarded belongs to no listener. It marks sessions that act for the clients of other nodes (forward.go).
+	// Forwarded marks sessions that run commands for the clients of other nodes (forward.go). No listener has this
+	// mode.
 	Forwarded
-	// HTTP belongs to listeners only. Their clients go to AcceptHTTP, and get sessions that are Standalone.
+	// HTTP marks a listener whose connections must be passed to AcceptHTTP. The resulting sessions have the mode
+	// Standalone.
 	HTTP
 )
 

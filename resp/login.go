@@ -11,19 +11,20 @@ import (
 // get their identity from access.logIn. If the node cannot prove that its users are current, the session is
 // unconfirmed: it may only diagnose and repair (package clearance), and is judged again as soon as the node can read.
 
-// standing is how far a session has logged in.
+// standing is the authentication state of a session.
 type standing uint8
 
 const (
 	stranger    standing = iota // The client has not logged in.
-	unconfirmed                 // The login was accepted by users that may be out of date.
-	confirmed                   // The login was accepted by current users, and survives a change of the password.
+	unconfirmed                 // The login was checked against ACL users that may be out of date.
+	// The login was checked against the current ACL users, and survives a change of the password.
+	confirmed
 )
 
-// credentials are what a client has presented.
+// credentials holds the user name and the proof of identity with which a client logs in.
 type credentials struct {
 	user string
-	hash string // of the password; "": the client has presented none
+	hash string // hash is the hash of the password, or "" if the client gave no password.
 	// vouchedFor is set instead of a password if another node has confirmed the login of its client.
 	vouchedFor *engine.Identity
 }
@@ -35,20 +36,21 @@ func withPassword(user string, password []byte) credentials {
 	return credentials{user: user, hash: engine.HashPassword(password)}
 }
 
-// identity is who a session is, and what it may do.
+// identity holds the authenticated user of a session and that user's permissions.
 type identity struct {
 	standing    standing
 	credentials credentials
-	sinceLogin  recency // of an unconfirmed session: the read that is to confirm it
+	// sinceLogin tracks the linearizable read after which an unconfirmed login is checked again.
+	sinceLogin recency
 
 	permit   *engine.Permit  // nil: the session acts for another node, and may do everything
-	userName string          // of permit
-	user     *engine.ACLUser // the Limits of permit; nil: the user may do everything
+	userName string          // userName is a copy of permit.User.
+	user     *engine.ACLUser // user holds the ACL rules (permit.Limits), or is nil if the user may do everything.
 }
 
 func (id *identity) bind(p *engine.Permit) { id.permit, id.userName, id.user = p, p.User, p.Limits }
 
-// hasProof reports whether a password, and not only the lack of one, has let the session in.
+// hasProof reports whether the session is logged in as a user that requires a password.
 func (a *access) hasProof(id *identity) bool {
 	u := a.users.Named(id.userName)
 	return id.standing != stranger && u != nil && !u.NoPass
@@ -65,7 +67,7 @@ func (a *access) accepts(cr credentials) bool {
 	return a.users.HasPassword(cr.user, cr.hash)
 }
 
-// permitOf returns the present permit of a user's name.
+// permitOf returns the current permissions of the named user.
 func (a *access) permitOf(name string) *engine.Permit {
 	e := a.engine()
 	switch u := a.users.Named(name); {
@@ -77,7 +79,8 @@ func (a *access) permitOf(name string) *engine.Permit {
 	return e.Gate.Permit(engine.Identity{User: name})
 }
 
-// logIn gives a session the identity of credentials that the node's users accept.
+// logIn authenticates a session with credentials that the caller has verified. If isCurrent is false, the node's users
+// may be out of date, and the session stays unconfirmed until a linearizable read allows a second check.
 func (a *access) logIn(c *Conn, cr credentials, isCurrent bool) {
 	c.identity = identity{standing: confirmed, credentials: cr}
 	if c.bind(a.permitOf(cr.user)); !isCurrent {
@@ -88,7 +91,8 @@ func (a *access) logIn(c *Conn, cr credentials, isCurrent bool) {
 	}
 }
 
-// begin gives a new session its identity: that of the user default if that user needs no password, and otherwise none.
+// begin logs a new session in as the default user if that user needs no password. Otherwise the session starts
+// unauthenticated.
 func (a *access) begin(c *Conn) {
 	if a.accepts(anonymous) {
 		a.logIn(c, anonymous, a.prove(&c.recency, true) == proven)
@@ -124,7 +128,10 @@ func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
 const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the login against the cluster now. " +
 	"By the last users that it knows: " + errWrongPass
 
-// confirm judges a session that is not confirmed. REQUIRES: the users are at least as recent as the session's login.
+// confirm checks the credentials of a session whose login is not confirmed yet. It confirms the login, logs the
+// session out, or closes the connection.
+//
+// REQUIRES: the node's users are at least as recent as the session's login.
 func (a *access) confirm(c *Conn) {
 	switch cr := c.credentials; {
 	case c.standing == stranger && c.mode != Forwarded && a.lim.protected && !isLoopback(c.sock):
@@ -141,7 +148,8 @@ func (a *access) confirm(c *Conn) {
 	}
 }
 
-// confirmAll confirms or closes the unconfirmed sessions whose reads are ready, the oldest first.
+// confirmAll checks again, oldest session first, each unconfirmed login whose linearizable read has completed. It
+// confirms the login or ends the session.
 func (a *access) confirmAll() {
 	a.forgetSettled()
 	ids := make([]uint64, 0, len(a.unconfirmed))
@@ -162,7 +170,7 @@ func (a *access) confirmAll() {
 	}
 }
 
-// forgetSettled drops the sessions that have ended, or that a request of their own has confirmed.
+// forgetSettled removes from a.unconfirmed the sessions that have been closed or are no longer unconfirmed.
 func (a *access) forgetSettled() {
 	for id, c := range a.unconfirmed {
 		if c.standing != unconfirmed || c.life.Is(flow.Closed) {

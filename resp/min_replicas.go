@@ -24,7 +24,7 @@ type minReplicas struct {
 	layout *layout
 
 	metAt     time.Duration // the last time at which the node had no reason to warn
-	hasWarned bool          // since metAt
+	hasWarned bool          // hasWarned is true if the warning has been logged since metAt.
 }
 
 // guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for all

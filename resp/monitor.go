@@ -9,15 +9,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// MONITOR shows a connection what the clients of this node ask for. A monitor that
-// does not read is disconnected at the output limit of class pubsub: ordinary clients
-// have none by default, but they can't get more than they ask for.
+// monitors implements MONITOR, which streams the commands of this node's clients to the monitoring connections.
+//
+// A monitor that does not read is disconnected at the output buffer limit of the pubsub class. The normal class has no
+// limit by default, which is safe only for clients that receive nothing but replies.
 type monitors struct {
 	*env
 	execution *execution
 
 	conns []*Conn
-	line  []byte // scratch
+	line  []byte // line is a reusable buffer for formatting one command.
 }
 
 var _ = sessionCommand("monitor", 1, admin, cmdMonitor).lasting()
@@ -53,15 +54,16 @@ func (l *monitors) show(c *Conn, cmd *command, db int, args [][]byte) {
 	}
 }
 
-// onScriptCall shows the monitors what a script of this node's clients calls. The script's own client may be a
-// monitor, but its reply must not be interrupted (P1).
+// onScriptCall shows the monitors a command that a script has called, if a client of this node runs the script. That
+// client is skipped if it is a monitor, because a push must not land in the middle of its reply (invariant P1).
 func (l *monitors) onScriptCall(db int, args [][]byte) {
 	if l.execution.caller != nil {
 		l.showAll(l.execution.caller, "lua", db, args, func(int) bool { return false })
 	}
 }
 
-// showAll shows a command to all monitors but one.
+// showAll formats a command as a MONITOR line, with secret arguments redacted, and sends the line to every monitor
+// other than the connection except.
 func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isSecret func(i int) bool) {
 	b := append(l.line[:0], '+')
 	b = strconv.AppendInt(b, l.now.UnixMs/1000, 10)

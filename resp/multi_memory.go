@@ -2,17 +2,18 @@ package resp
 
 import "github.com/laurocaetano/foxtail/resp/internal/watched"
 
-// A short transaction allocates nothing: it copies its arguments into the memory of an earlier one.
+// A short transaction allocates nothing, because it reuses the buffers of an earlier transaction.
 
 const (
-	pooledMultis   = 512     // transactions in a multiPool
-	pooledMultiMax = 4 << 10 // the largest multi.memory of these
+	pooledMultis = 512 // pooledMultis is the maximum number of transactions in a multiPool.
+	// pooledMultiMax is the size, in bytes, of the largest transaction whose buffers are reused.
+	pooledMultiMax = 4 << 10
 )
 
-// multiPool keeps the memory of transactions that have their reply.
+// multiPool is a free list of finished transactions, whose buffers new transactions reuse.
 type multiPool struct {
 	free    []*multi
-	watches watched.Spare // empty, with the memory of an earlier list
+	watches watched.Spare // watches keeps the storage of an earlier list of watched keys for reuse.
 }
 
 // get returns an empty transaction.
@@ -27,15 +28,16 @@ func (p *multiPool) get() *multi {
 	return m
 }
 
-// put takes the memory of a transaction, if it is to be used again. REQUIRES: the transaction has run on the loop, has
-// its reply, and has left its connection's queue.
+// put returns a finished transaction's buffers to the pool, if they may be reused.
+//
+// REQUIRES: the transaction has run on the event loop, has its reply, and has left its connection's queue.
 func (p *multiPool) put(ex *exec) {
 	if ex.lender != nil {
 		p.putUnused(ex.lender)
 	}
 }
 
-// putUnused takes the memory of a transaction to which nothing refers.
+// putUnused resets m and adds it to the pool, unless the pool is full. Nothing else may still refer to m.
 func (p *multiPool) putUnused(m *multi) {
 	if len(p.free) == pooledMultis {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// pause is CLIENT PAUSE: the gate holds all requests, or only writes, until a time.
+// pause implements CLIENT PAUSE, which delays all requests, or only writes, until a deadline.
 type pause struct {
 	*env
 	bell  *turn.Bell

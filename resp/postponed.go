@@ -15,7 +15,8 @@ import (
 // has pipelined behind it (engine/internal/core/memory_postpone.go). These operations move to a batch of their own,
 // which is proposed when there is room. Their requests keep waiting for an entry, like those of any unproposed batch.
 
-// postponedBatch has the postponed operations of one connection.
+// postponedBatch holds the writes of one connection that the engine has postponed until eviction frees enough memory.
+// The batch is then proposed again.
 type postponedBatch struct {
 	*Batch
 	wait memory.Wait
@@ -31,14 +32,15 @@ func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 	return q.mayBePostponed
 }
 
-// mayOvertake reports whether a write of so many bytes might run before an earlier write that the engine postpones.
-// The engine keeps their order only within one batch.
+// mayOvertake reports whether a new write of size bytes might be applied before an earlier write of the same
+// connection that the engine postpones for lack of memory. The engine preserves their order only within one batch.
 func (w *writes) mayOvertake(q *queue, size int) bool {
 	return q.mayBePostponed && q.LastWrite() != nil &&
 		(q.LastWrite().Op.batch != w.batch || size >= wire.BlobMin || w.batch.Size()+size > w.max)
 }
 
-// postpone is for engine.Gate.Observe.
+// postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
+// node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.
 func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.BatchWriter)) {
 	b, isOwn := sink.(*Batch)
 	if !isOwn {
@@ -80,7 +82,8 @@ func (w *writes) takePostponed(b *Batch) {
 	}
 }
 
-// retryPostponed proposes the oldest postponed batch when it fits. Only one is in flight, since each uses up the room.
+// retryPostponed proposes the oldest postponed batch again once eviction has freed enough memory. Only one such batch
+// is in flight at a time, because each batch consumes the freed memory.
 func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	if len(w.postponed) == 0 {
 		return turn.Idle()

@@ -7,16 +7,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Redis and Valkey know JSON, vector sets and Bloom filters only with a module, and a replica does not say which it
-// has. One without the module ends its process at such a value in a copy, and passes over the commands in the feed. So
-// these values go only to replicas that are known to take them, or by a directive. Otherwise a copy is refused before
-// its first byte, and the connection is closed before the first such value of the feed: the replica asks again, and is
-// told why.
+// Redis and Valkey support JSON, vector sets and Bloom filters only through modules, and a replica does not list its
+// modules. A replica without the module exits when it finds such a value in an RDB file, and skips the module's
+// commands in the replication stream. These values are therefore sent only if the replica is known to support them, or
+// if a directive allows it.
+//
+// Otherwise the node refuses a full synchronization before the first byte, and closes a running stream before the
+// first such value. The replica then reconnects and gets an error with the reason.
 
 // moduleSearch is the engine's number of the module for suggestion dictionaries, which is the last module.
 const moduleSearch, moduleCount = engine.ModuleCount, engine.ModuleCount + 1
 
-// replicaModules says for each module how a replica comes to get its values.
+// replicaModules lists, for each module, the REPLCONF capability and the directive that allow its values to be
+// replicated, and the texts for the error message when neither applies.
 var replicaModules = [moduleCount]struct {
 	capability, directive string
 	value, advice         string
@@ -31,8 +34,9 @@ var replicaModules = [moduleCount]struct {
 		"a suggestion dictionary", "suggestions. If it has the module search, as Redis 8 mostly does"},
 }
 
-// noteCapability notes what a replica says by REPLCONF capa. Nodes of Foxtail name their modules. Redis 8 does not,
-// but has vector sets built in, and is the first with a channel for the file.
+// noteCapability records a capability that a replica announces with REPLCONF capa. Foxtail nodes announce their
+// modules by name. Redis 8 does not, but "rdb-channel-repl" is new in that version and therefore implies its built-in
+// vector sets.
 func (f *replicaStream) noteCapability(word []byte) {
 	for m := range moduleCount {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
@@ -45,14 +49,14 @@ func (f *replicaStream) noteCapability(word []byte) {
 	f.byMark = f.byMark || engine.EqualFold(word, "eof")
 }
 
-// lacksModule reports whether the connection may not get the values of a module. Who wants nothing but the file only
-// stores it.
+// lacksModule reports whether the values of module m must not be sent to this replica. A client that requests only the
+// RDB file gets all values, because such a client stores the file without loading it.
 func (c *Conn) lacksModule(m engine.Module) bool {
 	f := c.replicaStream
 	return !f.modules[m] && f.only == nil && !f.rdbOnly && !c.srv.cfg.Bool(replicaModules[m].directive)
 }
 
-// lackedModules returns all for which lacksModule is true.
+// lackedModules returns the modules whose values must not be sent to this replica.
 func (c *Conn) lackedModules() (lacked []engine.Module) {
 	for m := range moduleCount {
 		if c.lacksModule(m) {
@@ -62,7 +66,8 @@ func (c *Conn) lackedModules() (lacked []engine.Module) {
 	return lacked
 }
 
-// feedObstacle returns why the connection may not get what the feed goes on with; "": it may.
+// feedObstacle returns the reason why the replica cannot process the rest of the replication stream, such as a missing
+// module. It returns "" if replication can continue.
 func (c *Conn) feedObstacle() string {
 	for m := range moduleCount {
 		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.replicaStream.offset) && c.lacksModule(m) {
@@ -73,7 +78,8 @@ func (c *Conn) feedObstacle() string {
 	return c.replicaStream.version.Obstacle(c.srv.engine(), c.replicaStream.offset)
 }
 
-// copyObstacle returns why a replica that lacks some modules can't have a copy; "": it can.
+// copyObstacle returns an error text if the snapshot has a key that needs one of the modules that the replica lacks.
+// Otherwise it returns "".
 func copyObstacle(state *engine.Snapshot, lacked []engine.Module) string {
 	for _, m := range lacked {
 		if key, db, found := state.KeyOfModule(m); found {
@@ -85,7 +91,8 @@ func copyObstacle(state *engine.Snapshot, lacked []engine.Module) string {
 	return ""
 }
 
-// refusalPause is how long a node logs no further refusal: a replica asks twice a second.
+// refusalPause is the minimum interval between log messages about refused full synchronizations. A refused replica
+// retries twice a second.
 const refusalPause = time.Minute
 
 func (l *replicaStreams) logRefusal(c *Conn, why string) {

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
-// pendingPushesMax is the memory from which no more pushes are held (P4), unless the output limit is higher.
+// pendingPushesMax is the size limit, in bytes, of the buffer of undelivered push messages (invariant P4). A higher
+// pubsub output buffer limit replaces this limit.
 const pendingPushesMax = 32 << 20
 
 // isFull reports whether the pending pushes have reached their bound. The last push may exceed the bound, so that a
@@ -18,7 +19,8 @@ func (p *pushes) isFull() bool {
 	return int64(size) >= max(pendingPushesMax, p.lim.pubsub.hard)
 }
 
-// hold makes a message pending, or notes which subscribers miss it.
+// hold buffers a pub/sub message for delivery after the current reply. If the buffer is full, hold records the loss
+// instead, so that the affected subscribers are disconnected.
 func (p *pushes) hold(it pendingPush, channel, message []byte) {
 	if !p.isFull() {
 		p.pending.add(it, channel, message)
@@ -30,13 +32,14 @@ func (p *pushes) hold(it pendingPush, channel, message []byte) {
 	}
 }
 
-// holdLogged holds a message that comes from the log. A message without subscribers takes no room.
+// holdLogged buffers, for later delivery, a message that was published while a log entry was applied. A message
+// without subscribers takes no space in the buffer.
 func (p *pushes) holdLogged(k pubsub.Kind, channel, message []byte) {
 	p.holdFromEngine(pendingPush{topic: k}, p.relay.recordsLog(), channel, message)
 }
 
-// holdFromEngine holds a message for the subscribers here and at other shards. inStream says that the other shards get
-// it by the shard's stream.
+// holdFromEngine buffers a message from the engine for the subscribers on this node and on other shards. If inStream
+// is true, other shards get the message through this shard's relay stream; otherwise the leader sends it directly.
 func (p *pushes) holdFromEngine(it pendingPush, inStream bool, channel, message []byte) {
 	if it.logged = !inStream; inStream {
 		p.holdRelayed(it, channel, message)
@@ -51,10 +54,11 @@ func (p *pushes) holdFromEngine(it pendingPush, inStream bool, channel, message 
 // displace the messages for the subscribers here.
 const relayedPushesMax = 16 << 20
 
-// relayedPushes accounts for the pending pushes of kind pushRelayed.
+// relayedPushes counts the bytes of the buffered messages for other shards, and the messages that were dropped at the
+// size limit.
 type relayedPushes struct {
 	size      int
-	lost      int // messages that did not fit. They follow all that did
+	lost      int // lost counts the dropped messages, all of which are newer than the buffered ones.
 	lostClass relay.Class
 }
 
@@ -65,8 +69,8 @@ func (it *pendingPush) class() relay.Class {
 	return relay.Any
 }
 
-// holdRelayed holds a message for the shard's stream. The stream has all messages, because a subscription at another
-// node may not be known here yet.
+// holdRelayed buffers a message for the relay stream to other shards. The stream also carries messages without known
+// subscribers, because a subscription on another node may not be known here yet.
 func (p *pushes) holdRelayed(it pendingPush, channel, message []byte) {
 	n := &p.pending.relayed
 	if n.size >= relayedPushesMax {
@@ -78,7 +82,7 @@ func (p *pushes) holdRelayed(it pendingPush, channel, message []byte) {
 	p.pending.add(it, channel, message)
 }
 
-// holdEvent holds the messages of a keyspace event.
+// holdEvent buffers the __keyspace and __keyevent notifications for an event, as far as they are enabled.
 func (p *pushes) holdEvent(ev engine.Event) {
 	b, it := p.eventBuffer, pendingPush{topic: pubsub.Channel, isEvent: true}
 	inStream := ev.Class != engine.NotifyKeyMiss && p.relay.recordsLog() // reads cause misses, and are not in the log
@@ -97,7 +101,8 @@ func (p *pushes) holdEvent(ev engine.Event) {
 	}
 }
 
-// holdInvalidation makes the invalidation of a key pending, or that of all keys if there is no room.
+// holdInvalidation buffers the invalidation of a key for tracking clients. If the buffer is full, it buffers an
+// invalidation of all keys instead.
 func (p *pushes) holdInvalidation(it pendingPush, key []byte) {
 	if p.isFull() {
 		p.pending.addAllInvalid()

@@ -9,8 +9,9 @@ import (
 // castBufferKept is the size up to which the buffer of a broadcast is reused.
 const castBufferKept = 64 << 10
 
-// tellsShards reports whether this node sends to other shards the messages that are not in its shard's stream: key
-// misses, and all messages while the cluster has nodes of version 0.4.
+// tellsShards reports whether this node is the leader of one of several shards. Such a leader sends other shards the
+// pub/sub messages that the relay stream does not carry: key-miss events, and all messages while the cluster has nodes
+// of version 0.4.
 func (p *pushes) tellsShards() bool {
 	if !p.layout.places.Shards {
 		return false
@@ -19,7 +20,7 @@ func (p *pushes) tellsShards() bool {
 	return leads
 }
 
-// tellShards sends a message to those subscribers.
+// tellShards sends a pub/sub message directly to each node of another shard that has a subscriber for the channel.
 func (p *pushes) tellShards(k pubsub.Kind, channel, message []byte) {
 	for _, number := range p.peers.others.Nodes() {
 		if p.shared.said[number].shard != p.layout.places.Own && p.peers.others.Receives(number, k, channel) {
@@ -51,14 +52,16 @@ func (p *pushes) broadcast(it pendingPush, channel, message []byte) {
 	p.trimCastBuffer()
 }
 
-// relayLogged adds a message from the log to the shard's stream.
+// relayLogged appends a message that a log entry has published to the relay stream, which carries this shard's
+// messages to the other shards.
 func (p *pushes) relayLogged(it *pendingPush, channel, message []byte) {
 	p.castBuffer = pubsub.AppendMessage(p.castBuffer[:0], it.topic, channel, message)
 	p.relay.shardStream().Add(p.engine().Begun(), it.class(), p.castBuffer)
 	p.trimCastBuffer()
 }
 
-// endRelayed follows the last relayLogged of the pending pushes.
+// endRelayed is called after all buffered messages have been added to the relay stream for other shards. It records
+// any dropped messages as a gap in the stream, resets the counters, and schedules the sending.
 func (p *pushes) endRelayed() {
 	if n := p.pending.relayed; n.lost > 0 {
 		p.relay.shardStream().Lose(p.engine().Begun(), n.lostClass, n.lost)
@@ -73,7 +76,8 @@ func (p *pushes) trimCastBuffer() {
 	}
 }
 
-// onMessage takes a message that a client of another node has published.
+// onMessage delivers a pub/sub message from another node to the local subscribers. If data reports a lost or oversized
+// message instead, the affected subscribers are disconnected.
 func (p *pushes) onMessage(data []byte) error {
 	encoded, tooLarge := bytes.CutPrefix(data, []byte{castOverflow})
 	if pattern, ok := pubsub.DecodeLostPattern(encoded); ok && tooLarge {

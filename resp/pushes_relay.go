@@ -16,8 +16,9 @@ import (
 // relayLevel is the feature level from which every node reads the streams of package relay.
 const relayLevel = 5
 
-// relaying connects the subscribers to package relay, and disconnects them after a gap (P5). Nodes of version 0.4 do
-// not know that package: they get each message by itself, and nothing is resent to them.
+// relaying exchanges pub/sub messages with other nodes through package relay, which resends lost messages. If a gap
+// cannot be filled, relaying disconnects the local subscribers (invariant P5). Nodes of version 0.4 lack the relay
+// protocol, so they get each message separately and without retransmission.
 type relaying struct {
 	*env
 	pushes      *pushes
@@ -25,17 +26,21 @@ type relaying struct {
 	streams     *relay.Relay
 	bell        *turn.Bell
 
-	hasPeers     bool // some node has been reached
-	reached      bool // since the last turn
+	hasPeers     bool // hasPeers is true once this node has connected to any other node.
+	reached      bool // reached is true if a node has connected since the last call of turn.
 	tickAt       time.Duration
 	cutOff       int           // ticks for which this node has been cut off
 	subscribedAt time.Duration // when the first of the present subscribers arrived
 
-	greeted map[uint64]bool // the nodes whose castRelays has come, until their subscriptions follow
-	older   []uint64        // the nodes of version 0.4
+	// greeted holds the nodes that have announced relay support (castRelays) and whose subscription list has not
+	// arrived yet.
+	greeted map[uint64]bool
+	older   []uint64 // the nodes of version 0.4
 
-	state      *engine.Engine
-	unrecorded uint64 // the log entry up to which the shard's stream lacks messages; 0: the stream knows
+	state *engine.Engine
+	// unrecorded is the index of a restored snapshot, whose entries' messages are missing from the shard's relay
+	// stream. It is 0 once the stream has recorded that gap.
+	unrecorded uint64
 }
 
 func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func() bool) {
@@ -55,7 +60,8 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 	})
 }
 
-// turn sends the messages of this turn, and keeps the time for the streams.
+// turn sends the pub/sub messages of this event loop iteration to the other nodes, and drives the timers of the relay
+// streams.
 func (r *relaying) turn(now time.Duration) turn.Wake {
 	s := r.streams
 	leader, leads := r.replica.Leader()
@@ -104,12 +110,14 @@ func (r *relaying) followLog(leads, isTick bool) {
 	s.Advance(r.engine().Applied())
 }
 
-// recordsLog reports whether the messages from the log go to other shards by the shard's stream.
+// recordsLog reports whether messages that log entries publish reach the other shards through this shard's relay
+// stream. That requires several shards and feature level relayLevel.
 func (r *relaying) recordsLog() bool {
 	return r.pushes.layout.places.Shards && r.engine().Level() >= relayLevel
 }
 
-// shardStream returns the shard's stream, ready for the entry that is being applied.
+// shardStream returns the relay stream that carries this shard's pub/sub messages to other shards. It first records
+// any gap that a restored snapshot has left, so that the caller can append messages.
 func (r *relaying) shardStream() *relay.Source {
 	r.streams.SetShard(r.pushes.layout.ownShard())
 	s := &r.streams.Shard
@@ -120,8 +128,9 @@ func (r *relaying) shardStream() *relay.Source {
 	return s
 }
 
-// adopt notes the current state. If that comes from a snapshot, this node has not seen the entries in the snapshot.
-// The stream has no messages from before relayLevel, so the first state of a new shard is no gap.
+// adopt is called with the current engine. A new engine comes from a snapshot, whose entries this node has not
+// applied, so adopt notes a gap for the shard's relay stream. A state below relayLevel, such as the first state of a
+// new shard, leaves no gap, because the stream starts at that level.
 func (r *relaying) adopt(e *engine.Engine) {
 	if e == r.state {
 		return
@@ -156,7 +165,7 @@ func (r *relaying) disconnect(class relay.Class, cause string) {
 	}
 }
 
-// publish sends a message that a client of this node has published.
+// publish sends the other nodes an encoded message that a client of this node has published.
 func (r *relaying) publish(cast []byte) {
 	r.streams.Own.Add(0, relay.Any, cast[1:])
 	r.bell.Ring()
@@ -165,7 +174,8 @@ func (r *relaying) publish(cast []byte) {
 	}
 }
 
-// greet tells the other nodes that this node reads streams. All of its subscriptions must be sent next.
+// greet tells the other nodes that this node supports the relay protocol. The caller must send this node's full
+// subscription list next.
 func (r *relaying) greet(node uint64) {
 	r.peers.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castRelays}, node))
 }
@@ -180,7 +190,8 @@ func (r *relaying) onGreeting(body []byte) error {
 	return nil
 }
 
-// onSubscriptions takes the subscriptions of a node. A node that sends all of them without a greeting is an older one.
+// onSubscriptions records the subscriptions that another node announces. A node that sends its full list without a
+// preceding castRelays message is noted as too old for the relay protocol.
 func (r *relaying) onSubscriptions(news []byte) error {
 	if node, all := pubsub.NewsOf(news); all {
 		if !r.greeted[node] && !slices.Contains(r.older, node) {
@@ -197,7 +208,8 @@ func (r *relaying) forgetVersion(node uint64) {
 	r.older = slices.DeleteFunc(r.older, func(n uint64) bool { return n == node })
 }
 
-// Now implements relay.Host, as do the next methods.
+// Now returns the monotonic time of the current event loop iteration. Now and the following methods implement
+// relay.Host.
 func (r *relaying) Now() time.Duration { return r.now.Mono }
 
 func (r *relaying) Broadcast(frame []byte)                { r.peers.cast(frame) }

@@ -10,7 +10,8 @@ import (
 // the socket has taken the previous one. RESP cannot take back the beginning of a reply, so a stream that fails closes
 // its connection, and the client sees an incomplete reply.
 
-// suspend is called when the job's goroutine has produced a piece that is not the last one.
+// suspend is called when a background read has produced a chunk of a streamed reply and more chunks follow. The job
+// pauses until the connection's output has room for the chunk.
 func (j *readJob) suspend() {
 	if c, b := j.conn, &j.conn.srv.backgroundReads; !j.run.Stopped() && !c.out.IsStreaming() {
 		// The job now depends on its client, so it must not keep other reads waiting, and cannot start again.
@@ -23,7 +24,8 @@ func (j *readJob) suspend() {
 	j.resume()
 }
 
-// resume continues a suspended job if the output has room for the job's piece, or if the job has to unwind.
+// resume continues a background read that is paused in the middle of a streamed reply, once the previous chunk has
+// been sent. A canceled job continues at once, so that its goroutine can exit.
 func (j *readJob) resume() {
 	out := j.conn.out.Sendable()
 	if !j.isSuspended || out.Len() > 0 && !j.run.Stopped() {
@@ -40,8 +42,8 @@ func (j *readJob) resume() {
 // is buffered, so that the read can be repeated if the other node fails.
 const relayMin = 4 << 20
 
-// beginRelay begins to pass on the incomplete message in f.in, if that is a large reply which the client gets
-// unchanged.
+// beginRelay starts streaming another shard's partly received reply to the client, and reports whether it did. Only a
+// reply of at least relayMin bytes that needs no rewriting is streamed.
 func (f *forwardSession) beginRelay() bool {
 	if len(f.in) < relayMin || f.in[0] == '>' || f.in[0] == '-' || !f.isFirst() || len(f.calls) == 0 {
 		return false
@@ -57,7 +59,8 @@ func (f *forwardSession) beginRelay() bool {
 	return true
 }
 
-// continueRelay passes on as much of the reply as the output has room for, and reports whether the call is finished.
+// continueRelay copies as much of another shard's streamed reply to the client as the output buffer allows. It reports
+// whether the reply is complete.
 func (f *forwardSession) continueRelay() (done bool) {
 	c, call := f.conn, f.calls[0]
 	for out := c.out.Sendable(); !f.relay.IsComplete(); {

@@ -7,19 +7,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// A node that lags has old users. Before it logs a client in, refuses a request, or runs a command that no log entry or
-// read judges again, the node therefore proves that its state is at least as recent as the request. The proof is a
-// linearizable read, which all requests share that have been received by then.
+// A lagging node may have outdated ACL users. The node therefore proves that its state is at least as recent as a
+// request before it logs a client in, denies the request, or runs a command whose permissions are not checked again
+// later. The proof is a linearizable read, which covers all requests received before the read started.
 
-// recency is what a connection knows about the node's state, relative to the input that has been received so far.
+// recency tracks whether the node's state is known to include every write that was acknowledged before a connection's
+// latest input arrived. Logins and permission checks need that guarantee.
 type recency struct {
-	ticket   uint64 // of a read that was asked for after that input had arrived; 0: none was
-	isProven bool   // The state holds everything that was acknowledged before that input arrived.
-	// hasFront is true for HTTP. The input arrives at the front, which reports that, and the session reads it later.
+	ticket uint64 // ticket identifies a linearizable read that started after the latest input arrived, or is 0.
+	// isProven is true if the state has every write that was acknowledged before the latest input arrived.
+	isProven bool
+	// hasFront is true for HTTP connections. There the HTTP layer reports when input arrives, which is earlier than
+	// when the session reads the input.
 	hasFront bool
 }
 
-// received is called when more input has arrived, for which the earlier proof does not hold.
+// received is called when new input has arrived. It forgets the earlier linearizable read, which does not cover the
+// new requests.
 func (r *recency) received() { r.ticket, r.isProven = 0, false }
 
 // proof is the result of asking whether the node's users are current.
@@ -27,27 +31,33 @@ type proof uint8
 
 const (
 	proven   proof = iota
-	awaited        // The read is under way.
+	awaited        // The linearizable read is still in progress.
 	unproven       // The read has failed, or was not tried because the node cannot serve.
 )
 
-// prospect is what a node knows about the chances of a linearizable read.
+// prospect is a node's prediction of whether a linearizable read would succeed, stall or be refused.
 type prospect uint8
 
 const (
 	readsSucceed prospect = iota
-	readsStall            // Reads have failed lately, or wait for a long script or for disks. Operators do not wait.
-	readsRefused          // The node is loading, or a script is overdue. Nobody waits.
+	// readsStall means that reads have failed lately, or wait for a long script or for disks. Logins and diagnostic
+	// commands then do not wait for a read.
+	readsStall
+	// readsRefused means that the node is loading, or a script has exceeded its time limit. No request waits for a
+	// read.
+	readsRefused
 )
 
 const (
-	// scriptPatience is how long a long entry may delay logins and diagnosis, which an operator needs to end the entry.
+	// scriptPatience is how long a slow log entry, such as a script, may delay logins and diagnostic commands. The
+	// delay is short because an operator needs those commands to kill the script.
 	scriptPatience = 100 * time.Millisecond
-	// prospectPeriod is how often the prospect is checked while a request or a session waits for a proof.
+	// prospectPeriod is how often the node checks whether linearizable reads can succeed, while a login or a
+	// permission check waits for such a read.
 	prospectPeriod = 20 * time.Millisecond
 )
 
-// prospect returns the chances of a linearizable read that starts now.
+// prospect predicts whether a linearizable read that starts now would succeed, stall or be refused.
 func (v *serving) prospect() prospect {
 	switch p := &v.progress; {
 	case v.gate.Has(flow.Loading | flow.Overdue):
@@ -59,8 +69,9 @@ func (v *serving) prospect() prospect {
 	return readsSucceed
 }
 
-// prove finds out whether the state is as recent as the input for which r stands, and starts a read if it must. A
-// client that is hurried does not wait for a read that will probably fail.
+// prove reports whether the node's state is at least as recent as the connection input that r tracks, and starts a
+// linearizable read if necessary. If isHurried is true and reads are stalling, prove returns unproven instead of
+// making the caller wait.
 func (a *access) prove(r *recency, isHurried bool) proof {
 	prospect := a.serving.prospect()
 	if r.ticket == 0 && !r.isProven && (prospect == readsSucceed || prospect == readsStall && !isHurried) {
@@ -78,14 +89,16 @@ func (a *access) prove(r *recency, isHurried bool) proof {
 	return awaited
 }
 
-// onRead is called when a read round has ended, and has the waiting requests and sessions judged again.
+// onRead is called when a linearizable read has succeeded or failed. It wakes the requests and the unconfirmed logins
+// that wait to be checked against current users.
 func (a *access) onRead() {
 	if a.gate.Wake(flow.Users); len(a.unconfirmed) > 0 {
 		a.bell.Ring()
 	}
 }
 
-// turn wakes the waiting requests when the prospect changes, and confirms sessions as soon as the node can read.
+// turn checks unconfirmed logins again as soon as linearizable reads succeed. It also wakes the requests that wait for
+// a permission check whenever reads begin or cease to stall.
 func (a *access) turn(now time.Duration) turn.Wake {
 	if prospect := a.serving.prospect(); prospect != a.prospect {
 		a.prospect = prospect

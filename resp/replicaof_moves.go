@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// failingMoves knows why the copies of databases fail, by the shard that gets each. The node with the connection
-// repeats the reason each second.
+// failingMoves maps a destination shard to the latest error in copying a database to that shard. The copying node
+// reports the error again every second.
 type failingMoves map[uint32]failingMove
 
 type failingMove struct {
@@ -27,7 +27,7 @@ func (m *failingMoves) note(l SourceLink, now time.Duration) {
 	(*m)[l.Shard] = failingMove{l.DB, strings.Join(strings.Fields(l.LastError), " "), now}
 }
 
-// addTo adds the moves whose copies fail to those that wait.
+// addTo appends each database move whose copy has recently failed to the Waiting list of its source shard in list.
 func (m failingMoves) addTo(list []Shard, shards Shards, now time.Duration) {
 	if len(m) == 0 {
 		return

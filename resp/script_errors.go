@@ -17,7 +17,8 @@ const scriptErrorMark = ">1\r\n+script-error\r\n"
 // scriptErrorLevel is the feature level from which every node sends scriptErrorMark.
 const scriptErrorLevel = 5
 
-// noteError notes the origin of an error that is about to be written.
+// noteError records whether the error that is about to be written comes from a script or, if not, whether it says that
+// the keys are on another shard.
 func (w *replyWriter) noteError(e engine.Error) {
 	if s := w.srv; engine.IsScriptError(s.engine()) {
 		w.scriptFailed, s.execution.scriptError = true, e
@@ -54,5 +55,6 @@ func (call *forwardedCall) mayBeScriptError(e *engine.Engine, message []byte) bo
 
 var _ rest.ScriptSession = (*httpSession)(nil)
 
-// ScriptFailed implements rest.ScriptSession.
+// ScriptFailed reports whether a script has returned an error during the current HTTP request. It implements
+// rest.ScriptSession.
 func (h *httpSession) ScriptFailed() bool { return h.out.scriptFailed }

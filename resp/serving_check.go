@@ -6,23 +6,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/cause"
 )
 
-// servingCheck is the fresh read and the empty write by which RAFT STATUS PROBE tests a node. Concurrent requests share
-// one check, so that they add at most one entry to the log at a time.
+// servingCheck implements RAFT STATUS PROBE, which tests a node with a linearizable read and an empty write.
+// Concurrent requests share one check, so that they add at most one entry to the log at a time.
 type servingCheck struct {
 	serving *serving
 	writes  *writes
 
-	waiting      []func() // to be called when the check ends
+	waiting      []func() // waiting holds the callbacks to run when the check ends.
 	until        time.Duration
 	awaitsRead   bool
-	writeBeganAt time.Duration // 0: no write is under way
+	writeBeganAt time.Duration // writeBeganAt is when the pending test write started, or 0 if there is none.
 }
 
 // checkSlack is how much longer than failover-hold a check waits, so that it sees the timeouts of its requests.
 const checkSlack = 3 * samplePeriod
 
-// start calls done once the serving state reflects a read and a write that began now. If reads are known to fail, done
-// is called at once.
+// start begins a test read and a test write, or joins the running check, and calls done once the node's health
+// reflects their outcome. If reads are already known to fail, done is called at once.
 func (k *servingCheck) start(done func()) {
 	v := k.serving
 	if v.node == nil || v.sharedCause() != cause.None {
@@ -53,12 +53,14 @@ func (k *servingCheck) readEnded() {
 	}
 }
 
-// writeIsOverdue reports whether the write has waited for longer than clients' writes do.
+// writeIsOverdue reports whether the test write has been pending for longer than failover-hold, after which a client's
+// write would fail.
 func (k *servingCheck) writeIsOverdue() bool {
 	return k.writeBeganAt != 0 && k.serving.now.Mono-k.writeBeganAt > k.serving.hold
 }
 
-// turn ends the check when both requests have ended, or its time is over.
+// turn calls the waiting callbacks once the test read and the test write have both finished, or the check has timed
+// out.
 func (k *servingCheck) turn() {
 	if len(k.waiting) == 0 || (k.awaitsRead || k.writeBeganAt != 0) && k.serving.now.Mono < k.until {
 		return

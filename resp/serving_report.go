@@ -17,7 +17,7 @@ func (s *Server) Ready() error {
 	return nil
 }
 
-// pingError returns the error with which PING fails; "": it succeeds.
+// pingError returns the error reply for PING while the node is unavailable, and "" otherwise.
 func (v *serving) pingError() engine.Error {
 	switch why := v.unavailable(); why {
 	case cause.None:
@@ -56,8 +56,8 @@ func infoRaft(s *infoSource) []infoField {
 	return fields
 }
 
-// servingCauses returns why another shard does not serve the clients of this node. Their requests go to a node of that
-// shard that serves, preferably the leader, so the result is what that node has observed.
+// servingCauses returns why reads and writes that this node forwards to the shard would fail, or cause.None. The
+// result is the state announced by the member that would get the requests: a serving node, preferably the leader.
 func (shard *Shard) servingCauses() (reads, writes cause.Cause) {
 	var best *MemberStatus
 	rank := func(m *MemberStatus) int {

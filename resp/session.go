@@ -7,30 +7,33 @@ import (
 // session is the part of a connection that RESET resets.
 type session struct {
 	identity
-	db             int
-	wasKnown       bool // The client had logged in before a RESET, or in an earlier HTTP request.
-	name           string
-	libName        string
-	libVer         string
-	noEvict        bool
-	noTouch        bool
-	replyOff       bool
-	readsHere      bool // READONLY
-	skip           skipState
-	takesRedirects bool // CLIENT MAINT_NOTIFICATIONS: it goes where it is told (redirect.go)
-	wantsNoAddress bool // it wants no address
+	db        int
+	wasKnown  bool // The client had logged in before a RESET, or in an earlier HTTP request.
+	name      string
+	libName   string
+	libVer    string
+	noEvict   bool
+	noTouch   bool
+	replyOff  bool
+	readsHere bool // readsHere is true after the READONLY command.
+	skip      skipState
+	// takesRedirects is true if CLIENT MAINT_NOTIFICATIONS has enabled MOVING messages (redirect.go).
+	takesRedirects bool
+	wantsNoAddress bool // wantsNoAddress is true if the client wants MOVING messages without an address.
 	multi          *multi
 	watches        watchList
-	watchLost      bool     // what was watched at another shard: the next transaction must not run
-	imports        *imports // nil: it has not used HIMPORT
+	// watchLost is true if a WATCH on another shard was lost, so that the next EXEC must abort.
+	watchLost bool
+	imports   *imports // imports is nil until the client uses HIMPORT.
 
 	created time.Duration
 	active  time.Duration // last interaction
 	last    *command
-	once    [][]byte // the words before the command that is dispatched, if it is inside ONCE
+	// once holds the prefix "ONCE session number" while the wrapped command is dispatched, and is nil otherwise.
+	once [][]byte
 }
 
-// skipState is CLIENT REPLY SKIP.
+// skipState tracks which command's reply CLIENT REPLY SKIP suppresses.
 type skipState uint8
 
 const (
@@ -39,7 +42,8 @@ const (
 	skipThis
 )
 
-// advanceSkip is called for every command that is parsed.
+// advanceSkip advances the CLIENT REPLY SKIP state, so that exactly one reply is suppressed. It is called for every
+// parsed command.
 func (s *session) advanceSkip() {
 	switch s.skip {
 	case skipNext:
@@ -52,7 +56,7 @@ func (s *session) advanceSkip() {
 // silent reports whether the client wants no reply (CLIENT REPLY OFF or SKIP).
 func (s *session) silent() bool { return s.replyOff || s.skip == skipThis }
 
-// endMulti ends the transaction that is being queued, and what was watched for it.
+// endMulti leaves the MULTI state and forgets the watched keys.
 func (s *session) endMulti() {
 	if s.imports != nil {
 		s.imports.endMulti(s.multi != nil && !s.multi.dirty && s.last.row.Flags&runsQueued != 0)

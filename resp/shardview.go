@@ -8,23 +8,26 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/peerrecord"
 )
 
-// shardView is what is known of a shard.
+// shardView combines the statistics that the nodes of one shard have reported for FOXTAIL SHARDS.
 type shardView struct {
 	Shard
-	leader *MemberStatus    // nil: none is known
-	heard  bool             // one of its nodes has replied
+	leader *MemberStatus    // leader is nil if no node has replied as the leader.
+	heard  bool             // heard is true if any node of the shard has replied.
 	ops    int64            // commands per second, of all its nodes
-	dbs    []engine.DBStats // and parts of database 0, by their numbers
+	dbs    []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
 
-	arriving arrivingRecord // what there is of a database that moves here; without keys: nothing
+	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
+	// has arrived.
+	arriving arrivingRecord
 
-	replies   int            // of its nodes
-	uptime    time.Duration  // the shortest of theirs
-	crossings []crossSlotUse // that they have noted
+	replies   int            // replies counts the nodes that have replied.
+	uptime    time.Duration  // uptime is the shortest uptime among the nodes that have replied.
+	crossings []crossSlotUse // crossings lists the cross-slot commands that the nodes have seen.
 }
 
-// nodeRecord begins what a node answers to FOXTAIL SHARDS. A databaseRecord follows for each database with keys, an
-// arrivingRecord if one moves there, and then the node's crossings.
+// nodeRecord is the first record of a node's answer to FOXTAIL SHARDS. It is followed by a databaseRecord for each
+// non-empty database, an arrivingRecord if a database is moving to the node's shard, and the cross-slot commands that
+// the node has seen.
 type nodeRecord struct {
 	number, shard int64
 	leads         bool
@@ -42,10 +45,11 @@ func (d *databaseRecord) values() []any {
 	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, peerrecord.AddedInt{Value: &d.SubExpiry}}
 }
 
-// arrivingRecord looks like a databaseRecord. A reader tells them apart by whether the node's shard has the database.
+// arrivingRecord reports the progress of a database that is moving to the sender's shard. It is encoded like a
+// databaseRecord; the receiver recognizes it because the database is not assigned to that shard yet.
 type arrivingRecord struct {
 	db, keys, bytes, expires int
-	ageMs                    int64 // of the move
+	ageMs                    int64 // ageMs is the time since the move started, in milliseconds.
 }
 
 func (a *arrivingRecord) values() []any { return []any{&a.db, &a.keys, &a.bytes, &a.expires, &a.ageMs} }
@@ -68,14 +72,14 @@ func answerShards(s *Server, _ [][]byte) []string {
 	return texts
 }
 
-// askShards is askOthers for what the nodes know of their shards.
+// askShards collects the statistics of all nodes, and calls end with one summary per shard.
 func (c *Conn) askShards(r engine.Reply, end func(r engine.Reply, list []shardView)) {
 	c.askOthers([][]byte{[]byte("FOXTAIL"), []byte("SHARDS")}, r, func(r engine.Reply, replies [][]string) {
 		end(r, c.srv.layout.viewShards(append(replies, answerShards(c.srv, nil))))
 	})
 }
 
-// viewShards puts together what the nodes have answered.
+// viewShards merges the nodes' answers to FOXTAIL SHARDS into one summary per shard.
 func (l *layout) viewShards(replies [][]string) (list []shardView) {
 	for _, shard := range l.allShards() {
 		list = append(list, shardView{Shard: shard})
@@ -92,7 +96,8 @@ func (l *layout) viewShards(replies [][]string) (list []shardView) {
 	return list
 }
 
-// addNode adds what a node of the shard has answered. The databases are as the leader has them, or else the first node.
+// addNode merges one node's answer into the shard's summary. The database statistics come from the leader, or from the
+// first answer if the leader has not replied.
 func (v *shardView) addNode(l *layout, node nodeRecord, records []string) {
 	if uptime := time.Duration(node.uptimeSec) * time.Second; !v.heard || uptime < v.uptime {
 		v.uptime = uptime
@@ -122,7 +127,8 @@ func (v *shardView) addNode(l *layout, node nodeRecord, records []string) {
 	}
 }
 
-// allDatabases returns those of all shards, by number.
+// allDatabases returns the statistics of the databases of all shards, ordered by number. The slot ranges of database 0
+// are merged into one entry.
 func allDatabases(list []shardView) (dbs []engine.DBStats) {
 	for _, v := range list {
 		dbs = append(dbs, v.dbs...)

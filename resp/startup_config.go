@@ -25,14 +25,17 @@ type nodeStart struct {
 	save     func(text string) // keeps the record for the next start
 	settings map[string]string // the cluster-wide directives of this start; nil once the log has the changed ones
 
-	password        startup.Password // of this start
-	isPasswordOpen  bool             // the password is not proposed and judged yet
-	isDelayingStart bool             // the node is loading because of that
-	isProposing     bool             // an operation is in flight
-	onUserReset     func()           // Options.OnUserReset; nil once the reset is applied
+	password startup.Password // password is the requirepass with which the node was started.
+	// isPasswordOpen is true until the password's proposal has been applied or found unnecessary.
+	isPasswordOpen bool
+	// isDelayingStart is true while the node keeps loading until its password is applied.
+	isDelayingStart bool
+	isProposing     bool   // an operation is in flight
+	onUserReset     func() // Options.OnUserReset; nil once the reset is applied
 }
 
-// passwordLevel is the feature level from which the log takes proposals of requirepass. Until then, a node waits.
+// passwordLevel is the lowest feature level at which a starting node can propose its requirepass. At a lower level,
+// the node postpones the proposal.
 const passwordLevel = 6
 
 // startPoll is how often a node that is loading because of its requirepass checks whether it can propose.
@@ -45,8 +48,12 @@ func (p *nodeStart) init(e *env, access *access, layout *layout, writes *writes,
 	loading.isDelayed = p.delaysServing
 }
 
-// SetStart is called before the state is loaded. last is what save was given at the last start of this node. It is
-// empty at the first start, and "restored" at the first start of a restored directory.
+// SetStart gives the server the record of the configuration at the node's previous start, so that only changed
+// directives are proposed. It must be called before the state is loaded. The server calls save to persist the new
+// record.
+//
+// last is the text most recently passed to save. It is empty at the first start, and "restored" at the first start of
+// a restored directory.
 func (s *Server) SetStart(last string, save func(given string)) {
 	p := &s.start
 	p.record, p.saved, p.save = startup.Parse(last), last, save
@@ -70,8 +77,9 @@ func (p *nodeStart) node() startup.Node {
 	}
 }
 
-// proposal returns the proposal of requirepass, if there is one. The first shard manages the users. As in Redis, a line
-// for the user default in aclfile overrides requirepass.
+// proposal returns the operation that would make this node's requirepass the cluster's password, and whether the node
+// should propose it. Only nodes of the first shard do so, because that shard manages the users. As in Redis, a default
+// user in aclfile overrides requirepass.
 func (p *nodeStart) proposal(n startup.Node) (engine.PasswordProposal, bool) {
 	proposal, ok := p.record.Propose(n, p.engine())
 	return proposal, ok && p.layout.isHome() && !startup.HasDefaultUser(p.loading.fileUsers)
@@ -94,7 +102,8 @@ func (p *nodeStart) delaysServing() bool {
 	return p.isDelayingStart
 }
 
-// turn takes the next step, once the node knows the current users and members.
+// turn proposes the node's changed directives, and then its requirepass, one operation at a time. It waits until the
+// node knows the current users and members.
 func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	switch {
 	case p.isProposing || p.settings == nil && !p.isPasswordOpen:
@@ -146,7 +155,8 @@ func (p *nodeStart) proposeSettings() {
 	p.whenApplied(done)
 }
 
-// proposePassword returns false if the node has to wait for the feature level.
+// proposePassword proposes a requested reset of the default user, or else this node's requirepass if necessary. It
+// returns false if the feature level is still too low, so that the caller must try again.
 func (p *nodeStart) proposePassword() bool {
 	p.access.changes.Begin(p.engine())
 	if p.onUserReset != nil {
@@ -188,7 +198,8 @@ func (p *nodeStart) logUnusedPassword() {
 	}
 }
 
-// resetDefaultUser proposes the reset as ACL SETUSER would, so that it also works during an upgrade.
+// resetDefaultUser proposes to give the default user all permissions and this node's requirepass. It uses the log
+// operation of ACL SETUSER, so that the reset also works during an upgrade.
 func (p *nodeStart) resetDefaultUser() {
 	p.writes.batch.enc.SetUser("default", nil, []string{"reset", "on", p.password.Rule(), "~*", "&*", "+@all"})
 	p.whenApplied(func() {
@@ -199,7 +210,8 @@ func (p *nodeStart) resetDefaultUser() {
 	})
 }
 
-// keepRecord saves the record if it has changed.
+// keepRecord persists the record of this start's configuration, which the next start compares with its own. An
+// unchanged record is not written.
 func (p *nodeStart) keepRecord() {
 	p.record.BeginHistory(p.node(), p.engine())
 	if text := p.record.String(); text != p.saved {

@@ -5,50 +5,59 @@ import (
 	"time"
 )
 
-// Status is what the replica says of itself, for INFO, ROLE, RAFT and CLUSTER.
+// Status describes the node's replication, storage and cluster state at one moment, for the commands INFO, ROLE, RAFT
+// and CLUSTER.
 type Status struct {
 	NodeID    string // 40 hex digits
-	ClusterID string // the same
+	ClusterID string // 40 hex digits
 	Number    uint64 // the node's number in the cluster, 0 if it has none yet
 	Ready     bool   // a leader is known and this node is caught up with it
 
-	Groups []GroupStatus // ascending; group 1 holds the data
+	// Groups lists the node's Raft groups in ascending order. Group 0 holds the metadata, and the other group the
+	// data.
+	Groups []GroupStatus
 
-	Fsyncs, FsyncUsec  uint64        // since the start
-	DiskSlow           bool          // syncs take so long that leadership goes elsewhere
-	SyncMean           time.Duration // lately
-	SyncWorst          time.Duration // of the last minute
-	Level              int           // of the entries that the nodes write: the lowest engine.Level of the members
+	// Fsyncs and FsyncUsec are the number and the total microseconds of log syncs since the start.
+	Fsyncs, FsyncUsec uint64
+	DiskSlow          bool          // DiskSlow is true if syncs are so slow that another node should lead.
+	SyncMean          time.Duration // SyncMean is the mean duration of recent syncs.
+	SyncWorst         time.Duration // SyncWorst is the longest sync of the last minute.
+	// Level is the feature level of new log entries: the lowest engine.Level of the members.
+	Level              int
 	LogBytes           int64
 	SnapshotInProgress bool
-	SnapshotLastUnixMs int64 // 0: none
+	SnapshotLastUnixMs int64 // SnapshotLastUnixMs is the time of the last snapshot, or 0.
 	SnapshotLastError  string
-	AppendOnly         bool          // the log is on disk
-	SyncsAlways        bool          // and synced before anything in it is acknowledged
-	DiskError          string        // why writes are refused, if they are
-	Files              string        // what has happened to the files of the log, if that is why
-	DiskFree           int64         // bytes; -1: unknown
-	Archives           bool          // this node writes the archive
-	ArchiveLag         time.Duration // for how long the archive has not had all that was committed
-	ArchiveError       string        // why the archive does not get what is written, if so
+	AppendOnly         bool   // the log is on disk
+	SyncsAlways        bool   // SyncsAlways is true if every write is synced before it is acknowledged.
+	DiskError          string // DiskError is the disk problem for which writes are refused, or "".
+	// Files describes the problem with the log's files, if such a problem causes DiskError.
+	Files        string
+	DiskFree     int64         // DiskFree is the free disk space in bytes, or -1 if unknown.
+	Archives     bool          // this node writes the archive
+	ArchiveLag   time.Duration // ArchiveLag is how long the archive has been missing committed entries.
+	ArchiveError string        // ArchiveError says why archiving fails, or is empty.
 
 	Archive      string        // the destination of the archive; empty: this node has none
-	BackupAge    time.Duration // since the last complete backup began; 0: none is known
+	BackupAge    time.Duration // BackupAge is the time since the last complete backup began, or 0 if unknown.
 	Certificates []Certificate
 	Stuck        StuckCopy
-	Shards       int // how many the cluster has; 0 counts as 1
+	Shards       int // Shards is the number of shards in the cluster. Zero means 1.
 
 	JoinTrouble string // why a new node is not in its cluster yet, once that takes long
 
 	Clocks     Clocks
 	Stopping   bool
 	Asides     []QuarantinedLog // diverged logs of this node
-	Unserved   []int            // databases that are on no shard, by number, and parts of database 0
-	LostShards []uint32         // that have lost all their data
-	NextLevel  int              // known to all members, but not in use yet because nodes are missing; 0: none
-	LevelWaits []uint64         // their numbers
-	Rivals     []string         // addresses of old members that have continued beside this recovered node
-	Losses     []string         // of data, that no operator has acknowledged, each as KIND:SHARD:UNIX-MS
+	Unserved   []int            // Unserved lists the databases and slot ranges that no shard stores.
+	LostShards []uint32         // LostShards lists the shards that have lost all their data.
+	// NextLevel is a feature level that all members support, but whose activation waits for absent nodes, or 0.
+	NextLevel  int
+	LevelWaits []uint64 // LevelWaits lists the numbers of the nodes for which NextLevel waits.
+	// Rivals lists the addresses of former members that still run separately from this recovered node.
+	Rivals []string
+	// Losses lists the data losses that no operator has acknowledged, each as KIND:SHARD:UNIX-MS.
+	Losses []string
 }
 
 // QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.
@@ -57,12 +66,14 @@ type QuarantinedLog struct {
 	First, Last uint64
 }
 
-// Clocks is what a node has found when it compared its clock with those of the others. Differences of less than a
-// minute are 0.
+// Clocks reports the clock skew that a node has measured in the cluster. Differences of less than a minute are
+// reported as 0.
 type Clocks struct {
-	Wrong   map[uint64]int64 // by number: by how many ms a node's clock is ahead of most others
-	ApartMs int64            // of two nodes: by how much this one's is ahead, and it is unknown which is right
-	LateMs  int64            // by how much the time of the data is ahead
+	// Wrong maps a node's number to the milliseconds by which its clock is ahead of most others.
+	Wrong map[uint64]int64
+	// ApartMs is how far this node's clock is ahead of its peer's, if there are only two clocks and so no majority.
+	ApartMs int64
+	LateMs  int64 // LateMs is how far the replicated time, by which keys expire, is ahead of the clocks.
 }
 
 // GroupStatus is one Raft group as this node sees it.
@@ -74,19 +85,20 @@ type GroupStatus struct {
 	Commit, Applied uint64
 	FirstIndex      uint64
 	LastIndex       uint64
-	LastTerm        uint64 // of the entry LastIndex
-	Durable         uint64 // entries up to here are synced on this node's disk; 0 in memory
+	LastTerm        uint64 // LastTerm is the term of the entry at LastIndex.
+	Durable         uint64 // Durable is the last index synced to this node's disk, or 0 in in-memory mode.
 	MayLack         bool   // this node may have lost entries that it had acknowledged, and does not vote for everyone
 	Members         []MemberStatus
 
-	StateChecks     uint64   // comparisons with the other nodes in which this one was with the majority
-	StateCheckIndex uint64   // the entry after which the last one was made
+	// StateChecks counts the consistency checks in which this node's state matched the majority's.
+	StateChecks     uint64
+	StateCheckIndex uint64   // StateCheckIndex is the log index of the last consistency check.
 	StateDiffers    []uint64 // members whose state was found to differ from the majority's
 
 	// Only a leader knows the following.
-	BrakeCause  string                   // the work for which it slows writes; "none" or "": it does not
-	BrakeMember uint64                   // the node for which that work is done
-	BrakeTimes  map[string]time.Duration // for how long it has held writes, by cause
+	BrakeCause  string                   // the work for which the leader slows writes, or "none" or ""
+	BrakeMember uint64                   // the node for whose sake the leader slows writes
+	BrakeTimes  map[string]time.Duration // how long the leader has delayed writes, by cause
 	Outpaced    []uint64                 // the members that cannot catch up at the present write rate
 }
 
@@ -95,34 +107,34 @@ type MemberStatus struct {
 	ID           string
 	Number       uint64
 	Host         string
-	Port         int // clients
-	BusPort      int // peers
-	ClusterPort  int // clients that speak Redis Cluster's protocol; 0: none
-	SentinelPort int // those that ask Redis Sentinel; 0: none
+	Port         int // the port for clients
+	BusPort      int // the port for other nodes
+	ClusterPort  int // the port for Redis Cluster clients, or 0
+	SentinelPort int // the port for Redis Sentinel clients, or 0
 	Voter        bool
-	Leaves       bool   // it was a voter before a change that is under way
-	Joins        bool   // it is to be a voter, once it has all data
-	Match        uint64 // known at the leader only
+	Leaves       bool   // Leaves is true if the member was a voter before the membership change in progress.
+	Joins        bool   // Joins is true if the member will become a voter once it has caught up.
+	Match        uint64 // Match is the member's Raft match index, which only the leader knows.
 	Lag          uint64 // entries behind the leader; known at the leader only
 	Active       bool
-	Silent       bool // it is connected, and does not reply
-	DiskFull     bool // as it reports over a link that is up
-	Other        bool // it had another history, and is filled again
+	Silent       bool // Silent is true if the member is connected but does not reply.
+	DiskFull     bool // DiskFull is true if the member is connected and reports a full disk.
+	Other        bool // Other is true if the member's log had diverged and is being resynchronized.
 
-	Leads  bool   // its shard, as it says
-	Serves bool   // clients that leave this node can go there
-	Since  uint64 // grows with the time at which this node last reached it
+	Leads  bool   // Leads is true if the member reports that it leads its shard.
+	Serves bool   // Serves is true if clients can be redirected to the member.
+	Since  uint64 // Since orders the members by when this node last connected to them. Higher is later.
 
-	Serving ServingState // as it says
+	Serving ServingState // Serving is the availability that the member has announced.
 
-	SyncMean time.Duration // of its disk, as it says
-	Trouble  string        // why this node and it can't speak to each other; empty: they can
-	Level    int           // engine.Level of its program
-	Memory   int64         // bytes that its container may take; 0: any number
-	Zone     string        // of availability
-	Name     string        // its node-name; empty: it has none
+	SyncMean time.Duration // SyncMean is the mean disk sync time that the member reports.
+	Trouble  string        // Trouble says why this node cannot communicate with the member, or is empty.
+	Level    int           // Level is the highest feature level that the member's binary supports.
+	Memory   int64         // Memory is the member's container memory limit in bytes, or 0 for none.
+	Zone     string        // Zone is the member's availability zone.
+	Name     string        // Name is the member's node-name, which may be empty.
 
-	NeverReached bool // it was admitted, and no leader has connected to it since
+	NeverReached bool // NeverReached is true if no leader has connected to the member since it was added.
 }
 
 // data returns the status of the group with this node's keys.
@@ -145,7 +157,7 @@ func (s *Status) group(id uint32) *GroupStatus {
 	return &GroupStatus{Group: id, Role: "follower"}
 }
 
-// memberIDs lists members by their ids.
+// memberIDs returns the comma-separated node IDs of the members with the given numbers. Unknown numbers are skipped.
 func (g *GroupStatus) memberIDs(numbers []uint64) string {
 	var ids []string
 	for _, n := range numbers {

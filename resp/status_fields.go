@@ -8,16 +8,17 @@ import (
 	"time"
 )
 
-// Certificate describes the certificate in one TLS directive that expires first.
+// Certificate describes the expiry of a configured TLS certificate. If the file holds several certificates, the value
+// describes the one that expires first.
 type Certificate struct {
 	Kind   string // server, client or ca
 	File   string
 	Serial string        // hexadecimal
-	Left   time.Duration // until it expires; 0: it has expired
-	Due    bool          // it has expired, or expires so soon that it should have been renewed
+	Left   time.Duration // Left is the time until the certificate expires, or 0 if it has expired.
+	Due    bool          // Due is true if the certificate has expired or should have been renewed by now.
 }
 
-// secondsLeft rounds up, so that 0 means expired.
+// secondsLeft returns the seconds until the certificate expires. It rounds up, so that 0 means expired.
 func (c *Certificate) secondsLeft() int64 { return int64((c.Left + time.Second - 1) / time.Second) }
 
 // StuckCopy describes a database move or a REPLICAOF that makes no progress. The zero value means that there is none.
@@ -26,11 +27,12 @@ type StuckCopy struct {
 	For      time.Duration
 	Failures int
 
-	DB   int    // of a move: the database or slot range
-	From uint32 // of a move: the source shard; 0 for REPLICAOF
+	DB   int    // DB is the database or slot range that is being moved.
+	From uint32 // From is the source shard of a move, or 0 for REPLICAOF.
 }
 
-// infoTLS has the fields of Valkey for each certificate that is configured.
+// infoTLS returns the INFO fields with the serial number and expiry of each configured certificate, under the names
+// that Valkey uses.
 func infoTLS(s *infoSource) (fields []infoField) {
 	due := false
 	for _, c := range s.status.Certificates {
@@ -92,7 +94,8 @@ func maintenanceFields(st *Status, l *layout) (texts []string) {
 	return texts
 }
 
-// waitingMove returns the first move to this node's shard that waits for a node.
+// waitingMove returns the first stalled database move whose destination is this node's shard, or the zero value if
+// there is none.
 func (l *layout) waitingMove() StuckCopy {
 	moves := l.moves()
 	for _, shard := range l.otherShards() {
@@ -105,8 +108,8 @@ func (l *layout) waitingMove() StuckCopy {
 	return StuckCopy{}
 }
 
-// withAdmitted returns the data group with the members of this node's shard that are not in the group yet, because no
-// leader has connected to them.
+// withAdmitted returns a copy of g that also lists, as non-voters, the nodes that were added to this shard but are not
+// in its Raft group yet, because no leader has connected to them.
 func (l *layout) withAdmitted(g *GroupStatus) *GroupStatus {
 	all := *g
 	all.Members = slices.Clone(g.Members)

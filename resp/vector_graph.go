@@ -8,33 +8,38 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// graphBuilder is the leader's work on large vector sets (engine/internal/core/vector_graph.go). It has one job at a
-// time. Each step of the job runs in the place of a long read, and its edits go into the batch that is being gathered,
-// so they take no entry from clients. The next step does not wait until they are applied.
+// graphBuilder runs on the leader and builds the search graphs of large vector sets
+// (engine/internal/core/vector_graph.go), one job at a time. Each step runs on the CPUs of the background reads. Its
+// graph edits join the current write batch, so they need no log entry of their own, and the next step does not wait
+// until they are applied.
 //
-// A job keeps its clone as long as that has work: after each new clone, the loop copies the links that it changes.
+// A job works on a clone of the set and keeps that clone as long as it has work, because each new clone forces the
+// event loop to copy the links that it changes.
 type graphBuilder struct {
 	*env
 	writes   *writes
 	places   *backgroundReads
 	draining *draining
-	bell     *turn.Bell // only ends a rest
+	bell     *turn.Bell // bell wakes the event loop at restUntil.
 
-	job       *engine.LinkJob // nil: none
-	steps     int             // that it has made
+	job       *engine.LinkJob // job is the current job, or nil.
+	steps     int             // steps counts the steps whose edits the job has proposed.
 	isWorking bool            // a step is under way
 	isOver    bool            // no more steps begin; the job ends when its edits have their outcomes
-	hasFailed bool            // edits did nothing, or may not have
-	underWay  int             // edits without an outcome
+	// hasFailed is true if some proposed edits were rejected or may not have been applied.
+	hasFailed bool
+	underWay  int // underWay counts the proposals of edits that are in flight.
 	restUntil time.Duration
 }
 
 const (
-	// linkEditsMax is how many edits may be under way. It also bounds what they add to one turn.
+	// linkEditsMax is the maximum number of proposals of graph edits in flight. It also bounds the work that they add
+	// to one event loop iteration.
 	linkEditsMax = 4
-	// linkShare is after how many steps a job makes way for another set.
+	// linkShare is the number of steps after which a graph-building job yields to another vector set that needs work.
 	linkShare = 64
-	// linkRest is the pause after a job that found little to do, or failed. So single writes share one entry.
+	// linkRest is the pause after a graph-building job that failed or found little to do. The pause lets the graph
+	// edits for several single writes share one log entry.
 	linkRest = 20 * time.Millisecond
 )
 
@@ -48,15 +53,16 @@ func (l *graphBuilder) init(e *env, writes *writes, places *backgroundReads, lea
 	})
 }
 
-// advance does what can be done now. It is called in each turn, after entries were applied: all that it waits for
-// comes with a turn.
+// advance starts the next graph-building step if one is due. It is called in every event loop iteration, after entries
+// are applied. No extra wake-up is needed, because every event that it waits for causes an iteration.
 func (l *graphBuilder) advance() {
 	for !l.isWorking && !l.gate.Has(flow.Applying) && l.hasStep() {
 		l.step()
 	}
 }
 
-// hasStep ends and begins jobs, and reports whether a step is due.
+// hasStep reports whether a graph-building step can start now. As a side effect, it ends a finished or obsolete job
+// and starts the next job.
 func (l *graphBuilder) hasStep() bool {
 	e := l.engine()
 	if l.job != nil {
@@ -116,11 +122,11 @@ func (l *graphBuilder) propose(edits []byte) {
 	b.holdReply(linksReply{engine.Discard, l})
 }
 
-// linksReply notes that edits did nothing.
+// linksReply receives the engine's reply to proposed graph edits, in order to detect that the edits were rejected.
 type linksReply struct {
 	engine.Reply
 	graphBuilder *graphBuilder
 }
 
-// Err implements engine.Reply.
+// Err marks the graph-building job as failed, because the engine has rejected its edits.
 func (r linksReply) Err(engine.Error) { r.graphBuilder.hasFailed = true }
