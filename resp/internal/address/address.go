@@ -19,7 +19,7 @@ import (
 	"strings"
 )
 
-// Address says where a server is, and what the address itself specifies about the connection.
+// Address is a parsed server address, with the TLS mode, credentials and database that a URL may specify.
 type Address struct {
 	Host, Port string
 	TLS        bool
@@ -36,7 +36,7 @@ func (a Address) String() string { return net.JoinHostPort(a.Host, a.Port) }
 
 const defaultPort = "6379"
 
-// usesTLS has the known schemes. Valkey's clients have their own names for them.
+// usesTLS maps each accepted URL scheme, including those of Valkey's clients, to whether the scheme uses TLS.
 var usesTLS = map[string]bool{"redis": false, "rediss": true, "valkey": false, "valkeys": true}
 
 var (

@@ -43,7 +43,7 @@ var texts = map[Cause]string{
 	Unreachable:     "no node of the shard is reachable",
 }
 
-// Text returns the cause as a clause.
+// Text returns a readable description of the cause for messages, such as "no leader is reachable".
 func (c Cause) Text() string {
 	if text, ok := texts[c]; ok {
 		return text
@@ -51,7 +51,7 @@ func (c Cause) Text() string {
 	return string(c)
 }
 
-// Word returns the cause as a value of INFO and RAFT STATUS.
+// Word returns the cause's name as INFO and RAFT STATUS show it, or "ok" for None.
 func (c Cause) Word() string {
 	if c == None {
 		return "ok"
@@ -59,13 +59,14 @@ func (c Cause) Word() string {
 	return string(c)
 }
 
-// IsLocal reports whether another node may serve a client that this node does not serve for this cause, so that closing
-// the client's connection may help.
+// IsLocal reports whether the cause may affect only this node, so that a client could be served after reconnecting to
+// another node.
 func (c Cause) IsLocal() bool {
 	return c == Removed || c == NoLeader || c == NoQuorum || c == Behind || c == DiskStalled
 }
 
-// StopsLog reports whether the node applies no new entries, so that timeouts that the log decides do not expire.
+// StopsLog reports whether the cause keeps the node from applying new log entries. Blocking commands then cannot time
+// out normally, because their timeouts go through the log.
 func (c Cause) StopsLog() bool { return c.IsLocal() || c == DiskFull || c == Loading }
 
 // Outage says why requests of one kind fail, and since when. In the zero value, the requests succeed.
@@ -74,7 +75,8 @@ type Outage struct {
 	Since time.Duration
 }
 
-// Set changes the cause. The time of an outage continues when only its cause changes.
+// Set records the current cause. since becomes the start time only if there was no outage before, so a change of cause
+// does not restart the outage.
 func (o *Outage) Set(c Cause, since time.Duration) {
 	if o.Cause == None {
 		o.Since = since

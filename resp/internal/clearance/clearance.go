@@ -11,15 +11,17 @@ import (
 	"strings"
 )
 
-// Rule is the clearance of a command. The zero Rule is the strictest one.
+// Rule says when a node may run a command without first proving that its ACL users are current. The zero Rule always
+// requires the proof.
 type Rule struct {
-	// SkipsRead is true if a confirmed session may run the command by the users that the node has applied.
+	// SkipsRead is true if a session with a confirmed login may run the command after a check against the node's local
+	// users, without a linearizable read.
 	SkipsRead bool
 	// Unconfirmed says who may run the command while the node cannot find out whether its users are current.
 	Unconfirmed Reach
 }
 
-// Reach is a set of clients.
+// Reach selects clients by where they connect from: none, only those on this machine, or all.
 type Reach uint8
 
 const (
@@ -28,7 +30,8 @@ const (
 	Anybody
 )
 
-// A name stands for a command and, unless a subcommand is listed itself, for all its subcommands.
+// groups assigns rules to whitespace-separated lists of commands. A command's rule also covers its subcommands, unless
+// a subcommand is listed separately.
 var groups = []struct {
 	rule  Rule
 	names string
@@ -83,7 +86,7 @@ func IsAboutNodes(name string) bool {
 	return name == "raft|status" || name == "raft|history" || name == "foxtail|shards"
 }
 
-// Names returns the names that have a rule of their own, in order.
+// Names returns the sorted names of the commands that have an explicit rule.
 func Names() (names []string) {
 	for name := range rules {
 		names = append(names, name)

@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Client describes a connection. The texts that take time to compute are functions.
+// Client holds the properties of a connection that a Filter can test. Properties that are expensive to compute are
+// functions.
 type Client struct {
 	ID                                            uint64
 	DB                                            int
@@ -31,10 +32,11 @@ func clip(arg []byte) []byte { return arg[:min(len(arg), 128)] }
 
 // Filter chooses the clients of CLIENT LIST and CLIENT KILL: those that pass all its tests.
 type Filter struct {
-	tests     map[string]clientTest // by option. Of one that is repeated, the last counts
+	// tests maps each option to its predicate. If an option is repeated, the last occurrence wins.
+	tests     map[string]clientTest
 	SkipMe    bool
-	IsOfID    bool // it names one ID, so one client at most passes
-	NamesNoID bool // it has a number that no client can have
+	IsOfID    bool // IsOfID is true if the filter names exactly one ID, so that at most one client matches.
+	NamesNoID bool // NamesNoID is true if the filter names an ID below 1, which no client can have.
 }
 
 type clientTest func(c *Client) bool
@@ -49,7 +51,8 @@ func (f *Filter) Matches(c *Client) bool {
 	return !f.SkipMe || !c.IsCaller
 }
 
-// Parse reads options, which are those of Valkey 9. badID is the error for what is no ID.
+// Parse reads the filter options of CLIENT LIST or CLIENT KILL, in the syntax of Valkey 9. badID is the error to
+// return if the argument of ID is not an integer.
 func (f *Filter) Parse(args [][]byte, badID engine.Error, databases int, isUser func(string) bool) (e engine.Error) {
 	f.tests = map[string]clientTest{}
 	for len(args) >= 2 {
@@ -90,7 +93,7 @@ func (f *Filter) Parse(args [][]byte, badID engine.Error, databases int, isUser 
 	return ""
 }
 
-// clientTexts are the options that compare a text.
+// clientTexts maps each filter option that compares a string to the function that gets that string from a client.
 var clientTexts = map[string]func(c *Client) string{
 	"addr":     func(c *Client) string { return c.RemoteAddr() },
 	"laddr":    func(c *Client) string { return c.LocalAddr() },
@@ -104,7 +107,8 @@ var clientTexts = map[string]func(c *Client) string{
 	},
 }
 
-// testOf returns the test of an option that needs nothing but its argument.
+// testOf returns the predicate for a filter option that depends only on its argument, such as ADDR, TYPE or FLAGS. An
+// unknown option is a syntax error.
 func testOf(name string, arg []byte) (clientTest, engine.Error) {
 	switch text, want := clientTexts[name], string(arg); {
 	case text != nil:
@@ -119,8 +123,8 @@ func testOf(name string, arg []byte) (clientTest, engine.Error) {
 	return nil, engine.ErrSyntax
 }
 
-// clientType returns the test for a type of clients. Other nodes connect to a port of their own, and no client is a
-// master.
+// clientType returns the predicate for the TYPE option. The type master matches no client, because other nodes connect
+// to a separate port.
 func clientType(arg []byte) (clientTest, engine.Error) {
 	switch strings.ToLower(string(clip(arg))) {
 	case "normal":
@@ -135,7 +139,8 @@ func clientType(arg []byte) (clientTest, engine.Error) {
 	return nil, errorLine(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg)))
 }
 
-// testOfLetters returns the test for clients that have all the wanted letters.
+// testOfLetters returns the predicate for the FLAGS or CAPA option, which matches clients that have every letter in
+// want. A letter that is not in known is an error.
 func testOfLetters(name, want, known string, of func(c *Client) string) (clientTest, engine.Error) {
 	if strings.Trim(want, known) != "" {
 		text := fmt.Sprintf("ERR Unknown %s found in the provided filter: %.128s", name, want)
@@ -148,7 +153,8 @@ func testOfLetters(name, want, known string, of func(c *Client) string) (clientT
 	}, ""
 }
 
-// testOfIDs reads IDs as long as there are some, and returns how many.
+// testOfIDs parses the leading integers of args as client IDs. It returns a predicate that matches those clients, and
+// the number of arguments consumed.
 func (f *Filter) testOfIDs(args [][]byte) (test clientTest, taken int) {
 	ids := map[uint64]bool{}
 	for ; taken < len(args); taken++ {
@@ -161,7 +167,8 @@ func (f *Filter) testOfIDs(args [][]byte) (test clientTest, taken int) {
 	return func(c *Client) bool { return ids[c.ID] }, taken
 }
 
-// testOfAge returns the test for clients of which something is at least so many seconds ago.
+// testOfAge returns the predicate for the MAXAGE or IDLE option, which matches a client c if since(c) is at least arg
+// seconds.
 func testOfAge(name string, arg []byte, since func(c *Client) time.Duration) (clientTest, engine.Error) {
 	seconds, ok := value.ParseInt(arg)
 	switch {

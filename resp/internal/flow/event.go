@@ -1,6 +1,7 @@
 package flow
 
-// Event is something that may end a wait early. Its source only names the event, and the table below says what follows.
+// Event is an occurrence, such as a disconnect or a shutdown, that may end a request's wait early. The table endings
+// defines the effect of each event on each kind of wait.
 type Event uint8
 
 const (
@@ -9,7 +10,7 @@ const (
 	EOF Event = iota
 	// Silence means that nothing has been sent to the client for two seconds since EOF, so it has probably left.
 	Silence
-	// InputFull means that the input that was read ahead has used up the memory for it.
+	// InputFull means that the input buffered behind a waiting request has reached its memory limit.
 	InputFull
 	// Close means that the socket is gone: after a reset, CLIENT KILL, the removal of the user, or an exceeded limit.
 	Close
@@ -19,7 +20,8 @@ const (
 	ShutdownLate
 	// Outage means that the node cannot serve, and closes its connections so that clients move to another node.
 	Outage
-	// OutageLate means that other shards, which may be healthy, have had their time to reply during an outage.
+	// OutageLate means that an outage has outlasted the grace period for replies from other shards, which may be
+	// healthy.
 	OutageLate
 	// Busy means that a log entry has run for longer than busy-reply-threshold.
 	Busy
@@ -46,11 +48,12 @@ func (e Event) Lasts() bool {
 	return e == EOF || e == Shutdown || e == ShutdownLate || e == Outage || e == OutageLate
 }
 
-// Ending is what an event does to a waiting request. The zero value marks a missing cell of the table.
+// Ending is the action that an event takes on a waiting request, such as refusing or dropping it. The zero value is
+// invalid, and reveals a missing cell in the table endings.
 type Ending uint8
 
 const (
-	// Keep leaves the request to the ordinary end of its wait.
+	// Keep ignores the event, so the request continues to wait.
 	Keep Ending = iota + 1
 	// Refuse replies with the event's error. The request has certainly had no effect.
 	Refuse

@@ -43,27 +43,29 @@ func (c Conditions) Wait() Wait {
 // Gate decides whether a request runs, is held or is refused. It has the node's conditions, and one list of
 // connections for each reason to hold a request. When a condition ends, the gate wakes the connections that it held.
 type Gate[Conn any] struct {
-	// OnWake is called for a connection whose held request is to be admitted again. The connection has left its list.
+	// OnWake is called when a connection's held request should be tried again. The gate has already removed the
+	// connection from its waiting list.
 	OnWake func(c Conn)
 
 	conditions Conditions
 	deciding   Conditions
-	held       [Turn]list.List // by Wait, the oldest first
+	held       [Turn]list.List // held lists the waiting connections for each Wait, oldest first.
 }
 
-// IsOpen reports whether all requests may start, so that the hot path need not find the class of a request.
+// IsOpen reports whether no condition is active, so that every request may start and the hot path can skip Check.
 func (g *Gate[Conn]) IsOpen() bool { return g.deciding == 0 }
 
-// Check returns the condition that keeps a request of a class from starting, or 0 if the request may start.
+// Check returns the highest-priority active condition in class, the set of conditions that apply to a request. It
+// returns 0 if the request may start.
 func (g *Gate[Conn]) Check(class Conditions) Conditions {
 	return Conditions(1) << bits.TrailingZeros8(uint8(g.deciding&class))
 }
 
-// Has reports whether the node is in one of these conditions. It is for reports and for the node's own work. Requests
-// are admitted by Check.
+// Has reports whether any of the given conditions is active. It serves status reports and background work; use Check
+// to admit requests.
 func (g *Gate[Conn]) Has(c Conditions) bool { return g.conditions&c != 0 }
 
-// Set begins or ends conditions.
+// Set activates or clears the given conditions. Clearing a condition wakes the connections that it held.
 func (g *Gate[Conn]) Set(c Conditions, on bool) {
 	next := g.conditions &^ c
 	if on {
@@ -85,7 +87,7 @@ func (g *Gate[Conn]) change(conditions Conditions) {
 	}
 }
 
-// Place is a connection's place in a list of the gate. The zero Place is in no list.
+// Place is a handle to a connection's entry in one of the Gate's waiting lists. The zero Place is in no list.
 type Place struct {
 	list    *list.List
 	element *list.Element
@@ -104,8 +106,8 @@ type waiter[Conn any] struct {
 	place *Place
 }
 
-// Hold puts a connection on the list of a reason. A request that waits for Order needs no list, because the queue of
-// its own connection ends that wait.
+// Hold adds a connection to the waiting list for w, and stores the entry's handle in p. The wait Order has no list,
+// because the connection's own queue ends that wait.
 func (g *Gate[Conn]) Hold(c Conn, p *Place, w Wait) {
 	if p.Leave(); w != Order {
 		*p = Place{&g.held[w], g.held[w].PushBack(waiter[Conn]{c, p})}
@@ -115,10 +117,13 @@ func (g *Gate[Conn]) Hold(c Conn, p *Place, w Wait) {
 // Holds returns the number of connections that are held for a reason.
 func (g *Gate[Conn]) Holds(w Wait) int { return g.held[w].Len() }
 
-// First returns the connection that has been held for a reason for the longest time. REQUIRES: there is one.
+// First returns the connection that has waited longest for w.
+//
+// REQUIRES: Holds(w) > 0.
 func (g *Gate[Conn]) First(w Wait) Conn { return g.held[w].Front().Value.(waiter[Conn]).conn }
 
-// Wake has the requests that are held for a reason admitted again.
+// Wake empties the waiting list for w and calls OnWake for each connection, oldest first, so that the held requests
+// are tried again.
 func (g *Gate[Conn]) Wake(w Wait) {
 	for range g.Holds(w) {
 		first := g.held[w].Front().Value.(waiter[Conn])

@@ -13,7 +13,8 @@ type event struct {
 	detail string // the size of a snapshot in bytes; empty for other kinds
 }
 
-// fields returns the fields in the order of the event's peer record.
+// fields returns pointers to the event's fields, in the order in which package peerrecord encodes them for other
+// nodes.
 func (e *event) fields() []any { return []any{&e.unixMs, &e.kind, &e.node, &e.detail} }
 
 // The kinds of events, as RAFT HISTORY names them.
@@ -34,7 +35,7 @@ const eventsMax = 64
 // Observation is the current state of a node, and of the Raft group that holds the node's keys.
 type Observation struct {
 	NodeID         string
-	Number         uint64   // of this node
+	Number         uint64   // this node's number
 	Members        []Member // including this node
 	Leader         uint64   // the number of the leader; 0 if no leader is known
 	Term           uint64
@@ -59,7 +60,7 @@ type peerState struct {
 // leaderState is the last observed leader.
 type leaderState struct {
 	number  uint64 // 0 if there is no leader
-	term    uint64 // of the last leader that was known
+	term    uint64 // the term of the last known leader
 	sinceMs int64  // Unix time at which number last changed
 }
 

@@ -30,7 +30,7 @@ type Counters struct {
 	Pages    uint64 // requests of the node's own web pages, which a sample does not count as load
 	Writes   uint64
 	Errors   uint64
-	Evicted  uint64 // keys
+	Evicted  uint64 // the number of evicted keys
 }
 
 // Recorder holds the samples and the events of one node.
@@ -40,7 +40,7 @@ type Recorder struct {
 
 	samples      stats.History
 	nextSampleAt time.Duration
-	counters     Counters // at the last sample
+	counters     Counters // the totals at the time of the last sample
 
 	events       []event              // the oldest first
 	peers        map[uint64]peerState // by node number

@@ -108,7 +108,8 @@ func (m *merged) addSample(text string) {
 	waits.AddTo(&slot.waits)
 }
 
-// reply writes the samples up to the slot newest, and the events.
+// reply writes the reply of RAFT HISTORY: the load samples up to and including the period numbered newest, and then
+// the events.
 func (m *merged) reply(r engine.Reply, newest uint32) {
 	var slots []uint32
 	for slot := range m.slots {

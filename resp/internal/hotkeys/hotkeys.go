@@ -49,9 +49,9 @@ type usage struct {
 
 // metric has the totals of one kind of cost, and the keys with the highest cost.
 type metric struct {
-	all      int64 // of all calls
-	selected int64 // of the calls in the selected slots
-	sampled  int64 // of the selected calls that are in the sample
+	all      int64 // the cost of all calls
+	selected int64 // the cost of the calls in the selected hash slots
+	sampled  int64 // the cost of the selected calls that were sampled
 	keys     stats.Heaviest
 }
 

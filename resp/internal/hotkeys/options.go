@@ -58,7 +58,7 @@ func (o *options) parse(args [][]byte, hasSlots bool) (e engine.Error) {
 	return e
 }
 
-// parseUpTo reads an integer from 1 to most. what names the option in the error.
+// parseUpTo parses an integer in the range [1, most]. The parameter what is the option's name for the error message.
 func parseUpTo(arg []byte, most int64, what string) (int64, engine.Error) {
 	n, ok := value.ParseInt(arg)
 	if !ok || n < 1 || n > most {

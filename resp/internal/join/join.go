@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Func makes one reply of two to a command.
+// Func merges the RESP-encoded replies a and b, which two shards gave to the command args, into one reply.
 type Func func(args [][]byte, a, b []byte) []byte
 
 // ByKind has the Func for each engine.Join that combines replies.
@@ -69,7 +69,7 @@ func joinRanges(args [][]byte, a, b []byte) (joined []byte) {
 	return append(fmt.Appendf(nil, "*%d\r\n", n), joined...)
 }
 
-// bulkHead returns the line with the length of the bulk string at the beginning of a reply, or that of a null.
+// bulkHead returns the first line of a RESP bulk string or null, including the CRLF.
 func bulkHead(reply []byte) []byte { return reply[:bytes.IndexByte(reply, '\n')+1] }
 
 func bulkIn(reply []byte) []byte {
@@ -78,7 +78,8 @@ func bulkIn(reply []byte) []byte {
 	return reply[len(head):][:n]
 }
 
-// joinNumbers makes one number of two, each at the same place in both replies.
+// joinNumbers returns a Func that merges two replies of the same shape by applying the given function to each pair of
+// corresponding integers.
 func joinNumbers(of func(a, b int64) int64) Func {
 	return func(_ [][]byte, a, b []byte) (joined []byte) {
 		lines := bytes.SplitAfter(b, []byte("\r\n"))

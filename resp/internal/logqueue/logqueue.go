@@ -14,8 +14,8 @@ const (
 	bytesMax     = 1 << 20
 	lineOverhead = 64
 
-	// Callers wait for a working output, so that their lines survive a crash or a panic on any goroutine. Together
-	// they wait for at most waitPerSecond in each second, and not at all while the output is behind.
+	// waitPerSecond is the total time per second that callers may wait for their lines to be written. Waiting lets the
+	// lines survive a crash or a panic. Callers do not wait at all while the output has a backlog.
 	waitPerSecond = 10 * time.Millisecond
 )
 
@@ -29,7 +29,7 @@ type Queue struct {
 	size    int
 	dropped int           // lines that were dropped since the last report
 	drained chan struct{} // closed when the goroutine ends; nil: no goroutine runs
-	waited  time.Duration // by callers since second began
+	waited  time.Duration // waited is the total time that callers have waited in the current one-second window.
 	second  time.Time
 }
 

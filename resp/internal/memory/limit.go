@@ -18,29 +18,35 @@ func ParsePolicy(policy string) engine.Eviction {
 	}[by]}
 }
 
-// containerSpare is what a node needs besides its data and a fifth of them: the log's end, buffers, garbage.
+// containerSpare is the fixed memory, in bytes, that a node reserves in its container for the log's tail, buffers and
+// garbage. A fifth of the remaining memory is reserved too.
 const containerSpare = 128 << 20
 
-// DataWithin returns how much data a node can hold in a container of so many bytes; 0: any number.
+// DataWithin returns how many bytes of data a node can hold under the given container memory limit in bytes. For 0,
+// which means no limit, it returns 0.
 func DataWithin(container int) int { return max((container-containerSpare)/5*4, container/4) }
 
 // Stall records since when memory has been far above the limit without any key being evicted.
 type Stall struct {
 	isFar   bool
 	since   time.Duration
-	applied uint64 // the last entry at that time
-	evicted uint64 // keys up to then
+	applied uint64 // applied is the applied log index when the stall began.
+	evicted uint64 // evicted is the total of evicted keys when the stall began.
 }
 
-// Eviction has stalled after so much time and so many entries: one long script, or a burst of writes, is no reason.
+// Eviction counts as stalled only after both StallTime and StallEntries log entries have passed without an eviction,
+// so that one long script or a burst of writes is not mistaken for a stall.
 const (
 	StallTime    = 2 * time.Second
 	StallEntries = 32
-	StallOverMin = 16 << 20 // bytes above the limit that are far, or a quarter of the limit if that is more
+	// StallOverMin is the minimum excess over the limit for a stall, in bytes. A quarter of the limit applies if that
+	// is more.
+	StallOverMin = 16 << 20
 )
 
-// Check reports whether writes go on while nothing is evicted, as with a leader that is busy with old entries. over is
-// the excess over the limit.
+// Check reports whether eviction has stalled: memory is far above the limit and entries are being applied, but no key
+// is evicted. That happens, for example, when the leader is busy with old entries. over is the excess over limit, in
+// bytes.
 func (s *Stall) Check(e *engine.Engine, over, limit int, now time.Duration) (isStalled bool) {
 	if over <= max(StallOverMin, limit/4) {
 		s.isFar = false
@@ -52,17 +58,17 @@ func (s *Stall) Check(e *engine.Engine, over, limit int, now time.Duration) (isS
 	return now-s.since >= StallTime && e.Applied()-s.applied >= StallEntries
 }
 
-// Wait is the wait of a postponed write for eviction.
+// Wait tracks the progress of eviction for a write that was postponed until enough memory is free.
 type Wait struct {
 	UsedMax int // the used memory at which the write fits
 
-	lowest int // used memory so far; 0: the wait has not begun
+	lowest int // lowest is the lowest memory usage seen during the wait, or 0 before the first check.
 	since  time.Duration
 }
 
-// IsOver reports whether the write is to be tried again: either it fits, or eviction has made no progress for
-// StallTime. The leader may then have lost the write's demand, which another attempt renews. The engine limits the
-// attempts.
+// IsOver reports whether the postponed write should be proposed again, either because it now fits or because eviction
+// has made no progress for StallTime. In the second case the leader may have forgotten that the write needs room, and
+// a new attempt reminds it. The engine limits the number of attempts.
 func (w *Wait) IsOver(used int, now time.Duration) bool {
 	if w.lowest == 0 || used < w.lowest {
 		w.lowest, w.since = used, now

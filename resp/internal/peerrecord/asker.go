@@ -2,8 +2,8 @@ package peerrecord
 
 import "strconv"
 
-// Asker is the client for whom a node asks a question that the node could not judge itself. The words of an Asker come
-// before the command:
+// Asker identifies the client on whose behalf a node queries other nodes. A node whose users may be out of date sends
+// the Asker, so that the receivers check the client's permissions. It is encoded as arguments before the command:
 //
 //	asker = askerMark user born hash    born is empty unless the login is confirmed
 //
@@ -11,8 +11,8 @@ import "strconv"
 type Asker struct {
 	User        string
 	IsConfirmed bool   // The login was confirmed earlier, so a later change of the password does not matter.
-	Born        uint64 // of the user, if IsConfirmed
-	Hash        string // of the password, unless IsConfirmed
+	Born        uint64 // Born is the user's engine.Identity.Born. It is used only if IsConfirmed.
+	Hash        string // Hash is the hash of the client's password. It is used only if the login is not confirmed.
 }
 
 const (
@@ -20,7 +20,7 @@ const (
 	askerWords = 4
 )
 
-// Before returns the question for a command of the Asker.
+// Before returns the command args with the encoded Asker prepended.
 func (a Asker) Before(args [][]byte) [][]byte {
 	born, hash := "", a.Hash
 	if a.IsConfirmed {
@@ -29,7 +29,8 @@ func (a Asker) Before(args [][]byte) [][]byte {
 	return append([][]byte{[]byte(askerMark), []byte(a.User), []byte(born), []byte(hash)}, args...)
 }
 
-// SplitAsker returns the Asker and the command of a question. The Asker is nil if the question has none.
+// SplitAsker splits another node's query into the client's identity and the command. The Asker is nil if the query
+// names no client.
 func SplitAsker(question [][]byte) (a *Asker, args [][]byte) {
 	if len(question) <= askerWords || string(question[0]) != askerMark {
 		return nil, question

@@ -23,7 +23,8 @@ var ErrTruncated = errors.New("the message is truncated")
 // AddedInt is a field that older versions do not send. Decode leaves the field unchanged if the record lacks it.
 type AddedInt struct{ Value *int }
 
-// Encode returns the record of the fields.
+// Encode serializes the values to which fields point as a sequence of length-prefixed strings. It panics on an
+// unsupported type.
 func Encode(fields []any) string {
 	var b []byte
 	for _, v := range fields {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Class says which subscribers a loss concerns. A higher class includes the lower ones.
+// Class is a category of messages, which determines the subscribers that are affected if such a message is lost. A
+// higher class includes the lower ones.
 type Class uint64
 
 // The classes of messages.
@@ -16,16 +17,16 @@ const (
 )
 
 const (
-	originBytesMax = 16 << 20 // backlog of a stream that this node may have to send
-	copyBytesMax   = 2 << 20  // backlog of a stream that it receives
+	originBytesMax = 16 << 20 // originBytesMax bounds the backlog of a stream that this node produces.
+	copyBytesMax   = 2 << 20  // copyBytesMax bounds the backlog of a stream that this node receives.
 	batchOverhead  = 128
 	backlogAgeMax  = 30 * time.Second
 )
 
-// backlog has the latest messages of a stream.
+// backlog keeps the latest messages of a stream, so that they can be resent to a node that has missed them.
 type backlog struct {
 	head uint64 // the position up to which the stream was recorded or skipped
-	last mark   // no message has a higher position
+	last mark   // last is an upper bound on the position of the newest message.
 
 	batches []batch
 	size    int
@@ -39,11 +40,12 @@ type mark struct {
 	at       time.Duration
 }
 
-// batch is the records of one frame.
+// batch is a group of consecutive encoded messages that are sent in one frame.
 type batch struct {
-	mark     // of the last record
-	class    Class
-	replayed bool // from the log while the node started, so the messages may be much older than the mark
+	mark  // the position and time of the last message
+	class Class
+	// replayed is true if the messages come from log replay at startup, and so may be much older than the mark's time.
+	replayed bool
 	records  []byte
 }
 
@@ -62,7 +64,8 @@ func (l *backlog) keep(b batch, limit int) {
 	l.head, l.last = max(l.head, b.position), b.mark
 }
 
-// drop notes messages up to m that are not kept. The older ones are of no use without them.
+// drop records that the messages up to m cannot be resent. It also discards all older batches, because a receiver that
+// needs those would still have a gap.
 func (l *backlog) drop(m mark, class Class) {
 	for len(l.batches) > 0 {
 		l.dropOldest()
@@ -85,9 +88,11 @@ func (l *backlog) expire(now time.Duration) {
 	}
 }
 
-// resume finds what a receiver gets that has the stream up to position, and whose subscriptions began at since: the
-// batches after from. lost is the class of the messages that it needs and cannot get. Position 0 is that of a receiver
-// that has never heard of the stream.
+// resume selects the batches to resend to a receiver that has the stream up to position, where 0 means nothing at all.
+// Messages from before the time since, when the receiver's subscriptions began, are skipped.
+//
+// The returned batches follow the position from. lost is the class of any needed messages that the backlog no longer
+// has.
 func (l *backlog) resume(position uint64, since time.Duration) (from uint64, batches []batch, lost Class) {
 	from = position
 	skip := func(m mark, class Class) {

@@ -18,24 +18,28 @@ const (
 	kindRequest        // asks to resend
 )
 
-// frame is a header of varints, followed by records:
+// frame is the header of a relay packet between nodes. It is encoded as varints, followed by one record per pub/sub
+// message:
 //
 //	record = position, relative to the previous record or to 0 | size | message
 type frame struct {
 	kind    uint64
 	node    uint64 // the sender
-	process uint64 // the sender's; in a request, the receiver's
-	clock   uint64 // the sender's time; in a request, the receiver's time before which messages are of no interest
-	stream  uint64
+	process uint64 // process identifies the sending process or, in a resend request, the process that is asked.
+	// clock is the sender's time in microseconds. In a resend request, it is the time on the receiver's clock before
+	// which messages are not needed.
+	clock  uint64
+	stream uint64
 
-	from, to uint64 // the records are all messages after from, up to to
+	from, to uint64 // The frame carries all messages with positions in (from, to].
 	last     uint64 // no message that the sender knows of has a higher position
-	lastAge  uint64 // the minimum age of that message
+	lastAge  uint64 // lastAge is the minimum age of the message at last, in microseconds.
 
-	resumes uint64 // 1: it answers a request, and nothing up to from will be sent
-	lost    uint64 // the Class of the messages of interest that are skipped by this
+	resumes uint64 // resumes is 1 in the first answer to a resend request. Earlier positions will not be sent.
+	lost    uint64 // lost is the Class of the needed messages that such an answer skips.
 
-	term, limit uint64 // of a shard's stream: the leader's term, and the position at which its log ends
+	// term and limit are, for a shard's stream, the leader's term and the position at which its log ends.
+	term, limit uint64
 }
 
 func (f *frame) fields() [13]*uint64 {

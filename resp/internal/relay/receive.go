@@ -2,7 +2,8 @@ package relay
 
 import "time"
 
-// A node asks for a copy when the origin has been silent, or has not answered, for so many ticks.
+// originTicks is the number of ticks that a node waits for a stream's producer, before it asks a third node to resend
+// missing messages.
 const originTicks = announceTicks + 2
 
 // The clocks of two nodes run at different rates, and each is read only at the start of a turn. A subscription
@@ -16,7 +17,7 @@ const (
 type stream struct {
 	backlog
 	id   uint64
-	term uint64 // the highest one of a shard's leaders
+	term uint64 // term is the highest leader term seen on a shard's stream.
 
 	wanted  mark   // the latest message that is known to exist; the node is behind while that is beyond head
 	helper  helper // the node to ask
@@ -26,23 +27,27 @@ type stream struct {
 	originSilent int // ticks since the last frame of the origin
 	unmentioned  int // ticks since the last frame of any node
 
-	doubted      bool // the origin's frames are behind what this node has
+	// doubted is true while the producer's frames show an older term or a shorter log than this node has seen.
+	doubted      bool
 	doubtedSince time.Duration
 }
 
-// helper is a process that has missing messages.
+// helper identifies the remote process that this node asks to resend missing messages.
 type helper struct {
 	node, process uint64
-	since         uint64 // a time on its clock that is no later than the start of the subscriptions here
+	// since is a time on the helper's clock that is no later than the start of this node's subscriptions.
+	since uint64
 }
 
-// subscribed returns a time before which no message is of interest here. The time may be negative.
+// subscribed returns when this node's subscriptions began, minus a margin for clock differences. Older messages need
+// not be resent. The time may be negative, and ok is false if there are no subscribers.
 func (r *Relay) subscribed() (since time.Duration, ok bool) {
 	since, ok = r.host.Subscribed()
 	return since - marginMin - (r.host.Now()-since)/marginShare, ok
 }
 
-// receive delivers the messages of a frame, or asks for those before it.
+// receive delivers the new messages of a frame. If earlier messages that subscribers need are missing, it requests a
+// resend instead.
 func (r *Relay) receive(f *frame, records []byte) {
 	s, now := r.streams[f.stream], r.host.Now()
 	if s == nil {
@@ -74,7 +79,8 @@ func (r *Relay) receive(f *frame, records []byte) {
 	}
 }
 
-// fallBehind notes that the sender of a frame has messages that this node has not got.
+// fallBehind records that the frame's sender has messages that this node has missed, and asks the sender to resend
+// them. A third node is asked only if the stream's producer does not respond.
 func (r *Relay) fallBehind(s *stream, f *frame, last mark, since time.Duration) {
 	if last.position > s.wanted.position {
 		s.wanted = last

@@ -13,26 +13,29 @@ const (
 	PatienceTicks = 20
 
 	announceTicks = 4
-	forgetTicks   = 2400 // a stream that nobody mentions for so long belongs to a process that has ended
-	bufferKept    = 256 << 10
+	// forgetTicks is the number of ticks without any frame after which a stream is dropped, because its process must
+	// have ended.
+	forgetTicks = 2400
+	bufferKept  = 256 << 10
 )
 
-// Host is the node that a Relay works for.
+// Host provides a Relay with the node's clock, network and subscribers.
 type Host interface {
 	// Now returns the time of the current turn. It starts near 0 with the process, and is never negative.
 	Now() time.Duration
-	// Broadcast and SendTo send a frame, which arrives in order and at most once. It is valid during the call.
+	// Broadcast and SendTo send a frame to all other nodes or to one node. Frames arrive in order and at most once.
+	// The slice is valid only during the call.
 	Broadcast(frame []byte)
 	SendTo(node uint64, frame []byte) bool
 	// Subscribed returns since when this node has had subscribers without interruption.
 	Subscribed() (since time.Duration, ok bool)
-	// Deliver takes a message, which is valid during the call.
+	// Deliver passes a received message to the local subscribers. The slice is valid only during the call.
 	Deliver(message []byte)
 	// Missed reports that messages of a class will never be delivered.
 	Missed(class Class)
 }
 
-// Relay is one node's part in all streams.
+// Relay sends one node's pub/sub messages to the other nodes, receives their messages, and resends lost ones.
 type Relay struct {
 	Node  uint64 // this node's number; 0: not known yet
 	Alone bool   // no other node exists, so no backlog is kept
@@ -43,7 +46,7 @@ type Relay struct {
 	host    Host
 	prefix  []byte
 	process uint64
-	streams map[uint64]*stream // that this node receives
+	streams map[uint64]*stream // streams holds the streams that this node receives, by ID.
 	resent  map[resending]mark // the last position that was requested, and when
 	ticks   uint64
 	buffer  []byte
@@ -62,7 +65,8 @@ func New(host Host, prefix []byte, process uint64) *Relay {
 // SetShard names this node's shard. The streams of shards have even numbers, and those of processes odd ones.
 func (r *Relay) SetShard(shard uint32) { r.Shard.stream = 2 * uint64(shard) }
 
-// Receive takes a frame without its prefix. A frame that is refused counts as lost, and is requested again.
+// Receive handles a frame from another node, given without the prefix that was passed to New. A malformed frame yields
+// an error and counts as lost, so its messages are requested again.
 func (r *Relay) Receive(data []byte) error {
 	var f frame
 	records, err := f.decode(data)
@@ -111,7 +115,7 @@ func (r *Relay) Tick() {
 	}
 }
 
-// announce tells all nodes how far this node has each stream.
+// announce broadcasts this node's position in each stream, so that other nodes can detect missed messages.
 func (r *Relay) announce() {
 	r.Own.announce()
 	r.Shard.announce()
@@ -124,7 +128,7 @@ func (r *Relay) announce() {
 	}
 }
 
-// streamIDs returns the streams in an order that simulations can repeat.
+// streamIDs returns the IDs of the received streams, sorted so that simulations are deterministic.
 func (r *Relay) streamIDs() []uint64 { return slices.Sorted(maps.Keys(r.streams)) }
 
 // header returns a frame that only states the position of a backlog.
@@ -136,7 +140,7 @@ func (r *Relay) header(kind, stream uint64, l *backlog) frame {
 	}
 }
 
-// encode returns a frame that is valid until the next call.
+// encode serializes the prefix, the header f and the records. The result is valid until the next call.
 func (r *Relay) encode(f *frame, records []byte) []byte {
 	b := append(f.append(append(r.buffer[:0], r.prefix...)), records...)
 	if cap(b) <= bufferKept {

@@ -27,7 +27,7 @@ type Source struct {
 	term, limit uint64
 	announced   uint64 // the position that was broadcast last
 
-	open batch // not sent yet
+	open batch // open collects the messages that have not been sent yet.
 }
 
 // endOf returns the position after all messages of a log entry.
@@ -66,14 +66,16 @@ func (s *Source) Flush() {
 	s.broadcast(from, b.records)
 }
 
-// Lose takes the place of Add for count messages of a log entry that this node could not hold.
+// Lose records a gap in the stream for count messages of the log entry at index, which this node had no memory to
+// buffer. Receivers then learn that they have missed messages.
 func (s *Source) Lose(index uint64, class Class, count int) {
 	s.Flush()
 	s.drop(mark{s.next(index) + uint64(count) - 1, s.relay.host.Now()}, class)
 	s.announce()
 }
 
-// Skip notes that the messages of the log entries up to index were not added, if those entries had any.
+// Skip advances the stream past the log entries up to index, whose messages are unknown, for example after a snapshot
+// was restored. The skipped range counts as a possible gap.
 func (s *Source) Skip(index uint64) {
 	if s.Flush(); endOf(index) > s.head {
 		s.head = endOf(index)
@@ -96,7 +98,8 @@ func (s *Source) Lead(term, lastIndex uint64) {
 	}
 }
 
-// Follow ends what Lead began.
+// Follow stops this node from sending its shard's stream, because the node is not the leader. The node still records
+// the messages.
 func (s *Source) Follow() { s.sends = false }
 
 // Leads reports whether this node sends the stream.
@@ -123,7 +126,8 @@ func (s *Source) header() frame {
 // resending names a node that has asked for a stream.
 type resending struct{ node, stream uint64 }
 
-// answer resends what a request asks for, as far as the link takes it.
+// answer handles a resend request by sending the missing messages from the backlog. It stops at the first send that
+// fails.
 func (r *Relay) answer(request *frame) {
 	l, f := r.backlogOf(request.stream)
 	key, now := resending{request.node, request.stream}, r.host.Now()
@@ -148,7 +152,8 @@ func (r *Relay) answer(request *frame) {
 	r.host.SendTo(request.node, r.encode(&f, nil)) // if this is lost, the next announcement takes its place
 }
 
-// backlogOf returns the backlog of a stream and the header for its frames; nil: this node has none.
+// backlogOf returns the backlog of a stream and the header for its frames. The backlog is nil if this node cannot
+// resend the stream.
 func (r *Relay) backlogOf(stream uint64) (*backlog, frame) {
 	switch s := r.streams[stream]; {
 	case stream == r.Own.stream:

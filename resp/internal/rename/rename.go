@@ -8,18 +8,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Table has the names that rename-command gives to commands. They are for the clients of this node: the log,
-// scripts, other nodes and this node's own page use the real ones.
+// Table maps the command names set by rename-command to the real names. Renaming applies only to this node's clients:
+// the log, scripts, other nodes and the web console use the real names.
 type Table struct{ names engine.Names[*renamed] }
 
-// renamed is what a name means that rename-command has given or taken away.
+// renamed is the table entry for a command name that rename-command has introduced or disabled.
 type renamed struct {
-	real    []byte // nil: nothing
-	removed bool   // the command of this name has got no other
+	real    []byte // real is the original name for a new name, and nil for a disabled name.
+	removed bool   // removed is true if the command was disabled without getting a new name.
 }
 
-// New reads pairs of a command and its new name, which is "" if there is none. It returns nil if there
-// are no pairs.
+// New builds a Table from alternating command names and new names. A new name of two quote characters ("") disables
+// the command. New returns nil if pairs is empty.
 func New(pairs []string, isCommand func(name string) bool) (*Table, error) {
 	if len(pairs) == 0 {
 		return nil, nil
@@ -52,7 +52,7 @@ func (r *Table) Apply(args [][]byte) bool {
 	return c == nil || c.real != nil
 }
 
-// Removes reports whether no name is left for a command.
+// Removes reports whether rename-command has disabled the command without giving it a new name.
 func (r *Table) Removes(name string) bool {
 	c := r.names.Find([]byte(name))
 	return c != nil && c.removed

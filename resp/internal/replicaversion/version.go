@@ -18,10 +18,10 @@ import (
 
 // Replica is what is known of the version of a replica.
 type Replica struct {
-	HasChannel bool   // it has the capability rdb-channel-repl, which came with Redis 8.0
-	IsFoxtail  bool   // it stops with an error at a command that it does not know
-	StoresFile bool   // it only stores the file, for an unknown reader
-	Loaded     uint16 // the version of the file with which it has begun
+	HasChannel bool   // HasChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
+	IsFoxtail  bool   // IsFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
+	StoresFile bool   // StoresFile is true if the client only stores the RDB file, for an unknown reader.
+	Loaded     uint16 // Loaded is the version of the RDB file from the replica's last full synchronization.
 
 	isValkey      bool
 	valkeyRelease int // 901 for Valkey 9.1
@@ -54,7 +54,8 @@ func (r *Replica) Range(e *engine.Engine) (least, most uint16) {
 	return max(engine.Redis70, r.Loaded), engine.Redis74
 }
 
-// Obstacle returns why the replica may not get the feed after an offset; "" if it may.
+// Obstacle returns a message if the replication stream after offset has a command for which the replica may be too
+// old. It returns "" if the stream can be sent.
 func (r *Replica) Obstacle(e *engine.Engine, offset int64) string {
 	needed := e.FeedLog().Versions.After(offset)
 	if needed == engine.Redis70 {
@@ -68,7 +69,8 @@ func (r *Replica) Obstacle(e *engine.Engine, offset int64) string {
 		engine.RedisName(needed))
 }
 
-// Target returns for which reader a copy is written. The replica has asked for the feed after an offset of a stream.
+// Target returns the RDB format options for the replica's full synchronization. id and offset are the replication ID
+// and offset from which the replica asked to resume.
 func (r *Replica) Target(e *engine.Engine, id string, offset int64) value.RDBTarget {
 	least, most := r.Range(e)
 	t := value.RDBTarget{Valkey: r.isValkey, Before88: most < engine.Redis88}
@@ -81,7 +83,8 @@ func (r *Replica) Target(e *engine.Engine, id string, offset int64) value.RDBTar
 	return t
 }
 
-// CheckCopy returns the version of a copy, and why a replica whose version is at most most can't have the copy.
+// CheckCopy returns the RDB version that the snapshot needs. If that version exceeds most, the highest version that
+// the replica may support, refusal is an error text that names an offending key.
 func CheckCopy(state *engine.Snapshot, target value.RDBTarget, most uint16) (version uint16, refusal string) {
 	version, key, db := state.RDBVersion(target, func(int) bool { return true })
 	if version > most {
@@ -98,7 +101,8 @@ type Loaded map[[2]string]uint16
 
 const loadedMax = 1024
 
-// Note is called for each acknowledgement, which a replica sends only after it has loaded its file.
+// Note remembers the RDB version that the replica at host and port has loaded. It is called for each REPLCONF ACK,
+// which a replica sends only after it has loaded the file.
 func (l Loaded) Note(host, port string, r *Replica) {
 	if r.Loaded != 0 && port != "" {
 		if len(l) >= loadedMax {
@@ -108,5 +112,6 @@ func (l Loaded) Note(host, port string, r *Replica) {
 	}
 }
 
-// Recall sets what a replica has loaded over an earlier connection.
+// Recall sets r.Loaded to the RDB version that the replica at host and port loaded over an earlier connection, or to
+// 0.
 func (l Loaded) Recall(host, port string, r *Replica) { r.Loaded = l[[2]string{host, port}] }

@@ -44,20 +44,21 @@ type Saver struct {
 	bell *turn.Bell
 
 	points     []config.SavePoint
-	waiting    []func(error) // for a file that has not begun yet
-	skipsAtEnd bool          // SHUTDOWN NOSAVE
+	waiting    []func(error) // waiting holds the callbacks of scheduled saves that have not started.
+	skipsAtEnd bool          // skipsAtEnd is true after SHUTDOWN NOSAVE.
 
-	file    *rdbFile // that is being written; nil: none
+	file    *rdbFile // file is the file that is being written, or nil.
 	failed  bool
-	endedAt time.Duration // of the last attempt
+	endedAt time.Duration // endedAt is when the last attempt ended.
 
-	saved   dataMark      // what the last complete file has
-	savedAt time.Duration // when that file was complete, or else when the process started
-	lastMs  int64         // the same by the wall clock
+	saved   dataMark      // saved identifies the data in the last complete file.
+	savedAt time.Duration // savedAt is the time of the last successful save, or else of the process start.
+	lastMs  int64         // lastMs is savedAt as a Unix time in milliseconds.
 	hasFile bool          // this process has completed a file
 }
 
-// New returns a Saver that runs as one of tasks, and follows changes of the directive save.
+// New returns a Saver and registers its periodic check in tasks. The Saver picks up later changes of the "save"
+// directive.
 func New(env Env, tasks *turn.List) *Saver {
 	s := &Saver{Env: env, points: env.Config.SavePoints()}
 	s.savedAt, s.lastMs = env.Now()

@@ -18,9 +18,10 @@ import (
 // Record is what a node remembers of its previous start. The node's identity holds the text of the Record, and
 // protects it with a version and a checksum.
 type Record struct {
-	// password is the hash of the last requirepass that was given, or restored. It is empty before the first start.
+	// password is the hash of the last configured requirepass, or the marker "restored". It is empty before the first
+	// start.
 	password string
-	revision uint64 // of the users, after the node had proposed password
+	revision uint64 // revision identifies the last change of the users at the time when password was recorded.
 	// hasHistory is false until the node has run at feature level 6, since when the cluster remembers former passwords.
 	hasHistory bool
 	isAbsent   bool // the previous start had no requirepass
@@ -107,7 +108,8 @@ func NewPassword(value string, isGiven bool) Password {
 	return Password{IsGiven: true, Hash: engine.HashPassword([]byte(value))}
 }
 
-// recorded returns the Password as a Record holds it.
+// recorded returns the hash that a Record stores for the password. An empty password gets the hash of the empty
+// string, because "" in a Record means that the node was never started.
 func (p Password) recorded() string {
 	if p.Hash == "" {
 		return engine.HashPassword(nil)
@@ -142,8 +144,8 @@ type Node struct {
 	JoinedWithOtherCredentials bool
 }
 
-// Propose returns the proposal that the node makes at this start, and false if it makes none. state is the node's
-// copy of the replicated state.
+// Propose decides whether a starting node should propose its requirepass as the cluster's password. If so, it returns
+// the proposal and true. state is the node's copy of the replicated state.
 func (r *Record) Propose(n Node, state *engine.Engine) (p engine.PasswordProposal, ok bool) {
 	p = engine.PasswordProposal{Node: n.ID, Hash: n.Password.Hash, Condition: engine.ProposeAlways, Since: r.revision}
 	user := state.User("default")

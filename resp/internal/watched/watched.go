@@ -8,11 +8,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// What a connection may watch: all of it travels with its EXEC.
+// KeysMax and watchBytesMax limit the keys that one connection may watch, because all watched keys are written to the
+// log with EXEC.
 const (
 	KeysMax        = 1 << 16
 	watchBytesMax  = 64 << 20
-	watchesScanned = 16 // up to so many, looking through the list is the quickest
+	watchesScanned = 16 // From this number of keys on, a map replaces the linear search.
 	watchRoomMin   = 64 // short keys share an allocation
 	watchRoomMax   = 1 << 10
 )
@@ -20,12 +21,13 @@ const (
 // Keys is a set of watched keys. The zero value is empty.
 type Keys struct {
 	List  []engine.Watch
-	set   map[string]struct{} // of the list, once it is long
-	room  []byte              // has the last keys of the list
+	set   map[string]struct{} // set indexes List once the list is long.
+	room  []byte              // room is the buffer that stores the most recently added keys.
 	bytes int
 }
 
-// Add notes a key. The earlier WATCH of a key is the stricter one and stays.
+// Add watches a key from the given log index on, and returns false if the limits on watched keys would be exceeded. A
+// key that is already watched keeps its earlier index, which is the stricter one.
 func (w *Keys) Add(db int, key []byte, index uint64) (ok bool) {
 	if w.has(db, key) {
 		return true
@@ -69,7 +71,7 @@ func watchID(db int, key []byte) string {
 	return string(append(binary.AppendUvarint(make([]byte, 0, 8+len(key)), uint64(db)), key...))
 }
 
-// Memory is about what the list holds: its keys, and for a long list their set.
+// Memory estimates the bytes that the watched keys and their index use.
 func (w *Keys) Memory() int {
 	n := w.bytes + len(w.List)*48
 	if w.set != nil {
@@ -81,7 +83,7 @@ func (w *Keys) Memory() int {
 // Spare keeps the memory of one short list, so that a short transaction allocates nothing.
 type Spare struct{ keys Keys }
 
-// Lend gives empty Keys the memory that Put has kept, if any, and makes room for some of the next count keys.
+// Lend prepares w for count more keys. If w has no storage yet, it takes over the storage that Put has saved.
 func (s *Spare) Lend(w *Keys, count int) {
 	if w.List == nil {
 		*w, s.keys = s.keys, Keys{}
@@ -89,7 +91,7 @@ func (s *Spare) Lend(w *Keys, count int) {
 	w.List = slices.Grow(w.List, min(count, watchesScanned))
 }
 
-// Put takes the memory of a short list to which nothing refers.
+// Put saves the storage of w for reuse by Lend, if w holds only a few keys. Nothing may use w's keys afterwards.
 func (s *Spare) Put(w *Keys) {
 	if n := len(w.List); n > 0 && n < watchesScanned && cap(w.room) <= watchRoomMax {
 		clear(w.List)
