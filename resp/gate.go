@@ -10,8 +10,9 @@ import (
 
 const errNoMulti engine.Error = "ERR Command not allowed inside a transaction"
 
-// screen returns the error of a well-formed request that may not run on this connection now. If there is no error, it
-// returns the condition that holds the request, or 0.
+// screen checks a well-formed request against the state of the connection and the node. It returns an error reply if
+// the request is refused, or the condition, such as CLIENT PAUSE, for which the request must wait. Both results are
+// zero if the request may run.
 func (c *Conn) screen(cmd *command, args [][]byte) (problem engine.Error, holds flow.Conditions) {
 	s, flags := c.srv, cmd.row.Flags
 	switch {

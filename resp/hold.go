@@ -15,8 +15,8 @@ type heldRequest struct {
 	upload *upload
 }
 
-// hold keeps a request until its wait is over and all earlier requests have their replies. cmd and args are nil for
-// a request that is still being received.
+// hold sets a request aside and stops parsing. The request is dispatched again when the reason for the wait has ended
+// and all earlier requests have their replies. cmd and args are nil for a request that is still being received.
 func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	if c.once != nil {
 		args = append(c.once[:3:3], args...)

@@ -111,7 +111,9 @@ type woken struct {
 	engineID uint64
 }
 
-// interrupt applies an event to all requests of the connection.
+// interrupt delivers an event, such as a disconnect or a shutdown, to the connection's unanswered requests. Each
+// request keeps waiting, fails or is dropped, as the table in package flow specifies. The result matters only for
+// CLIENT UNBLOCK.
 func (c *Conn) interrupt(e flow.Event) (result woken) {
 	x := &c.srv.interrupts
 	if e.Lasts() && c.life.Note(e) {
@@ -155,7 +157,8 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 	return result
 }
 
-// endHeld drops or refuses a request that has not started. A request that is still being received cannot be answered.
+// endHeld drops or refuses, because of event e, a request that is waiting to start. A partly received request cannot
+// be answered, so its connection is closed.
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	cmd, ending := r.Op.cmd, r.Wait().On(e)
 	if c.release(); ending == flow.Drop || cmd == nil {

@@ -106,8 +106,8 @@ func (a *access) logOut(id *identity) {
 	id.bind(a.permitOf("default"))
 }
 
-// authenticate logs a session in by a password, or returns the error for the client. The caller has waited for the
-// proof that the users are current, if the node can get one.
+// authenticate logs a session in with a password, or returns the error reply. The caller must first have waited for a
+// linearizable read, if one is possible, so that the password is checked against current users.
 func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
 	isCurrent, isAccepted := a.prove(&c.recency, true) == proven, a.accepts(cr)
 	switch {

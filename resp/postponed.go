@@ -22,8 +22,9 @@ type postponedBatch struct {
 	wait memory.Wait
 }
 
-// markSender lets the engine postpone the next operation of a connection, if the operation may need much memory or
-// follows such an operation. It reports whether it did so.
+// markSender tags the next operation in the batch with the connection's id, which allows the engine to postpone the
+// operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
+// that follows a tagged one. It reports whether it added the tag.
 func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 	if q.mayBePostponed && q.Has(flow.Entry) {
 		row = nil
@@ -68,8 +69,9 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.
 	again.ops = append(again.ops, o)
 }
 
-// takePostponed moves the unanswered requests of an applied batch to their new batches. It runs only at the end of the
-// entry, so that Batch.Failed still finds the requests if a snapshot replaces the entry halfway.
+// takePostponed is called after batch b has been applied. It points the requests whose writes the engine postponed to
+// their retry batches, and schedules those batches. It must not run earlier, because Batch.Failed has to find the
+// requests if a snapshot interrupts the entry.
 func (w *writes) takePostponed(b *Batch) {
 	for _, p := range b.postponed {
 		for all, i := p.ops[0].conn.queue.All(), 0; i < len(all); i++ {

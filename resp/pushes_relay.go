@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// relayLevel is the feature level from which every node reads the streams of package relay.
+// relayLevel is the feature level from which all nodes support the relay protocol, which resends lost pub/sub
+// messages.
 const relayLevel = 5
 
 // relaying exchanges pub/sub messages with other nodes through package relay, which resends lost messages. If a gap
@@ -92,7 +93,8 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 	return wake(r.tickAt)
 }
 
-// followLog brings the shard's stream up to the last applied entry. Only the leader sends the stream.
+// followLog advances the relay stream, which carries this shard's pub/sub messages to other shards, to the last
+// applied log entry. It also ensures that this node sends the stream only while it is the leader.
 func (r *relaying) followLog(leads, isTick bool) {
 	if !r.recordsLog() {
 		return

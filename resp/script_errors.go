@@ -38,7 +38,8 @@ func (w *replyWriter) markScriptError(c *Conn, mark int) {
 	}
 }
 
-// takeScriptErrorMark reports whether a push is scriptErrorMark, and passes the mark on to the call that it concerns.
+// takeScriptErrorMark reports whether a push message from another shard announces that the next reply is a script's
+// error. If so, it records that fact in the oldest pending call.
 func (f *forwardSession) takeScriptErrorMark(message []byte) bool {
 	isMark := bytes.Equal(message, []byte(scriptErrorMark))
 	if isMark && len(f.calls) > 0 {

@@ -73,7 +73,7 @@ type Clocks struct {
 	Wrong map[uint64]int64
 	// ApartMs is how far this node's clock is ahead of its peer's, if there are only two clocks and so no majority.
 	ApartMs int64
-	LateMs  int64 // LateMs is how far the replicated time, by which keys expire, is ahead of the clocks.
+	LateMs  int64 // LateMs is how far the replicated time, by which keys expire, is ahead of the leader's clock.
 }
 
 // GroupStatus is one Raft group as this node sees it.

@@ -6,8 +6,9 @@ import "time"
 // missing messages.
 const originTicks = announceTicks + 2
 
-// The clocks of two nodes run at different rates, and each is read only at the start of a turn. A subscription
-// therefore counts as older by marginMin and by a share of its age.
+// marginMin and marginShare make a subscription count as older than it is, by marginMin plus 1/marginShare of its age,
+// when messages are selected for resending. The margin is needed because the nodes' clocks run at different rates and
+// are read only once per event loop iteration.
 const (
 	marginMin   = 250 * time.Millisecond
 	marginShare = 8

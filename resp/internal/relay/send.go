@@ -38,7 +38,8 @@ func (s *Source) next(index uint64) uint64 {
 	return max(s.head+1, s.open.position+1, index<<entryBits)
 }
 
-// Add appends a message. index is that of its log entry, or 0 for Relay.Own. Flush must follow in the same turn.
+// Add appends a message to the stream. index is the log entry that published the message, or 0 for Relay.Own. The
+// caller must call Flush in the same event loop iteration.
 func (s *Source) Add(index uint64, class Class, message []byte) {
 	position, b := s.next(index), &s.open
 	b.records = binary.AppendUvarint(b.records, position-b.position)

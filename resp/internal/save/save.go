@@ -31,8 +31,8 @@ type Env struct {
 	LogDiskFree func() int64
 	// SyncLog makes the log durable. It is called on the goroutine that writes the file, and may be nil.
 	SyncLog func() error
-	// KeepView counts a frozen state against the memory budget. The encoded bytes must be written to progress too, and
-	// release ends the accounting and releases the state.
+	// KeepView charges the memory that a snapshot retains to the node's memory budget. The caller must copy the
+	// encoded bytes to progress, and finally call release, which also releases the snapshot.
 	KeepView func(state *engine.Snapshot) (progress io.Writer, release func())
 	// InBackground runs work on another goroutine, and then done on the event loop.
 	InBackground func(work, done func())
@@ -80,7 +80,7 @@ func (s *Saver) IsRunning() bool { return s.file != nil }
 // Last returns when the last file was complete, or else when the process started, and whether the last attempt failed.
 func (s *Saver) Last() (unixMs int64, failed bool) { return s.lastMs, s.failed }
 
-// SkipAtEnd sets whether AtEnd writes no file, as SHUTDOWN NOSAVE demands.
+// SkipAtEnd disables or enables the final save at shutdown. SHUTDOWN NOSAVE disables it.
 func (s *Saver) SkipAtEnd(skips bool) { s.skipsAtEnd = skips }
 
 // Schedule writes a file as soon as no other one is being written and the engine is not busy, and then calls done.

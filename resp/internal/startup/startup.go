@@ -22,7 +22,8 @@ type Record struct {
 	// start.
 	password string
 	revision uint64 // revision identifies the last change of the users at the time when password was recorded.
-	// hasHistory is false until the node has run at feature level 6, since when the cluster remembers former passwords.
+	// hasHistory is true once the node has run at feature level 6 or higher. Only from that level on does the cluster
+	// remember former passwords.
 	hasHistory bool
 	isAbsent   bool // the previous start had no requirepass
 	isUnused   bool // the node joined with other credentials, so password may never have been the cluster's
