@@ -17,12 +17,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// Node is a node, and how to log in there.
+// Node holds the address of a server and the credentials and TLS settings for connecting to it.
 type Node struct {
 	Addr    string // HOST:PORT, which is safe to print
 	secure  *tls.Config
 	login   [][]string    // AUTH, if there is a password
-	timeout time.Duration // of --timeout; 0 selects the defaults
+	timeout time.Duration // the value of --timeout; 0 selects the defaults
 
 	database    int
 	hasDatabase bool
@@ -88,7 +88,7 @@ func (n *Node) At(addr string) (*Node, error) {
 // because each command decides what a database means for it.
 func (n *Node) Database() (db int, isNamed bool) { return n.database, n.hasDatabase }
 
-// Source returns how a replica reaches the node.
+// Source returns the options for opening a replication connection to the node.
 func (n *Node) Source() source.Options {
 	o := source.Options{Addr: n.Addr, TLS: n.secure, Timeout: n.timeout}
 	if len(n.login) > 0 {
@@ -101,13 +101,14 @@ func (n *Node) Source() source.Options {
 	return o
 }
 
-// The defaults of --timeout. A question has a short reply, but a node can be busy for a while with one large key.
+// These are the defaults of --timeout, for a single request with a short reply and for a transfer of data. A transfer
+// gets longer because a node can be busy for a while with one large key.
 const (
 	questionTimeout = 3 * time.Second
 	transferTimeout = 30 * time.Second
 )
 
-// limit bounds the time for connecting and for one question, unless the caller has done so.
+// limit returns a context with a timeout for connecting and for one request, unless ctx already has a deadline.
 func (n *Node) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, isLimited := ctx.Deadline(); isLimited {
 		return ctx, func() {}
@@ -116,7 +117,7 @@ func (n *Node) limit(ctx context.Context) (context.Context, context.CancelFunc) 
 	return context.WithTimeoutCause(ctx, timeout, noProgress(timeout))
 }
 
-// Ask asks the node a single question.
+// Ask connects to the node, logs in, sends one command and returns the reply.
 func (n *Node) Ask(ctx context.Context, command ...string) (client.Value, error) {
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
@@ -165,8 +166,9 @@ const writeBytesMax = 64 << 10
 
 func (c *watchedConn) Read(p []byte) (int, error) { return c.move(c.Conn.Read, p, c.SetDeadline) }
 
-// Write extends the deadline of a waiting Read only within a large request, because a node sends no reply until that
-// request is complete. Small requests show no progress: the buffers of a frozen node's socket take thousands of them.
+// Write writes p in parts, and renews the write deadline for each part. From the second part on, it also extends the
+// deadline of a waiting Read, because a node sends no reply until a large request is complete. Small requests do not
+// count as progress, because the socket buffers of a frozen node accept thousands of them.
 func (c *watchedConn) Write(p []byte) (written int, err error) {
 	for extend := c.SetWriteDeadline; written < len(p) && err == nil; extend = c.SetDeadline {
 		var n int
