@@ -15,7 +15,7 @@ var (
 		cluster|migration cluster|slot-stats cluster|syncslots`)
 )
 
-// IsAbsentCategory reports whether Redis has a category, none of whose commands Foxtail has.
+// IsAbsentCategory reports whether name is an ACL category of Redis in which Foxtail has no commands.
 func IsAbsentCategory(name string) bool {
 	return slices.Contains(absentCategories, strings.ToLower(name))
 }

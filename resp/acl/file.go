@@ -13,12 +13,13 @@ import (
 	"github.com/laurocaetano/foxtail/resp/textfile"
 )
 
-// ReadFile returns the descriptions of the users in an ACL file.
+// ReadFile parses an ACL file and returns one line of rules per user, in the format of ACL LIST.
 func ReadFile(path string, known engine.ACLKnown) (lines []string, err error) {
 	return ReadFileWarning(path, known, func(string, ...any) {})
 }
 
-// ReadFileWarning is ReadFile, and calls warn, as one of package slog, for lines that hardly mean what they say.
+// ReadFileWarning parses an ACL file and returns one line of rules per user. It calls warn, with the arguments of
+// slog.Warn, for each line that is valid but probably mistyped, such as a line with quotes.
 func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...any)) (lines []string, err error) {
 	const unchanged = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
 	text, err := os.ReadFile(path)
@@ -54,7 +55,8 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 	return lines, nil
 }
 
-// explain says what is wrong with a line. It names the rule only if that can't be a password or a part of one.
+// explain turns the parse error of an ACL line into a message. The message quotes the faulty rule only if the rule
+// cannot contain part of a password.
 func explain(fault engine.Error, line string) string {
 	reason := strings.TrimPrefix(string(fault), "ERR ")
 	if before, after, found := strings.Cut(reason, "': "); found {
@@ -80,7 +82,8 @@ var (
 	quotedWord  = regexp.MustCompile(`(^| )[>~&]?("[^"]*"|'[^']*')( |$)`)
 )
 
-// doubtOf names what a line has that its writer hardly meant as a part of a name, a password or a pattern.
+// doubtOf describes characters in an ACL line, such as tabs or quotes, that were probably not meant to be part of a
+// name, password or pattern. It returns "" if there are none.
 func doubtOf(line string) string {
 	switch {
 	case strings.Contains(line, "\t"):
@@ -91,7 +94,7 @@ func doubtOf(line string) string {
 	return textfile.Oddity(line)
 }
 
-// WriteFile replaces an ACL file by one with these descriptions of users.
+// WriteFile replaces the ACL file at path with the given lines, one per user.
 func WriteFile(path string, lines []string) error {
 	temp := path + ".new"
 	if err := os.WriteFile(temp, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {

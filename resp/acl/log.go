@@ -9,14 +9,14 @@ type Log struct {
 	counts  map[string]uint64
 }
 
-// Denial is an entry of the log. Equal ones within a minute are one entry.
+// Denial is an entry of ACL LOG. Identical denials within a minute are merged into one entry.
 type Denial struct {
 	ID, Count            int64
 	Reason               string // "auth", "command", "key" or "channel"
 	Context              string // "toplevel" or "multi"
-	Object               string // what was denied
+	Object               string // the command, key or channel that was denied
 	User                 string
-	Client               string // as CLIENT LIST describes it
+	Client               string // the client's line in CLIENT LIST
 	CreatedMs, UpdatedMs int64
 }
 
@@ -25,7 +25,7 @@ const (
 	objectMax = 1024
 )
 
-// Add counts a denial and adds it to the log, which keeps at most so many.
+// Add counts a denial and records it in the log. The argument most is the maximum number of entries to keep.
 func (l *Log) Add(d Denial, nowMs int64, most int) {
 	if l.counts == nil {
 		l.counts = map[string]uint64{}

@@ -8,10 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Users are all users as this node sees them. They are those of the engine. While the engine has no user default, which
-// is the case until the node has loaded its log and below feature level 6, that user has this node's requirepass.
+// Users looks up the ACL users of this node, which normally come from the engine's replicated state. If the engine has
+// no default user, that user is built from this node's requirepass. This is the case until the node has loaded its
+// log, and below feature level 6.
 type Users struct {
-	Engine     func() *engine.Engine // the current one
+	Engine     func() *engine.Engine // returns the current engine
 	configured *engine.ACLUser
 	file       map[string]*engine.ACLUser
 }
@@ -27,7 +28,8 @@ func (u *Users) SetFile(lines []string) {
 	}
 }
 
-// SetPassword sets the password of the configured default user (requirepass); "": it needs none.
+// SetPassword sets the password of the configured default user (requirepass). An empty string means that the user
+// needs no password.
 func (u *Users) SetPassword(password string) {
 	d := *engine.DefaultUser()
 	if password != "" {
@@ -49,7 +51,7 @@ func (u *Users) Named(name string) *engine.ACLUser {
 	return u.configured
 }
 
-// All returns all users by name.
+// All returns all users, sorted by name.
 func (u *Users) All() []*engine.ACLUser {
 	all := u.Engine().Users()
 	at, found := slices.BinarySearchFunc(all, "default", func(x *engine.ACLUser, name string) int { return strings.Compare(x.Name, name) })
@@ -59,7 +61,7 @@ func (u *Users) All() []*engine.ACLUser {
 	return slices.Insert(slices.Clone(all), at, u.configured)
 }
 
-// Describe returns the rules that make each user, as ACL LIST and an ACL file have them.
+// Describe returns one line of rules per user, in the format of ACL LIST and ACL files.
 func (u *Users) Describe() (lines []string) {
 	for _, user := range u.All() {
 		lines = append(lines, user.Describe())
@@ -73,13 +75,14 @@ func (u *Users) NeedPassword() bool {
 	return !d.On || !d.NoPass
 }
 
-// CanLogin reports whether the user exists, is on, and has the password. The password is hashed in
-// any case, so that the time does not tell which users there are.
+// CanLogin reports whether the user exists, is enabled and accepts the password. The password is hashed even for an
+// unknown user, so that the response time does not reveal which users exist.
 func (u *Users) CanLogin(name string, password []byte) bool {
 	return u.HasPassword(name, engine.HashPassword(password))
 }
 
-// HasPassword is CanLogin for the result of engine.HashPassword.
+// HasPassword reports whether the user exists, is enabled and accepts the password with the given hash, which is a
+// result of engine.HashPassword.
 func (u *Users) HasPassword(name, passwordHash string) bool {
 	hash, same := []byte(passwordHash), 0
 	user := u.Named(name)
@@ -92,9 +95,9 @@ func (u *Users) HasPassword(name, passwordHash string) bool {
 	return user.NoPass || same == 1
 }
 
-// SetuserRules checks the rules of ACL SETUSER and returns them as they enter the log: with hashes
-// in place of passwords. base are the rules from which the default user starts if it was never
-// changed. allChannels is the directive acl-pubsub-default.
+// SetuserRules validates the rules of ACL SETUSER and returns them in the form for the Raft log, with hashes in place
+// of passwords. The result base holds the initial rules of the default user, which apply if that user was never
+// changed. The argument allChannels is true if acl-pubsub-default is allchannels.
 func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known engine.ACLKnown) (base, rules []string, fault engine.Error) {
 	if name == "default" {
 		for _, p := range u.configured.Passwords {
@@ -128,8 +131,8 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 	return base, rules, fault
 }
 
-// KnownRules returns a check of rules about commands, by the rows that find returns: nil if there
-// is no such command. Names are as in "get" and "config|get".
+// KnownRules returns a function that checks whether an ACL rule names a known command or category. The callback find
+// looks up a command by a name such as "get" or "config|get", and returns nil if there is no such command.
 func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
 	const unknown = "Unknown command or category name in ACL"
 	return func(rule string) string {
