@@ -7,19 +7,19 @@ import (
 	"slices"
 )
 
-// Shard is one that databases can be on.
+// Shard describes a shard on which the planner can place databases.
 type Shard struct {
 	Number uint32
-	Voters int  // a database never goes where fewer have it
-	Leaves bool // it is to be emptied
+	Voters int  // number of voters; a database never moves to a shard with fewer
+	Leaves bool // all databases must move off this shard
 }
 
-// Database is one that can move.
+// Database describes the placement and load of a database for the planner.
 type Database struct {
 	DB    int
-	Shard uint32 // that has it, or to which it is moving
-	Load  int64  // in any unit
-	Fixed bool   // it is moving already
+	Shard uint32 // the shard that holds the database, or the target of its current move
+	Load  int64  // the size of the database, in any unit that all databases share
+	Fixed bool   // the database is already moving, so the plan leaves it alone
 }
 
 // Move is a database that should go to another shard.
@@ -28,28 +28,28 @@ type Move struct {
 	From, To uint32
 }
 
-// Loads are even if each is within a tenth of the mean. A move must bring them closer to that by a hundredth of the
-// mean.
+// The shards are balanced if the load of each is within 1/evenPart of the mean. A move must reduce the imbalance by at
+// least 1/gainPart of the mean.
 const (
 	evenPart = 10
 	gainPart = 100
 )
 
-// state is an allocation that is being improved.
+// state is the assignment of databases to shards that the planner is improving.
 type state struct {
 	shards []Shard
 	dbs    []Database
-	at     []int // database -> shard, by their positions
+	at     []int // for each element of dbs, the index of its shard in shards
 	loads  []int64
-	mean   int64 // of the shards that stay
-	start  []int // at, before the present improvement
+	mean   int64 // the total load divided by the number of shards that are not being emptied
+	start  []int // a copy of the field at from the start of the current call of improve
 }
 
 func newState(shards []Shard, dbs []Database) *state {
 	s := &state{shards: slices.Clone(shards), dbs: slices.Clone(dbs)}
 	slices.SortFunc(s.shards, func(a, b Shard) int { return cmp.Compare(a.Number, b.Number) })
 	s.dbs = slices.DeleteFunc(s.dbs, func(d Database) bool { return s.position(d.Shard) < 0 })
-	// Of equal ones, the last goes first: database 0 is where most clients are.
+	// Among databases of equal load, the highest number moves first, because most clients use database 0.
 	slices.SortFunc(s.dbs, func(a, b Database) int { return cmp.Or(cmp.Compare(b.Load, a.Load), cmp.Compare(b.DB, a.DB)) })
 	s.loads = make([]int64, len(s.shards))
 	total, stay := int64(0), int64(0)
@@ -71,15 +71,15 @@ func (s *state) position(number uint32) int {
 	return slices.IndexFunc(s.shards, func(x Shard) bool { return x.Number == number })
 }
 
-// Drain returns the moves that empty the shards that leave. What can go nowhere stays.
+// Drain returns the moves that empty the shards whose field Leaves is set. A database stays if no shard can take it.
 func Drain(shards []Shard, dbs []Database) []Move {
 	s := newState(shards, dbs)
 	s.drain()
 	return s.moves()
 }
 
-// Plan returns the fewest moves after which the shards that stay have even loads, or as even as the databases' sizes
-// permit. They come in the order of the databases.
+// Plan returns the fewest moves that balance the load of the remaining shards, as far as the sizes of the databases
+// permit. The moves are sorted by database number.
 func Plan(shards []Shard, dbs []Database) []Move {
 	s := newState(shards, dbs)
 	s.drain()
@@ -103,10 +103,11 @@ func IsEven(shards []Shard, dbs []Database, moves []Move) bool {
 	return newState(shards, dbs).uneven() == 0
 }
 
-// searchMax bounds the search for fewer moves: some milliseconds.
+// searchMax limits the steps of the search for a plan with fewer moves, so that it takes a few milliseconds.
 const searchMax = 10_000
 
-// improve brings the loads closer to even: step by step, and with fewer moves if a search finds them.
+// improve reduces the imbalance between shards. It first makes greedy moves, and then runs a bounded search for a
+// balanced assignment that needs fewer moves.
 func (s *state) improve() {
 	if s.uneven() == 0 {
 		return
@@ -128,8 +129,8 @@ func (s *state) improve() {
 	s.set(found)
 }
 
-// search makes the loads even with n moves, or changes nothing and returns false. The shard that is furthest from even
-// must lose or get something, so that only its moves are tried.
+// search balances the loads with at most n moves, or changes nothing and returns false. It tries only moves from or to
+// the most unbalanced shard, because every solution must change that shard.
 func (s *state) search(n int, budget *int) bool {
 	uneven, worst := 0, 0
 	for i, load := range s.loads {
@@ -183,7 +184,7 @@ func (s *state) put(db, to int) {
 	s.at[db] = to
 }
 
-// excess returns by how much a load is out of what counts as even.
+// excess returns how far a shard's load lies outside the tolerated range around the mean.
 func (s *state) excess(load int64) int64 {
 	return max(max(load-s.mean, s.mean-load)-s.mean/evenPart, 0)
 }
@@ -202,7 +203,8 @@ func (s *state) mayMove(db, to int) bool {
 	return !s.dbs[db].Fixed && from != to && !s.shards[to].Leaves && s.shards[to].Voters >= s.shards[from].Voters && s.dbs[db].Load > 0
 }
 
-// drain moves each database off the shards that leave, the largest first, to where the load is least.
+// drain moves the databases off the shards that are being emptied, largest first. Each database goes to the least
+// loaded shard with enough voters.
 func (s *state) drain() {
 	for db, from := range s.at {
 		if !s.shards[from].Leaves || s.dbs[db].Fixed {
@@ -220,8 +222,8 @@ func (s *state) drain() {
 	}
 }
 
-// step moves one database from a shard with more to one with less, or swaps two. It returns false if that does not
-// help.
+// step moves one database to a less loaded shard, or swaps two databases. It returns false if no such change reduces
+// the imbalance enough.
 func (s *state) step() bool {
 	order := make([]int, 0, len(s.shards))
 	for i, shard := range s.shards {
@@ -247,7 +249,9 @@ func (s *state) step() bool {
 	return false
 }
 
-// bestSwap returns the database that should go from one shard to another, and the one that should come back; -1: none.
+// bestSwap finds the move or swap between two shards that reduces their imbalance most. The result db is the index of
+// the database to move, and back is the index of the database to move in the opposite direction. Each is -1 if there
+// is no such database.
 func (s *state) bestSwap(from, to int) (db, back int) {
 	db, back = -1, -1
 	now := s.excess(s.loads[from]) + s.excess(s.loads[to])
@@ -265,7 +269,7 @@ func (s *state) bestSwap(from, to int) (db, back int) {
 	if db >= 0 {
 		return db, back
 	}
-	least *= 2 // for two moves
+	least *= 2 // a swap costs two moves, so it must gain twice as much
 	for a := range s.dbs {
 		if s.at[a] != from || !s.mayMove(a, to) {
 			continue
@@ -279,8 +283,8 @@ func (s *state) bestSwap(from, to int) (db, back int) {
 	return db, back
 }
 
-// arrange has databases of one load that leave a shard go to the others in the order of their numbers. So parts of
-// database 0 whose slots are next to each other mostly stay together.
+// arrange reorders the targets of equivalent moves, so that parts of database 0 with adjacent slots mostly stay
+// together. Among databases with the same load and source shard, lower database numbers go to lower shard numbers.
 func (s *state) arrange() {
 	type alike struct {
 		load int64
@@ -304,7 +308,7 @@ func (s *state) arrange() {
 	}
 }
 
-// moves returns what has changed, in the order of the databases.
+// moves returns the moves from the original assignment to the current one, sorted by database number.
 func (s *state) moves() (list []Move) {
 	s.arrange()
 	for i, d := range s.dbs {
