@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Ask sends commands over a connection of its own, by TLS if secure is not nil,
-// and returns the reply to the last one. An error reply ends it with an error. It
-// takes 3 s at most, or as long as ctx if that has a deadline.
+// Ask sends commands over a temporary connection and returns the reply to the last command. It uses TLS if secure is
+// not nil. The first error reply stops the sequence and is returned as an error. If ctx has no deadline, Ask times out
+// after 3 s.
 func Ask(ctx context.Context, addr string, secure *tls.Config, commands ...[]string) (v Value, err error) {
 	c, _, v, err := Open(ctx, addr, secure, commands...)
 	if err != nil {
@@ -21,7 +21,9 @@ func Ask(ctx context.Context, addr string, secure *tls.Config, commands ...[]str
 	return v, nil
 }
 
-// Open does the same, and leaves the connection to the caller, with the reader of its replies.
+// Open connects to addr and sends the commands. It returns the open connection, a reader for further replies, and the
+// reply to the last command. The caller must close the connection. TLS, error replies and timeouts are handled as in
+// Ask.
 func Open(ctx context.Context, addr string, secure *tls.Config, commands ...[]string) (c net.Conn, r *bufio.Reader, v Value, err error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -55,7 +57,8 @@ func Open(ctx context.Context, addr string, secure *tls.Config, commands ...[]st
 	return c, r, v, nil
 }
 
-// Listen connects, sends nothing, and returns the first n replies. It takes as long as ctx.
+// Listen connects to addr, sends nothing, and returns the first n values that the server sends. Only ctx limits the
+// wait.
 func Listen(ctx context.Context, addr string, secure *tls.Config, n int) (replies []Value, err error) {
 	c, err := dial(ctx, addr, secure)
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// timeoutAt says where a command has the time for which it waits.
+// timeoutAt describes the position and unit of a blocking command's timeout argument.
 type timeoutAt struct {
-	index  int  // of the word; negative: from the end
-	option bool // it follows BLOCK, which is at the index or later, or missing
+	index  int  // position of the argument; a negative index counts from the end
+	option bool // the timeout follows an optional BLOCK keyword, at index or later
 	unit   time.Duration
 }
 
-// waitingCommands wait for other clients or nodes.
+// waitingCommands maps the name of each blocking command to the position of its timeout argument.
 var waitingCommands = map[string]timeoutAt{
 	"BLPOP": {-1, false, time.Second}, "BRPOP": {-1, false, time.Second}, "BRPOPLPUSH": {3, false, time.Second},
 	"BLMOVE": {5, false, time.Second}, "BLMOVEM": {5, false, time.Second}, "BLMPOP": {1, false, time.Second},
@@ -26,17 +26,19 @@ var waitingCommands = map[string]timeoutAt{
 	"LOCK": {3, true, time.Millisecond},
 }
 
-// forever stands for a timeout of 0. Times can still be added to it.
+// forever represents a timeout of 0, which blocks without limit. It is small enough that adding other durations does
+// not overflow.
 const forever = 100 * 365 * 24 * time.Hour
 
-// wait is how long a command waits at the server.
+// wait describes how long a blocking command may still block at the server.
 type wait struct {
-	left  time.Duration // 0: it does not wait
-	index int           // of the word that says so
+	left  time.Duration // the remaining timeout; 0 if the command does not block
+	index int           // position of the timeout argument
 	unit  time.Duration
 }
 
-// waitOf reads the timeout of a command. One that the server refuses does not wait.
+// waitOf parses the timeout of a blocking command. It returns the zero value if the command does not block or its
+// timeout is invalid.
 func waitOf(name string, words []string) wait {
 	at, waits := waitingCommands[name]
 	if !waits {
@@ -62,8 +64,8 @@ func waitOf(name string, words []string) wait {
 	}
 }
 
-// afterBlock returns the index of the word after the last option BLOCK; 0: there is none. Groups, consumers and streams
-// may have that name, too.
+// afterBlock returns the index of the argument after the last BLOCK option, or 0 if there is no such option. It skips
+// the names of groups, consumers and streams, which may also be "BLOCK".
 func afterBlock(words []string, from int) (index int) {
 	for i := from; i < len(words); i++ {
 		switch strings.ToUpper(words[i]) {
@@ -79,7 +81,8 @@ func afterBlock(words []string, from int) (index int) {
 	return index
 }
 
-// shorten notes that the command has waited for d, and returns the words that wait for the rest.
+// shorten subtracts d from the remaining timeout, and returns the command's arguments with the new timeout for a
+// retry.
 func (w *wait) shorten(words []string, d time.Duration) []string {
 	if w.left == forever {
 		return words

@@ -10,13 +10,13 @@ import (
 // session numbers the writes of a client, so that the server can tell a write that comes again from a new one.
 type session struct {
 	sync.Mutex
-	id   string // "": none has begun
+	id   string // the session ID from ONCE NEW; empty if there is no session
 	last uint64
 
 	accepted sync.Map // has the names of the commands that have run inside ONCE in a pipeline
 }
 
-// next returns the session and the number for a new write.
+// next returns the session ID and the sequence number for a new write. It starts a session if there is none.
 func (s *session) next(ctx context.Context, c *Client, end time.Time) (id string, number uint64, err error) {
 	s.Lock()
 	defer s.Unlock()
@@ -40,7 +40,8 @@ func (s *session) ended(id string) {
 	}
 }
 
-// runOnce sends a write until there is a reply. It runs once, however often it is sent.
+// runOnce wraps a write in the ONCE command and retries it until a reply arrives. The server applies the write at most
+// once.
 func (c *Client) runOnce(ctx context.Context, cl *call) (Value, error) {
 	words := cl.words
 	for {

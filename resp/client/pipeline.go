@@ -62,16 +62,16 @@ func (c *Client) Pipeline(ctx context.Context, commands ...[]any) ([]Result, err
 type step struct {
 	*call
 	Result
-	isFinal   bool // Result is the server's last word
+	isFinal   bool // Result holds a final reply, which needs no retry
 	uncertain bool // an attempt may have been applied
 	isRead    bool
 
 	usesOnce bool
-	session  string // of ONCE; "": the command has no number yet
+	session  string // the ONCE session ID; empty until the command has a sequence number
 	number   uint64
 }
 
-// batchLength returns how many of the steps are sent together.
+// batchLength returns how many of the leading commands in steps are sent together in the next batch.
 func (c *Client) batchLength(steps []*step) int {
 	bytes := 0
 	for i, s := range steps {
@@ -94,11 +94,12 @@ func (c *Client) batchLength(steps []*step) int {
 	return len(steps)
 }
 
-// runBatch sends steps until each has its result. It returns an error if a step remains without a final reply.
+// runBatch sends a batch of pipelined commands, and retries them where that is safe. It returns an error if a command
+// remains without a final reply.
 func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 	batch := &call{name: "pipeline"}
 	c.startTimeout(ctx, batch)
-	if s := steps[0]; s.wait.left > 0 { // it is alone in its batch
+	if s := steps[0]; s.wait.left > 0 { // a blocking command is alone in its batch
 		s.end = batch.end
 		s.Value, s.Err = c.runPlain(ctx, s.call)
 		if _, isReply := s.Err.(ReplyError); isReply {
@@ -139,7 +140,7 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 	return open[0].Err
 }
 
-// attemptSteps sends the steps on one connection, and notes the outcome in each step.
+// attemptSteps sends a batch of pipelined commands once, and stores the reply or error of each command.
 func (c *Client) attemptSteps(ctx context.Context, batch *call, steps []*step, quiet time.Duration) error {
 	var replies []Value
 	request, err := c.encode(ctx, batch, steps)
@@ -164,7 +165,8 @@ func (c *Client) attemptSteps(ctx context.Context, batch *call, steps []*step, q
 	return err
 }
 
-// encode returns the request for the steps. A write keeps its number of ONCE for all attempts.
+// encode returns the RESP request for a batch of commands. A write keeps its ONCE sequence number across attempts, so
+// that the server recognizes a retry.
 func (c *Client) encode(ctx context.Context, batch *call, steps []*step) (request []byte, err error) {
 	for _, s := range steps {
 		words := s.words
@@ -181,7 +183,8 @@ func (c *Client) encode(ctx context.Context, batch *call, steps []*step) (reques
 	return request, nil
 }
 
-// noteReply judges a reply in the same way as run and runOnce.
+// noteReply stores the reply to a pipelined command and decides whether the reply is final. It must follow the same
+// rules as run and runOnce do for single commands.
 func (c *Client) noteReply(s *step, v Value) {
 	s.Result = Result{Value: v}
 	if !v.IsError() {
@@ -216,8 +219,8 @@ func (s *step) markUncertain() {
 	}
 }
 
-// mayRetry reports whether the steps without a final reply can be sent again. That must neither apply a write twice,
-// nor put a command behind a later write that has run.
+// mayRetry reports whether the pipelined commands without a final reply can be resent. A retry must neither apply a
+// write twice, nor run a command after a later write of the pipeline.
 func (c *Client) mayRetry(ctx context.Context, steps []*step) bool {
 	mayRetry, isAfterOpen, isRead := true, false, map[string]bool{}
 	for _, s := range steps {

@@ -35,19 +35,20 @@ const (
 // Value is a decoded reply.
 type Value struct {
 	Kind   Kind
-	Null   bool    // absent, in whatever form it was sent
+	Null   bool    // the reply is a null, in either the RESP2 or the RESP3 encoding
 	Str    string  // Status, errors, Bulk, Verbatim (without format), BigNumber; Double as it was sent
-	Format string  // Verbatim: "txt"
+	Format string  // the format of a Verbatim reply, such as "txt"
 	Int    int64   // Integer; Bool: 1 or 0
 	Float  float64 // Double
 	Elems  []Value // Array, Set, Push; Map: key, value, key, value...
-	Attrs  []Value // attributes sent ahead of it: key, value...
+	Attrs  []Value // the RESP3 attributes that preceded the reply: key, value...
 }
 
 // IsError tells whether the reply is an error; Str is its text.
 func (v Value) IsError() bool { return v.Kind == ErrorKind || v.Kind == BulkError }
 
-// Field returns what follows a name in a map, or in an array of names and values. It is Null if there is no such name.
+// Field returns the value for a name in a map, or in an array of alternating names and values. It returns a null Value
+// if the name is missing.
 func (v Value) Field(name string) Value {
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Str == name {
@@ -60,15 +61,14 @@ func (v Value) Field(name string) Value {
 // Limits of a decoded reply.
 const (
 	replyDepthMax = 64
-	// DefaultReplySizeMax bounds what ReadReply takes when it is given no bound:
-	// a little more than the largest value a server stores.
+	// DefaultReplySizeMax is the memory limit of ReadReply if the caller passes 0. It is above the size of the largest
+	// value that a server stores.
 	DefaultReplySizeMax = 1 << 30
 	// valueSize is the memory that an element takes besides its bytes.
 	valueSize = 128
 )
 
-// ErrReply is wrapped by all errors of bytes that are no reply. The connection
-// they came from cannot be used further.
+// ErrReply is wrapped by every error about a malformed reply. The connection cannot be used after such an error.
 var ErrReply = errors.New("malformed reply")
 
 // ReadReply reads one reply. The memory it takes is bounded by sizeMax (0 means
@@ -146,7 +146,8 @@ func (d *decoder) value(depth int) (Value, error) {
 	return v, nil
 }
 
-// attribute is no kind of its own for the caller: it belongs to the next value.
+// attribute is the type byte of RESP3 attributes. Callers never see this Kind, because the decoder attaches attributes
+// to the next value.
 const attribute Kind = '|'
 
 func parseDouble(s string) (float64, error) {
@@ -209,7 +210,7 @@ func (d *decoder) bulk(v Value, digits []byte) (Value, error) {
 	if err := d.spend(n); err != nil {
 		return Value{}, err
 	}
-	// The buffer grows with what arrives, whatever the header says.
+	// The buffer grows only as bytes arrive, so that a false length in the header cannot cause a large allocation.
 	b := make([]byte, 0, min(n+2, 64<<10))
 	for len(b) < n+2 {
 		if len(b) == cap(b) {
@@ -231,7 +232,7 @@ func (d *decoder) bulk(v Value, digits []byte) (Value, error) {
 		}
 		v.Format, b = string(b[:3]), b[4:]
 	}
-	v.Str = unsafe.String(unsafe.SliceData(b), len(b)) // nothing else has b
+	v.Str = unsafe.String(unsafe.SliceData(b), len(b)) // safe, because b has no other reference
 	return v, nil
 }
 
@@ -266,7 +267,7 @@ func (d *decoder) aggregate(v Value, digits []byte, depth int) (Value, error) {
 	return next, err
 }
 
-// AppendCommand appends a request.
+// AppendCommand appends a command to b, encoded as a RESP array of bulk strings.
 func AppendCommand[T ~string | ~[]byte](b []byte, args ...T) []byte {
 	b = strconv.AppendInt(append(b, '*'), int64(len(args)), 10)
 	for _, arg := range args {

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// quietMax is how long a node may be silent without a reason before the next one is asked: longer than a node delays
-// requests during an election.
+// quietMax is how long a reply may be overdue before the client tries the next node. It is longer than the time for
+// which a node delays requests during an election.
 const quietMax = 3 * time.Second
 
-// A request that was written may still be in the buffers of both systems, where its progress does not show. It has the
-// time that this takes on a slow link.
+// A written request may still be in the socket buffers, where the client cannot observe its progress. The timeout is
+// therefore extended by the time needed to transfer up to bufferedMax bytes of it at slowBytesPerSecond.
 const (
 	bufferedMax        = 16 << 20
 	slowBytesPerSecond = 32 << 10
@@ -21,36 +21,43 @@ const (
 // errSilent ends an attempt at a node that does not reply.
 var errSilent = errors.New("the node does not reply")
 
-// timeouts decides for how long a connection waits, during one attempt. There are three reasons to take long: bytes
-// flow, the command waits at the server, or the request is still on its way.
+// timeouts decides when one attempt to run a command times out. Time is "excused", and does not count toward the
+// timeout, while bytes are being transferred, the command blocks at the server, or the request may still be in the
+// socket buffers.
 type timeouts struct {
-	end      time.Time     // of the call, without the time that has a reason; zero: its context ends it
-	quiet    time.Duration // how long the node may be silent without a reason; 0: until the end
-	period   time.Duration // between two looks
-	waits    time.Duration // for how long the command waits
+	end      time.Time     // the call's deadline before extensions; zero if only the context limits it
+	quiet    time.Duration // how long a reply may be overdue before the node is given up; 0: no limit
+	period   time.Duration // the interval between checks of a silent connection
+	waits    time.Duration // how long the command may block at the server
 	buffered time.Duration // for how long the request may be on its way; 0 once the node has failed to reply
-	isAlive  func() bool   // asks the node on another connection
+	isAlive  func() bool   // pings the node on another connection
 
-	began   time.Time // later by the time for which the node was silent without a reason, once the reply has begun
-	moved   time.Time // when the last bytes went or came
+	// began is the start of the attempt. When the reply begins, it is moved forward by the time that the reply was
+	// overdue, so that this time does not extend the deadline.
+	began   time.Time
+	moved   time.Time // when bytes were last sent or received
 	replies bool      // the reply has begun
 }
 
-// onReply notes that the first bytes of the reply are there. From now on, only their flow is a reason.
+// onReply records that the first bytes of the reply have arrived. From then on, only the arrival of more bytes extends
+// the timeout.
 func (p *timeouts) onReply() {
 	p.began = p.began.Add(max(time.Since(p.excusedUntil()), 0))
 	p.replies, p.waits, p.buffered = true, 0, 0
 }
 
-// excusedUntil returns up to when the attempt has a reason to last.
+// excusedUntil returns the time until which silence from the node is expected, because the command blocks or the
+// request may still be in transit.
 func (p *timeouts) excusedUntil() time.Time { return p.moved.Add(p.waits + p.buffered) }
 
-// excused returns how much of the attempt so far had a reason.
+// excused returns how much of the attempt's duration does not count toward the call's timeout, because it was spent on
+// transfers or blocking.
 func (p *timeouts) excused() time.Duration {
 	return min(time.Since(p.began), p.excusedUntil().Sub(p.began))
 }
 
-// limit returns when the attempt ends if nothing moves, and with which error; nil: it does not.
+// limit returns when the attempt fails if no more bytes are transferred, and with which error. A nil error means that
+// there is no limit.
 func (p *timeouts) limit() (at time.Time, err error) {
 	if !p.end.IsZero() {
 		at, err = p.end.Add(p.excusedUntil().Sub(p.began)), context.DeadlineExceeded
@@ -61,7 +68,7 @@ func (p *timeouts) limit() (at time.Time, err error) {
 	return at, err
 }
 
-// nextLook returns the deadline for the connection.
+// nextLook returns the time of the next timeout check, which is used as the socket's deadline.
 func (p *timeouts) nextLook() time.Time {
 	next := time.Now().Add(p.period)
 	if at, err := p.limit(); err != nil && at.Before(next) {
@@ -70,7 +77,8 @@ func (p *timeouts) nextLook() time.Time {
 	return next
 }
 
-// look is called when nothing has moved up to nextLook. An error ends the attempt.
+// look decides whether to keep waiting after the socket's deadline has passed without a transfer. It returns an error
+// if the attempt must end.
 func (p *timeouts) look() error {
 	matters := p.quiet > 0 || p.buffered > 0 && !p.end.IsZero()
 	if matters && time.Now().Before(p.excusedUntil()) && !p.isAlive() {
@@ -84,7 +92,7 @@ func (p *timeouts) look() error {
 	return nil
 }
 
-// Read reads from the connection for as long as its patience lasts.
+// Read reads from the connection, within the timeouts of the current attempt.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.move(c.Conn.Read, b)
 	if p := c.timeouts; p != nil && n > 0 {
@@ -96,7 +104,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write writes all of b, unless its patience ends.
+// Write writes all of b, unless the connection fails or the current attempt times out.
 func (c *conn) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		var more int
@@ -108,7 +116,8 @@ func (c *conn) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// move reads or writes some bytes.
+// move repeats readOrWrite, with short socket deadlines, until it transfers bytes or fails, or the current attempt
+// times out.
 func (c *conn) move(readOrWrite func([]byte) (int, error), b []byte) (int, error) {
 	p := c.timeouts
 	if p == nil {
