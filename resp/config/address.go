@@ -10,7 +10,7 @@ import (
 // busPortOffset is added to port where no cluster-port is given.
 const busPortOffset = 10000
 
-// BusPort is the port that this node's peers' link listens on.
+// BusPort returns the port on which this node accepts connections from other nodes.
 func (c *Config) BusPort() int {
 	if n := c.Int("cluster-port"); n != 0 {
 		return int(n)
@@ -18,7 +18,8 @@ func (c *Config) BusPort() int {
 	return c.peersPort() + busPortOffset
 }
 
-// peersPort is the clients' port that other nodes use.
+// peersPort returns the client port under which other nodes know this node. That is tls-port if nodes use TLS or the
+// plain port is disabled.
 func (c *Config) peersPort() int {
 	if plain := int(c.Int("port")); plain != 0 && !c.PeersUseTLS() {
 		return plain
@@ -28,14 +29,14 @@ func (c *Config) peersPort() int {
 
 // Bind is one address of the bind directive.
 type Bind struct {
-	Network, Host string // Host is empty for every address
-	Optional      bool   // -ADDRESS: it may be missing on this machine
+	Network, Host string // an empty Host means all local addresses
+	Optional      bool   // the address had a leading "-", so it may be unavailable
 }
 
 // Binds are the addresses to listen at: all of them if bind is empty.
 func (c *Config) Binds() []Bind { return binds(c.Words("bind")) }
 
-// HTTPBinds are the same for http-port.
+// HTTPBinds returns the addresses on which http-port listens. An empty http-bind means all addresses.
 func (c *Config) HTTPBinds() []Bind { return binds(c.Words("http-bind")) }
 
 func binds(hosts []string) []Bind {
@@ -54,7 +55,7 @@ func binds(hosts []string) []Bind {
 	return out
 }
 
-// Join is where other nodes of the cluster may be.
+// Join returns the addresses of the cluster's nodes from the join directive.
 func (c *Config) Join() []string {
 	return strings.FieldsFunc(c.Str("join"), func(r rune) bool { return r == ',' || r == ' ' })
 }
@@ -67,14 +68,14 @@ func (c *Config) OnlyLoopback() bool {
 	})
 }
 
-// Address is where others reach this node.
+// Address holds the host and ports that this node advertises to clients and other nodes.
 type Address struct {
 	Host                                     string
 	Port, BusPort, ClusterPort, SentinelPort int
 }
 
-// Announce returns what cluster-announce-* say, or else what the node is bound to. cluster-announce-port is for
-// cluster-client-port if there is one.
+// Announce returns the host and ports that this node advertises. They come from the cluster-announce-* directives, or
+// else from the listening addresses. If cluster-client-port is set, cluster-announce-port stands for that port.
 func (c *Config) Announce() Address {
 	a := Address{Host: c.Str("cluster-announce-ip"), BusPort: int(c.Int("cluster-announce-bus-port")), ClusterPort: int(c.Int("cluster-client-port")), SentinelPort: int(c.Int("sentinel-port"))}
 	plain, secure := int(c.Int("cluster-announce-port")), int(c.Int("cluster-announce-tls-port"))
@@ -93,7 +94,7 @@ func (c *Config) Announce() Address {
 	}
 	if a.ClusterPort != 0 {
 		a.Port = c.peersPort()
-		if c.PeersUseTLS() && c.Int("port") != 0 { // the others know the port with TLS, and cluster-client-port is without
+		if c.PeersUseTLS() && c.Int("port") != 0 { // peers use the TLS port, but cluster-client-port has no TLS
 			a.Port, port = cmp.Or(secure, a.Port), plain
 		}
 		a.ClusterPort = cmp.Or(port, a.ClusterPort)
@@ -106,8 +107,8 @@ func (c *Config) Announce() Address {
 	return a
 }
 
-// ownHost is the first address that is bound to; if that is every address, the
-// machine's first one that others can reach.
+// ownHost returns the first specific IP address in bind. If there is none, it returns the machine's first global
+// unicast IPv4 address, or else 127.0.0.1.
 func ownHost(bind []string) string {
 	for _, host := range bind {
 		ip := net.ParseIP(strings.TrimPrefix(host, "-"))

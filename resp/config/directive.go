@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Kind is how a directive's value is read.
+// Kind is the type of a directive's value, which determines how the value is parsed.
 type Kind uint8
 
 const (
@@ -26,29 +26,30 @@ const (
 type Property uint8
 
 const (
-	Immutable   Property = 1 << iota // only at the start
+	Immutable   Property = 1 << iota // can be set only at startup
 	Secret                           // not written to the log
-	Repeated                         // each line of a file adds words
-	Shared                           // CONFIG SET holds for all nodes
-	Retired                          // of old versions of Redis: taken at the start, and unknown to CONFIG
+	Repeated                         // repeated lines append to the value instead of replacing it
+	Shared                           // CONFIG SET applies to all nodes
+	Retired                          // obsolete in Redis; accepted at startup, but unknown to CONFIG
 	ChangesUser                      // CONFIG SET changes a user, and users are replicated to all nodes
 )
 
-// Directive is one row of the table.
+// Directive defines one configuration setting: its name, type, default, limits and documentation.
 type Directive struct {
-	Section  string // what it begins in the list of directives
+	Section  string // heading of the help section that starts at this directive
 	Name     string
 	Alias    string
 	Kind     Kind
 	Default  string
-	Min, Max int64 // of Int, Bytes and Octal; both 0: not below 0
+	Min, Max int64 // limits for Int, Bytes and Octal; a Max of 0 means no upper limit
 	Values   []string
 	Is       Property
-	Unit     string // of an Int, in the plural
+	Unit     string // the unit of an Int value, such as "seconds"
 	Doc      string // sentences for users, the first being a summary; empty: the directive has no effect
-	// Check refines the value of a String or Words; nil takes any.
+	// Check validates and normalizes a non-numeric value. If Check is nil, any value of the type is accepted.
 	Check func(v string) (string, error)
-	// Fixed says what Foxtail does instead, if it implements only the default of a directive that changes replies.
+	// Fixed is set if Foxtail supports only the directive's default, although another value would change replies. The
+	// text explains how Foxtail behaves instead.
 	Fixed       string
 	alsoDefault []string // values with the same meaning as the default, in lower case
 }

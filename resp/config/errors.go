@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/textfile"
 )
 
-// An error at the start shows the line, but no secret, and says what to write instead.
+// A configuration error at startup quotes the faulty line, with secrets removed, and suggests a correction.
 
 var (
 	leadingName = regexp.MustCompile(`^\W*[\w-]*`)
@@ -21,13 +21,15 @@ var (
 	ofModules = regexp.MustCompile(`^(search|ts|bf|cf)-|^\w+\.\w`)
 )
 
-// mayBeSecret reports whether a line may have a secret. Its directive may be misspelt.
+// mayBeSecret reports whether a configuration line may contain a secret, even if the name of its directive is
+// misspelled.
 func mayBeSecret(text string) bool {
 	name := strings.ToLower(leadingName.FindString(text))
 	return secretWords.MatchString(strings.ReplaceAll(text, "\x00", "")) || IsSecret(nearest(name))
 }
 
-// redact returns a line as an error may show it.
+// redact prepares a configuration line for an error message. It removes possible secrets, truncates a long line and
+// replaces control characters.
 func redact(text string) string {
 	const shownMax = 200
 	if name := leadingName.FindString(text); name != text && mayBeSecret(text) {
@@ -114,7 +116,8 @@ var (
 	comment    = regexp.MustCompile(`\s(#|//|;)`)
 )
 
-// withCause adds to the error of a line what is the likely cause of it.
+// withCause appends the likely cause, such as a stray "=" or an invisible character, to the error for a configuration
+// line.
 func withCause(err error, text string) error {
 	switch odd := textfile.Oddity(text); {
 	case errors.As(err, new(cannot)):
@@ -130,7 +133,8 @@ func withCause(err error, text string) error {
 	return err
 }
 
-// withRemedy adds to the error of a value what CONFIG SET, which has the words of Redis, does not say.
+// withRemedy appends advice to the error for an invalid value at startup. CONFIG SET omits this advice, because its
+// errors must match those of Redis.
 func withRemedy(d *Directive, err error) error {
 	switch {
 	case d.Name == "databases":
@@ -153,8 +157,8 @@ type userLine struct {
 
 const errUserLine cannot = "users belong in a separate file: move the user lines there unchanged, and set aclfile PATH"
 
-// checkUsers refuses the lines with users. Redis' CONFIG REWRITE leaves one in each file, which says no more than
-// requirepass does: that one is taken.
+// checkUsers rejects "user" lines in the configuration file. The exception is a line for the default user that merely
+// repeats requirepass, because Redis' CONFIG REWRITE adds such a line to every file.
 func (l *loader) checkUsers() {
 	password := "nopass"
 	if p := l.Str("requirepass"); p != "" {
@@ -172,7 +176,8 @@ func (l *loader) checkUsers() {
 	}
 }
 
-// allowDaemonize takes "daemonize yes" where Redis ignores it, too: under systemd.
+// allowDaemonize accepts "daemonize yes" when the node is supervised by systemd, where Redis ignores the directive
+// too.
 func (l *loader) allowDaemonize() {
 	isOfSystemd := func(e string) bool { return strings.HasPrefix(e, "NOTIFY_SOCKET=") }
 	if s := l.Str("supervised"); (s == "systemd" || s == "auto") && slices.ContainsFunc(l.environ, isOfSystemd) {

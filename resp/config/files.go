@@ -120,7 +120,8 @@ func (c *Config) CheckRDBFile(path string) error {
 	return nil
 }
 
-// isSameFile follows symbolic links. Paths that do not exist are compared as text.
+// isSameFile reports whether two paths name the same file, following symbolic links. Paths that do not exist are
+// compared as text.
 func isSameFile(a, b string) bool {
 	infoA, errA := os.Stat(a)
 	infoB, errB := os.Stat(b)
@@ -130,8 +131,8 @@ func isSameFile(a, b string) bool {
 	return os.SameFile(infoA, infoB)
 }
 
-// checkTLSPath lets any administrator rotate certificates within the directories that already hold the node's TLS
-// files. Other directories are protected like dbfilename.
+// checkTLSPath checks whether a client may point a TLS directive at path. The directories of the current TLS files are
+// allowed, so that certificates can be rotated. Other directories require enable-protected-configs.
 func (c *Config) checkTLSPath(name, path string, isTrusted bool) error {
 	dir := tlsDirectory(name, path)
 	isKnown := slices.ContainsFunc(tlsPaths, func(other string) bool {

@@ -25,7 +25,7 @@ func (d *Directive) Remedy() string {
 	return err.Error()
 }
 
-// Facts returns the names and values of what the help shows below the description of a directive.
+// Facts returns the properties that the help lists below a directive's description, such as its default and unit.
 func (d *Directive) Facts() []Pair {
 	facts := []Pair{{"Default", cmp.Or(d.defaultText(), "empty")}}
 	if values := d.valuesText(); values != "" {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// isJournal reports whether systemd has connected a writer to its journal. Child processes inherit the variable, also
-// if their output goes elsewhere, so it names the device and the inode (systemd.exec(5)).
+// isJournal reports whether w is connected to the systemd journal. It compares the device and inode with
+// JOURNAL_STREAM, because a process with redirected output also inherits that variable (systemd.exec(5)).
 func isJournal(w io.Writer) bool {
 	file, ok := w.(*os.File)
 	if !ok {
@@ -26,7 +26,7 @@ func isJournal(w io.Writer) bool {
 	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
-// writeJournal begins each line with the priority, where the journal looks for it (sd-daemon(3)).
+// writeJournal writes text with the priority prefix that the systemd journal expects on each line (sd-daemon(3)).
 func writeJournal(w io.Writer, level slog.Level, text []byte) error {
 	priority := syslog.LOG_DEBUG
 	switch {
@@ -45,8 +45,8 @@ func writeJournal(w io.Writer, level slog.Level, text []byte) error {
 	return err
 }
 
-// PrintFatal says on standard error why a node does not run, so that the journal takes it for an error.
-// It waits only for a bounded time, so that a blocked output does not keep the process from ending.
+// PrintFatal prints a fatal error to standard error, with error priority if that is the systemd journal. It waits only
+// for a bounded time, so that a blocked output does not keep the process from ending.
 func PrintFatal(err error) {
 	text, stderr, written := fmt.Appendln(nil, "foxtail:", err), os.Stderr, make(chan struct{})
 	go func() {

@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// In Redis, "appendonly no" is the default, and the data is kept all the same: in an RDB file, at save points and at a
-// stop. So a file with that line, and without save "", gets a log that the system syncs when it likes. That keeps at
-// least as much. A flag or a variable is written for Foxtail, and means memory alone.
+// In Redis, "appendonly no" is the default, and the data still persists in an RDB file, written at save points and at
+// shutdown. A configuration file with that line and without save "" therefore gets a Raft log on disk with appendfsync
+// no, which is at least as durable. As a flag or an environment variable, the setting was written for Foxtail, and
+// means in memory only.
 
-// defaultSave has the save points of Redis, for a file without such a line.
+// defaultSave holds the default save points of Redis, which apply to a configuration file without a save line.
 const defaultSave = "3600 1 300 100 60 10000"
 
 const saveIsIgnored = "save has no effect, and all data is lost when the node stops, because appendonly no as a flag " +
@@ -39,26 +40,29 @@ func (l *loader) choosePersistence() {
 		return
 	}
 	l.values["appendonly"], l.logStandsIn = "yes", true
-	if l.from["appendfsync"] <= fromFile { // Redis ignores it there
+	if l.from["appendfsync"] <= fromFile { // Redis ignores appendfsync with appendonly no
 		l.values["appendfsync"] = "no"
 	}
 	l.inform("appendonly no with save points keeps the data in a log on disk; add save \"\" to run in memory only",
 		"appendfsync", l.Str("appendfsync"))
 }
 
-// LogStandsIn reports whether the node has a log on disk where its file asks for RDB files alone.
+// LogStandsIn reports whether the node keeps its Raft log on disk although its configuration file asks only for RDB
+// files (appendonly no with save points).
 func (c *Config) LogStandsIn() bool { return c.logStandsIn }
 
 // RDBFile is the path of the file that SAVE writes.
 func (c *Config) RDBFile() string { return filepath.Join(c.Str("dir"), c.Str("dbfilename")) }
 
-// SavePoint asks for an RDB file when the last one is so old, and there are so many changes since.
+// SavePoint triggers an RDB save when the time After has passed since the last save, and the number of changes has
+// reached Changes.
 type SavePoint struct {
 	After   time.Duration
 	Changes uint64
 }
 
-// SavePoints returns those that are in effect.
+// SavePoints returns the save points of the save directive. It returns nil if a flag or variable has selected
+// in-memory mode.
 func (c *Config) SavePoints() (points []SavePoint) {
 	if c.memoryOnly {
 		return nil

@@ -59,7 +59,7 @@ func newLineHandler(format func(io.Writer) slog.Handler, send func(slog.Level, [
 	return lineHandler{format(&line.text), line}
 }
 
-// Handle implements slog.Handler.
+// Handle implements slog.Handler. It formats the record and sends the resulting line with its level.
 func (h lineHandler) Handle(ctx context.Context, r slog.Record) error {
 	h.line.mu.Lock()
 	defer h.line.mu.Unlock()

@@ -40,12 +40,13 @@ var fixedDirectives = []Directive{
 		Fixed: "set cluster-announce-tls-port"},
 }
 
-// refuses reports whether a parsed value asks for behaviour that a fixed directive does not have.
+// refuses reports whether Foxtail supports only the directive's default, and v differs from that default.
 func (d *Directive) refuses(v string) bool {
 	return d.Fixed != "" && !strings.EqualFold(v, d.Default) && !slices.Contains(d.alsoDefault, strings.ToLower(v))
 }
 
-// resetFixed gives the fixed directives their defaults, so that CONFIG GET shows what the node does.
+// resetFixed resets, with a warning, the directives for which only the default is supported, so that CONFIG GET shows
+// the actual behaviour.
 func (l *loader) resetFixed() {
 	for i := range fixedDirectives {
 		if d := &fixedDirectives[i]; d.refuses(l.values[d.Name]) {

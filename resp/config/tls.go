@@ -16,26 +16,27 @@ import (
 // (tls-cluster, tls-replication); here either means both.
 func (c *Config) PeersUseTLS() bool { return c.Bool("tls-cluster") || c.Bool("tls-replication") }
 
-// TLSDirectives are those that CONFIG SET may change: TLS is then to be made anew.
+// TLSDirectives lists the TLS directives that CONFIG SET may change. After such a change, the TLS configuration must
+// be rebuilt.
 var TLSDirectives = []string{
 	"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir",
 	"tls-auth-clients", "tls-protocols", "tls-session-caching",
 }
 
-// TLS is what the tls-* directives and their files say, as of its making.
+// TLS holds the TLS configurations built from the tls-* directives and their files. It does not follow later changes.
 type TLS struct {
-	Clients *tls.Config // how clients are served
-	Peers   *tls.Config // how other nodes are served
-	Dial    *tls.Config // for links to other nodes: our CA must have signed their certificate, their name may be any
+	Clients *tls.Config // for accepting clients
+	Peers   *tls.Config // for accepting other nodes
+	Dial    *tls.Config // for connecting to other nodes; verifies the CA but not the host name
 
 	Expiring []Certificate // of each kind that is configured, the certificate that expires first
 
 	files []string
-	stamp string // of the files, before they were read
+	stamp string // the files' sizes and modification times just before they were read
 }
 
-// Stamp returns the stamp of the files as they were read, and as they are now: it differs if one has
-// changed. Any goroutine may call it.
+// Stamp returns fingerprints of the TLS files' sizes and modification times, from when they were read and from now.
+// The two differ if a file has changed. Any goroutine may call it.
 func (t *TLS) Stamp() (read, now string) { return t.stamp, stampOf(t.files) }
 
 func stampOf(files []string) string {
@@ -50,7 +51,7 @@ func stampOf(files []string) string {
 	return b.String()
 }
 
-// TLS reads the files; nil if nothing uses TLS.
+// TLS loads the certificates and keys, and builds the TLS configurations. It returns nil if TLS is disabled.
 func (c *Config) TLS() (*TLS, error) {
 	if c.Int("tls-port") == 0 {
 		if c.PeersUseTLS() {
@@ -98,7 +99,7 @@ func (c *Config) TLS() (*TLS, error) {
 	t.Expiring = firstToExpire(chainOf("server", c.Str("tls-cert-file"), cert), ownChain, authorities)
 	t.Clients.ClientAuth, t.Peers.ClientAuth = auth, tls.RequireAndVerifyClientCert
 	t.Dial.Certificates = []tls.Certificate{own}
-	t.Dial.InsecureSkipVerify = true // of the name; VerifyConnection checks the rest
+	t.Dial.InsecureSkipVerify = true // skips the host name; VerifyConnection checks the chain
 	t.Dial.VerifyConnection = func(s tls.ConnectionState) error {
 		between := x509.NewCertPool()
 		for _, cert := range s.PeerCertificates[1:] {
@@ -120,7 +121,7 @@ func keyPair(cert, key string) (tls.Certificate, error) {
 	return tls.LoadX509KeyPair(cert, key)
 }
 
-// authorities are those whose certificates are believed.
+// authorities loads the trusted CA certificates from tls-ca-cert-file and tls-ca-cert-dir.
 func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err error) {
 	file, dir := c.Str("tls-ca-cert-file"), c.Str("tls-ca-cert-dir")
 	if file == "" && dir == "" {
@@ -161,7 +162,7 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 
 var tlsVersions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
 
-// checkProtocols reads a list of TLS versions and returns it in their order.
+// checkProtocols validates a list of TLS versions, and returns it in ascending order.
 func checkProtocols(v string) (string, error) {
 	var found []string
 	for _, name := range []string{"TLSv1.2", "TLSv1.3"} {
