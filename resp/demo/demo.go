@@ -55,10 +55,9 @@ func Command(args []string) int {
 	return 0
 }
 
-// Run starts nodes on consecutive ports from port, all run by the program exe,
-// says on out how to talk to them, and stops them when ctx ends. dir is where
-// they keep their data; empty: in a temporary directory that is removed at the
-// end.
+// Run starts a demo cluster from the executable exe, on consecutive ports beginning at port. It prints instructions to
+// out, and stops the nodes when ctx ends. The nodes store their data in dir. If dir is empty, Run uses a temporary
+// directory and removes it at the end.
 func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int, dir string) (err error) {
 	if dir == "" {
 		if dir, err = os.MkdirTemp("", "foxtail-demo-"); err != nil {
@@ -117,7 +116,7 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 // cluster is the demo's processes.
 type cluster struct {
 	exe, dir string
-	perShard int // nodes
+	perShard int // number of nodes in each shard
 	nodes    []*child
 	ended    chan *child
 	stopping sync.WaitGroup // until every process has ended
@@ -128,8 +127,8 @@ type child struct {
 	cmd      *exec.Cmd
 	script   string // the file with the command that starts the node
 	port     int
-	httpPort int // 0: its port was taken
-	restPort int // the same
+	httpPort int // the port of the console; 0 if the port was in use
+	restPort int // the port of the HTTP API; 0 if the port was in use
 }
 
 // writeScript stores the node's command line, which is too long to print.
@@ -143,7 +142,7 @@ func (n *child) writeScript() error {
 
 func (n *child) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.port)) }
 
-// What is added to a node's port for its http-port and its rest-port.
+// A node's http-port and rest-port are its client port plus these offsets.
 const (
 	httpOffset = 1000
 	restOffset = 2000
@@ -161,7 +160,8 @@ func ifFree(port int) int {
 
 func (c *cluster) shard(node int) int { return node/c.perShard + 1 }
 
-// start starts the next node. What is at its port already would be taken for it.
+// start starts the next node. It fails if the port is in use, because the demo would mistake the other server for its
+// node.
 func (c *cluster) start(port int) error {
 	n := &child{port: port, script: filepath.Join(c.dir, fmt.Sprintf("start-%d.sh", port))}
 	l, err := net.Listen("tcp", n.addr())
@@ -218,7 +218,7 @@ func isMember(addr string, voters int) bool {
 	return err == nil && strings.Contains(v.Str, fmt.Sprintf("raft_voters:%d\r\n", voters)) && !strings.Contains(v.Str, "raft_leader:\r\n")
 }
 
-// stop asks the processes to stop, and insists if they don't.
+// stop sends SIGTERM to the nodes and waits for them to exit. It kills any that still run after 5 seconds.
 func (c *cluster) stop() error {
 	var errs []error
 	for _, n := range c.nodes {
