@@ -11,37 +11,39 @@ import (
 // A node without any peer connection has either stopped, or runs behind a network fault. A stopped node needs a start.
 // An unreachable node may still have clients, so it must be neither started again nor given up.
 
-// Absence is what is known of a node whose state is Down.
+// Absence classifies a node whose state is Down, by the result of the last attempt to connect to it.
 type Absence string
 
-// What the last attempt to reach a node has shown.
+// These are the possible results of a failed attempt to connect to a node.
 const (
 	Ended     Absence = "down"        // nothing listens at its port
 	Unreached Absence = "unreachable" // whether it runs is not known
 	Refused   Absence = "refused"     // a process is there, and the nodes don't accept each other
 )
 
-// cause is a reason for which a node has no link to another one.
+// cause describes one reason why a peer connection fails, with the steps that fix it.
 type cause struct {
-	sign    string // in the words of package cluster
+	sign    string // the text that identifies the cause in an error of package cluster
 	absence Absence
 	steps   func(v *view, n *Node) []Step
 }
 
-// otherCluster is the sign of a node that is not a member any more, for example because it was recovered.
+// otherCluster occurs in the connection error for a node that is no longer a member, for example because it was
+// recovered.
 const otherCluster = "another cluster"
 
-// emptyNode is the sign of a member at whose address a node without data asks to join.
+// emptyNode occurs in the connection error for a member that has restarted without its data and asks to join again.
 const emptyNode = "without its data"
 
-// closesAtOnce is the sign of a node that closes peer connections. Released versions match these words, so nodes keep
-// reporting them.
+// closesAtOnce occurs in the connection error for a node that closes peer connections immediately. Released versions
+// match this text, so it must not change.
 const closesAtOnce = "it hangs up at once"
 
 // noReply is the problem that package cluster reports for a node that stays silent.
 const noReply = "it does not reply"
 
-// causes are tried in this order. The last one fits all.
+// causes lists the known reasons for a failed peer connection. The first match wins, and the last entry matches any
+// error.
 var causes = []cause{
 	{"connection refused", Ended, nil},
 	{otherCluster, Refused, readLog}, // early, as the reason contains a path, which may have any word in it
@@ -81,7 +83,8 @@ func ping(v *view, n *Node) []Step {
 	return v.probe(n, step(CheckNetwork, text, "ping -c 3 "+host, n))
 }
 
-// probe returns the steps for a node whose machine is not found. For a container, that usually means it has stopped.
+// probe returns the troubleshooting steps for a node whose host cannot be resolved or reached. For a container it
+// advises a start, because a stopped container has no address.
 func (v *view) probe(n *Node, network Step) []Step {
 	if v.launchOf(n).IsContainer() {
 		return v.start("A stopped container has no name and no address. If that is the cause, ", n)
@@ -89,10 +92,10 @@ func (v *view) probe(n *Node, network Step) []Step {
 	return []Step{network, v.look(n)}
 }
 
-// cause returns why a node that is down has no link.
+// cause classifies the connection error of a node that is down.
 func (n *Node) cause() cause {
 	why := cmp.Or(n.Fields["trouble"], causes[0].sign)
-	if strings.HasPrefix(why, "the name ") { // which may have any word in it
+	if strings.HasPrefix(why, "the name ") { // the host name in this error could match another cause
 		why = "can't be resolved"
 	} else if n.isNeverReached() && why == causes[0].sign { // a firewall can refuse connections, too
 		why = "no route"
@@ -116,7 +119,7 @@ func whoIsAbsent(nodes []*Node) string {
 	return strings.Join(parts, ", and ")
 }
 
-// whyAbsent has a sentence for each reason.
+// whyAbsent returns sentences that explain why the nodes are down or unreachable.
 func whyAbsent(nodes []*Node) (text string) {
 	if ended := absent(nodes, Ended); len(ended) > 0 {
 		text = names(ended) + verb(ended, " is not running: its port is", " are not running: their ports are") +
@@ -132,7 +135,7 @@ func whyAbsent(nodes []*Node) (text string) {
 	return text
 }
 
-// inClause returns a reason for use after "because".
+// inClause rewords a connection error so that it can follow "because" in a sentence.
 func inClause(why string) string {
 	if rest, ok := strings.CutPrefix(why, closesAtOnce); ok {
 		return "it closes the connection at once" + rest
@@ -146,13 +149,13 @@ func inClause(why string) string {
 	return why
 }
 
-// withSign returns the absent nodes that have one cause.
+// withSign returns the nodes whose peer connection is refused with the error that the text sign identifies.
 func withSign(nodes []*Node, sign string) []*Node {
 	return slices.DeleteFunc(absent(nodes, Refused), func(n *Node) bool { return n.cause().sign != sign })
 }
 
-// startStopped returns the steps that start the stopped nodes. If another node may have been recovered, their old
-// directories could form a quorum, and thus a second cluster beside the recovered one.
+// startStopped returns the steps that start the stopped nodes. If another node may have been recovered, it advises
+// rejoining with empty directories instead, because the stopped nodes could form a second cluster with their old data.
 func (v *view) startStopped(nodes []*Node) []Step {
 	ended, recovered := absent(nodes, Ended), withSign(nodes, otherCluster)
 	if len(ended) == 0 || len(recovered) == 0 {
@@ -163,7 +166,7 @@ func (v *view) startStopped(nodes []*Node) []Step {
 		recovered[0].Name, names(ended), recovered[0].Address), "", ended...)}
 }
 
-// bringBack returns the steps that make absent nodes take part again.
+// bringBack returns the steps that start the stopped nodes and reconnect the unreachable ones.
 func (v *view) bringBack(nodes []*Node) []Step {
 	steps := v.startStopped(nodes)
 	for _, n := range absent(nodes, Unreached, Refused) {

@@ -49,7 +49,7 @@ func archiveMissing(v *view) (found []finding) {
 	return found
 }
 
-// addArchive returns the steps that give nodes an archive.
+// addArchive returns the steps that add the archive directive to the nodes that lack it.
 func (v *view) addArchive(lacking []*Node, destination string) []Step {
 	text := "Add the directive archive " + launch.Quote(destination) + " to the configuration of " + names(lacking)
 	if len(lacking) > 1 {

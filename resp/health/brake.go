@@ -30,7 +30,7 @@ func writesSlowed(v *view) (found []finding) {
 	return found
 }
 
-// outpaced finds members that take the leader's entries more slowly than clients write.
+// outpaced finds members that replicate the leader's log more slowly than clients write.
 func outpaced(v *view) []finding {
 	var listed []string
 	for i := range v.nodes {

@@ -2,7 +2,8 @@ package health
 
 import "slices"
 
-// certificateKinds are the certificates that a node reports, by the word in their fields.
+// certificateKinds lists the TLS certificates that a node reports, each with its key in the tls_*_cert_* fields and
+// its display name.
 var certificateKinds = []struct{ field, name string }{
 	{"server", "server certificate"}, {"client", "client certificate"}, {"ca", "CA certificate"},
 }
@@ -33,7 +34,8 @@ func certificateDue(v *view) (found []finding) {
 	return found
 }
 
-// renewalSteps returns one step for each file name that the nodes have in a field.
+// renewalSteps returns one step for each certificate file that must be replaced. The argument field names the status
+// field in which each node reports the file.
 func renewalSteps(nodes []*Node, field string, isCA bool) (steps []Step) {
 	for len(nodes) > 0 {
 		file := nodes[0].Fields[field]

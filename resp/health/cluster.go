@@ -9,7 +9,8 @@ import (
 
 // This file has the findings on the cluster as a whole, which single nodes report.
 
-// said returns the first value that a node has for a field, and the node.
+// said returns the first non-empty value that any node reports for a status field, and that node. The node is nil if
+// there is no such value.
 func (v *view) said(field string) (value string, by *Node) {
 	for i := range v.nodes {
 		if value = v.nodes[i].Fields[field]; value != "" {
@@ -50,7 +51,8 @@ func unserved(v *view) []finding {
 	}}
 }
 
-// setAside finds nodes that had committed entries which the cluster has continued without.
+// setAside finds nodes that have moved their old files aside, because the files held committed entries that the
+// cluster no longer has.
 func setAside(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["aside_dir"] != "" }) {
 		dir := n.Fields["aside_dir"]

@@ -11,7 +11,8 @@ import (
 
 // The commands of steps fit the installation: how each node was started, and how the reader logs in.
 
-// launchOf returns how a node was started. If no node remembers that, it is taken to be like one that is up.
+// launchOf returns how a node was started. If that is unknown, launchOf assumes that the node is deployed like the
+// other nodes.
 func (v *view) launchOf(n *Node) launch.Launch {
 	if text := n.Fields["launch"]; text != "" {
 		return launch.Parse(text)
@@ -21,7 +22,8 @@ func (v *view) launchOf(n *Node) launch.Launch {
 	return launch.Parse(text).Sibling(host)
 }
 
-// start returns the steps that start nodes: one for those with the same command.
+// start returns the steps that start the nodes. Nodes with the same start command share a step. The argument when is
+// an optional prefix for the text.
 func (v *view) start(when string, nodes ...*Node) (steps []Step) {
 	for len(nodes) > 0 {
 		first := v.launchOf(nodes[0])
@@ -76,20 +78,21 @@ func (v *view) log(n *Node) Step {
 	return step(Inspect, "Read the log of "+n.Name, v.launchOf(n).Log(), n)
 }
 
-// watch returns the step that waits for nodes.
+// watch returns a step that tells the operator to wait and follow progress with foxtail status --watch.
 func (v *view) watch(text string, nodes ...*Node) Step {
 	return step(Wait, text, "foxtail status --watch "+v.host, nodes...)
 }
 
-// checkPeers returns the step that repairs the network between nodes, with the command that shows it from one node.
+// checkPeers returns the step that advises repairing the network between the nodes. Its command lists the peer
+// connections of the node in the first argument.
 func checkPeers(from *Node, nodes ...*Node) Step {
 	text := "Repair the network or firewall at the cluster-port of " + names(nodes) + ". " + from.Name +
 		" lists its peer connections"
 	return step(CheckNetwork, text, cli(from.Address, "RAFT INFO 'raft_peer*'"), nodes...)
 }
 
-// controlPod returns the command that runs an action of foxtail control in a pod, or "" if the node is no pod. A pod
-// can neither be kept stopped nor be started with other arguments.
+// controlPod returns the kubectl command that runs foxtail control in the node's pod, or "" outside Kubernetes.
+// Repairs need this command there, because a pod cannot be kept stopped or started with other arguments.
 func controlPod(l launch.Launch, action string) string {
 	if l.By != launch.Kubernetes || l.Name == "" {
 		return ""
@@ -109,7 +112,8 @@ func (v *view) refill(text string, n *Node) Step {
 	return step(RefillNode, text+", with its usual arguments", "foxtail refill", n)
 }
 
-// recoverAt returns the step that forces a quorum at a survivor. An in-memory survivor must not be stopped.
+// recoverAt returns the step that makes a surviving node the only voter after quorum is lost. An in-memory node is
+// recovered while it runs, because stopping it would lose its data.
 func (v *view) recoverAt(when string, n *Node) Step {
 	if command := controlPod(v.launchOf(n), "recover"); command != "" {
 		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not delete that pod",
@@ -123,7 +127,7 @@ func (v *view) recoverAt(when string, n *Node) Step {
 		cmp.Or(v.launchOf(n).OnDir("recover"), "foxtail recover DIR"), n)
 }
 
-// cli is a command for redis-cli at a node.
+// cli returns the redis-cli command line that sends a command to the node at address.
 func cli(address, command string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -139,16 +143,18 @@ func cli(address, command string) string {
 	return text + " " + command
 }
 
-// Reader is who is going to type the commands. The zero value has foxtail in the PATH, and needs no login.
+// Reader describes the environment of the operator who will run the suggested commands. The zero value assumes that
+// foxtail is in the PATH and that no login is needed.
 type Reader struct {
 	Program      string // how the reader calls foxtail, as a word for a shell
 	User         string
 	PasswordFile string
-	AskPassword  bool     // there is a password, and no variable or file has it
+	AskPassword  bool     // redis-cli must prompt, because no variable or file holds the password
 	TLS          []string // flags with the files of certificates, which redis-cli and foxtail share
 }
 
-// Adapt makes the commands of a report work for the reader. nodes are those that were judged.
+// Adapt adds the operator's program path, credentials and TLS flags to the commands in a report. Pass the same nodes
+// as to Judge.
 func (rd Reader) Adapt(r *Report, nodes []Node) {
 	for _, t := range r.Troubles {
 		for i := range t.Steps {
@@ -157,7 +163,8 @@ func (rd Reader) Adapt(r *Report, nodes []Node) {
 	}
 }
 
-// CLI returns a command for redis-cli at an address of one of the nodes.
+// CLI returns the redis-cli command line that sends a command to address, with the operator's credentials and TLS
+// flags.
 func (rd Reader) CLI(nodes []Node, address, command string) string {
 	return rd.adapt(cli(address, command), nodes)
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// promises states the durability of an acknowledged write, for each shard if the shards differ, and how a cluster with
-// one voter becomes fault tolerant.
+// promises returns text that describes the durability of acknowledged writes, per shard if the shards differ. For a
+// shard with a single voter, it adds how to gain fault tolerance.
 func promises(views []view) string {
 	var texts, single []string
 	for i := range views {
@@ -37,7 +37,7 @@ func promises(views []view) string {
 	return text + " Shards " + list(single) + " have one voter each; three voters would tolerate one failure."
 }
 
-// mode is how a node keeps its log, the weakest first.
+// mode is a node's persistence setting. Its values are ordered from the least to the most durable.
 type mode int
 
 const (
@@ -59,8 +59,8 @@ func (n *Node) mode() mode {
 	return syncsAlways
 }
 
-// promise is that of the weakest majority: any may have acknowledged a write. Nodes have different modes while these
-// are changed.
+// promise returns a sentence about the durability of acknowledged writes in this shard. It describes the least durable
+// majority, because any majority may acknowledge a write, and nodes differ while their settings are being changed.
 func (v *view) promise() string {
 	voters := v.where(func(n *Node) bool { return n.Voter && n.State == Up })
 	if len(voters) == 0 {
@@ -97,7 +97,7 @@ func (v *view) promise() string {
 	return text
 }
 
-// reasons names the nodes that acknowledge what is not on their disk.
+// reasons lists the nodes that acknowledge writes before they are on disk, with the setting that causes this.
 func reasons(nodes []*Node) string {
 	var all []string
 	for m, why := range []string{inMemory: "appendonly is no", syncsNever: "appendfsync is no",

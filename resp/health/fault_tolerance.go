@@ -6,51 +6,53 @@ import (
 	"strings"
 )
 
-// A node may fail if every group then still has a majority of voters that have all that was acknowledged. That follows
-// from what each group's leader has seen of its members' logs, and from what the nodes say of themselves: a process
-// that runs is not enough.
+// A node's failure is tolerated if every Raft group then still has a majority of voters with all acknowledged writes.
+// A running process does not prove that, so the calculation uses the leader's replication progress and the faults that
+// the nodes report.
 
-// group is a Raft group. Group 0 has what all nodes share, the others have data.
+// group is the reported state of a Raft group. Group 0 replicates the cluster metadata, and the other groups replicate
+// data.
 type group struct {
 	number     int
 	term       int64
-	leader     int64 // number of the node; 0: none is known
+	leader     int64 // the leader's node number; 0 if no leader is known
 	commit     int64 // the last entry that a majority has
-	leaderless int64 // seconds
+	leaderless int64 // seconds without a leader
 	voters     []voter
 	leaving    []voter // the voters before a change that is under way
-	isKnown    bool    // the leader has told how far the others are
+	isKnown    bool    // the leader itself reported this state, so it includes replication progress
 }
 
-// voter is what is known of one vote.
+// voter is the replication state of one voting member of a Raft group.
 type voter struct {
 	number int64
-	match  int64 // the last entry that it has in common with the leader; 0: the leader has not heard yet
-	behind int64 // seconds for which it has lacked what was committed
+	match  int64 // the Raft match index; 0 if the leader has not heard from the voter yet
+	behind int64 // seconds for which the voter has lacked committed entries
 	fault  fault
 }
 
-// fault is why a voter does not count: it can't take the place of one that fails.
+// fault is the reason why a voter does not count toward fault tolerance.
 type fault string
 
 const (
 	noFault  fault = ""
 	isDown   fault = "down"
 	isSilent fault = "silent" // its process hangs, or messages reach it in one direction only
-	isBehind fault = "behind" // it does not follow, or is catching up
-	hasLost  fault = "lost"   // it may lack entries that it has acknowledged, and does not vote for everyone
+	isBehind fault = "behind" // the voter lags behind the leader
+	hasLost  fault = "lost"   // the voter may lack acknowledged entries, which restricts its vote
 	noRoom   fault = "full"
 	noFiles  fault = "gone"
-	isOther  fault = "other"    // it had another history, and is being resynchronized
-	leaves   fault = "stopping" // it is asked to stop
+	isOther  fault = "other"    // the voter's log had diverged, and is being resynchronized
+	leaves   fault = "stopping" // the voter is shutting down
 	unheard  fault = "unheard"  // the leader is new, and has not heard from it yet
 )
 
-// behindMost is for how many seconds a voter that follows may lack an entry: its disk or its network may be slow for a
-// moment.
+// behindMost is how many seconds a voter may lack a committed entry before it counts as lagging. It allows for a
+// briefly slow disk or network.
 const behindMost = 3
 
-// spare returns how many more voters may fail, whichever they are. It is negative if there is no majority now.
+// spare returns how many more voters, in any combination, may fail without the group losing its quorum. It is negative
+// if the healthy voters are already too few.
 func (g *group) spare() int {
 	least := -1
 	for i, voters := range [][]voter{g.voters, g.leaving} {
@@ -67,10 +69,12 @@ func (g *group) spare() int {
 	return least
 }
 
-// groupPrefix, with the number of a group, names the field in which a node tells of it (resp/member_progress.go).
+// groupPrefix, followed by a group number, is the name of the status field that describes that Raft group
+// (resp/member_progress.go).
 const groupPrefix = "raft_group_"
 
-// groupsOf returns the groups by number, each as its leader has it, or else as its other members have it.
+// groupsOf returns the state of each Raft group, sorted by number. It uses the newest report on a group, and within a
+// term prefers the leader's report.
 func groupsOf(nodes []Node) (groups []*group) {
 	for i := range nodes {
 		n := &nodes[i]
@@ -98,10 +102,10 @@ func groupsOf(nodes []Node) (groups []*group) {
 	return groups
 }
 
-// isNewer reports whether one view of a group tells more than another.
+// isNewer reports whether g is a more recent or more complete report on the same Raft group than other.
 func (g *group) isNewer(other *group) bool {
 	switch {
-	case (len(g.voters) == 0) != (len(other.voters) == 0): // an empty copy knows nothing
+	case (len(g.voters) == 0) != (len(other.voters) == 0): // a report without voters has no information
 		return len(g.voters) > 0
 	case g.term != other.term:
 		return g.term > other.term
@@ -158,7 +162,7 @@ func parseVoters(text string) (voters []voter) {
 	return voters
 }
 
-// judgeVoters finds out who does not count.
+// judgeVoters sets the fault of each voter that does not count toward fault tolerance.
 func (g *group) judgeVoters(nodes []Node) {
 	for _, voters := range [][]voter{g.voters, g.leaving} {
 		for i := range voters {
@@ -166,7 +170,7 @@ func (g *group) judgeVoters(nodes []Node) {
 			at := slices.IndexFunc(nodes, func(n Node) bool { return n.Int("number") == v.number })
 			switch {
 			case at < 0 || nodes[at].State == Down:
-				// one that was removed, or replaced, keeps its vote until the change has ended
+				// A removed or replaced node remains a voter until the membership change has completed.
 				v.fault = isDown
 			case nodes[at].ownFault(g.number) != noFault:
 				v.fault = nodes[at].ownFault(g.number)
@@ -180,7 +184,8 @@ func (g *group) judgeVoters(nodes []Node) {
 	}
 }
 
-// ownFault returns what a node says itself that keeps it from taking the place of another.
+// ownFault returns a fault that the node reports about itself, such as a full disk, which excludes it from the group's
+// fault tolerance.
 func (n *Node) ownFault(group int) fault {
 	switch {
 	case n.Fields[dirTrouble] != "":
@@ -195,7 +200,8 @@ func (n *Node) ownFault(group int) fault {
 	return noFault
 }
 
-// spare returns how many nodes may fail, whichever they are.
+// spare returns how many nodes, in any combination, may fail without any Raft group losing its quorum. It returns -1
+// if no group is known.
 func (v *view) spare() int {
 	if len(v.groups) == 0 {
 		return -1
@@ -203,7 +209,8 @@ func (v *view) spare() int {
 	return slices.MinFunc(v.groups, func(a, b *group) int { return a.spare() - b.spare() }).spare()
 }
 
-// unknown says why it is not known how many nodes may fail; "": it is. isPassing: soon it is, or there is a finding.
+// unknown explains why the fault tolerance cannot be determined, or returns "" if it can. The result isPassing is true
+// for a transient reason, which soon ends or becomes a finding.
 func (v *view) unknown() (why string, isPassing bool) {
 	up := v.where(func(n *Node) bool { return n.State == Up })
 	switch {
@@ -232,7 +239,7 @@ func (v *view) unknown() (why string, isPassing bool) {
 	return "", false
 }
 
-// tells reports whether a node's version tells of its groups.
+// tells reports whether the node's status includes the state of its Raft groups, which older versions omit.
 func (n *Node) tells() bool {
 	for name := range n.Fields {
 		if strings.HasPrefix(name, groupPrefix) {

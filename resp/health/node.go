@@ -14,18 +14,18 @@ import (
 // Node is a member of the cluster.
 type Node struct {
 	ID      string            `json:"id"`
-	Address string            `json:"address"` // for clients
-	Name    string            `json:"name"`    // node-name, or the address without what all members have in common
+	Address string            `json:"address"` // the address for clients
+	Name    string            `json:"name"`    // node-name, or a shortened form of the address
 	Role    string            `json:"role"`    // leader, follower, candidate, learner
 	State   State             `json:"state"`
-	Absence Absence           `json:"absence,omitempty"` // if it is down
+	Absence Absence           `json:"absence,omitempty"` // set only if State is Down
 	Voter   bool              `json:"voter"`
 	Asked   bool              `json:"-"`      // the status was requested at this node; set by the caller of Judge
 	Lag     int64             `json:"lag"`    // entries behind the leader; -1: unknown
-	Fields  map[string]string `json:"fields"` // all that RAFT STATUS has
+	Fields  map[string]string `json:"fields"` // all fields of the node in RAFT STATUS
 }
 
-// State says whether a node takes part.
+// State says whether a node is reachable and has answered the status request.
 type State string
 
 // The states of RAFT STATUS.
@@ -79,7 +79,7 @@ func Read(v client.Value) ([]Node, error) {
 	})
 	shorten(nodes)
 	for _, g := range groupsOf(nodes) {
-		for i := range nodes { // a node knows who votes in its own shard; of others, it knows who may
+		for i := range nodes { // RAFT STATUS knows only who may vote in other shards, so use the leader's list
 			if n := &nodes[i]; g.isKnown && n.Int("shard") == int64(g.number) {
 				n.Voter = g.voter(n).number != 0
 			}
@@ -88,8 +88,8 @@ func Read(v client.Value) ([]Node, error) {
 	return nodes, nil
 }
 
-// shorten gives the nodes their names. A node without node-name gets its address: no port if it is Redis' own, no host
-// if all have the same one, and no domain that all share.
+// shorten sets the display name of each node to its node-name or its shortened address. The address omits port 6379,
+// and a host or domain that all nodes share.
 func shorten(nodes []Node) {
 	hosts := make([]string, len(nodes))
 	oneHost := len(nodes) > 1
@@ -119,7 +119,8 @@ func shorten(nodes []Node) {
 	}
 }
 
-// commonDomain returns the part that all hosts end with, from a dot on; empty for addresses and for one host.
+// commonDomain returns the longest domain suffix that all hosts share, including the leading dot. It returns "" for IP
+// addresses and for a single host.
 func commonDomain(hosts []string) string {
 	if len(hosts) < 2 || net.ParseIP(hosts[0]) != nil {
 		return ""

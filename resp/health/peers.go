@@ -11,14 +11,14 @@ import (
 
 // This file has the findings that follow from what the nodes have seen of each other.
 
-// faulty returns the nodes of this view whose vote does not count for a reason, in any group that they are in.
+// faulty returns the nodes that are voters with the given fault in at least one Raft group.
 func (v *view) faulty(why fault) []*Node {
 	return v.where(func(n *Node) bool {
 		return slices.ContainsFunc(v.groups, func(g *group) bool { return g.voter(n).fault == why })
 	})
 }
 
-// faults returns why voters don't count, by the ID of their node.
+// faults maps the ID of each voter that does not count toward fault tolerance to the reason.
 func (v *view) faults() map[string]fault {
 	all := map[string]fault{}
 	for i := range v.nodes {
@@ -31,7 +31,7 @@ func (v *view) faults() map[string]fault {
 	return all
 }
 
-// voter returns the vote that a node has in the group; an empty one if it has none.
+// voter returns the node's replication state in the group, or the zero value if the node is not a voter.
 func (g *group) voter(n *Node) voter {
 	for _, one := range slices.Concat(g.voters, g.leaving) {
 		if one.number == n.Int("number") {
@@ -246,7 +246,7 @@ func joining(v *view) []finding {
 
 const showClock = "date; timedatectl"
 
-// wrongClocks finds nodes whose clock is far from most others, as any node has found.
+// wrongClocks finds nodes whose clock, according to any running node, is far from the clocks of the majority.
 func wrongClocks(v *view) (found []finding) {
 	for i := range v.nodes {
 		n := &v.nodes[i]
@@ -297,7 +297,7 @@ func timeAhead(v *view) []finding {
 	}}
 }
 
-// off says how far a clock is from the others.
+// off formats a clock offset in milliseconds, such as "3 minutes ahead".
 func off(ms int64) string {
 	if ms < 0 {
 		return span(ms) + " behind"
@@ -305,7 +305,7 @@ func off(ms int64) string {
 	return span(ms) + " ahead"
 }
 
-// span returns a time for people, in its largest unit.
+// span formats a number of milliseconds in its largest unit, such as "3 minutes". It ignores the sign.
 func span(ms int64) string {
 	d := time.Duration(max(ms, -ms)) * time.Millisecond
 	for _, unit := range []struct {

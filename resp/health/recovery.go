@@ -51,7 +51,8 @@ var lossKinds = []lossKind{
 	{"", "Acknowledged writes may have been lost", "%s lost data"},
 }
 
-// dataLost finds the losses that no operator has acknowledged. The cluster works, so nothing else would show them.
+// dataLost finds past data losses that no operator has acknowledged. The cluster works again after such a loss, so no
+// other check would reveal it.
 func dataLost(v *view) []finding {
 	reporters := v.where(func(n *Node) bool { return n.Fields["losses"] != "" })
 	if len(reporters) == 0 {

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Level is how bad something is.
+// Level is the severity of a problem or of a whole report.
 type Level int
 
-// Levels, the least first.
+// These are the levels, in order of increasing severity.
 const (
 	Well    Level = iota
 	Warning       // there is a problem, and no node is known to fail its clients
@@ -20,64 +20,65 @@ const (
 
 func (l Level) String() string { return [...]string{"well", "warning", "failure"}[l] }
 
-// MarshalText makes it a word in JSON.
+// MarshalText encodes the level as "well", "warning" or "failure".
 func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
 // Report is the state of a cluster in words.
 type Report struct {
 	Level    Level     `json:"level"`
 	Headline string    `json:"headline"` // the verdict on reads and writes
-	Detail   string    `json:"detail"`   // where they fail, why and since when, and what is not known
-	Troubles []Trouble `json:"troubles"` // ordered by what restores service
+	Detail   string    `json:"detail"`   // where, why and since when requests fail, and any unknowns
+	Troubles []Trouble `json:"troubles"` // the problems whose steps restore service come first
 	// Outages, Serving and Unknown are the verdict for programs. Each node that is not down is in at least one of them.
 	Outages []Outage `json:"outages,omitempty"`
 	Serving []string `json:"serving,omitempty"` // IDs of the nodes at which reads and writes succeed for all shards
 	Unknown []string `json:"unknown,omitempty"` // IDs of the nodes whose serving state is not known
 	Votes   string   `json:"votes"`             // such as "3 of 3 up, tolerates 1 failure"
 	Needed  int      `json:"needed"`            // voters that make a quorum; all nodes if there are several shards
-	// MayFail is how many nodes may fail, whichever they are, without a group that loses its majority. Below 0, there
-	// is none now, or it is not known.
+	// MayFail is how many nodes, in any combination, may fail without any Raft group losing its quorum. It is negative
+	// if a group already has too few healthy voters, or if the number is unknown.
 	MayFail int `json:"mayFail"`
-	// Faults says why voters don't count, by the ID of the node.
+	// Faults maps the ID of each voter that does not count toward fault tolerance to the reason.
 	Faults map[string]fault `json:"faults,omitempty"`
-	// Shards has the votes of each shard, if there are several.
+	// Shards holds the quorum summary of each shard, if there are several shards.
 	Shards []ShardVotes `json:"shards,omitempty"`
-	// IsPassing says that something is not known yet. A moment later it is, or there is a finding.
+	// IsPassing is true if the state is transient, as during an election, so that a later report will be more
+	// conclusive.
 	IsPassing bool `json:"-"`
 }
 
-// ShardVotes is a shard's part of Report.Votes.
+// ShardVotes summarizes the voters and the quorum of one shard.
 type ShardVotes struct {
-	Shard  string `json:"shard"` // its number
+	Shard  string `json:"shard"` // the shard's number
 	Votes  string `json:"votes"`
 	Needed int    `json:"needed"`
 }
 
 // Trouble is one problem: a cause and its remedy. The effect on clients is in Report.Headline and Report.Detail.
 type Trouble struct {
-	Kind     string   `json:"kind"`  // does not change with the words
+	Kind     string   `json:"kind"`  // a stable identifier for scripts, unlike the texts
 	Level    Level    `json:"level"` // Failure if the problem explains an outage; Well for a mere notice
 	Headline string   `json:"headline"`
 	Detail   string   `json:"detail"`
-	Seconds  int64    `json:"seconds"`         // for how long; -1: unknown
+	Seconds  int64    `json:"seconds"`         // how long the problem has lasted; -1 if unknown
 	Nodes    []string `json:"nodes,omitempty"` // IDs of the affected nodes
 	Steps    []Step   `json:"steps"`
 }
 
-// view is what findings are made from: a shard, or all nodes.
+// view is the input of a health check: the nodes and Raft groups of one shard or of the whole cluster.
 type view struct {
-	shard  string // its number; empty for all nodes
+	shard  string // the shard's number; empty for the whole cluster
 	nodes  []Node
 	groups []*group // a shard's view has only the group with its data. Empty if all nodes have an older version
 	voters int
 	up     int // voters that are not down
 	needed int
-	host   string // for commands that any running node accepts
+	host   string // the address to use in commands that any running node accepts
 }
 
 func (v *view) lacksQuorum() bool { return v.voters > 0 && v.up < v.needed }
 
-// Judge returns the report on a cluster. nodes are those of Read.
+// Judge returns the health report of a cluster, from the nodes that Read has returned.
 func Judge(nodes []Node) Report {
 	r := Report{Troubles: []Trouble{}}
 	groups := groupsOf(nodes)
@@ -134,7 +135,8 @@ func slots(text string) string {
 	return " with slots " + text
 }
 
-// shards returns a view of each shard, by number. A cluster that has one only does not say which.
+// shards groups the nodes into one view per shard, sorted by shard number. If there is only one shard, the view's
+// shard number is empty.
 func shards(nodes []Node, groups []*group) (views []view) {
 	parts := map[int64][]Node{}
 	for i := range nodes {
@@ -174,7 +176,7 @@ func newView(nodes []Node, groups []*group) view {
 	return v
 }
 
-// inSentence returns a headline for use after other words. Names of nodes keep their case.
+// inSentence lowercases the first word of a headline for use inside a sentence. Names of nodes keep their case.
 func inSentence(headline string) string {
 	for _, word := range []string{"The ", "A ", "An ", "No ", "Memory ", "Zone ", "Shard ", "Acknowledged "} {
 		if rest, ok := strings.CutPrefix(headline, word); ok {
@@ -244,7 +246,7 @@ func counted(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// verb returns the form for one node or for several.
+// verb returns the singular form for exactly one node, and the plural form otherwise.
 func verb(nodes []*Node, one, many string) string {
 	if len(nodes) == 1 {
 		return one

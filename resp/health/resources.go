@@ -11,7 +11,8 @@ import (
 
 // This file has the findings on resources: disks, memory, connections and zones.
 
-// least returns the smallest value of a field in seconds, and 0 if no node has it.
+// least returns the shortest duration, in seconds, that the nodes report in a status field. The result is at least 1,
+// or 0 if no node reports the field.
 func least(nodes []*Node, field string) (seconds int64) {
 	for _, n := range nodes {
 		if s := n.Int(field); n.Fields[field] != "" && (seconds == 0 || s < seconds) {
@@ -82,8 +83,8 @@ func freeDisk(nodes ...*Node) Step {
 	return step(FreeDisk, text, "du -xh / | sort -h | tail", nodes...)
 }
 
-// hasFullDisk reports whether a node's disk is full. For a node that has not replied, the other nodes pass on what the
-// node has told them.
+// hasFullDisk reports whether a node's disk is full. For a node that has not replied, it uses the reports of the other
+// nodes.
 func (v *view) hasFullDisk(n *Node) bool {
 	return n.diskFull() || n.State != Up &&
 		len(v.where(func(o *Node) bool { return strings.Contains(o.Fields["members_disk_full"], n.ID) })) > 0
@@ -118,7 +119,7 @@ func diskStalled(v *view) []finding {
 	}}
 }
 
-// roomMin is the least free space: for two segments of the log.
+// roomMin is the free disk space that a node needs besides the space for a snapshot: enough for two log segments.
 const roomMin = 128 << 20
 
 func diskNearlyFull(v *view) (found []finding) {
@@ -154,8 +155,8 @@ func diskSlow(v *view) []finding {
 // nearly reports whether nine tenths of a limit are used.
 func nearly(used, limit int64) bool { return limit > 0 && used >= limit/10*9 }
 
-// limitOfMemory returns the steps against full memory. The new limit is half as much again as the lowest limit or the
-// data, because the data can be far above a limit that was lowered.
+// limitOfMemory returns the steps to take when memory is full. The suggested maxmemory is 1.5 times the lowest current
+// limit or the size of the data, whichever is larger, because the data can be far above a limit that was lowered.
 func (v *view) limitOfMemory() (steps []Step) {
 	limit, used := int64(0), int64(0)
 	for i := range v.nodes {

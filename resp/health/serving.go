@@ -39,7 +39,8 @@ type Outage struct {
 	Seconds int64    `json:"seconds"`          // the longest duration at any of the nodes; -1: unknown
 }
 
-// serving is what the nodes have observed. The verdict is made from nothing else.
+// serving summarizes where reads and writes succeed or fail, as the nodes themselves have observed. It is the only
+// source for the report's statement on availability.
 type serving struct {
 	nodes   []Node
 	outages []Outage
@@ -49,7 +50,8 @@ type serving struct {
 	silent  []*Node
 }
 
-// observe collects the serving states. views has one view for each shard.
+// observe collects from all nodes whether their reads and writes succeed. The argument views has one element per
+// shard.
 func observe(nodes []Node, views []view) serving {
 	s := serving{nodes: nodes}
 	for i := range nodes {
@@ -91,8 +93,8 @@ func (s *serving) add(o Outage) {
 	s.outages = append(s.outages, o)
 }
 
-// outages returns what fails for the clients of a node. isUnsure reports that the node claims success for a shard that
-// has too few voters.
+// outages returns the failures of reads and writes that a node's clients experience. The result isUnsure is true if
+// the node reports no failure although too few voters of its shard are up.
 func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 	byShard := map[string]Outage{}
 	for i := range views {
@@ -117,7 +119,8 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 	return found, isUnsure
 }
 
-// observed returns the state of one shard at a node. Both causes are empty if nothing is known to fail.
+// observed returns whether and why reads and writes for one shard fail at this node. Both causes are empty if nothing
+// is known to fail.
 func (n *Node) observed(v *view) Outage {
 	o := Outage{Nodes: []string{n.ID}, Shard: v.shard, Seconds: -1}
 	isOwn := v.shard == "" || v.shard == n.Fields["shard"]
@@ -186,13 +189,14 @@ func (n *Node) servingSeconds() int64 {
 	return max(n.Int("serving_reads_seconds"), n.Int("serving_writes_seconds"))
 }
 
-// observes reports whether a node gives one of these causes for its own shard.
+// observes reports whether the node says that reads or writes in its own shard fail for one of the given causes.
 func (n *Node) observes(causes ...Cause) bool {
 	return slices.Contains(causes, Cause(n.Fields["serving_reads"])) ||
 		slices.Contains(causes, Cause(n.Fields["serving_writes"]))
 }
 
-// observing returns the nodes that give one of these causes, and the longest duration (0: unknown).
+// observing returns the nodes at which reads or writes fail for one of the given causes, and the longest duration of
+// the failure in seconds, or 0 if that is unknown.
 func (v *view) observing(causes ...Cause) (nodes []*Node, seconds int64) {
 	nodes = v.where(func(n *Node) bool { return n.reportsServing() && n.observes(causes...) })
 	for _, n := range nodes {

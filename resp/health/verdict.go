@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// verdict writes the only statement about reads and writes, and sets every level. The statement and the level Failure
-// depend on the serving states alone. Findings can only raise Well to Warning, and lend their headline.
+// verdict fills in the report's headline, details and severity levels. The statement on reads and writes, and the
+// level Failure, depend only on the failures that the nodes have observed. Findings can only raise Well to Warning and
+// add to the headline.
 func (r *Report) verdict(s *serving, found []finding) {
 	r.Outages = s.outages
 	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.older, s.unsure, s.silent))
@@ -68,14 +69,14 @@ func (s *serving) isFailure() bool {
 	})
 }
 
-// affected returns the nodes of outages.
+// affected returns the nodes that any of the outages affects.
 func (s *serving) affected(outages ...Outage) []*Node {
 	return (&view{nodes: s.nodes}).where(func(n *Node) bool {
 		return slices.ContainsFunc(outages, func(o Outage) bool { return slices.Contains(o.Nodes, n.ID) })
 	})
 }
 
-// on names nodes, or says that they are all.
+// on returns "on all nodes", or "on" followed by the names of the nodes.
 func (s *serving) on(nodes []*Node) string {
 	if len(nodes) > 1 && len(nodes) == len(s.nodes) {
 		return "on all nodes"
@@ -83,7 +84,7 @@ func (s *serving) on(nodes []*Node) string {
 	return "on " + names(nodes)
 }
 
-// operations returns the subject of a sentence about an outage.
+// operations returns "reads", "writes" or "reads and writes", depending on which of them fail.
 func (o *Outage) operations() string {
 	switch {
 	case o.Reads == "":
@@ -94,7 +95,7 @@ func (o *Outage) operations() string {
 	return "reads and writes"
 }
 
-// scope says which data an outage affects; empty if all.
+// scope returns a phrase such as " for shard 2" that names the affected data, or "" if all data is affected.
 func (o *Outage) scope() string {
 	switch {
 	case o.Reads == Unplaced:
@@ -122,7 +123,8 @@ func (s *serving) whatFails() string {
 	return capitalized(strings.Join(clauses, "; "))
 }
 
-// whatWorks begins the headline if there is no failure.
+// whatWorks returns the start of the headline for a report without a failure, which says where reads and writes are
+// available.
 func (s *serving) whatWorks() string {
 	switch {
 	case len(s.working) == 0:
@@ -140,7 +142,7 @@ func (s *serving) conjunction() string {
 	return ", but "
 }
 
-// detail has a sentence for each outage, for the nodes that work meanwhile, and for those whose state is not known.
+// detail returns sentences that describe each outage, the nodes that still work, and the nodes whose state is unknown.
 func (s *serving) detail() string {
 	var sentences []string
 	for _, o := range s.outages {
@@ -191,7 +193,7 @@ func (o *Outage) why() string {
 	for _, cause := range slices.Compact([]Cause{o.Reads, o.Writes}) {
 		if text, isKnown := effects[cause]; isKnown {
 			reasons = append(reasons, text)
-		} else if cause != "" { // of a later version
+		} else if cause != "" { // a cause that a later version has added
 			reasons = append(reasons, string(cause))
 		}
 	}
