@@ -16,7 +16,8 @@ import (
 
 const manifestSuffix = ".manifest"
 
-// manifestsIn returns the manifests of a directory, but not one that Redis was still writing when it ended.
+// manifestsIn returns the paths of the AOF manifests in a directory. It ignores temporary manifests that Redis did not
+// finish.
 func manifestsIn(dir string) (paths []string, err error) {
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
@@ -27,8 +28,8 @@ func manifestsIn(dir string) (paths []string, err error) {
 	return paths, err
 }
 
-// readManifest returns the files of an appendonlydir: first the base, then what was written after it. Each line of
-// the manifest has names and values: "file NAME seq N type b", or i; files of type h are no longer needed.
+// readManifest returns the files that an AOF manifest lists: the base file, followed by the incremental files. Each
+// line has the form "file NAME seq N type T", where T is b (base), i (incremental) or h (history, which is ignored).
 func readManifest(path string) (paths []string, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -59,8 +60,8 @@ func readManifest(path string) (paths []string, err error) {
 	return paths, nil
 }
 
-// baseAt returns where the base is. Redis 7 writes the manifest first, and then moves the AOF of an older version into
-// the directory.
+// baseAt returns the actual path of an AOF's base file, which may still be in the parent directory. When Redis 7
+// upgrades an older AOF, it writes the manifest before it moves the file.
 func baseAt(file string) string {
 	before := filepath.Join(filepath.Dir(file), "..", filepath.Base(file))
 	if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) {
@@ -71,15 +72,15 @@ func baseAt(file string) string {
 	return file
 }
 
-// readAOF reads the commands of an AOF, which begin at an offset. isLast: the file was written to until the server
-// stopped, so that its end may be missing, or be zeros after a power cut.
+// readAOF passes the commands of an AOF, from the given offset on, to the reader. If isLast is true, the server was
+// writing this file when it stopped, so a truncated or zero-filled end is tolerated.
 func readAOF(data []byte, at int, isLast bool, to reader) error {
 	all := len(data)
 	if written := bytes.TrimRight(data[at:], "\x00"); isLast && at+len(written) > 0 {
 		data = data[:at+len(written)]
 	}
 	for at < len(data) {
-		if data[at] == '#' { // a time
+		if data[at] == '#' { // a timestamp annotation
 			line, _, _ := bytes.Cut(data[at:], []byte("\n"))
 			at += len(line) + 1
 			continue

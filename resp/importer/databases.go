@@ -17,7 +17,8 @@ type intoDatabase struct {
 	hasFrom bool
 }
 
-// redirect returns a reader that passes the data to another one, with the databases that the data has at the node.
+// redirect wraps a reader so that all data goes to the database in the node's address. If the address names no
+// database, it returns the reader unchanged.
 func redirect(to reader, node *access.Node) reader {
 	if db, isNamed := node.Database(); isNamed {
 		return &intoDatabase{reader: to, db: db}
@@ -35,7 +36,7 @@ func (d *intoDatabase) move(db *int) error {
 	return nil
 }
 
-// record implements reader.
+// record passes a key on with its database changed to the target database. Function libraries pass unchanged.
 func (d *intoDatabase) record(r *value.RDBRecord) error {
 	moved := *r
 	if r.Function == nil {
@@ -46,7 +47,7 @@ func (d *intoDatabase) record(r *value.RDBRecord) error {
 	return d.reader.record(&moved)
 }
 
-// index implements reader.
+// index passes a search index on with its database changed to the target database.
 func (d *intoDatabase) index(x *index) error {
 	moved := *x
 	if err := d.move(&moved.db); err != nil {
@@ -55,7 +56,7 @@ func (d *intoDatabase) index(x *index) error {
 	return d.reader.index(&moved)
 }
 
-// final returns the reader that finally gets the data.
+// final returns the reader inside an intoDatabase wrapper, or the reader itself if it is not wrapped.
 func final(to reader) reader {
 	if d, ok := to.(*intoDatabase); ok {
 		return d.reader

@@ -48,7 +48,8 @@ func Export(args []string) int {
 	})
 }
 
-// export gets the file as a replica does, checks it, and only then gives it its name.
+// export downloads an RDB file over the replication protocol into a temporary file, verifies it, and then renames it
+// to path.
 func export(ctx context.Context, to link.Options, path string) error {
 	began := time.Now()
 	from, err := link.Dial(ctx, to, "", 0)
@@ -65,7 +66,7 @@ func export(ctx context.Context, to link.Options, path string) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // after the renaming, it is gone
+	defer os.Remove(f.Name()) // has no effect after a successful rename
 	err = from.ReceiveCopy(f)
 	if err == nil {
 		err = f.Sync()
@@ -83,7 +84,7 @@ func export(ctx context.Context, to link.Options, path string) error {
 	return err
 }
 
-// countKeys reads a whole RDB file, with its checksum.
+// countKeys returns the number of keys in an RDB file, and verifies the file's checksum.
 func countKeys(path string) (keys int, err error) {
 	data, err := mapFile(path)
 	if err != nil {

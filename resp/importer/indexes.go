@@ -10,15 +10,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// index is the definition of a search index, as a running server tells it.
+// index is the definition of a search index, as read from a running server.
 type index struct {
 	db       int
 	name     string
-	args     []string // of FT.CREATE, after the name
+	args     []string // the arguments of FT.CREATE after the index name
 	aliases  []string
 	synonyms client.Value // the reply to FT.SYNDUMP: each term, followed by its groups
 
-	hidesAliases bool // the server has no command that lists them
+	hidesAliases bool // the server cannot list the index's aliases
 }
 
 func (x *index) String() string { return fmt.Sprintf("index %q in database %d", x.name, x.db) }
@@ -32,7 +32,8 @@ func (x *index) definition() [][]byte {
 	return args
 }
 
-// indexes reads the definitions of the wanted databases. Redis has them in database 0 alone, but lists them in each.
+// indexes passes the search index definitions of the wanted databases to the reader. On Redis it reads only database
+// 0, because Redis keeps indexes only there but lists them in every database.
 func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 	replies, err := m.ask([]string{"INFO", "raft"}, []string{"FT._LIST"})
 	switch {
@@ -47,7 +48,7 @@ func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 	isFoxtail := strings.Contains(replies[0].Str, "raft_node_id")
 	for db := 0; db == 0 || isFoxtail; db++ {
 		replies, err := m.ask([]string{"SELECT", strconv.Itoa(db)}, []string{"FT._LIST"})
-		if err != nil || replies[0].IsError() && db > 0 { // that was the last one
+		if err != nil || replies[0].IsError() && db > 0 { // SELECT fails beyond the last database
 			return err
 		}
 		if !isWanted(db) {
@@ -69,7 +70,7 @@ func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 	return nil
 }
 
-// index reads one definition of the selected database; nil: there is none of this name.
+// index reads the definition of one search index in the selected database. It returns nil if the index does not exist.
 func (m *master) index(db int, name string) (*index, error) {
 	replies, err := m.ask([]string{"FT.INFO", name}, []string{"FT.ALIASLIST", name}, []string{"FT.SYNDUMP", name})
 	if err != nil {
@@ -89,8 +90,8 @@ func (m *master) index(db int, name string) (*index, error) {
 	return x, nil
 }
 
-// index implements reader. It makes an index and its aliases, by a connection of its own: what comes next depends on
-// each reply.
+// index creates a search index in the cluster, with its aliases and synonyms. It uses the connection for synchronous
+// commands, because each step depends on the previous reply.
 func (s *sender) index(x *index) error {
 	ask := func(args ...string) (client.Value, error) {
 		replies, err := s.asked.ask([]string{"SELECT", strconv.Itoa(x.db)}, args)
@@ -199,11 +200,12 @@ func createArgs(info client.Value) []string {
 	return args
 }
 
-// fieldArgs returns the arguments that make a field. FT.INFO has: identifier I attribute A type T, then its options.
+// fieldArgs converts a field's description in FT.INFO into its arguments for FT.CREATE. The description has the form
+// "identifier I attribute A type T", followed by options.
 func fieldArgs(words []string) []string {
 	const head = 6
 	if len(words) < head {
-		return words // FT.CREATE says what is wrong with them
+		return words // FT.CREATE will report the error
 	}
 	args, kind := []string{words[1], "AS", words[3], words[5]}, words[5]
 	var algorithm string

@@ -10,27 +10,27 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// loader makes a state of its own of a source.
+// loader loads RDB and AOF files into a private engine.
 type loader struct {
 	report
-	engine.Sink // commands of a log don't wait
+	engine.Sink // ignores client events, because AOF commands never block
 	state       *engine.Engine
 	batch       engine.BatchWriter
-	names       [][2][]byte // the commands of the batch and what they are about, for errors
+	names       [][2][]byte // the name and first argument of each batched command, for errors
 	db          int
 	multi       bool
-	queued      []engine.Queued // of a transaction whose end was not read yet
+	queued      []engine.Queued // the commands of a transaction whose EXEC has not been read yet
 	failed      error
 
-	applied, indexCommands int // commands that were given to the state
+	applied, indexCommands int // counts of commands passed to the engine, and of search index commands
 }
 
-// batchBytes is after how many bytes the loader applies what it has gathered.
+// batchBytes is the size at which the loader applies its batch of commands.
 const batchBytes = 1 << 20
 
-// Load returns the state that files of Redis or Valkey hold: an RDB file, an AOF or an appendonlydir. It has applied
-// at least two entries. log gets what is worth knowing. What can't be loaded is an error that names it, or is left
-// out with skipUnknown.
+// Load returns an engine with the data of a Redis or Valkey RDB file, AOF or appendonlydir. The engine's applied index
+// is at least 2. Notices for the user go to log. Data that cannot be loaded causes an error, or is skipped if
+// skipUnknown is set.
 func Load(path string, skipUnknown bool, log func(string)) (*engine.Engine, error) {
 	files, err := openSource(path)
 	if err != nil {
@@ -63,7 +63,8 @@ func (s source) load(r report) (*loader, error) {
 	return l, nil
 }
 
-// loadRDB loads a file, and returns what follows it. The engine takes the values as they are read.
+// loadRDB loads an RDB file directly into the engine. It returns the bytes after the RDB data, which may be AOF
+// commands.
 func (l *loader) loadRDB(f sourceFile) (rest []byte, err error) {
 	file, err := f.openRDB()
 	if err != nil {
@@ -85,13 +86,13 @@ func (l *loader) loadRDB(f sourceFile) (rest []byte, err error) {
 	return file.Rest(), err
 }
 
-// record implements reader, for functions.
+// record loads a function library. Keys do not pass through it, because loadRDB loads them directly.
 func (l *loader) record(r *value.RDBRecord) error {
 	l.libraries++
 	return l.add(0, [][]byte{[]byte("FUNCTION"), []byte("LOAD"), r.Function})
 }
 
-// command implements reader.
+// command adds an AOF command to the batch. It tracks SELECT, and holds back the commands of a transaction until EXEC.
 func (l *loader) command(args [][]byte) (err error) {
 	l.commands++
 	if engine.IsIndexCommand(args[0]) {
@@ -123,7 +124,7 @@ func (l *loader) command(args [][]byte) (err error) {
 	return l.add(l.db, args)
 }
 
-// progress implements reader.
+// progress does nothing, because the loader shows no progress.
 func (l *loader) progress(int, int) {}
 
 func (l *loader) add(db int, args [][]byte) error {
@@ -146,7 +147,7 @@ func (l *loader) apply() error {
 	return err
 }
 
-// Reply implements engine.Sink. Only errors matter.
+// Reply implements engine.Sink. It returns a reply writer that records errors and discards all other replies.
 func (l *loader) Reply(op int) engine.Reply { return errorReply{engine.Discard, l, op} }
 
 type errorReply struct {
@@ -155,9 +156,10 @@ type errorReply struct {
 	op int
 }
 
-// Err implements engine.Reply.
+// Err records that an AOF command has failed. A failed search index command is always skipped; any other failure ends
+// the load unless skipUnknown is set.
 func (r errorReply) Err(e engine.Error) {
-	if c := r.l.names[r.op]; engine.IsIndexCommand(c[0]) { // its index may be one that was not read
+	if c := r.l.names[r.op]; engine.IsIndexCommand(c[0]) { // the command may refer to an index that was not loaded
 		r.l.goOnWithout(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
 	} else if r.l.failed == nil {
 		r.l.failed = r.l.leaveOut(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))

@@ -15,14 +15,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// errReplied ends the pieces of a key after an error reply.
+// errReplied stops the sending of a large key's pieces after an error reply.
 var errReplied = errors.New("the node has refused a piece")
 
 // isLong reports whether the payload of a record should be sent in pieces.
 func isLong(r *value.RDBRecord) bool { return r.Long != nil || len(r.Value) >= engine.PiecesFrom }
 
-// RestoreInPieces reads a DUMP payload of a size, and calls send with one RESTORE command for each piece, until send
-// returns an error. untilMs and options are the TTL argument and the options of RESTORE.
+// RestoreInPieces splits a DUMP payload of the given size into pieces, and calls send with a RESTORE command for each
+// piece. It stops at the first error. The arguments untilMs and options are the TTL and the options of RESTORE.
 func RestoreInPieces(key string, untilMs int64, options []string, payload io.Reader, size int,
 	send func(command []string, piece []byte) error) error {
 	head := []string{"RESTORE", key, strconv.FormatInt(untilMs, 10)}
@@ -35,7 +35,7 @@ func RestoreInPieces(key string, untilMs int64, options []string, payload io.Rea
 	})
 }
 
-// sendLong sends a key in pieces, and waits for each reply. options are those of RESTORE.
+// sendLong sends a large key as several RESTORE commands with the given options, and waits for each reply.
 func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 	payload := r.Long
 	if payload == nil {
@@ -70,13 +70,14 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 	return s.direct.count(name, reply)
 }
 
-// blessIfPresent is BLESS SET for a key that may have just expired.
+// blessIfPresent is a script that exempts a key from eviction (BLESS SET), unless the key has already expired.
 const blessIfPresent = `if redis.call('EXISTS', KEYS[1]) == 1 then redis.call('BLESS', 'SET', KEYS[1], 'NO-EVICT') end`
 
-// errSentWhole ends the pieces of a key that sendWhole has sent.
+// errSentWhole stops the sending of a key's pieces because the key was sent in a single command instead.
 var errSentWhole = errors.New("the key was sent in one command")
 
-// sendWhole is for a cluster whose feature level has no pieces.
+// sendWhole sends a large key in a single RESTORE, for a cluster whose feature level does not support pieces. On
+// success it returns errSentWhole.
 func (s *sender) sendWhole(r *value.RDBRecord, payload io.Reader, options []string) error {
 	var whole strings.Builder
 	if _, err := io.Copy(&whole, payload); err != nil {
@@ -88,8 +89,8 @@ func (s *sender) sendWhole(r *value.RDBRecord, payload io.Reader, options []stri
 	return errSentWhole
 }
 
-// askIn runs a command in a database, and waits for the reply. That of SELECT is returned if it is an error, and then
-// the command has run in the former database.
+// askIn runs a command in the given database and returns its reply. If SELECT fails, askIn returns that error reply
+// instead, but the command has still run in the previously selected database.
 func (s *sender) askIn(db int, args ...string) (client.Value, error) {
 	replies, err := s.asked.ask([]string{"SELECT", strconv.Itoa(db)}, args)
 	if err != nil {

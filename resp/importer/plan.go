@@ -19,8 +19,8 @@ import (
 // plan is a reader that finds out what an import would do. It reads the whole source and asks the cluster, but changes
 // nothing, so that damage and data that cannot be loaded are found before the first write.
 type plan struct {
-	// report leaves out what cannot be loaded instead of failing, so that the plan is complete. Its refusal says why
-	// the import must not run without --allow-partial.
+	// The embedded report skips data that cannot be loaded instead of failing, so that the plan is complete. Its field
+	// refusal says why the import must not run without --allow-partial.
 	report
 	o      *options
 	target *access.Node
@@ -28,15 +28,15 @@ type plan struct {
 
 	databases          map[int]*databasePlan
 	selected           *databasePlan
-	batch              [][]string // EXISTS for keys of the selected database
-	indexes, functions []string   // with what happens to each
+	batch              [][]string // pending EXISTS commands for keys of the selected database
+	indexes, functions []string   // the plan's output lines for search indexes and function libraries
 	notes              []string
 }
 
 // databasePlan is the part of a plan for one database of the cluster.
 type databasePlan struct {
 	keys, existing int
-	isEmpty        bool   // so no key needs to be looked up
+	isEmpty        bool   // the target database is empty, so no key needs to be looked up
 	unknown        string // the error that has prevented counting the existing keys
 }
 
@@ -55,7 +55,8 @@ func newPlan(target *access.Node, o *options) *plan {
 	return p
 }
 
-// build reads the source.
+// build fills in the plan by reading the whole source and checking which keys, indexes and libraries the cluster
+// already has.
 func (p *plan) build(ctx context.Context, from origin) (err error) {
 	if p.node, err = dial(ctx, p.target); err != nil {
 		return err
@@ -67,13 +68,13 @@ func (p *plan) build(ctx context.Context, from origin) (err error) {
 	return p.flush()
 }
 
-// command implements reader.
+// command always fails, because an AOF must be converted into an RDB file before planning.
 func (p *plan) command([][]byte) error { return errNoCommands }
 
-// progress implements reader.
+// progress does nothing, because planning shows no progress.
 func (p *plan) progress(int, int) {}
 
-// record implements reader.
+// record adds a key or a function library to the plan, and checks in batches whether the cluster already has the keys.
 func (p *plan) record(r *value.RDBRecord) error {
 	if r.Function != nil {
 		return p.library(r.Function)
@@ -135,7 +136,7 @@ func (p *plan) flush() error {
 	return err
 }
 
-// fate says what happens to something that the cluster already has.
+// fate returns the phrase that says whether existing data will be overwritten or kept.
 func (p *plan) fate() string {
 	if p.o.replace {
 		return "will be overwritten"
@@ -162,7 +163,7 @@ func (p *plan) library(code []byte) error {
 	return err
 }
 
-// index implements reader.
+// index adds a search index to the plan, or records that Foxtail does not accept its definition.
 func (p *plan) index(x *index) error {
 	if _, err := search.ParseCreate(x.definition(), nil); err != nil {
 		return p.leaveOut(x.String(), err.Error())

@@ -10,14 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// report says what has become of a source.
+// report counts the keys, libraries and indexes that an import has loaded, kept or skipped.
 type report struct {
 	keys, kept, expired, libraries, known, commands, leftOut int
 	indexes, keptIndexes                                     int
 
 	skipUnknown bool
 	log         func(string)
-	refusal     error // for the first thing that was left out
+	refusal     error // the error for the first item that was skipped
 }
 
 func (c *report) String() string {
@@ -38,16 +38,18 @@ func (c *report) String() string {
 	return strings.Join(text, "; ")
 }
 
-// note implements reader.
+// note logs a notice for the user.
 func (c *report) note(text string) { c.log(text) }
 
-// index implements reader, for those who read files: these have none.
+// index does nothing. It is the default for readers of files, which deliver no search indexes.
 func (c *report) index(*index) error { return nil }
 
-// ErrMissing is wrapped by errors about what can't be loaded, while the rest can.
+// ErrMissing is wrapped by errors about an item, such as a key or an index, that cannot be loaded although the rest of
+// the source can.
 var ErrMissing = errors.New("it can't be loaded")
 
-// leaveOut is called for what can't be loaded. That is an error, or it is left out.
+// leaveOut handles an item that cannot be loaded. If skipUnknown is set, it logs and counts the item. Otherwise it
+// returns an error that wraps ErrMissing.
 func (c *report) leaveOut(what, why string) error {
 	refusal := fmt.Errorf("%s: %w: %s", what, ErrMissing, why)
 	if !c.skipUnknown {
@@ -63,7 +65,8 @@ func (c *report) goOnWithout(what, why string) {
 	c.log(fmt.Sprintf("left out: %s: %s", what, why))
 }
 
-// missing reports whether a record can't be loaded. It is an error, or the record is left out.
+// missing reports whether a key cannot be loaded, because Foxtail lacks its type or database. For such a key it also
+// returns an error, unless skipUnknown is set.
 func (c *report) missing(r *value.RDBRecord) (bool, error) {
 	databases := engine.DefaultOptions().Databases
 	if r.Missing == "" && r.Note == "" && r.DB < databases {

@@ -16,16 +16,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// sender sends commands without waiting for their replies, which a goroutine reads meanwhile: a node reads on
-// only while its replies are read.
+// sender pipelines the commands of an import to a node. A separate goroutine reads the replies, because a node stops
+// reading commands if its replies are not read.
 type sender struct {
 	o     *options
 	conn  net.Conn
 	out   []byte
 	stop  func() bool
-	asked *master     // the node again, for commands whose replies are waited for
-	due   chan string // what each command is about whose reply has not come, for errors
-	ended chan error  // of the goroutine
+	asked *master     // a second connection to the node, for synchronous commands
+	due   chan string // a label for each command that awaits its reply, for error messages
+	ended chan error  // receives the result of the goroutine that reads replies
 	db    int
 	// unsent names the commands in out. Their replies are not due yet, so that a slow source does not
 	// look like a node that makes no progress.
@@ -33,7 +33,7 @@ type sender struct {
 	sentAt time.Time
 	report
 
-	// What the replies say: those that the goroutine reads, and those from asked.
+	// These count the replies on the pipelined connection and on the synchronous connection.
 	pipelined, direct replyCounts
 
 	began    time.Time
@@ -70,7 +70,8 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 	return s, nil
 }
 
-// end waits for all replies. An error is the first one of the node, or of the connection.
+// end sends the buffered commands, waits for all replies and closes the connections. It returns the first error from
+// the node or the connection.
 func (s *sender) end() error {
 	sent := s.flush()
 	close(s.due)
@@ -136,17 +137,19 @@ func (s *sender) selectDB(db int) error {
 	return s.add("database "+strconv.Itoa(db), "SELECT", strconv.Itoa(db))
 }
 
-// restoreBlessed is RESTORE with BLESS SET. A key that is kept as it was, or has just expired, gets no flag.
+// restoreBlessed is a script that restores a key and exempts it from eviction (BLESS SET). It does not set the
+// exemption if an existing key was kept, or if the key has already expired.
 const restoreBlessed = `local reply = redis.pcall('RESTORE', KEYS[1], unpack(ARGV))
 if reply.ok and redis.call('EXISTS', KEYS[1]) == 1 then redis.call('BLESS', 'SET', KEYS[1], 'NO-EVICT') end
 return reply`
 
-// command implements reader.
+// command always fails, because an AOF must be converted into an RDB file before it is sent.
 func (s *sender) command([][]byte) error { return errNoCommands }
 
 var errNoCommands = errors.New("the commands of an AOF must be replayed first")
 
-// add sends a command. After an error of the node, it fails, as the connection is closed.
+// add buffers a command, and flushes the buffer when it is large or old enough. The name labels the command in errors.
+// After a fatal error reply, flushing fails because the connection is closed.
 func (s *sender) add(name string, args ...string) error {
 	s.out = client.AppendCommand(s.out, args...)
 	s.unsent = append(s.unsent, name)
@@ -156,8 +159,8 @@ func (s *sender) add(name string, args ...string) error {
 	return s.flush()
 }
 
-// flush sends the gathered commands. Their replies are read from the start, because the node may stop reading
-// otherwise.
+// flush sends the buffered commands. It announces them to the goroutine that reads replies before it writes, because
+// the node may stop reading until its replies are read.
 func (s *sender) flush() error {
 	for _, name := range s.unsent {
 		s.due <- name
@@ -167,12 +170,13 @@ func (s *sender) flush() error {
 	return err
 }
 
-// read reads all replies.
+// read consumes the reply to each pipelined command. It closes the connection on the first error, and sends its result
+// to s.ended.
 func (s *sender) read(in *bufio.Reader) {
 	var err error
 	for name := range s.due {
 		if err != nil {
-			continue // so that add does not wait
+			continue // keep draining the channel, so that flush does not block
 		}
 		if err = s.reply(name, in); err != nil {
 			s.conn.Close()
@@ -189,10 +193,11 @@ func (s *sender) reply(name string, in *bufio.Reader) error {
 	return s.pipelined.count(name, v)
 }
 
-// replyCounts counts the keys and libraries that a node has not taken.
+// replyCounts counts the keys and libraries that the node has rejected or already had.
 type replyCounts struct{ report }
 
-// count judges the reply to a command about something.
+// count classifies the reply to an import command, and returns an error if the import must stop. The name labels the
+// key, library or database in messages.
 func (c *replyCounts) count(name string, v client.Value) error {
 	switch {
 	case !v.IsError():

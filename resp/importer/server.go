@@ -17,16 +17,17 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/address"
 )
 
-// server is the data of a running server, or of all masters of a Redis Cluster, as any client can read it. What changes
-// meanwhile is there as it was before or after: REPLICAOF is for a move without a pause.
+// server is an import source that reads a running server, or all primaries of a Redis Cluster, with ordinary commands.
+// The result is not a snapshot: a key that changes meanwhile has its old or its new value. REPLICAOF is the way to
+// migrate while writes continue.
 type server struct {
 	at      address.Address
 	masters []*master
-	keys    int // of all masters, as they said at the beginning
+	keys    int // the number of keys to import, as the primaries reported at the start
 	done    int
 
-	otherKeys   int // in the databases that the address does not name
-	absentSlots int // of a Redis Cluster, which no master serves
+	otherKeys   int // the number of keys in databases that the address does not select
+	absentSlots int // the number of Redis Cluster slots that no primary serves
 	indexesOnly bool
 }
 
@@ -35,7 +36,7 @@ type master struct {
 	in     *bufio.Reader
 	stop   func() bool
 	dbs    []int
-	oldTTL bool // the server says only how long keys stay, and not until when
+	oldTTL bool // the server lacks PEXPIRETIME, so PTTL is used
 }
 
 // replyBytesMax leaves room for the DUMP of any key.
@@ -47,7 +48,8 @@ const slotCount = 16384
 // scanCount is how many keys a server is asked for at a time.
 const scanCount = 500
 
-// sourcePasswordVariable has the password of a running source. REDISCLI_AUTH has that of the cluster.
+// sourcePasswordVariable names the environment variable with the password of the source server. The target cluster's
+// password is in REDISCLI_AUTH.
 const sourcePasswordVariable = "SOURCE_REDISCLI_AUTH"
 
 // isAddress reports whether the argument of the command names a server instead of a file. A mere name is a file, so
@@ -98,7 +100,7 @@ func openServer(ctx context.Context, reach *access.Flags, text string, o *option
 // isWanted reports whether a database is to be read: the one that the address names, or else every one.
 func (s *server) isWanted(db int) bool { return !s.at.HasDatabase || db == s.at.Database }
 
-// String implements origin.
+// String describes the source server for the import plan, without its password.
 func (s *server) String() string {
 	text := "the running server " + s.at.String()
 	if len(s.masters) > 1 {
@@ -110,7 +112,8 @@ func (s *server) String() string {
 	return text + "; each key as it is when the import reads it"
 }
 
-// mastersOf returns the addresses of all masters of a Redis Cluster, or the one of a server.
+// mastersOf returns the addresses of all primaries if the node belongs to a Redis Cluster, and otherwise the node's
+// own address.
 func (s *server) mastersOf(ctx context.Context, node *access.Node) ([]string, error) {
 	info, err := node.Ask(ctx, "INFO", "cluster")
 	if err != nil || !strings.Contains(info.Str, "cluster_enabled:1") {
@@ -129,7 +132,7 @@ func (s *server) mastersOf(ctx context.Context, node *access.Node) ([]string, er
 		s.absentSlots -= int(served.Elems[1].Int - served.Elems[0].Int + 1)
 		at := served.Elems[2].Elems
 		host := at[0].Str
-		if host == "" { // the one that was asked
+		if host == "" { // an empty host means the node that was asked
 			host, _, _ = net.SplitHostPort(node.Addr)
 		}
 		if a := net.JoinHostPort(host, strconv.FormatInt(at[1].Int, 10)); !slices.Contains(hosts, a) {
@@ -147,7 +150,7 @@ func dial(ctx context.Context, node *access.Node) (*master, error) {
 	return &master{conn: conn, in: in, stop: context.AfterFunc(ctx, func() { conn.Close() })}, nil
 }
 
-// connect adds a master.
+// connect opens a connection to one primary of the source, and records its databases and key counts.
 func (s *server) connect(ctx context.Context, node *access.Node) error {
 	m, err := dial(ctx, node)
 	if err != nil {
@@ -185,13 +188,13 @@ func (s *server) close() {
 	}
 }
 
-// ask sends commands at once, and returns their replies.
+// ask sends commands as one pipeline and returns their replies.
 func (m *master) ask(commands ...[]string) ([]client.Value, error) {
 	var out []byte
 	for _, c := range commands {
 		out = client.AppendCommand(out, c...)
 	}
-	sent := make(chan error, 1) // it may wait for the replies to be read
+	sent := make(chan error, 1) // write concurrently, because the server may wait for its replies to be read
 	go func() {
 		_, err := m.conn.Write(out)
 		sent <- err
@@ -206,7 +209,8 @@ func (m *master) ask(commands ...[]string) ([]client.Value, error) {
 	return replies, <-sent
 }
 
-// slackMs is how exact the deadlines are that were read.
+// slackMs returns the tolerance for comparing expiry times, in milliseconds. It is 0 unless a source server reports
+// only relative TTLs.
 func (s *server) slackMs() int64 {
 	if slices.ContainsFunc(s.masters, func(m *master) bool { return m.oldTTL }) {
 		return 1000
@@ -229,12 +233,13 @@ func (s *server) read(to reader) error {
 	if len(s.masters) == 0 {
 		return nil
 	}
-	// All masters have the same indexes. They come first: then each is complete when the last key is there.
+	// All primaries have the same indexes. Create them before the keys, so that they are complete when the last key
+	// has arrived.
 	if err := s.masters[0].indexes(to, s.isWanted); err != nil || s.indexesOnly {
 		return err
 	}
 	for i, m := range s.masters {
-		if i == 0 { // and the same functions
+		if i == 0 { // all primaries have the same function libraries
 			if err := m.functions(to); err != nil {
 				return err
 			}
@@ -248,7 +253,7 @@ func (s *server) read(to reader) error {
 	return nil
 }
 
-// functions reads the libraries. Servers before 7.0 have none.
+// functions passes the server's function libraries to the reader. Servers before Redis 7.0 have none.
 func (m *master) functions(to reader) error {
 	replies, err := m.ask([]string{"FUNCTION", "LIST", "WITHCODE"})
 	if err != nil {
@@ -350,7 +355,7 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 		case dump.IsError() || until.IsError():
 			return fmt.Errorf("key %q: %s%s", k.Str, dump.Str, until.Str)
 		case dump.Null:
-			continue // it has gone since SCAN
+			continue // the key was deleted or has expired since SCAN
 		}
 		r := &value.RDBRecord{DB: db, Key: []byte(k.Str), Value: []byte(dump.Str), UntilMs: max(until.Int, 0)}
 		if m.oldTTL && until.Int > 0 {
@@ -364,7 +369,7 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 	return nil
 }
 
-// unixMs reads a reply to TIME.
+// unixMs converts a reply to TIME into Unix milliseconds.
 func unixMs(v client.Value) (int64, error) {
 	if len(v.Elems) != 2 {
 		return 0, errors.New("TIME: " + v.Str)

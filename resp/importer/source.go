@@ -22,10 +22,11 @@ type source []sourceFile
 type sourceFile struct {
 	path   string
 	data   []byte
-	mapped bool // into memory
+	mapped bool // data is memory-mapped, and must be unmapped
 }
 
-// filesAt returns the files that a path stands for.
+// filesAt resolves a path, which may be a data file, an AOF manifest or a directory, into the data files to read in
+// order.
 func filesAt(path string) ([]string, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -72,8 +73,9 @@ func openSource(path string) (s source, err error) {
 	return s, nil
 }
 
-// Newest returns which of the files of one server has its last data; "": there are none. An RDB file counts only if it
-// was begun after the last write to the AOF: a server that writes both goes by the AOF.
+// Newest returns the path with a server's most recent data, among its RDB file, appendonlydir and single-file AOF. It
+// returns "" if none exists. The RDB file wins only if it was started after the last write to the AOF, because a
+// server with both loads the AOF.
 func Newest(rdb, aofDir, aof string) (string, error) {
 	var written time.Time
 	newest := ""
@@ -158,8 +160,8 @@ func mapFile(path string) ([]byte, error) {
 	return data, nil
 }
 
-// haveCommands reports whether a file is an AOF, maybe behind an RDB file, which itself ends with rdbEnd and a
-// checksum.
+// haveCommands reports whether any file contains AOF commands, possibly after an RDB preamble. A pure RDB file is
+// recognized by the end marker and checksum at its end.
 func (s source) haveCommands() bool {
 	const rdbEnd, checksum = 0xff, 8
 	return slices.ContainsFunc(s, func(f sourceFile) bool {
@@ -169,20 +171,21 @@ func (s source) haveCommands() bool {
 	})
 }
 
-// reader gets what a source holds, in its order. Nothing refers to the file afterwards.
+// reader receives the keys, commands and search indexes of an import source, in order. It must not refer to the file's
+// memory after the source has been read.
 type reader interface {
 	record(r *value.RDBRecord) error
 	command(args [][]byte) error
 	index(x *index) error
 	// progress says how much of a file was read.
 	progress(done, all int)
-	// note says what is worth knowing.
+	// note passes on a notice for the user.
 	note(text string)
 	// leaveOut reports a part of the source that cannot be delivered. An error ends the reading.
 	leaveOut(what, why string) error
 }
 
-// read reads everything.
+// read passes the contents of all files to the reader, in order.
 func (s source) read(to reader) error {
 	for i, f := range s {
 		rest, err := f.data, error(nil)
@@ -201,7 +204,7 @@ func (s source) read(to reader) error {
 	return nil
 }
 
-// openRDB begins to read an RDB file. Of a mapped one, only the part that is being read stays in the resident memory.
+// openRDB returns a parser for the RDB file. If the file is memory-mapped, only the part being read stays resident.
 func (f sourceFile) openRDB() (*value.RDBFile, error) {
 	file, err := value.NewRDBFile(f.data)
 	if err == nil && f.mapped {
@@ -210,7 +213,8 @@ func (f sourceFile) openRDB() (*value.RDBFile, error) {
 	return file, err
 }
 
-// readRDB returns what follows the RDB file in f.
+// readRDB passes the records of an RDB file to the reader. It returns the bytes after the RDB data, which may be AOF
+// commands.
 func readRDB(f sourceFile, to reader) (rest []byte, err error) {
 	file, err := f.openRDB()
 	if err != nil {

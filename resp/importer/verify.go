@@ -16,19 +16,19 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// verifier compares what a source holds with what the cluster has.
+// verifier checks that the cluster has the same keys and search indexes as an import source.
 type verifier struct {
 	report
-	node    *master // the cluster, read as a source is
+	node    *master // the connection to the target cluster
 	db      int
 	batch   []value.RDBRecord
 	same    int
 	differs int
 	compare comparer
-	slackMs int64 // by which deadlines may differ
+	slackMs int64 // the tolerance for expiry times, in milliseconds
 }
 
-// shownMax is how many differences are named.
+// shownMax is the maximum number of differences that are printed.
 const shownMax = 20
 
 func newVerifier(ctx context.Context, node *access.Node, r report) (*verifier, error) {
@@ -59,7 +59,7 @@ func (v *verifier) record(r *value.RDBRecord) error {
 	return nil
 }
 
-// index implements reader. It compares what both sides say of an index.
+// index compares the definition and aliases of a search index in the source with those in the cluster.
 func (v *verifier) index(x *index) error {
 	if _, err := v.node.ask([]string{"SELECT", strconv.Itoa(x.db)}); err != nil {
 		return err
@@ -80,7 +80,8 @@ func (v *verifier) index(x *index) error {
 	return nil
 }
 
-// sameDefinition compares what the arguments make, as servers differ in which defaults they show.
+// sameDefinition reports whether two search indexes have equivalent definitions. It normalizes them first, because
+// servers differ in which defaults they show.
 func sameDefinition(a, b *index) bool {
 	plain := func(x *index) [][]byte {
 		args := x.definition()
@@ -98,7 +99,7 @@ func (v *verifier) differ(text string) {
 	}
 }
 
-// flush compares what was gathered.
+// flush compares the values and expiry times of the batched keys with the cluster.
 func (v *verifier) flush() error {
 	commands := [][]string{{"SELECT", strconv.Itoa(max(v.db, 0))}}
 	for i := range v.batch {
@@ -133,12 +134,13 @@ func (v *verifier) flush() error {
 	return nil
 }
 
-// sameDeadline compares two in unix milliseconds; 0: none.
+// sameDeadline reports whether two expiry times, in Unix milliseconds, agree within the tolerance. Zero means no
+// expiry, and matches only zero.
 func (v *verifier) sameDeadline(a, b int64) bool {
 	return a == b || a != 0 && b != 0 && max(a-b, b-a) <= v.slackMs
 }
 
-// end says how it went.
+// end compares the remaining keys and prints the totals. It returns an error if there was any difference.
 func (v *verifier) end() error {
 	defer v.node.close()
 	if err := v.flush(); err != nil {
@@ -151,9 +153,9 @@ func (v *verifier) end() error {
 	return nil
 }
 
-// comparer compares payloads of DUMP by what clients read of them: the same value has many forms.
+// comparer compares DUMP payloads by their logical contents, because one value can have several encodings.
 type comparer struct {
-	engine.Sink // of the state
+	engine.Sink // receives the events of the private engine
 	state       *engine.Engine
 	fault       bool
 }
@@ -169,13 +171,15 @@ func (c *comparer) same(a, b []byte) bool {
 	return bytes.Equal(c.read(a, counts), c.read(b, counts))
 }
 
-// isOldStream reports whether a payload is of a stream before Redis 7.0, which does not count what was added and read.
+// isOldStream reports whether a DUMP payload is a stream in the format before Redis 7.0, which lacks the entries-added
+// and entries-read counters.
 func isOldStream(payload []byte) bool {
 	const oldStream = 15
 	return len(payload) > 0 && payload[0] == oldStream
 }
 
-// read returns all that a value holds, sorted where its order means nothing. counts: what a stream counts matters, too.
+// read returns a canonical form of the value in a DUMP payload, with sets and hashes sorted. A stream's counters are
+// included only if counts is true.
 func (c *comparer) read(payload []byte, counts bool) []byte {
 	if c.state == nil {
 		c.state, c.Sink = engine.New(engine.DefaultOptions()), engine.NoClients
@@ -210,7 +214,7 @@ func (c *comparer) read(payload []byte, counts bool) []byte {
 	return fmt.Append(nil, groups)
 }
 
-// withoutCounts leaves out of XINFO STREAM FULL what streams count.
+// withoutCounts removes from a reply to XINFO STREAM FULL the fields that streams before Redis 7.0 lack.
 func withoutCounts(v client.Value) client.Value {
 	var kept []client.Value
 	for i := 0; i < len(v.Elems); i++ {
@@ -233,7 +237,7 @@ func (c *comparer) view(args ...string) client.Value {
 	return v
 }
 
-// Reply implements engine.Sink.
+// Reply implements engine.Sink. It returns a reply writer that only records whether RESTORE has failed.
 func (c *comparer) Reply(int) engine.Reply { return faultReply{engine.Discard, c} }
 
 type faultReply struct {
@@ -241,5 +245,5 @@ type faultReply struct {
 	c *comparer
 }
 
-// Err implements engine.Reply.
+// Err records that the payload could not be restored.
 func (r faultReply) Err(engine.Error) { r.c.fault = true }

@@ -21,7 +21,8 @@ func vectorSetOf(payload []byte) *value.VectorSet {
 	return nil
 }
 
-// sameVectorSets compares all but links, which each server chooses for itself.
+// sameVectorSets reports whether two vector sets have the same options, elements and attributes. It ignores the graph
+// links, which each server builds itself.
 func sameVectorSets(a, b *value.VectorSet) bool {
 	if a.Index().Options() != b.Index().Options() || a.Len() != b.Len() ||
 		!sameProjections(a.Projection(), b.Projection()) {
@@ -41,7 +42,8 @@ func sameVectorSets(a, b *value.VectorSet) bool {
 	return true
 }
 
-// isNear allows for the last digit: a payload has a vector divided by its length.
+// isNear reports whether two vector components are equal apart from rounding, which occurs because a DUMP payload
+// stores normalized vectors.
 func isNear(x, y float32) bool { return math.Abs(float64(x-y)) <= 1e-6*math.Abs(float64(x)) }
 
 func sameProjections(a, b *vectors.Projection) bool {
