@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// process is what Detect looks at.
+// process holds the properties of the running process that Detect examines.
 type process struct {
 	root       fs.FS
 	args, env  []string
@@ -24,7 +24,8 @@ type process struct {
 	host, user string
 }
 
-// Detect returns how this process was started. dir has its data. What the system does not tell is left out.
+// Detect returns how this process was started. The argument dir is the node's data directory. Details that the system
+// does not provide stay empty.
 func Detect(dir string) Launch {
 	p := process{root: os.DirFS("/"), args: os.Args, env: os.Environ(), pid: os.Getpid(), ppid: os.Getppid()}
 	p.cwd, _ = os.Getwd()
@@ -80,7 +81,7 @@ func (p *process) has(name string) bool {
 	return err == nil
 }
 
-// read returns the text of a file, or "" if the system has none.
+// read returns the contents of a file, or "" if the file cannot be read.
 func (p *process) read(name string) string {
 	text, _ := fs.ReadFile(p.root, name)
 	return string(text)
@@ -95,8 +96,8 @@ func (p *process) getenv(name string) string {
 	return ""
 }
 
-// ownsContainer reports whether a container starts and ends with this process, which is not so if somebody has
-// started it from a shell in there.
+// ownsContainer reports whether this process is the main process of a container, as opposed to a process started from
+// a shell inside it.
 func (p *process) ownsContainer() bool {
 	return p.pid == 1 || p.ppid == 1 && strings.Contains(p.read("proc/1/cmdline"), p.args[0])
 }
@@ -125,10 +126,11 @@ func (p *process) container() Launch {
 	return Launch{By: Container}
 }
 
-// unit returns the service that runs this process. A terminal or a job of cron is in a service, too, and inherits its
-// variables: only the process that systemd itself has started counts.
+// unit returns the systemd service that runs this process, and whether it is a user service. The name is empty unless
+// systemd started the process directly, because terminals and cron jobs also run inside services and inherit their
+// variables.
 func (p *process) unit() (name string, ofUser bool) {
-	started := cmp.Or(p.getenv("SYSTEMD_EXEC_PID"), "unknown") // before systemd 248
+	started := cmp.Or(p.getenv("SYSTEMD_EXEC_PID"), "unknown") // systemd sets this only since version 248
 	if started != strconv.Itoa(p.pid) && (started != "unknown" || p.ppid != 1 || p.getenv("INVOCATION_ID") == "") {
 		return "", false
 	}
@@ -141,7 +143,7 @@ func (p *process) unit() (name string, ofUser bool) {
 	return "", false
 }
 
-// directives returns the variables that configure the node, as words for a shell.
+// directives returns the FOXTAIL_* environment variables as shell assignments, with placeholders for secrets.
 func (p *process) directives() (words []string) {
 	for _, pair := range p.env {
 		name, value, _ := strings.Cut(pair, "=")
@@ -157,7 +159,8 @@ func (p *process) directives() (words []string) {
 }
 
 var (
-	// looksSecret also covers user lines and the new names of commands, and directives that the program does not know.
+	// looksSecret matches the names of directives that may hold secrets, including user, rename-command and unknown
+	// directives that end in "pass" or "auth".
 	looksSecret = regexp.MustCompile(`(?i)(pass|auth|^user|^rename.command)$`).MatchString
 	urlLogin    = regexp.MustCompile(`://\S*@`)
 	flagName    = regexp.MustCompile(`^--([\w-]+)([= ]|$)`)
@@ -168,7 +171,8 @@ func isSecret(name string) bool {
 	return config.IsSecret(strings.ReplaceAll(name, "_", "-")) || looksSecret(name)
 }
 
-// variable stands for the secret value of a directive. A shell refuses the command while the variable is not set.
+// variable returns a shell placeholder for a directive's secret value, such as "${REQUIREPASS:?}". The shell refuses
+// to run the command unless the variable is set.
 func variable(directive string) string {
 	return `"${` + strings.ToUpper(strings.ReplaceAll(directive, "-", "_")) + `:?}"`
 }

@@ -10,44 +10,45 @@ import (
 	"strings"
 )
 
-// Manager is what starts a node.
+// Manager identifies the program that starts a node, such as systemd or Docker.
 type Manager string
 
-// The managers that Detect finds. The zero value says that it is not known.
+// These are the managers that Detect recognizes. The zero value means unknown.
 const (
 	Systemd     Manager = "systemd"
 	UserSystemd Manager = "systemd-user"
 	Docker      Manager = "docker"
 	Podman      Manager = "podman"
 	Kubernetes  Manager = "kubernetes"
-	Container   Manager = "container" // of an engine that does not tell its name
+	Container   Manager = "container" // an unidentified container runtime
 	Hand        Manager = "hand"      // a shell, a script, or foxtail demo
 )
 
-// Launch is how a node was started. It has no passwords. A method returns "" where it knows no command that works.
+// Launch describes how a node was started, without any passwords. Its methods return shell commands for managing the
+// node, or "" if no suitable command is known.
 type Launch struct {
 	By        Manager `json:"by"`
-	Name      string  `json:"name,omitempty"`      // of the unit, the container or the pod
-	Namespace string  `json:"namespace,omitempty"` // of the pod
-	User      string  `json:"user,omitempty"`      // of a service, unless that is root
+	Name      string  `json:"name,omitempty"`      // the name of the systemd unit, container or pod
+	Namespace string  `json:"namespace,omitempty"` // the pod's Kubernetes namespace
+	User      string  `json:"user,omitempty"`      // the account that runs the service; empty for root
 
-	// The command line, as words for a shell. Containers have none.
-	Cwd     string   `json:"cwd,omitempty"` // only if it matters
+	// These fields hold the shell-quoted command line. They are empty for containers.
+	Cwd     string   `json:"cwd,omitempty"` // the working directory, if relative paths depend on it
 	Env     []string `json:"env,omitempty"`
 	Program string   `json:"program,omitempty"`
 	Args    []string `json:"args,omitempty"`
 
-	Dir string `json:"dir,omitempty"` // with the data, as a word for a shell
-	TLS bool   `json:"tls,omitempty"` // at the address under which the others know the node
+	Dir string `json:"dir,omitempty"` // the data directory, shell-quoted
+	TLS bool   `json:"tls,omitempty"` // the node's advertised address uses TLS
 }
 
-// String returns the text that Parse reads.
+// String encodes l as JSON, for Parse.
 func (l Launch) String() string {
-	text, _ := json.Marshal(l) // strings can be encoded
+	text, _ := json.Marshal(l) // cannot fail for these field types
 	return string(text)
 }
 
-// Parse reads what String returns. Other texts give the zero value.
+// Parse decodes the result of Launch.String. Invalid text gives the zero value.
 func Parse(text string) (l Launch) {
 	if json.Unmarshal([]byte(text), &l) != nil {
 		return Launch{}
@@ -55,7 +56,7 @@ func Parse(text string) (l Launch) {
 	return l
 }
 
-// Sibling returns what is likely true of another node of the same cluster, which is at a host.
+// Sibling guesses how the node on another host was started, assuming that it is deployed like this node.
 func (l Launch) Sibling(host string) Launch {
 	other := Launch{By: l.By, Namespace: l.Namespace, User: l.User, TLS: l.TLS}
 	switch pod, _, _ := strings.Cut(host, "."); {
@@ -67,7 +68,7 @@ func (l Launch) Sibling(host string) Launch {
 	return other
 }
 
-// ordinal ends the name of a pod of a StatefulSet.
+// ordinal matches the numeric suffix in the name of a StatefulSet's pod.
 var ordinal = regexp.MustCompile(`-\d+$`)
 
 func (l Launch) isService() bool { return l.By == Systemd || l.By == UserSystemd }
@@ -77,7 +78,7 @@ func (l Launch) IsContainer() bool {
 	return slices.Contains([]Manager{Docker, Podman, Kubernetes, Container}, l.By)
 }
 
-// Start returns the command that starts the node. Kubernetes does that by itself.
+// Start returns the command that starts the node. It returns "" for Kubernetes, which starts pods automatically.
 func (l Launch) Start() string {
 	if l.By == Hand {
 		return l.line("")
@@ -85,7 +86,8 @@ func (l Launch) Start() string {
 	return l.manage("start")
 }
 
-// Restart returns the command that stops the node and starts it again. Without a manager, that takes two.
+// Restart returns the command that restarts the node. It returns "" for a node that was started by hand, where no
+// single command does that.
 func (l Launch) Restart() string {
 	if l.By == Kubernetes {
 		return l.kubectl("delete pod")
@@ -120,7 +122,7 @@ func (l Launch) Log() string {
 // Refill returns the command that starts the node once with `refill`.
 func (l Launch) Refill() string { return l.line("refill") }
 
-// OnDir returns a subcommand for the node's directory, such as `recover`.
+// OnDir returns the command line that runs a subcommand, such as `recover`, on the node's data directory.
 func (l Launch) OnDir(verb string) string {
 	if l.Program == "" || l.Dir == "" {
 		return ""
@@ -158,7 +160,8 @@ func (l Launch) kubectl(verb string) string {
 	return "kubectl " + verb + " " + Quote(l.Name)
 }
 
-// asUser keeps root from leaving files that the service can't read.
+// asUser returns the command prefix that switches to the service's account, so that root does not create files that
+// the service cannot read.
 func (l Launch) asUser() string {
 	if l.User == "" {
 		return ""
