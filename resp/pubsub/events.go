@@ -9,8 +9,8 @@ import (
 
 // Events are the keyspace events that notify-keyspace-events selects.
 type Events struct {
-	Keyspace bool // to the channel of the key
-	Keyevent bool // to the channel of the event
+	Keyspace bool // publish on the __keyspace channel of the key (letter K)
+	Keyevent bool // publish on the __keyevent channel of the event (letter E)
 	Classes  engine.NotifyClass
 }
 
@@ -40,12 +40,12 @@ func ParseEvents(letters string) (e Events) {
 	return e
 }
 
-// AppendKeyspace appends the channel that hears of all events of a key.
+// AppendKeyspace appends the name of the channel for all events of a key: __keyspace@DB__:KEY.
 func AppendKeyspace(b []byte, db int, key []byte) []byte {
 	return append(appendPrefix(b, "__keyspace@", db), key...)
 }
 
-// AppendKeyevent appends the channel that hears of an event of all keys.
+// AppendKeyevent appends the name of the channel for one event on any key: __keyevent@DB__:EVENT.
 func AppendKeyevent(b []byte, db int, event string) []byte {
 	return append(appendPrefix(b, "__keyevent@", db), event...)
 }

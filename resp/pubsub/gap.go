@@ -2,14 +2,16 @@ package pubsub
 
 import "strings"
 
-// invalidations is the channel of tracking clients. They learn of a gap by an invalidation of all keys.
+// invalidations is the channel for client-side caching. Its subscribers are not disconnected after lost messages,
+// because they get an invalidation of all keys instead.
 const invalidations = "__redis__:invalidate"
 
 // eventPrefix begins the channels of all keyspace events.
 const eventPrefix = "__key"
 
-// CutOffAfterGap cuts off the subscribers that may have missed a message whose channel is unknown, and returns their
-// number. EndTurn disconnects them. If onlyEvents is set, all missed messages were keyspace events.
+// CutOffAfterGap handles the loss of messages whose channels are unknown. It stops deliveries to every subscriber that
+// may have missed one, and returns the number of these subscribers, which EndTurn then disconnects. If onlyEvents is
+// set, all lost messages were keyspace events.
 func (h *Hub) CutOffAfterGap(onlyEvents bool) (n int) {
 	for k := range kinds {
 		for _, name := range h.Topics(k) {

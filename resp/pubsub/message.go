@@ -16,7 +16,8 @@ func AppendMessage(b []byte, k Kind, channel, message []byte) []byte {
 	return append(b, message...)
 }
 
-// AppendLoss encodes a loss for another node: a channel as a message without text, a pattern as kind and name.
+// AppendLoss encodes the notice to another node that the subscribers of a channel or pattern have missed a message. A
+// channel is encoded like an empty message, and a pattern as its kind followed by its name.
 func AppendLoss(b []byte, l Loss) []byte {
 	if l.Kind == Pattern {
 		return append(append(b, byte(Pattern)), l.Name...)
@@ -24,7 +25,8 @@ func AppendLoss(b []byte, l Loss) []byte {
 	return AppendMessage(b, l.Kind, readOnly(l.Name), nil)
 }
 
-// DecodeLostPattern decodes what AppendLoss encoded, if the loss is that of a pattern.
+// DecodeLostPattern decodes a notice from AppendLoss that the subscribers of a pattern have missed a message. It
+// returns false if the notice is not about a pattern.
 func DecodeLostPattern(data []byte) (pattern string, ok bool) {
 	if len(data) == 0 || Kind(data[0]) != Pattern {
 		return "", false
@@ -32,7 +34,7 @@ func DecodeLostPattern(data []byte) (pattern string, ok bool) {
 	return string(data[1:]), true
 }
 
-// DecodeMessage decodes what AppendMessage encoded on another node.
+// DecodeMessage decodes a pub/sub message that another node encoded with AppendMessage.
 func DecodeMessage(data []byte) (k Kind, channel, message []byte, err error) {
 	if len(data) == 0 || Kind(data[0]) >= Pattern {
 		return 0, nil, nil, errors.New("message of an unknown kind")

@@ -61,7 +61,8 @@ func (x *patternIndex) remove(t *topic) {
 	x.byPrefix[prefix] = group[:last]
 }
 
-// candidates calls f for each pattern whose prefix the channel has. It stops, and returns false, when f does.
+// candidates calls f for each pattern whose literal prefix begins the channel name. If f returns false, candidates
+// stops and returns false.
 func (x *patternIndex) candidates(channel []byte, f func(t *topic) bool) bool {
 	if len(x.byPrefix) == 0 {
 		return true
@@ -79,7 +80,8 @@ func (x *patternIndex) candidates(channel []byte, f func(t *topic) bool) bool {
 	return true
 }
 
-// match appends the patterns that match a channel. If the budget runs out, the list is not complete.
+// match appends the patterns that match a channel to found. It returns false, with an incomplete list, if the budget
+// for matching work runs out.
 func (x *patternIndex) match(found []*topic, channel []byte, b *budget) (_ []*topic, complete bool) {
 	left := allowance(channel) + b.reserve()
 	complete = x.candidates(channel, func(t *topic) bool {
@@ -94,14 +96,16 @@ func (x *patternIndex) match(found []*topic, channel []byte, b *budget) (_ []*to
 
 // Matching work is counted in steps: one step compares one byte of a pattern.
 const (
-	reserveSteps = 32 << 20 // for all messages of a turn, beyond their allowances
-	patternSteps = 8        // for trying a pattern at all
+	reserveSteps = 32 << 20 // steps that the messages of one event-loop turn share, beyond their own allowances
+	patternSteps = 8        // the fixed cost of trying one pattern
 )
 
-// allowance is the work that a channel name may take without drawing on the reserve.
+// allowance returns the number of pattern-matching steps that a channel name may use before it draws on the reserve
+// that all messages share.
 func allowance(channel []byte) int { return 256 + 4*len(channel) }
 
-// budget is the state of a turn's reserve. The zero value is a full reserve.
+// budget tracks the reserve of pattern-matching steps that all messages in one turn of the event loop share. The zero
+// value is a full reserve.
 type budget struct {
 	spent    int
 	renewals int
@@ -109,10 +113,12 @@ type budget struct {
 
 func (b *budget) reserve() int { return reserveSteps>>b.renewals - b.spent }
 
-// renew grants half of the previous reserve, so that all renewals together at most double the work of a turn.
+// renew refills an exhausted pattern-matching budget with half of its previous size, so that all refills together at
+// most double the work in one turn of the event loop.
 func (b *budget) renew() { b.spent, b.renewals = 0, b.renewals+1 }
 
-// matchWithin matches and subtracts the work from left. If left becomes negative, the result is unknown, and false.
+// matchWithin reports whether name matches the glob pattern, and subtracts the steps used from *left. If *left becomes
+// negative, matching was abandoned and the result is false.
 func matchWithin(pattern, name []byte, left *int) bool {
 	*left -= patternSteps
 	matched, steps := engine.MatchWithin(pattern, name, *left)
@@ -123,7 +129,8 @@ func matchWithin(pattern, name []byte, left *int) bool {
 // readOnly returns the bytes of s without a copy. They must not be changed.
 func readOnly(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// Filter returns the names that match a pattern, in the memory of names. ok is false if that takes too much work.
+// Filter returns the names that match a glob pattern, and overwrites the slice names to do so. The result ok is false
+// if matching exceeds the work limit.
 func Filter(names []string, pattern []byte) (matching []string, ok bool) {
 	matching, left := names[:0], reserveSteps
 	for _, name := range names {

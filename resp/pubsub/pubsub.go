@@ -15,14 +15,13 @@ import (
 
 // Subscriber is a connection that receives messages.
 type Subscriber interface {
-	// Push sends an encoded push message, which begins with '>'. It is valid
-	// during the call.
+	// Push sends an encoded push message, which begins with '>'. The slice is valid only during the call.
 	Push(message []byte)
 	// Overflow disconnects the subscriber: a message is above its output limit.
 	Overflow()
 }
 
-// Kind is what can be subscribed to.
+// Kind is the type of a subscription: a channel, a shard channel or a pattern.
 type Kind uint8
 
 // The kinds of topics. Their numbers are part of the messages between nodes.
@@ -37,8 +36,8 @@ const (
 type topic struct {
 	name    string
 	clients []*Client
-	remote  int  // the number of subscribers, of a topic in Others
-	index   int  // of a pattern among those with its prefix
+	remote  int  // the number of subscribers, if the topic belongs to another node
+	index   int  // the pattern's position in its list in patternIndex.byPrefix
 	indexed bool // a pattern is in a patternIndex
 	kind    Kind
 }
@@ -51,10 +50,10 @@ type Hub struct {
 	topics   [kinds]map[string]*topic
 	patterns patternIndex // topics[Pattern], except those whose subscribers are cut off
 	budget   budget
-	cut      []*Client // cut off, and not yet disconnected
-	found    []*topic  // reused by matching
+	cut      []*Client // clients that get no more messages and are about to be disconnected
+	found    []*topic  // scratch space for the method matching
 	clients  int
-	changed  []change // not yet in News
+	changed  []change // subscription changes that have not been sent to other nodes yet
 	scratch  []byte
 }
 
@@ -62,11 +61,12 @@ type Hub struct {
 type Client struct {
 	// Overflowed, if it is set, reports whether the connection has exceeded its output limit.
 	Overflowed func() bool
-	// Missed, if it is set, takes the place of Subscriber.Overflow after CutOffAfterGap.
+	// Missed, if it is set, is called instead of Subscriber.Overflow to disconnect a client that may have missed
+	// messages (see CutOffAfterGap).
 	Missed func()
 
 	missed  bool
-	cut     bool // it gets no more messages
+	cut     bool // the client gets no more messages and will be disconnected
 	hub     *Hub
 	to      Subscriber
 	indexes [kinds]map[string]int // by topic: the client's place in topic.clients
@@ -89,10 +89,10 @@ func (c *Client) Count(k Kind) int {
 	return len(c.indexes[k])
 }
 
-// subscriptionBytes is about what a subscription takes besides its name.
+// subscriptionBytes is the approximate memory use of a subscription, without its name.
 const subscriptionBytes = 128
 
-// Size returns about the bytes that all subscriptions take.
+// Size returns the approximate memory use of the client's subscriptions, in bytes.
 func (c *Client) Size() int {
 	if c == nil {
 		return 0
@@ -196,13 +196,13 @@ func (h *Hub) remove(k Kind, t *topic) {
 // Clients returns the number of clients with a subscription.
 func (h *Hub) Clients() int { return h.clients }
 
-// Topics returns the names of a kind that have subscribers, sorted.
+// Topics returns the sorted names of the channels or patterns of kind k that have subscribers on this node.
 func (h *Hub) Topics(k Kind) []string { return sortedNames(h.topics[k]) }
 
-// TopicCount returns the number of names of a kind that have subscribers.
+// TopicCount returns the number of channels or patterns of kind k that have subscribers on this node.
 func (h *Hub) TopicCount(k Kind) int { return len(h.topics[k]) }
 
-// Subscribers returns the number of clients that subscribe to this very name.
+// Subscribers returns the number of local clients that subscribe to exactly this name, without pattern matching.
 func (h *Hub) Subscribers(k Kind, name []byte) int {
 	if t := h.topics[k][string(name)]; t != nil {
 		return len(t.clients)
@@ -239,13 +239,13 @@ func (h *Hub) wake() {
 	}
 }
 
-// Receivers returns how often Deliver would deliver a message to the channel.
+// Receivers returns the number of local subscriptions, including patterns, that match the channel.
 func (h *Hub) Receivers(k Kind, channel []byte) (n int) {
 	h.matching(k, channel, func(t *topic) { n += len(t.clients) })
 	return n
 }
 
-// Overflow disconnects the subscribers that Deliver would deliver a message to.
+// Overflow disconnects all local subscribers of a channel, including the subscribers of matching patterns.
 func (h *Hub) Overflow(k Kind, channel []byte) {
 	h.matching(k, channel, h.cutOffAll)
 	h.disconnect()

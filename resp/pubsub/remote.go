@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// Nodes tell each other how many clients subscribe to what: all of it when a node is reached, and
-// then each change. So every node knows the subscribers of all without asking.
+// Nodes send each other the subscriber count of each channel and pattern, in messages called news. A node sends the
+// full list when it reaches a peer, and then each change. So every node knows the counts of all nodes without asking.
 //
 //	news = node 8 | is it all 1 | (kind 1 | subscribers | length of the name | name)*
 
@@ -25,14 +25,15 @@ func (h *Hub) note(c change) {
 	h.wake()
 }
 
-// newsSize is the size of a message from which the rest goes into another one.
+// newsSize is the size in bytes at which a list of subscription updates is continued in another message.
 const newsSize = 256 << 10
 
 // HasNews reports whether a subscription has changed since the last call of News.
 func (h *Hub) HasNews() bool { return len(h.changed) > 0 }
 
-// News encodes what has changed since the last call, or all that there is. send gets at least one
-// message if all is asked for.
+// News encodes subscriber counts for the other nodes and passes each message to send. It normally encodes the counts
+// that have changed since the last call. If the argument all is true, it encodes every count, and sends at least one
+// message.
 func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
 	changed := h.changed
 	h.changed = nil
@@ -72,7 +73,7 @@ type Others struct {
 
 	nodes  map[uint64]*counts
 	budget budget
-	found  []*topic // reused by matching
+	found  []*topic // scratch space for the method matching
 }
 
 // counts has the topics of a node, with the numbers of their subscribers.
@@ -95,7 +96,8 @@ func (c *counts) set(k Kind, name []byte, subscribers int) {
 	}
 }
 
-// NewsOf returns the node that has sent news, and whether they begin the list of all its subscriptions.
+// NewsOf returns the sender of a subscription update, and whether the update begins a full list of the sender's
+// subscriptions.
 func NewsOf(news []byte) (node uint64, all bool) {
 	if len(news) < 9 {
 		return 0, false
@@ -103,7 +105,7 @@ func NewsOf(news []byte) (node uint64, all bool) {
 	return binary.LittleEndian.Uint64(news), news[8] == 1
 }
 
-// Learn takes the news of a node.
+// Learn applies a subscription update that another node encoded with Hub.News.
 func (o *Others) Learn(news []byte) error {
 	if len(news) < 9 {
 		return errors.New("news of subscriptions: too short")
@@ -130,13 +132,14 @@ func (o *Others) Learn(news []byte) error {
 	return nil
 }
 
-// Forget drops what is known of a node that can't be reached.
+// Forget drops the recorded subscriptions of a node that has become unreachable.
 func (o *Others) Forget(node uint64) { delete(o.nodes, node) }
 
-// Nodes returns the numbers of the other nodes whose messages get here.
+// Nodes returns the sorted IDs of the other nodes whose subscriptions are known.
 func (o *Others) Nodes() []uint64 { return slices.Sorted(maps.Keys(o.nodes)) }
 
-// Subscribers returns the number of clients at other nodes that subscribe to this very name.
+// Subscribers returns the number of clients at other nodes that subscribe to exactly this name, without pattern
+// matching.
 func (o *Others) Subscribers(k Kind, name []byte) (n int) {
 	for _, c := range o.nodes {
 		if t := c.topics[k][string(name)]; t != nil {
@@ -166,7 +169,7 @@ func (o *Others) matching(c *counts, k Kind, channel []byte, f func(t *topic)) (
 	return complete
 }
 
-// EndTurn refills the reserve of matching work.
+// EndTurn resets the budget for pattern matching at the end of a turn of the event loop.
 func (o *Others) EndTurn() { o.budget = budget{} }
 
 // Receives reports whether some client of a node may get a message to the channel.
@@ -189,8 +192,8 @@ func (o *Others) AnyReceives(k Kind, channel []byte) bool {
 	return false
 }
 
-// Receivers returns how many clients at other nodes get a message to the channel, each as often as it
-// subscribes to it. Patterns beyond the budget of matching work are not counted.
+// Receivers returns the number of subscriptions at other nodes that match the channel. If the budget for pattern
+// matching runs out, the remaining patterns are not counted.
 func (o *Others) Receivers(k Kind, channel []byte) (n int) {
 	for _, c := range o.nodes {
 		o.matching(c, k, channel, func(t *topic) { n += t.remote })

@@ -9,12 +9,14 @@ import (
 // A subscriber never misses a message silently. If the node cannot afford to match or to hold a message, the
 // subscriber is cut off: it gets no more messages, and is disconnected as soon as no reply is under way.
 
-// shedShare is the part of the renewed reserve that the message which exhausted the reserve may take.
+// shedShare limits a message that has exhausted the pattern-matching budget. After the budget is renewed, that message
+// may use 1/shedShare of it.
 const shedShare = 1024
 
-// shed matches a channel after the reserve has run out, and cuts off the subscribers of the patterns that do not fit
-// into a small budget. The clients with the fewest bytes of patterns to try go first, and no pattern gets more
-// than half of the remaining work, so that cheap patterns survive another client's expensive ones.
+// shed returns the patterns that match a channel after the budget for pattern matching has run out. It tries again
+// with a small budget, and marks the subscribers of patterns that exceed it for disconnection. The clients with the
+// fewest bytes of patterns go first, and no pattern gets more than half of the remaining steps, so that cheap patterns
+// survive another client's expensive ones.
 func (h *Hub) shed(found []*topic, channel []byte) []*topic {
 	type ranked struct {
 		*topic
@@ -53,7 +55,7 @@ func (h *Hub) shed(found []*topic, channel []byte) []*topic {
 	return found
 }
 
-// cutOffAll cuts off the subscribers of a topic.
+// cutOffAll stops deliveries to all subscribers of a topic and marks them for disconnection.
 func (h *Hub) cutOffAll(t *topic) {
 	h.patterns.remove(t)
 	for _, c := range t.clients {
@@ -61,7 +63,8 @@ func (h *Hub) cutOffAll(t *topic) {
 	}
 }
 
-// cutOff ends the deliveries to a client, and the matching of the patterns that no other client has.
+// cutOff stops deliveries to a client and marks it for disconnection. Patterns without another subscriber are removed
+// from the index.
 func (h *Hub) cutOff(c *Client) {
 	if c.cut {
 		return
@@ -76,7 +79,7 @@ func (h *Hub) cutOff(c *Client) {
 	h.wake()
 }
 
-// disconnect disconnects the clients that were cut off.
+// disconnect closes the connections of the clients that cutOff has marked.
 func (h *Hub) disconnect() {
 	for _, c := range h.cut {
 		if c.missed && c.Missed != nil {
@@ -88,7 +91,8 @@ func (h *Hub) disconnect() {
 	h.cut = nil
 }
 
-// EndTurn disconnects the clients that were cut off, and refills the reserve of matching work.
+// EndTurn runs at the end of a turn of the event loop. It disconnects the clients that have missed a message, and
+// resets the budget for pattern matching.
 //
 // REQUIRES: no connection is in the middle of a reply.
 func (h *Hub) EndTurn() {
@@ -96,7 +100,7 @@ func (h *Hub) EndTurn() {
 	h.budget = budget{}
 }
 
-// Disconnect disconnects the subscribers of this very name.
+// Disconnect disconnects the clients that subscribe to exactly this name, without pattern matching.
 //
 // REQUIRES: no connection is in the middle of a reply.
 func (h *Hub) Disconnect(k Kind, name string) {
@@ -111,11 +115,13 @@ type Loss struct {
 	Kind Kind
 	Name string
 
-	unmatched bool // no topic: the patterns of other nodes could not all be matched
+	// unmatched is set, instead of a name, if the budget ran out while the patterns of other nodes were matched. Any
+	// of those patterns may then have missed the message.
+	unmatched bool
 }
 
-// Losses is a set of losses in the order of their arrival. Its size is bounded by the subscriptions, however many
-// messages are dropped. The zero value is ready.
+// Losses is the set of channels and patterns whose subscribers have missed a message, in insertion order. Its size is
+// bounded by the subscriptions, however many messages are dropped. The zero value is ready.
 type Losses struct {
 	list []Loss
 	set  map[Loss]bool
@@ -143,7 +149,7 @@ func (l *Losses) Truncate(n int) {
 	l.list = l.list[:n]
 }
 
-// Lose notes the topics of this node that miss a message to the channel.
+// Lose records that a message to the channel was dropped, by adding the matching local channel and patterns to l.
 func (h *Hub) Lose(l *Losses, k Kind, channel []byte) {
 	h.matching(k, channel, func(t *topic) { l.add(Loss{Kind: t.kind, Name: t.name}) })
 }
@@ -159,7 +165,8 @@ func (h *Hub) DisconnectLosers(l *Losses) {
 	}
 }
 
-// Lose notes the topics of other nodes that miss a message to the channel.
+// Lose records that a message to the channel was dropped, by adding the matching channel and patterns of other nodes
+// to l.
 func (o *Others) Lose(l *Losses, k Kind, channel []byte) {
 	for _, node := range o.Nodes() {
 		if !o.matching(o.nodes[node], k, channel, func(t *topic) { l.add(Loss{Kind: t.kind, Name: t.name}) }) {
