@@ -13,18 +13,20 @@ const pieceMax = 256 << 10
 // blobReadMax is how many bytes of a body in a Blob the loop reads or hashes at a time.
 const blobReadMax = 1 << 20
 
-// body gathers the body of a request that does not come with its head.
+// body accumulates a request body that is large, is chunked, or did not arrive together with the headers.
 type body struct {
 	head    head
-	max     int64 // of size
-	refusal fault // the request is refused for this, and its body only passed over (H2)
+	max     int64 // the size limit of the body, in bytes
+	refusal fault // if set, the body is discarded and this error is sent (H2)
 
 	pieces [][]byte
-	blob   wire.Blob // instead of pieces, if it has a Buf: the body may become an argument without a copy
+	blob   wire.Blob // if allocated, replaces pieces, so that the body can become an argument without a copy
 	size   int64
-	parsed int // the result of memory from the moment at which another goroutine owns pieces and blob; else 0
+	// parsed is the body's memory use when it was handed to the background parser, and 0 before. From then on, the
+	// loop must not touch pieces and blob.
+	parsed int
 
-	left  int64 // of the body, or of the present chunk
+	left  int64 // bytes still expected for the body, or for the current chunk
 	state chunkState
 	line  chunkLine
 }
@@ -44,7 +46,7 @@ func newBody(h *head, max int64) *body {
 
 func (b *body) isWhole() bool { return b.state == atEnd }
 
-// take takes what belongs to the body, and returns the rest.
+// take consumes the input bytes that belong to the body, and returns the remaining input.
 func (b *body) take(in []byte) (rest []byte, f fault) {
 	for len(in) > 0 && b.state != atEnd {
 		if b.state != inData {
@@ -67,27 +69,30 @@ func (b *body) take(in []byte) (rest []byte, f fault) {
 	return in, ""
 }
 
-// isLarge reports whether the body, with fresh more bytes, needs the permission of the session to take memory.
+// isLarge reports whether the body is so large that the session must approve its memory use. The argument fresh counts
+// bytes that were read but not yet added to the body.
 func (b *body) isLarge(fresh int) bool {
 	arrived := int(b.size) + fresh
 	return b.refusal == "" && (arrived > input.SmallMax || wire.DeservesBlob(int(b.head.length), arrived))
 }
 
-// request describes the body, with fresh more bytes, to the budget for input.
+// request returns the body's memory requirements, for the node's input budget. The argument fresh counts bytes that
+// were read but not yet added to the body.
 func (b *body) request(fresh int) input.Request {
 	arrived := int(b.size) + fresh
 	size, copies := max(int(b.size+b.left), arrived), 1
 	if b.head.chunked { // The pieces are joined at the end.
 		copies++
 	}
-	if b.head.hasCommandsInBody() { // They are translated, read by the session, and copied into a log entry.
+	if b.head.hasCommandsInBody() { // The commands are translated, read by the session, and copied into an entry.
 		copies += 3
 	}
 	return input.Request{Memory: copies * size, Largest: size, Lacking: size - arrived}
 }
 
-// reserve moves a large body of known length to a Blob, once enough of it has arrived, including fresh bytes that take
-// has not got yet. room is the most that may be allocated for an announced length.
+// reserve moves a large body of known length into one contiguous buffer (a Blob), once enough of it has arrived. The
+// argument fresh counts bytes that were read but not yet added. Nothing is allocated if Content-Length exceeds the
+// argument room.
 func (b *body) reserve(fresh int, room int64) {
 	length := b.head.length
 	if b.blob.Buf != nil || b.head.chunked || b.refusal != "" || length <= gatherMax || length > room ||
@@ -102,7 +107,8 @@ func (b *body) reserve(fresh int, room int64) {
 	b.pieces = nil
 }
 
-// space returns where the next bytes of a body in a Blob belong. It is empty for any other body.
+// space returns the part of the body's contiguous buffer into which the socket can read next. It returns nil if the
+// body has no such buffer.
 func (b *body) space() []byte {
 	if b.blob.Buf == nil {
 		return nil
@@ -110,7 +116,7 @@ func (b *body) space() []byte {
 	return b.blob.Bytes()[b.size:][:min(b.left, blobReadMax)]
 }
 
-// memory is what the body holds.
+// memory returns the number of bytes of memory that the body uses.
 func (b *body) memory() int {
 	if b.parsed > 0 {
 		return b.parsed
@@ -118,7 +124,8 @@ func (b *body) memory() int {
 	return max(int(b.size), len(b.blob.Buf))
 }
 
-// keep copies data, unless it was read into space. Without a Blob, memory is allocated as the bytes arrive.
+// keep appends data to the stored body. Unless the body has a preallocated buffer, memory is allocated only as bytes
+// arrive.
 func (b *body) keep(data []byte) {
 	if b.blob.Buf != nil {
 		copy(b.blob.Bytes()[b.size:], data)
@@ -134,8 +141,8 @@ func (b *body) keep(data []byte) {
 	}
 }
 
-// bytes returns the body in one piece. It yields in between: a goroutine that copies can't be stopped, and when the
-// garbage collector waits for it, so does the loop.
+// bytes returns the body as one slice. It yields between pieces, because a memory copy cannot be preempted, and a
+// garbage collector that waits for the copy would stall the event loop.
 func (b *body) bytes() []byte {
 	if b.blob.Buf != nil {
 		return b.blob.Bytes()

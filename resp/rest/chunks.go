@@ -1,6 +1,6 @@
 package rest
 
-// chunkState is what comes next in a body of chunks (RFC 9112, 7.1).
+// chunkState is the state of the parser for chunked transfer encoding (RFC 9112, 7.1).
 type chunkState uint8
 
 const (
@@ -30,7 +30,7 @@ type chunkLine struct {
 
 var errLateCondition = malformed("If-Match and If-None-Match must be headers, not trailers")
 
-// frame takes a byte around the data of chunks.
+// frame parses one byte of the framing of a chunked body: a size line, a line ending or a trailer.
 func (b *body) frame(c byte) fault {
 	if b.line.size++; b.line.size > headMax {
 		return errLongHead
@@ -57,7 +57,7 @@ func (b *body) frame(c byte) fault {
 	return ""
 }
 
-// frameSize takes a byte of the line before a chunk. The line ends only with CR LF, also inside quotes (H3).
+// frameSize parses one byte of a chunk's size line. Only CR LF ends the line, and does so even inside quotes (H3).
 func (b *body) frameSize(c byte) fault {
 	room := b.max - b.size - b.line.extended
 	switch digit := int64(hex(c)); {

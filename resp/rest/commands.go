@@ -6,23 +6,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// commands are some in the Redis protocol, as far as they were not read.
+// commands buffers the RESP-encoded commands of an HTTP request until the session has read them.
 type commands struct {
-	pieces [][]byte // before last. A long word is one, and stays where it is.
+	pieces [][]byte // the data before last; a long argument is its own piece and is not copied
 	last   []byte
-	size   int // of pieces
-	taken  int // of last
+	size   int // total bytes in pieces
+	taken  int // bytes of last that have been read
 
-	blob wire.Blob // of the body, which may be a word; the session can take it instead of reading it
+	blob wire.Blob // the body's buffer; if the body is an argument, the session can take it without a copy
 }
 
 func (c *commands) len() int { return c.size + len(c.last) - c.taken }
 
-// begin begins a command of so many words.
+// begin writes the array header for a command with the given number of words.
 func (c *commands) begin(words int) { c.count('*', words) }
 
 func (c *commands) count(kind byte, n int) {
-	if len(c.last) > pieceMax { // so that it is not copied when it grows
+	if len(c.last) > pieceMax { // start a new piece, so that append does not copy a large buffer
 		c.cut()
 	}
 	c.last = append(strconv.AppendInt(append(c.last, kind), int64(n), 10), '\r', '\n')
@@ -32,7 +32,8 @@ func (c *commands) cut() {
 	c.pieces, c.size, c.last = append(c.pieces, c.last), c.size+len(c.last), nil
 }
 
-// add adds words. Those that are longer than pieceMax must not change afterwards.
+// add appends arguments to the current command. Arguments longer than pieceMax are not copied, so they must not change
+// afterwards.
 func (c *commands) add(words ...[]byte) {
 	for _, w := range words {
 		if c.count('$', len(w)); len(w) > pieceMax || c.blob.Is(w) {
@@ -46,13 +47,14 @@ func (c *commands) add(words ...[]byte) {
 	}
 }
 
-// command adds a whole one.
+// command appends a complete command.
 func (c *commands) command(words ...[]byte) {
 	c.begin(len(words))
 	c.add(words...)
 }
 
-// takeBlob takes the next word, if it is the body in its Blob and has this size.
+// takeBlob removes and returns the buffer of the request body, if the body is the next unread argument and has the
+// given size.
 func (c *commands) takeBlob(size int) (b wire.Blob, ok bool) {
 	if len(c.pieces) == 0 || len(c.pieces[0]) != size || !c.blob.Is(c.pieces[0]) {
 		return wire.Blob{}, false
@@ -62,7 +64,8 @@ func (c *commands) takeBlob(size int) (b wire.Blob, ok bool) {
 	return b, true
 }
 
-// read takes the first bytes. It stops before a word in a Blob, unless that comes first.
+// read moves the next unread bytes into p. If it has already copied bytes, it stops before an argument in a Blob, so
+// that the session can take that argument without a copy.
 func (c *commands) read(p []byte) (n int) {
 	for len(c.pieces) > 0 && n < len(p) {
 		if n > 0 && c.blob.Is(c.pieces[0]) {

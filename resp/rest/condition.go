@@ -17,10 +17,11 @@ const (
 // tags is the value of If-Match or If-None-Match.
 type tags struct {
 	present, any, malformed bool
-	digests                 [][]byte // of the tags that a value can have
+	digests                 [][]byte // the listed tags that have the form of a value's digest
 }
 
-// parseTags reads a field, which is nil if the request has none. Tags with W/ count only if weak is set.
+// parseTags parses an If-Match or If-None-Match header, which is nil if it is absent. Weak tags (W/) are ignored
+// unless weak is true.
 func parseTags(field []byte, weak bool) (t tags) {
 	t.present = field != nil
 	items := 0
@@ -66,8 +67,8 @@ func (h *head) conditions() conditions {
 	return parseConditions(h.fields[fieldIfMatch], h.fields[fieldIfNoneMatch])
 }
 
-// checkCommand refuses a command that has a precondition, because the client expects a check that cannot be made.
-// Only a cache's revalidation passes: no tag matches, so the response is sent in full.
+// checkCommand rejects If-Match and If-None-Match on a request outside /kv/, where there is no ETag to check. The
+// exception is a GET or HEAD with tags in If-None-Match, as a cache sends it, which gets the full response.
 func (h *head) checkCommand() fault {
 	if !h.has(fieldIfMatch) && !h.has(fieldIfNoneMatch) {
 		return ""
@@ -107,7 +108,8 @@ func (h *head) writeCondition() (option string, digests []byte, f fault) {
 	return "IFDNOTIN", joinDigests(none.digests), ""
 }
 
-// allowedDigests is writeCondition for an If-Match with tags.
+// allowedDigests translates an If-Match list into the IFDEQ or IFDIN option of a write, without the digests that
+// If-None-Match excludes. It returns errCondition if no digest remains.
 func allowedDigests(match, none *tags) (option string, digests []byte, f fault) {
 	excluded := map[string]bool{}
 	for _, d := range none.digests {

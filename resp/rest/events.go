@@ -2,10 +2,11 @@ package rest
 
 import "bytes"
 
-// events makes server-sent events of messages: "data: message,CHANNEL,TEXT" and an empty line.
+// events converts pub/sub and MONITOR messages into server-sent events, such as "data: message,CHANNEL,TEXT" followed
+// by an empty line.
 type events struct {
 	*exchange
-	afterCR bool // the last byte was one, with which a line has ended
+	afterCR bool // the previous byte was CR, so a following LF starts no new line
 }
 
 func (e *events) value(v *value) {
@@ -15,7 +16,7 @@ func (e *events) value(v *value) {
 			return
 		}
 		e.out.begin(200, "text/event-stream")
-		e.out.head = append(e.out.head, "X-Accel-Buffering: no\r\n"...) // else nginx holds them back
+		e.out.head = append(e.out.head, "X-Accel-Buffering: no\r\n"...) // or nginx would buffer the events
 	}
 	b := e.out.body
 	if v.depth == 0 {
@@ -31,7 +32,8 @@ func (e *events) value(v *value) {
 	}
 }
 
-// text gives each line of a text its own "data: ", so that none can pass for another field.
+// text appends part of a message to the event. Each line gets its own "data: " prefix, so that a message cannot inject
+// other event fields.
 func (e *events) text(p []byte) {
 	for len(p) > 0 {
 		n := bytes.IndexAny(p, "\r\n")

@@ -8,31 +8,31 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/input"
 )
 
-// Front is one connection. To the reactor it is the owner of a socket: Readable, Writable and Closed. To its session it
-// is the socket (front_session.go).
+// Front adapts one HTTP connection to a Redis protocol session. The reactor reports socket events by calling Readable,
+// Writable and Closed. The session uses the Front as its socket (front_session.go).
 type Front struct {
 	Socket
 	site    *Site
-	session Session // nil: it has ended
+	session Session // nil after the session has ended
 	phase   phase
 
-	in      []byte // received, and not looked at; or the beginning of a head
-	scanned int    // of that head
+	in      []byte // unprocessed input, which may be incomplete request headers
+	scanned int    // bytes of the input already searched for the end of the headers
 	eof     bool   // the client sends no more
-	ownHost string // the last name that was found to be this machine's
+	ownHost string // the last Host header that IsOwnName accepted
 
 	body     *body
 	x        *exchange
 	unsent   []byte
-	sent     int  // of unsent
-	keepsOne bool // the session's next byte was taken before (H5)
-	closes   bool // after the response
+	sent     int  // bytes of unsent that have been written
+	keepsOne bool // the session's next byte was consumed, but reported as unwritten (H5)
+	closes   bool // close the connection after this response
 
-	asked, watched interest // of the session, and at the socket
-	held           int      // bytes, as the session knows them
+	asked, watched interest // the events that the session wants, and those enabled at the socket
+	held           int      // the memory use last reported to the session, in bytes
 	isWoken        bool
-	isHeld         bool          // The session cannot yet judge the login in f.in, or has no memory for the body.
-	resume         func()        // ends isHeld
+	isHeld         bool          // input is paused until the session can check the login or admit the body
+	resume         func()        // clears isHeld and schedules the connection
 	upload         input.Session // the session, if it was asked to admit the present body
 	isOrphan       bool
 }
@@ -43,19 +43,20 @@ type phase uint8
 
 const (
 	phaseHead      phase = iota // waits for a request
-	phaseBody                   // for the rest of it
-	phasePlan                   // for the background
-	phaseRun                    // for replies
-	phaseResponded              // for the response to leave
-	phaseEnd                    // for the client to close
+	phaseBody                   // waits for the request body
+	phasePlan                   // waits for the body to be parsed in the background
+	phaseRun                    // waits for the session's replies
+	phaseResponded              // waits for the response to be sent
+	phaseEnd                    // waits for the client to close the connection
 	phaseClosed
 )
 
-// aheadMax is how much is read of what follows the present request. Reading shows when the client has gone, so a client
-// that is blocked is read on, within the limits of its session.
+// aheadMax limits how many bytes are read beyond the current request. A blocked client is read further, within its
+// session's limits, because only reading detects that the client has disconnected.
 const aheadMax = 16 << 10
 
-// Accept returns the Front of a new connection. begin returns its session; nil: that has turned the client away.
+// Accept returns the Front for a new connection. The callback begin creates the connection's session, or returns nil
+// if the client is refused.
 func (s *Site) Accept(sock Socket, begin func(*Front) Session) *Front {
 	if s.read == nil {
 		s.read = make([]byte, pieceMax)
@@ -69,7 +70,7 @@ func (s *Site) Accept(sock Socket, begin func(*Front) Session) *Front {
 	return f
 }
 
-// Readable reads once, and goes on with what has come.
+// Readable reads once from the socket and processes the input.
 func (f *Front) Readable() {
 	if f.phase == phaseClosed {
 		return
@@ -80,8 +81,8 @@ func (f *Front) Readable() {
 	} else if space := f.body.space(); len(space) > 0 {
 		room = space
 	}
-	// More input would exceed the memory for a body. Behind a head, it would need a later read of the users, so the
-	// request might never begin.
+	// Do not read while input is paused. More body bytes would exceed the memory budget. More bytes after the headers
+	// would require a newer read of the ACL users, so the request might never begin.
 	if f.isHeld {
 		return
 	}
@@ -108,7 +109,7 @@ func (f *Front) Readable() {
 	}
 }
 
-// Writable goes on with sending.
+// Writable sends pending output when the socket has room again.
 func (f *Front) Writable() {
 	if f.phase != phaseClosed && !f.send() {
 		f.Closed()
@@ -136,7 +137,8 @@ func (f *Front) Closed() {
 	}
 }
 
-// goOn does what can be done now, for one request at most. fresh has just been read.
+// goOn advances the connection's state machine as far as possible, by at most one request. The argument fresh holds
+// the bytes just read from the socket, if any.
 func (f *Front) goOn(fresh []byte) {
 	if f.phase == phaseResponded && f.hasSentAll() {
 		if f.phase = phaseHead; f.closes {
@@ -159,6 +161,7 @@ func (f *Front) goOn(fresh []byte) {
 	case isOwn:
 		f.in = in
 	default:
+		// The input is in the read buffer that all connections share, which the next read overwrites.
 		f.in = bytes.Clone(in)
 	}
 	switch {
@@ -176,7 +179,8 @@ func (f *Front) goOn(fresh []byte) {
 	f.watch(len(fresh) > 0)
 }
 
-// feed has the session read its commands, a piece in each turn.
+// feed lets the session read part of the request's commands, and schedules another turn of the event loop if more
+// remain.
 func (f *Front) feed() {
 	if f.hasMoreForSession() {
 		f.session.Readable()
@@ -190,14 +194,14 @@ func (f *Front) hasMoreForSession() bool {
 	return f.phase == phaseRun && f.asked.reads && (f.x.commands.len() > f.x.gate || f.isLast())
 }
 
-// isLast reports whether the session has all that the client will ever send.
+// isLast reports whether the client has finished sending and the session has read all its commands.
 func (f *Front) isLast() bool { return f.eof && len(f.in) == 0 && f.x.commands.len() == 0 }
 
 func (f *Front) isBlocked() bool {
 	return f.phase == phaseRun && f.session != nil && f.session.IsBlocked()
 }
 
-// wake has goOn called in the next turn.
+// wake schedules the connection for processing in the next turn of the event loop.
 func (f *Front) wake() {
 	if !f.isWoken {
 		f.isWoken, f.site.woken = true, append(f.site.woken, f)
@@ -205,7 +209,8 @@ func (f *Front) wake() {
 	}
 }
 
-// watch tells the socket what to report, and the session what is held. isActive: the client has sent something.
+// watch updates the socket's read and write interest, and reports the Front's memory use to the session. The argument
+// isActive is true if the client has just sent data.
 func (f *Front) watch(isActive bool) {
 	if f.phase == phaseClosed {
 		return
@@ -230,7 +235,7 @@ func (f *Front) watch(isActive bool) {
 	}
 }
 
-// flush sends what there is of the response. It returns false if the connection is broken.
+// flush sends the part of the response that is ready. It returns false if the connection is broken.
 func (f *Front) flush(complete bool) (ok bool) {
 	s, out := f.site, &f.x.out
 	out.closes = out.closes || s.host.IsLeaving()
@@ -254,7 +259,7 @@ func (f *Front) flush(complete bool) (ok bool) {
 	return ok
 }
 
-// send writes what the socket takes. It returns false if the connection is broken.
+// send writes as much pending output as the socket accepts. It returns false if the connection is broken.
 func (f *Front) send() (ok bool) {
 	if f.sent < len(f.unsent) {
 		n, err := f.Socket.Write(f.unsent[f.sent:])
@@ -291,7 +296,7 @@ func (f *Front) end() {
 	f.site.after(endPause, &f.site.endings, f)
 }
 
-// comment sends one in a stream of events.
+// comment sends a keepalive comment on a stream of server-sent events, and schedules the next comment.
 func (f *Front) comment() {
 	if f.phase != phaseRun {
 		return

@@ -8,9 +8,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// The methods of a Front that its session calls. None of them calls the session to go on: that waits for the next turn.
+// This file has the methods that a session calls on its Front. They never make the session read or write reentrantly;
+// such work waits for the next turn of the event loop.
 
-// Read returns commands.
+// Read gives the session the next bytes of the request's commands, encoded in RESP.
 func (f *Front) Read(p []byte) (n int, err error) {
 	if f.phase != phaseRun {
 		return 0, nil
@@ -39,7 +40,7 @@ func (f *Front) TakeBlob(size int) (b wire.Blob, ok bool) {
 	return b, ok
 }
 
-// Write takes replies.
+// Write accepts RESP replies from the session and translates them into the HTTP response.
 func (f *Front) Write(p []byte) (n int, err error) {
 	if f.phase == phaseClosed || !f.send() {
 		return 0, net.ErrClosed
@@ -72,9 +73,11 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	if !f.flush(complete) {
 		return n, net.ErrClosed
 	}
-	if f.hasMoreForSession() { // the gate has opened
+	if f.hasMoreForSession() { // MULTI has succeeded, so the rest of the transaction may follow
 		f.wake()
 	}
+	// While output is pending, report the last byte as unwritten. Otherwise the session could end in the middle of the
+	// response, and would not notice a client that does not read (H5).
 	if n += len(piece); f.unsent != nil {
 		f.keepsOne, n = true, n-1
 	}
@@ -82,7 +85,7 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// WantRead says whether the session takes commands.
+// WantRead records whether the session is ready to read commands.
 func (f *Front) WantRead(on bool) {
 	if f.asked.reads = on; f.hasMoreForSession() {
 		f.wake()
@@ -90,13 +93,14 @@ func (f *Front) WantRead(on bool) {
 	f.watch(false)
 }
 
-// WantWrite says whether the session has replies.
+// WantWrite records whether the session has replies waiting to be written.
 func (f *Front) WantWrite(on bool) {
 	f.asked.writes = on
 	f.watch(false)
 }
 
-// CloseWrite is Close: the Front itself gives the client time to read.
+// CloseWrite finishes the current response and shuts down the sending side. The Front closes the connection after
+// endPause, which gives the client time to read.
 func (f *Front) CloseWrite() error {
 	if f.lastWord(); f.phase < phaseEnd {
 		f.Socket.CloseWrite() // if it fails, so does the next read
@@ -126,7 +130,8 @@ const (
 	errNotRun fault = "TRYAGAIN the connection was ended by the server, and the request was not applied"
 )
 
-// lastWord ends the response, if it can (H4).
+// lastWord finishes the pending response when the session ends (H4). It terminates an event stream, or sends an error
+// that says whether the request may have run. A partly sent response stays truncated.
 func (f *Front) lastWord() {
 	switch x := f.x; {
 	case x == nil && (f.phase != phaseHead || f.in == nil):

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// headMax is the longest head of a request: its first line and all fields.
+// headMax is the maximum total size of the request line and headers, in bytes.
 const headMax = 32 << 10
 
 // fault is why a request is refused, as the text of an error reply.
@@ -16,7 +16,7 @@ type fault string
 
 func malformed(why string) fault { return fault("ERR Protocol error: " + why) }
 
-// field is a field of the head that means something here.
+// field identifies a request header that this package interprets.
 type field uint8
 
 const (
@@ -32,7 +32,7 @@ const (
 	fieldFormat
 	fieldOrigin
 	fieldFetchSite
-	fieldConnection // from here on, one may be there twice
+	fieldConnection // this header and the following ones may be repeated
 	fieldIfMatch
 	fieldIfNoneMatch
 	fieldUserAgent
@@ -46,7 +46,7 @@ var fieldNames = [fieldCount]string{
 	"sec-fetch-site", "connection", "if-match", "if-none-match", "user-agent", "upstash-telemetry-sdk",
 }
 
-// fieldsBySize has the fields by the length of their names.
+// fieldsBySize indexes the known headers by the length of their names.
 var fieldsBySize = func() (by [32][]field) {
 	for f, name := range fieldNames {
 		by[len(name)] = append(by[len(name)], field(f))
@@ -54,23 +54,23 @@ var fieldsBySize = func() (by [32][]field) {
 	return by
 }()
 
-// head is the head of a request. It refers to the bytes that it was parsed from.
+// head is a parsed HTTP request line with its headers. Its slices point into the input buffer.
 type head struct {
 	method, path, query []byte
-	scheme, host        []byte             // of an absolute target; otherwise host is the Host header
-	fields              [fieldCount][]byte // nil: it is not there
+	scheme, host        []byte             // from an absolute URL; otherwise host is the Host header
+	fields              [fieldCount][]byte // the header values; nil for an absent header
 
-	old     bool  // HTTP/1.0
+	old     bool  // the request uses HTTP/1.0
 	closes  bool  // the client wants no further request
-	chunked bool  // the body is
-	length  int64 // else its size
+	chunked bool  // the body uses chunked transfer encoding
+	length  int64 // the Content-Length of a body that is not chunked
 }
 
 func (h *head) is(method string) bool { return string(h.method) == method }
 func (h *head) has(f field) bool      { return h.fields[f] != nil }
 func (h *head) hasBody() bool         { return h.chunked || h.length > 0 }
 
-// isToken has the bytes of methods and of names of fields.
+// isToken marks the bytes that are valid in HTTP methods and header names.
 var isToken = func() (is [256]bool) {
 	for _, c := range []byte("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") {
 		is[c] = true
@@ -78,7 +78,7 @@ var isToken = func() (is [256]bool) {
 	return is
 }()
 
-// token returns how many bytes of a token b begins with.
+// token returns the length of the HTTP token at the start of b.
 func token(b []byte) (n int) {
 	for n < len(b) && isToken[b[n]] {
 		n++
@@ -86,7 +86,8 @@ func token(b []byte) (n int) {
 	return n
 }
 
-// headEnd returns the size of the head that b begins with; 0: more must come. b[:from] was looked at before.
+// headEnd returns the size of the request line and headers at the start of b, or 0 if they are incomplete. It skips
+// b[:from], which an earlier call has searched.
 func headEnd(b []byte, from int) (size int, f fault) {
 	if len(b) > 0 && !isToken[b[0]] {
 		return 0, errNoHTTP
@@ -122,7 +123,7 @@ var (
 var errNoHTTP = malformed("this port serves HTTP/1.1; use port for the Redis protocol, " +
 	"and check whether the node expects TLS")
 
-// parse reads a whole head, as headEnd has found it.
+// parse parses a complete request line and headers, as delimited by headEnd.
 func (h *head) parse(b []byte) fault {
 	*h = head{}
 	line, b := nextLine(b)
@@ -174,7 +175,8 @@ func nextLine(b []byte) (line, rest []byte) {
 	return b[:i-1], b[i+1:]
 }
 
-// trim returns a value without the blanks around it. That is never nil.
+// trim removes the spaces and tabs around a header value. The result for a non-nil value is never nil, because nil
+// means an absent header.
 func trim(b []byte) []byte {
 	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
 		b = b[1:]
@@ -196,7 +198,7 @@ func fieldNamed(name []byte) field {
 	return fieldCount
 }
 
-// lists reports whether a word is in a list with commas.
+// lists reports whether a comma-separated list contains a word, ignoring case.
 func lists(list []byte, word string) bool {
 	for more := true; more; {
 		var item []byte
@@ -218,7 +220,8 @@ func (h *head) parseFirst(line []byte) fault {
 	return h.parseTarget(target)
 }
 
-// parseFrame finds out where the body ends.
+// parseFrame determines from the headers whether the body is chunked or has a fixed length. It rejects ambiguous or
+// unsupported framing.
 func (h *head) parseFrame() fault {
 	switch length := h.fields[fieldContentLength]; {
 	case h.has(fieldTransferEncoding):
@@ -256,7 +259,7 @@ func isDigits(b []byte) bool {
 	return !slices.ContainsFunc(b, func(c byte) bool { return c-'0' > 9 })
 }
 
-// decimal reads digits, and nothing else.
+// decimal parses an unsigned decimal number. It returns false for empty input, other characters or overflow.
 func decimal(b []byte) (n int64, ok bool) {
 	for _, c := range b {
 		if c -= '0'; c > 9 || n > (math.MaxInt64-9)/10 {
@@ -267,7 +270,7 @@ func decimal(b []byte) (n int64, ok bool) {
 	return n, len(b) > 0
 }
 
-// hex returns the value of a digit; -1: it is none.
+// hex returns the value of a hexadecimal digit, or -1 for any other byte.
 func hex(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':

@@ -7,9 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// jsonReader turns commands in JSON into the Redis protocol. Package encoding/json takes 20 ms for a megabyte.
+// jsonReader translates commands from JSON into the Redis protocol. It avoids decoding with encoding/json, which takes
+// 20 ms per megabyte.
 type jsonReader struct {
-	b      []byte // what is left. Strings lose their escapes in place.
+	b      []byte // the unread input; strings are unescaped in place
 	limits Limits
 }
 
@@ -24,7 +25,7 @@ const (
 
 func isBlank(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }
 
-// takes passes over blanks, and over c if that is next.
+// takes skips white space, and then consumes c if it is the next byte. It reports whether c was consumed.
 func (r *jsonReader) takes(c byte) bool {
 	r.skipBlanks()
 	if len(r.b) == 0 || r.b[0] != c {
@@ -45,7 +46,8 @@ func (r *jsonReader) isAtEnd() bool {
 	return len(r.b) == 0
 }
 
-// command adds the next command, after some words that come before it. name is its first word.
+// command parses one JSON array as a command, appends it to the buffer, and returns the command's name. The words in
+// the argument before, such as a ONCE prefix, are put in front of the command.
 func (r *jsonReader) command(to *commands, before [][]byte) (name []byte, f fault) {
 	if !r.takes('[') {
 		return nil, errJSON
@@ -80,7 +82,7 @@ func (r *jsonReader) command(to *commands, before [][]byte) (name []byte, f faul
 	return name, ""
 }
 
-// value returns the next value as it is written, if it is well-formed. Else it returns something that is not.
+// value consumes the next JSON value and returns its raw text. The caller must validate the text.
 func (r *jsonReader) value() []byte {
 	r.skipBlanks()
 	n, depth := 0, 0
@@ -129,7 +131,8 @@ func stringSize(b []byte) int {
 	return len(b)
 }
 
-// argument returns what a value is for a command: the text of a string, and anything else as it is written.
+// argument converts a JSON value into a command argument. A string is unquoted, and any other value keeps its JSON
+// text. The result ok is false for invalid JSON.
 func argument(v []byte) (_ []byte, ok bool) {
 	if len(v) < 2 || v[0] != '"' {
 		return v, json.Valid(v) && utf8.Valid(v)
@@ -145,7 +148,7 @@ func argument(v []byte) (_ []byte, ok bool) {
 	return text, v[len(v)-1] == '"'
 }
 
-// isPlain has the bytes that stand for themselves in a string, and are characters alone.
+// isPlain marks the ASCII characters that need no escape in a JSON string.
 var isPlain = func() (is [256]bool) {
 	for c := ' '; c < utf8.RuneSelf; c++ {
 		is[c] = c != '"' && c != '\\'
@@ -185,7 +188,7 @@ func unquote(b []byte, from int) (_ []byte, ok bool) {
 	return out, true
 }
 
-// codeUnit reads \uXXXX; negative: it is not there.
+// codeUnit parses a \uXXXX escape at the start of b. It returns a negative value if there is no valid escape.
 func codeUnit(b []byte) rune {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return -1

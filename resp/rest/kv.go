@@ -9,7 +9,7 @@ import (
 
 // A key as a resource: /kv/KEY. Its ETag is the DIGEST of its value, so conditions need no state of their own.
 
-// key returns what follows /kv/ in the path, still escaped.
+// key returns the percent-encoded key in a /kv/KEY path. The result isKV is false for any other path.
 func (h *head) key() (key []byte, isKV bool) {
 	if string(h.path) == "/kv" {
 		return nil, true
@@ -102,28 +102,29 @@ func (r *planner) addCondition(option string, digests []byte) {
 	}
 }
 
-// digestOf is DIGEST.
+// digestOf returns the XXH3 hash of a value, as the DIGEST command computes it.
 func digestOf(value []byte) uint64 {
 	if len(value) <= pieceMax {
 		return xxh3.Hash(value)
 	}
 	h := xxh3.New()
-	for ; len(value) > 0; value = value[min(len(value), pieceMax):] { // so that the goroutine can be stopped
+	for ; len(value) > 0; value = value[min(len(value), pieceMax):] { // in pieces, to allow preemption
 		_, _ = h.Write(value[:min(len(value), pieceMax)]) // it never fails
 	}
 	return h.Sum64()
 }
 
-// keyReplies makes the response for a key.
+// keyReplies builds the HTTP response to a /kv/KEY request from the command's reply.
 type keyReplies struct {
 	*exchange
 	tag  [digestSize]byte
-	got  int   // bytes of it
-	ttl  int64 // in milliseconds; negative: it has none
-	sent bool  // the text that comes is the body
+	got  int   // bytes of tag received so far
+	ttl  int64 // in milliseconds; negative if the key does not expire
+	sent bool  // the string being read is the response body
 }
 
-// value takes the reply to a write, or a piece of that to GETMETA: the digest, the TTL, and the value.
+// value sets the response's status and headers from the reply to a write, or from an element of the GETMETA reply,
+// which holds the digest, the TTL and the value.
 func (k *keyReplies) value(v *value) {
 	k.sent = false
 	switch {
@@ -155,7 +156,7 @@ func (k *keyReplies) value(v *value) {
 	}
 }
 
-// addTag adds the fields ETag and TTL.
+// addTag adds the ETag header to the response, and the TTL header for a read of an expiring key.
 func (k *keyReplies) addTag() {
 	h := append(append(append(k.out.head, `ETag: "`...), k.tag[:]...), "\"\r\n"...)
 	if k.kind == kindGet && k.ttl >= 0 {

@@ -17,8 +17,8 @@ const (
 	cursorPrefix = "Zm94dGFpbC1rZXk6"
 )
 
-// keyOfCursor returns the key that the parameter after stands for. A client that asks for base64 may have decoded the
-// cursor like any other string of the response.
+// keyOfCursor decodes the "after" query parameter into a key. It also accepts a cursor that is already decoded from
+// base64, because a client that requests base64 may decode every string of the response.
 func keyOfCursor(after []byte) []byte {
 	if encoded, found := bytes.CutPrefix(after, []byte(cursorPrefix)); found {
 		encoded = bytes.ReplaceAll(encoded, []byte(" "), []byte("+")) // if the client has not escaped the cursor
@@ -29,7 +29,8 @@ func keyOfCursor(after []byte) []byte {
 	return bytes.TrimPrefix(after, []byte(cursorMark))
 }
 
-// planList asks for one key more than the limit, which shows whether there is another page.
+// planList translates GET /kv/ into a RANGE command. It requests one key more than the limit, to detect whether
+// another page follows.
 func (r *planner) planList(p *plan, h *head) fault {
 	var prefix, after []byte
 	p.kind, p.limit = kindList, listUsual
@@ -70,18 +71,18 @@ func (r *planner) planList(p *plan, h *head) fault {
 	return ""
 }
 
-// listReplies makes a page of keys of the reply to RANGE.
+// listReplies converts the reply to RANGE into a JSON page of keys.
 type listReplies struct {
 	*exchange
-	keys  int // of the reply
-	index int // of the key that comes
+	keys  int // number of keys in the reply
+	index int // index of the key being read
 
 	exact  encoder
-	binary []byte // the members of "binary", followed by a member for the key that comes
-	member int    // where that member begins
-	digits int    // where its base64 begins
+	binary []byte // the JSON members of "binary", ending with a tentative one for the current key
+	member int    // offset in binary of the current key's member
+	digits int    // offset in binary of the current key's base64 text
 
-	after []byte // the last key of a page that is not the last, or its cursor, in JSON
+	after []byte // the JSON value of "after": the last key or its cursor; nil on the last page
 }
 
 func (l *listReplies) value(v *value) {
@@ -107,7 +108,8 @@ func (l *listReplies) value(v *value) {
 
 func (l *listReplies) isAtCursor() bool { return l.index == l.limit-1 && l.keys > l.limit }
 
-// add replaces the body by an extension of it.
+// add stores the response body after the caller has appended to it. If the current key is the cursor for the next
+// page, the new bytes are also copied to l.after.
 func (l *listReplies) add(body []byte) {
 	if l.isAtCursor() {
 		l.after = append(l.after, body[len(l.out.body):]...)

@@ -6,7 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// kind is what a request asks for, and so how its replies become the response.
+// kind is the type of an HTTP request, which determines how replies are converted into the response.
 type kind uint8
 
 const (
@@ -14,36 +14,36 @@ const (
 	kindPipeline
 	kindTransaction
 	kindEvents
-	kindGet // of /kv/, as are those that follow
+	kindGet // this kind and the following ones are requests to /kv/
 	kindPut
 	kindDelete
 	kindList
 )
 
-// plan is a request as commands, and what the response needs to know of it.
+// plan holds the commands into which an HTTP request was translated, and the information needed to build the response.
 type plan struct {
 	kind     kind
-	commands commands // those that the session has not got yet
-	replies  int      // that are still to come
-	// gate is the size of the commands that the session gets only after a good reply to the first. Without MULTI, those
-	// of a transaction would run one by one.
+	commands commands // the commands that the session has not read yet
+	replies  int      // number of replies still expected
+	// gate is the number of command bytes that are withheld from the session until MULTI has succeeded. If MULTI
+	// failed, the transaction's commands would otherwise run one by one.
 	gate int
 
-	base64, raw bool // the form of results
-	once        bool // ONCE has a place in the reply to EXEC
+	base64, raw bool // the client wants base64 strings, or raw RESP2 instead of JSON
+	once        bool // the first element of the EXEC reply belongs to ONCE
 
-	// Of /kv/.
-	digest     uint64 // of what PUT stores
-	conditions        // of a read
+	// The following fields are for requests to /kv/.
+	digest     uint64 // the digest of the value that PUT stores
+	conditions        // the preconditions of a GET or HEAD
 	mustExist  bool   // DELETE fails if it removes nothing
-	limit      int    // of a list
+	limit      int    // the page size for listing keys
 }
 
-// planner makes plans. It keeps its memory for the next one.
+// planner translates HTTP requests into commands. It reuses its buffers between requests.
 type planner struct {
 	limits Limits
-	words  [][]byte // of one command
-	text   []byte   // of words that were escaped
+	words  [][]byte // the arguments of the command being built
+	text   []byte   // storage for constant and percent-decoded arguments
 }
 
 const (
@@ -66,7 +66,7 @@ func (h *head) hasCommandsInBody() bool {
 	return path == "" || path == "/pipeline" || path == "/multi-exec"
 }
 
-// methods returns those that the path of a request takes.
+// methods returns the HTTP methods that the request's path supports, for the Allow header.
 func (h *head) methods() string {
 	switch key, isKV := h.key(); {
 	case isKV && len(key) == 0:
@@ -95,7 +95,7 @@ func (h *head) takesMethod() bool {
 	return false
 }
 
-// plan fills a plan, and adds to its commands. It may change body. REQUIRES: h.takesMethod.
+// plan translates a request into commands and stores them in p. It may modify body. REQUIRES: h.takesMethod.
 func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 	defer func() { clear(r.words) }()
 	r.words, r.text, p.replies = r.words[:0], r.text[:0], 1
@@ -132,7 +132,7 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 	return r.planPath(p, h, body)
 }
 
-// takeForm reads in which form results are wanted.
+// takeForm reads the requested result format from the Upstash-Encoding and Upstash-Response-Format headers.
 func (p *plan) takeForm(h *head) fault {
 	p.base64, p.raw = h.has(fieldEncoding), engine.EqualFold(h.fields[fieldFormat], "resp2")
 	switch {
@@ -146,7 +146,8 @@ func (p *plan) takeForm(h *head) fault {
 	return ""
 }
 
-// beginOnce begins the words with ONCE, if the request has an Idempotency-Key. The session judges its two words.
+// beginOnce starts the command with ONCE SESSION NUMBER if the request has an Idempotency-Key. It checks only the
+// header's syntax; the ONCE command validates the two values.
 func (r *planner) beginOnce(h *head) fault {
 	if !h.has(fieldIdempotencyKey) {
 		return ""
@@ -160,7 +161,7 @@ func (r *planner) beginOnce(h *head) fault {
 	return ""
 }
 
-// addAll adds an array of commands.
+// addAll parses a JSON array of commands and appends them to the plan.
 func (p *plan) addAll(json *jsonReader) (f fault) {
 	if !json.takes('[') || json.takes(']') {
 		return errCommands
@@ -184,7 +185,8 @@ func (p *plan) addAll(json *jsonReader) (f fault) {
 	return ""
 }
 
-// isOfTransaction reports whether a command would end a transaction, or have no place in its reply.
+// isOfTransaction reports whether a command is MULTI, EXEC, DISCARD or WATCH, which would end a transaction or be
+// missing from its results.
 func isOfTransaction(name []byte) bool {
 	return engine.EqualFold(name, "exec") || engine.EqualFold(name, "discard") || engine.EqualFold(name, "multi") ||
 		engine.EqualFold(name, "watch")
@@ -211,7 +213,8 @@ func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 	return ""
 }
 
-// planPath is for a command in the path. The body is its next argument, and the query has those after it.
+// planPath translates a request whose command is in the URL path, such as /set/key. The body becomes the next
+// argument, followed by the query parameters.
 func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 	if h.isEvents() {
 		if p.kind, p.raw = kindEvents, false; len(r.words) > 0 {
@@ -223,7 +226,7 @@ func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 		piece, rest, more = bytes.Cut(rest, []byte("/"))
 		r.words = append(r.words, r.unescaped(piece, false))
 	}
-	if p.kind != kindEvents { // whose body is [] in one library
+	if p.kind != kindEvents { // ignore a subscription's body, for which one library sends []
 		if len(body) > 0 || h.is("PUT") {
 			r.words = append(r.words, body)
 		}
@@ -243,14 +246,14 @@ func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 	return ""
 }
 
-// unescaped returns a piece of the target as a word.
+// unescaped percent-decodes a path segment or query part into the planner's buffer, and returns the result.
 func (r *planner) unescaped(piece []byte, inQuery bool) []byte {
 	from := len(r.text)
 	r.text = unescape(r.text, piece, inQuery)
 	return r.text[from:]
 }
 
-// word adds words that are constant.
+// word appends fixed strings to the arguments of the command being built.
 func (r *planner) word(words ...string) {
 	for _, w := range words {
 		from := len(r.text)

@@ -6,19 +6,20 @@ import (
 	number "github.com/laurocaetano/foxtail/engine/value"
 )
 
-// value is the beginning of a reply in RESP2, or of an element of one.
+// value is the parsed first line of a RESP2 reply or array element.
 type value struct {
-	kind  byte   // its first byte
-	line  []byte // what follows that. Of a long error it is the beginning.
-	n     int64  // the number in line; for a status -1
-	depth int    // in how many arrays it is
-	index int    // in the innermost of these
+	kind  byte   // the RESP type byte
+	line  []byte // the line after the type byte; truncated for a long error
+	n     int64  // the integer or length in the line; -1 for a status or an error
+	depth int    // the number of enclosing arrays
+	index int    // the position in the innermost array
 }
 
 func (v *value) isNull() bool { return (v.kind == '$' || v.kind == '*') && v.n < 0 }
 
-// sink gets replies in their order. The bytes of a string or a status follow its value, and then textEnd. The elements
-// of an array follow it, and then arrayEnd with its depth.
+// sink receives the events of the streaming reply parser. Each reply or element starts with a call of value. A string
+// or status continues with calls of text and ends with textEnd. An array continues with its elements and ends with
+// arrayEnd.
 type sink interface {
 	value(v *value)
 	text(p []byte)
@@ -26,21 +27,23 @@ type sink interface {
 	arrayEnd(depth int)
 }
 
-// lineMax is how much of a line is gathered before its value is handed on.
+// lineMax is how many bytes of an incomplete reply line are buffered before the line is passed to the sink.
 const lineMax = 64 << 10
 
-// replyReader reads replies that come in pieces. It trusts the session.
+// replyReader parses RESP2 replies incrementally. It does not validate them, because they come from this server's own
+// session.
 type replyReader struct {
 	v      value
-	line   []byte // the beginning of one
-	inLine bool   // the rest of a long one comes
+	line   []byte // the buffered start of an incomplete line
+	inLine bool   // the parser is inside a line longer than lineMax
 	left   int64  // bytes of a string to come, with its CR LF
 	open   []array
 }
 
 type array struct{ size, next int }
 
-// read reads to the end of p or of a reply, and returns how much that is.
+// read parses p up to the end of one reply at most. It returns the number of bytes consumed, and whether the reply is
+// complete.
 func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 	for n < len(p) && !ended {
 		var size int
@@ -63,7 +66,8 @@ func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 	return n, ended
 }
 
-// beginValue reads a line. whole: the value ends with it.
+// beginValue parses the first line of a value. It returns the number of bytes consumed, and whether that line
+// completes the value.
 func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 	line, _, ends := bytes.Cut(p, []byte("\n"))
 	if n = len(line); ends {
@@ -128,7 +132,7 @@ func (r *replyReader) close(to sink) bool {
 	return true
 }
 
-// isBetween reports whether no reply has begun that has not ended.
+// isBetween reports whether the parser is between replies, with no reply partly read.
 func (r *replyReader) isBetween() bool {
 	return len(r.line) == 0 && !r.inLine && r.left == 0 && len(r.open) == 0
 }

@@ -9,11 +9,13 @@ const (
 	typeJSON  = "application/json"
 	typeBytes = "application/octet-stream"
 
-	// gatherMax is up to which size a body waits for its end, so that the head can have its length.
+	// gatherMax is the size up to which a response body is buffered, so that it can be sent with a Content-Length. It
+	// is also the size limit of a small request body.
 	gatherMax = 64 << 10
 )
 
-// statusOf returns the status for an error of the server itself. The codes that give 503 are those of refusals.
+// statusOf returns the HTTP status for an error of the server, as opposed to an error of a script. Status 503 is for
+// errors with which the server refuses to run a command.
 func statusOf(f fault) int {
 	switch f {
 	case errNoKey:
@@ -53,7 +55,8 @@ func statusOf(f fault) int {
 	return 400
 }
 
-// statusLine returns the rest of the first line, and the fields that come with a status.
+// statusLine returns the status code and reason phrase of a response, followed by any headers that always accompany
+// that status.
 func statusLine(status int) string {
 	switch status {
 	case 200:
@@ -96,22 +99,23 @@ func statusLine(status int) string {
 	return "400 Bad Request\r\n"
 }
 
-// response is a response, as far as it has not left.
+// response holds the state and the unsent part of an HTTP response.
 type response struct {
 	old    bool // the client speaks HTTP/1.0
-	bare   bool // it has asked by HEAD
-	closes bool // the connection ends after it
+	bare   bool // no body is sent, as for a HEAD request
+	closes bool // the connection closes after this response
 	ofPage bool // a web page may have sent the request
 
 	status     int    // 0: not known yet
-	head, body []byte // head lacks the fields that say where body ends
-	length     int64  // of the whole body; negative: not known before its end
+	head, body []byte // head does not include Content-Length or Transfer-Encoding yet
+	length     int64  // the total size of the body; negative if it is not known in advance
 
-	begun   bool // the head has left
+	begun   bool // the headers have been flushed
 	chunked bool
 }
 
-// begin begins the response, or begins it anew. Further fields may be appended to its head.
+// begin starts the response with a status and content type, and discards any earlier content. The caller may append
+// further headers to r.head.
 func (r *response) begin(status int, contentType string) {
 	h := append(append(r.head[:0], "HTTP/1.1 "...), statusLine(status)...)
 	if status == 401 {
@@ -127,7 +131,7 @@ func (r *response) begin(status int, contentType string) {
 	r.status, r.length, r.body = status, -1, r.body[:0]
 }
 
-// flush appends what can leave to dst.
+// flush appends the part of the response that is ready for sending to dst.
 func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 	if !r.begun {
 		if r.status == 0 || !complete && !isStream && len(r.body) < gatherMax {
@@ -152,7 +156,8 @@ func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
 	dst = append(append(dst, r.head...), s.dateField()...)
 	s.responses++
-	// Libraries send the token back to see their own writes. Here, every read does.
+	// Upstash libraries send this token back to read their own writes. Foxtail ignores it, because every read sees
+	// them.
 	dst = strconv.AppendUint(append(dst, "Upstash-Sync-Token: "...), s.responses, 36)
 	if r.begun = true; complete && r.length < 0 {
 		r.length = int64(len(r.body))

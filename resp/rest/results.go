@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// exchange is a request on its way, with its response.
+// exchange holds the state of one HTTP request in progress and of its response.
 type exchange struct {
 	plan
 	out     response
 	reader  replyReader
 	encoder encoder
-	sink    sink // one of those below
+	sink    sink // converts the replies; chosen by the kind of request
 
-	session Session // that replies; nil outside take
+	session Session // the session that is replying; set only during take
 	hasRun  bool    // the session has got commands
 	results results
 	key     keyReplies
@@ -22,7 +22,7 @@ type exchange struct {
 	events  events
 }
 
-// begin prepares for the replies to the plan's commands.
+// begin selects the converter that turns the request's replies into the HTTP response.
 func (x *exchange) begin() {
 	x.encoder = encoder{base64: x.base64}
 	switch {
@@ -39,7 +39,7 @@ func (x *exchange) begin() {
 	}
 }
 
-// take takes replies, and reports whether the response is complete.
+// take converts RESP reply bytes into response data, and reports whether the response is complete.
 func (x *exchange) take(p []byte) (complete bool) {
 	for len(p) > 0 && x.replies > 0 {
 		n, ended := x.reader.read(p, x.sink)
@@ -56,10 +56,11 @@ func (x *exchange) take(p []byte) (complete bool) {
 	return x.replies <= 0
 }
 
-// isStream reports whether the response is one of events, which does not end.
+// isStream reports whether the response is an open-ended stream of server-sent events.
 func (x *exchange) isStream() bool { return x.kind == kindEvents && x.out.status == 200 }
 
-// statusOf returns the status for an error. A script chooses the text of its error, and may have written before.
+// statusOf returns the HTTP status for an error reply. A script's error always gives 400, because a script can imitate
+// the server's refusals after it has already written data.
 func (x *exchange) statusOf(f fault) int {
 	if s, ok := x.session.(ScriptSession); ok && s.ScriptFailed() {
 		return 400
@@ -77,14 +78,15 @@ func (x *exchange) refuse(f fault) {
 	x.out.body = appendError(x.out.body, []byte(f))
 }
 
-// results makes JSON of replies: {"result": ...} or {"error": ...} for each, and an array for several.
+// results converts replies into JSON. Each reply becomes {"result": ...} or {"error": ...}, and a pipeline or
+// transaction becomes an array of these objects.
 type results struct {
 	*exchange
-	top     int   // the depth of the replies that are results
-	skips   bool  // the value that comes has no place in the response
-	count   int   // of results so far
-	depth   int   // of the text that comes
-	refusal fault // of the first command that a transaction has not taken
+	top     int   // the nesting depth of results: 1 in the reply to EXEC, otherwise 0
+	skips   bool  // the current value is omitted from the response
+	count   int   // number of results so far
+	depth   int   // the nesting depth of the string being read
+	refusal fault // the first error that prevented the transaction from running
 }
 
 func (r *results) value(v *value) {
@@ -109,14 +111,15 @@ func (r *results) value(v *value) {
 		b = r.end(append(b, v.line...), v.depth)
 	case v.kind == '*':
 		b = append(b, '[')
-	default: // libraries decode all but this one
+	default: // client libraries decode every string from base64, except a top-level OK
 		r.encoder.base64 = r.base64 && (v.depth > r.top || v.kind != '+' || string(v.line) != "OK")
 		b = append(b, '"')
 	}
 	r.out.body = b
 }
 
-// frames begins the response at a reply, and reports whether that is no result itself.
+// frames handles a top-level reply, and starts the response if necessary. It returns true if the reply is fully
+// handled and must not be written as a result.
 func (r *results) frames(v *value) bool {
 	switch {
 	case r.kind == kindTransaction:
@@ -135,12 +138,13 @@ func (r *results) frames(v *value) bool {
 	return false
 }
 
-// ofTransaction takes the reply to MULTI, to a command that is queued, or to EXEC.
+// ofTransaction handles the reply to MULTI, to a queued command or to EXEC.
 func (r *results) ofTransaction(v *value) {
 	if v.kind == '-' {
 		cause := bytes.TrimPrefix(v.line, []byte("EXECABORT Transaction discarded because of: "))
 		r.refusal = cmp.Or(r.refusal, fault(cause))
 	}
+	// MULTI has failed. Drop the remaining commands, which would otherwise run outside a transaction.
 	if r.gate > 0 && v.kind == '-' {
 		r.commands, r.replies = commands{}, 1
 	}
@@ -154,7 +158,7 @@ func (r *results) ofTransaction(v *value) {
 	}
 }
 
-// end ends a value.
+// end closes the {"result": ...} object if the value that has just ended is a whole result, not a nested element.
 func (r *results) end(b []byte, depth int) []byte {
 	if depth == r.top {
 		return append(b, '}')
@@ -176,7 +180,8 @@ func (r *results) textEnd() {
 
 func (r *results) arrayEnd(depth int) { r.out.body = r.end(append(r.out.body, ']'), depth) }
 
-// rawReplies only finds the status: the replies are the body.
+// rawReplies is the sink for responses in RESP2 format. It only sets the HTTP status, because the replies are copied
+// into the body unchanged.
 type rawReplies exchange
 
 func (r *rawReplies) value(v *value) {

@@ -6,7 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Socket is a connection that never blocks, as package resp has it.
+// Socket is a non-blocking connection. It mirrors the socket interface of package resp.
 type Socket interface {
 	Read(p []byte) (n int, err error)
 	Write(p []byte) (n int, err error)
@@ -20,16 +20,17 @@ type Socket interface {
 	SetKeepAlive(seconds int) error
 }
 
-// Session is the session behind a Front, which is its socket.
+// Session is the Redis protocol session that runs the commands of an HTTP connection. It uses the Front as its socket.
 type Session interface {
 	Readable()
 	Writable()
 	Closed()
-	// Begin begins the session anew, for a request. proven: a password has let it in. refusal is an error reply.
+	// Begin resets the session and logs it in for a new request. The result proven is true if a password was verified.
+	// A non-empty refusal is the error reply that rejects the request.
 	Begin(l Login) (proven bool, refusal string)
-	// Holds says how much memory the Front has, and that its client is not idle.
+	// Holds tells the session how much memory the Front uses, and marks the client as active.
 	Holds(bytes int)
-	// IsBlocked reports whether a command waits without a bound, as for other clients or for the end of a pause.
+	// IsBlocked reports whether a command may wait indefinitely, for example in BLPOP or during CLIENT PAUSE.
 	IsBlocked() bool
 }
 
@@ -52,27 +53,28 @@ type ScriptSession interface {
 	ScriptFailed() bool
 }
 
-// Login is who sends a request. Its bytes are valid during the call.
+// Login identifies the sender of a request. Its slices are valid only during the call of Session.Begin.
 type Login struct {
-	Authorization []byte // for Credentials; nil: the request has none
+	Authorization []byte // the Authorization header (see Credentials); nil if it is absent
 	Library       []byte
-	ForEvents     bool // it needs the commands that subscribe
+	ForEvents     bool // the request opens an event stream, so subscribe commands are needed
 }
 
-// Limits are the most bytes of a request, of one argument, and of a buffer for a length that was only announced.
+// Limits holds the maximum sizes in bytes of a request, of one argument, and of a buffer that is allocated for a
+// Content-Length before the data has arrived.
 type Limits struct{ Request, Argument, Reserve int64 }
 
-// Host is the server of a Site.
+// Host is the interface through which the HTTP API uses the server that runs it.
 type Host interface {
 	Limits() Limits
 	Now() time.Duration
-	// IsLeaving reports whether connections are to end.
+	// IsLeaving reports whether the server wants connections to close after their current response.
 	IsLeaving() bool
-	// Background runs work on another goroutine, and done on the loop after it.
+	// Background calls work on another goroutine, and then calls done on the event loop.
 	Background(work, done func())
 }
 
-// WallHost is a Host that knows the time of day. Only then do responses have a Date.
+// WallHost is a Host that provides the wall-clock time. Responses have a Date header only if the host implements it.
 type WallHost interface {
 	Host
 	UnixMs() int64
@@ -84,7 +86,8 @@ type TLSHost interface {
 	UsesTLS() bool
 }
 
-// Site is what all Fronts of a server share. It belongs to the loop.
+// Site holds the buffers, timers and other state that all HTTP connections of a server share. Only the event loop may
+// use it.
 type Site struct {
 	host Host
 	bell *turn.Bell
@@ -95,16 +98,16 @@ type Site struct {
 	buffers   [][]byte
 	exchanges []*exchange
 	responses uint64
-	date      []byte // the Date field
-	dateOf    int64  // its Unix time
+	date      []byte // the cached Date header
+	dateOf    int64  // the Unix time of the cached Date header
 
-	woken, going     []*Front // they can go on without news of their sockets
+	woken, going     []*Front // the connections to process in the next turn, and in the current turn
 	streams, endings timers
-	orphans          int // Fronts that are ending, and count as clients no more
+	orphans          int // number of connections that linger after their session has ended
 }
 
 const (
-	// commentPause is the time between two comments in a stream, which keep proxies from cutting it.
+	// commentPause is the interval between keepalive comments on an event stream, which stop proxies from closing it.
 	commentPause = 15 * time.Second
 	// endPause is how long a client has to read a last response while it still sends. A connection that is closed with
 	// unread input is reset, and the response lost.
@@ -113,11 +116,11 @@ const (
 
 	bufferMin  = 4 << 10
 	bufferMax  = 2 * pieceMax
-	spareMax   = 128 // buffers and exchanges that are kept
-	timersTurn = 256 // that are looked at in one turn
+	spareMax   = 128 // limits the pools of reusable buffers and exchanges
+	timersTurn = 256 // the most timers of one queue that fire in one turn
 )
 
-// NewSite returns a site that has its turns in a list.
+// NewSite returns a Site and registers it with the event loop's scheduler.
 func NewSite(host Host, turns *turn.List) *Site {
 	s := &Site{host: host}
 	s.bell = turns.AddIdle(s.turn)
@@ -148,7 +151,8 @@ func (s *Site) dateField() []byte {
 	return s.date
 }
 
-// timers are Fronts that wait, each for equally long.
+// timers is a queue of connection timers. All timers in a queue have the same duration, so the queue is sorted by
+// expiry.
 type timers []timer
 
 type timer struct {
@@ -162,7 +166,7 @@ func (s *Site) after(pause time.Duration, to *timers, f *Front) {
 	}
 }
 
-// run calls f for some whose time has come, and returns that of the next one.
+// run calls f for up to timersTurn expired timers, and returns when the next timer expires.
 func (l *timers) run(now time.Duration, f func(*Front)) (next time.Duration) {
 	for n := 0; len(*l) > 0; n++ {
 		t := (*l)[0]
@@ -175,7 +179,7 @@ func (l *timers) run(now time.Duration, f func(*Front)) (next time.Duration) {
 	return turn.Never
 }
 
-// buffer returns b, or an empty buffer if that is nil.
+// buffer returns b, or an empty buffer from the pool if b is nil.
 func (s *Site) buffer(b []byte) []byte {
 	switch n := len(s.buffers); {
 	case b != nil:
@@ -187,7 +191,7 @@ func (s *Site) buffer(b []byte) []byte {
 	return b
 }
 
-// release takes a buffer back. Few large ones are kept.
+// release returns a buffer to the pool and sets *b to nil. The pool keeps only a few large buffers.
 func (s *Site) release(b *[]byte) {
 	if size := cap(*b); size >= bufferMin && size <= bufferMax && size*len(s.buffers) < spareMax*bufferMin*4 {
 		s.buffers = append(s.buffers, (*b)[:0])

@@ -60,7 +60,7 @@ func isAuthority(b []byte) bool {
 	return true
 }
 
-// unescape appends a piece of the target with its bytes in the place of %XX. In a query, + is a space.
+// unescape appends the percent-decoded form of b to dst. In a query, it also decodes + as a space.
 func unescape(dst, b []byte, inQuery bool) []byte {
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
@@ -76,13 +76,14 @@ func unescape(dst, b []byte, inQuery bool) []byte {
 	return dst
 }
 
-// parameter is a piece of a query, still escaped.
+// parameter is one query parameter, still percent-encoded.
 type parameter struct {
 	name, value []byte
 	hasValue    bool
 }
 
-// nextParameter returns the first one of a query that is not empty. rest is nil after the last.
+// nextParameter returns the first non-empty parameter of a query string, and the rest of the query. It returns false
+// if no parameter is left.
 func nextParameter(query []byte) (p parameter, rest []byte, ok bool) {
 	for len(query) > 0 {
 		var piece []byte

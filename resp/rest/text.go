@@ -5,12 +5,12 @@ import (
 	"unicode/utf8"
 )
 
-// encoder writes a string that comes in pieces, for between the quotes of JSON.
+// encoder incrementally encodes the contents of a JSON string, with JSON escapes or as base64.
 type encoder struct {
-	base64   bool // else bytes that are no UTF-8 become U+FFFD
-	replaced bool // that has happened
+	base64   bool // encode as base64; otherwise invalid UTF-8 becomes U+FFFD
+	replaced bool // an invalid byte has been replaced by U+FFFD
 
-	rest [utf8.UTFMax]byte // of the last piece, which can't be written alone
+	rest [utf8.UTFMax]byte // an incomplete character or base64 group from the previous piece
 	n    int
 }
 
@@ -25,7 +25,7 @@ func (e *encoder) add(dst, p []byte) []byte {
 	return e.write(dst, p)
 }
 
-// write writes as much as it can, and keeps the rest.
+// write appends the encoding of p to dst. It keeps an incomplete trailing character or base64 group for the next call.
 func (e *encoder) write(dst, p []byte) []byte {
 	n := len(p) / 3 * 3
 	if e.base64 {
@@ -37,7 +37,7 @@ func (e *encoder) write(dst, p []byte) []byte {
 	return dst
 }
 
-// end writes the rest.
+// end finishes a string by appending the encoding of any buffered bytes to dst.
 func (e *encoder) end(dst []byte) []byte {
 	rest := e.rest[:e.n]
 	if e.n = 0; e.base64 {
@@ -49,7 +49,8 @@ func (e *encoder) end(dst []byte) []byte {
 
 var escaped = [utf8.RuneSelf]byte{'"': '"', '\\': '\\', '\n': 'n', '\r': 'r', '\t': 't'}
 
-// escape appends n bytes of p: all, or all but the beginning of a character if more may follow.
+// escape appends p to dst with JSON escapes, and returns the number of bytes consumed. Unless isLast is set, it leaves
+// an incomplete UTF-8 character at the end unconsumed.
 func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 	for n < len(p) {
 		from := n
@@ -77,7 +78,7 @@ func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 	return dst, n
 }
 
-// appendError appends an error as an object.
+// appendError appends the JSON object {"error": text} to dst.
 func appendError(dst, text []byte) []byte {
 	dst, _ = new(encoder).escape(append(dst, `{"error":"`...), text, true)
 	return append(dst, `"}`...)
