@@ -6,22 +6,22 @@ import (
 	"sync"
 )
 
-// spool receives in the background what a source sends, into a file. A source disconnects a replica that does not read
-// for long, as one that loads a large copy.
+// spool buffers the replication stream in a file, from a background goroutine. Without it, the primary would
+// disconnect a replica that stops reading for long, for example while loading a large RDB file.
 type spool struct {
 	wait func(*sync.Cond)
 	file *os.File
-	max  int64 // bytes that the file may have; more are left to the source
+	max  int64 // the file size at which receiving pauses
 
 	mu      sync.Mutex
 	changed *sync.Cond
 	written int64
 	read    int64
-	err     error // why nothing more comes
+	err     error // the error that ended receiving
 }
 
-// Spool makes the link receive what comes next into a file, until it has so many bytes that Next has not returned.
-// Close ends it. It must be called before Next, and the file is the link's from then on.
+// Spool starts buffering the replication stream in a file, in the background, until Close. When the file reaches max
+// bytes, receiving pauses until Next has drained it. Call Spool before Next. The link takes ownership of the file.
 func (l *Link) Spool(file *os.File, max int64) {
 	s := &spool{wait: l.Wait, file: file, max: max}
 	s.changed = sync.NewCond(&s.mu)
@@ -29,7 +29,7 @@ func (l *Link) Spool(file *os.File, max int64) {
 	l.Go(func() { s.receive(reader(l.read)) })
 }
 
-// spoolKept is up to which size an empty file keeps its room on the disk.
+// spoolKept is the size above which the spool file is truncated once it has been read to the end.
 const spoolKept = 1 << 20
 
 func (s *spool) receive(from io.Reader) {
@@ -70,7 +70,7 @@ func (s *spool) Read(p []byte) (int, error) {
 		return 0, s.err
 	}
 	n, err := s.file.ReadAt(p[:min(int64(len(p)), s.written-s.read)], s.read)
-	if s.read += int64(n); err == nil && s.read == s.written { // the file begins anew
+	if s.read += int64(n); err == nil && s.read == s.written { // drained: reuse the file from its start
 		if s.written > spoolKept {
 			err = s.file.Truncate(0)
 		}
