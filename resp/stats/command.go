@@ -3,17 +3,17 @@ package stats
 // Command counts the calls of one command and keeps how long they took. The zero value is ready.
 type Command struct {
 	Calls, Rejected, Failed uint64
-	runs                    uint64 // to choose the sample
-	timeNs                  uint64 // of the timed calls
-	usec                    uint64 // the largest estimate of Usec
+	runs                    uint64 // counts started calls, to select the ones that are timed
+	timeNs                  uint64 // total duration of the timed calls
+	usec                    uint64 // the largest total that Usec has returned
 	// Cheap says that only a sample of the calls is timed.
 	Cheap bool
-	// Times are those of the timed calls. They are last, so that what each call counts shares a
-	// cache line.
+	// Times is the histogram of the durations of the timed calls. It is the last field, so that the counters that
+	// every call updates share a cache line.
 	Times Histogram
 }
 
-// One in sampleEvery calls of a cheap command is timed, which adds some 6 ns to a GET of 90
+// Only one in sampleEvery calls of a cheap command is timed. That adds about 6 ns to a GET that takes 90 ns
 // (BenchmarkPipeline in resp).
 const sampleEvery = 16
 
@@ -29,9 +29,9 @@ func (c *Command) Took(ns uint64) {
 	c.Times.add(ns)
 }
 
-// Usec estimates the time of so many calls from those that were timed. Without any it is 0. total
-// never decreases when the mean does: monitoring would take that for a restart, and count all of the
-// time again.
+// Usec estimates the total and mean duration of the given number of calls, in microseconds, from the timed sample.
+// Both are 0 if no call was timed. The total never decreases, because monitoring systems would take that for a restart
+// and count the whole time again.
 func (c *Command) Usec(calls uint64) (total uint64, perCall float64) {
 	if c.Times.total == 0 {
 		return 0, 0

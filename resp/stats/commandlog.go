@@ -7,19 +7,20 @@ import (
 
 // The kinds of COMMANDLOG. Each has a log.
 const (
-	SlowCalls     = iota // their value is the time in microseconds
-	LargeRequests        // bytes
-	LargeReplies         // bytes
+	SlowCalls     = iota // measured in microseconds
+	LargeRequests        // measured in bytes
+	LargeReplies         // measured in bytes
 	LogKinds
 )
 
 // LogNames are the kinds as COMMANDLOG calls them.
 var LogNames = [LogKinds]string{"slow", "large-request", "large-reply"}
 
-// CommandLog keeps the last commands whose value, a time or a size, has reached a threshold.
+// CommandLog is one log of COMMANDLOG or SLOWLOG. It keeps the latest commands whose duration or size has reached a
+// threshold.
 type CommandLog struct {
-	threshold int64 // MaxInt64: nothing is kept
-	wanted    int64 // threshold, or 0 while all calls are of interest
+	threshold int64 // the smallest value that is logged; MaxInt64 disables the log
+	wanted    int64 // the threshold for Wants; 0 after WantAll
 	max       int
 	entries   []LoggedCall // oldest first
 	nextID    int64
@@ -28,8 +29,8 @@ type CommandLog struct {
 // LoggedCall is an entry of a CommandLog.
 type LoggedCall struct {
 	ID, UnixSec, Value int64
-	Args               []string // as LogArgs shortens them
-	Addr, Name         string   // of the client; empty if it has gone
+	Args               []string // the command's arguments, truncated and with secrets redacted
+	Addr, Name         string   // the client's address and name; empty if it has disconnected
 }
 
 // timesAllBelow is the threshold in microseconds below which even cheap commands can be slow.
@@ -45,16 +46,18 @@ func (l *CommandLog) Configure(threshold, most int64) {
 	l.trim()
 }
 
-// WantAll has the log ask for all calls, also those that it does not keep, until it is configured again.
+// WantAll makes Wants and TimesAll return true for every call, until the next Configure. It does not change which
+// calls the log keeps.
 func (l *CommandLog) WantAll() { l.wanted = 0 }
 
-// Keeps reports whether a call with this value belongs into the log.
+// Keeps reports whether a call's duration or size reaches the threshold for being logged.
 func (l *CommandLog) Keeps(value int64) bool { return value >= l.threshold }
 
 // TimesAll reports whether each call must be timed for this log, even of cheap commands.
 func (l *CommandLog) TimesAll() bool { return l.wanted < timesAllBelow }
 
-// Wants reports whether a call with this value is of interest.
+// Wants reports whether a call with this duration or size should be reported, because it reaches the threshold or
+// WantAll is in effect.
 func (l *CommandLog) Wants(value int64) bool { return value >= l.wanted }
 
 // Add appends an entry and sets its ID.
@@ -79,7 +82,7 @@ func (l *CommandLog) trim() {
 	}
 }
 
-// What an entry shows of a call by default, as in Redis.
+// These are the default limits on the number and size of arguments in a log entry, as in Redis.
 const (
 	logArgsMax    = 32
 	logArgSizeMax = 128
@@ -88,14 +91,15 @@ const (
 // ArgLimits say how much of a call an entry keeps: the number of arguments, and the bytes of each.
 type ArgLimits struct{ Count, Bytes int }
 
-// LogArgs is Shorten with the default limits.
+// LogArgs returns a command's arguments for a log entry, truncated to the default limits and with secrets redacted.
 func LogArgs(args [][]byte, isSecret func(i int) bool) []string {
 	return ArgLimits{logArgsMax, logArgSizeMax}.Shorten(args, isSecret)
 }
 
-// Shorten shortens arguments for the log. isSecret names those that the log must not show.
+// Shorten returns a command's arguments for a log entry, truncated to the limits. It redacts argument i if isSecret(i)
+// is true.
 func (l ArgLimits) Shorten(args [][]byte, isSecret func(i int) bool) []string {
-	n := min(len(args), max(l.Count, 2)) // the name, and the number of the others
+	n := min(len(args), max(l.Count, 2)) // leave room for the name and for "... (N more arguments)"
 	out := make([]string, 0, n)
 	for i := range n {
 		a := args[i]

@@ -12,16 +12,16 @@ import (
 // value is ready.
 type Counters struct {
 	Commands uint64
-	Batches  uint64 // proposed to the log
+	Batches  uint64 // batches of commands proposed to the Raft log
 
 	Connections uint64
 	Rejected    uint64 // connections that were refused
 
-	FullSyncs, PartialSyncs  uint64 // of replicas: with all data, or without
-	PartialRefused           uint64 // full ones where a partial one was wanted
+	FullSyncs, PartialSyncs  uint64 // full and partial synchronizations served to replicas
+	PartialRefused           uint64 // requests for a partial synchronization that got a full one
 	ReplicaBytes             uint64 // sent to replicas
-	SourceFull, SourceGoesOn uint64 // connections to the source of REPLICAOF: with a full copy, or without
-	SourceBytes              uint64 // from there
+	SourceFull, SourceGoesOn uint64 // full and partial synchronizations from the source of REPLICAOF
+	SourceBytes              uint64 // bytes received from the source of REPLICAOF
 	Evicted                  uint64 // clients closed because of maxmemory-clients
 	QueryLimit               uint64 // clients closed because they sent too much
 	OutputLimit              uint64 // clients closed because they did not read their replies
@@ -89,7 +89,7 @@ func (c *Counters) Sample(now time.Duration) {
 	}
 	c.sampledAt = now
 	if elapsed >= rateSamples*samplePeriod {
-		// What is older than this sample no longer counts.
+		// The earlier samples are older than the averaging window.
 		for _, r := range []*rate{&c.commands, &c.in, &c.out, &c.replicaOut, &c.sourceIn} {
 			r.samples = [rateSamples]uint64{}
 		}
@@ -112,7 +112,7 @@ func (c *Counters) SourceInPerSec() uint64   { return c.sourceIn.mean() }
 
 const rateSamples = 16
 
-// rate is a ring of the last rates of a counter.
+// rate is a ring buffer with the recent per-second rates of a counter.
 type rate struct {
 	last    uint64 // the counter at the last sample
 	samples [rateSamples]uint64

@@ -6,19 +6,19 @@ import (
 	"slices"
 )
 
-// Heaviest finds the keys with the largest sums among any number of keys, in bounded memory. It is the summary of Misra
-// and Gries with weights: when it is full, all keys lose the same credit, and those without any are forgotten. So a
-// key that has more than 1/heaviestKept of all weight is never missing.
+// Heaviest finds the keys with the largest total weight, in bounded memory, with the weighted Misra-Gries algorithm.
+// When the table is full, the same amount is subtracted from every key's counter, and keys that reach zero are
+// dropped. A key with more than 1/heaviestKept of the total weight is never missing.
 type Heaviest struct {
 	keys map[string]*weighed
 }
 
 type weighed struct {
-	sum    int64 // since the key was last forgotten
+	sum    int64 // the total weight since the key last entered the table
 	credit int64
 }
 
-// Heavy is a key with its sum, which is never too large.
+// Heavy is a key with its total weight. Sum may underestimate the true total, but never exceeds it.
 type Heavy struct {
 	Key string
 	Sum int64
@@ -26,7 +26,7 @@ type Heavy struct {
 
 const (
 	heaviestKept    = 1024
-	heavyKeySizeMax = 512 // longer keys count by their beginning
+	heavyKeySizeMax = 512 // longer keys are truncated to this many bytes
 )
 
 // Add adds a weight to a key.

@@ -2,13 +2,13 @@ package stats
 
 import "math/bits"
 
-// Histogram counts times by their power of two in nanoseconds, with four steps in each.
+// Histogram counts durations in logarithmic buckets, with four buckets for each power of two in nanoseconds.
 type Histogram struct {
 	counts [40 * 4]uint32
 	total  uint64
 }
 
-// Total is the number of times in it.
+// Total returns the number of recorded durations.
 func (h *Histogram) Total() uint64 { return h.total }
 
 func (h *Histogram) add(ns uint64) {
@@ -46,8 +46,8 @@ func (h *Histogram) Percentile(p float64) uint64 {
 	return 0
 }
 
-// ByUsec returns pairs of a power of two in microseconds and the number of calls that took no
-// longer.
+// ByUsec returns the cumulative histogram. Each pair holds an upper bound in microseconds, which is a power of two,
+// and the number of calls within that bound.
 func (h *Histogram) ByUsec() (pairs [][2]uint64) {
 	var seen uint64
 	usec := uint64(1)

@@ -1,12 +1,13 @@
 package stats
 
-// Sample is what a node has done in a SamplePeriod, and what it had at the end.
+// Sample holds a node's activity during one SamplePeriod, and its client count and memory use at the end of the
+// period.
 type Sample struct {
-	Slot     uint32 // the end, in periods since 1970
+	Slot     uint32 // the Unix time of the period's end, divided by SamplePeriod
 	Requests uint32
-	Writes   uint32 // among them
+	Writes   uint32 // the requests that were writes
 	Errors   uint32
-	Evicted  uint32 // keys, the same at all nodes
+	Evicted  uint32 // evicted keys; all nodes have the same count
 	Clients  uint32
 	Memory   uint64 // bytes of data, as compared with maxmemory
 	Waits    WaitCounts
@@ -14,15 +15,16 @@ type Sample struct {
 
 const (
 	SamplePeriod = 10          // seconds
-	samplesMax   = 3600/10 + 1 // an hour, and both its ends
+	samplesMax   = 3600/10 + 1 // one hour of samples, including both endpoints
 )
 
 // History holds the samples of the last hour, in 26 KB. The zero value is ready.
 type History struct {
-	samples []Sample // by Slot
+	samples []Sample // sorted by Slot
 }
 
-// Add adds a sample. After a clock was set back, what is later goes.
+// Add appends a sample. It first drops the samples with the same or a later time, which exist if the clock was set
+// back.
 func (h *History) Add(s Sample) {
 	if h.samples == nil {
 		h.samples = make([]Sample, 0, samplesMax)
@@ -38,7 +40,7 @@ func (h *History) Add(s Sample) {
 	h.samples = append(h.samples, s)
 }
 
-// Since returns the samples from a slot on. They are valid until the next Add.
+// Since returns the samples whose period number (Sample.Slot) is at least slot. They are valid until the next Add.
 func (h *History) Since(slot uint32) []Sample {
 	i := len(h.samples)
 	for i > 0 && h.samples[i-1].Slot >= slot {

@@ -16,19 +16,19 @@ type Latency struct {
 	events    map[string]*Spikes
 }
 
-// spikesMax is the number of seconds with a spike that are kept for an event.
+// spikesMax is the number of latency spikes that are kept for each event.
 const spikesMax = 160
 
 // Spikes are the last spikes of an event, at most one a second.
 type Spikes struct {
 	Last    []Spike // oldest first, never empty
-	WorstMs int64   // of all time
+	WorstMs int64   // the highest latency since the last reset
 }
 
-// Spike is the worst time within a second.
+// Spike is the highest latency of an event within one second.
 type Spike struct{ UnixSec, Ms int64 }
 
-// Record adds the time of an event if it is a spike.
+// Record records the duration of an event if it reaches the threshold.
 func (l *Latency) Record(event string, unixSec int64, took time.Duration) {
 	if l.Threshold == 0 || took < l.Threshold {
 		return
@@ -55,7 +55,7 @@ func (l *Latency) Record(event string, unixSec int64, took time.Duration) {
 // Events returns the names of all events with spikes, sorted.
 func (l *Latency) Events() []string { return slices.Sorted(maps.Keys(l.events)) }
 
-// Spikes returns those of an event, nil if it has none.
+// Spikes returns the recorded latency spikes of an event, or nil if there are none.
 func (l *Latency) Spikes(event string) *Spikes { return l.events[event] }
 
 // Reset forgets the events, or all if none is named, and returns how many had spikes.
@@ -114,7 +114,7 @@ func (s *Spikes) Graph(event string, nowSec int64) string {
 		b.WriteByte('\n')
 	}
 	b.WriteByte('\n')
-	// The ages stand upright, one character a line.
+	// Print each age vertically, one character per line.
 	ages, longest := make([]string, len(s.Last)), 0
 	for i, x := range s.Last {
 		ages[i] = age(nowSec - x.UnixSec)
@@ -129,7 +129,7 @@ func (s *Spikes) Graph(event string, nowSec int64) string {
 	return b.String()
 }
 
-// age writes a time in the largest unit that it fills.
+// age formats a number of seconds in the largest whole unit, such as "5m" or "2h".
 func age(sec int64) string {
 	switch {
 	case sec < 60:
@@ -142,7 +142,7 @@ func age(sec int64) string {
 	return fmt.Sprintf("%dd", sec/86400)
 }
 
-// advice is what LATENCY DOCTOR says of events, in this order.
+// advice holds the recommendation of LATENCY DOCTOR for each event, in the order of output.
 var advice = []struct{ event, text string }{
 	{"command",
 		"SLOWLOG GET lists the slow commands. Read large collections incrementally with SCAN, HSCAN, SSCAN or ZSCAN."},

@@ -6,7 +6,7 @@ import "runtime/metrics"
 type Memory struct {
 	Heap     uint64 // objects of the Go heap, with garbage
 	Held     uint64 // taken from the system and not returned
-	Resident uint64 // in the machine's memory; Held where the system does not tell
+	Resident uint64 // the resident set size; equal to Held if the system does not report it
 	Peak     uint64 // the largest Heap that was read
 
 	// IsSimulated keeps all figures at 0, because the replies of a simulated node must depend only on the seed.
@@ -35,7 +35,7 @@ func (m *Memory) Read() {
 	m.Peak = max(m.Peak, m.Heap)
 }
 
-// Overhead is the size of the heap without that of the data.
+// Overhead returns the heap size minus the given size of the data, or 0 if that would be negative.
 func (m *Memory) Overhead(data int) int64 { return max(int64(m.Heap)-int64(data), 0) }
 
 // Ratio is a/b, and a if b is 0.

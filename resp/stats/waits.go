@@ -5,42 +5,41 @@ import (
 	"time"
 )
 
-// Waits measures how long clients wait: from the arrival of a command to its reply. That includes the log,
-// the disks and the other nodes. Replies are counted by when their commands arrived, so that the clock is
-// read once in a turn, and not once for each command.
+// Waits measures request latency, from the arrival of a command to its reply, including replication and disk writes.
+// Replies are grouped by the arrival time of their commands, so that the clock is read per turn of the event loop
+// instead of per command.
 type Waits struct {
-	arrived time.Duration // when the commands that are read now have arrived
+	arrived time.Duration // the arrival time of the commands that are being read
 	last    replies
-	before  []replies // earlier in this turn; few, as commands are replied to in their order
+	before  []replies // the earlier groups of this turn; few, because replies are in order
 
-	began, ended time.Duration // of the last turn with replies
+	began, ended time.Duration // the start of the latest turn, and the end of the latest turn with replies
 
 	Total  uint64            // replies since the start
-	Sum    time.Duration     // of all waits
-	Counts [WaitSteps]uint64 // replies by WaitStep
+	Sum    time.Duration     // total latency of all replies
+	Counts [WaitSteps]uint64 // number of replies in each latency bucket
 
-	lately [WaitSteps]uint32 // since the last sample
+	lately [WaitSteps]uint32 // number of replies in each bucket since the last Take
 }
 
-// replies are those to commands that have arrived at one time.
+// replies counts the replies to commands that share one arrival time.
 type replies struct {
 	arrived time.Duration
 	n       uint32
 }
 
 const (
-	// WaitSteps are the steps in which waits are counted: six in each power of ten from 10 µs to 10 s, and
-	// one for what is longer.
+	// WaitSteps is the number of latency buckets: six per power of ten from 10 µs to 10 s, and one for longer times.
 	WaitSteps = 6*6 + 2
 
 	groupsMax   = 16
 	longTurnMin = time.Millisecond
-	noWait      = 50 * time.Microsecond // what a turn may begin after the last one if events were there already
+	noWait      = 50 * time.Microsecond // a shorter gap between turns means that input was already waiting
 )
 
 var stepFactors = [6]float64{1, 1.5, 2, 3, 5, 7}
 
-// waitBounds are the longest waits of the steps but the last.
+// waitBounds holds the upper bound of each latency bucket except the last, which is unbounded.
 var waitBounds = func() (bounds [WaitSteps - 1]time.Duration) {
 	for i := range bounds {
 		bounds[i] = time.Duration(math.Round(stepFactors[i%6]*math.Pow10(i/6)*10)) * time.Microsecond
@@ -48,7 +47,7 @@ var waitBounds = func() (bounds [WaitSteps - 1]time.Duration) {
 	return bounds
 }()
 
-// WaitBound returns the longest wait of a step. The last one has none.
+// WaitBound returns the upper bound of a latency bucket. It returns false for the last bucket, which is unbounded.
 func WaitBound(step int) (longest time.Duration, ok bool) {
 	if step < len(waitBounds) {
 		return waitBounds[step], true
@@ -68,8 +67,8 @@ func waitStep(d time.Duration) int {
 	return low
 }
 
-// Begin begins a turn. If the last one was long, and this one follows at once, what it finds has arrived
-// meanwhile: in the middle, on the average.
+// Begin sets the arrival time for the commands of a new turn of the event loop. If the turn directly follows a long
+// turn, its commands arrived during that turn, and are assumed to have arrived halfway through it.
 func (w *Waits) Begin(now time.Duration) {
 	w.arrived = now
 	if long := w.ended - w.began; long >= longTurnMin && now-w.ended < noWait {
@@ -78,16 +77,17 @@ func (w *Waits) Begin(now time.Duration) {
 	w.began = now
 }
 
-// Arrived returns when the commands that are read now have arrived.
+// Arrived returns the estimated arrival time of the commands that are being read.
 func (w *Waits) Arrived() time.Duration { return w.arrived }
 
-// SetArrived has the next commands count as arrived at another time, and returns the one before.
+// SetArrived overrides the arrival time for the following commands, and returns the previous value.
 func (w *Waits) SetArrived(at time.Duration) (before time.Duration) {
 	before, w.arrived = w.arrived, at
 	return before
 }
 
-// Replied counts a reply, which leaves at the end of the turn.
+// Replied counts the reply to a command with the given arrival time. End records its latency after the reply has been
+// sent.
 func (w *Waits) Replied(arrived time.Duration) {
 	if w.Total++; w.last.arrived == arrived {
 		w.last.n++
@@ -99,7 +99,7 @@ func (w *Waits) Replied(arrived time.Duration) {
 func (w *Waits) next(arrived time.Duration) {
 	if w.last.n > 0 && len(w.before) < groupsMax {
 		w.before = append(w.before, w.last)
-	} else if w.last.n > 0 { // it joins the others
+	} else if w.last.n > 0 { // too many groups: merge into the last one
 		w.before[groupsMax-1].n += w.last.n
 	}
 	w.last = replies{arrived, 1}
@@ -108,7 +108,7 @@ func (w *Waits) next(arrived time.Duration) {
 // HasReplies reports whether there were replies in this turn.
 func (w *Waits) HasReplies() bool { return w.last.n > 0 }
 
-// End ends a turn with replies, which have been sent.
+// End records the latency of all replies in this turn of the event loop. Call it after the replies have been sent.
 func (w *Waits) End(now time.Duration) {
 	w.ended = now
 	for _, r := range w.before {
@@ -125,10 +125,11 @@ func (w *Waits) add(d time.Duration, n uint32) {
 	w.lately[step] += n
 }
 
-// WaitCounts are counts by WaitStep, each within 4 % in one byte.
+// WaitCounts is a compact latency histogram. Each bucket's count is stored in one byte on a logarithmic scale,
+// accurate to 4 %.
 type WaitCounts [WaitSteps]uint8
 
-// Take returns the counts since it was last called.
+// Take returns the latency histogram of the replies since the previous call.
 func (w *Waits) Take() (c WaitCounts) {
 	for i, n := range w.lately {
 		c[i] = uint8(min(math.Round(10*math.Log2(float64(n)+1)), math.MaxUint8))
@@ -137,15 +138,15 @@ func (w *Waits) Take() (c WaitCounts) {
 	return c
 }
 
-// AddTo adds the counts to those of others.
+// AddTo decodes the count of each bucket and adds it to sum.
 func (c *WaitCounts) AddTo(sum *[WaitSteps]float64) {
 	for i, n := range c {
 		sum[i] += math.Round(math.Exp2(float64(n)/10) - 1)
 	}
 }
 
-// WaitPercentile returns the time that p percent of the waits did not exceed, or 0 if there are none. Inside
-// a step, waits are taken for evenly spread.
+// WaitPercentile returns the p-th percentile of a latency histogram, or 0 if the histogram is empty. It interpolates
+// linearly within a bucket.
 func WaitPercentile(counts *[WaitSteps]float64, p float64) time.Duration {
 	total := 0.0
 	for _, n := range counts {
