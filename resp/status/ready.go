@@ -20,11 +20,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// readyTime is less than the time that the image gives its health check.
+// readyTime limits a readiness check. It is below the timeout of the container image's health check.
 const readyTime = 3 * time.Second
 
-// readyHere reports by the exit code whether the node of this environment serves clients. A container's health check
-// has the node's variables, but neither its arguments nor its configuration file.
+// readyHere checks whether the local node is ready for clients, and returns the exit code. It finds the node through
+// environment variables, because a container's health check sees neither the node's arguments nor its configuration
+// file.
 func readyHere(ctx context.Context) int {
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
@@ -39,7 +40,8 @@ func readyHere(ctx context.Context) int {
 	return exitWell
 }
 
-// askHere prefers /readyz, which needs no login, whatever the port for clients is.
+// askHere checks whether the local node is ready. It prefers /readyz, which needs neither a login nor the client port,
+// and falls back to PING.
 func askHere(ctx context.Context, cfg *config.Config) error {
 	port := cfg.Int("http-port")
 	if port == 0 {
@@ -49,7 +51,7 @@ func askHere(ctx context.Context, cfg *config.Config) error {
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		return err
 	}
-	if second := ping(ctx, cfg); second != nil { // an argument may have moved the pages
+	if second := ping(ctx, cfg); second != nil { // a flag of the node may have changed http-port
 		return fmt.Errorf("%w; %w", err, second)
 	}
 	return nil
@@ -65,7 +67,7 @@ func localAddress(binds []config.Bind, port int64) string {
 }
 
 func askReadyz(ctx context.Context, addr string) error {
-	// The node's certificate is for the names that others use, and the request has no secret.
+	// Skip verification: the certificate is for the node's external names, and the request contains no secret.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
 	get := func(scheme string) (*http.Response, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+addr+"/readyz", nil)
@@ -75,7 +77,7 @@ func askReadyz(ctx context.Context, addr string) error {
 		return (&http.Client{Transport: transport}).Do(request)
 	}
 	reply, err := get("http")
-	if err == nil && reply.StatusCode == http.StatusBadRequest { // so a port with TLS replies
+	if err == nil && reply.StatusCode == http.StatusBadRequest { // a TLS port answers plain HTTP with 400
 		reply.Body.Close()
 		reply, err = get("https")
 	}
@@ -86,11 +88,11 @@ func askReadyz(ctx context.Context, addr string) error {
 	if reply.StatusCode == http.StatusOK {
 		return nil
 	}
-	reason, _ := bufio.NewReader(io.LimitReader(reply.Body, 1<<10)).ReadString('\n') // the status can do without it
+	reason, _ := bufio.NewReader(io.LimitReader(reply.Body, 1<<10)).ReadString('\n') // the reason is optional
 	return fmt.Errorf("%s: %s", addr, cmp.Or(strings.TrimSpace(reason), reply.Status))
 }
 
-// ping asks at the port for clients, with the node's own password and certificate.
+// ping sends PING to the local node's client port, with the node's own password and certificate.
 func ping(ctx context.Context, cfg *config.Config) error {
 	port, secure := cfg.Int("port"), (*tls.Config)(nil)
 	if port == 0 && cfg.Int("tls-port") != 0 {
@@ -99,7 +101,7 @@ func ping(ctx context.Context, cfg *config.Config) error {
 			return err
 		}
 		port, secure = cfg.Int("tls-port"), own.Dial
-		if own.Clients.ClientCAs == nil { // the node knows no authority
+		if own.Clients.ClientCAs == nil { // no CA is configured
 			secure.VerifyConnection = nil
 		}
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// terminal is where the text goes.
+// terminal is the output to which the status is printed.
 type terminal struct {
 	io.Writer
-	styled bool // it knows colours, and can be cleared
+	styled bool // the output supports ANSI colours and cursor movement
 }
 
-// looks are the sign and the colour of each level.
+// looks maps each severity level to its symbol and ANSI colour code.
 var looks = map[health.Level]struct{ sign, colour string }{
 	health.Well: {"✓", "32"}, health.Warning: {"▲", "33"}, health.Failure: {"✕", "31"},
 }
@@ -86,10 +86,10 @@ const (
 	headPriority = "PRIORITY" // a column that is shown only if some node has a leader-priority
 )
 
-// column is a figure of each node.
+// column describes one column of the table of nodes.
 type column struct {
 	head string
-	text func(n *health.Node) string // "": the node does not tell
+	text func(n *health.Node) string // formats a cell; "" if the node did not report the value
 }
 
 var columns = []column{
@@ -134,7 +134,7 @@ func figure(field string, write func(int64) string) func(*health.Node) string {
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
-// duration has the two largest units.
+// duration formats d with at most two units, such as "3 h 5 min".
 func duration(d time.Duration) string {
 	day := 24 * time.Hour
 	switch {
@@ -148,7 +148,8 @@ func duration(d time.Duration) string {
 	return fmt.Sprintf("%d s", d/time.Second)
 }
 
-// nodes has a line for each node. The first two columns are words, the others figures, which end below each other.
+// nodes formats the table of nodes, with one row per node. The first two columns are left-aligned, and the others
+// right-aligned.
 func (t terminal) nodes(nodes []health.Node) string {
 	lines := make([]strings.Builder, len(nodes)+1)
 	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int("leader_priority") > 0 })

@@ -23,7 +23,7 @@ import (
 const (
 	exitWell    = int(health.Well)
 	exitWarning = int(health.Warning)
-	exitFailure = int(health.Failure) // also: nobody replies
+	exitFailure = int(health.Failure) // also used if the node does not reply
 	exitUsage   = access.ExitUsage
 )
 
@@ -82,13 +82,14 @@ func isTerminal(f *os.File) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-// asker asks a node how the cluster is.
+// asker queries one node for the status of the cluster.
 type asker struct {
 	node   *access.Node
 	reader health.Reader
 }
 
-// readerOf returns who has called the program with these flags.
+// readerOf returns the program name, password file and TLS options of this invocation, so that suggested commands can
+// use the same ones.
 func readerOf(flags *flag.FlagSet) health.Reader {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	r := health.Reader{Program: launch.Quote(os.Args[0]), PasswordFile: value("password-file")}
@@ -109,7 +110,8 @@ func (a asker) ready(ctx context.Context) int {
 	return exitWell
 }
 
-// patience is how long show waits for what is about to be known: an election, or a node that is starting.
+// During a transient state, such as an election or a node's startup, the status is polled at intervals of pause, for
+// no longer than patience.
 const (
 	patience = 3 * time.Second
 	pause    = 200 * time.Millisecond
@@ -188,7 +190,8 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 	return report, nodes
 }
 
-// markAsked marks the node that has replied. That matters only while some node is starting or stopping.
+// markAsked sets Node.Asked on the node that answered the status request. The mark affects the report only while some
+// node is starting or stopping.
 func (a asker) markAsked(ctx context.Context, nodes []health.Node) {
 	i := slices.IndexFunc(nodes, func(n health.Node) bool { return n.Address == a.node.Addr })
 	if i < 0 {

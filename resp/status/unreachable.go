@@ -35,7 +35,7 @@ func unanswered(addr string, err error, root fs.FS) health.Report {
 const wherePassword = "The password comes from the environment variable REDISCLI_AUTH or from --password-file, " +
 	"and the user from --user."
 
-// refusals are the errors of a running server, by their prefix.
+// refusals maps the prefixes of a running server's error replies to an explanation and advice.
 var refusals = []struct{ prefix, headline, advice string }{
 	{"NOAUTH", "is running, and requires a password", wherePassword},
 	{"WRONGPASS", "is running, but the password is wrong", wherePassword},
@@ -49,7 +49,8 @@ var refusals = []struct{ prefix, headline, advice string }{
 	{"malformed reply", "is running, but speaks another protocol", "Give the client port, not http-port."},
 }
 
-// whyUnreached returns what has failed before a reply came, and what helps; nothing if err is a reply.
+// whyUnreached explains a network or TLS error, and suggests a remedy. It returns empty strings for other errors, such
+// as an error reply.
 func whyUnreached(err error) (because, advice string) {
 	const mayRun = " The node may still be running: ask from another machine, or ask another node."
 	var (
@@ -102,7 +103,8 @@ func isHangup(err error) bool {
 	return slices.ContainsFunc(hangups, func(e error) bool { return errors.Is(err, e) })
 }
 
-// howToStart returns the step that starts a node of this machine, if that has the service. root is its file system.
+// howToStart returns advice for a default local address at which nothing listens. It suggests systemctl if the file
+// system root contains the systemd unit, and another port otherwise. It returns nil for other addresses.
 func howToStart(addr string, root fs.FS) []health.Step {
 	has := func(name string) bool {
 		_, err := fs.Stat(root, name)
