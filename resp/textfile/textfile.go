@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// ByteOrderMark is what Windows puts at the beginning of a file.
+// ByteOrderMark is the Unicode byte-order mark (BOM), which Windows programs put at the start of a text file.
 const ByteOrderMark = "\ufeff"
 
 // Lines returns the lines of a file, without their ends and without byte-order marks. The file may be in UTF-16, and
@@ -25,7 +25,7 @@ func Lines(data []byte) ([]string, error) {
 	var lines []string
 	for line := range strings.Lines(strings.TrimRight(text, "\x00\x1a")) { // DOS ends a file with Ctrl-Z
 		for part := range strings.SplitSeq(strings.TrimRight(line, "\r\n"), "\r") {
-			lines = append(lines, strings.TrimLeft(part, ByteOrderMark)) // joined files have one each
+			lines = append(lines, strings.TrimLeft(part, ByteOrderMark)) // concatenated files have one mark each
 		}
 	}
 	return lines, nil
@@ -49,15 +49,16 @@ func decode(data []byte) (string, error) {
 		units[i] = order.Uint16(data[2*i:])
 	}
 	text := string(utf16.Decode(units))
-	// A line in UTF-8 that was appended reads as a few Chinese characters, the last of which has its line end.
+	// Detect a UTF-8 line that was appended to a UTF-16 file. Such a line makes the length odd, or leaves its newline
+	// byte inside the last code unit.
 	if last := units[len(units)-1]; len(data)%2 != 0 || last > 0xff && (last>>8 == '\n' || last&0xff == '\n') {
 		return "", errors.New("the file begins in the encoding UTF-16, and ends in another one: save it as UTF-8")
 	}
 	return text, nil
 }
 
-// Oddity names the first character in s that people do not see, or take for another one. It is empty if there is none.
-// It tells nothing else of s, which may be a secret.
+// Oddity describes the first character in s that is invisible or easily confused with another, such as a typographic
+// quote. It returns "" if there is none. The description reveals nothing else about s, which may be a secret.
 func Oddity(s string) string {
 	for i, r := range s {
 		switch {
