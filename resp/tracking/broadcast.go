@@ -6,29 +6,31 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// broadcasts serve the mode BCAST: clients that want an invalidation for every change of
-// a key with a prefix. They get one push a turn.
+// broadcasts implements the BCAST mode, in which a client gets an invalidation for every changed key with a given
+// prefix. The changes under a prefix are sent as one push per turn of the event loop.
 type broadcasts struct {
 	prefixes map[string]*prefix
-	lengths  []int       // of the prefixes, each once, ascending
-	counts   map[int]int // of prefixes by their length
-	pending  []*prefix   // with changes to tell, in the order of the first one
-	bytes    int         // about the memory of those changes
+	lengths  []int       // the distinct lengths of the prefixes, ascending
+	counts   map[int]int // the number of prefixes of each length
+	pending  []*prefix   // the prefixes with unsent changes, in the order of their first change
+	bytes    int         // approximate memory use of the unsent changes
 }
 
 // Beyond changesBytesMax in a turn, the clients of a prefix get an invalidation of all keys instead of a list.
 const (
 	changesBytesMax = 8 << 20
-	changeBytes     = 64 // what a change takes besides its key
+	changeBytes     = 64 // memory use of one recorded change, without its key
 )
 
-// prefix is one that clients have asked for.
+// prefix holds the clients that track a key prefix in BCAST mode, and the changes that they have not been sent yet.
 type prefix struct {
-	name       string
-	clients    []*Client          // in the order in which they came
-	changed    map[string]*Client // keys of this turn, and which client changed them; nil: several, or none that tracks
-	order      []string           // of changed
-	overflowed bool               // some changes of this turn did not fit into changed
+	name    string
+	clients []*Client // in the order in which they registered the prefix
+	// changed maps each key that changed in this turn to the client that changed it, for NOLOOP. The value is nil if
+	// there were several writers, or if the writer does not use tracking.
+	changed    map[string]*Client
+	order      []string // the keys of the map changed, in insertion order
+	overflowed bool     // some changes of this turn did not fit into changed
 }
 
 func newBroadcasts() broadcasts {
@@ -63,7 +65,7 @@ func (b *broadcasts) leave(c *Client, name string) {
 	}
 }
 
-// add notes a change of a key for the clients of its prefixes.
+// add records a changed key under each tracked prefix that the key has.
 func (b *broadcasts) add(key []byte, writer *Client) {
 	for _, n := range b.lengths {
 		if n > len(key) {
@@ -76,7 +78,7 @@ func (b *broadcasts) add(key []byte, writer *Client) {
 		by, known := p.changed[string(key)]
 		switch {
 		case known && by != writer:
-			p.changed[string(key)] = nil // by several: it concerns each of them
+			p.changed[string(key)] = nil // with several writers, NOLOOP exempts none of them
 		case !known:
 			if len(p.order) == 0 {
 				b.pending = append(b.pending, p)
@@ -92,7 +94,7 @@ func (b *broadcasts) add(key []byte, writer *Client) {
 	}
 }
 
-// Broadcast tells the clients of prefixes what has changed in this turn.
+// Broadcast sends BCAST clients the invalidations for the keys that changed in this turn of the event loop.
 //
 // REQUIRES: no connection is in the middle of a reply.
 func (t *Table) Broadcast() {
@@ -119,8 +121,8 @@ func (t *Table) Broadcast() {
 	b.pending, b.bytes = b.pending[:0], 0
 }
 
-// keys is the encoded array of changed keys without those that one client changed;
-// nil: there are none.
+// keys returns the changed keys as a RESP array, or nil if there are none. If a client is given, the keys that only
+// this client changed are omitted, as NOLOOP requires.
 func (p *prefix) keys(without *Client) []byte {
 	n := 0
 	var keys []byte

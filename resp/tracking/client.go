@@ -13,14 +13,14 @@ type Mode struct {
 	Broadcast, OptIn, OptOut, NoLoop bool
 
 	Redirect uint64   // id of the connection that gets the invalidations; 0: the client itself
-	Prefixes []string // of Broadcast; sorted once they are in force
+	Prefixes []string // the key prefixes for BCAST mode; sorted by Table.Enable
 }
 
 // Client is a connection with tracking on.
 type Client struct {
 	Mode
 	Caching bool // CLIENT CACHING was given for the next command
-	Broken  bool // the connection redirected to has gone
+	Broken  bool // the target connection of REDIRECT has closed
 
 	id uint64
 	to Receiver
@@ -31,8 +31,8 @@ func (c *Client) CachesNext() bool {
 	return !c.Broadcast && (!c.OptIn || c.Caching) && (!c.OptOut || !c.Caching)
 }
 
-// Enable turns tracking on for a connection, or changes its mode if c is not nil.
-// Prefixes are added to those there are.
+// Enable turns tracking on for a connection, or changes its mode if c is not nil. The prefixes in m are added to the
+// client's existing prefixes.
 func (t *Table) Enable(c *Client, id uint64, to Receiver, m Mode) *Client {
 	if c == nil {
 		c = &Client{id: id, to: to}
@@ -53,8 +53,8 @@ func (t *Table) Enable(c *Client, id uint64, to Receiver, m Mode) *Client {
 	return c
 }
 
-// Disable turns tracking off. The keys that were noted stay until they change, or
-// until no client tracks any.
+// Disable turns tracking off for a client. The keys that it has read stay in the table until they change, or until no
+// client uses tracking.
 func (t *Table) Disable(c *Client) {
 	for _, name := range c.Prefixes {
 		t.broadcasts.leave(c, name)
@@ -65,8 +65,8 @@ func (t *Table) Disable(c *Client) {
 	}
 }
 
-// Check returns what is wrong with a mode, by itself or after the one of now, which
-// may be nil.
+// Check returns an error if the options conflict with each other or with the client's current mode. The argument now
+// is the client's tracking state, or nil if tracking is off.
 func (m *Mode) Check(now *Client) engine.Error {
 	switch {
 	case !m.Broadcast && len(m.Prefixes) > 0:
@@ -87,7 +87,7 @@ func (m *Mode) Check(now *Client) engine.Error {
 	return checkPrefixes(m.Prefixes, old)
 }
 
-// prefixesMax bounds the prefixes of one client: they are compared with each other.
+// prefixesMax limits the prefixes of one client, because the check for overlaps takes quadratic time.
 const prefixesMax = 1024
 
 func checkPrefixes(added, old []string) engine.Error {
