@@ -19,42 +19,44 @@ import (
 // Never is later than any time.
 const Never time.Duration = math.MaxInt64
 
-// Wake says when a part wants its next turn, unless its Bell rings before. The zero value is at once.
+// Wake says when a component of the event loop wants to be called next, unless its Bell rings earlier. The zero value
+// means immediately.
 type Wake struct {
-	from time.Duration // the part takes part in each turn from then on
-	by   time.Duration // the loop must not sleep beyond it
+	from time.Duration // from this time on, the component is called whenever the loop runs
+	by   time.Duration // the loop must wake up by this time
 }
 
-// Idle asks for no further turn.
+// Idle requests no further call of the component until its Bell rings.
 func Idle() Wake { return Wake{Never, Never} }
 
-// At asks for a turn at a time.
+// At requests a call of the component at time t.
 func At(t time.Duration) Wake { return Wake{t, t} }
 
-// After asks for the first turn that the loop makes anyway from a time on.
+// After requests a call in the first iteration of the loop at or after time t, but does not wake the loop for it.
 func After(t time.Duration) Wake { return Wake{t, Never} }
 
-// Each asks for each turn that the loop makes, and for one at a time at the latest, which may be Never. It is for a
-// part that waits for something that rings no bell.
+// Each requests a call in the next iteration of the loop, and wakes the loop no later than the given time, which may
+// be Never. It suits a component that must poll, because the event that it waits for does not ring its Bell.
 func Each(latest time.Duration) Wake { return Wake{0, latest} }
 
-// Or asks for whichever turn comes first.
+// Or combines two wake-up requests, so that the earlier one takes effect.
 func (w Wake) Or(other Wake) Wake { return Wake{min(w.from, other.from), min(w.by, other.by)} }
 
-// List is some parts, in the order of their turns. The zero value is empty. It must not be copied once it has a part.
+// List holds the components of an event loop, in the order in which they are called. The zero value is empty. A List
+// must not be copied after a component has been added.
 type List struct {
 	parts []*Bell
-	first Wake // of all parts
+	first Wake // the earliest wake-up request of all components
 }
 
-// Bell wakes one part.
+// Bell is the wake-up signal of one component of the event loop.
 type Bell struct {
 	list *List
 	turn func(now time.Duration) Wake
 	next Wake
 }
 
-// Add puts a part at the end of the list. It has its first turn in the next Run.
+// Add appends a component to the list and returns its wake-up signal. The next Run calls the component.
 func (l *List) Add(turn func(now time.Duration) Wake) *Bell {
 	b := &Bell{list: l, turn: turn}
 	l.parts = append(l.parts, b)
@@ -62,7 +64,8 @@ func (l *List) Add(turn func(now time.Duration) Wake) *Bell {
 	return b
 }
 
-// AddIdle is Add for a part that has no turn until its bell rings.
+// AddIdle appends a component to the list and returns its wake-up signal. The component is not called until that Bell
+// rings.
 func (l *List) AddIdle(turn func(now time.Duration) Wake) *Bell {
 	if len(l.parts) == 0 {
 		l.first = Idle()
@@ -72,11 +75,11 @@ func (l *List) AddIdle(turn func(now time.Duration) Wake) *Bell {
 	return b
 }
 
-// Ring gives the part a turn as soon as possible: in the Run under way if that has not come to it yet, else in the
-// next one, which is due at once.
+// Ring schedules a call of the component as soon as possible. The call happens in the current Run if that has not
+// reached the component yet, and otherwise in the next Run, which becomes due immediately.
 func (b *Bell) Ring() { b.next, b.list.first = Wake{}, Wake{} }
 
-// Run gives a turn to each part that wants one now.
+// Run calls each component that is due at the given time.
 func (l *List) Run(now time.Duration) {
 	if now >= l.first.from {
 		l.run(now)
