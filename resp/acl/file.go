@@ -43,7 +43,7 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 		if fault != "" {
 			return nil, fmt.Errorf("%s:%d: %s. %s", path, i+1, explain(fault, line), unchanged)
 		}
-		if doubt := doubtOf(line); doubt != "" {
+		if doubt := likelyTypo(line); doubt != "" {
 			warn("a line of aclfile has "+doubt+", which is used literally", "where", fmt.Sprintf("%s:%d", path, i+1))
 		}
 		if seen[u.Name] {
@@ -68,7 +68,7 @@ func explain(fault engine.Error, line string) string {
 			reason += fmt.Sprintf(" (word %d)", i+1)
 		}
 	}
-	if doubt := doubtOf(line); doubt != "" {
+	if doubt := likelyTypo(line); doubt != "" {
 		return reason + "; the line has " + doubt
 	}
 	if slices.Contains(strings.Fields(line), "#") {
@@ -82,9 +82,9 @@ var (
 	quotedWord  = regexp.MustCompile(`(^| )[>~&]?("[^"]*"|'[^']*')( |$)`)
 )
 
-// doubtOf describes characters in an ACL line, such as tabs or quotes, that were probably not meant to be part of a
+// likelyTypo describes characters in an ACL line, such as tabs or quotes, that were probably not meant to be part of a
 // name, password or pattern. It returns "" if there are none.
-func doubtOf(line string) string {
+func likelyTypo(line string) string {
 	switch {
 	case strings.Contains(line, "\t"):
 		return "a tab, where only spaces separate words"

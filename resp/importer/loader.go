@@ -98,7 +98,7 @@ func (l *loader) command(args [][]byte) (err error) {
 	if engine.IsIndexCommand(args[0]) {
 		l.indexCommands++
 		if args, err = engine.IndexCommandFor(args); err != nil {
-			l.goOnWithout("a command", err.Error())
+			l.noteSkipped("a command", err.Error())
 			return nil
 		}
 	}
@@ -160,7 +160,7 @@ type errorReply struct {
 // the load unless skipUnknown is set.
 func (r errorReply) Err(e engine.Error) {
 	if c := r.l.names[r.op]; engine.IsIndexCommand(c[0]) { // the command may refer to an index that was not loaded
-		r.l.goOnWithout(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
+		r.l.noteSkipped(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
 	} else if r.l.failed == nil {
 		r.l.failed = r.l.leaveOut(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
 	}

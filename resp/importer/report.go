@@ -56,11 +56,11 @@ func (c *report) leaveOut(what, why string) error {
 		return refusal
 	}
 	c.refusal = cmp.Or(c.refusal, refusal)
-	c.goOnWithout(what, why)
+	c.noteSkipped(what, why)
 	return nil
 }
 
-func (c *report) goOnWithout(what, why string) {
+func (c *report) noteSkipped(what, why string) {
 	c.leftOut++
 	c.log(fmt.Sprintf("left out: %s: %s", what, why))
 }

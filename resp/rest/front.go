@@ -21,12 +21,12 @@ type Front struct {
 	eof     bool   // the client sends no more
 	ownHost string // the last Host header that IsOwnName accepted
 
-	body     *body
-	x        *exchange
-	unsent   []byte
-	sent     int  // bytes of unsent that have been written
-	keepsOne bool // the session's next byte was consumed, but reported as unwritten (H5)
-	closes   bool // close the connection after this response
+	body          *body
+	x             *exchange
+	unsent        []byte
+	sent          int  // bytes of unsent that have been written
+	withholdsByte bool // the session's next byte was consumed, but reported as unwritten (H5)
+	closes        bool // close the connection after this response
 
 	asked, watched interest // the events that the session wants, and those enabled at the socket
 	held           int      // the memory use last reported to the session, in bytes
@@ -103,9 +103,9 @@ func (f *Front) Readable() {
 	case f.phase == phaseRun && int64(len(f.in)) > max(f.site.host.Limits().Request, aheadMax):
 		f.Closed() // A blocked client has sent more than client-query-buffer-limit.
 	case f.phase == phaseRun && f.x.kind == kindEvents:
-		f.goOn(nil)
+		f.advance(nil)
 	default:
-		f.goOn(room[:n])
+		f.advance(room[:n])
 	}
 }
 
@@ -117,7 +117,7 @@ func (f *Front) Writable() {
 	if f.session != nil && f.asked.writes {
 		f.session.Writable()
 	}
-	f.goOn(nil)
+	f.advance(nil)
 }
 
 // Closed ends the connection at once.
@@ -137,9 +137,9 @@ func (f *Front) Closed() {
 	}
 }
 
-// goOn advances the connection's state machine as far as possible, by at most one request. The argument fresh holds
+// advance advances the connection's state machine as far as possible, by at most one request. The argument fresh holds
 // the bytes just read from the socket, if any.
-func (f *Front) goOn(fresh []byte) {
+func (f *Front) advance(fresh []byte) {
 	if f.phase == phaseResponded && f.hasSentAll() {
 		if f.phase = phaseHead; f.closes {
 			f.end()
@@ -274,7 +274,7 @@ func (f *Front) send() (ok bool) {
 	return true
 }
 
-func (f *Front) hasSentAll() bool { return f.unsent == nil && !f.keepsOne }
+func (f *Front) hasSentAll() bool { return f.unsent == nil && !f.withholdsByte }
 
 func (f *Front) endExchange() {
 	if f.x != nil {

@@ -48,8 +48,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	switch {
 	case f.unsent != nil:
 		return 0, nil
-	case f.keepsOne:
-		if f.keepsOne, n = false, 1; f.phase == phaseResponded {
+	case f.withholdsByte:
+		if f.withholdsByte, n = false, 1; f.phase == phaseResponded {
 			f.wake()
 		}
 	case f.phase == phaseHead && f.session == nil: // the client is turned away
@@ -79,7 +79,7 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	// While output is pending, report the last byte as unwritten. Otherwise the session could end in the middle of the
 	// response, and would not notice a client that does not read (H5).
 	if n += len(piece); f.unsent != nil {
-		f.keepsOne, n = true, n-1
+		f.withholdsByte, n = true, n-1
 	}
 	f.watch(false)
 	return n, nil
@@ -102,7 +102,7 @@ func (f *Front) WantWrite(on bool) {
 // CloseWrite finishes the current response and shuts down the sending side. The Front closes the connection after
 // endPause, which gives the client time to read.
 func (f *Front) CloseWrite() error {
-	if f.lastWord(); f.phase < phaseEnd {
+	if f.endResponse(); f.phase < phaseEnd {
 		f.Socket.CloseWrite() // if it fails, so does the next read
 		f.phase = phaseEnd
 		f.site.after(endPause, &f.site.endings, f)
@@ -115,7 +115,7 @@ func (f *Front) CloseWrite() error {
 func (f *Front) Close() error {
 	s := f.site
 	f.session, f.asked, f.isHeld = nil, interest{}, false
-	if f.lastWord(); f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
+	if f.endResponse(); f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
 		f.Closed()
 		return nil
 	}
@@ -130,9 +130,9 @@ const (
 	errNotRun fault = "TRYAGAIN the connection was ended by the server, and the request was not applied"
 )
 
-// lastWord finishes the pending response when the session ends (H4). It terminates an event stream, or sends an error
+// endResponse finishes the pending response when the session ends (H4). It ends an event stream, or sends an error
 // that says whether the request may have run. A partly sent response stays truncated.
-func (f *Front) lastWord() {
+func (f *Front) endResponse() {
 	switch x := f.x; {
 	case x == nil && (f.phase != phaseHead || f.in == nil):
 	case x != nil && x.isStream() && x.reader.isBetween():

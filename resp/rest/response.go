@@ -101,10 +101,10 @@ func statusLine(status int) string {
 
 // response holds the state and the unsent part of an HTTP response.
 type response struct {
-	old    bool // the client speaks HTTP/1.0
-	bare   bool // no body is sent, as for a HEAD request
-	closes bool // the connection closes after this response
-	ofPage bool // a web page may have sent the request
+	old       bool // the client speaks HTTP/1.0
+	bare      bool // no body is sent, as for a HEAD request
+	closes    bool // the connection closes after this response
+	crossSite bool // a web page may have sent the request
 
 	status     int    // 0: not known yet
 	head, body []byte // head does not include Content-Length or Transfer-Encoding yet
@@ -119,7 +119,7 @@ type response struct {
 func (r *response) begin(status int, contentType string) {
 	h := append(append(r.head[:0], "HTTP/1.1 "...), statusLine(status)...)
 	if status == 401 {
-		if !r.ofPage { // a browser would open a login dialog, for a password that errPage then refuses
+		if !r.crossSite { // a browser would open a login dialog, for a password that errPage then refuses
 			h = append(h, "WWW-Authenticate: Basic realm=\"Foxtail\", charset=\"UTF-8\"\r\n"...)
 		}
 		h = append(h, "WWW-Authenticate: Bearer realm=\"Foxtail\"\r\n"...)

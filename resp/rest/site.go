@@ -131,7 +131,7 @@ func (s *Site) turn(now time.Duration) turn.Wake {
 	s.woken, s.going = s.going, s.woken
 	for _, f := range s.going {
 		f.isWoken = false
-		f.goOn(nil)
+		f.advance(nil)
 	}
 	clear(s.going)
 	s.going = s.going[:0]
