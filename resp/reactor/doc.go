@@ -71,5 +71,6 @@
 //
 // One per Dial until it ends (name lookup and connect). For portable connections: one per
 // listener, one reader per connection, and one writer per connection that was
-// written to; they end when it is closed, or goes to epoll. Nothing else.
+// written to; they end when it is closed, or goes to epoll. An epoll connection that is closed
+// with unsent output gets one goroutine, which sends that output (closeLater).
 package reactor

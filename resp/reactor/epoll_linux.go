@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 	"unsafe"
@@ -193,13 +194,10 @@ func (p *epoll) resume(timeout *time.Duration) {
 		}
 		return
 	}
-	for _, l := range p.resting {
-		if l.fd >= 0 {
-			// A failure leaves the listener deaf, which the next round repairs.
-			_ = p.control(unix.EPOLL_CTL_MOD, l.fd, unix.EPOLLIN)
-		}
-	}
-	p.resting = p.resting[:0]
+	// A listener that cannot be re-enabled stays in the list, so that the next round tries again.
+	p.resting = slices.DeleteFunc(p.resting, func(l *epollListener) bool {
+		return l.fd < 0 || p.control(unix.EPOLL_CTL_MOD, l.fd, unix.EPOLLIN) == nil
+	})
 }
 
 func (p *epoll) rest(l *epollListener) {
