@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"runtime/debug"
-
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
@@ -13,7 +11,7 @@ var _ = sessionCommand("memory|purge", 2, 0, cmdMemoryPurge)
 // cmdMemoryPurge returns memory to the system in the background, because it
 // begins with a garbage collection.
 func cmdMemoryPurge(_ *Conn, _ [][]byte, r engine.Reply) {
-	go debug.FreeOSMemory()
+	memory.Purge()
 	r.OK()
 }
 
