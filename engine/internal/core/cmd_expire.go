@@ -89,11 +89,10 @@ func (c *Call) expire(unit ExpireUnit) {
 		c.Int(0)
 		return
 	}
-	// If a power loss undid the extension of a lock, two clients could hold the lock. So the reply waits for an fsync.
-	if c.e.locks.has(rec) {
-		c.promise()
-	}
 	if unixMs <= c.dueMs {
+		if c.e.locks.has(rec) { // The release of a lock is as durable as its extension.
+			c.promise()
+		}
 		c.Delete(key)
 		c.Notify(NotifyGeneric, "del", key)
 	} else {

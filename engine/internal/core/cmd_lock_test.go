@@ -191,3 +191,18 @@ func TestLocksMoveWithTheirDatabase(t *testing.T) {
 		t.Errorf("token %d after %d", got, last)
 	}
 }
+
+func TestEveryChangeOfALocksDeadlineWaitsForAnFsync(t *testing.T) {
+	for command, want := range map[string]int{
+		"PEXPIRE l 9000": 1, "PEXPIRE l 0": 1, "PERSIST l": 1, "GETEX l PX 9000": 1, "PERSIST other": 0,
+	} {
+		c := newCrowd(t)
+		tokenOf(t, c.do(1, "LOCK l 1000"))
+		c.do(1, "SET other 1 PX 1000")
+		got := 0
+		c.e.OnPromise(func(bool) { got++ })
+		if c.do(1, command); got != want {
+			t.Errorf("%s held its reply back %d times, want %d", command, got, want)
+		}
+	}
+}
