@@ -4,6 +4,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
 	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
@@ -19,10 +20,10 @@ func DebugCommand(sub []byte) *Command { return core.DebugCommand(sub) }
 
 // Fieldset encodes a list of hash field names. The session passes the result to HIMPORT SET in place of the fieldset's
 // name.
-func Fieldset(fields [][]byte) []byte { return core.Fieldset(fields) }
+func Fieldset(fields [][]byte) []byte { return fieldset.Encode(fields) }
 
 // IsFieldset reports whether arg has the prefix of a field list that Fieldset has encoded.
-func IsFieldset(arg []byte) bool { return core.IsFieldset(arg) }
+func IsFieldset(arg []byte) bool { return fieldset.IsEncoded(arg) }
 
 // RangeOptions are the options of RANGE.
 type RangeOptions = core.RangeOptions

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/internal/bloom"
+	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/lua"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -128,7 +129,7 @@ func (l *requestList) ofCollections(z sizes) {
 	l.add("HMGET fat", repeated(z.repeats, "1"))
 	l.add("HGETEX fat FIELDS", z.repeats, repeated(z.repeats, "1"))
 	l.add("HEXPIRE", longName, "100 FIELDS", z.elements, repeated(z.elements, "m#"))
-	l.add("HIMPORT SET hash", Fieldset(repeated(z.elements, "m#")), repeated(z.elements, "v"))
+	l.add("HIMPORT SET hash", fieldset.Encode(repeated(z.elements, "m#")), repeated(z.elements, "v"))
 	l.add("SORT equal BY", text("", 64<<10, "p", "*"))
 	l.add("SORT list BY nosort", repeated(z.repeats, "GET w*"))
 	l.outgrows("SORT equal BY fat1 GET fat*->1 STORE destination")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
+	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 )
 
 var seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
@@ -127,7 +128,7 @@ func bySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 		case strings.HasPrefix(a.Name, "num"): // what it counts follows once
 			add("1")
 		case a.Name == "fieldset-name":
-			add(string(Fieldset([][]byte{[]byte("1")})))
+			add(string(fieldset.Encode([][]byte{[]byte("1")})))
 		case a.Name == "milliseconds":
 			add(strconv.Itoa(r.IntN(500)))
 		default:

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/engine/transcript/writesamples"
@@ -86,7 +86,7 @@ func TestEveryWriteArrivesAtAnotherShard(t *testing.T) {
 	for _, args := range writesamples.Fill() {
 		s.do(home, args...)
 	}
-	himport := writesamples.Sample("HIMPORT SET imported " + core.FieldsetMark + "1:f v")
+	himport := writesamples.Sample("HIMPORT SET imported " + fieldset.Mark + "1:f v")
 	for _, sample := range slices.Insert(writesamples.All(), 0, himport) {
 		m.catchUp()
 		sent := int64(0)

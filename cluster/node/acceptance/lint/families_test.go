@@ -27,7 +27,7 @@ var familyImports = map[string][]string{
 	"documents":   {"internal/replies", "jsondoc"},
 	"elements":    {"keyspace"},
 	"geo":         {"internal/commands/zsets", "exactmath", "fpconv", "internal/radix"},
-	"hashes":      {"internal/longdouble"},
+	"hashes":      {"internal/fieldset", "internal/longdouble"},
 	"hybrid":      {"internal/aggregate", "internal/expression", "search", "search/query", "search/words"},
 	"indexing":    {"internal/expression", "internal/synonyms", "search", "search/query", "search/words"},
 	"sorting":     {"internal/pieces", "internal/radix"},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -18,9 +19,9 @@ func cmdHimportSet(c *core.Call) {
 	if !ok {
 		return
 	}
-	list, isList := bytes.CutPrefix(c.Args[3], []byte(core.FieldsetMark))
+	list, isList := bytes.CutPrefix(c.Args[3], []byte(fieldset.Mark))
 	fields, rest := 0, list
-	for _, rest, ok = core.NextField(rest); ok; _, rest, ok = core.NextField(rest) {
+	for _, rest, ok = fieldset.Next(rest); ok; _, rest, ok = fieldset.Next(rest) {
 		fields++
 	}
 	switch {
@@ -37,7 +38,7 @@ func cmdHimportSet(c *core.Call) {
 	h := c.EditHash(key, core.Record{}, false)
 	for _, val := range values {
 		var field []byte
-		field, list, _ = core.NextField(list)
+		field, list, _ = fieldset.Next(list)
 		h.Set(field, val)
 		c.CountSteps(core.StepsFor(len(field) + len(val)))
 	}
