@@ -6,8 +6,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 )
 
-// A node admits a request by the users that it has applied, and may be behind the cluster. So the verdict holds for one
-// revision of the users only, and from level 6 the gate renews the verdict where the request takes effect:
+// A node checks a request's permissions against its own copy of the ACL users, which may be behind the cluster. The
+// result of that admission check holds for one revision of the users only. From level 6 on, the gate therefore repeats
+// the check where the request takes effect:
 //
 //   - G1 A batch names the identity and the revision by which its operations were admitted (gate_batch.go). If that
 //     revision is still current when an operation is applied, nothing is checked. Otherwise every node checks the
@@ -18,15 +19,20 @@ import (
 // etcd refuses every entry with an old revision instead. Checking again needs no retry by the client, and keeps the
 // order of a pipeline.
 
-// gateLevel is the feature level from which users have Born, and verdicts are renewed in the log.
+// gateLevel is the feature level from which an ACL user records its creation (Identity.Born), and permissions are
+// checked again when an entry is applied.
 const gateLevel = 6
 
-// Gate makes the permits of users, and renews the verdicts on writes and blocked calls.
+// Gate issues the permits of ACL users. It checks the permissions of writes and blocked calls again if the users have
+// changed since a node admitted the request.
 type Gate struct {
 	// These describe the current operation of the entry that is being applied.
 	admitted admission
-	renewed  *Permit // replaces admitted if the users have changed since; nil: the verdict at admission holds
-	refused  Refusal // of a session command that the operation stands for
+	// renewed holds the user's current permissions if the users have changed since admission. It is nil if the check
+	// at admission is still valid.
+	renewed *Permit
+	// refused is the permission failure of the session command, such as ACL SETUSER, that produced the operation.
+	refused Refusal
 
 	// permits has the permits of existing users by name. Sessions of one user share a permit, so that a batch can
 	// compare permits by their addresses, and a request by HTTP need not allocate one.
@@ -63,21 +69,22 @@ func (g *Gate) Permit(id Identity) *Permit {
 	return p
 }
 
-// Observe sets the functions that learn of operations which do not run. They may be nil, and never change state.
+// Observe sets two callbacks for operations that do not run. Either may be nil, and neither may change state.
 //
-// refused learns of each operation and blocked call that the gate refuses. It is called after Sink.Reply for an
-// operation, with blockedID 0, and before Sink.Unblock for a blocked call.
+// The refused callback reports each operation and blocked call that fails the permission check. It is called after
+// Sink.Reply for an operation, with blockedID 0, and before Sink.Unblock for a blocked call.
 //
-// postponed is called instead of a reply for an operation that waits for eviction (memory_postpone.go). During the
-// call, encode adds the operation to another batch. For the first such operation of a session in an entry, usedMax is
-// the value of Engine.MemoryUsed at which to propose that batch. For the later ones, Sink.Reply is not called.
+// The postponed callback replaces the reply to an operation that must wait for eviction (memory_postpone.go). During
+// the callback, encode adds the operation to another batch. For a session's first postponed operation in an entry,
+// usedMax is the value of Engine.MemoryUsed at which to propose that batch. For the session's later operations,
+// Sink.Reply is not called.
 func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
 	postponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))) {
 	g.onRefusal, g.onPostponed = refused, postponed
 }
 
-// renew decides whether the operations from here on must be checked again. It is called when the batch names another
-// admission, and when an operation has changed the users.
+// renew decides whether the permissions of the following operations must be checked again. It is called when the batch
+// switches to another permit, and when an operation has changed the users.
 func (g *Gate) renew() {
 	g.renewed = nil
 	if a := &g.admitted; a.holds && a.revision != g.users.changed {
@@ -85,7 +92,7 @@ func (g *Gate) renew() {
 	}
 }
 
-// check judges a command of the current operation by the renewed permit. REQUIRES: g.renewed != nil.
+// check tests a command of the current operation against the user's current permissions. REQUIRES: g.renewed != nil.
 func (g *Gate) check(db int, args [][]byte) Refusal {
 	// The user may have had no restrictions at admission. Then the operation does not name a user for its scripts.
 	if g.entry.user = ""; g.renewed.Limits == nil {
@@ -99,8 +106,8 @@ func (g *Gate) check(db int, args [][]byte) Refusal {
 	return g.renewed.checkAt(g.entry.level, db, cmd, args)
 }
 
-// refusesCommand reports whether the renewed permit refuses the command whose kind r has just read. If so, it has
-// skipped the command and replied. REQUIRES: g.renewed != nil.
+// refusesCommand reports whether the user's current permissions forbid the next command in r, whose opcode has been
+// read. If so, it skips the command and replies with the error. REQUIRES: g.renewed != nil.
 func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
 	ahead := *r
 	refusal := g.check(ahead.command(nil))
@@ -111,13 +118,14 @@ func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
 	return g.refuse(refusal, sink.Reply(op), false)
 }
 
-// execRequest is EXEC as far as permissions are concerned.
+// execRequest holds the command description and the arguments with which the permission to run EXEC is checked.
 var execRequest = struct {
 	row  *Command
 	args [][]byte
 }{sessionRow("exec", 1, CatTransaction), [][]byte{[]byte("exec")}}
 
-// refusesExec is refusesCommand for a transaction, of which nothing runs if any command is refused.
+// refusesExec reports whether the user's current permissions forbid EXEC or any queued command. If so, it replies with
+// the error, and no command of the transaction may run.
 func (g *Gate) refusesExec(queued []Queued, reply Reply) bool {
 	var r Refusal
 	for i := 0; i < len(queued) && r.Err == ""; i++ {
@@ -129,7 +137,8 @@ func (g *Gate) refusesExec(queued []Queued, reply Reply) bool {
 	return g.refuse(r, reply, true)
 }
 
-// skipRefused skips an operation whose session command is refused, and replies to the operation.
+// skipRefused skips an operation and replies with the permission error in g.refused. It is used when the user may no
+// longer run the session command, such as ACL SETUSER, that produced the operation.
 func (g *Gate) skipRefused(r *batchReader, kind byte, sink Sink, op int) {
 	refused := g.refused
 	g.refused = Refusal{}
@@ -138,7 +147,7 @@ func (g *Gate) skipRefused(r *batchReader, kind byte, sink Sink, op int) {
 	}
 }
 
-// refuse replies with a refusal, and reports whether r is one.
+// refuse replies with the error in r and returns true. If r holds no error, refuse only returns false.
 func (g *Gate) refuse(r Refusal, reply Reply, inExec bool) bool {
 	if r.Err == "" {
 		return false
@@ -184,9 +193,9 @@ func (g *Gate) usersChanged(sink Sink) (steps int) {
 	return steps
 }
 
-// limitsOf returns the user whose restrictions apply to the keys and commands that a call's arguments do not show, and
-// the level whose rules apply. applying is false for a read outside the log. The user is nil if there are no
-// restrictions.
+// limitsOf returns the ACL user and the feature level for permission checks during a command, which cover keys and
+// commands that the arguments do not name. The user is nil if there are no restrictions. Pass false for applying if
+// the command is a read outside the log.
 func (g *Gate) limitsOf(applying bool) (u *ACLUser, level int) {
 	switch {
 	case !applying:
@@ -200,7 +209,7 @@ func (g *Gate) limitsOf(applying bool) (u *ACLUser, level int) {
 	return u, g.entry.level
 }
 
-// denied returns the error of a call that the script's user may not make; "": the user may make the call.
+// denied returns the ACL error for a command that a script calls, or "" if the script's user may run the command.
 func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
 	u, level := h.caller.e.Gate.limitsOf(h.caller.applying)
 	if u == nil {

@@ -23,17 +23,18 @@ const (
 	noteArgumentMax = 256
 )
 
-// admission is the permit that a batch has named last. Most batches name the same permit as the batch before, so the
-// decoded note is kept from one entry to the next.
+// admission identifies the user and the ACL revision under which the current operations of a batch were admitted.
+// Consecutive batches usually name the same permit, so the decoded value is kept between entries.
 type admission struct {
-	note           []byte // a copy, from its length to its end
-	user           []byte // points into note; empty: the node itself
+	note []byte // note is a copy of the encoded permit, starting at its length prefix.
+	// user is the user's name, and points into note. It is empty for the node's own operations.
+	user           []byte
 	born, revision uint64
 	holds          bool // the batch that is being applied has named this permit, and the permit is a user's
 }
 
-// Admit states that p has admitted the commands and transactions that are added from now on. A batch begins with the
-// nil Permit. Call Admit before AsUser. Admit adds nothing if p is the previous permit.
+// Admit records that the commands and transactions added from now on passed the permission check of p. A batch starts
+// with the nil Permit. Call Admit before AsUser. Admit adds nothing if p is already the batch's current permit.
 func (b *BatchWriter) Admit(p *Permit) {
 	if p != b.permit {
 		b.changePermit(p)
@@ -64,9 +65,10 @@ func appendNote(dst, head []byte, rest string) []byte {
 	return append(append(append(dst, head...), rest...), opAs, 0)
 }
 
-// Request states that the next operation stands for a command that sessions run, such as ACL SETUSER, or is a
-// transaction that contains such a command. The engine has no rows for these commands, so the batch carries what the
-// permission check needs of the row. Call Request after Admit and before AsUser, once for each such command.
+// Request records that the next operation comes from a command that the session layer implements, such as ACL SETUSER,
+// or is a transaction that contains such a command. These commands are not in the engine's command table, so the batch
+// carries the name and categories for the permission check. Call Request after Admit and before AsUser, once for each
+// such command.
 func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	if b.permit == nil || cmd.Flags&NoAuth != 0 {
 		return
@@ -80,8 +82,8 @@ func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	b.data = appendNote(b.data, appendText(head, cmd.Name), argument)
 }
 
-// repeatsNote reports whether the opAs whose kind r has just read is the last note again, and has then skipped the
-// note. Decoding the note for each batch would cost 1 % of the instructions of pipelined writes.
+// repeatsNote reports whether the opAs operation at r repeats the most recently decoded permit, and skips the
+// operation if so. Decoding the permit for each batch would cost 1 % of the instructions of pipelined writes.
 func (g *Gate) repeatsNote(r *batchReader) bool {
 	a := &g.admitted
 	if len(a.user) == 0 || a.revision != g.users.changed || !bytes.HasPrefix(r.data[r.pos:], a.note) {
@@ -92,7 +94,8 @@ func (g *Gate) repeatsNote(r *batchReader) bool {
 	return true
 }
 
-// readNote reads the note that began at from, and that batch has just read up to the second opAs.
+// readNote decodes a record that BatchWriter.Admit or Request wrote, and updates the gate. The record is
+// batch.data[from:batch.pos], which excludes the closing opAs.
 func (g *Gate) readNote(batch *batchReader, from int) {
 	if g.entry.level < gateLevel {
 		return
@@ -126,5 +129,5 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	}
 }
 
-// endEntry ends the admission of a batch.
+// endEntry deactivates the batch's permit, so that the permit does not apply to the next entry.
 func (g *Gate) endEntry() { g.admitted.holds, g.renewed = false, nil }

@@ -5,7 +5,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// globFilter matches the names that a command goes through against its pattern, and prices that work.
+// globFilter matches names against a command's glob pattern, and charges the work of matching to the command.
 type globFilter struct {
 	Tally
 	pattern []byte // nil: all names match
@@ -14,7 +14,8 @@ type globFilter struct {
 // NewGlobFilter returns a filter for a call. A nil pattern matches all names.
 func NewGlobFilter(c *Call, pattern []byte) globFilter { return globFilter{NewTally(c), pattern} }
 
-// Keeps reports whether a name matches. Once the tally has stopped, none does.
+// Keeps reports whether a name matches the pattern. No name matches a pattern after the Tally has reached the
+// command's work limit.
 func (f *globFilter) Keeps(name []byte) bool {
 	if f.c.CountSteps(1); f.pattern == nil {
 		return true

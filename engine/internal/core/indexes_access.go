@@ -5,8 +5,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search"
 )
 
-// Catalog is the access of a command family to the index definitions of the call's database. A method that returns
-// false has replied with an error.
+// Catalog gives a command handler access to the search index definitions of its database. A method that checks
+// permissions or changes definitions has replied with an error if it returns false.
 type Catalog struct{ c *Call }
 
 // Index is the immutable definition of a search index, with its synonyms.
@@ -15,7 +15,7 @@ type Index = *definition
 // CatalogOf returns the catalog of the call's database.
 func CatalogOf(c *Call) Catalog { return Catalog{c} }
 
-// RegisterDefinition adds the row of a command that reads or changes definitions, and needs no documents.
+// RegisterDefinition registers a search command that reads or changes index definitions and needs no documents.
 func RegisterDefinition(name string, arity int, flags Flags, do func(*Call)) *Command {
 	return ftCommand(name, arity, flags, do).Priced(catalogPrice)
 }
@@ -41,7 +41,7 @@ func (k Catalog) Define(d *search.Definition) bool {
 	return k.c.changeCatalog(k.c.catalog().with(k.c.newIndex(k.c.catalog().define(d, k.c.Level()))))
 }
 
-// MayDefine is MayUse for an index that does not exist yet.
+// MayDefine reports whether the user may read all keys that a new index with the definition d would cover.
 func (k Catalog) MayDefine(d *search.Definition) bool { return k.MayUse(&definition{Definition: d}) }
 
 // SetSynonyms replaces the synonyms of an index. The index is not built again.

@@ -12,15 +12,17 @@ import (
 // Indexing costs what changed. The event of a key and the arguments of its command say which fields or JSON paths may
 // have changed, so no handler needs to tell. An index reads only those of its paths that they touch.
 
-// changeKind says what an event has changed of a key.
+// changeKind says which part of a key a keyspace event has changed.
 type changeKind uint8
 
 const (
-	changedAnything       changeKind = iota
-	changedNoValue                   // its expiry time or a flag, or fields that no index reads
-	changedFields                    // fields of a hash that are among the arguments
-	changedFieldDeadlines            // only the expiry times of such fields
-	changedPath                      // a JSON value at the path among the arguments
+	changedAnything changeKind = iota
+	// Only the key's expiry time, a flag, or fields that no index reads have changed.
+	changedNoValue
+	changedFields // fields of a hash that are among the arguments
+	// Only the expiry times of the hash fields named in the arguments have changed.
+	changedFieldDeadlines
+	changedPath // a JSON value at the path among the arguments
 )
 
 func changeKindOf(class NotifyClass, event string) changeKind {
@@ -41,20 +43,21 @@ func changeKindOf(class NotifyClass, event string) changeKind {
 type keyChange struct {
 	kind changeKind
 
-	names  [][]byte // of fields: the first, and from there each one at a distance of stride
+	names  [][]byte // names holds the names of the changed hash fields at positions 0, stride, 2*stride and so on.
 	stride int
 
 	path     jsondoc.Path
-	patch    *jsondoc.Value // of JSON.MERGE
+	patch    *jsondoc.Value // patch is the patch argument of JSON.MERGE, or nil.
 	appended int            // elements that JSON.ARRAPPEND has added, if the indexes have seen all changes before
 
-	// This memory is used again.
+	// These buffers are reused between changes.
 	merged  jsondoc.Value
 	parser  jsondoc.Parser
 	changes []search.Change
 }
 
-// describe sets ch to what a command has done in an event of a kind. c may be nil.
+// describe fills ch with the fields or the JSON path that the command c changed in an event of the given kind. c may
+// be nil if the command is unknown.
 func (ch *keyChange) describe(c *Call, kind changeKind) {
 	ch.kind, ch.names, ch.patch, ch.appended = changedAnything, nil, nil, 0
 	switch {
@@ -102,7 +105,7 @@ func (ch *keyChange) describeJSON(c *Call, path []byte) {
 	}
 }
 
-// forget lets go of the command.
+// forget drops the references to the command's arguments, so that they can be garbage collected.
 func (ch *keyChange) forget() {
 	if ch.kind == changedPath {
 		ch.parser.Reset()
@@ -110,7 +113,7 @@ func (ch *keyChange) forget() {
 	ch.names, ch.patch, ch.merged = nil, nil, jsondoc.Value{}
 }
 
-// follow makes an index follow the change of a key that exists.
+// follow updates the index after an existing key has changed. Where possible, it reads only the changed paths.
 func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *document) {
 	if ch == nil || ch.kind == changedAnything || value.TypeOf(rec) != b.def.keyType || isDue(rec, nowMs) ||
 		value.HasDue(rec, nowMs) {
@@ -138,12 +141,13 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 	doc.close()
 }
 
-// touches reports whether the change may have an effect on the matches of a path in a document of a size.
+// touches reports whether the change may affect the values that an indexed JSON path selects in a document of the
+// given size.
 func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
 	return !read.IsPlain() || size > jsondoc.PlainSizeMax && !read.IsStatic() || ch.path.Touches(read, ch.patch)
 }
 
-// markPaths sets the changes for the paths of a JSON document.
+// markPaths records in ch.changes how the write affects each indexed path of a JSON document.
 func (ch *keyChange) markPaths(doc *document) {
 	isAppend := ch.appended > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appended)
 	for i, read := range doc.def.paths {
@@ -162,7 +166,7 @@ func (ch *keyChange) markPaths(doc *document) {
 	}
 }
 
-// followMset makes the indexes follow each write of JSON.MSET, whose events do not say which path they belong to.
+// followMset reindexes each key and path in the arguments of JSON.MSET, whose events do not identify the path.
 func (ix *indexes) followMset(c *Call) {
 	for args := range slices.Chunk(c.Args[1:], 3) {
 		if ix.work(1); ix.covers(c.db, args[0]) {
@@ -173,7 +177,8 @@ func (ix *indexes) followMset(c *Call) {
 	}
 }
 
-// expiredFieldsMax is for how many fields that expire together the indexes are asked whether they read them.
+// expiredFieldsMax limits how many fields that expire together in one hash are looked up in the index definitions. If
+// more expire, the hash is reindexed unconditionally.
 const expiredFieldsMax = 16
 
 // fieldWatch finds out whether any index reads a field that expires.
@@ -196,7 +201,8 @@ func (w *fieldWatch) add(field []byte) {
 	})
 }
 
-// end must follow the event of the key.
+// end marks the key's queued change as irrelevant to the indexes if no index reads an expired field. It must be called
+// right after the key's event has been raised.
 func (w *fieldWatch) end() {
 	if n := len(w.ix.noted); n > 0 && !w.isRead {
 		if last := &w.ix.noted[n-1]; last.number == w.number && bytes.Equal(w.ix.keys[last.from:last.to], w.key) {

@@ -8,21 +8,21 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// jsonGrowth is the write of a JSON command to one key, for an estimate of growth.
+// jsonGrowth describes a JSON command's write to one key, in order to estimate how much the search indexes grow.
 type jsonGrowth struct {
 	change keyChange
-	texts  [][]byte // of the new values
-	places int      // at which they are written, at most
+	texts  [][]byte // texts holds the new values as JSON text.
+	places int      // places is an upper bound on the number of locations at which the values are written.
 
-	creates bool // it may make the key
-	inserts bool // the values become elements of the matches
+	creates bool // the write may create the key
+	inserts bool // the values are inserted into the matched arrays
 	joins   bool // the value is appended to strings
 	shifts  bool // elements may get other positions
 
 	parser   jsondoc.Parser
 	values   []jsondoc.Value
 	isParsed bool
-	doc      document // one of the values
+	doc      document // doc wraps the new value that is being measured.
 }
 
 func (g *growth) ofJSONCommand() {
@@ -63,7 +63,8 @@ func (g *growth) ofMset() {
 	}
 }
 
-// ofJSONWrite adds the growth for g.json. The command has added so many bytes to the key before.
+// ofJSONWrite adds to the estimate the index growth of the write that g.json describes. The parameter added is the
+// number of bytes that the same command has already written to the key.
 func (g *growth) ofJSONWrite(key, path []byte, added int) {
 	w := &g.json
 	if w.places = 0; !g.begin(g.c.db, key, value.TypeJSON) {
@@ -97,7 +98,7 @@ func (g *growth) endJSON() {
 	g.end()
 }
 
-// replaces reports whether the write decides the whole document.
+// replaces reports whether the JSON write sets the whole document, so that nothing of an old value remains.
 func (g *growth) replaces() bool {
 	w := &g.json
 	return w.creates && w.change.path.IsRoot() && (w.change.patch == nil || !g.hasOld)
@@ -122,7 +123,7 @@ func (g *growth) ofJSONIndex(def *definition, key []byte) {
 	}
 }
 
-// parse returns the new values; none if the command will refuse one.
+// parse returns the parsed new values. The result is empty if any value is invalid JSON.
 func (w *jsonGrowth) parse() []jsondoc.Value {
 	for i := 0; !w.isParsed && i < len(w.texts); i++ {
 		v, err := w.parser.Parse(w.texts[i])
@@ -135,7 +136,7 @@ func (w *jsonGrowth) parse() []jsondoc.Value {
 	return w.values
 }
 
-// countWritten counts the values that the write brings to a path of an index.
+// countWritten measures, into c, the values that the JSON write may add at one indexed path.
 func (g *growth) countWritten(c *search.Content, def *definition, path int) {
 	w, read, replaces := &g.json, def.paths[path], g.replaces()
 	level, isLevel := w.change.path.Depth()

@@ -7,11 +7,13 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// bringsValue are the commands that put a whole value of any type under a key.
+// bringsValue lists the commands that store a complete existing or serialized value under a key, which may then need
+// indexing.
 var bringsValue = []string{"rename", "renamenx", "move", "copy", "restore", "restore-asking"}
 
-// indexingPrice bounds the work of indexes that follow a write: each index that covers one of its keys may have to read
-// the arguments and the old values. Deletions are free, because their work is bounded by what the indexes hold.
+// indexingPrice returns an upper bound on the work of updating search indexes after a write. Each index that covers
+// one of the keys may have to read the arguments and the old values. Deletions are free, because the size of the
+// indexes bounds their work.
 func indexingPrice(c *Call) int {
 	const bytesPerPrice = 4
 	const fieldsPerReader = 16 // several fields may read the same value
@@ -46,9 +48,9 @@ func indexingPrice(c *Call) int {
 	return StepsTimes(readers, size/bytesPerPrice)
 }
 
-// indexingSteps is the price, from level 5 on, of the index updates that the script's current command causes. The meter
-// ignores prices below PriceMin, but a script can repeat such a command, and no verdict ends a script before its budget
-// is spent.
+// indexingSteps returns the steps to charge a script, from level 5 on, for the index updates of its current command.
+// The meter ignores costs below PriceMin, but a script can repeat a cheap command many times, and cannot be aborted
+// before its budget is spent.
 func (h *scriptHost) indexingSteps() (steps int) {
 	const (
 		stepsPerIndex = 150 // an index takes about 4 µs to add or remove a small key

@@ -9,10 +9,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// KeyAt is one key, at argument i.
+// KeyAt specifies argument i as a single key. The flags say how the command uses the key.
 func KeyAt(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Step: 1} }
 
-// KeysFrom is all arguments from i on.
+// KeysFrom specifies all arguments from index i on as keys.
 func KeysFrom(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Last: -1, Step: 1} }
 
 // KeysButLast specifies all arguments from index i on as keys, except the last one.
@@ -35,13 +35,14 @@ func PairsCounted(i int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 2}
 }
 
-// keyOfOption is the key after a word that stands at argument from or later; if from is negative, so
-// far from the end or earlier.
+// keyOfOption specifies the argument after a keyword as a key. The search for the keyword starts at index from. A
+// negative index counts from the end, and the search then runs backwards.
 func keyOfOption(word string, from int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Keyword: word, From: from, Step: 1}
 }
 
-// KeysOfOption is all arguments after such a word.
+// KeysOfOption specifies all arguments after a keyword as keys. The search for the keyword starts at index from, and
+// runs backwards from the end if that index is negative.
 func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Keyword: word, From: from, Last: -1, Step: 1}
 }
@@ -85,8 +86,9 @@ func KeyOfLastStore(word string, from int) KeySpec {
 	return k
 }
 
-// keysAt returns the row that finds the command's keys at a level. Rights in scripts and slots depend on them, and so
-// does the state: below level 4, only Keyword counts, and below level 5, only the flags decide about rights.
+// keysAt returns the command with the key specs of the given feature level. Key specs decide hash slots and
+// permissions in scripts, so old log entries need the old specs: KeySpec.begins is ignored below level 4, and
+// KeySpec.ReadsValue below level 5.
 func (c *Command) keysAt(level int) *Command {
 	isNewer := func(k KeySpec) bool { return k.ReadsValue != nil || level < 4 && k.begins != nil }
 	if level >= 5 || !slices.ContainsFunc(c.Keys, isNewer) {
@@ -129,7 +131,7 @@ func (c *Command) KeysOf(args [][]byte, dst [][]byte) ([][]byte, bool) {
 	return dst, true
 }
 
-// KeyFlags are the flags of a key spec for these arguments.
+// KeyFlags returns the flags of c.Keys[spec] for a call with these arguments.
 func (c *Command) KeyFlags(spec int, args [][]byte) KeyFlags {
 	k := &c.Keys[spec]
 	if k.depends != nil {
@@ -138,7 +140,7 @@ func (c *Command) KeyFlags(spec int, args [][]byte) KeyFlags {
 	return k.Flags
 }
 
-// isPattern reports whether the names of the keys are made from data.
+// isPattern reports whether the key names are built from stored data, as with the BY and GET patterns of SORT.
 func (k *KeySpec) isPattern() bool { return k.Unknown && !k.Sorted }
 
 // find returns the positions of the spec's keys; last < first if there are none.
@@ -198,11 +200,12 @@ func (k *KeySpec) findKeyword(args [][]byte) int {
 	return -1
 }
 
-// sortWords are where the options of SORT stand that name keys; 0: nowhere.
+// sortWords holds the argument positions of the values of SORT's STORE, BY and GET options. Zero means that the option
+// is absent.
 type sortWords struct{ store, by, get int }
 
-// readSortWords finds them as SORT itself does: the last STORE and BY count. BY
-// is one that weighs by other keys.
+// readSortWords locates the options of SORT that name keys. As in SORT itself, the last occurrence counts. BY counts
+// only if its pattern contains '*', and so refers to other keys.
 func readSortWords(args [][]byte) (w sortWords) {
 	for i := 2; i < len(args); i++ {
 		more := i+1 < len(args)

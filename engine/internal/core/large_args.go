@@ -6,15 +6,17 @@ import "slices"
 // any one of them would keep the memory of the others alive. Instead, on the node that received them, each refers to
 // the buffer into which it was read, its original. The other nodes copy them out of the entry.
 
-// Original is a large argument of a batch, in memory of its own that never changes.
+// Original is the immutable buffer into which a large argument was read from the client. A stored value can refer to
+// this buffer instead of copying the argument out of the log entry.
 type Original struct {
-	At    int    // where the batch has the argument
-	Bytes []byte // its spare capacity goes to the first string that is set to it
+	At    int    // At is the offset of the argument's copy in the batch.
+	Bytes []byte // Bytes is the argument. The first string value that stores it takes over its spare capacity.
 }
 
-// largeArgs are those of a BatchWriter.
+// largeArgs tracks the large arguments of a BatchWriter whose buffers stored values may share.
 type largeArgs struct {
-	offered map[*byte]int // the lengths of the arguments, by their first bytes
+	// offered maps the address of each argument passed to OfferOriginal to the argument's length.
+	offered map[*byte]int
 	added   []Original
 }
 
@@ -35,14 +37,14 @@ func (b *BatchWriter) Originals() []Original {
 	return b.originals.added
 }
 
-// note records where the batch has a large argument, if that was offered. o may be nil.
+// note records the offset of a large argument in the batch, if the argument was passed to OfferOriginal. o may be nil.
 func (o *largeArgs) note(arg []byte, at int) {
 	if o != nil && o.offered[&arg[0]] == len(arg) {
 		o.added = append(o.added, Original{at, slices.Clip(arg)})
 	}
 }
 
-// originalsOf returns the originals of an entry by the first bytes of their copies.
+// originalsOf indexes entry.Originals by the address of each argument's copy in entry.Data.
 func originalsOf(entry *Entry) map[*byte]*Original {
 	if len(entry.Originals) == 0 {
 		return nil
@@ -60,7 +62,8 @@ func ImmutableArg(c *Call, arg []byte) []byte {
 	return slices.Clip(c.e.entry.takeArg(arg, c.immutableMin))
 }
 
-// takeArg is ImmutableArg whose result may have spare capacity, which then belongs to the caller.
+// takeArg returns arg in immutable memory that a stored value may share, or nil if the caller must copy arg. Any spare
+// capacity of the result belongs to the caller.
 func (e *currentEntry) takeArg(arg []byte, immutableMin int) (kept []byte) {
 	if len(arg) >= largeArgMin {
 		if o := e.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {

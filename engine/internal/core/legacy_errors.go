@@ -10,14 +10,15 @@ import (
 
 // rewording is one change of an error text.
 type rewording struct {
-	level int // the first level with the text now
+	level int // level is the first feature level that uses the new text.
 	// prefix is empty if now and before are whole errors. Otherwise they are the ends of errors that start with prefix
 	// and have a variable middle.
 	prefix      string
 	now, before string
 }
 
-// rewordings lists the newest changes first, so that a text that changed twice is turned back step by step.
+// rewordings lists the error texts that changed between feature levels. The newest changes come first, so that a text
+// that changed twice is reverted step by step.
 var rewordings = []rewording{
 	{5, "", string(noIndexCode + errNoTarget), string(errNoTarget)},
 	{5, "", string(errNoSession), "NOSESSION This session of ONCE has ended, or is none of this user: " +
@@ -45,7 +46,7 @@ var rewordings = []rewording{
 		"ERR Profiles of queries are not answered yet: use FT.SEARCH"},
 }
 
-// errorAtLevel returns an error in the words of a feature level.
+// errorAtLevel returns the wording that an error had at the given feature level.
 func errorAtLevel(e Error, level int) Error {
 	if rest, ok := strings.CutPrefix(string(e), noIndexStart); ok && level < 5 {
 		return Error(strings.TrimSuffix(rest, string(noIndexEnd)))

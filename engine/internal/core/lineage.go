@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// Lineage is equal for all states that stem from the same first entry: it stays when a cluster is restored or
-// recovered, and no other cluster has it. It is zero before the first entry.
+// Lineage identifies a cluster's history: it is equal for all states that descend from the same first log entry. It
+// survives a restore or recovery, and differs between unrelated clusters. It is zero before the first entry.
 type Lineage [sha256.Size]byte
 
 // ReadLineage reads as much of a snapshot as it takes to tell its Lineage.

@@ -2,15 +2,17 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/internal/locktokens"
 
-// What others rely on must not get lost with the power, whatever appendfsync says: who holds a lock, and until when. So
-// a batch that gives, extends or releases one is synced (ConcernsLock, BatchWriter.Sync). But a lock may also be given
-// by an entry that does not say so: when another one's time is over, or by a script. Then OnPromise tells the sessions,
-// and the client gets its reply after another entry, which is synced.
+// The holder and the expiry time of a lock must survive a power failure, whatever appendfsync says. A batch that
+// acquires, extends or releases a lock is therefore synced (ConcernsLock, BatchWriter.Sync). An unsynced entry can
+// also grant a lock, when the previous holder's lock expires or through a script. The OnPromise callback then tells
+// the session to hold the reply until a later, synced entry is applied.
 
-// lockDurability is not part of the state.
+// lockDurability tracks lock changes that may not be on disk yet, so that their replies can wait for an fsync. It is
+// not part of the replicated state.
 type lockDurability struct {
-	made func(served bool) // OnPromise; may be nil
-	// the first entry that gave a lock and may not be on the disks of most nodes yet; 0: there is none
+	made func(served bool) // made is the callback set by OnPromise. It may be nil.
+	// since is the index of the first entry that granted a lock and may not be on a majority's disks yet, or 0 if
+	// there is none.
 	since uint64
 
 	serving bool // a call that was blocked runs again
@@ -18,19 +20,21 @@ type lockDurability struct {
 	entry *currentEntry
 }
 
-// OnPromise has f called when the client that the engine replies to must not get its reply before a later entry, which
-// BatchWriter.Sync has marked, is applied. served: it is one whose call was blocked, the last that Sink.Unblock was
-// asked for.
+// OnPromise sets a callback that the engine calls when the current reply must be held until a later entry marked by
+// BatchWriter.Sync is applied. If served is true, the reply belongs to the blocked call that was last passed to
+// Sink.Unblock.
 func (e *Engine) OnPromise(f func(served bool)) { e.promises.made = f }
 
-// note notes that the entry that begins is synced, with all before it.
+// note is called at the start of an entry. If the entry is synced, all earlier lock changes are durable too, and note
+// stops tracking them.
 func (p *lockDurability) note(synced bool) {
 	if synced {
 		p.since = 0
 	}
 }
 
-// promise notes that a client and others rely on what the call has done.
+// promise marks the call's effect as one that must be on disk before the client gets the reply. It does nothing if the
+// current entry is already synced.
 func (c *Call) promise() {
 	p := &c.e.promises
 	if c.e.entry.reader.synced {
@@ -51,22 +55,23 @@ func (c *Call) SyncIfLock(key, token []byte) {
 	}
 }
 
-// again is promise for a reply that the engine has kept.
+// again holds back a reply that ONCE repeats if any lock change may not be on disk yet, because the reply may report
+// that change.
 func (p *lockDurability) again() {
 	if p.since != 0 && p.made != nil && !p.entry.reader.synced {
 		p.made(false)
 	}
 }
 
-// ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show
-// it.
+// ConcernsLock reports whether a command acquires, extends or releases a lock, judging by its arguments and this
+// node's current state.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
 	return cmd.lockOf != nil && (e.locks.given.WasUsed() || cmd.Flags&Blocking != 0) &&
 		cmd.lockOf(&e.locks.given, args)
 }
 
-// ConcernsLockIf marks a command that may acquire, extend or release a lock. If of returns true for the arguments, the
-// reply waits until the entry is on disk.
+// ConcernsLockIf marks a command that may acquire, extend or release a lock. If the predicate returns true for a
+// call's arguments, the reply waits until the entry is on disk.
 func (c *Command) ConcernsLockIf(of func(given *locktokens.Set, args [][]byte) bool) *Command {
 	c.lockOf = of
 	return c

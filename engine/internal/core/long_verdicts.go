@@ -1,6 +1,7 @@
 package core
 
-// LongScript names work that needs a verdict: the N-th long script or command of an entry, from 0 on.
+// LongScript identifies a script or command that has exceeded its work budget, and so needs a Verdict. N numbers such
+// work within the log entry, starting at 0.
 type LongScript struct {
 	Entry uint64
 	N     int
@@ -8,16 +9,19 @@ type LongScript struct {
 	Query int
 }
 
-// Whole returns the name of the script that a query is part of. For other work, it returns s.
+// Whole returns the identifier of the script that contains the query s. If s is not a query in a script, Whole returns
+// s.
 func (s LongScript) Whole() LongScript { return LongScript{Entry: s.Entry, N: s.N} }
 
-// RestOf returns the name under which KillRest is proposed for an entry.
+// RestOf returns the identifier that stands for all remaining long work of an entry. The verdict KillRest is proposed
+// under this identifier.
 func RestOf(entry uint64) LongScript { return LongScript{Entry: entry, N: longWorkMax} }
 
 // longWorkMax is above the number of commands that an entry can have.
 const longWorkMax = 1 << 30
 
-// Verdict is what becomes of a long script or command.
+// Verdict is the decision, replicated through the log, to keep or undo a script or command that has exceeded its work
+// budget.
 type Verdict uint8
 
 const (
@@ -29,8 +33,8 @@ const (
 	KillRest   // from level 5 on: Kill, and refuse all further expensive commands and scripts of the entry
 )
 
-// Verdicts holds the verdicts that were found in the log. Whoever applies entries must show it the later entries, too,
-// since a verdict follows the entry that it concerns. The zero value is empty.
+// Verdicts collects the keep-or-undo decisions found in the log. A verdict comes after the entry that it concerns, so
+// the caller must pass committed entries to Note ahead of applying them. The zero value is empty.
 type Verdicts struct{ known map[LongScript]Verdict }
 
 // Note takes the verdict in the data of a committed entry, if there is one. Entries must come in the order of the log,
@@ -57,8 +61,8 @@ func (vs *Verdicts) Of(s LongScript) Verdict {
 	return vs.known[RestOf(s.Entry)]
 }
 
-// Final is a function for Engine.OnLong when the whole log has been noted and no leader can decide any more. Work
-// without a verdict is kept.
+// Final is an Engine.OnLong callback for replaying a complete log, when no leader can add verdicts. It returns the
+// recorded verdict, or Keep for finished work that has none.
 func (vs *Verdicts) Final(s LongScript, ended bool) Verdict {
 	if v := vs.Of(s); v != Undecided || !ended {
 		return v
@@ -75,7 +79,7 @@ func (vs *Verdicts) Forget(applied uint64) {
 	}
 }
 
-// ReadDecision returns the decision in an entry's data, if that is what the entry is for.
+// ReadDecision decodes a log entry that BatchWriter.Decide wrote. For any other entry, ok is false.
 func ReadDecision(data []byte) (s LongScript, v Verdict, ok bool) {
 	if len(data) < 2 || data[1] != opDecide {
 		return s, 0, false
@@ -85,7 +89,8 @@ func ReadDecision(data []byte) (s LongScript, v Verdict, ok bool) {
 	return s, v, r.err == nil
 }
 
-// decision reads: entry n (query<<8 | verdict).
+// decision decodes the operands of opDecide, which are three varints: the entry index, LongScript.N, and query<<8 |
+// verdict.
 func (r *batchReader) decision() (s LongScript, v Verdict) {
 	s.Entry, s.N = r.uint(), int(min(r.uint(), longWorkMax))
 	both := r.uint()
@@ -95,7 +100,8 @@ func (r *batchReader) decision() (s LongScript, v Verdict) {
 	return s, v
 }
 
-// Decide adds the decision on a long script or command, which must be the first operation.
+// Decide adds the verdict to keep or undo a script or command that has exceeded its budget. It must be the batch's
+// first operation.
 func (b *BatchWriter) Decide(s LongScript, v Verdict) {
 	b.begin(opDecide)
 	b.uint(s.Entry)

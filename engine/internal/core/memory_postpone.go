@@ -11,16 +11,18 @@ import "github.com/laurocaetano/foxtail/engine/internal/eviction"
 //     that connection into another entry meanwhile, so a pipeline keeps its order without any replicated state.
 //   - A6 An operation is postponed at most postponementsMax times for its own need. Then it is refused.
 
-// opSender is an attribute of an operation that may be postponed: session volatile postponements.
+// opSender marks the next operation as one that may be postponed until eviction has made room. Its operands are the
+// session ID, whether the eviction policy is volatile, and the number of postponements so far.
 const opSender = 19
 
 const postponementsMax = 8
 
-// sender is the content of opSender.
+// sender holds the decoded operands of opSender, which identify the client connection of a write that may be
+// postponed.
 type sender struct {
 	session       uint64   // the ID of the connection; 0: the operation cannot be postponed
 	policy        Eviction // only Volatile is set
-	postponements uint64   // so far
+	postponements uint64   // postponements counts how often the operation has been postponed.
 	end           int      // the position of the rest of the operation in its batch
 }
 
@@ -49,7 +51,8 @@ func (r *batchReader) sender() sender {
 	return s
 }
 
-// postponer postpones the operations of the current entry. It has no state that outlasts the entry.
+// postponer postpones writes of the current entry that fit in memory only after eviction. It has no state that
+// outlasts the entry.
 type postponer struct {
 	attempt
 	waiting map[uint64]bool // the sessions with a postponed operation in this entry
@@ -57,17 +60,18 @@ type postponer struct {
 	e *Engine
 }
 
-// attempt describes the current operation.
+// attempt records the memory need of the current operation, and whether the operation may be or has been postponed.
 type attempt struct {
 	isAllowed, isTransaction, isPostponed bool
 
-	need             eviction.Need
-	usedBefore       int // by the keys
-	evictTo, retryAt int // eviction.Need.Plan
+	need       eviction.Need
+	usedBefore int // usedBefore is the memory that the keys used before the operation.
+	// evictTo is the memory use to evict down to, and retryAt is the use at which the operation is proposed again.
+	evictTo, retryAt int
 }
 
-// begin is called before an operation with a sender, whose kind r has just read. It returns false if it has skipped the
-// operation (A5).
+// begin prepares an operation that may be postponed, after r has read its opcode. If an earlier operation of the same
+// session is postponed, begin skips this one too and returns false, which keeps the pipeline in order (A5).
 func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 	e, s := p.e, p.e.entry.sender
 	if p.waiting[s.session] {
@@ -81,7 +85,8 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 	return true
 }
 
-// end is called after an operation with a sender.
+// end finishes an operation that was marked by opSender. If the operation was postponed, end requests the eviction and
+// hands the operation to the node for a retry.
 func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	e, s := p.e, p.e.entry.sender
 	if p.isPostponed && !p.waiting[s.session] {
@@ -138,7 +143,8 @@ func (p *postponer) taken() int {
 	return max(p.e.data.memoryUsed()-p.usedBefore+p.e.memory.retained, 0)
 }
 
-// decide reports whether the refused operation is postponed. If so, the caller must undo it and must not reply (A4).
+// decide reports whether an operation that did not fit in memory is postponed until after eviction. If so, the caller
+// must undo the operation and must not reply (A4).
 func (p *postponer) decide(taken int) bool {
 	e, limit := p.e, p.e.entry.limit
 	m := eviction.Memory{Limit: limit.Bytes, Ceiling: limit.Ceiling(), Used: e.memory.accounted(),
@@ -148,6 +154,6 @@ func (p *postponer) decide(taken int) bool {
 	return p.isPostponed
 }
 
-// cancel makes the current operation one that cannot be postponed. It must be called when a verdict has ended a part
-// of the operation, because nodes differ in whether they had come to a refusal by then (W2).
+// cancel prevents the current operation from being postponed. It must be called when a part of the operation was
+// killed, because only some nodes may have reached the memory limit by then (W2).
 func (p *postponer) cancel() { p.attempt = attempt{} }

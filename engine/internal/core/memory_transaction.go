@@ -18,13 +18,14 @@ type transaction struct {
 	queued []Queued
 }
 
-// plan is what is known of a transaction before it runs.
+// plan is the result of checking a transaction against the memory limit before the transaction runs.
 type plan struct {
-	fault   Error // why it may not start
-	guarded bool  // it may have to be undone
+	fault   Error // fault is the error that keeps the transaction from starting, or "".
+	guarded bool  // guarded is true if the transaction needs a savepoint, because it may have to be undone.
 }
 
-// plan prices the transaction as a whole.
+// plan estimates the memory need of the whole transaction, and decides whether it may start and whether it needs a
+// savepoint.
 func (t transaction) plan() (p plan) {
 	e, m, c := t.e, &t.e.memory, &t.e.write
 	flags, input, growth, writes, restorable := Flags(0), 0, 0, 0, true
@@ -105,7 +106,8 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 	return true
 }
 
-// retain is memory.retain for a command that is about to run. It reports whether the command needs memory.
+// retain accounts for the old values that the savepoint will keep alive when the queued command runs. It reports
+// whether the command may allocate memory (DenyOOM).
 func (t transaction) retain(q Queued) (needsMemory bool) {
 	e, c := t.e, &t.e.write
 	cmd, fault := e.resolve(q.Args)
@@ -118,7 +120,8 @@ func (t transaction) retain(q Queued) (needsMemory bool) {
 	return cmd.Flags&DenyOOM != 0
 }
 
-// noteKeys is postponer.noteKeys for a command of the transaction.
+// noteKeys protects the keys of a queued command from the eviction that makes room for the transaction. It returns the
+// first key that the command writes.
 func (t transaction) noteKeys(q Queued) (written []byte) {
 	if cmd, fault := t.e.resolve(q.Args); fault == "" && q.DB < t.e.data.selectable {
 		_, written = t.e.memory.postponer.noteKeys(q.DB, cmd, q.Args)

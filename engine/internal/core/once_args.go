@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A session's ID is for one user: its last digits are a checksum of that and the others. So no state is needed until it
-// is used.
+// The text of a ONCE session ID ends with a checksum of the preceding digits and the user's name. This binds the
+// session to one user without storing anything before its first call.
 const (
 	sessionDigits = 22 // of a sessionID, whose first byte is 0
 	sessionLength = sessionDigits + 8
@@ -24,7 +24,7 @@ func appendSession(dst []byte, id sessionID, user string) []byte {
 	return hex.AppendEncode(append(dst, text...), check)
 }
 
-// parseSession reads an ID.
+// parseSession decodes the text of a ONCE session ID. It does not verify the checksum.
 func parseSession(text []byte) (id sessionID, ok bool) {
 	if len(text) < sessionLength || len(text) > sessionLength+1 {
 		return id, false
@@ -33,7 +33,8 @@ func parseSession(text []byte) (id sessionID, ok bool) {
 	return id, err == nil
 }
 
-// CheckOnce returns why a user can't call ONCE with these arguments; "": it can.
+// CheckOnce returns an error if the session ID in the arguments of ONCE is not the user's, or if the call number is
+// invalid. Otherwise it returns "".
 func CheckOnce(args [][]byte, user string) Error {
 	var room [sessionLength]byte
 	id, ok := parseSession(args[1])
@@ -52,11 +53,11 @@ func IsOnceNumber(arg []byte) bool {
 	return isInt && n >= 1
 }
 
-// In the log, the ID of a session is followed by the version of the client's protocol, as a kept reply has its form.
-// After NEW comes the user.
+// In the log, a session ID is followed by the client's RESP version, which determines the form of the stored reply.
+// ONCE NEW is followed by the user's name.
 
-// OnceArgs returns the arguments of ONCE for the log. What was in a log may be given, too.
-// REQUIRES: they are ONCE NEW, or CheckOnce accepts them.
+// OnceArgs converts the arguments of ONCE to their form in the log, which adds the RESP version or, for ONCE NEW, the
+// user. It also accepts converted arguments. REQUIRES: args is ONCE NEW, or CheckOnce accepts args.
 func OnceArgs(args [][]byte, user string, proto int) [][]byte {
 	if EqualFold(args[1], "new") {
 		return [][]byte{args[0], args[1], []byte(user)}
@@ -64,14 +65,14 @@ func OnceArgs(args [][]byte, user string, proto int) [][]byte {
 	return new(OnceWrapper).Wrap(args[:3], args[3:], proto)
 }
 
-// OnceWrapper makes the arguments of ONCE for the log in memory that it uses again.
+// OnceWrapper converts the arguments of ONCE to their form in the log, and reuses its buffers between calls.
 type OnceWrapper struct {
 	args    [][]byte
 	session [sessionLength + 1]byte
 }
 
-// Wrap returns the three words of ONCE, as the log has them, and a command behind them. The result is valid until the
-// next call. REQUIRES: CheckOnce accepts the words.
+// Wrap returns "ONCE session number" in its log form, followed by the command. The result is valid until the next
+// call. REQUIRES: CheckOnce accepts the arguments in once.
 func (w *OnceWrapper) Wrap(once, command [][]byte, proto int) [][]byte {
 	for i, c := range once[1][:sessionLength] {
 		w.session[i] = c | 0x20 // lower case, for a hexadecimal digit
@@ -81,14 +82,15 @@ func (w *OnceWrapper) Wrap(once, command [][]byte, proto int) [][]byte {
 	return w.args
 }
 
-// Forget lets go of the last arguments.
+// Forget drops the references to the last wrapped command, so that its arguments can be garbage collected.
 func (w *OnceWrapper) Forget() { w.args = forget(w.args) }
 
-// IsOnce reports whether a command has the form ONCE session number, with which a transaction begins, or a command
-// follows.
+// IsOnce reports whether args starts with "ONCE session number". That prefix either wraps a command or stands alone at
+// the start of a transaction.
 func IsOnce(args [][]byte) bool { return len(args) > 2 && EqualFold(args[0], "once") }
 
-// SplitOnce returns the command inside ONCE, and the words before it, if there are any.
+// SplitOnce separates the prefix "ONCE session number" from the command that it wraps. Without such a prefix, it
+// returns args and nil.
 func SplitOnce(args [][]byte) (command, once [][]byte) {
 	if len(args) > 3 && EqualFold(args[0], "once") {
 		return args[3:], args[:3]

@@ -9,16 +9,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// What ONCE has kept is in a snapshot, if there is any:
+// blockOnce is the snapshot block for the state of ONCE. It is omitted if there is no such state. Its layout is:
 //
 //	once = last newest ended(12)
 //	       [1: calls and sessions follow, as two databases with the next numbers after all others]
 const blockOnce = 15
 
-// onceSnapshot is the part of a Snapshot for it.
+// onceSnapshot is the part of a Snapshot that holds the stored replies and sessions of ONCE.
 type onceSnapshot struct {
 	once
-	frozenCalls    *oncelog.Snapshot // nil: there was never one
+	frozenCalls    *oncelog.Snapshot // nil if no call was ever stored
 	frozenSessions *keyspace.Snapshot
 }
 
@@ -50,7 +50,8 @@ func (s *onceSnapshot) write(b *blockWriter) (keys uint64) {
 	return writeCalls(b, s.frozenCalls) + b.database(Numbers+1, s.frozenSessions)
 }
 
-// writeCalls writes the calls as a database of strings whose deadlines are their orders.
+// writeCalls writes the stored ONCE calls in the format of a database of strings. Each key's expiry field holds the
+// call's sequence number.
 func writeCalls(b *blockWriter, calls *oncelog.Snapshot) (keys uint64) {
 	head := binary.AppendUvarint(binary.AppendUvarint(nil, Numbers), uint64(calls.Len()))
 	b.block(blockDatabase, append(head, 0, 0), nil) // its table of deletions is empty
@@ -65,7 +66,7 @@ func writeCalls(b *blockWriter, calls *oncelog.Snapshot) (keys uint64) {
 	return keys
 }
 
-// restoreCalls takes over the database that writeCalls has written.
+// restoreCalls rebuilds the stored ONCE calls from the pseudo-database that writeCalls wrote to a snapshot.
 func (o *once) restoreCalls(b *blockReader, from *keyspace.Space) {
 	o.calls = oncelog.New(o.config.Seed)
 	from.EachExpiring(func(at keyspace.Ref) bool {
@@ -81,7 +82,8 @@ func (o *once) restoreCalls(b *blockReader, from *keyspace.Space) {
 	}
 }
 
-// restore reads what ONCE has kept, if b is at its first block.
+// restore loads the state of ONCE from a snapshot if the current block is blockOnce, and returns the number of records
+// read.
 func (o *once) restore(b *blockReader) (keys uint64) {
 	if b.err != nil || b.kind != blockOnce {
 		return 0
@@ -106,14 +108,15 @@ func (o *once) restore(b *blockReader) (keys uint64) {
 	return keys
 }
 
-// What goes with a database to another shard is a kind of item, its key and its value.
+// These tags identify the ONCE records that move with a database to another shard. Each tag is followed by a key and a
+// value.
 const (
 	itemCall    = 1
 	itemSession = 2
 )
 
-// pack implements dbMetadata. All sessions go with the calls of a database, as a number whose reply is gone may have
-// been for it.
+// pack implements dbMetadata by encoding the stored ONCE calls of a database or part. It includes all session records,
+// because any dropped reply may have belonged to that database.
 func (o *once) pack(number int, yield func(piece []byte)) {
 	if o.calls == nil {
 		return
@@ -141,7 +144,7 @@ func (o *once) pack(number int, yield func(piece []byte)) {
 	}
 }
 
-// unpack implements dbMetadata.
+// unpack implements dbMetadata by storing one ONCE call or session record that arrives from another shard.
 func (o *once) unpack(_ int, d *payload) {
 	kind := d.take(1)[0]
 	key, val := d.take(d.count()), d.take(d.count())
@@ -156,14 +159,15 @@ func (o *once) unpack(_ int, d *payload) {
 	}
 }
 
-// drop implements dbMetadata.
+// drop implements dbMetadata by deleting the stored ONCE calls of a database or part.
 func (o *once) drop(number int) {
 	if o.calls != nil {
 		o.calls.DeleteFunc(func(rec oncelog.Record) bool { return callBelongs(rec, number) })
 	}
 }
 
-// callBelongs reports whether a call was for a database or part.
+// callBelongs reports whether a stored ONCE call belongs to the database, or part of database 0, with the given
+// number.
 func callBelongs(rec oncelog.Record, number int) bool {
 	call := readCall(rec.Key(), rec.Value())
 	if number >= PartsFrom {

@@ -27,14 +27,14 @@ type Permit struct {
 
 	// These are set if the Gate has made the permit.
 	user *ACLUser
-	note []byte // that names the permit in a batch
+	note []byte // note is the permit's encoding in a batch.
 }
 
 // noRevision is the Revision of a permit that is never current.
 const noRevision = math.MaxUint64
 
-// NewPermit returns the permit of a user that is not in the log, such as a user of a node's ACL file. The permit is
-// never current, so the users of the log judge every write that is admitted with it.
+// NewPermit returns the permit of a user that is not in the log, such as a user from a node's ACL file. Its revision
+// never matches, so Apply checks each of its writes against the replicated users.
 func NewPermit(u *ACLUser) *Permit {
 	p := &Permit{Identity: u.Identity(), Revision: noRevision}
 	if !u.Everything() {
@@ -43,8 +43,8 @@ func NewPermit(u *ACLUser) *Permit {
 	return p
 }
 
-// Outdated returns a copy of the permit that is never current. It is for a write that an earlier permit of the same
-// identity may have admitted.
+// Outdated returns a copy of the permit whose revision never matches, so that Apply checks the permissions again. Use
+// it for a write that an earlier permit of the same user may have admitted.
 func (p *Permit) Outdated() *Permit {
 	if p == nil {
 		return nil
@@ -70,7 +70,8 @@ func (p *Permit) Check(db int, cmd *Command, args [][]byte) Refusal {
 	return p.checkAt(Level, db, cmd, args)
 }
 
-// checkAt is Check by the rules of a feature level. REQUIRES: p.Limits != nil.
+// checkAt checks a request against the permit, using the ACL rules of the given feature level. REQUIRES: p.Limits !=
+// nil.
 func (p *Permit) checkAt(level, db int, cmd *Command, args [][]byte) Refusal {
 	var inner [][]byte
 	switch {
@@ -93,8 +94,8 @@ func (p *Permit) checkAt(level, db int, cmd *Command, args [][]byte) Refusal {
 	return p.checkCarried(level, db, inner)
 }
 
-// checkCarried is checkAt for a command of the engine that is not resolved yet. A request that names no command of the
-// level, or nests ONCE or a relay again, cannot run. Such a request is allowed, so that its client gets that error.
+// checkCarried checks the permissions for a command that is wrapped in ONCE or relayed between shards. An unknown
+// command or a second wrapper cannot run, and is allowed here so that the client gets that error instead.
 func (p *Permit) checkCarried(level, db int, args [][]byte) Refusal {
 	if len(args) == 0 {
 		return Refusal{}

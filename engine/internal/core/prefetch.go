@@ -8,13 +8,13 @@ import (
 // PrefetchMax is the most keys that Prefetch takes.
 const PrefetchMax = keyspace.PrefetchMax
 
-// prefetched has the commands of an entry that are decoded but have not run yet. For each, keys
-// has the first argument, which is nearly always a key. One of the next two may be a field or a
-// member.
+// prefetched decodes an entry's commands ahead of running them, and loads their data into the CPU cache. The field
+// keys holds each command's first argument, which is nearly always a key. args2 and args3 hold the next two, which may
+// name a field or member.
 type prefetched struct {
 	commands []prefetchedCommand
 	next     int      // commands[next:] have not run
-	args     [][]byte // of all of them
+	args     [][]byte // args holds the arguments of all decoded commands.
 
 	keys, args2, args3 [][]byte
 
@@ -29,7 +29,7 @@ type prefetchedCommand struct{ db, from, to int }
 
 func (p *prefetched) waiting() bool { return p.next < len(p.commands) }
 
-// pop returns the next command; popped must follow when it has run.
+// pop returns the next decoded command. The caller must call popped after running the command.
 func (p *prefetched) pop() (db int, args [][]byte) {
 	x := p.commands[p.next]
 	p.next++
@@ -70,7 +70,8 @@ func (p *prefetched) loadKeys(db int, keys [][]byte) {
 	}
 }
 
-// load reports whether it has loaded the keys of a database. REQUIRES: there is one.
+// load prefetches keys into the CPU cache, and returns false if the database has no keyspace. REQUIRES: db is a valid
+// database number.
 func (p *prefetched) load(db int, keys [][]byte) bool {
 	r := &p.records
 	if r.In[0], r.Several = p.data.dbs[db].space, p.data.owned.cut && db == 0; r.Several {
@@ -88,9 +89,9 @@ func (p *prefetched) load(db int, keys [][]byte) bool {
 	return true
 }
 
-// decode decodes the next commands of an entry and loads their keys into the CPU cache. It ends
-// at an operation of another kind, and after so many commands. If a command can't be decoded,
-// those before it still run. REQUIRES: r has read the kind of the first.
+// decode decodes a limited number of consecutive commands from an entry, and loads their keys into the CPU cache. It
+// stops at any other kind of operation. If a command is malformed, the commands before it still run. REQUIRES: r has
+// read the first command's opcode.
 func (p *prefetched) decode(r *batchReader, most int) {
 	for {
 		from := len(p.args)
@@ -122,7 +123,7 @@ func (p *prefetched) loadDecoded() {
 	p.loadNoted(p.commands[0].db)
 }
 
-// note adds a key for loadNoted, with the arguments behind it. It returns false if there is no room.
+// note queues a key and the two arguments after it for prefetching. It returns false if the queue is full.
 func (p *prefetched) note(key, arg2, arg3 []byte) bool {
 	if len(p.keys) == PrefetchMax {
 		return false
@@ -131,7 +132,7 @@ func (p *prefetched) note(key, arg2, arg3 []byte) bool {
 	return true
 }
 
-// loadNoted loads keys, and the fields or members in args2 and args3.
+// loadNoted loads the queued keys into the CPU cache, with the fields or members that args2 and args3 name.
 func (p *prefetched) loadNoted(db int) {
 	if len(p.keys) < 2 || db >= len(p.data.dbs) {
 		return
@@ -148,7 +149,7 @@ func (p *prefetched) loadNoted(db int) {
 	p.records.Done()
 }
 
-// noteCommand is note for the first argument of a command, if it has one.
+// noteCommand queues a command's first argument, if any, as a key to prefetch. It returns false if the queue is full.
 func (p *prefetched) noteCommand(args [][]byte) bool {
 	arg2, arg3 := value.FieldArgs(args)
 	return len(args) < 2 || IsOnce(args) || p.note(args[1], arg2, arg3)
@@ -181,15 +182,15 @@ func (p *prefetched) loadTransactions(r batchReader) (n int) {
 	return n
 }
 
-// forgetNoted lets go of the entry, which may be large.
+// forgetNoted clears the prefetch queue, whose slices would otherwise keep a large log entry in memory.
 func (p *prefetched) forgetNoted() {
 	clear(p.keys[:PrefetchMax])
 	clear(p.args2[:PrefetchMax])
 	clear(p.args3[:PrefetchMax])
 }
 
-// noteTransaction notes the keys of the transaction that r reads. If they do not fit or are of another database, it
-// notes none, and returns false.
+// noteTransaction queues the keys of the transaction at r for prefetching. If they do not all fit or belong to another
+// database, it queues none and returns false.
 func (p *prefetched) noteTransaction(r *batchReader, db int) bool {
 	const argsMax = 64 // skipping more takes longer than a cache miss
 	before, fits := len(p.keys), true

@@ -5,9 +5,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// A read that takes long would delay all clients of the engine's goroutine. View has a budget for
-// it, and a ReadView runs what takes more on another goroutine, on the state of this moment. Its
-// databases are copy-on-write: only what is changed in the meantime is copied.
+// A slow read would delay all clients of the engine's goroutine. View therefore takes a work budget, and a read that
+// exceeds the budget runs on another goroutine against a ReadView, which is a copy-on-write snapshot of the databases.
 //
 //	if !e.View(db, cmd, args, nowMs, reply, engine.ShortRead) {
 //		v := e.ReadView(db)
@@ -17,19 +16,19 @@ import (
 // Before it replies, a handler calls Call.TooSlow with the size of its work. A command with very
 // many arguments is too slow in any case.
 
-// ShortRead is a budget of View that takes a millisecond or less.
+// ShortRead is the work budget, in elements, that keeps a call of Engine.View within about a millisecond.
 const ShortRead = 4096
 
-// ElementBytes estimates the size of an element. BytesPerStep is how many bytes a command can go
-// through in the time for an element.
+// These constants convert bytes to steps of work. ElementBytes is the assumed size of a collection element.
+// BytesPerStep is how many bytes a command can scan in the time that it takes to process one element.
 const (
 	ElementBytes = 32
 	BytesPerStep = 256
 )
 
-// TooSlow reports whether a read of so many steps is too long for the event loop. If so, the handler must return
-// without a reply, and runs again on a ReadView. In Apply the steps are charged as a price instead, so they must follow
-// from the arguments and the logical state.
+// TooSlow reports whether a read of the given cost would block the event loop for too long. If so, the handler must
+// return without a reply, and runs again on a ReadView. In Apply, the steps are passed to Charge instead, so they must
+// depend only on the arguments and the logical state.
 func (c *Call) TooSlow(steps int) bool {
 	c.long = c.budget > 0 && steps > c.budget
 	if c.Charge(steps); steps > ShortRead && (c.applying || c.e.pauses.stops != nil) {
@@ -44,15 +43,15 @@ func (cmd *Command) CanRunInBackground() bool { return cmd.Flags&CatScripting ==
 
 // ReadView is the state of some databases at one moment, for reads on another goroutine.
 type ReadView struct {
-	e     Engine // with the fields that reads need
+	e     Engine // e is a partial engine, with only the fields that reads need.
 	views []*keyspace.Snapshot
 	owner *retention.Snapshots
-	live  *indexes // of the engine that has made it
+	live  *indexes // live points to the search indexes of the engine that created the view.
 
-	stopped bool // by the function of OnPause
+	stopped bool // stopped is true after the OnPause callback has cancelled a read.
 }
 
-// ReadView returns the current state of some databases, for reads that were too much for View. During
+// ReadView returns a copy-on-write snapshot of the given databases, for reads that exceeded the budget of View. During
 // Apply, it may be called only between two operations.
 func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v := &ReadView{e: Engine{opt: e.opt, config: e.config}, owner: &e.viewed, live: &e.indexes}
@@ -75,7 +74,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	return v
 }
 
-// View is Engine.View on the state of v. One goroutine at a time may call it.
+// View runs a read-only command on the snapshot, without a work budget. Only one goroutine at a time may call it.
 func (v *ReadView) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply) {
 	if v.stopped {
 		return
@@ -90,7 +89,8 @@ func (v *ReadView) View(db int, cmd *Command, args [][]byte, nowMs int64, r Repl
 // block. If it returns true, View returns at once and leaves an incomplete reply, and later calls of View do nothing.
 func (v *ReadView) OnPause(f func() (stop bool)) { v.e.pauses.stops = f }
 
-// UseClock gives v a clock by which it ends queries with a TIMEOUT. The goroutine of View calls it.
+// UseClock sets the clock with which v enforces the TIMEOUT of search queries. The clock is read on the goroutine that
+// runs View.
 func (v *ReadView) UseClock(nowMs func() int64) { v.e.reads.nowMs = nowMs }
 
 // Release frees v after the last View. The engine's goroutine must call it.

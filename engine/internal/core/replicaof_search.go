@@ -23,7 +23,8 @@ func IsIndexCommand(name []byte) bool {
 
 func isSuggestionCommand(name []byte) bool { return EqualFold(Truncate(name, len("ft.sug")), "ft.sug") }
 
-// IndexCommandFor returns the command that does here what one of IsIndexCommand did in Redis, or why there is none.
+// IndexCommandFor translates a search command from Redis's replication stream or AOF, such as FT._CREATEIFNX, into the
+// equivalent Foxtail command. It returns an error if there is no equivalent.
 func IndexCommandFor(args [][]byte) ([][]byte, error) {
 	verb := bytes.TrimPrefix(bytes.TrimPrefix(bytes.ToUpper(args[0]), []byte("_"))[len("FT."):], []byte("_"))
 	verb = bytes.TrimSuffix(bytes.TrimSuffix(verb, []byte("IFNX")), []byte("IFX"))

@@ -2,15 +2,18 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/internal/redisversion"
 
-// FeedLog is the end of a stream of bytes, which are counted from 1.
+// FeedLog is the replication backlog: the most recent bytes of the replication stream. The stream's first byte has
+// offset 1.
 type FeedLog struct {
-	blocks      [][]byte // of feedBlockBytes, but for the last
+	blocks      [][]byte // Each block except the last holds feedBlockBytes bytes.
 	first, last int64    // offset before the first byte of blocks, and that of the last byte
 	size        int64
-	needed      int64 // the first byte that somebody needs; 0: none
+	needed      int64 // needed is the offset of the oldest byte that a replica still needs, or 0.
 
-	modulesUntil [Modules]int64     // the end of the last operation that needed each
-	Versions     redisversion.Marks // which version of Redis can follow
+	// modulesUntil holds, for each Redis module, the end offset of the last operation that needs the module.
+	modulesUntil [Modules]int64
+	// Versions records which Redis version a replica needs in order to apply the stream.
+	Versions redisversion.Marks
 }
 
 const (
@@ -24,13 +27,14 @@ func (l *FeedLog) Last() int64 { return l.last }
 // Kept returns the offset of the first byte that the log has, and how many there are.
 func (l *FeedLog) Kept() (first, length int64) { return l.first + 1, l.last - l.first }
 
-// Keep says that the log must have so many bytes, and all after an offset; -1: no more.
+// Keep makes the backlog retain at least size bytes, and also every byte beyond the given offset. With an offset of
+// -1, only size applies.
 func (l *FeedLog) Keep(size, after int64) { l.size, l.needed = size, after+1 }
 
 // Has reports whether the log has all bytes after an offset.
 func (l *FeedLog) Has(after int64) bool { return after >= l.first && after <= l.last }
 
-// After returns some of the bytes after an offset. REQUIRES: the log has them.
+// After returns the next contiguous chunk of the backlog after offset, or nil at the end. REQUIRES: l.Has(offset).
 func (l *FeedLog) After(offset int64) []byte {
 	if offset == l.last {
 		return nil

@@ -5,21 +5,22 @@ import (
 	"slices"
 )
 
-// The feed gets all commands of an operation at its end. From level 5 on, these rules keep a short request from making
-// them many times larger than the data.
+// The replicated commands of an operation are buffered until the operation ends. From level 5 on, the rules in this
+// file keep a short request from making that buffer many times larger than the data.
 
 const (
-	// shortNamesMax is how many bytes the names of a key, a group and a consumer may have together to be repeated for
-	// any number of elements.
+	// shortNamesMax is the combined length of a key, group and consumer name up to which the replication stream may
+	// repeat these names for any number of elements.
 	shortNamesMax = 1 << 10
 	// repeatedMax is how many bytes of longer names one command may repeat. Beyond that, replicas get the whole value.
 	repeatedMax = 1 << 20
 )
 
-// repetition counts the long names that the current command has repeated in the feed.
+// repetition counts the bytes of long key, group and consumer names that the current command has repeated in the
+// replication stream.
 type repetition struct {
 	bytes int
-	keys  [][]byte // whose values are sent after the command
+	keys  [][]byte // keys lists the keys whose whole values are replicated after the command.
 }
 
 // ReplicatesElement reports whether the handler should replicate its change of one more element of key. The commands
@@ -69,8 +70,8 @@ func (f *replicationFeed) keepLastTouches(p *pauses) {
 	f.touched = slices.DeleteFunc(f.touched, func(t touched) bool { return last[nameOf(t)] != t.from })
 }
 
-// AffordsResending prices a small change of a key whose whole value replicas get. The commands that the operation has
-// already queued for replicas must fit into memory. If the result is false, the handler must return.
+// AffordsResending charges the work of replicating a key's whole value after a small change, and checks that the
+// commands already buffered for replicas fit in memory. If it returns false, the handler must return.
 func AffordsResending(c *Call, key []byte) bool {
 	rec, found := c.Peek(key)
 	if !c.e.feed.on || !found {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// FeedOf finds in the feed what a replica of one database, or of a part of database 0, needs: its commands, those that
-// concern all databases, and whole transactions with any of these.
+// FeedOf filters the replication stream for a replica of one database, or of one part of database 0. It selects that
+// database's commands, commands that affect all databases, and whole transactions that contain either.
 type FeedOf struct {
 	DB       int
 	Selected int // the database that the stream has selected at the replica's offset
@@ -21,9 +21,9 @@ func (f FeedOf) CanResume(log *FeedLog, offset int64) bool {
 	return !f.Lost
 }
 
-// Next returns the first piece after an offset that the replica needs, and the database that is selected before it. If
-// there is none in the next limit bytes or more, the piece is empty. The offset must be the end of a command outside
-// a transaction. Where the log has no command, the piece is empty and Lost is set.
+// Next returns the byte range of the first command or transaction after offset that the replica needs, and the
+// database selected before it. The range is empty if about limit bytes were searched without a match. The offset must
+// be a command boundary outside a transaction; if no command is found there, the range is empty and Lost is set.
 func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int) {
 	if !log.Has(offset) {
 		f.Lost = true
@@ -70,7 +70,7 @@ func (f *FeedOf) needs(r *feedReader) (needed bool) {
 	}
 }
 
-// needsCommand is needs for the command of the engine that r has just read.
+// needsCommand reports whether the data command that r has just read affects the replica's database or part.
 func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
 	if cmd := Lookup([]byte(name)); cmd != nil && cmd.DBs != nil && cmd.DBs.Key == 0 {
 		db := strconv.Itoa(f.DB)
@@ -79,7 +79,7 @@ func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
 	return f.Selected == shown(f.DB) && (f.DB < PartsFrom || isForPart(f.DB, name, arg1, r.argument))
 }
 
-// feedReader reads commands of a FeedLog, as the feed writes them.
+// feedReader parses RESP commands from the replication backlog.
 type feedReader struct {
 	log    *FeedLog
 	at     int64
@@ -95,8 +95,9 @@ func (r *feedReader) argument(i int) []byte {
 	return (&feedReader{log: r.log, at: r.arg[i].at}).bytes(r.arg[i].size)
 }
 
-// isForPart reports whether a command of database 0, once that is cut, is for a part. All its keys have the same slot,
-// and the feed has no command whose first key comes late.
+// isForPart reports whether a replicated command affects the given part of a partitioned database 0. Only the first
+// key is checked, because all keys share a slot. In the replication stream, that key is always one of the first two
+// arguments.
 func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 	cmd := Lookup([]byte(name))
 	if cmd != nil && cmd.Sub != nil {
@@ -108,8 +109,8 @@ func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 	return PartOf(SlotOf(arg(min(cmd.Keys[0].Index+cmd.Keys[0].FirstKey, 2)))) == part
 }
 
-// Concerns reports whether a command of the feed is for a database, or a part of database 0, while a database is
-// selected.
+// Concerns reports whether a replicated command affects the database, or part of database 0, with the given number.
+// The parameter selected is the stream's current database.
 func Concerns(number, selected int, args [][]byte) bool {
 	if number < PartsFrom || selected != 0 || len(args) < 2 {
 		return selected == shown(number)
@@ -117,7 +118,7 @@ func Concerns(number, selected int, args [][]byte) bool {
 	return isForPart(number, string(args[0]), string(args[1]), func(i int) []byte { return args[min(i, len(args)-1)] })
 }
 
-// command returns the beginnings of the name and of two arguments, and goes on to the next command.
+// command consumes one command, and returns its name and first two arguments, each truncated to feedWordMax bytes.
 func (r *feedReader) command() (name, arg1, arg2 string) {
 	words := [3]string{}
 	clear(r.arg[:])
@@ -137,10 +138,12 @@ func (r *feedReader) command() (name, arg1, arg2 string) {
 	return words[0], words[1], words[2]
 }
 
-// feedWordMax is longer than all that FeedOf looks at, but for keys.
+// feedWordMax is the length to which feedReader truncates words. It exceeds every command name and database number
+// that FeedOf compares; keys are read separately.
 const feedWordMax = 32
 
-// number reads a line with a count or a size after its kind. The log has at least so many bytes after the line.
+// number reads a RESP header such as *3 or $5, whose first byte must be kind. It fails r if the number exceeds the
+// bytes left in the backlog.
 func (r *feedReader) number(kind byte) int {
 	r.expect(kind)
 	n := int64(0)

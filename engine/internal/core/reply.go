@@ -8,5 +8,5 @@ type Error = replies.Error
 // Reply writes a reply to a client.
 type Reply = replies.Reply
 
-// Discard is for replies that no client of this node waits for.
+// Discard is a Reply that drops everything. It is used when no client of this node waits for the reply.
 var Discard = replies.Discard

@@ -10,14 +10,14 @@ import (
 // each element, or for 64 bytes, that a command goes through. These prices depend only
 // on the state, so that a script ends at the same call on every node.
 
-// Pricer tells the price function of a row how large the keys of the selected database are. A lookup through a Pricer
-// has no effect, and counts keys that have expired but are not removed yet.
+// Pricer gives a command's cost function the sizes of keys in the selected database. Its lookups have no side effects,
+// and include keys that have expired but are not deleted yet.
 type Pricer struct {
 	caller *Call
 	db     int
 }
 
-// workBefore is the price of a call before it is made, in steps.
+// workBefore returns the estimated steps of a command, which a script is charged before the command runs.
 func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
 	if cmd.price == nil {
 		return 0
@@ -27,7 +27,8 @@ func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
 
 func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
 
-// ScanPrice is the price of a scan: its COUNT, but at most the size of the database or the key.
+// ScanPrice estimates the work of a SCAN-style command as its COUNT, capped at the size of the database or the key.
+// Without COUNT, it returns 0.
 func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
@@ -41,7 +42,7 @@ func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	return 0
 }
 
-// ReplacedPrice is the price of a command that replaces the value of its first key: the size of that value.
+// ReplacedPrice estimates the work of a command that replaces the value of its first key as the size of the old value.
 func ReplacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.SizeOf(args[1]) }
 
 // SizeOfKeys returns the sum of SizeOf for all keys of a call.

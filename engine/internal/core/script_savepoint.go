@@ -7,12 +7,13 @@ import (
 
 // scriptJournal lets a savepoint undo changes of the scriptStore, which the commands of a MULTI block can make.
 type scriptJournal struct {
-	savepoints int      // that are live
-	undo       []func() // for each change of the cached scripts since the first of them
-	shared     bool     // a savepoint has the maps of libraries and functions, so a change must copy them
+	savepoints int // savepoints is the number of unreleased savepoints.
+	// undo holds one function for each change of the script cache since the outermost savepoint.
+	undo   []func()
+	shared bool // a savepoint has the maps of libraries and functions, so a change must copy them
 }
 
-// scriptSavepoint is a state of a scriptStore.
+// scriptSavepoint marks a state of the cached scripts and function libraries to which scriptStore.rollback can return.
 type scriptSavepoint struct {
 	depth, changes       int
 	libraries, functions map[string]*library
@@ -41,7 +42,8 @@ func (s *scriptStore) release(p *scriptSavepoint) {
 	}
 }
 
-// beforeChange notes whether a script is cached, and at which position of its list.
+// beforeChange records whether and where a script is cached, so that a rollback can undo the coming change. It does
+// nothing without a savepoint.
 func (s *scriptStore) beforeChange(sha string) {
 	if s.journal.savepoints == 0 {
 		return
@@ -59,7 +61,7 @@ func (s *scriptStore) beforeChange(sha string) {
 	})
 }
 
-// insertAfter caches a script after another one in its list; nil: at the front.
+// insertAfter puts script back into the cache behind previous, or at the front of its list if previous is nil.
 func (s *scriptStore) insertAfter(script, previous *storedScript) {
 	list := s.loaded
 	if script.loaded {
@@ -75,7 +77,8 @@ func (s *scriptStore) insertAfter(script, previous *storedScript) {
 	}
 }
 
-// beforeFlush notes all cached scripts. A flush replaces their map and lists, and does not change them.
+// beforeFlush saves the script cache so that a rollback can undo SCRIPT FLUSH. No copy is needed, because a flush
+// replaces the map and lists instead of modifying them.
 func (s *scriptStore) beforeFlush() {
 	if s.journal.savepoints == 0 {
 		return

@@ -20,7 +20,8 @@ const (
 	scriptsVersion = 1
 )
 
-// snapshotScripts is a scriptStore in a Snapshot. Scripts and libraries never change.
+// snapshotScripts holds the cached scripts and function libraries of a Snapshot. They are immutable, so the snapshot
+// shares them with the engine.
 type snapshotScripts struct {
 	loaded, evals []*storedScript
 	libraries     []*library
@@ -74,7 +75,7 @@ func (s *snapshotScripts) encode(dst []byte, flush func([]byte) []byte) []byte {
 	return dst
 }
 
-// restore reads the block of scripts and functions, if b is at one.
+// restore loads scripts and function libraries from a snapshot if the current block is blockScripts.
 func (s *scriptStore) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockScripts {
 		return

@@ -15,8 +15,8 @@ type scriptStore struct {
 	// are too many. loaded has those of SCRIPT LOAD in their order, which stay until SCRIPT FLUSH.
 	evals, loaded *linked.List
 	evalBytes     int
-	loadedBytes   int // with scriptOverhead for each
-	libraryBytes  int // likewise; -1: to be counted
+	loadedBytes   int // loadedBytes is the size of the SCRIPT LOAD scripts, including scriptOverhead for each.
+	libraryBytes  int // libraryBytes caches the size of the libraries. It is -1 if the size must be recomputed.
 
 	libraries map[string]*library
 	functions map[string]*library // by name in lower case
@@ -33,8 +33,9 @@ type storedScript struct {
 // library is a set of functions with the code that registers them.
 type library struct {
 	name, code string
-	functions  []lua.FunctionInfo           // by name
-	byName     map[string]*lua.FunctionInfo // in lower case; of names that differ only in case, the first
+	functions  []lua.FunctionInfo // sorted by name
+	// byName indexes the functions by lower-case name. If names differ only in case, the first wins.
+	byName map[string]*lua.FunctionInfo
 }
 
 const (
@@ -60,8 +61,8 @@ func (s *scriptStore) flushLibraries() {
 // scriptOverhead is about the memory of a script or function beside its text.
 const scriptOverhead = 256
 
-// bytes returns the memory of the scripts and libraries that stay until they are flushed. Those of EVAL have a bound of
-// their own.
+// bytes returns the memory of the function libraries and the SCRIPT LOAD scripts. Scripts cached by EVAL are excluded,
+// because they have their own limit.
 func (s *scriptStore) bytes() int {
 	if s.libraryBytes < 0 {
 		s.libraryBytes = 0
@@ -88,7 +89,7 @@ func (s *scriptStore) used(sha string) {
 	}
 }
 
-// keep stores a script that was evaluated, and returns how many others it has dropped for it.
+// keep caches a script that EVAL has run, and returns how many least recently used scripts were evicted to make room.
 func (s *scriptStore) keep(sha, body string) (dropped uint64) {
 	if s.bySHA[sha] != nil {
 		s.used(sha)

@@ -8,9 +8,10 @@ import (
 
 // This file is the access of command families to search indexes.
 
-// RegisterQuery adds the row of a read of the index in argument 1. Below feature level 5, the command replies refusal.
-// do gets one Visit for each shard that has keys of the database, after the check of the user's permissions. It returns
-// false if the command ends: it has replied, or Visit has said so.
+// RegisterQuery registers a read-only command that queries the search index named in argument 1. Below feature level
+// 5, the command replies with the given refusal. After the permission check, the handler is called with one Visit on
+// each shard that has keys of the database. It returns false to end the command, either after replying or because a
+// method of Visit requires it to return.
 func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Visit) (continues bool)) *Command {
 	visitor := func(c *Call, v *visit) bool {
 		if c.Level() < 5 {
@@ -37,12 +38,14 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 	})
 }
 
-// Visit is the share of one shard in a query.
+// Visit is one shard's step in a search query, which passes through the database's shards in turn and accumulates
+// their results.
 type Visit struct {
 	Definition *search.Definition
-	Found      []byte // the state of the shards before, or empty; the handler replaces it with its own
-	IsLast     bool   // no shard is left: the handler replies, or sets Again
-	Again      bool   // all shards are to be visited once more
+	// Found holds the encoded results of the previous shards, if any. The handler replaces it with the merged results.
+	Found  []byte
+	IsLast bool // no shard is left: the handler replies, or sets Again
+	Again  bool // all shards are to be visited once more
 
 	c     *Call
 	visit *visit
@@ -51,11 +54,12 @@ type Visit struct {
 // Parse reads a query and the options of FT.SEARCH. If it returns nil, the handler must return.
 func (v *Visit) Parse(args [][]byte) *search.Request { return parseQuery(v.c, v.visit.def, args) }
 
-// Failed reports whether err is an error. Then it has replied, unless the read is to run again on a ReadView.
+// Failed reports whether err is not nil. If so, Failed has replied with the error, unless the read must run again on a
+// ReadView.
 func (v *Visit) Failed(err error) bool { return v.c.failed(err) }
 
-// Begin waits for the index. If it returns nil, the handler must return without a reply. timeoutMs is as in a
-// search.Request.
+// Begin completes the index if necessary, and returns a Query for reading it. If the result is nil, the handler must
+// return without a reply. timeoutMs has the meaning of search.Request.Timeout.
 func (v *Visit) Begin(timeoutMs int64) Query {
 	if s := beginSearch(v.c, v.visit.def, v.visit.numbers, timeoutMs); s != nil {
 		return s
@@ -66,22 +70,23 @@ func (v *Visit) Begin(timeoutMs int64) Query {
 // Query reads the parts of an index on one shard. Its errors are for Visit.Failed. It is an interface because each
 // importer of the core would otherwise compile the generic types of search.Index.
 type Query interface {
-	// Count, Search and Scan are search.Count, search.Run and search.Scan. counts is search.Env.Counts. opens
-	// announces that each will open the documents.
+	// Count, Search and Scan call search.Count, search.Run and search.Scan on this shard's indexes, with counts as
+	// search.Env.Counts. Pass true for opens if the callback of Scan will call Open.
 	Count(r *search.Request) (search.Counts, error)
 	Search(r *search.Request, counts *search.Counts) (search.Result, error)
 	Scan(r *search.Request, counts *search.Counts, opens bool, each func(*search.Hit, search.Stored) error) error
-	// Stored is search.Index.Stored.
+	// Stored returns the values that the index itself stores for a key (search.Index.Stored).
 	Stored(part int, key []byte) search.Stored
-	// Open returns a document, by the type of the index, and its bytes. It is valid until the next call of a method
-	// other than Work.
+	// Open returns a key's hash or JSON value, depending on the index's type, and its size in bytes. The value is
+	// valid until the next call of a method other than Work.
 	Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool)
 	// Work counts steps as Call.CountSteps does. Its error ends the query.
 	Work(steps int) error
-	// Price is Call.Charge with the time limit of the query. It has an effect only in Apply.
+	// Price charges the query's estimated work, as Call.Charge does, and applies its time limit. It has an effect only
+	// in Apply.
 	Price(price int)
-	// MemoryLeft returns the bytes that maxmemory leaves, or 0 without a limit. In Apply, all nodes get the same
-	// result.
+	// MemoryLeft returns how many bytes the query may allocate under the memory limit, or 0 if there is no limit. In
+	// Apply, all nodes get the same result.
 	MemoryLeft() int
 }
 
@@ -104,7 +109,8 @@ func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens bool,
 	return search.Scan(s.parts, r, env, nil, each)
 }
 
-// walk implements search.Walk.
+// walk implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns false without
+// scanning if the query found too few keys to justify a scan.
 func (s *searchRun) walk(part, found int, prefix []byte, visit func(keys [][]byte) bool) bool {
 	space := s.c.e.data.dbs[s.numbers[part]].space
 	if found < max(space.Len()/16, ShortRead/64) {

@@ -9,8 +9,8 @@ import (
 	searchwords "github.com/laurocaetano/foxtail/engine/search/words"
 )
 
-// The visitors of relayed commands (search_relay.go). Each joins what this shard has with what those before it have
-// found, so that the last one replies as a shard with all keys would.
+// This file has the per-shard steps of relayed search commands (search_relay.go). Each step merges this shard's
+// results with those of the previous shards, so that the last shard replies as if it held all keys.
 
 func visitDrop(c *Call, v *visit) bool { return c.deleteDocuments(v.def, v.numbers) }
 
@@ -49,7 +49,8 @@ func readFigures(d *payload, f *search.Figures) {
 	f.FailedKey, f.Failure = d.take(d.count()), string(d.take(d.count()))
 }
 
-// readFound reads what the shards before have found, if there were any. If it returns false, it has replied.
+// readFound decodes the previous shards' results, if any, with the given function. If they are malformed, it replies
+// with an error and returns false.
 func (c *Call) readFound(v *visit, read func(d *payload)) bool {
 	if len(v.found) == 0 {
 		return true
@@ -86,13 +87,15 @@ func visitTagvals(c *Call, v *visit) bool {
 	return true
 }
 
-// searched is what some shards have found for FT.SEARCH. If scores matter, all shards are visited twice: first for the
-// counts on which scores rest, as these would otherwise depend on where the parts are.
+// searched holds the merged FT.SEARCH results of the shards visited so far. If scores are needed, all shards are
+// visited twice. The first round collects global term statistics, without which scores would depend on the placement
+// of the data.
 type searched struct {
-	counted bool // counts are those of all shards, or not needed
+	counted bool // counted is true if counts covers all shards, or is not needed.
 	counts  search.Counts
-	result  search.Result // Part of a hit is -1 less its place in loaded
-	loaded  []loadedHit
+	// In result, a hit from another shard has a negative Part, and its content is loaded[-1-Part].
+	result search.Result
+	loaded []loadedHit
 }
 
 func visitSearch(c *Call, v *visit) bool {
@@ -128,7 +131,8 @@ func visitSearch(c *Call, v *visit) bool {
 	return true
 }
 
-// add adds the hits of a run, and keeps the best of all with their content: at the last shard, those of the reply.
+// add runs the search on this shard, merges its hits into f, and loads the content of the best hits. On the last
+// shard, it keeps only the requested page.
 func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error {
 	own, err := s.Search(request, &f.counts)
 	if err != nil {
@@ -155,8 +159,8 @@ func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error
 	return nil
 }
 
-// append adds counted counts total n (key score isSet number (isSet distance){d} text payload sortKey m content{m}){n},
-// where d is the number of the request's distances.
+// append encodes the results for the next shard. The layout is: counted counts total n (key score isSet number (isSet
+// distance){d} text payload sortKey m content{m}){n}, where d is the number of the request's distances.
 func (f *searched) append(dst []byte) []byte {
 	dst = appendBytes(appendBool(dst, f.counted), f.counts.Append(nil))
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(f.result.Total)), uint64(len(f.loaded)))
@@ -199,7 +203,7 @@ func (f *searched) read(d *payload, request *search.Request) {
 	}
 }
 
-// appendOrNull adds a text that may be nil.
+// appendOrNull appends a byte string in an encoding that distinguishes nil from empty.
 func appendOrNull(dst, text []byte) []byte {
 	if dst = appendBool(dst, text != nil); text == nil {
 		return dst

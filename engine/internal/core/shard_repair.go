@@ -4,29 +4,32 @@ import (
 	"math"
 )
 
-// A shard may lose most of its nodes, and go on with one that lacks the last entries. Then its state may say that it
-// has a database that has left it, or lack one that has arrived. Group 0 knows better, as no shard moves a database
-// without noting it there:
+// A shard that loses its quorum may be recovered from a node that lacks the latest entries. The shard may then claim a
+// database that has moved away, or lack a database that has arrived. The cluster metadata (group 0) records every
+// move, and corrects the shard in two ways:
 //
 //   - Disown, before the node starts again: the shard has nothing any more that another one may have by now.
 //   - Take: group 0 says that a database is here, and that no move of it is under way. It is here from now on, with
 //     what there is: all that it had when it left, or what has arrived of it, or nothing.
 //
-// As these nodes may be lost with the only copy, the shard that a database has left keeps its keys until enough nodes
-// of the other one have them (Forget). Spare notes that this is so: FLUSHALL then need not wait.
+// The lost nodes might have held the only copy of a moved database. The sending shard therefore keeps its keys until
+// enough nodes of the receiver have them (Forget). Spare marks these keys as a fallback copy, so that FLUSHALL need
+// not wait.
 
-// settleLevel is the level of Take and Spare. From there on, a move can be cancelled until the database has arrived.
+// settleLevel is the feature level that introduced BatchWriter.Take and Spare. From this level on, a move can be
+// cancelled until the database has arrived.
 const settleLevel = 3
 
-// Take adds the operation that makes a database one of this shard, unless a later move than this has changed where it
-// is.
+// Take adds a repair operation that makes this shard the owner of db, with whatever keys it has. The operation is
+// refused if the shard knows a later move of db than number.
 func (b *BatchWriter) Take(number uint64, db int) { b.move(moveTake, number, db) }
 
-// Spare adds the operation that notes that another shard has the database since a move, unless a later one has changed
-// that.
+// Spare adds an operation that records that another shard owns db, so that the local keys are only a fallback copy.
+// The operation is refused if the shard knows a later move of db than number.
 func (b *BatchWriter) Spare(number uint64, db int) { b.move(moveSpare, number, db) }
 
-// settle reports whether a database is now where group 0 says.
+// settle applies a Take or Spare operation, and reports whether the shard now agrees with the cluster metadata on who
+// owns the database.
 func (m *shardMoves) settle(what byte, number uint64, db int, sink Sink) bool {
 	f := &m.source.state
 	arrives := f.Move != 0 && f.Into == db
@@ -51,12 +54,12 @@ func (m *shardMoves) settle(what byte, number uint64, db int, sink Sink) bool {
 	return true
 }
 
-// Disown makes the shard let go of each database and part that may be elsewhere. Their keys stay for now. of gets the
-// last move that has brought one here, and returns the one that may have taken it to another shard. cut says that
-// database 0 is cut, and has been divided. Disown is called between entries.
+// Disown makes a recovered shard give up each database or part that another shard may own by now, without deleting its
+// keys. The callback gets each owned database with its last known move, and returns whether and by which move it may
+// have left. Pass true for cut if the cluster has finished partitioning database 0. Call Disown only between entries.
 func (e *Engine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
 	if cut && !e.data.owned.cut && e.data.isHere(0) {
-		e.changes.drop(0) // they would have prevented the cut
+		e.changes.drop(0) // a partitioned database cannot have change streams
 		e.data.addParts(true)
 	}
 	for cut && e.data.isDividing() {
@@ -72,5 +75,6 @@ func (e *Engine) Disown(cut bool, of func(db int, last uint64) (number uint64, m
 	}
 }
 
-// IsSpare reports whether the keys of a database are here for the case that the shard that has it loses them.
+// IsSpare reports whether this shard keeps a moved database's keys only as a fallback, in case the new owner loses
+// them.
 func (e *Engine) IsSpare(db int) bool { return e.data.owned.spare.has(db) }

@@ -2,12 +2,13 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/internal/slothash"
 
-// Database 0 can be cut, so that it is on several shards. Each key has one of Redis Cluster's slots, and so many slots
-// are a part. A part is a database of its own, with a number after those that clients can select, and moves between
-// shards as any other does.
+// Database 0 can be partitioned ("cut") so that it spans several shards. Each key has a Redis Cluster hash slot, and
+// each range of 256 slots forms a part. Internally a part is a separate database, numbered after those that clients
+// can select, and moves between shards like any other.
 
-// Slots is how many there are, Parts is into how many database 0 is cut, and PartsFrom the number of the first one as a
-// database. Numbers are all that databases and parts have.
+// Slots is the number of hash slots, and Parts is the number of slot ranges into which database 0 is partitioned. Each
+// part is a keyspace, numbered from PartsFrom upwards. Numbers is the total count of keyspace numbers, for databases
+// and parts.
 const (
 	Slots     = 16384
 	Parts     = 64
@@ -15,13 +16,14 @@ const (
 	Numbers   = PartsFrom + Parts
 )
 
-// ErrCrossSlot is for whatever needs keys of several slots, once database 0 is cut.
+// ErrCrossSlot is the reply to a request whose keys span several hash slots in a partitioned database 0.
 const ErrCrossSlot Error = "CROSSSLOT Keys in request don't hash to the same slot"
 
-// SlotOf returns the slot of a key: the CRC-16 of what is between its first braces, or of all of it.
+// SlotOf returns the Redis Cluster hash slot of a key, from the CRC-16 of its hash tag, or of the whole key if it has
+// no tag.
 func SlotOf(key []byte) int { return int(slothash.Sum(key) % Slots) }
 
-// PartOf returns the number of the part with a slot.
+// PartOf returns the keyspace number of the part of database 0 that contains a hash slot.
 func PartOf(slot int) int { return PartsFrom + slot*Parts/Slots }
 
 // SlotsOf returns the first and the last slot of a part.
@@ -30,8 +32,8 @@ func SlotsOf(part int) (first, last int) {
 	return first, first + Slots/Parts - 1
 }
 
-// SlotFor returns the slot of all keys that a command has; -1: it has none. Once database 0 is cut, a command with keys
-// of several slots can't run there.
+// SlotFor returns the hash slot that all keys of a command share, or -1 if the command has no keys. It returns
+// ErrCrossSlot if their slots differ.
 func SlotFor(cmd *Command, args [][]byte) (slot int, fault Error) {
 	var room [8][]byte
 	keys, _ := cmd.KeysOf(args, room[:0])

@@ -13,7 +13,8 @@ import (
 // restoreWindowBytes is how much of a long block is read at a time.
 const restoreWindowBytes = 256 << 10
 
-// isLongKind reports whether blocks of a kind have no bound. Their decoders use only the methods of payload.
+// isLongKind reports whether snapshot blocks of this kind can be arbitrarily large, and so are read incrementally.
+// Their decoders must read only through the methods of payload.
 func isLongKind(kind byte) bool {
 	return kind == blockKeys || kind == blockScripts || kind == blockLocks
 }
@@ -76,8 +77,8 @@ func (d *payload) refill(n int) {
 	}
 }
 
-// confirmed returns the size of a long value, or 0 after an error. Such a value ends its block. So the length of the
-// block confirms the size, and a damaged number causes no large allocation.
+// confirmed validates the declared size of a large value, and returns the size, or 0 on failure. Such a value always
+// ends its block, so the size must equal the bytes left. This keeps a corrupted size from causing a huge allocation.
 func (d *payload) confirmed(size int) int {
 	const sizeMax = 1 << 42 // more than any node has
 	if size != d.left() || size > sizeMax {

@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// rows has every row that the core and the command families have registered. Seal sorts the rows by name.
+// rows lists every registered command and subcommand. Seal sorts the list by name.
 var rows []*Command
 
-// table has the rows in order, and finds them.
+// table is the command table: the top-level commands sorted by name, and a hash table for looking them up.
 var table struct {
 	rows  []*Command
 	names Names[*Command]
 }
 
-// Seal builds the command table from the registered rows. Package engine calls Seal once, after all command families
-// are initialized. Afterwards no row can be added.
+// Seal builds the command table from the registered commands. Package engine calls Seal once, after all command
+// packages are initialized. No command can be added afterwards.
 func Seal() {
 	var err error
 	if table.rows, err = Arrange(rows); err != nil {
@@ -27,8 +27,8 @@ func Seal() {
 	}
 }
 
-// Arrange sorts rows by name and puts subcommands into their commands, which it
-// makes where there is no row. Two rows of one name are an error.
+// Arrange sorts commands by name, attaches subcommands to their parents, and returns the top-level commands. It
+// creates missing parents. A duplicate name is an error.
 func Arrange(rows []*Command) ([]*Command, error) {
 	key := func(c *Command) string { return strings.ReplaceAll(c.Name, "|", " ") } // before "-" and letters
 	slices.SortFunc(rows, func(a, b *Command) int { return strings.Compare(key(a), key(b)) })
@@ -55,8 +55,7 @@ func Arrange(rows []*Command) ([]*Command, error) {
 	return top, nil
 }
 
-// Names finds values by the names of commands in any case: open addressing over a
-// power of two.
+// Names is a fixed-size hash table keyed by case-insensitive command name. It uses open addressing.
 type Names[T any] struct {
 	slots [1 << 10]struct {
 		name  string
@@ -95,11 +94,11 @@ func nameHash(name []byte) int {
 	return int(h>>16 ^ h)
 }
 
-// NameMax bounds the work spent on a name that no command can have.
+// NameMax is the maximum length of a command name. Longer names are rejected without being hashed.
 const NameMax = 32
 
-// Lookup finds a command by its name in any case, also one that is not in use yet; nil if the engine
-// has none.
+// Lookup returns the command with a case-insensitive name, or nil. It also finds commands that the current feature
+// level does not enable yet.
 func Lookup(name []byte) *Command { return table.names.Find(name) }
 
 // LookupSub finds a subcommand by its name in any case.
@@ -112,8 +111,8 @@ func LookupSub(parent *Command, name []byte) *Command {
 	return nil
 }
 
-// Resolve finds the row that runs args, a subcommand's where there are any,
-// and judges the number of arguments. An empty Error means that it fits.
+// Resolve returns the command or subcommand that args invokes. It returns an error if the command is unknown at the
+// current feature level, or the number of arguments is wrong.
 func (e *Engine) Resolve(args [][]byte) (*Command, Error) { return e.entry.resolve(args) }
 
 func (en *currentEntry) resolve(args [][]byte) (*Command, Error) { return resolveAt(en.level, args) }
@@ -139,5 +138,5 @@ func resolveAt(level int, args [][]byte) (*Command, Error) {
 	return cmd, ""
 }
 
-// Commands lists all rows by name, subcommands among them.
+// Commands returns all registered commands and subcommands, sorted by name.
 func Commands() []*Command { return rows }

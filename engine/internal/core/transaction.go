@@ -2,7 +2,7 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/value"
 
-// multiRoom is the memory for a decoded MULTI block, used again by the next one.
+// multiRoom holds the buffers for decoding a MULTI block, which are reused between transactions.
 type multiRoom struct {
 	watches []Watch
 	queued  []Queued
@@ -40,7 +40,7 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
 }
 
-// changesReportedMax is how many changed keys of one transaction a WatchSink learns.
+// changesReportedMax limits how many modified watched keys of one transaction are reported to a WatchSink.
 const changesReportedMax = 8
 
 func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
@@ -74,7 +74,8 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 	e.execAll(queued, reply)
 }
 
-// execAll runs the commands of a transaction, and reports whether they have run. They have not if memory is short.
+// execAll runs the commands of a transaction. It returns false if the transaction was refused, undone or postponed for
+// lack of memory.
 func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 	if e.memory.active {
 		t := transaction{e, queued}
@@ -104,8 +105,8 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 	return true
 }
 
-// Unchanged reports whether no key has changed since its WATCH. A key past its deadline has
-// changed, even if it is not removed yet, and so has a hash or a set with such a field.
+// Unchanged reports whether no key has changed since its WATCH. An expired key counts as changed even before it is
+// deleted, and so does a hash or set with an expired element.
 func (e *Engine) Unchanged(watches []Watch) bool { return e.data.unchanged(watches) }
 
 func (ds *dataset) unchanged(watches []Watch) bool {

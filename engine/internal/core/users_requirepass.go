@@ -35,7 +35,8 @@ func (u *users) defaultPasswords() []string {
 	return []string{""}
 }
 
-// applyProposal changes only the passwords of the user default, so a user that is off stays off.
+// applyProposal sets the default user's password to a node's requirepass, if the password history accepts the
+// proposal. Only passwords change, so a disabled user stays disabled.
 func (u *users) applyProposal(r *batchReader, words []string, reply Reply) {
 	p, ok := requirepass.Parse(words)
 	if !ok || u.entry.level < 6 {
@@ -59,7 +60,8 @@ func (u *users) applyProposal(r *batchReader, words []string, reply Reply) {
 	u.history.Record(before, u.defaultPasswords(), u.changed, p.Node)
 }
 
-// recordCommand notes in the history what a command has changed. was are the users before the command.
+// recordCommand updates the requirepass history after an ACL command. Its argument holds the users from before the
+// command.
 func (u *users) recordCommand(was users) {
 	if u.entry.level >= 6 && !slices.Equal(was.list, u.list) {
 		u.history.OnlyProposals = false
@@ -67,8 +69,8 @@ func (u *users) recordCommand(was users) {
 	}
 }
 
-// keepingDefault returns the lines of an aclfile after a line for the current user default. A file without that user
-// then leaves the user unchanged, instead of removing the password.
+// keepingDefault prepends the current default user to the lines of an ACL file, from level 6 on. A file that omits
+// that user then leaves the user unchanged, instead of removing the password.
 func (u *users) keepingDefault(lines []string) []string {
 	if user := u.named("default"); user != nil && u.entry.level >= 6 {
 		return append([]string{user.Describe()}, lines...)
@@ -82,7 +84,7 @@ func (u *users) writeHistory(b *blockWriter) {
 	}
 }
 
-// restoreHistory reads the block of the history, if b is at one.
+// restoreHistory loads the requirepass history from a snapshot if the current block is blockRequirepass.
 func (u *users) restoreHistory(b *blockReader) {
 	if b.err != nil || b.kind != blockRequirepass {
 		return

@@ -37,8 +37,8 @@ func (l *Links) Check() (err error) {
 	return nil
 }
 
-// IdentityAt returns the identity of the vector set under a key of database 0, as Change.Set has it; 0: there is none.
-// It is for tests.
+// IdentityAt returns the ID of the vector set at a key of database 0, as reported in Change.Set, or 0 if there is no
+// such set. It is for tests.
 func (l *Links) IdentityAt(key []byte) uint64 {
 	for _, space := range l.data.spaces(0) {
 		if rec, found := space.Get(key); found {

@@ -8,11 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
-// packedDimMin is the number of components from which packing saves enough.
+// packedDimMin is the smallest vector dimension for which converting VADD's VALUES to FP32 is worthwhile.
 const packedDimMin = 16
 
-// VectorPacker turns the VALUES of VADD into FP32 before the command goes into the log. The blob is a fifth of the
-// text, and one node reads the numbers in place of all. The zero value is ready.
+// VectorPacker converts the VALUES of VADD to an FP32 blob before the command enters the log. The blob is a fifth of
+// the size of the text, and only one node has to parse the numbers. The zero value is ready to use.
 type VectorPacker struct {
 	args [][]byte
 	blob []byte
@@ -20,8 +20,8 @@ type VectorPacker struct {
 
 var wordFP32 = []byte("FP32")
 
-// Pack returns arguments with the same effect and reply, which are valid until the next call. REQUIRES: their number
-// fits the command.
+// Pack returns equivalent arguments in which VADD's VALUES are replaced by an FP32 blob, or args itself if there is
+// nothing to convert. The result is valid until the next call. REQUIRES: args satisfies the command's arity.
 func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
 	if cmd.Name != "vadd" {
 		return args

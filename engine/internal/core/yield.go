@@ -1,30 +1,30 @@
 package core
 
-// An entry may take long. Now and then, Apply asks OnPause's function whether to go on. That may
-// return much later, when the caller of Apply has done other work on the same goroutine (a
-// coroutine). Meanwhile the entry is suspended:
+// Applying an entry can take long, so Apply periodically calls the OnPause callback. The callback may return much
+// later, after the caller of Apply has done other work as a coroutine. Meanwhile the entry is suspended:
 //
 //   - L1 While an entry is suspended, no method of the engine is called that reads or changes keys.
 //     Figures, users and blocked calls may be looked up.
 //   - L2 When and how often an entry is suspended depends on clocks, and changes nothing else.
 
-// pauses counts the work of an entry, and lets it be suspended.
+// pauses counts the work of applying an entry, and periodically yields so that the node can do other work.
 type pauses struct {
-	pause   func(between bool) // OnPause; may be nil
-	workMax int                // between two calls of it
-	work    int                // since the last one
+	pause   func(between bool) // pause is the callback set by Engine.OnPause. It may be nil.
+	workMax int                // workMax is the number of steps between two calls of pause.
+	work    int                // work counts the steps since the last call of pause.
 
-	stops func() bool // ReadView.OnPause; may be nil
+	stops func() bool // stops is the callback set by ReadView.OnPause. It may be nil.
 }
 
-// OnPause sets the function that Apply calls where the entry can be suspended: after each slow
-// command, after so many quick ones, and while a script runs. nil: it never is. between is true after
-// an operation, and false in the middle of one.
+// OnPause sets the callback through which Apply yields. Apply calls f after each slow command, after the given number
+// of quick commands, and periodically during a script. The argument of f is true between two operations, and false in
+// the middle of one. With a nil f, Apply never yields.
 func (e *Engine) OnPause(quick int, f func(between bool)) {
 	e.pauses.pause, e.pauses.workMax = f, quick
 }
 
-// worked counts a command that has run.
+// worked counts a finished command toward the next pause. A fast command counts as one step, and any other command
+// makes a pause due at once.
 func (p *pauses) worked(cmd *Command) {
 	if cmd.Flags&(Fast|Cheap) != 0 {
 		p.work++
@@ -64,22 +64,24 @@ func (p *pauses) countSteps(n int) {
 	p.ifDue(false)
 }
 
-// pausingReply is a long reply of a read: the entry may be suspended after each element, and a ReadView may pause.
+// pausingReply wraps the Reply of a large read and counts each element as work, so that Apply or a ReadView can yield
+// while the reply is written.
 type pausingReply struct {
 	Reply
 	c *Call
 }
 
-// Bulk implements Reply.
+// Bulk implements Reply by writing b and counting the work, which may yield.
 func (r *pausingReply) Bulk(b []byte) {
 	r.Reply.Bulk(b)
 	r.c.CountSteps(1 + len(b)/BytesPerStep)
 }
 
-// ChangeMax is how many elements of a key one change removes, so that the entry can be suspended after it.
+// ChangeMax is the most elements that a command removes from a key at a time, so that Apply can yield between the
+// batches.
 const ChangeMax = 1024
 
-// ifDue lets the entry be suspended after enough work.
+// ifDue calls the OnPause callback if at least workMax steps were counted since the last pause.
 func (p *pauses) ifDue(between bool) {
 	if p.pause != nil && p.work >= p.workMax {
 		p.work = 0
