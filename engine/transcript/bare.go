@@ -14,23 +14,22 @@ import (
 // bareStartMs is when a bare engine's virtual clock begins.
 const bareStartMs = 1_700_000_000_000
 
-// Bare is a Backend without any server: engines that are handed the same
-// entries, and just enough session to select databases and queue
-// transactions. Time stands still but for @sleep. It holds the replicas
-// together: every reply must be the same on all engines.
+// Bare is a Backend that runs scripts directly on several engines, without a server. It applies the same entries to
+// all engines, and checks that their replies agree. It emulates only SELECT and transactions of the session layer. Its
+// clock advances only by @sleep.
 type Bare struct {
 	engines []*engine.Engine
-	// reopen gives an engine that stands where e stood, from what can be
-	// kept of it: its snapshot.
+	// reopen returns a new engine that is restored from a snapshot of e.
 	reopen func(e *engine.Engine) (*engine.Engine, error)
 
 	index uint64
-	term  uint64 // a restart begins a new one, in which other processes are the origins
+	// term increases with each restart. It also serves as Entry.Origin, so that a restart looks like a new process.
+	term  uint64
 	nowMs int64
 	proto int
 	batch engine.BatchWriter
 	conns map[string]*bareConn
-	// blocked calls by id, in which engines agree too
+	// waiters maps the ID of each blocked call, which is the same on all engines, to its connection.
 	waiters map[uint64]*bareConn
 }
 
@@ -44,7 +43,8 @@ type bareConn struct {
 	waiting bool
 }
 
-// NewBare runs scripts on n engines side by side.
+// NewBare returns a Backend with n engines. On @restart and @snapshot, it calls reopen to restore each engine from a
+// snapshot.
 func NewBare(n int, reopen func(*engine.Engine) (*engine.Engine, error)) *Bare {
 	b := &Bare{reopen: reopen, term: 1, nowMs: bareStartMs, proto: 2, conns: map[string]*bareConn{}, waiters: map[uint64]*bareConn{}}
 	for range n {
@@ -53,10 +53,10 @@ func NewBare(n int, reopen func(*engine.Engine) (*engine.Engine, error)) *Bare {
 	return b
 }
 
-// Engines are the engines as they stand.
+// Engines returns the current engines. A restart or snapshot replaces them.
 func (b *Bare) Engines() []*engine.Engine { return b.engines }
 
-// Do implements Backend.
+// Do implements Backend by running the command on all engines. It returns an error if their replies differ.
 func (b *Bare) Do(name string, args [][]byte) (Value, bool, error) {
 	c := b.conns[name]
 	if c == nil {
@@ -90,7 +90,7 @@ func (b *Bare) Do(name string, args [][]byte) (Value, bool, error) {
 	return b.apply(c)
 }
 
-// session runs the few session commands that scripts need.
+// session emulates SELECT, MULTI, EXEC, DISCARD, WATCH and UNWATCH. It returns false for any other command.
 func (b *Bare) session(c *bareConn, args [][]byte) (Value, bool) {
 	ok := Value{Kind: Status, Str: []byte("OK")}
 	switch name := strings.ToUpper(string(args[0])); {
@@ -154,7 +154,7 @@ func (b *Bare) exec(c *bareConn) Value {
 	return v
 }
 
-// view reads on all engines, which must agree.
+// view runs a read-only command on all engines, and returns an error if their replies differ.
 func (b *Bare) view(db int, cmd *engine.Command, args [][]byte) (Value, error) {
 	var replies []Value
 	for _, e := range b.engines {
@@ -186,8 +186,7 @@ func (b *Bare) agree(replies []Value) (Value, error) {
 	return replies[0], nil
 }
 
-// apply hands the batch to all engines as the next entry.
-// Apply applies an entry of its own.
+// Apply calls fill to build a batch, and applies that batch to all engines as the next entry.
 func (b *Bare) Apply(fill func(*engine.BatchWriter)) error {
 	b.batch.Reset()
 	fill(&b.batch)
@@ -235,11 +234,12 @@ func (b *Bare) apply(c *bareConn) (Value, bool, error) {
 	return v, false, err
 }
 
-// bareSink takes the replies of one engine to one entry.
+// bareSink collects one engine's replies to one log entry.
 type bareSink struct {
-	b       *Bare
-	c       *bareConn
-	first   bool // the engine whose late replies reach the connections
+	b *Bare
+	c *bareConn
+	// first is true for the one engine whose replies to blocked calls are delivered to the connections.
+	first   bool
 	own     Recorder
 	blocked bool
 	late    []lateReply
@@ -276,7 +276,8 @@ func (s *bareSink) deliver() {
 	}
 }
 
-// Next implements Backend.
+// Next implements Backend by returning the connection's oldest undelivered reply. It fails instead of waiting if there
+// is none.
 func (b *Bare) Next(name string) (Value, error) {
 	c := b.conns[name]
 	if c == nil || len(c.inbox) == 0 {
@@ -287,15 +288,14 @@ func (b *Bare) Next(name string) (Value, error) {
 	return v, nil
 }
 
-// Proto implements Backend.
+// Proto implements Backend by setting the RESP version of later replies. The default is RESP2.
 func (b *Bare) Proto(version int) error {
 	b.proto = max(version, 2)
 	return nil
 }
 
-// Sleep implements Backend. As a leader would, it hands in an empty entry for
-// each deadline that passes, and none for the others: reads must judge by
-// what the log says.
+// Sleep implements Backend by advancing the virtual clock. Like a leader, it applies an empty entry only when an
+// expiry or a timeout is due, so reads see only the time that the log has recorded.
 func (b *Bare) Sleep(d time.Duration) error {
 	end := b.nowMs + d.Milliseconds()
 	for {
@@ -321,7 +321,7 @@ func (b *Bare) Sleep(d time.Duration) error {
 	return nil
 }
 
-// Restart implements Backend.
+// Restart implements Backend by dropping all connections and restoring each engine from its snapshot.
 func (b *Bare) Restart() error {
 	b.conns, b.waiters = map[string]*bareConn{}, map[uint64]*bareConn{}
 	b.term++
@@ -340,8 +340,8 @@ func (b *Bare) Reopen() error {
 	return nil
 }
 
-// Snapshot implements Backend.
+// Snapshot implements Backend by restoring each engine from its snapshot. Connections keep their state.
 func (b *Bare) Snapshot() error { return b.Reopen() }
 
-// Kill implements Backend.
+// Kill implements Backend as a restart, because bare engines have no leader.
 func (b *Bare) Kill(string) error { return b.Restart() }

@@ -43,8 +43,8 @@ func matchLines(want, got string) (bool, error) {
 
 var elementLine = regexp.MustCompile(`^ *([0-9]+)([)~#]) (.*)$`)
 
-// sortedGroups cuts a printed aggregate into its outermost elements without
-// their numbers, puts n neighbours together, and sorts.
+// sortedGroups prepares a printed array for comparison in any order. It splits the text into top-level elements,
+// strips their numbering, joins each n consecutive elements, and sorts these groups.
 func sortedGroups(text string, n int) []string {
 	var elems []string
 	indent := -1
@@ -72,8 +72,8 @@ func sortedGroups(text string, n int) []string {
 
 var number = regexp.MustCompile(`\(integer\) [0-9]+`)
 
-// nearly compares texts that may differ in integers by up to within each. Negative ones must be the same: they
-// are codes, such as TTL's for a key without a deadline.
+// nearly reports whether two printed replies are equal, allowing each integer to differ by the given tolerance.
+// Negative integers must match exactly, because they are codes, such as TTL's -1.
 func nearly(want, got string, within int64) bool {
 	if number.ReplaceAllString(want, "N") != number.ReplaceAllString(got, "N") {
 		return false

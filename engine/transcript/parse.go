@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Op is what a step does.
+// Op is the kind of a script step: a command, the receipt of a delayed reply, or a directive.
 type Op int
 
 const (
@@ -25,29 +25,32 @@ const (
 // Step is one line of a script that does something, with the reply it expects.
 type Step struct {
 	Op   Op
-	Line int    // in the file, from 1
+	Line int    // line number in the file, starting at 1
 	Text string // the line as written
 
-	Conn string   // OpCommand, OpNext: "" is the unnamed connection
-	Args [][]byte // OpCommand
+	Conn string   // Conn names the connection of an OpCommand or OpNext. It is empty for the unnamed connection.
+	Args [][]byte // the command and arguments of an OpCommand
 
-	Sleep  time.Duration // OpSleep
-	Target string        // OpKill
-	Proto  int           // OpProto: 2, 3, or 0 for any
+	Sleep  time.Duration // the duration of an OpSleep
+	Target string        // the node that an OpKill kills
+	Proto  int           // the RESP version of an OpProto: 2, 3, or 0 for any
 
 	Marks
-	Want string // OpCommand, OpNext: lines, each ended by a newline; "" if nothing is printed
+	// Want is the expected output of an OpCommand or OpNext, with a newline after each line. It is empty if nothing is
+	// printed.
+	Want string
 
-	wantFrom, wantTo int // the lines of the file that hold Want, from 0
+	wantFrom, wantTo int // Want was read from File.lines[wantFrom:wantTo].
 }
 
-// Marks say how a reply is judged.
+// Marks holds the markers before a step, which say how its reply is compared and on which backends the step is
+// skipped.
 type Marks struct {
-	Unordered int // 0: in order; n: the outermost array's elements move in groups of n
+	Unordered int // If Unordered is n > 0, groups of n top-level elements may come in any order.
 	Approx    int64
 	Regexp    bool
-	NoRedis   string // reason
-	Server    string // reason
+	NoRedis   string // reason for skipping the step on redis-server, if any
+	Server    string // reason for skipping the step on a bare engine, if any
 }
 
 // File is a parsed script.
@@ -107,7 +110,8 @@ func Parse(name string, text []byte) (*File, error) {
 	return f, nil
 }
 
-// startsScriptLine tells a line of the script from one of a reply.
+// startsScriptLine reports whether a line is blank, a comment, a directive or a prompt, and so is not part of an
+// expected reply.
 func startsScriptLine(line string) bool {
 	return line == "" || line[0] == '#' || line[0] == '@' || promptLine.MatchString(line)
 }
@@ -136,7 +140,8 @@ func parsePrompt(line string) (Step, error) {
 	return step, nil
 }
 
-// directive parses a line that begins with "@": a step, or a change of marks.
+// directive parses a line that begins with "@". It returns a step for an action such as @sleep. For a marker such as
+// @regexp, it updates marks and returns nil.
 func (f *File) directive(line string, marks *Marks) (*Step, error) {
 	name, rest, _ := strings.Cut(line[1:], " ")
 	rest = strings.TrimSpace(rest)
@@ -222,8 +227,8 @@ func (f *File) marker(name, rest string, marks *Marks) error {
 	return nil
 }
 
-// Rewrite returns the script with other replies: got maps a step's line to
-// what it printed.
+// Rewrite returns the script's text with its expected replies replaced. The map got holds the new reply for each step,
+// keyed by line number.
 func (f *File) Rewrite(got map[int]string) []byte {
 	var out bytes.Buffer
 	next := 0

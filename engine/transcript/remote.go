@@ -18,44 +18,45 @@ type Stream interface {
 	SetReadDeadline(time.Time) error
 }
 
-// Server is what a Remote needs of the process, or processes, behind it.
+// Server holds the callbacks with which a Remote connects to and controls the server or cluster under test.
 type Server struct {
-	// Dial connects. Names spread connections over the nodes of a cluster.
+	// Dial opens the script's connection with the given name. A cluster can use the name to choose a node.
 	Dial func(conn string) (Stream, error)
-	// Restart, Snapshot and Kill do what the directives say; nil where the
-	// server cannot: the script ends there.
+	// Restart, Snapshot and Kill implement the directives of the same names. A nil Restart ends the script at that
+	// directive, a nil Snapshot is skipped, and a nil Kill falls back to Restart.
 	Restart  func() error
 	Snapshot func() error
 	Kill     func(target string) error
-	// Proto is what connections speak if the script does not say: 2 or 3.
+	// Proto is the RESP version, 2 or 3, that is used unless the script selects one.
 	Proto int
 }
 
-// sleepMax is the longest @sleep that is really slept.
+// sleepMax is the longest @sleep that runs against a real server. A longer sleep ends the script.
 const sleepMax = time.Second
 
-// replyWait bounds the wait for any reply, so that a test fails by name
-// instead of by the time limit of all tests.
+// replyWait is the timeout for any reply, so that a hang fails one named test instead of timing out the whole test
+// binary.
 const replyWait = 20 * time.Second
 
 // Remote is a Backend over a network.
 type Remote struct {
-	server  Server
-	proto   int // asked for by the script; 0: server.Proto
-	conns   map[string]*remoteConn
-	control map[string]*remoteConn // ask the server of a connection about blocked clients
+	server Server
+	proto  int // proto is the RESP version that the script has selected, or 0 to use server.Proto.
+	conns  map[string]*remoteConn
+	// control holds a second connection to the server of each script connection, for querying blocked clients.
+	control map[string]*remoteConn
 }
 
 type remoteConn struct {
 	stream  Stream
 	r       *bufio.Reader
 	proto   int
-	db      []byte // selected; survives a reconnect of the backend's own making
+	db      []byte // db is the argument of the last successful SELECT, which Reconnect repeats.
 	waiting bool
-	runID   string // of the server it waits at
+	runID   string // runID is the run_id of the server on which the connection is blocked.
 }
 
-// NewRemote makes a Backend. The caller has emptied the server.
+// NewRemote returns a Backend that runs scripts against s. The server must hold no keys.
 func NewRemote(s Server) *Remote {
 	if s.Proto == 0 {
 		s.Proto = 2
@@ -75,10 +76,9 @@ func (b *Remote) Close() {
 	}
 }
 
-// Reconnect closes all connections; each opens again at its next use, with
-// the database it had selected. It is for runs that restart the server between
-// the steps of a script that knows nothing of it.
-// REQUIRES: nothing is open on any connection.
+// Reconnect closes all connections, and restores each one's selected database on a new connection. It lets a test
+// restart the server between any two steps of a script. REQUIRES: no connection has a transaction, WATCH, blocked
+// command or subscription.
 func (b *Remote) Reconnect() error {
 	dbs := map[string][]byte{}
 	for name, c := range b.conns {
@@ -130,7 +130,7 @@ func (c *remoteConn) roundTrip(args [][]byte) (Value, error) {
 	return c.read(replyWait)
 }
 
-// peek waits for the first byte of a reply. That keeps the stream in order: a deadline that passes has taken nothing.
+// peek waits for the first byte of a reply without consuming it, so that a timeout cannot leave a partly read reply.
 func (c *remoteConn) peek(wait time.Duration) error {
 	if err := c.stream.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return err
@@ -172,7 +172,9 @@ func (b *Remote) Do(name string, args [][]byte) (Value, bool, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return v, false, err
 		}
-		others := b.stillWaiting() // before the server counts, so that these are not too few
+		// Count these before asking the server. Otherwise a command that unblocks in between would make this command
+		// look blocked.
+		others := b.stillWaiting()
 		runID, n, err := b.blocked(name)
 		if err != nil {
 			return v, false, err
@@ -210,8 +212,7 @@ var (
 	blockedClients = regexp.MustCompile(`(?m)^blocked_clients:([0-9]+)`)
 )
 
-// blocked asks the server of a connection who it is, and how many of its
-// clients are blocked.
+// blocked returns run_id and blocked_clients from the INFO of the named connection's server.
 func (b *Remote) blocked(name string) (runID string, n int, err error) {
 	v, err := b.ask(name, "INFO", "server", "clients")
 	if err != nil {
@@ -244,7 +245,7 @@ func (b *Remote) ask(name string, args ...string) (Value, error) {
 	return c.roundTrip(command)
 }
 
-// Next implements Backend.
+// Next implements Backend by reading the connection's next reply or message, waiting up to replyWait.
 func (b *Remote) Next(name string) (Value, error) {
 	c := b.conns[name]
 	if c == nil {
@@ -255,26 +256,27 @@ func (b *Remote) Next(name string) (Value, error) {
 	return v, err
 }
 
-// Proto implements Backend.
+// Proto implements Backend. Each connection switches its RESP version with HELLO before its next command.
 func (b *Remote) Proto(version int) error {
 	b.proto = version
 	return nil
 }
 
-// Sleep implements Backend.
+// Sleep implements Backend by sleeping in real time. It returns ErrEnd if d exceeds sleepMax.
 func (b *Remote) Sleep(d time.Duration) error {
 	if d > sleepMax {
 		return ErrEnd
 	}
 	// A little longer than asked: a server may round its timers up.
 	time.Sleep(d + 20*time.Millisecond)
-	// Time in a replicated state is that of its last entry. This write is one, so
-	// that what is due has expired, however long the disk takes.
+	// The replicated clock advances only with log entries. This write creates an entry, so that all due keys have
+	// expired when Sleep returns, however slow the disk is.
 	_, err := b.ask("", "DEL", "no such key")
 	return err
 }
 
-// Restart implements Backend.
+// Restart implements Backend by closing all connections and calling Server.Restart. It returns ErrEnd if that callback
+// is nil.
 func (b *Remote) Restart() error {
 	b.Close()
 	if b.server.Restart == nil {
@@ -283,15 +285,15 @@ func (b *Remote) Restart() error {
 	return b.server.Restart()
 }
 
-// Snapshot implements Backend.
+// Snapshot implements Backend by calling Server.Snapshot, if that is set.
 func (b *Remote) Snapshot() error {
 	if b.server.Snapshot == nil {
-		return nil // nothing visible hangs on it
+		return nil // a snapshot has no effect that a script can see
 	}
 	return b.server.Snapshot()
 }
 
-// Kill implements Backend.
+// Kill implements Backend by closing all connections and calling Server.Kill, or by a restart if that callback is nil.
 func (b *Remote) Kill(target string) error {
 	if b.server.Kill == nil {
 		return b.Restart()

@@ -13,10 +13,9 @@ type Backend interface {
 	// Do sends a command on a connection, which exists from its first use on.
 	// waiting means that the command blocks: its reply comes with Next.
 	Do(conn string, args [][]byte) (v Value, waiting bool, err error)
-	// Next takes the next thing that a connection receives, and waits for it.
+	// Next waits for and returns the connection's next message, or the reply to its blocked command.
 	Next(conn string) (Value, error)
-	// Proto sets the protocol of all connections, also of those to come;
-	// 0 is the backend's own choice.
+	// Proto sets the RESP version of all current and future connections. Zero selects the backend's default.
 	Proto(version int) error
 	Sleep(d time.Duration) error
 	Restart() error
@@ -28,18 +27,17 @@ type Backend interface {
 // sleep that would take too long). The run ends there, without a failure.
 var ErrEnd = errors.New("the rest of the script is not for this backend")
 
-// Options of a run. The zero value is the plain run.
+// Options configures File.Run. The zero value runs every step and checks every reply.
 type Options struct {
 	Redis bool // the backend is redis-server: steps marked @noredis are left out
 	Bare  bool // the backend has no sessions: steps marked @server are left out
-	// RESP3: the backend speaks it unless the script says otherwise. Pairs may
-	// come nested where RESP2 has them flat, as with WITHSCORES, and a map where
-	// RESP2 has an array of pairs, as with XREAD.
+	// RESP3 says that the backend uses RESP3 by default. An expected RESP2 reply then also matches nested pairs in
+	// place of a flat list (WITHSCORES), and a map in place of an array of pairs (XREAD).
 	RESP3 bool
 	// Between, if set, is called between steps while no connection has
 	// anything open: no MULTI, no WATCH, no blocked command, no subscription.
 	Between func() error
-	// Record, if set, gets what each step printed, by line; nothing is judged.
+	// If Record is not nil, each step's output is stored there by line number instead of being checked.
 	Record map[int]string
 }
 
@@ -64,13 +62,13 @@ func indent(s string) string {
 
 // Report says how a run went.
 type Report struct {
-	Steps      int // run
+	Steps      int // number of steps that ran
 	Skipped    int // left out by markers, or after ErrEnd
 	Mismatches []*Mismatch
 }
 
-// Run runs a script. The error is about the backend or the script, not about
-// replies: these are in the Report.
+// Run runs the script against b. Wrong replies are listed in the Report. An error means that the backend failed or the
+// script is invalid.
 func (f *File) Run(b Backend, opt Options) (Report, error) {
 	r := run{opt: opt, open: map[string]bool{}, early: map[string]Value{}}
 	if opt.Redis && f.NoRedis != "" {
@@ -104,9 +102,10 @@ func (f *File) Run(b Backend, opt Options) (Report, error) {
 type run struct {
 	opt    Options
 	report Report
-	raw    bool             // replies are shown in the protocol's own form
-	open   map[string]bool  // connections with something open
-	early  map[string]Value // replies of blocked commands that came before the script asks for them
+	raw    bool // RESP3 replies are compared without conversion to RESP2
+	// open marks the connections with session state, such as a transaction, a blocked command or a subscription.
+	open  map[string]bool
+	early map[string]Value // replies of blocked commands that came before the script asks for them
 }
 
 func (r *run) step(f *File, b Backend, s *Step) error {
@@ -186,7 +185,8 @@ func (r *run) reply(b Backend, s *Step) (v Value, waiting bool, err error) {
 // slowMax is how many seconds may pass on a busy machine between the steps of a script.
 const slowMax = 10
 
-// drift returns by how much the integers of a reply may differ where time goes by. On a bare engine it stands still.
+// drift returns the tolerance for the integers in a time-dependent reply, such as TTL's, on a real server. It is 0 for
+// other commands.
 func (s *Step) drift() int64 {
 	if len(s.Args) < 2 {
 		return 0
@@ -200,7 +200,8 @@ func (s *Step) drift() int64 {
 	return 0
 }
 
-// note keeps track of what a connection has open, from what it was asked.
+// note updates r.open after a command that starts or ends a transaction, a subscription or other session state, or
+// that blocks.
 func (r *run) note(s *Step, v Value, waiting bool) {
 	if waiting {
 		r.open[s.Conn] = true
@@ -211,7 +212,8 @@ func (r *run) note(s *Step, v Value, waiting bool) {
 	}
 	switch strings.ToUpper(string(s.Args[0])) {
 	case "MULTI", "WATCH", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR", "CLIENT":
-		r.open[s.Conn] = true // for good in the case of subscriptions and CLIENT: rare
+		// The end of a subscription or CLIENT setting is not tracked, because scripts rarely use them.
+		r.open[s.Conn] = true
 	case "EXEC", "DISCARD", "RESET", "UNWATCH":
 		if v.Kind != Status || string(v.Str) != "QUEUED" {
 			delete(r.open, s.Conn)

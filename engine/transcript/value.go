@@ -119,7 +119,7 @@ func (v Value) appendElems(out []byte, prefix string) []byte {
 	return out
 }
 
-// pairs is an array of pairs as a flat array.
+// pairs flattens an array of two-element arrays. If v has another shape, ok is false.
 func (v Value) pairs() (flat Value, ok bool) {
 	flat.Kind = Array
 	for _, e := range v.Elems {
@@ -131,7 +131,7 @@ func (v Value) pairs() (flat Value, ok bool) {
 	return flat, v.Kind == Array && len(v.Elems) > 0
 }
 
-// nested is a map as an array of pairs.
+// nested converts a map to an array of key-value pairs in RESP2 form. If v is not a map, ok is false.
 func (v Value) nested() (list Value, ok bool) {
 	list.Kind = Array
 	if v.Kind != Map {
@@ -143,8 +143,8 @@ func (v Value) nested() (list Value, ok bool) {
 	return list, true
 }
 
-// RESP2 is the reply as a RESP2 connection would get it, where the protocols
-// differ in the encoding alone.
+// RESP2 returns v with each RESP3 type replaced by its RESP2 equivalent. It does not handle commands whose replies
+// have different structures in the two protocols.
 func (v Value) RESP2() Value {
 	switch v.Kind {
 	case Map, Set, Push:

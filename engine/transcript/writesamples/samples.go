@@ -15,7 +15,7 @@ import (
 //go:embed samples.txt
 var text string
 
-// elements is how often the command of a large key runs.
+// elements is how many times Fill repeats the command that adds to each large key.
 const elements = 300
 
 // Fill returns the commands that make the large keys.
@@ -31,7 +31,8 @@ func Fill() (commands [][]string) {
 	return commands
 }
 
-// Sample is a write command, after the commands that prepare it.
+// Sample is a sequence of commands separated by " ; ". The last is the write under test, and the others set up its
+// keys.
 type Sample string
 
 // All returns the samples, in the order in which they must run.
@@ -50,7 +51,7 @@ func (s Sample) Words() []string {
 	return strings.Fields(lines[len(lines)-1])
 }
 
-// Row returns the row of the command under test.
+// Row returns the command table entry of the command under test.
 func (s Sample) Row() *engine.Command {
 	words := s.Words()
 	row := engine.Lookup([]byte(words[0]))
