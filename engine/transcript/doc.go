@@ -50,7 +50,8 @@
 // On a server, seconds may pass between any two steps. The replies of TTL and similar commands may therefore differ by
 // ten seconds there, and so may idle times that are marked with @approx. A script may rely on time having passed, but
 // never on time not having passed. A command that must see a short-lived key belongs in the same MULTI, or after a
-// sleep that ends the script on servers. A test with a simulated stall checks this rule for the engine's scripts.
+// sleep that ends the script on servers.
+// TestScriptsBearAStall checks this rule for the engine's scripts.
 //
 // The package starts no goroutines, and opens no connections or files itself. The caller supplies a Backend.
 package transcript
