@@ -4,7 +4,7 @@ import "math/bits"
 
 // Histogram counts durations in logarithmic buckets, with four buckets for each power of two in nanoseconds.
 type Histogram struct {
-	counts [40 * 4]uint32
+	counts [40 * 4]uint64
 	total  uint64
 }
 
@@ -38,7 +38,7 @@ func (h *Histogram) Percentile(p float64) uint64 {
 	want := max(uint64(p/100*float64(h.total)+0.5), 1)
 	var seen uint64
 	for i, n := range h.counts {
-		seen += uint64(n)
+		seen += n
 		if n > 0 && seen >= want {
 			return bucketMax(i)
 		}
@@ -58,7 +58,7 @@ func (h *Histogram) ByUsec() (pairs [][2]uint64) {
 		for usec*1000 < bucketMax(bucket) {
 			usec *= 2
 		}
-		seen += uint64(n)
+		seen += n
 		if last := len(pairs) - 1; last >= 0 && pairs[last][0] == usec {
 			pairs[last][1] = seen
 		} else {
