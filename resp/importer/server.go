@@ -354,11 +354,11 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 		switch {
 		case dump.IsError() || until.IsError():
 			return fmt.Errorf("key %q: %s%s", k.Str, dump.Str, until.Str)
-		case dump.Null:
-			continue // the key was deleted or has expired since SCAN
+		case dump.Null || until.Int == -2:
+			continue // the key was deleted or has expired since SCAN, or between the two commands
 		}
 		r := &value.RDBRecord{DB: db, Key: []byte(k.Str), Value: []byte(dump.Str), UntilMs: max(until.Int, 0)}
-		if m.oldTTL && until.Int > 0 {
+		if m.oldTTL && until.Int >= 0 { // A PTTL of 0 is the last millisecond, and not "no expiry".
 			r.UntilMs += nowMs
 		}
 		r.Inspect()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/search"
@@ -61,7 +62,7 @@ func (v *verifier) record(r *value.RDBRecord) error {
 
 // index compares the definition and aliases of a search index in the source with those in the cluster.
 func (v *verifier) index(x *index) error {
-	if _, err := v.node.ask([]string{"SELECT", strconv.Itoa(x.db)}); err != nil {
+	if _, err := v.askIn(x.db); err != nil {
 		return err
 	}
 	here, err := v.node.index(x.db, x.name)
@@ -99,25 +100,48 @@ func (v *verifier) differ(text string) {
 	}
 }
 
+// askIn sends commands to a database of the cluster. A refused SELECT is an error, because the replies would describe
+// another database.
+func (v *verifier) askIn(db int, commands ...[]string) ([]client.Value, error) {
+	replies, err := v.node.ask(append([][]string{{"SELECT", strconv.Itoa(db)}}, commands...)...)
+	if err != nil {
+		return nil, err
+	}
+	if replies[0].IsError() {
+		return nil, fmt.Errorf("database %d: %s", db, replies[0].Str)
+	}
+	return replies[1:], nil
+}
+
+// expiryMarginMs is how long before its expiry time a key may be missing, because the leader's clock may be ahead.
+const expiryMarginMs = 2000
+
 // flush compares the values and expiry times of the batched keys with the cluster.
 func (v *verifier) flush() error {
-	commands := [][]string{{"SELECT", strconv.Itoa(max(v.db, 0))}}
+	if len(v.batch) == 0 {
+		return nil
+	}
+	var commands [][]string
 	for i := range v.batch {
 		key := string(v.batch[i].Key)
 		commands = append(commands, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
 	}
-	replies, err := v.node.ask(commands...)
+	replies, err := v.askIn(v.db, append(commands, []string{"TIME"})...)
 	if err != nil {
 		return err
 	}
+	nowMs, err := unixMs(replies[len(commands)])
+	if err != nil { // The user may lack the permission for TIME.
+		nowMs = time.Now().UnixMilli()
+	}
 	for i := range v.batch {
-		r, dump, until := &v.batch[i], replies[1+2*i], replies[2+2*i]
+		r, dump, until := &v.batch[i], replies[2*i], replies[2*i+1]
 		what := ""
 		switch {
 		case dump.IsError():
 			return fmt.Errorf("key %q: %s", r.Key, dump.Str)
-		case dump.Null && r.UntilMs != 0:
-			continue // it may have expired
+		case (dump.Null || until.Int == -2) && r.UntilMs != 0 && r.UntilMs <= nowMs+expiryMarginMs:
+			continue // the key has expired since the source was read
 		case dump.Null:
 			what = "is missing"
 		case !v.sameDeadline(max(until.Int, 0), r.UntilMs):
