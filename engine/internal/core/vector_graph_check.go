@@ -7,7 +7,7 @@ import (
 )
 
 // Check returns an error if the graph of a vector set breaks an invariant, or if a set needs work and no job would
-// come for it (G3). It goes through all keys, and is for tests.
+// come for it (H3). It goes through all keys, and is for tests.
 func (l *Links) Check() (err error) {
 	for db := range l.data.used {
 		space := l.data.dbs[db].space

@@ -64,7 +64,7 @@ func (n *node) run(lines string) {
 	}
 }
 
-// G1 and G3: what happens between the clone and its edits.
+// H1 and H3: what happens between the clone and its edits.
 func TestEditsApplyToTheirOwnSet(t *testing.T) {
 	for between, want := range map[string]struct{ applies, workIsLeft bool }{
 		"VREM v e0; VREM v e1; VADD v VALUES 3 1 1 1 e2; VADD v VALUES 3 1 2 1 new": {true, true},
@@ -123,7 +123,7 @@ type countedEvents struct{ n int }
 
 func (c *countedEvents) Event(Event) { c.n++ }
 
-// G2, also while a snapshot shares the set. The log gives the same state again.
+// H2, also while a snapshot shares the set. The log gives the same state again.
 func TestEditsChangeNoKey(t *testing.T) {
 	n := newLinkNode(t)
 	var events countedEvents
