@@ -94,6 +94,7 @@ func (s scene) status() (v client.Value) {
 		}
 		v.Elems = append(v.Elems, valueOf(append(f, "state", "up", "role", role, "lag", 0, "raft_leader", leader,
 			"leader_seconds", min(s.age, 715), "uptime_in_seconds", s.age, "foxtail_version", node.Version,
+			"serving_reads", "ok", "serving_writes", "ok",
 			"aof_enabled", 1, "appendfsync", "always", "raft_fsync_mean_usec", 700, "raft_fsync_worst_usec", 4100,
 			"raft_disk_free_bytes", int64(212<<30), "used_memory_rss", int64(11<<30), "maxmemory", int64(16<<30),
 			"connected_clients", 200+i)...))
