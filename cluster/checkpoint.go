@@ -32,7 +32,8 @@ type checkpointMachine interface {
 	// Forecast reports whether the execution of an entry may have to wait until a later entry is committed, and
 	// whether such a wait is likely.
 	Forecast(data []byte) (mayWait, isLikely bool)
-	// Checkpoint freezes the state.
+	// Checkpoint returns a copy-on-write view of the state before the next entry. Snapshots can be written from that
+	// view while the entry is still running.
 	Checkpoint() Measured
 }
 

@@ -37,7 +37,8 @@ const (
 	wrongClock
 	longLag // the node's log is so far behind that writes would wait for it to catch up
 
-	// The remaining handicaps are urgent: a leader that has one cannot continue.
+	// losesVote means that the node is about to stop being a voter. This handicap and all higher ones are urgent: a
+	// leader with such a handicap cannot continue to lead.
 	losesVote
 	stalledDisk
 	stopsSoon
@@ -85,8 +86,9 @@ const (
 	// calmTimeouts is the number of election timeouts without a slow leader after which a node forgets the delay that
 	// it had as the leader (networkReport.asLeader).
 	calmTimeouts = 60
-	// retryTimeouts is the number of election timeouts after which a node forgets that delay in any case, because its
-	// links may have recovered. The time doubles whenever the node proves to be a slow leader again.
+	// retryTimeouts is the number of election timeouts after which a former leader always forgets the network delay
+	// for which it gave up the leadership, because its links may have recovered. The time doubles whenever the node
+	// proves to be a slow leader again.
 	retryTimeouts = 120
 )
 

@@ -185,7 +185,8 @@ func (m *meta) returnKept(number uint64) {
 	}
 }
 
-// nextMove returns the number of a new move.
+// nextMove allocates and returns the number of a new database move. It records the first number that it allocates at
+// feature level settleLevel or higher in m.FirstKept.
 func (m *meta) nextMove() uint64 {
 	m.LastMove++
 	if m.FirstKept == 0 && m.Level >= settleLevel {

@@ -90,8 +90,8 @@ func (t *pingTimer) replied(now, tick time.Duration) {
 	t.unanswered = slices.Delete(t.unanswered, 0, 1)
 }
 
-// recent returns the range of the last round-trip times. A new link has the widest range, because nothing is proven
-// about that link yet.
+// recent returns the range of the last pingSamples round-trip times, ignoring the shortest time. A link with fewer
+// samples has the widest possible range, because its speed is not known yet.
 func (t *pingTimer) recent() delayRange {
 	if t.answered < pingSamples {
 		return delayRange{0, endless}

@@ -163,7 +163,8 @@ func (n *batchCount) add(b *Batch, sign int) {
 	n.batches, n.bytes = n.batches+sign, n.bytes+sign*b.Size()
 }
 
-// admit counts b among the window's batches that wait to be proposed.
+// admit adds b to the number and total size of the batches that wait to be proposed. These totals provide the flow
+// control for writes with large arguments.
 func (w *blobWindow) admit(b *Batch) {
 	b.countedIn = &w.waiting
 	b.countedIn.add(b, 1)

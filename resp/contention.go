@@ -172,8 +172,9 @@ func (n *contention) roundTrip() time.Duration {
 	return 0
 }
 
-// claimant returns the claim that currently has priority on a key: the oldest unexpired claim with at least
-// claimFailures failures. It returns nil if there is none.
+// claimant selects the node whose transactions go first on a contended key. Each claim records one node's failed
+// transactions on that key. claimant returns the oldest unexpired claim with at least claimFailures failures, or nil
+// if there is none.
 func (n *contention) claimant(claims []claim) *claim {
 	for i := range claims {
 		if c := &claims[i]; c.failures >= claimFailures && n.now.Mono < c.until {

@@ -24,8 +24,8 @@ func (call *forwardedCall) beginRelay() {
 	}
 }
 
-// takeHop reports whether a shard's reply names the next step (hop) of a relayed command instead of a final result. If
-// so, it updates the call to perform that step.
+// takeHop advances a command that visits several shards in sequence. If the shard's reply in message names the next
+// step (hop) instead of a final result, takeHop prepares the call for that step and returns true.
 func (call *forwardedCall) takeHop(message []byte) bool {
 	if call.hop == nil || !bytes.HasPrefix(message, []byte("*5\r\n+"+engine.HopWord+"\r\n")) {
 		return false

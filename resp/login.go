@@ -128,8 +128,8 @@ func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
 const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the login against the cluster now. " +
 	"By the last users that it knows: " + errWrongPass
 
-// confirm checks the credentials of a session whose login is not confirmed yet. It confirms the login, logs the
-// session out, or closes the connection.
+// confirm checks a session's credentials again, because the first check used ACL users that may have been out of date.
+// It confirms the login, logs the session out, or closes the connection.
 //
 // REQUIRES: the node's users are at least as recent as the session's login.
 func (a *access) confirm(c *Conn) {

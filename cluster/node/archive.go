@@ -90,7 +90,7 @@ func (a archiveSource) Log(ctx context.Context, cluster string, after wal.End) (
 	return backup.Piece{Entries: ents}, err
 }
 
-// CPU implements backup.Node.
+// CPU implements backup.Node. It returns the user and system CPU time that this process has used.
 func (a archiveSource) CPU(context.Context) (time.Duration, error) {
 	user, sys := stats.CPUSeconds()
 	return time.Duration((user + sys) * float64(time.Second)), nil

@@ -106,7 +106,8 @@ func (w *stallWatch) failed(now time.Duration, why error) {
 	w.reason, w.failedIn = why.Error(), max(w.stage, stageConnecting)
 }
 
-// report returns why the copy is stuck, or the zero value.
+// report returns the reason why the data transfer of a database move or of REPLICAOF makes no progress, or the zero
+// value if the transfer is not stuck.
 func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 	streamed := time.Duration(0)
 	if w.stage == stageStreaming {

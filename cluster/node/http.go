@@ -83,12 +83,13 @@ func (l loopClient) Ready(ctx context.Context) error {
 	}
 }
 
-// DiskBytes implements web.Disk.
+// DiskBytes implements web.Disk. It returns the size of the disk, or dir-quota if that is less, and 0 if the size is
+// unknown.
 func (l loopClient) DiskBytes() int64 { return l.db.space.size.Load() }
 
 // ready returns nil if load balancers should send clients to this node. In addition to the checks of Core.Readiness,
-// it fails while the node awaits a refill, and as soon as the node is asked to stop, although existing clients are
-// still served.
+// it fails while the node has corrupted files and waits for an operator to run "foxtail control refill". It also fails
+// as soon as the node is asked to stop, although existing clients are still served.
 func (db *Node) ready() error {
 	if db.stopBy != 0 {
 		// The HAProxy configuration of the manual recognizes a stopping node by this text, so the text must not change.

@@ -267,7 +267,8 @@ type judge func()
 // Failed implements cluster.Proposer.
 func (j judge) Failed(error) { j() }
 
-// KillScript implements resp.Replica.
+// KillScript implements resp.Replica. It requests that the running script or long-running command be stopped and
+// undone, and returns false if none is running.
 func (c *Core) KillScript() (running bool) {
 	m := c.machine
 	script, isScript := m.engine.RunningScript()

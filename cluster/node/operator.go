@@ -89,7 +89,8 @@ func (o operator) RecoverCluster(done func(said []byte, err error)) {
 	})
 }
 
-// AbandonShard implements resp.Operator.
+// AbandonShard implements resp.Operator. It gives up a shard whose data is lost, so that the shard's databases become
+// available again, but empty. done receives a text that names the shard that now serves them.
 func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) {
 	o.node.Abandon(shard, func(at uint32, err error) {
 		forSession(func(err error) {
@@ -146,7 +147,8 @@ func (o operator) ReadSnapshot(term, index uint64, offset int64, done func([]byt
 	o.node.ReadSnapshot(o.node.DataGroup(), wal.End{Term: term, Index: index}, offset, backup.PieceBytes, func(piece []byte, err error) { done(piece, forBackup(err)) })
 }
 
-// ReadLog implements resp.Operator.
+// ReadLog implements resp.Operator. It returns a chunk of the committed log entries after the given term and index,
+// encoded for a backup.
 func (o operator) ReadLog(cluster string, term, index uint64) ([]byte, error) {
 	ents, err := o.entriesAfter(cluster, wal.End{Term: term, Index: index})
 	if err != nil {

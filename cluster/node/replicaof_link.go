@@ -377,8 +377,9 @@ func (l *sourceLink) isBraked() bool {
 // copiesShard reports whether the link is loading the initial copy of a database that moves from another shard. That
 // copy proceeds in small entries, with pauses while clients are active.
 //
-// Shorter pauses cost too much: with two thirds of the pauses, and none at a node whose clients' keys are all on other
-// shards, other clients keep only 0.6 to 0.7 of their throughput instead of 0.85.
+// The pauses protect the clients, who keep 0.85 of their normal throughput during the copy. That share falls to
+// between 0.6 and 0.7 if the pauses are shortened by a third, and are skipped on nodes whose clients use only other
+// shards.
 func (l *sourceLink) copiesShard() bool { return l.from.Move != 0 && l.state.Load() == "sync" }
 
 // take removes the next entry to propose from the queue, and returns it. REQUIRES: canPropose returned true.

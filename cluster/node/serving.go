@@ -52,7 +52,8 @@ func (r replica) GiveUp() {
 // LeadsAndIsLevel implements resp.Leadership.
 func (r replica) LeadsAndIsLevel() bool { return r.node != nil && r.node.Serving().LeadsAndIsLevel() }
 
-// RoundTrip implements resp.Leadership.
+// RoundTrip implements resp.Leadership. It returns how long recent ReadIndex rounds have taken, or 0 if the node is
+// not open yet.
 func (r replica) RoundTrip() time.Duration {
 	if r.node == nil {
 		return 0

@@ -45,7 +45,7 @@ func (s shards) waiting(from uint32) (list []resp.WaitingMove) {
 	return list
 }
 
-// Moves implements resp.Shards.
+// Moves implements resp.Shards. It returns the requested moves of databases between shards that have not finished.
 func (s shards) Moves() (list []balance.Move) {
 	if s.node == nil {
 		return nil

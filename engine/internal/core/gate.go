@@ -74,10 +74,13 @@ func (g *Gate) Permit(id Identity) *Permit {
 // The refused callback reports each operation and blocked call that fails the permission check. It is called after
 // Sink.Reply for an operation, with blockedID 0, and before Sink.Unblock for a blocked call.
 //
-// The postponed callback replaces the reply to an operation that must wait for eviction (memory_postpone.go). During
-// the callback, encode adds the operation to another batch. For a session's first postponed operation in an entry,
-// usedMax is the value of Engine.MemoryUsed at which to propose that batch. For the session's later operations,
-// Sink.Reply is not called.
+// The postponed callback reports an operation that must wait until eviction has freed memory (memory_postpone.go).
+// Such an operation gets no reply yet. To retry the operation, the callback calls encode, which adds the operation to
+// another batch.
+//
+// One entry may postpone several operations of a client session. For the first operation, usedMax says how far
+// Engine.MemoryUsed must fall before the other batch is proposed. For the later operations, the engine does not call
+// Sink.Reply.
 func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
 	postponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))) {
 	g.onRefusal, g.onPostponed = refused, postponed

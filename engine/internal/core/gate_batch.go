@@ -94,8 +94,9 @@ func (g *Gate) repeatsNote(r *batchReader) bool {
 	return true
 }
 
-// readNote decodes a record that BatchWriter.Admit or Request wrote, and updates the gate. The record is
-// batch.data[from:batch.pos], which excludes the closing opAs.
+// readNote decodes a batch record that says which user or command the following permission checks apply to, and stores
+// the result in g. BatchWriter.Admit and BatchWriter.Request write these records. The record, without its terminator,
+// is batch.data[from:batch.pos].
 func (g *Gate) readNote(batch *batchReader, from int) {
 	if g.entry.level < gateLevel {
 		return

@@ -67,8 +67,9 @@ func streamsBegin(args [][]byte) int {
 	return 0
 }
 
-// KeyOfLastStore specifies the key after STORE or STOREDIST among the options of GEORADIUS, which begin at argument
-// from. Only the last of these options counts.
+// KeyOfLastStore specifies the destination key of GEORADIUS for the option named by word, which is STORE or STOREDIST.
+// The parameter from is the position of the first option. Only a command's last STORE or STOREDIST counts, so the
+// specification finds no key if that last option differs from word.
 func KeyOfLastStore(word string, from int) KeySpec {
 	k, lower := keyOfOption(word, from, KeyOW|KeyUpdate), strings.ToLower(word)
 	k.begins = func(args [][]byte) (at int) {

@@ -70,7 +70,8 @@ func (vs *Verdicts) Final(s LongScript, ended bool) Verdict {
 	return Keep
 }
 
-// Forget drops the verdicts on entries up to an index.
+// Forget drops the decisions to keep or undo long-running work for all log entries up to and including the given
+// index.
 func (vs *Verdicts) Forget(applied uint64) {
 	for s := range vs.known {
 		if s.Entry <= applied {

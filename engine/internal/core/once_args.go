@@ -47,7 +47,8 @@ func CheckOnce(args [][]byte, user string) Error {
 	return ""
 }
 
-// IsOnceNumber reports whether an argument can be the number of a call.
+// IsOnceNumber reports whether arg is valid as the sequence number in a ONCE command, which must be a positive
+// integer.
 func IsOnceNumber(arg []byte) bool {
 	n, isInt := value.ParseInt(arg)
 	return isInt && n >= 1

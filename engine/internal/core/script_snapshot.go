@@ -7,13 +7,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/lua"
 )
 
-// The block of scripts and functions follows the databases, unless it would be empty:
+// A snapshot stores the cached scripts and the function libraries in one block after the databases. The block is
+// omitted if it would be empty. In its layout, x{n} means n repetitions of x:
 //
 //	scripts   = version nloaded body{nloaded} neval body{neval} nlib library{nlib}
 //	library   = name code nfunction function{nfunction}
 //	function  = name described description nflag flag{nflag}
 //
-// The scripts of EVAL begin with the one used last. A text is a length and bytes.
+// The scripts from SCRIPT LOAD come first. The scripts cached by EVAL follow, the most recently used first. Each
+// string is encoded as its length followed by its bytes.
 const (
 	blockScripts = 7
 
