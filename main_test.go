@@ -131,7 +131,7 @@ func TestSessionsOnOneNode(t *testing.T) {
 	c := harness.Start(t, 1)
 	node := func(string) *harness.Node { return c.Nodes[0] }
 	t.Run("RESP3", func(t *testing.T) { runSessions(t, server(c, 3, node), quick, nil) })
-	if !testmain.IsLong() { // TestSessionsAcrossRestarts speaks RESP2, and takes snapshots
+	if !testmain.IsLong() { // TestSessionScriptsSurviveKillAndRestart speaks RESP2, and takes snapshots
 		return
 	}
 	t.Run("RESP2", func(t *testing.T) { runSessions(t, server(c, 2, node), every, nil) })
@@ -154,7 +154,7 @@ func eachOf(n int, f func() error) func() error {
 
 // kill -9 in the middle of a script, with a snapshot before every other one:
 // what was acknowledged is there, deadlines and versions included.
-func TestSessionsAcrossRestarts(t *testing.T) {
+func TestSessionScriptsSurviveKillAndRestart(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	s := server(c, 2, func(string) *harness.Node { return c.Nodes[0] })
@@ -219,7 +219,7 @@ func TestSessionsAtOneOfThreeNodes(t *testing.T) {
 }
 
 // The Go client against real nodes, one of which dies.
-func TestGoClient(t *testing.T) {
+func TestGoClientSurvivesNodeFailure(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
 	db, err := client.Dial(t.Context(), c.Addrs(), client.Options{})
@@ -295,7 +295,7 @@ func TestVersionNamesTheLevel(t *testing.T) {
 }
 
 // The manual's examples of searches are session scripts, and so are tested as those are.
-func TestManualHasTheSearchThatIsTested(t *testing.T) {
+func TestManualSearchExamplesMatchSessionScripts(t *testing.T) {
 	for _, name := range []string{"search", "vectors"} {
 		page := "docs/develop/" + name + ".md"
 		text, err := os.ReadFile(page)

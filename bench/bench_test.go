@@ -102,7 +102,7 @@ func TestComparisonsAreRatios(t *testing.T) {
 	}
 }
 
-func TestTheLimitIsWhoIsAlwaysBusy(t *testing.T) {
+func TestSaturatedSideIsReportedAsBottleneck(t *testing.T) {
 	for _, test := range []struct {
 		server, client float64
 		want           string
@@ -114,7 +114,7 @@ func TestTheLimitIsWhoIsAlwaysBusy(t *testing.T) {
 	}
 }
 
-func TestWhatHangsIsGivenUp(t *testing.T) {
+func TestHungMeasurementIsAborted(t *testing.T) {
 	b := &bench{options: options{limit: time.Millisecond}}
 	err := b.limited(t.Context(), measurement{run: func(ctx context.Context, _ *bench) error {
 		<-ctx.Done()

@@ -11,7 +11,7 @@ import (
 )
 
 // A node without data leaves it to one founder at a time, also after a restart.
-func TestOneFounderAtATime(t *testing.T) {
+func TestEmptyNodeSupportsOneFounderAtATime(t *testing.T) {
 	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
 	d := c.addNode()
 	c.start(d, "somebody:1")

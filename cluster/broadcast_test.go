@@ -52,7 +52,7 @@ func TestBroadcast(t *testing.T) {
 }
 
 // A message to one node goes to no other, and is refused if that can't be reached.
-func TestSendTo(t *testing.T) {
+func TestSendToReachesOnlyTheAddressedNode(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 4, 3, heard(&got))
 	n := c.node(1).n

@@ -42,7 +42,7 @@ func repeats(few, many uint64) uint64 {
 	return few
 }
 
-func TestRandomSchedules(t *testing.T) {
+func TestInvariantsHoldUnderRandomSchedules(t *testing.T) {
 	seeds := []uint64{2, 1}[:repeats(1, 2)]
 	for s := range *schedules {
 		seeds = append(seeds, 100+s)
@@ -223,10 +223,10 @@ func (x *chaos) check(t *testing.T) {
 		applied, x.dropped, x.uncertain, x.readsDone, x.readsFailed, snaps)
 }
 
-// TestRandomReplacements loses whole directories, one node at a time: the node
+// TestRandomNodeReplacementsLoseNoWrites loses whole directories, one node at a time: the node
 // comes back as a new member in the old one's place, while others are killed,
 // paused and cut off. Nothing acknowledged is lost, and no number is used twice.
-func TestRandomReplacements(t *testing.T) {
+func TestRandomNodeReplacementsLoseNoWrites(t *testing.T) {
 	seeds := []uint64{12, 11}[:repeats(1, 2)]
 	for s := range *schedules {
 		seeds = append(seeds, 500+s)

@@ -9,7 +9,7 @@ import (
 const tenYears = 87600 * time.Hour
 
 // A leader's clock jumps years ahead, or back: no entry gets that time, and another node leads.
-func TestLeaderWithAWrongClock(t *testing.T) {
+func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 	for _, wrong := range []time.Duration{tenYears, -tenYears} {
 		logs := map[string]*bytes.Buffer{}
 		c := newTestCluster(t, 401, 3, logged(logs))
@@ -41,7 +41,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 }
 
 // Two nodes can't tell whose clock is right. Then the operator sets the time back.
-func TestTimeIsSetBack(t *testing.T) {
+func TestOperatorCanSetClusterTimeBack(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 402, 2, logged(logs))
 	c.run(2 * time.Second)

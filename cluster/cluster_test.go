@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
-func TestThreeNodesForm(t *testing.T) {
+func TestThreeNodesFormAClusterAndReplicate(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
 	if got := len(l.n.groups.all[1].conf.GetVoters()); got != 3 {
@@ -171,7 +171,7 @@ func TestCommitsRideOnOtherMessages(t *testing.T) {
 
 // An orderly end hands leadership over, goes on serving meanwhile, and costs
 // the others no election timeout.
-func TestShutdownHandsOver(t *testing.T) {
+func TestShutdownTransfersLeadership(t *testing.T) {
 	c := newTestCluster(t, 41, 3, nil)
 	l := c.leader()
 	f := c.node(l.i%3 + 1)
@@ -247,7 +247,7 @@ func TestTransferLeadershipPastANodeThatIsStopping(t *testing.T) {
 
 // What was lost with a link goes to the leader before what comes later, also if
 // the leader was forgotten with the link and is known again in the same term.
-func TestForwardedInOrderOverANewLink(t *testing.T) {
+func TestForwardedProposalsKeepOrderAfterReconnect(t *testing.T) {
 	c := newTestCluster(t, 136, 3, nil)
 	l := c.leader()
 	f := c.node(1 + l.i%3)

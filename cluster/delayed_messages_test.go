@@ -48,7 +48,7 @@ func TestDelayableFollowerSyncsSeldom(t *testing.T) {
 
 // When the follower that the leader needs stops, the other replies in its place: a
 // moment later for the first requests, and as quickly for those that follow.
-func TestDelayableFollowerStepsIn(t *testing.T) {
+func TestDelayableFollowerReplacesPausedOneInQuorum(t *testing.T) {
 	c := newTestCluster(t, 142, 3, nil)
 	for _, writes := range []bool{true, false, true, false} {
 		lead, quick, _ := delayablePeer(t, c)
@@ -79,7 +79,7 @@ func TestDelayableFollowerStepsIn(t *testing.T) {
 
 // A node whose clients have been silent knows what is committed when the next one
 // reads. The second of two nodes learns it from no round of heartbeats.
-func TestFirstReadAfterAPause(t *testing.T) {
+func TestIdleFollowerKnowsCommitIndexForNextRead(t *testing.T) {
 	for size := 2; size <= 3; size++ {
 		c := newTestCluster(t, 144, size, nil)
 		lead := c.leader()

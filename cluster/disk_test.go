@@ -142,7 +142,7 @@ func TestEverySecSyncsInTheBackground(t *testing.T) {
 }
 
 // Some entries must survive a power cut at any time, and so do all before them.
-func TestEntriesThatMustSync(t *testing.T) {
+func TestMustSyncEntriesSurvivePowerLoss(t *testing.T) {
 	for _, mode := range []SyncMode{EverySec, No} {
 		c := newTestCluster(t, 7, 3, func(cfg *Config) {
 			cfg.Sync, cfg.MustSync = mode, func(data []byte) bool { return string(data) == "must" }
@@ -183,7 +183,7 @@ func TestEverySyncMakesEntriesDurable(t *testing.T) {
 
 // A restarted voter has forgotten whom it promised its vote's abstention: it
 // neither votes nor campaigns for one election timeout (I4).
-func TestRestartedVoterIsMute(t *testing.T) {
+func TestRestartedVoterAbstainsForOneElectionTimeout(t *testing.T) {
 	c := newTestCluster(t, 8, 3, nil)
 	f := c.node(3)
 	if f == c.leader() {
@@ -280,7 +280,7 @@ func TestLateRequestToJoinReplacesNoNode(t *testing.T) {
 	}
 }
 
-func TestJoinAskedTwiceGivesOneNumber(t *testing.T) {
+func TestRepeatedJoinReturnsSameNodeID(t *testing.T) {
 	c := newTestCluster(t, 12, 1, nil)
 	req := JoinRequest{NodeID: strings.Repeat("ab", 20), Addr: Addr{Host: "x", Port: 1, BusPort: 2}}
 	var numbers []uint64
@@ -302,7 +302,7 @@ func TestJoinAskedTwiceGivesOneNumber(t *testing.T) {
 // The disk must know that a change of members is committed before the change
 // takes effect (I10). Otherwise a power cut in that very turn would bring the old voters
 // back, and there would be two leaders: the first node alone, and that of the others.
-func TestMembersChangeOnlyOnceTheDiskKnows(t *testing.T) {
+func TestMembershipChangeWaitsForDurableCommit(t *testing.T) {
 	c := newTestCluster(t, 50, 1, func(cfg *Config) { cfg.Sync = No })
 	d := c.node(1)
 	changes := uint64(0)
@@ -328,7 +328,7 @@ func TestMembersChangeOnlyOnceTheDiskKnows(t *testing.T) {
 
 // Damage to an old entry that a follower needs is found when the leader reads it back. The leader
 // stops, and names the file and the offset.
-func TestDamageFoundWhileReadingBack(t *testing.T) {
+func TestLeaderStopsOnCorruptLogEntry(t *testing.T) {
 	c := newTestCluster(t, 173, 3, func(cfg *Config) { cfg.WAL.TailBytes = 1 })
 	l := c.leader()
 	f := c.node(1 + l.i%3)

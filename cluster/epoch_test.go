@@ -67,7 +67,7 @@ func (c *testCluster) agreesOnMeta() bool {
 
 // The majority of group 0 is lost for ever with two nodes of the other shard, and one without data of its own. It goes
 // on from any survivor, while the others serve. Then so does that shard.
-func TestMetaGoesOnFromASurvivor(t *testing.T) {
+func TestMetadataGroupRecoversFromAnySurvivor(t *testing.T) {
 	for _, survivor := range []int{1, 5} {
 		c := newEpochs(t, uint64(survivor), 2, 3)
 		c.writeTo(1, "one", 1)
@@ -129,7 +129,7 @@ func (d *testNode) recoverAgain() error {
 
 // The lost nodes have an older program, so that the level could not rise any more. Those that are left know the new
 // one, and use it then.
-func TestMetaGoesOnAfterAnUpdate(t *testing.T) {
+func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	knows := map[string]int{"n1": shardLevel, "n2": shardLevel, "n3": shardLevel, "n4": shardLevel}
 	c := newTestCluster(t, 61, 1, func(cfg *Config) {
 		if cfg.Level = knows[cfg.Announce.Host]; cfg.Announce.Host != "n1" {

@@ -100,7 +100,7 @@ func TestClockJumpsDuringLargeBatch(t *testing.T) {
 }
 
 // Fragments of a broken process take no memory that is not theirs, and make no batch.
-func TestStrangeFragments(t *testing.T) {
+func TestMalformedFragmentsAreDiscarded(t *testing.T) {
 	c := newTestCluster(t, 24, 1, inFragments)
 	g := c.node(1).n.groups.all[1]
 	join := func(origin uint64, p fragment, data string) string {
@@ -138,7 +138,7 @@ func TestStrangeFragments(t *testing.T) {
 }
 
 // A leader that is silent because it applies a large batch stays the leader.
-func TestFollowersWaitForLargeBatch(t *testing.T) {
+func TestApplyingLargeBatchCausesNoElection(t *testing.T) {
 	c := newTestCluster(t, 26, 3, func(cfg *Config) { cfg.PartBytes = 32 << 20 })
 	lead := c.leader()
 	term := lead.n.groups.all[1].term

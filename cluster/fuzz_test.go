@@ -171,7 +171,7 @@ func TestUnauthenticatedLinksAreClosed(t *testing.T) {
 }
 
 // The same seed gives the same run, to the byte.
-func TestRunsRepeat(t *testing.T) {
+func TestSameSeedGivesIdenticalRun(t *testing.T) {
 	run := func() string {
 		c := newTestCluster(t, 33, 3, func(cfg *Config) { cfg.SnapshotBytes = 2000 })
 		for i := range 300 {

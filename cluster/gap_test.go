@@ -84,7 +84,7 @@ func TestNoGapWithoutALoss(t *testing.T) {
 
 // Where a majority has lost its power, and entries with it, an entry says so before any other that comes instead, also
 // if the next leaders die before they have done anything.
-func TestGapAfterALoss(t *testing.T) {
+func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 	losses := 0
 	for seed := range repeats(9, 30) {
 		size := 1 + 2*int(seed%2)
@@ -170,7 +170,7 @@ func TestGapOfAnEarlierTerm(t *testing.T) {
 
 // A removed node that still has its vote keeps no entry from speaking of a gap, though nobody knows its program any
 // more.
-func TestGapWhileARemovedNodeHasItsVote(t *testing.T) {
+func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 	c, boots := everySecCluster(t, 2700, 3, func(cfg *Config) {
 		state := cfg.NewStateMachine
 		cfg.NewStateMachine = func(group uint32) StateMachine {
@@ -200,7 +200,7 @@ func TestGapWhileARemovedNodeHasItsVote(t *testing.T) {
 
 // A restored backup, and a survivor that goes on alone, begin with an entry that speaks of a gap. Later starts have
 // none.
-func TestGapAfterARestoreOrARecovery(t *testing.T) {
+func TestRestoreAndRecoveryLogAGapEntry(t *testing.T) {
 	c, _ := everySecCluster(t, 2600, 3)
 	c.insist("kept")
 	c.run(time.Second)

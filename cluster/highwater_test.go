@@ -7,7 +7,7 @@ import (
 
 // The first node of a cluster admits another one, and is killed at once. Only its log says so: it leads again, though a
 // member is there that its list does not have.
-func TestOnlyVoterDiesAfterAnAdmission(t *testing.T) {
+func TestSoleVoterLeadsAgainAfterCrashDuringJoin(t *testing.T) {
 	c := newTestCluster(t, 518, 1, nil)
 	c.edit = func(cfg *Config) { cfg.Ask = c.askNow }
 	const all = "n1:1 n2:1"

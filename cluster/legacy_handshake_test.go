@@ -40,7 +40,7 @@ func (o *firstVersion) serve() {
 }
 
 // The older node does not dial, as when this one has got another address with its update.
-func TestDialledNodeHasFirstVersion(t *testing.T) {
+func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 332, 3, logged(logs))
 	keys, bus := &c.node(2).n.keys, c.node(2).addr.Bus()
@@ -66,7 +66,7 @@ func TestDialledNodeHasFirstVersion(t *testing.T) {
 }
 
 // The older node can't be dialled. What it shows counts only with a proof, and not for ever.
-func TestDiallingNodeHasFirstVersion(t *testing.T) {
+func TestLegacyPeerIsDetectedOnIncomingConnection(t *testing.T) {
 	c := newTestCluster(t, 331, 3, nil)
 	n := c.node(1).n
 	c.kill(2)

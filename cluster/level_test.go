@@ -11,7 +11,7 @@ import (
 
 // Nodes get a new version of the program one after the other. What is new is used when all have it,
 // and not before. So each can go back until then.
-func TestUpdateOneByOne(t *testing.T) {
+func TestFeatureLevelRisesAfterLastNodeIsUpgraded(t *testing.T) {
 	knows := map[string]int{"n1": 1, "n2": 1, "n3": 1, "n4": 1}
 	c := newTestCluster(t, 321, 3, func(cfg *Config) { cfg.Level, cfg.Memory = knows[cfg.Announce.Host], 1<<30 })
 	give := func(i, level int) {
@@ -55,7 +55,7 @@ func TestUpdateOneByOne(t *testing.T) {
 
 // The last node with the old program is removed instead of updated. The others use what is new,
 // and the node learns that it was removed, not that its program is too old.
-func TestRemoveOlderNode(t *testing.T) {
+func TestRemovingLastOldNodeRaisesFeatureLevel(t *testing.T) {
 	for seed := range uint64(6) {
 		removeOlderNode(t, 320+seed)
 	}
@@ -205,7 +205,7 @@ func TestLevelWaitsForTheLeader(t *testing.T) {
 }
 
 // Who is left of an older cluster begins a new one with a newer program, which then uses what is new.
-func TestRecoveredClusterRises(t *testing.T) {
+func TestRecoveredClusterRaisesFeatureLevel(t *testing.T) {
 	program := 2
 	c := newTestCluster(t, 324, 3, levels(func(string) int { return program }))
 	d := c.leader()
@@ -229,7 +229,7 @@ func TestRecoveredClusterRises(t *testing.T) {
 }
 
 // A removed node with an older program may lead until the group has done without it. It does not raise the level.
-func TestRemovedLeaderRaisesNothing(t *testing.T) {
+func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 	knows := map[string]int{"n1": 2, "n2": 2, "n3": 2}
 	c := newTestCluster(t, 325, 3, levels(func(host string) int { return knows[host] }))
 	for i := 1; i <= 2; i++ {
@@ -250,7 +250,7 @@ func TestRemovedLeaderRaisesNothing(t *testing.T) {
 }
 
 // A shard that has lost its only node has no log that could rise. That holds nothing up elsewhere.
-func TestLostShardHoldsNoLevelUp(t *testing.T) {
+func TestLostShardDoesNotBlockFeatureLevel(t *testing.T) {
 	c := newTestCluster(t, 326, 1, func(cfg *Config) {
 		levels(func(string) int { return 3 })(cfg)
 		if cfg.Announce.Host == "n2" {

@@ -34,7 +34,7 @@ func (c *testCluster) copies(order ...int) {
 
 // The disks of three nodes are put back from copies. The one with the last copy starts when the others have gone on
 // without its last entries: it counts for nothing until it has their history.
-func TestDisksFromCopies(t *testing.T) {
+func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		c := newTestCluster(t, 500+uint64(size), size, func(cfg *Config) { cfg.SnapshotBytes = 8 << 10 })
 		order := c.rand.Perm(size)
@@ -85,7 +85,7 @@ func TestDisksFromCopies(t *testing.T) {
 }
 
 // All nodes start together from copies of different times: nothing is lost that any copy has.
-func TestNewestCopyDecides(t *testing.T) {
+func TestRestartFromDiskCopiesKeepsNewestLog(t *testing.T) {
 	for seed := range repeats(3, 10) {
 		c := newTestCluster(t, 520+seed, 3, nil)
 		order := c.rand.Perm(3)
@@ -111,7 +111,7 @@ func TestNewestCopyDecides(t *testing.T) {
 
 // After all nodes were down, no entry has a term that another history may have had. A node with that history would take
 // it for its own, and so keep the entries before it.
-func TestNoTermComesTwice(t *testing.T) {
+func TestTermsAreNotReusedAfterFullRestart(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newTestCluster(t, 540, size, nil)
 		c.copies(c.rand.Perm(size)[0] + 1)
@@ -184,7 +184,7 @@ func TestOldCopyOfADeadLeader(t *testing.T) {
 
 // A write is on two of three nodes. One of them dies, and the other's disk is put back from an older copy. The third
 // one remembers that it had more, so that the two don't go on without the write.
-func TestOldCopyDoesNotVoteForOneThatLacksAsMuch(t *testing.T) {
+func TestRolledBackNodeDoesNotElectStaleCandidate(t *testing.T) {
 	c := newTestCluster(t, 512, 3, nil)
 	l := c.leader()
 	f, behind := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
@@ -211,7 +211,7 @@ func TestOldCopyDoesNotVoteForOneThatLacksAsMuch(t *testing.T) {
 }
 
 // A node that has voted in a term comes back from a copy that knows nothing of it. It has no second vote in that term.
-func TestOldCopyDoesNotVoteAgain(t *testing.T) {
+func TestRolledBackNodeDoesNotVoteTwiceInATerm(t *testing.T) {
 	c := newTestCluster(t, 513, 3, nil)
 	l := c.leader()
 	f, other := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
@@ -231,7 +231,7 @@ func TestOldCopyDoesNotVoteAgain(t *testing.T) {
 
 // A follower with another history confirms entries that the leader has not, or that are others there. It gets no credit
 // for them.
-func TestLeaderBelievesNoAnswerFromAnotherHistory(t *testing.T) {
+func TestLeaderIgnoresAcksFromDivergentLog(t *testing.T) {
 	for name, ahead := range map[string]uint64{"beyond the leader's log": 50, "another entry": 0} {
 		c := newTestCluster(t, 518, 3, nil)
 		l := c.leader()
@@ -256,7 +256,7 @@ func TestLeaderBelievesNoAnswerFromAnotherHistory(t *testing.T) {
 }
 
 // A leader remembers how much of its log a follower had, which has started again since.
-func TestHeartbeatCommitsOnlyWhatWasCompared(t *testing.T) {
+func TestHeartbeatCommitsOnlyMatchedEntries(t *testing.T) {
 	c := newTestCluster(t, 514, 3, nil)
 	l := c.leader()
 	f := c.node(1 + l.i%3)
@@ -279,7 +279,7 @@ func TestHeartbeatCommitsOnlyWhatWasCompared(t *testing.T) {
 
 // Two of three disks are put back from copies that are older than the third member: its number is not theirs any more.
 // It joins again.
-func TestMemberThatOldCopiesDoNotKnow(t *testing.T) {
+func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
 	c := newTestCluster(t, 515, 3, func(cfg *Config) { cfg.Level = aboveLevel })
 	l := c.leader()
 	f, late := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
@@ -334,7 +334,7 @@ func TestCopyFromBeforeTheOthersJoined(t *testing.T) {
 	checkLogs(t, c)
 }
 
-func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
+func TestSoleVoterProbesPeersBeforeLeading(t *testing.T) {
 	c := newTestCluster(t, 517, 1, nil)
 	n := c.node(1).n
 	g := n.groups.all[1]
@@ -364,7 +364,7 @@ func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
 
 // The disk of one shard is put back from an older copy than that of the other, which has the only copy of its data.
 // What all shards have in common goes back, and the data stays.
-func TestShardKeepsItsDataWhenGroup0GoesBack(t *testing.T) {
+func TestShardKeepsDataAfterMetadataRollback(t *testing.T) {
 	c := newEpochs(t, 61, 1, 1)
 	c.writeTo(2, "before", 2)
 	older := c.node(1).fs.Clone()

@@ -135,7 +135,7 @@ func TestEmptyShardIsReported(t *testing.T) {
 }
 
 // A full list drops acknowledged losses first, and a repeated report does not undo an acknowledgement.
-func TestMergeLosses(t *testing.T) {
+func TestMergeLossesDropsAcknowledgedLossesFirst(t *testing.T) {
 	list := []Loss{{UnixMs: -1}, {UnixMs: -2, Acknowledged: true}}
 	if list = mergeLosses(list, []Loss{{UnixMs: -2}}); len(list) != 2 || !list[1].Acknowledged {
 		t.Fatalf("after a repeated report: %+v, want the same list", list)

@@ -22,7 +22,7 @@ func (c *testCluster) loseAll(via int, nodes ...int) {
 }
 
 // All nodes of a further shard restart in memory. It begins anew when the last one is back, and not before.
-func TestShardInMemoryBeginsAnew(t *testing.T) {
+func TestInMemoryShardResetsOnceAllNodesReturn(t *testing.T) {
 	c := newEpochs(t, 21, 3, 3)
 	edit := c.edit
 	c.edit = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }
@@ -55,7 +55,7 @@ func TestShardInMemoryBeginsAnew(t *testing.T) {
 
 // The first shard has a single node, and the other one has more. Their loss leaves group 0 as it is, so that they can
 // join again.
-func TestLargerShardBeginsAnew(t *testing.T) {
+func TestLosingLargerShardKeepsMetadataQuorum(t *testing.T) {
 	c := newEpochs(t, 24, 1, 3)
 	edit := c.edit
 	c.edit = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }

@@ -35,7 +35,7 @@ func TestChangeOfVotersEnds(t *testing.T) {
 
 // A vote is not taken away while the majority without it needs a node that is still being filled. Writes would wait for
 // that; in memory for ever, if a script needs its verdict before the leader can take a snapshot.
-func TestVoteStaysUntilTheOthersKeepUp(t *testing.T) {
+func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	c := newTestCluster(t, 612, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 8<<10, 4 })
 	l := c.leader()
 	behind, demoted := c.node(1+l.i%3), c.node(1+(l.i+1)%3)

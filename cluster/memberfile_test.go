@@ -44,7 +44,7 @@ func TestMemoryNodesMayShareADirectory(t *testing.T) {
 }
 
 // A node that was alone begins anew, as it always did.
-func TestMemoryNodeAloneBeginsAnew(t *testing.T) {
+func TestSingleInMemoryNodeRestartsAsNewCluster(t *testing.T) {
 	c := newTestCluster(t, 78, 1, func(cfg *Config) { cfg.InMemory = true })
 	c.run(time.Second)
 	c.kill(1)

@@ -58,7 +58,7 @@ func TestVoteIsNotTakenWhileAnotherNodeIsDead(t *testing.T) {
 }
 
 // Votes go to nodes in different zones, and then on different machines.
-func TestVotesAreApart(t *testing.T) {
+func TestVotersAreSpreadAcrossZonesAndMachines(t *testing.T) {
 	m := newMeta(zoneLevel, new(uint64))
 	do := func(op metaOp) {
 		t.Helper()

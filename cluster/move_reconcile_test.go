@@ -24,7 +24,7 @@ func settled(t *testing.T, steps ...metaOp) *meta {
 }
 
 // What group 0 says after each step of a move, and after losses.
-func TestKeptCopies(t *testing.T) {
+func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 	arrived := metaOp{Kind: "moved", Move: 1, Arrived: true}
 	for _, c := range []struct {
 		name          string
@@ -110,7 +110,7 @@ func TestMoveOfAnOlderLevelEnds(t *testing.T) {
 }
 
 // The last node of a shard lets go of what others may have by now, and of nothing else.
-func TestMayHaveLeft(t *testing.T) {
+func TestSurvivorReleasesOnlyPossiblyMovedDatabases(t *testing.T) {
 	arrived := metaOp{Kind: "moved", Move: 1, Arrived: true}
 	back := metaOp{Kind: "move", DB: 3, Shard: 1}
 	for _, c := range []struct {
@@ -145,7 +145,7 @@ func TestMayHaveLeft(t *testing.T) {
 
 // An operator gives a fourth node its vote while a database leaves its shard. The other one has three, and survives as
 // much: the move goes on.
-func TestMoveGoesOnAfterAVote(t *testing.T) {
+func TestMoveContinuesAfterPromotion(t *testing.T) {
 	c := newEpochs(t, 31, 4, 3)
 	before, err := c.wantMove(1, 3, 2)
 	if err != nil {
@@ -219,7 +219,7 @@ func TestForgottenMove(t *testing.T) {
 
 // Two nodes join the old shard of a database that has arrived. It need not keep its copy until the other one has as
 // many.
-func TestOldShardGrows(t *testing.T) {
+func TestGrowingSourceShardDoesNotDelayMoveCleanup(t *testing.T) {
 	m := settled(t)
 	old := m.Moves[0]
 	if err := m.endMove(1, true, 2); err != nil {
@@ -299,7 +299,7 @@ func TestMoveWaitsForEachNode(t *testing.T) {
 }
 
 // A database has left a shard. Then the shard goes on from one node, which may not know of that.
-func TestSurvivorDisownsWhatHasLeft(t *testing.T) {
+func TestSurvivorDisownsMovedDatabase(t *testing.T) {
 	c := newEpochs(t, 25, 3, 3)
 	c.writeTo(1, "one", 1, 2, 3)
 	v, err := c.wantMove(1, 3, 2)

@@ -12,7 +12,7 @@ import (
 // Followers whose disks hang still reply to heartbeats. Meanwhile the leader's log does not
 // grow, however many proposals are made and given up, and there is no election. When the
 // disks are back, each write is applied once or not at all.
-func TestDeadDisksBoundTheLog(t *testing.T) {
+func TestLogStaysBoundedWhileFollowerDisksHang(t *testing.T) {
 	t.Run("small", func(t *testing.T) { deadDisks(t, 1<<20, 64<<10, 3000) })
 	if testmain.IsLong() {
 		t.Run("big", func(t *testing.T) { deadDisks(t, 8<<20, 1<<20, 3000) })
@@ -80,7 +80,7 @@ func deadDisks(t *testing.T, limit uint64, size, rounds int) {
 
 // A node that was cut off for long comes back without disturbing anybody: no
 // new term, no new leader.
-func TestReturningNodeDisturbsNobody(t *testing.T) {
+func TestReturningNodeCausesNoElection(t *testing.T) {
 	c := newTestCluster(t, 132, 3, nil)
 	c.load(time.Second)
 	leader := c.leader()

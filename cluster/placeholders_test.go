@@ -51,7 +51,7 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 }
 
 // A new leader may truncate tickets before the next Ready. Those in queued messages are replaced all the same.
-func TestTruncatedTickets(t *testing.T) {
+func TestTruncatedPlaceholdersAreReplacedInMessages(t *testing.T) {
 	all := placeholders{open: [][]byte{[]byte("truncated"), []byte("still in a message")}, bytes: 27}
 	sent, other := wal.NewEntry(1, 8, pb.EntryNormal, []byte{1, 0, 0, 0}), wal.NewEntry(2, 7, pb.EntryNormal, nil)
 	all.redeem([]*pb.Message{{Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{other}}})

@@ -130,7 +130,7 @@ func TestHighestPriorityLeadsAllGroups(t *testing.T) {
 	c.appliedAll()
 }
 
-func TestEqualPrioritiesMoveNothing(t *testing.T) {
+func TestEqualPrioritiesCauseNoLeadershipTransfer(t *testing.T) {
 	c := newPreferring(t, 702, 3, nil)
 	for _, d := range c.nodes {
 		if said := d.n.leadership.appendCandidacy(nil); len(said) > 0 {

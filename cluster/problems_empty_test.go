@@ -35,7 +35,7 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 }
 
 // A node that cannot confirm the permission of a joining node notes the attempt, and grants no ticket.
-func TestKnockIsNotedAndAdmitsNobody(t *testing.T) {
+func TestUnconfirmedJoinIsRecordedButNotAdmitted(t *testing.T) {
 	c := newTestCluster(t, 335, 3, nil)
 	n := c.node(1).n
 	c.kill(2)

@@ -86,7 +86,7 @@ func TestLogOfNodesInTrouble(t *testing.T) {
 }
 
 // A node without a place in the cluster says what its operator has to do.
-func TestOutcastSaysWhatToDo(t *testing.T) {
+func TestExcludedNodeReportsRemedy(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 302, 3, logged(logs))
 	d := c.node(3)
@@ -108,7 +108,7 @@ func TestOutcastSaysWhatToDo(t *testing.T) {
 	c.says(logs["n2"], 5*time.Second, "belongs to another cluster", "delete the directory data of n2:")
 }
 
-func TestWhyPeersFail(t *testing.T) {
+func TestPeerConnectionErrorsAreClassified(t *testing.T) {
 	for _, x := range []struct {
 		err    error
 		want   string

@@ -7,7 +7,7 @@ import (
 
 // A transfer of leadership is short for reads as well: a new leader that can't confirm them yet keeps what the
 // followers ask.
-func TestReadsGoOnThroughATransfer(t *testing.T) {
+func TestReadsContinueDuringLeadershipTransfer(t *testing.T) {
 	c := newTestCluster(t, 143, 3, nil)
 	moved := 0
 	for i := range 60 {

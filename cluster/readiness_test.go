@@ -8,7 +8,7 @@ import (
 // One node in memory after the other is replaced by an empty one, and may stop when that one serves.
 // The leader's change of voters takes longer than that, as it does not reach a node for a moment. If
 // the leader ended meanwhile, no majority of the old voters would be left to complete the change.
-func TestNodeStaysUntilVotersHaveChanged(t *testing.T) {
+func TestShutdownWaitsForVoterChange(t *testing.T) {
 	c := newTestCluster(t, 1, 3, func(c *Config) { c.InMemory = true })
 	serve := func() bool {
 		for _, d := range c.nodes {
@@ -44,7 +44,7 @@ func TestNodeStaysUntilVotersHaveChanged(t *testing.T) {
 	c.until("the others take a write", 5*time.Second, func() bool { return o.applied > 0 })
 }
 
-func TestNodeThatDoesNotStopIsReadyAgain(t *testing.T) {
+func TestAbortedShutdownRestoresReadiness(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
 	seen := c.node(l.i%3 + 1).n.peers.byNumber[l.n.Number]
@@ -57,7 +57,7 @@ func TestNodeThatDoesNotStopIsReadyAgain(t *testing.T) {
 
 // On a busy machine it takes a while to find out that a node's next process is there. The last node but one stays
 // meanwhile: without it, the members in memory would have lost everything.
-func TestStopWaitsUntilOthersAreFound(t *testing.T) {
+func TestShutdownWaitsToDiscoverRestartedPeers(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
 	gone := c.node(l.i%3 + 1)

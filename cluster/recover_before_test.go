@@ -42,7 +42,7 @@ func (c *testCluster) writeHarmful(node int) (index uint64) {
 
 // The other members return with their old directories, even before the recovered node. They give up the dropped
 // entries, and all end as one cluster.
-func TestRecoverBefore(t *testing.T) {
+func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 	for _, test := range []struct {
 		sizes []int
 		shard []int // the nodes that have the harmful entry; the first one is recovered

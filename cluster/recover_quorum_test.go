@@ -100,7 +100,7 @@ func TestFrozenShardIsNotRecovered(t *testing.T) {
 	}
 }
 
-func TestSeparateClusterFromACopy(t *testing.T) {
+func TestDirectoryCopyCanStartSeparateCluster(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newTestCluster(t, 304, size, nil)
 		c.fill(5, "x")

@@ -56,7 +56,7 @@ func loseMajority(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, 
 }
 
 // The members have level 1, and know no epochs, so the survivor begins a new cluster.
-func TestSurvivorGoesOnAlone(t *testing.T) {
+func TestRecoveryAtLevel1StartsNewCluster(t *testing.T) {
 	c, d := loseMajority(t, 201, nil)
 	former, number := d.n.ClusterID, d.n.Number
 	c.kill(d.i)
@@ -142,7 +142,7 @@ func testRecoverySurvivesACrash(t *testing.T, edit func(*Config)) {
 }
 
 // A quarantined survivor may be all there is. It says so, and can be recovered.
-func TestQuarantinedSurvivor(t *testing.T) {
+func TestQuarantinedSurvivorCanBeRecovered(t *testing.T) {
 	c, d := loseMajority(t, 206, nil)
 	d.n.Quarantined = &DivergedError{Group: 1, Index: 9}
 	if err := d.n.store.saveIdentity(); err != nil {
@@ -168,7 +168,7 @@ func TestQuarantinedSurvivor(t *testing.T) {
 }
 
 // The log ends in the middle of a large batch, and of a change of members.
-func TestSurvivorWithAnUnfinishedTail(t *testing.T) {
+func TestRecoveryHandlesIncompleteLogTail(t *testing.T) {
 	c, d := loseMajority(t, 207, inFragments)
 	d.proposeLarge(strings.Repeat("y", 30*fragmentBytesTest))
 	c.run(100 * time.Millisecond)
@@ -189,7 +189,7 @@ func TestSurvivorWithAnUnfinishedTail(t *testing.T) {
 	}
 }
 
-func TestRecoveryWithAFullDisk(t *testing.T) {
+func TestRecoveryFailsOnFullDiskAndCanBeRetried(t *testing.T) {
 	c, d := loseMajority(t, 203, nil)
 	c.kill(d.i)
 	d.fs.SetQuota(d.fs.UsedBytes() + 2000)
@@ -202,7 +202,7 @@ func TestRecoveryWithAFullDisk(t *testing.T) {
 	}
 }
 
-func TestNothingToRecover(t *testing.T) {
+func TestRecoveryRejectsSingleNodeAndEmptyDirectory(t *testing.T) {
 	c := newTestCluster(t, 204, 1, nil)
 	c.kill(1)
 	d := c.node(1)
@@ -224,7 +224,7 @@ func (d *testNode) recoverInMemory() (err error) {
 }
 
 // A survivor in memory goes on without a restart, and so do its clients' writes.
-func TestSurvivorInMemoryGoesOnAlone(t *testing.T) {
+func TestInMemorySurvivorRecoversWithoutRestart(t *testing.T) {
 	c := newTestCluster(t, 205, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.fill(40, "x")
 	d := c.leader()
@@ -258,7 +258,7 @@ func TestSurvivorInMemoryGoesOnAlone(t *testing.T) {
 }
 
 // A long script waits for a verdict from the log, which comes only when the survivor can write to it again.
-func TestSurvivorInMemoryIsRecoveredBehindItsLog(t *testing.T) {
+func TestInMemorySurvivorRecoversDuringLongScript(t *testing.T) {
 	behind := false
 	c := newTestCluster(t, 206, 3, func(cfg *Config) {
 		cfg.InMemory, cfg.Behind = true, func(group uint32) (bool, bool) { return behind && group != 0, false }

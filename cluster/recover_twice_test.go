@@ -22,7 +22,7 @@ func (c *testCluster) refill(i, via int) {
 
 // Two survivors are recovered, each without the other. Where they meet, one of the two groups 0 rules, and the lost
 // nodes that come back with their old directories follow it, too.
-func TestTwoSurvivorsAreRecovered(t *testing.T) {
+func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 	for seed := range uint64(4) {
 		c := newEpochs(t, 30+seed, 3, 3)
 		c.writeTo(1, "one", 1, 2, 3)
@@ -71,7 +71,7 @@ func TestTwoSurvivorsAreRecovered(t *testing.T) {
 }
 
 // The operator recovers a node that lacks the last writes, notices it, and recovers the better one.
-func TestWrongSurvivorIsRecovered(t *testing.T) {
+func TestBetterSurvivorCanBeRecoveredAfterStaleOne(t *testing.T) {
 	c := newEpochs(t, 41, 3, 3)
 	c.writeTo(2, "old", 4, 5, 6)
 	c.run(time.Second)

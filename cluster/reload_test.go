@@ -48,7 +48,7 @@ var reloadSteps = []struct {
 }
 
 // The two nodes that are left elect a leader, and nothing is lost.
-func TestLeaderDiesDuringATransfer(t *testing.T) {
+func TestLeaderCrashDuringSnapshotTransferLosesNothing(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		for _, step := range reloadSteps {
 			t.Run(fmt.Sprint(step.name, " inMemory=", inMemory), func(t *testing.T) {
@@ -72,7 +72,7 @@ func TestLeaderDiesDuringATransfer(t *testing.T) {
 }
 
 // A durable node keeps its state. Both kinds get the snapshot again.
-func TestSnapshotIsCorruptedOnItsWay(t *testing.T) {
+func TestSnapshotCorruptedInTransitIsResent(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		for _, offset := range []int64{20, 200_000, -5} { // header, block, trailer
 			t.Run(fmt.Sprint(offset, " inMemory=", inMemory), func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestLoadingNodeAcknowledgesAndServesNothing(t *testing.T) {
 	checkLogs(t, c)
 }
 
-func TestSnapshotIsCorruptedBeforeItIsLoaded(t *testing.T) {
+func TestSnapshotCorruptedBeforeLoadStopsNode(t *testing.T) {
 	c, _, f := loadingFollower(t)
 	path := f.n.groups.all[1].prepared.info.Path
 	if err := f.fs.Corrupt(path, 100_000, 4); err != nil {

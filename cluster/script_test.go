@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs testdata/scripts/*.txt, each against a cluster of its own. Run with
+// TestClusterScriptsMatchExpectedOutput runs testdata/scripts/*.txt, each against a cluster of its own. Run with
 // -rewrite to write the expectations, and read the difference.
 //
 //	cluster size=N [snapshot-bytes=] [in-memory] [joined=M]   the first M of N nodes form a cluster
@@ -25,7 +25,7 @@ import (
 //	read node=N
 //	transfer|snapshot|remove|promote|demote node=N [by=M]
 //	await-settled, status, log
-func TestScripts(t *testing.T) {
+func TestClusterScriptsMatchExpectedOutput(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		s := &script{t: t, calls: map[string]*call{}, reads: map[string]*testRead{}, admin: map[string]func() (bool, error){}}
 		datadriven.RunTest(t, path, s.run)

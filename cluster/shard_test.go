@@ -54,7 +54,7 @@ func (c *testCluster) writeTo(group uint32, data string, nodes ...int) {
 	})
 }
 
-func TestShards(t *testing.T) {
+func TestShardsReplicateAndFailOverIndependently(t *testing.T) {
 	c := newShards(t, 1)
 	c.writeTo(1, "one", 1, 2, 3)
 	c.writeTo(2, "two", 4, 5, 6)
@@ -93,7 +93,7 @@ func TestShards(t *testing.T) {
 }
 
 // The founder's disk is lost with the only copy of the shard: an empty one in its place would hide that.
-func TestShardBeginsOnce(t *testing.T) {
+func TestLostShardIsNotBootstrappedAgain(t *testing.T) {
 	c := newTestCluster(t, 3, 3, func(cfg *Config) {
 		if cfg.Level = shardLevel; cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
@@ -113,7 +113,7 @@ func TestShardBeginsOnce(t *testing.T) {
 	}
 }
 
-func TestShardIsRefused(t *testing.T) {
+func TestInvalidShardJoinIsRefused(t *testing.T) {
 	for _, test := range []struct {
 		level int
 		shard uint32

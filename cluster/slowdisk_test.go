@@ -146,7 +146,7 @@ func TestSnapshotWaitsForSync(t *testing.T) {
 }
 
 // A disk was slow, and nobody writes any more: it may be quick by now.
-func TestDiskIsSlowWhileItSyncs(t *testing.T) {
+func TestSlowDiskFlagExpiresWhenIdle(t *testing.T) {
 	c := newTestCluster(t, 127, 1, nil)
 	d := c.node(1)
 	d.slowDisk(100 * time.Millisecond)
@@ -166,7 +166,7 @@ func TestDiskIsSlowWhileItSyncs(t *testing.T) {
 }
 
 // A node that syncs little soon says that its disk is quick again, too.
-func TestDiskIsQuickAgainWithFewSyncs(t *testing.T) {
+func TestSlowDiskFlagClearsAfterFewFastSyncs(t *testing.T) {
 	c := newTestCluster(t, 128, 1, nil)
 	d := c.node(1)
 	d.slowDisk(100 * time.Millisecond)

@@ -25,7 +25,7 @@ func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testC
 	return c, l, f
 }
 
-func TestSnapshotFillsALongLink(t *testing.T) {
+func TestSnapshotSaturatesHighLatencyLink(t *testing.T) {
 	tier.Slow(t)
 	c, l, f := joinFilled(t, 16<<20, nil, func(c *testCluster) {
 		c.net.delay, c.net.rate, c.net.room = 40*time.Millisecond, 100<<20, 32<<20
@@ -79,7 +79,7 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 }
 
 // Version 0.4 sends no flags. It accepts a small window only, and forgets a transfer when its link breaks.
-func TestSnapshotForAnOlderReceiver(t *testing.T) {
+func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
 	c, l, f := joinFilled(t, 4<<20, nil, func(*testCluster) {})
 	o, p := l.outgoing[f.n.Number], l.n.peers.byNumber[f.n.Number]
 	c.node(2).paused = true

@@ -132,7 +132,7 @@ func (c *testCluster) fallBehind() (leader, follower *testNode) {
 
 // The follower's word that a snapshot is in place can be lost with its link,
 // while the leader's own link to it is well.
-func TestLostAnswerToASnapshotIsMadeUpFor(t *testing.T) {
+func TestReplicationRecoversFromLostSnapshotAck(t *testing.T) {
 	c := newTestCluster(t, 62, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
 	c.until("a snapshot is sent", 10*time.Second, func() bool { return l.n.groups.all[1].outgoing[f.n.Number] != nil })
@@ -147,7 +147,7 @@ func TestLostAnswerToASnapshotIsMadeUpFor(t *testing.T) {
 
 // A leader can't take a snapshot while a long script waits for its verdict, and the verdict needs the follower that has
 // to be filled. The newest snapshot does, though another member has come since.
-func TestFollowerIsFilledWhileAScriptWaits(t *testing.T) {
+func TestFollowerGetsSnapshotWhileScriptAwaitsVerdict(t *testing.T) {
 	var behind *testNode
 	c := newTestCluster(t, 64, 3, func(cfg *Config) {
 		cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4

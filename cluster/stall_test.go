@@ -78,7 +78,7 @@ func TestSharedStallCausesNoElection(t *testing.T) {
 }
 
 // Only the leader has something to write, so that the followers must probe their disks to learn of the stall.
-func TestSharedStallWithIdleFollowers(t *testing.T) {
+func TestIdleFollowersDetectSharedDiskStall(t *testing.T) {
 	c := stallable(t, 202, 3, Always)
 	c.run(time.Second)
 	l := c.leader()

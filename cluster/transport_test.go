@@ -70,7 +70,7 @@ func TestAppendsThatWaitAreNotRepeated(t *testing.T) {
 }
 
 // A node that was away learns the members' old addresses from its log, though they have dialled it from new ones.
-func TestOldAddressesInTheLog(t *testing.T) {
+func TestStaleAddressesInLogDoNotIsolateReturningNode(t *testing.T) {
 	c := newTestCluster(t, 7, 3, nil)
 	n := c.node(1).n
 	for i := range n.meta.Nodes {
@@ -87,7 +87,7 @@ func TestOldAddressesInTheLog(t *testing.T) {
 }
 
 // After an election, a node may still get a question about the log's end that is for the leader.
-func TestReadAtAFormerLeader(t *testing.T) {
+func TestReadRequestAtFormerLeaderKeepsLinkOpen(t *testing.T) {
 	c := newTestCluster(t, 8, 3, nil)
 	leader := c.leader()
 	var others []*testNode

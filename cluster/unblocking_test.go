@@ -49,7 +49,7 @@ func TestUnblockingProposalPassesFullDisks(t *testing.T) {
 	}
 }
 
-func TestUnblockingProposalPassesTheBrake(t *testing.T) {
+func TestUnblockingProposalBypassesWriteThrottle(t *testing.T) {
 	c := newTestCluster(t, 812, 3, withGrace)
 	c.run(2 * time.Second)
 	c.brakeFor(c.node(3))

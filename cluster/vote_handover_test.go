@@ -29,7 +29,7 @@ func (c *testCluster) restartInMemory(i int) {
 
 // In memory, nodes that are restarted politely, one after the other, end no service and lose nothing, also when
 // operators have taken votes away or removed nodes, and when a node has the only vote.
-func TestPoliteRestartsInMemory(t *testing.T) {
+func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 	for _, test := range []struct {
 		name            string
 		nodes           int
@@ -93,7 +93,7 @@ func TestPoliteRestartsInMemory(t *testing.T) {
 }
 
 // A node goes on for a while after MayStop, for its clients. If it got its vote back then, that would end with it.
-func TestVoteThatWasGivenUpDoesNotComeBack(t *testing.T) {
+func TestStoppingNodeIsNotPromotedAgain(t *testing.T) {
 	c := newTestCluster(t, 151, 2, func(cfg *Config) { cfg.InMemory = true })
 	voter, other := c.node(1).n, c.node(2).n
 	c.until("both serve", 10*time.Second, func() bool { return voter.MayServe() && other.MayServe() })

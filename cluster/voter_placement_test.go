@@ -59,7 +59,7 @@ func TestVotesOfGroup0AreSpread(t *testing.T) {
 
 // A cluster of an older program has the votes of group 0 anywhere. When all nodes have the new one, they move, and
 // writes to group 0 go on.
-func TestVotesMoveWithTheProgram(t *testing.T) {
+func TestMetadataVotersAreRelocatedAfterUpgrade(t *testing.T) {
 	level := shardLevel
 	c := newTestCluster(t, 11, 3, func(cfg *Config) {
 		if cfg.Level = level; cfg.Announce.Host > "n3" {

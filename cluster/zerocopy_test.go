@@ -25,7 +25,7 @@ func (d *testNode) proposeInBuffer(data string) (*call, *Proposal) {
 }
 
 // Proposals in buffers reach all nodes intact, from the leader and from followers, whole and in fragments.
-func TestProposalsInBuffers(t *testing.T) {
+func TestZeroCopyProposalsReplicateIntact(t *testing.T) {
 	c := newTestCluster(t, 41, 3, func(cfg *Config) { cfg.InMemory = true })
 	var want []string
 	for _, d := range c.nodes {
@@ -58,7 +58,7 @@ func TestEntryIsBuiltInItsBuffer(t *testing.T) {
 }
 
 // A piece that is read into place is verified like any other frame.
-func TestPiecesInPlaceHaveChecksums(t *testing.T) {
+func TestZeroCopyReadsVerifyChecksums(t *testing.T) {
 	message := bytes.Repeat([]byte("piece"), 20_000)
 	head, lent := newBigMessage(fForward, message).appendPiece(nil)
 	for _, flip := range []byte{0, 1} {
@@ -75,7 +75,7 @@ func TestPiecesInPlaceHaveChecksums(t *testing.T) {
 }
 
 // A follower keeps the buffer of a message only for an entry that fills it, so that no entry pins much other memory.
-func TestOnlyALoneEntryKeepsItsMessage(t *testing.T) {
+func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 	for _, test := range []struct {
 		sizes  []int
 		spare  int

@@ -17,10 +17,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
-// TestEngineIsPure holds E1 as far as it shows in the source: the engine and
+// TestEngineUsesNoClockIOOrRandomness holds E1 as far as it shows in the source: the engine and
 // its keyspace know no clock, no network, no disk, no randomness but that
 // of an entry, and no function whose rounding package math leaves open.
-func TestEngineIsPure(t *testing.T) {
+func TestEngineUsesNoClockIOOrRandomness(t *testing.T) {
 	const module = "github.com/laurocaetano/foxtail/"
 	forbidden := []string{"net", "os", "time", "math/rand", "hash/maphash", "crypto/rand", module + "cluster",
 		module + "resp", "github.com/tidwall/redcon"}
@@ -87,9 +87,9 @@ func replicatedSources(t *testing.T) (paths []string) {
 	return paths
 }
 
-// TestNothingIsFused looks for products that the compiler adds without rounding them first, which it does on
-// arm64 and others, but not on amd64. float64(a*b) + c prevents it.
-func TestNothingIsFused(t *testing.T) {
+// TestCompilerEmitsNoFusedMultiplyAdd looks for products that the compiler adds without rounding them first, which it
+// does on arm64 and others, but not on amd64. float64(a*b) + c prevents it.
+func TestCompilerEmitsNoFusedMultiplyAdd(t *testing.T) {
 	tier.Slow(t)
 	build := exec.Command("go", "build", "-gcflags=-S", "./...")
 	build.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")

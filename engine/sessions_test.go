@@ -61,7 +61,7 @@ func TestSessionsRestoredBetweenCommands(t *testing.T) {
 // Two engines that get the same entries give the same replies (Bare sees to
 // that) and end in the same state, although one of them was restored from
 // snapshots on the way.
-func TestSessionsOnTwoEngines(t *testing.T) {
+func TestSessionScriptsGiveSameStateOnTwoEngines(t *testing.T) {
 	for _, f := range sessiontest.Files(t, "testdata") {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
 			b := transcript.NewBare(2, sessiontest.Reopen)
@@ -85,7 +85,7 @@ func TestSessionsOnTwoEngines(t *testing.T) {
 }
 
 // What redis-server answers is what the scripts say, where it is installed.
-func TestSessionsOnRedis(t *testing.T) {
+func TestSessionScriptsMatchRedis(t *testing.T) {
 	t.Parallel() // it waits for real time to pass
 	if *rewrite {
 		t.Skip("rewriting")

@@ -38,7 +38,7 @@ func held(asker, node, index, term, durable uint64) []byte {
 	return b
 }
 
-func TestWaitAsksAndCounts(t *testing.T) {
+func TestWaitQueriesReplicasAndCountsAcks(t *testing.T) {
 	h := newHarness(t)
 	told := threeNodes(h)
 	c := h.dial()
@@ -75,7 +75,7 @@ func TestWaitAsksAndCounts(t *testing.T) {
 	}
 }
 
-func TestWaitEnds(t *testing.T) {
+func TestWaitEndsAtTimeoutOrDisconnect(t *testing.T) {
 	h := newHarness(t)
 	threeNodes(h)
 	c, other := h.dial(), h.dial()
@@ -107,7 +107,7 @@ func TestWaitEnds(t *testing.T) {
 	}
 }
 
-func TestWaitRefuses(t *testing.T) {
+func TestWaitRejectsInvalidArguments(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, x := range []struct {
@@ -127,7 +127,7 @@ func TestWaitRefuses(t *testing.T) {
 	c.expect("-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.\r\n", "WAITAOF", "1", "0", "0")
 }
 
-func TestDebugSleepStopsNobodyElse(t *testing.T) {
+func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c, other := h.dial(), h.dial()
 	c.wait("DEBUG", "SLEEP", "0.5")

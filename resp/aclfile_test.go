@@ -12,7 +12,7 @@ import (
 
 // Whoever connects before the users are known is nobody: neither may he
 // administer the node, nor is he let in when they are.
-func TestLoadingLetsNobodyIn(t *testing.T) {
+func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 	h := newHarness(t)
 	admin := h.dial()
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "default", ">secret")

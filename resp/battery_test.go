@@ -272,7 +272,7 @@ func hugeMget(t *testing.T, tg *target) {
 }
 
 // The largest clients go first, and none that must not.
-func TestMaxmemoryClients(t *testing.T) {
+func TestMaxmemoryClientsEvictsLargestClientsFirst(t *testing.T) {
 	h := newHarness(t, "--maxmemory-clients", "1mb")
 	var conns []*testConn
 	for i := range 4 {

@@ -195,7 +195,7 @@ func TestClientUnblock(t *testing.T) {
 }
 
 // After an election a process whose clients wait shows that it lives, once.
-func TestWaitingProcessShowsItself(t *testing.T) {
+func TestNodeWithBlockedClientsProvesLivenessAfterElection(t *testing.T) {
 	h := newHarness(t)
 	h.rep.origin = 5
 	h.srv.SetOrigin(5)
@@ -227,7 +227,7 @@ func TestWaitingProcessShowsItself(t *testing.T) {
 }
 
 // The leader doubts a process once, until the log has it.
-func TestDoubt(t *testing.T) {
+func TestLeaderProposesLivenessDoubtOnce(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	h.srv.MarkAbsent(9)
@@ -261,7 +261,7 @@ func TestCallThatEndedUnseen(t *testing.T) {
 }
 
 // An entry of ours that nobody waits for any more blocks nobody.
-func TestOrphanedCall(t *testing.T) {
+func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 	h := newHarness(t)
 	var b engine.BatchWriter
 	b.Command(0, [][]byte{[]byte("BLPOP"), []byte("q"), []byte("0")})

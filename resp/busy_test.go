@@ -72,7 +72,7 @@ func TestBusyAfterAWhile(t *testing.T) {
 }
 
 // FUNCTION STATS shows the running script, and what ends a script says so of the other kind.
-func TestRunningScript(t *testing.T) {
+func TestFunctionStatsAndKillIdentifyRunningScript(t *testing.T) {
 	h := newHarness(t)
 	c, other := h.dial(), h.dial()
 	c.do("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() for i = 1, 1e6 do end end)")

@@ -183,7 +183,7 @@ func TestClusterMovedToIPv6(t *testing.T) {
 
 // Nodes on one machine have different ports. Who comes with TLS is sent to a port with TLS, and who comes without, to
 // one without.
-func TestPortsWithAndWithoutTLS(t *testing.T) {
+func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 	for _, test := range []struct {
 		peersTLS, local, moved string
 		leader                 int // what the others know of it

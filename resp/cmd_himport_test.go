@@ -32,7 +32,7 @@ func TestHimport(t *testing.T) {
 }
 
 // No subcommand waits for the commit of a write before it.
-func TestHimportInOneBatch(t *testing.T) {
+func TestHimportDoesNotWaitForEarlierCommits(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	before := h.srv.engine().Applied()
@@ -51,7 +51,7 @@ func TestHimportInOneBatch(t *testing.T) {
 	c.expect("$1\r\nv\r\n", "HGET", "h7", "f7")
 }
 
-func TestHimportRightsAndOnce(t *testing.T) {
+func TestHimportObeysACLAndWorksInsideOnce(t *testing.T) {
 	c := newHarness(t).dial()
 	session := c.newSession()
 	c.expect("+OK\r\n", "HIMPORT", "PREPARE", "u", "a")

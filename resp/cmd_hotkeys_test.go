@@ -31,7 +31,7 @@ func hotKeysField(c *testConn, name string) string {
 	return text(v.Elems[0].Field(name))
 }
 
-func TestHotKeys(t *testing.T) {
+func TestHotKeysReportsUsagePerKey(t *testing.T) {
 	h := newHarness(t)
 	var clock time.Duration
 	h.srv.clock = func() time.Duration { clock += 3 * time.Microsecond; return clock }
@@ -87,7 +87,7 @@ func TestHotKeysOfSomeSlots(t *testing.T) {
 	}
 }
 
-func TestHotKeysRefuses(t *testing.T) {
+func TestHotKeysRejectsInvalidArguments(t *testing.T) {
 	c := newHarness(t).dial()
 	for args, want := range map[string]string{
 		"":                         "METRICS parameter is required",

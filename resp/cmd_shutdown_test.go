@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-func TestShutdown(t *testing.T) {
+func TestShutdownValidatesOptionsAndCanBeAborted(t *testing.T) {
 	h := newHarness(t)
 	op := &h.rep.operator
 	c, other := h.dial(), h.dial()

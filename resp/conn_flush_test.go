@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestStrangerWhoNeverReadsIsClosed(t *testing.T) {
+func TestUnauthenticatedClientThatNeverReadsIsClosed(t *testing.T) {
 	h := newHarness(t, "--requirepass", "secret")
 	large := "AUTH secret\r\nSETRANGE k 500000 x\r\nGET k\r\n"
 	for _, test := range []struct {
@@ -34,7 +34,7 @@ func TestStrangerWhoNeverReadsIsClosed(t *testing.T) {
 }
 
 // The time of a soft limit, in nanoseconds, may be more than an integer holds.
-func TestSoftLimitForCenturies(t *testing.T) {
+func TestHugeSoftLimitDurationDoesNotOverflow(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "normal", "0", "1", "10000000000")
 	c := h.dial()
 	c.sock.room = 0

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
 
 // Random databases go from a redis-server to Foxtail and on to another redis-server, as files and as replication
 // streams, and are the same there. A soak run takes a thousand, from -differ-seed on.
-func TestRandomDatabasesMove(t *testing.T) {
+func TestRandomDatabasesRoundTripThroughRedis(t *testing.T) {
 	count := tierSize(3, 20, 1000)
 	first, last := newDataServer(t), newDataServer(t)
 	node := nodes.Start(t, 1, "--appendonly", "no").Nodes[0]

@@ -30,9 +30,9 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 	}
 }
 
-// TestScriptsKnowSessionCommands: the engine refuses in a script what a session
+// TestScriptsRejectSessionCommandsAsNotAllowed: the engine refuses in a script what a session
 // runs, rather than that it has never heard of it.
-func TestScriptsKnowSessionCommands(t *testing.T) {
+func TestScriptsRejectSessionCommandsAsNotAllowed(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	h.srv.table.each(func(cmd *command) {

@@ -120,7 +120,7 @@ func TestKeyspaceEventsLikeRedis(t *testing.T) {
 	`, "--notify-keyspace-events", "KEAmn")
 }
 
-func TestKeyspaceEventClasses(t *testing.T) {
+func TestKeyspaceEventsAreFilteredByClass(t *testing.T) {
 	for _, c := range []struct {
 		letters, want string
 	}{

@@ -7,7 +7,7 @@ import (
 
 // What was watched at another shard is forgotten there when the session breaks, or when the database leaves. No
 // transaction runs without it.
-func TestWatchAtBrokenSession(t *testing.T) {
+func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 	for _, c := range []struct {
 		name, want string
 		commands   []string

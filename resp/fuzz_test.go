@@ -72,8 +72,8 @@ func TestConfigRewrite(t *testing.T) {
 	}
 }
 
-// TestHelp: every HELP answers lines, and no session command is without handler.
-func TestHelp(t *testing.T) {
+// TestHelpRepliesAndSessionCommandsHaveHandlers: every HELP answers lines, and no session command is without handler.
+func TestHelpRepliesAndSessionCommandsHaveHandlers(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c := h.dial()
 	c.do("SET", "k", "v") // raises the feature level, on which the texts depend
@@ -119,8 +119,8 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestMergedContainer: a command may have subcommands of the engine and of sessions.
-func TestMergedContainer(t *testing.T) {
+// TestCommandMixesEngineAndSessionSubcommands: a command may have subcommands of the engine and of sessions.
+func TestCommandMixesEngineAndSessionSubcommands(t *testing.T) {
 	tab, err := newTable()
 	if err != nil {
 		t.Fatal(err)

@@ -114,7 +114,7 @@ func fitsDots(got, want string) bool {
 
 const inBase64 = "Upstash-Encoding: base64"
 
-func TestUpstashProtocol(t *testing.T) {
+func TestHTTPServesUpstashProtocol(t *testing.T) {
 	c := newHarness(t).dialHTTP()
 	c.expect(`200 {"result":"OK"}`, "POST /", `["SET", "a", 1.50]`)
 	c.expect(`200 {"result":"1.50"}`, "POST /", ` ["GET","a"] `)
@@ -153,7 +153,7 @@ func TestUpstashProtocol(t *testing.T) {
 }
 
 // A platform may send the requests of several users over one connection.
-func TestNothingOutlastsARequest(t *testing.T) {
+func TestHTTPRequestsShareNoSessionState(t *testing.T) {
 	h := newHarness(t)
 	c := h.dialHTTP()
 	c.expect(`200 ...QUEUED"}]`, "POST /pipeline",
@@ -172,7 +172,7 @@ func TestNothingOutlastsARequest(t *testing.T) {
 	}
 }
 
-func TestKeyAsResource(t *testing.T) {
+func TestHTTPServesKeysAsResourcesWithETags(t *testing.T) {
 	c := newHarness(t).dialHTTP()
 	const tag, other, failed = `"b6acb9d84a38ff74"`, `"0000000000000000"`, "412 ..."
 	c.expect(`404 {"error":"ERR there is no such key"}`, "GET /kv/a/b", "")
@@ -216,7 +216,7 @@ func TestKeyAsResource(t *testing.T) {
 	c.expect("400 ...", "GET /kv/?limit=10001", "")
 }
 
-func TestIdempotencyKey(t *testing.T) {
+func TestIdempotencyKeyDeduplicatesHTTPRequests(t *testing.T) {
 	c := newHarness(t).dialHTTP()
 	var begun struct{ Result string }
 	if got := c.do("POST /once/new", ""); json.Unmarshal([]byte(got[4:]), &begun) != nil {
@@ -282,7 +282,7 @@ func TestLoginOfEachRequest(t *testing.T) {
 	c.expect("401 ... closes", "PUT /kv/a", "", "Content-Length: 100000000", "Expect: 100-continue")
 }
 
-func TestWebPagesAreKeptOut(t *testing.T) {
+func TestHTTPRejectsRequestsFromForeignWebPages(t *testing.T) {
 	const browser, denied, pong = "User-Agent: Mozilla/5.0", `403 {"error":"DENIED...`, `200 {"result":"PONG"}`
 	h := newHarness(t)
 	c := h.dialHTTP()
@@ -312,7 +312,7 @@ func TestWebPagesAreKeptOut(t *testing.T) {
 }
 
 // Where a certificate is all that keeps clients out, rest-port is no way around it.
-func TestHTTPIsNoWayAroundCertificates(t *testing.T) {
+func TestHTTPDoesNotBypassClientCertificates(t *testing.T) {
 	h := newHarness(t, "--port", "0", "--tls-port", "6379", "--tls-cert-file", "c", "--tls-key-file", "k")
 	h.dialHTTP().expect(`401 ...`, "GET /ping", "", "Authorization: Bearer any")
 }
@@ -357,7 +357,7 @@ func TestMalformedRequestsEndTheConnection(t *testing.T) {
 }
 
 // However requests are cut into packets, and however slowly the client reads, the responses are the same.
-func TestHTTPInPieces(t *testing.T) {
+func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	text := strings.Repeat("fox 🦊 \"\n\x01", 60_000)
 	quoted, _ := json.Marshal(text)
@@ -419,7 +419,7 @@ func TestHTTPMemoryIsBounded(t *testing.T) {
 }
 
 // Libraries send a request again when its connection breaks, and not after a status.
-func TestUnknownOutcomeIsAResponse(t *testing.T) {
+func TestUnknownOutcomeReturnsHTTPStatus(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c := h.dialHTTP()
@@ -438,7 +438,7 @@ func TestUnknownOutcomeIsAResponse(t *testing.T) {
 	}
 }
 
-func TestHTTPWhenTheNodeStops(t *testing.T) {
+func TestShutdownDrainsHTTPConnections(t *testing.T) {
 	h := newHarness(t)
 	blocked, busy, stream, idle := h.dialHTTP(), h.dialHTTP(), h.dialHTTP(), h.dialHTTP()
 	blocked.expect("no response", "POST /blpop/l/0", "")
@@ -476,7 +476,7 @@ func TestBlockedHTTPClientGoes(t *testing.T) {
 	}
 }
 
-func TestEvents(t *testing.T) {
+func TestHTTPSubscribeStreamsServerSentEvents(t *testing.T) {
 	h := newHarness(t)
 	channels, pattern, monitor, other := h.dialHTTP(), h.dialHTTP(), h.dialHTTP(), h.dial()
 	channels.send(webRequest("POST /subscribe/a/b%2Fc", "[]"))

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
-func TestLatencyMonitor(t *testing.T) {
+func TestLatencyMonitorKeepsWorstSamplePerSecond(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	h.srv.RecordLatency("aof-fsync-always", time.Second) // off: not noted
@@ -55,7 +55,7 @@ func TestSlowlogRedacts(t *testing.T) {
 }
 
 // A call fails once, and neither EXEC nor a command that serves it fails with it.
-func TestFailedCalls(t *testing.T) {
+func TestFailedCallIsCountedOnce(t *testing.T) {
 	h := newHarness(t)
 	c, b := h.dial(), h.dial()
 	c.do("SET", "s", "x")

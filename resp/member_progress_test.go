@@ -11,7 +11,7 @@ import (
 
 // A leader sees each second how far the others are. One that is always a little behind follows, one that stands still
 // does not.
-func TestLeaderSeesWhoFollows(t *testing.T) {
+func TestLeaderDetectsStalledFollower(t *testing.T) {
 	l := newLinked(t, 3)
 	l.cluster(1, false)
 	for _, h := range l.nodes {
@@ -44,7 +44,7 @@ func TestLeaderSeesWhoFollows(t *testing.T) {
 	}
 }
 
-func TestGroupWithoutLeader(t *testing.T) {
+func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 	h := memberProgress{}
 	st := Status{Groups: []GroupStatus{{Group: 1}}}
 	h.observe(&st, time.Second)

@@ -11,7 +11,7 @@ import (
 
 // Over maxmemory, commands that need more of it are refused before they reach
 // the log; those that free it, and reads, are not.
-func TestMaxMemory(t *testing.T) {
+func TestMaxMemoryRejectsOnlyCommandsThatNeedMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "10kb")
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "big", strings.Repeat("x", 20<<10))
@@ -71,7 +71,7 @@ func TestMaxMemoryOfAnEmptyNode(t *testing.T) {
 }
 
 // What counts for maxmemory can be told from INFO as with Redis.
-func TestInfoHasWhatMaxMemoryCounts(t *testing.T) {
+func TestInfoReportsMemoryCountedForMaxMemory(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "big", strings.Repeat("x", 20<<10))

@@ -19,7 +19,7 @@ func (c *testConn) newSession() string {
 	return reply[1]
 }
 
-func TestOnce(t *testing.T) {
+func TestOnceReturnsStoredReplyOnRetry(t *testing.T) {
 	h := newHarness(t, "--rename-command", "FLUSHALL", "", "--rename-command", "INCRBY", "add")
 	c, other := h.dial(), h.dial()
 	id := c.newSession()
@@ -59,7 +59,7 @@ func TestOnce(t *testing.T) {
 	c.expect(":8\r\n", "ONCE", id, "4", "INCR", "a")
 }
 
-func TestOnceInMulti(t *testing.T) {
+func TestOnceDeduplicatesTransactions(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	id := c.newSession()
@@ -99,7 +99,7 @@ func TestOnceInMulti(t *testing.T) {
 }
 
 // A user may run inside ONCE what it may run without, and no other user gets the replies.
-func TestOnceChecksTheCommandInside(t *testing.T) {
+func TestOnceAppliesACLToWrappedCommand(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
 	id := admin.newSession()
@@ -118,7 +118,7 @@ func TestOnceChecksTheCommandInside(t *testing.T) {
 }
 
 // What has run at another shard is found there, though the connection to it broke before the reply.
-func TestOnceAtOtherShard(t *testing.T) {
+func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
 	id := c.newSession()
@@ -158,7 +158,7 @@ func TestOnceAtOtherShard(t *testing.T) {
 
 // The connection to another shard breaks before the reply to a write. It is sent again, and refused: that says nothing
 // of the first attempt.
-func TestOnceIsRefusedAfterItHasRun(t *testing.T) {
+func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
 	id := c.newSession()

@@ -163,8 +163,8 @@ func isNewer(row *engine.Command) bool {
 	return newer
 }
 
-// TestErrorsLikeRedis: session commands refuse what Redis refuses, in its words.
-func TestErrorsLikeRedis(t *testing.T) {
+// TestSessionCommandErrorsMatchRedis: session commands refuse what Redis refuses, in its words.
+func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 	redis := startOracle(t)
 	h := newHarness(t)
 	c := h.dial()

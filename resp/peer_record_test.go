@@ -6,7 +6,7 @@ import (
 )
 
 // These are the bytes that released versions send and read.
-func TestRecordsKeepTheirForm(t *testing.T) {
+func TestPeerRecordEncodingIsStable(t *testing.T) {
 	for text, want := range map[string]record{
 		"\x013\x012\x011\x0240\x0250": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50},
 		"\x011\x012\x013\x014\x015\x016": &databaseRecord{

@@ -67,7 +67,7 @@ func TestPipelineTakesOneEntry(t *testing.T) {
 }
 
 // What these do depends on the requests before them, or decides about those behind them.
-func TestWhatStopsAPipeline(t *testing.T) {
+func TestOrderDependentCommandsPausePipeline(t *testing.T) {
 	for _, x := range [][2]string{
 		{"MULTI|SELECT 1|EXEC", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:1\r\n"},
 		{"MULTI|CLIENT SETNAME x|EXEC|CLIENT GETNAME", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$1\r\nx\r\n:2\r\n"},
@@ -91,7 +91,7 @@ func TestWhatStopsAPipeline(t *testing.T) {
 }
 
 // A transaction that writes does not overtake a read that waits for its round (S3).
-func TestTransactionBehindARead(t *testing.T) {
+func TestTransactionDoesNotOvertakePendingRead(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c := h.dial()
@@ -117,7 +117,7 @@ func messages(c *testConn) (texts []string) {
 
 // Who gets a message and reads a key sees the writes before it. Messages keep their order among those of transactions
 // and the events of writes, also if their sender has gone.
-func TestMessagesBetweenWrites(t *testing.T) {
+func TestPublishKeepsOrderWithPipelinedWrites(t *testing.T) {
 	for _, goes := range []bool{false, true} {
 		h := newHarness(t, "--notify-keyspace-events", "E$")
 		c, listener := h.dial(), h.dial()
@@ -139,7 +139,7 @@ func TestMessagesBetweenWrites(t *testing.T) {
 	}
 }
 
-func TestMessagesBetweenWritesThatFail(t *testing.T) {
+func TestPublishIsDeliveredBetweenFailedWrites(t *testing.T) {
 	h := newHarness(t)
 	c, listener := h.dial(), h.dial()
 	listener.do("SUBSCRIBE", "c")
@@ -160,7 +160,7 @@ func TestMessagesBetweenWritesThatFail(t *testing.T) {
 }
 
 // WAIT in the middle of an entry counts those who have that entry, not the one before.
-func TestWaitInItsPlace(t *testing.T) {
+func TestPipelinedWaitCountsAcksForItsOwnEntry(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.do("SET", "a", "1")
@@ -176,7 +176,7 @@ func TestWaitInItsPlace(t *testing.T) {
 	}
 }
 
-func TestTransactionsInAPipelineToAnotherShard(t *testing.T) {
+func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")

@@ -72,7 +72,7 @@ func TestFullCacheMakesRoomForALargeWrite(t *testing.T) {
 	}
 }
 
-func TestHopelessWriteEvictsNothing(t *testing.T) {
+func TestWriteThatCannotFitEvictsNothing(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		expiring int

@@ -10,7 +10,7 @@ import (
 )
 
 // A replica gets all data, and what follows once it has loaded them. Another connection can go on from there.
-func TestReplicaIsFed(t *testing.T) {
+func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	h := newHarness(t, "--timeout", "2")
 	h.rep.status.Level = 2
 	posts := make(chan func(), 16)
@@ -94,7 +94,7 @@ func TestClientCannotTakeADatabase(t *testing.T) {
 }
 
 // A shard gets no copy of a database from a node that may have missed something, as it is cut off from its own shard.
-func TestDatabaseIsCopiedAsItIsNow(t *testing.T) {
+func TestPartitionedNodeServesNoStaleDatabaseCopy(t *testing.T) {
 	for _, isCutOff := range []bool{false, true} {
 		h := newHarness(t)
 		h.srv.background = func(work, _ func()) { go work() }

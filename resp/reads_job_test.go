@@ -34,7 +34,7 @@ func wantNoJobs(t *testing.T, h *harness) {
 }
 
 // A pipeline replies the same with and without background reads, although its writes do not wait for them.
-func TestLongReadsBetweenWrites(t *testing.T) {
+func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
 	for _, kind := range []struct{ add, read string }{
 		{"SADD k %d", "SMEMBERS k"}, {"RPUSH k %d", "LRANGE k 0 -1"}, {"HSET k %d v", "HGETALL k"},
 		{"ZADD k 1 %d", "ZRANGE k 0 -1"}, {"XADD k %d-1 f v", "XRANGE k - +"},

@@ -32,7 +32,7 @@ func numbers(n int) (words []string) {
 
 // A read that takes long sees the state of its place in the order, holds up
 // nobody but its own connection, and is answered in its turn.
-func TestReadInBackground(t *testing.T) {
+func TestBackgroundReadKeepsOrderAndBlocksNoOtherClient(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c, other := h.dial(), h.dial()
 	c.send("SET", "mine", "1")
@@ -92,7 +92,7 @@ func TestBackgroundReadIsForgotten(t *testing.T) {
 }
 
 // MGET is long by what its keys hold, not only by their number.
-func TestMgetInBackground(t *testing.T) {
+func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "big", strings.Repeat("x", 60_000))
@@ -120,7 +120,7 @@ func TestMgetInBackground(t *testing.T) {
 }
 
 // A transaction of reads that takes long runs beside as a whole, at one state.
-func TestExecInBackground(t *testing.T) {
+func TestLongReadOnlyTransactionRunsInBackground(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c, other := h.dial(), h.dial()
 	for _, cmd := range []string{"MULTI", "GET key:00001", "EXEC"} {

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-func TestRenamedCommands(t *testing.T) {
+func TestRenameCommandReplacesOrDisablesCommand(t *testing.T) {
 	h := newHarness(t, "--rename-command", "FLUSHALL", "", "set", "Put", "--rename-command", "CONFIG", "secret")
 	c := h.dial()
 	c.expect("-ERR unknown command 'SET', with args beginning with: 'a' '1' \r\n", "SET", "a", "1")

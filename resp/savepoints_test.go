@@ -23,7 +23,7 @@ func passTime(h *harness, d time.Duration) {
 	h.turn()
 }
 
-func TestSavePoints(t *testing.T) {
+func TestSavePointsWriteRDBFile(t *testing.T) {
 	h := newHarness(t, "--save", "100 1 10 3")
 	c := h.dial()
 	step := func(d time.Duration, text string, want bool, info string) {
@@ -85,7 +85,7 @@ func TestSavePointsKeepTheFileOfOthers(t *testing.T) {
 	}
 }
 
-func TestSaveAtAStop(t *testing.T) {
+func TestShutdownSavesAccordingToOptions(t *testing.T) {
 	for _, test := range []struct {
 		flags, shutdown string
 		first, atEnd    bool

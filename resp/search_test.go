@@ -125,7 +125,7 @@ func TestCategoriesOfDocumentsAndSearch(t *testing.T) {
 	}
 }
 
-func TestSearchConfig(t *testing.T) {
+func TestSearchConfigAppliesToAllNodes(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Level = 2 // settings are those of all nodes
 	c := h.dial()

@@ -6,7 +6,7 @@ import (
 )
 
 // The forms are those of Redis Sentinel 7.0.
-func TestSentinel(t *testing.T) {
+func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26380", "--sentinel-master-name", "shop")
 	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	h.rep.status = Status{NodeID: b, Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{

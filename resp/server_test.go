@@ -20,8 +20,8 @@ func TestBasics(t *testing.T) {
 	c.expect("-ERR DB index is out of range\r\n", "SELECT", "16")
 }
 
-// TestPipelineOrder: answers come in order, and a read behind an own write sees it.
-func TestPipelineOrder(t *testing.T) {
+// TestPipelineRepliesInOrderAndReadsOwnWrites: answers come in order, and a read behind an own write sees it.
+func TestPipelineRepliesInOrderAndReadsOwnWrites(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"PING"}, {"INCR", "a"}, {"GET", "a"}, {"NOSUCH"}, {"ECHO", "x"}, {"GET", "a"}} {
@@ -34,9 +34,9 @@ func TestPipelineOrder(t *testing.T) {
 	}
 }
 
-// TestHotPathAllocations: GET and SET on a single node allocate nothing
+// TestGetAndSetDoNotAllocateInSessionLayer: GET and SET on a single node allocate nothing
 // in the session layer.
-func TestHotPathAllocations(t *testing.T) {
+func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "key", "value")

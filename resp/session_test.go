@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// TestFailedBatch: a dropped write is surely not applied, an unknown one says so,
+// TestFailedBatchDistinguishesDroppedFromUncertain: a dropped write is surely not applied, an unknown one says so,
 // and reads that rode on it are not answered from a state they must not see.
-func TestFailedBatch(t *testing.T) {
+func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 	for _, tc := range []struct {
 		err  error
 		want string
@@ -79,7 +79,7 @@ func TestLaterBatchFailsFirst(t *testing.T) {
 	c.expect("$1\r\n1\r\n", "GET", "a")
 }
 
-func TestFailedReads(t *testing.T) {
+func TestFailedReadDoesNotBlockLaterWrite(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c := h.dial()
@@ -105,8 +105,8 @@ func TestFailedReads(t *testing.T) {
 	}
 }
 
-// TestReadBehindProposedWrite: such a read must not ride.
-func TestReadBehindProposedWrite(t *testing.T) {
+// TestReadAfterProposedWriteNeedsOwnConfirmation: such a read must not ride.
+func TestReadAfterProposedWriteNeedsOwnConfirmation(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c := h.dial()
@@ -128,9 +128,9 @@ func TestReadBehindProposedWrite(t *testing.T) {
 	}
 }
 
-// TestKilledInFlight: the answer of a dead client goes nowhere, and not to the
+// TestReplyToKilledClientIsDiscarded: the answer of a dead client goes nowhere, and not to the
 // one that has its descriptor now.
-func TestKilledInFlight(t *testing.T) {
+func TestReplyToKilledClientIsDiscarded(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	a, b := h.dial(), h.dial()
@@ -155,8 +155,8 @@ func TestKilledInFlight(t *testing.T) {
 	}
 }
 
-// TestHalfClosed: a client that shut its sending side down is still answered.
-func TestHalfClosed(t *testing.T) {
+// TestHalfClosedClientStillGetsReplies: a client that shut its sending side down is still answered.
+func TestHalfClosedClientStillGetsReplies(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c := h.dial()
@@ -227,7 +227,7 @@ func TestSmallSoftLimit(t *testing.T) {
 	}
 }
 
-func TestOutputBufferLimit(t *testing.T) {
+func TestOutputBufferLimitsCloseSlowClients(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "normal", "1mb", "300kb", "10")
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", strings.Repeat("x", 400<<10))
@@ -324,7 +324,7 @@ func TestAuth(t *testing.T) {
 	open.expect("+OK\r\n", "AUTH", "default", "anything")
 }
 
-func TestDoor(t *testing.T) {
+func TestMaxClientsAndProtectedModeRejectConnections(t *testing.T) {
 	h := newHarness(t, "--maxclients", "1")
 	h.dial()
 	sock := newSocket()
@@ -347,7 +347,7 @@ func TestDoor(t *testing.T) {
 	}
 }
 
-func TestHTTP(t *testing.T) {
+func TestHTTPRequestOnRESPPortClosesConnection(t *testing.T) {
 	for _, text := range []string{"POST / HTTP/1.1\r\nHost: x\r\n\r\n", "GET / HTTP/1.1\r\nHost: x\r\n\r\nSET a 1\r\n"} {
 		h := newHarness(t)
 		c := h.dial()
@@ -361,7 +361,7 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
-func TestIdleTimeout(t *testing.T) {
+func TestIdleTimeoutSparesSubscribersAndMonitors(t *testing.T) {
 	h := newHarness(t, "--timeout", "10")
 	c, d, subscriber, monitor := h.dial(), h.dial(), h.dial(), h.dial()
 	subscriber.do("SUBSCRIBE", "news")
@@ -378,7 +378,7 @@ func TestIdleTimeout(t *testing.T) {
 	}
 }
 
-func TestPause(t *testing.T) {
+func TestClientPauseHoldsCommandsUntilTimeoutOrUnpause(t *testing.T) {
 	h := newHarness(t)
 	c, d := h.dial(), h.dial()
 	d.expect("+OK\r\n", "CLIENT", "PAUSE", "1000", "WRITE")
@@ -402,7 +402,7 @@ func TestPause(t *testing.T) {
 	}
 }
 
-func TestMulti(t *testing.T) {
+func TestMultiQueuesCommandsAndAbortsOnErrors(t *testing.T) {
 	h := newHarness(t)
 	c, d := h.dial(), h.dial()
 	c.expect("-ERR EXEC without MULTI\r\n", "EXEC")
@@ -436,7 +436,7 @@ func TestMulti(t *testing.T) {
 	c.expect("*0\r\n", "EXEC")
 }
 
-func TestReplyMode(t *testing.T) {
+func TestClientReplySuppressesReplies(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("", "CLIENT", "REPLY", "SKIP")
@@ -477,7 +477,7 @@ func TestClient(t *testing.T) {
 }
 
 // An operator's command reaches the cluster as what it means, and is replied to when that is done.
-func TestOperatorsCommands(t *testing.T) {
+func TestAdminCommandsReplyAfterClusterCompletesThem(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c := h.dial()
 	op := &h.rep.operator
@@ -557,7 +557,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-func TestInfo(t *testing.T) {
+func TestInfoReturnsRequestedSections(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.do("SET", "a", "1")
@@ -585,7 +585,7 @@ func TestInfo(t *testing.T) {
 	}
 }
 
-func TestLoading(t *testing.T) {
+func TestLoadingNodeRejectsReadsButServesInfo(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	h.srv.SetLoading(true)
@@ -596,7 +596,7 @@ func TestLoading(t *testing.T) {
 	h.srv.SetLoading(false)
 }
 
-func TestStatistics(t *testing.T) {
+func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 	h := newHarness(t)
 	clock := time.Duration(0)
 	h.srv.clock = func() time.Duration { clock += 20 * time.Millisecond; return clock }
@@ -668,8 +668,8 @@ func TestStatistics(t *testing.T) {
 	}
 }
 
-// TestLargeArgument: a connection does not keep the buffer of a large argument.
-func TestLargeArgument(t *testing.T) {
+// TestLargeArgumentBufferIsReleased: a connection does not keep the buffer of a large argument.
+func TestLargeArgumentBufferIsReleased(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", strings.Repeat("x", 3<<20))

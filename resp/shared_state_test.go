@@ -135,7 +135,7 @@ func shaOf(t *testing.T, script string) string {
 }
 
 // The reply names the shards that can't be reached. They get the change later.
-func TestSharedChangeIsLate(t *testing.T) {
+func TestSharedChangeReportsUnreachableShards(t *testing.T) {
 	l := newSharded(t, 3)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
@@ -236,7 +236,7 @@ func TestChangesCommon(t *testing.T) {
 }
 
 // A node whose engine is in the middle of an entry still hears of a newer version.
-func TestSharedDuringLongScript(t *testing.T) {
+func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
@@ -253,7 +253,7 @@ func TestSharedDuringLongScript(t *testing.T) {
 
 // Messages get lost, and nodes can't be reached for a while. What is replied to with OK is there at all nodes, and in
 // the end all have the same.
-func TestSharedWithLostMessages(t *testing.T) {
+func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))
 	l := newSharded(t, 4)

@@ -82,7 +82,7 @@ func TestTransactionInCutDatabase(t *testing.T) {
 }
 
 // What speaks for the whole database is asked of all shards that have parts of it.
-func TestWholeCommands(t *testing.T) {
+func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
 	c := s.here.dial()
@@ -272,7 +272,7 @@ func TestShardCommandsWithParts(t *testing.T) {
 }
 
 // A script may use keys that its call does not name, until database 0 is cut.
-func TestStrayingScriptIsNoted(t *testing.T) {
+func TestScriptUsingUndeclaredKeysIsRecorded(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, test := range []struct{ script, key, noted string }{

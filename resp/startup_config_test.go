@@ -77,7 +77,7 @@ func TestPasswordOfStartWaitsItsTurn(t *testing.T) {
 }
 
 // A setting that all nodes share goes through the log, and a start with another value changes it.
-func TestSharedSettings(t *testing.T) {
+func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1gb")
 	h.rep.status.Level = 2
 	saved := ""

@@ -45,7 +45,7 @@ func (l *linked) status(c *testConn) []health.Node {
 	return nodes
 }
 
-func TestRaftStatus(t *testing.T) {
+func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 	l := newLinked(t, 3)
 	l.cluster(2, false)
 	c := l.nodes[0].dial()
@@ -115,7 +115,7 @@ func (l *linked) pass(seconds int) {
 	}
 }
 
-func TestRaftHistory(t *testing.T) {
+func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 	l := newLinked(t, 3)
 	l.cluster(2, false)
 	a, b := l.nodes[0].dial(), l.nodes[1].dial()

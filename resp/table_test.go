@@ -10,7 +10,7 @@ import (
 )
 
 // What a row forgets to say, nothing else knows. So its facts are compared with what its other facts imply.
-func TestRowsSayWhatFollowsFromThem(t *testing.T) {
+func TestCommandTableFlagsAreConsistent(t *testing.T) {
 	const channels = engine.NamesChannel | engine.NamesChannels | engine.NamesPatterns
 	newHarness(t).srv.table.each(func(cmd *command) {
 		row := cmd.row

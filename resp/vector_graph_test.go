@@ -63,7 +63,7 @@ func (l *linking) finish() {
 	}
 }
 
-func TestLinkerGoesOnWhileEditsAreUnderWay(t *testing.T) {
+func TestLinkerContinuesWhileEditsAreInFlight(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.rep.atOnce = false
 	for range linkEditsMax {
@@ -117,7 +117,7 @@ func TestLinkerStops(t *testing.T) {
 }
 
 // Edits of a former leader come first.
-func TestLinkerBeginsAgain(t *testing.T) {
+func TestLinkerRestartsAfterFormerLeaderEdits(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	var b engine.BatchWriter
 	former := l.rep.eng.Links.NextJob()

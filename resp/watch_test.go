@@ -56,7 +56,7 @@ func TestRefusedWatchLastsUntilUnwatch(t *testing.T) {
 	}
 }
 
-func TestWatchRefusedByAnotherShard(t *testing.T) {
+func TestExecAbortsAfterAnotherShardRefusesWatch(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")
@@ -68,7 +68,7 @@ func TestWatchRefusedByAnotherShard(t *testing.T) {
 	s.expect(c, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
 }
 
-func TestWatchRefusedOverHTTP(t *testing.T) {
+func TestExecAbortsAfterRefusedWatchOverHTTP(t *testing.T) {
 	h := newHarness(t)
 	h.dial().expect("+OK\r\n", "ACL", "SETUSER", "default", "-watch")
 	const body = `[["WATCH","n"],["MULTI"],["INCR","n"],["EXEC"]]`

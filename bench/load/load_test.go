@@ -141,7 +141,7 @@ func TestErrorRepliesFailAResult(t *testing.T) {
 
 // A server that stalls once for 200 ms keeps 200 requests at 1,000 a second from
 // being answered: a closed loop sees one slow request, an open one all of them.
-func TestOpenLoopChargesTheServerForWhatItHeldUp(t *testing.T) {
+func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 	var once sync.Once
 	began := time.Now()
 	addr, _ := answering(t, "+OK\r\n", func() {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestVerdicts(t *testing.T) {
+func TestVerdictComparesResultWithGoal(t *testing.T) {
 	ratio := func(value, cpu float64, g Goal) Row { return Row{Value: value, CPU: cpu, Unit: "x", Goal: g} }
 	for _, test := range []struct {
 		name string

@@ -130,7 +130,7 @@ func TestEachNodeIsReady(t *testing.T) {
 	})
 }
 
-func TestFastForward(t *testing.T) {
+func TestFastForwardExpiresKeysAndTimeouts(t *testing.T) {
 	eachKind(t, func(t *testing.T, srv *foxtailtest.Server) {
 		addrs := srv.Addrs()
 		first, last := addrs[0], addrs[len(addrs)-1]
@@ -181,7 +181,7 @@ func TestFastForward(t *testing.T) {
 }
 
 // A node that took its turned clock for a wrong one would stamp entries with the old time, and give leadership away.
-func TestTurnedClocksAreNotWrong(t *testing.T) {
+func TestFastForwardIsNotTreatedAsClockSkew(t *testing.T) {
 	t.Parallel()
 	said, _ := fake(func(f *fakeTest) {
 		srv := foxtailtest.StartCluster(f, 3, "--cluster-node-timeout", "60000") // no ping tells the new time
@@ -200,7 +200,7 @@ func TestTurnedClocksAreNotWrong(t *testing.T) {
 	}
 }
 
-func TestFailover(t *testing.T) {
+func TestClusterKeepsDataAcrossFailover(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []string{"no", "yes"} {
 		t.Run("appendonly "+durable, func(t *testing.T) {
@@ -356,7 +356,7 @@ func TestNothingIsLeft(t *testing.T) {
 }
 
 // Nodes in one process share no state, as the race detector shows.
-func TestManySideBySide(t *testing.T) {
+func TestNodesInOneProcessShareNoState(t *testing.T) {
 	t.Parallel()
 	ended := make(chan string)
 	const servers = 16

@@ -38,7 +38,7 @@ func TestSurvivesFailover(t *testing.T) {
 }
 
 // The Go code of the manual's page is in this file, which compiles and passes.
-func TestPagesAreTrue(t *testing.T) {
+func TestManualExamplesMatchTestedCode(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)
 		if err != nil {

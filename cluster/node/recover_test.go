@@ -9,7 +9,7 @@ import (
 
 // A stopped node knows what became of long scripts: a killed one leaves nothing, and another one all that it has
 // written.
-func TestRecoveredLongScripts(t *testing.T) {
+func TestRecoveryHonorsLongScriptVerdicts(t *testing.T) {
 	for _, c := range []struct {
 		verdict engine.Verdict
 		keys    int

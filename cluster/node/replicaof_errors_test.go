@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-func TestFailureIsShownUntilTheLinkGetsPastIt(t *testing.T) {
+func TestReplicationErrorIsShownUntilFailedStepSucceeds(t *testing.T) {
 	var f linkFailures
 	at := engine.Following{Move: 4, Into: 3, Began: 10, Offset: 7}
 	want := func(status, text string) {

@@ -13,7 +13,7 @@ import (
 )
 
 // Group 0 wakes the partitioner, and so does the end of each step.
-func TestDividerWakesUp(t *testing.T) {
+func TestPartitionerWakesOnMetadataAndCompletedSteps(t *testing.T) {
 	l := newLone(t)
 	l.node.Places().WantCut(func(err error) {
 		if err != nil {
@@ -23,7 +23,7 @@ func TestDividerWakesUp(t *testing.T) {
 	l.until("database 0 is cut", time.Second, func() bool { _, divided := l.node.Places().Cut(); return divided })
 }
 
-func TestIdleTasksWakeNobody(t *testing.T) {
+func TestIdleTasksScheduleNoWakeup(t *testing.T) {
 	l := newLone(t)
 	l.until("all tasks are idle", time.Second, func() bool { return l.tasks.Due() == turn.Never })
 }

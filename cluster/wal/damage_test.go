@@ -152,9 +152,9 @@ func TestDamageInALaterReadIsNoticed(t *testing.T) {
 	}
 }
 
-// TestTruncationAtEveryByte cuts each segment at each length. The last one may
+// TestTruncationIsToleratedOnlyInLastSegment cuts each segment at each length. The last one may
 // come back shorter, to a state that was once whole; any other must be damage.
-func TestTruncationAtEveryByte(t *testing.T) {
+func TestTruncationIsToleratedOnlyInLastSegment(t *testing.T) {
 	m := NewMemFS()
 	l, states := smallLog(t, m, false)
 	m.Kill()
@@ -209,7 +209,7 @@ func TestMissingSegmentIsDamage(t *testing.T) {
 
 // Sectors of an unsynced append may reach the disk in any
 // order; a hole in the middle with valid records after it is no damage.
-func TestTornBatchIsCut(t *testing.T) {
+func TestTornAppendIsTruncated(t *testing.T) {
 	m := NewMemFS()
 	l, states := smallLog(t, m, true)
 	s := l.active()

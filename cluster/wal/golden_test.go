@@ -64,9 +64,9 @@ func readAll(t *testing.T, m *MemFS, name string) []byte {
 	return b
 }
 
-// TestGoldenFormat holds both ways of the promise: old files stay readable, and
+// TestFormatMatchesGoldenFiles holds both ways of the promise: old files stay readable, and
 // the format does not change without a new version number.
-func TestGoldenFormat(t *testing.T) {
+func TestFormatMatchesGoldenFiles(t *testing.T) {
 	dir := filepath.Join("testdata", "v1")
 	m := goldenLog(t)
 	names, err := m.List("d")

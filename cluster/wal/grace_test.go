@@ -93,7 +93,7 @@ func TestGraceTakesEntriesOnAFullDisk(t *testing.T) {
 }
 
 // The log shows its old state until Finish, and another change waits for the Write.
-func TestWriteOnAnotherGoroutine(t *testing.T) {
+func TestBackgroundWriteIsInvisibleUntilFinish(t *testing.T) {
 	opt := Options{SegmentBytes: 16 << 10, ExtendBytes: 4 << 10, ReserveBytes: 1, TailBytes: 1}
 	l, _, err := Open(NewMemFS(), "d", opt)
 	must(t, err)

@@ -10,7 +10,7 @@ import (
 
 // A directory with a quota is a disk that is full, and heals when the quota
 // grows. What was there before counts.
-func TestQuotaIsASmallDisk(t *testing.T) {
+func TestExceededQuotaActsLikeFullDisk(t *testing.T) {
 	opt := Options{SegmentBytes: 64 << 10, ExtendBytes: 8 << 10, ReserveBytes: 4 << 10}
 	disk := NewMemFS()
 	q, err := NewQuota(disk, "d", 256<<10)

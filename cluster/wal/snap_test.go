@@ -213,7 +213,7 @@ func TestSnapshotIsAtomic(t *testing.T) {
 	}
 }
 
-func TestSnapshotTravels(t *testing.T) {
+func TestReceivedSnapshotIsVerifiedBeforeInstall(t *testing.T) {
 	a, b := NewMemFS(), NewMemFS()
 	from, _, err := OpenSnaps(a, "s", counter())
 	must(t, err)
@@ -268,7 +268,7 @@ func TestSnapshotTravels(t *testing.T) {
 	}
 }
 
-func TestSnapshotOnAFullDisk(t *testing.T) {
+func TestSnapshotFailsCleanlyOnFullDisk(t *testing.T) {
 	m := NewMemFS()
 	st, _, err := OpenSnaps(m, "s", counter())
 	must(t, err)

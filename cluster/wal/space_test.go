@@ -168,7 +168,7 @@ func TestFailedWriteIsFinal(t *testing.T) {
 
 // A group with a few old entries does not keep the
 // segments that a busy one has left, and keeps its entries.
-func TestQuietGroupHoldsNothing(t *testing.T) {
+func TestIdleGroupDoesNotPinOldSegments(t *testing.T) {
 	m := NewMemFS()
 	opt := Options{SegmentBytes: 32 << 10, ExtendBytes: 8 << 10, TailBytes: 1, Rand: counter()}
 	l, _, err := Open(m, "d", opt)
@@ -242,8 +242,8 @@ func TestBigEntries(t *testing.T) {
 	must(t, l.Close())
 }
 
-// TestMemoryModeIsTheSame runs the calls of a small log without files.
-func TestMemoryModeIsTheSame(t *testing.T) {
+// TestInMemoryLogMatchesDiskLog runs the calls of a small log without files.
+func TestInMemoryLogMatchesDiskLog(t *testing.T) {
 	disk, _, err := Open(NewMemFS(), "d", smallOptions())
 	must(t, err)
 	mem := OpenMemory()
@@ -419,7 +419,7 @@ func TestResidueOfATornBatchIsNotRead(t *testing.T) {
 
 // What was appended after StartSync is not durable, and
 // nothing is given up because of it.
-func TestSyncDuringAppends(t *testing.T) {
+func TestBackgroundSyncDoesNotCoverLaterAppends(t *testing.T) {
 	m := NewMemFS()
 	opt := smallOptions()
 	l, _, err := Open(m, "d", opt)
@@ -459,7 +459,7 @@ func TestSyncDuringAppends(t *testing.T) {
 
 // The system tells one sync only that a write has failed. If that is the one in the background,
 // a vote that is synced meanwhile must not count as durable.
-func TestFailedSyncInTheBackground(t *testing.T) {
+func TestVoteIsNotDurableAfterFailedBackgroundSync(t *testing.T) {
 	m := NewMemFS()
 	l, _, err := Open(m, "d", smallOptions())
 	must(t, err)
@@ -514,7 +514,7 @@ func TestStateOutlivesAnEmptySegment(t *testing.T) {
 
 // A killed process leaves records that only the system's
 // memory holds; Open must not serve them before they are on the disk.
-func TestRecoveredIsDurable(t *testing.T) {
+func TestOpenSyncsRecoveredRecords(t *testing.T) {
 	for seed := range uint64(20) {
 		m := NewMemFS()
 		l, _, err := Open(m, "d", smallOptions())
@@ -534,9 +534,9 @@ func TestRecoveredIsDurable(t *testing.T) {
 	}
 }
 
-// TestPowerCutInRotations cuts the power at each change of rotations that make segments and
+// TestLogSurvivesPowerLossDuringRotation cuts the power at each change of rotations that make segments and
 // remove old ones.
-func TestPowerCutInRotations(t *testing.T) {
+func TestLogSurvivesPowerLossDuringRotation(t *testing.T) {
 	for n := 0; ; n++ {
 		done := false
 		for seed := range uint64(12) {

@@ -45,7 +45,7 @@ func TestUnsyncedLosesWhatWasNotSynced(t *testing.T) {
 }
 
 // A file reads as it was written, whatever is synced and whatever goes early.
-func TestUnsyncedReads(t *testing.T) {
+func TestUnsyncedFileReadsReturnWrittenData(t *testing.T) {
 	u := NewUnsynced(NewMemFS())
 	must(t, u.MkdirAll("d"))
 	f, err := u.Create("d/f")

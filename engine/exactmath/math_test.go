@@ -82,7 +82,7 @@ func TestResultsAreRoundedCorrectly(t *testing.T) {
 }
 
 // Before the last rounding, the error must be small: no sample of results would show whether it is.
-func TestErrorBeforeRounding(t *testing.T) {
+func TestErrorBeforeRoundingIsBounded(t *testing.T) {
 	const most = 1.0 / (1 << 20) // units in the last place
 	r := rand.New(rand.NewPCG(3, 4))
 	check := func(name string, x float64, got pair, want *big.Float) {
@@ -119,8 +119,8 @@ func TestErrorBeforeRounding(t *testing.T) {
 	}
 }
 
-// TestSpecialCases compares with package math, whose special cases are those of C99 too.
-func TestSpecialCases(t *testing.T) {
+// TestSpecialCasesMatchPackageMath compares with package math, whose special cases are those of C99 too.
+func TestSpecialCasesMatchPackageMath(t *testing.T) {
 	special := []float64{0, math.Copysign(0, -1), 1, -1, 0.5, -0.5, 2, -2, 3, -3, 65, -65, 1e-320, 5e-324, -5e-324, 1e308, -1e308,
 		0x1p53, -0x1p53, 0x1p53 - 1, 745.2, -745.2, 709.8, -709.8, 710.4, 710.5, -1074.5, 1e-200, math.Inf(1), math.Inf(-1), math.NaN()}
 	same := func(a, b float64) bool {

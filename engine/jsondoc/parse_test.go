@@ -40,7 +40,7 @@ var texts = []string{
 	nested(127),
 }
 
-func TestTextComesBack(t *testing.T) {
+func TestJSONTextRoundTrips(t *testing.T) {
 	for _, text := range texts {
 		if got := must(Parse([]byte(text))).AppendText(nil); string(got) != text {
 			t.Errorf("\n got %s\nwant %s", got, text)
@@ -52,7 +52,7 @@ func TestTextComesBack(t *testing.T) {
 }
 
 // Snapshots hold the packed form.
-func TestPackedFormStays(t *testing.T) {
+func TestPackedEncodingIsStable(t *testing.T) {
 	const want = "\x04\x17\x00\x31\xaf\x03\x09\x00\x02\x01\x09\x2c\x01\x11\x1a\x5f\xb1\x33\xf0\x82hi\xd9!\x30"
 	if got := must(Parse([]byte(`{"id":1,"to":[null,true,false,300,1.5],"fox":"hi","!":0}`))).b; string(got) != want {
 		t.Errorf("got %q", got)

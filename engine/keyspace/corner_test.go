@@ -29,7 +29,7 @@ func TestClasses(t *testing.T) {
 }
 
 // Values and keys around every limit of the layout, grown through all of them.
-func TestSizes(t *testing.T) {
+func TestValuesGrowAcrossEveryLayoutLimit(t *testing.T) {
 	sizes := []int{0, 1, 3, 4, 8, 16, 17, 48, 49, 97, 255, 256, 4096, 4097, 65535, 65536, 70001}
 	s := New(testSeed)
 	v := uint64(0)
@@ -121,7 +121,7 @@ func TestAliasedArguments(t *testing.T) {
 }
 
 // Keys of one hash can't be told apart by any bit: the table copes, and a scan never splits them.
-func TestEqualHashes(t *testing.T) {
+func TestTableAndScanHandleHashCollisions(t *testing.T) {
 	var x index
 	x.init()
 	const n = 6000
@@ -148,7 +148,7 @@ func TestEqualHashes(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadRejectsBadInputAndNonEmptySpace(t *testing.T) {
 	stream := func(keys ...string) func() (Item, bool) {
 		return func() (Item, bool) {
 			if len(keys) == 0 {
@@ -203,7 +203,7 @@ func TestLoadMany(t *testing.T) {
 }
 
 // RandomKey finds every key about equally often, in a full table and in a nearly empty one.
-func TestRandomKey(t *testing.T) {
+func TestRandomKeyIsRoughlyUniform(t *testing.T) {
 	s := New(testSeed)
 	if _, ok := s.RandomKey(1); ok {
 		t.Fatal("a key of an empty space")
@@ -268,7 +268,7 @@ func FuzzOps(f *testing.F) {
 }
 
 // A log of commands may create and delete the same keys for ever.
-func TestKeysThatWaitAndGoLeaveNothing(t *testing.T) {
+func TestDeletedUnsortedKeysLeakNoHandles(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
 	s.SortLater(true)
 	for i := range 20 * bucketMax {

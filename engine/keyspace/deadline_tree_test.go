@@ -23,7 +23,7 @@ func (n *deadlineNode) nodes() int {
 }
 
 // The tree holds the items of a sorted list, in few nodes, whichever items come and go.
-func TestDeadlineTree(t *testing.T) {
+func TestDeadlineTreeMatchesSortedList(t *testing.T) {
 	const size = 12_000 // three levels
 	compare := func(a, b deadlineItem) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.ref(), b.ref())) }
 	r := rand.New(rand.NewPCG(1, 2))

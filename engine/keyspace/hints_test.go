@@ -6,7 +6,7 @@ import (
 )
 
 // A hint is found by the address of its key, where other bytes may be by now.
-func TestHintForAnotherKey(t *testing.T) {
+func TestStaleHintDoesNotMatchAnotherKey(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
 	for i := range 100 {
 		s.Set(fmt.Append(nil, i), fmt.Append(nil, "of ", i), SetOptions{})

@@ -474,7 +474,7 @@ var keyShapes = map[string]func(*rand.Rand) []byte{
 	},
 }
 
-func TestModel(t *testing.T) {
+func TestRandomOperationsMatchModel(t *testing.T) {
 	steps, seed := tier.Size(2000, 6000, 60000), time.Now().UnixNano()
 	for name, keys := range keyShapes {
 		t.Run(name, func(t *testing.T) {

@@ -38,7 +38,7 @@ func (m *model) rollback(p modelSavepoint) {
 	m.checkAll()
 }
 
-func TestModelWithSavepoints(t *testing.T) {
+func TestSavepointsMatchModel(t *testing.T) {
 	steps, seed := 1200, time.Now().UnixNano()
 	if testmain.IsLong() {
 		steps = 60000

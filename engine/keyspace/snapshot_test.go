@@ -35,7 +35,7 @@ func checksum(sn *Snapshot) (sum uint32, n int) {
 }
 
 // A walker on another goroutine reads the same while the owner changes everything. Run with -race.
-func TestSnapshotDuringWrites(t *testing.T) {
+func TestSnapshotIsIsolatedFromConcurrentWrites(t *testing.T) {
 	seed := time.Now().UnixNano()
 	t.Logf("seed %d", seed)
 	m := newModel(t, seed, keyShapes["decimal"])

@@ -48,7 +48,7 @@ func TestModelOfKeysThatWait(t *testing.T) {
 }
 
 // Nothing sorts many keys at once, and Maintain sorts them when no more come.
-func TestKeysWaitUntilThereIsTime(t *testing.T) {
+func TestKeySortingIsDeferredUntilIdle(t *testing.T) {
 	const n, budget = 30000, 16
 	s := New(testSeed)
 	for i := range uint64(n) {
@@ -93,7 +93,7 @@ func TestAscendingKeysEnterLeaves(t *testing.T) {
 }
 
 // The function of a Range may begin another one, which comes to keys that wait.
-func TestRangeInRange(t *testing.T) {
+func TestNestedRangeSeesUnsortedKeys(t *testing.T) {
 	m := newModel(t, 1, keyShapes["decimal"])
 	for range 2000 {
 		k := m.keys()

@@ -8,7 +8,7 @@ import (
 )
 
 // A view shows the state of its moment, on another goroutine, beside changes.
-func TestView(t *testing.T) {
+func TestViewIsIsolatedFromConcurrentWrites(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
 	s.unsorted.full, s.unsorted.most = 32, 64 // some keys wait, others are in leaves
 	r := rand.New(rand.NewPCG(1, 2))

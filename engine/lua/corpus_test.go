@@ -89,7 +89,7 @@ func (s sample) prices(t *testing.T, vm *VM) string {
 }
 
 // Steps and bytes decide where a script ends, so they must be the same in every version, whatever a VM ran before.
-func TestRecordedPrices(t *testing.T) {
+func TestStepAndMemoryCostsMatchRecordedValues(t *testing.T) {
 	var got []string
 	for _, level := range []int{1, 4, 5} {
 		vm := NewAt(level)

@@ -45,7 +45,7 @@
 // database and work inside the libraries count, too. When it is spent, the host may let the run go on
 // (Host.Unbounded). Otherwise the run ends, which pcall can't catch, and its earlier writes stay, as after
 // any error. Prices are part of the log's meaning: no shortcut or cache may change them, and
-// TestRecordedPrices holds them to testdata/prices.txt.
+// TestStepAndMemoryCostsMatchRecordedValues holds them to testdata/prices.txt.
 //
 // The package starts no goroutine of its own. Coroutines use iter.Pull, which switches stacks, so
 // that only one of them runs at a time.

@@ -17,7 +17,7 @@ func (h pausingHost) Pause() string {
 }
 
 // Work that had no price counts against the budget from level 5 on. At older levels it only yields.
-func TestSurcharges(t *testing.T) {
+func TestSurchargesCountAgainstBudgetFromLevel5(t *testing.T) {
 	const long = "local s = ('a'):rep(20000) "
 	for _, src := range []string{
 		long + "local t, u = {[s] = 1}, s:sub(2) .. 'a' for i = 1, 3000 do local _ = t[u] end",

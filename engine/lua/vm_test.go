@@ -63,7 +63,7 @@ func evalAt(host plainHost, vm *VM, src string, args ...string) string {
 	return strings.TrimSpace(out.String())
 }
 
-func TestRuns(t *testing.T) {
+func TestScriptsReturnExpectedResults(t *testing.T) {
 	vm := New()
 	tests := []struct{ src, want string }{
 		{`return 1`, `1`},
@@ -149,8 +149,8 @@ func TestBudgets(t *testing.T) {
 	}
 }
 
-// TestHugeSources are chunks that a naive parser would not survive.
-func TestHugeSources(t *testing.T) {
+// TestParserSurvivesHugeSources are chunks that a naive parser would not survive.
+func TestParserSurvivesHugeSources(t *testing.T) {
 	for _, tt := range []struct{ src, want string }{
 		{"return " + strings.Repeat("(", 500_000), "too many syntax levels"},
 		{"return " + strings.Repeat("not ", 200_000) + "1", "too many syntax levels"},
@@ -168,8 +168,8 @@ func TestHugeSources(t *testing.T) {
 	}
 }
 
-// TestNothingStays: what one script leaves, the next does not see.
-func TestNothingStays(t *testing.T) {
+// TestNoStateLeaksBetweenScripts: what one script leaves, the next does not see.
+func TestNoStateLeaksBetweenScripts(t *testing.T) {
 	vm := New()
 	first := eval(vm, `math.random() cjson.encode_sparse_array(true) KEYS[1]="x" return tostring({})..math.random()`)
 	for range 3 {

@@ -141,7 +141,7 @@ func TestCovers(t *testing.T) {
 	}
 }
 
-func TestFilter(t *testing.T) {
+func TestIndexFilterSelectsDocuments(t *testing.T) {
 	for filter, want := range map[string]string{
 		`startswith(@__key, "b")`:                  "1 b",
 		`@age > 9`:                                 "1 a",

@@ -388,7 +388,7 @@ func TestFrozenCopiesNeverChange(t *testing.T) {
 }
 
 // Sets change their form, and queries cross blocks, only with many documents.
-func TestSeveralBlocks(t *testing.T) {
+func TestQueriesSpanMultipleBlocks(t *testing.T) {
 	const keys = 2*blockSize + 500
 	f := newFixture(t)
 	for i := range keys {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestTags(t *testing.T) {
+func TestTagQueriesHonorFieldOptions(t *testing.T) {
 	s := newStore(t, "i SCHEMA t TAG INDEXEMPTY INDEXMISSING c TAG SEPARATOR | CASESENSITIVE x TAG NOINDEX",
 		`{"t":" New York ,ÄRMEL","c":"A,b|C","x":"no"}`, `{"t":"new,","c":"c"}`, `{"t":""}`, `{}`)
 	s.expect(t,
@@ -32,7 +32,7 @@ func TestTags(t *testing.T) {
 	}
 }
 
-func TestNumbersAndPlaces(t *testing.T) {
+func TestNumericAndGeoQueriesFindDocumentsInRange(t *testing.T) {
 	s := newStore(t, "i SCHEMA n NUMERIC g GEO",
 		`{"n":"-0","g":"13.361389,38.115556"}`, `{"n":"inf","g":"15.087269 37.502669"}`, `{"n":"-1e3"}`,
 		`{"n":"-inf","g":"180,85.05112878"}`, `{"g":"-179.999,0"}`)
@@ -70,7 +70,7 @@ func TestValuesOfJSON(t *testing.T) {
 	)
 }
 
-func TestDocumentsThatDoNotFit(t *testing.T) {
+func TestInvalidDocumentsLeaveNoIndexEntries(t *testing.T) {
 	const schema = " SCHEMA t TAG n NUMERIC g GEO v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
 	for _, c := range [][3]string{
 		{"HASH", `{"n":"1_0"}`, "Invalid numeric value: '1_0'"},
@@ -115,7 +115,7 @@ func TestManyFieldsOverALargeValue(t *testing.T) {
 	}
 }
 
-func TestOrder(t *testing.T) {
+func TestResultsAreOrderedByScoreOrSortField(t *testing.T) {
 	s := newStore(t, "i SCORE_FIELD s SCHEMA w TEXT SORTABLE w AS raw TAG SORTABLE UNF w AS loaded TAG o TEXT",
 		`{"w":"b fox","s":"0.1"}`, `{"w":"C fox"}`, `{"o":"fox","s":"0.3"}`, `{"w":"b fox","s":"0.1"}`)
 	s.expect(t,
@@ -138,7 +138,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-func TestSearchRefuses(t *testing.T) {
+func TestSearchRejectsInvalidArguments(t *testing.T) {
 	s := newStore(t, "i SCHEMA t TAG n NUMERIC g GEO w TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
 	s.expect(t,
 		"* NOCONTENT WHAT", "Unknown argument `WHAT` at position 2 for <main>",
@@ -171,7 +171,7 @@ func TestSearchRefuses(t *testing.T) {
 	)
 }
 
-func TestReturnAndMarks(t *testing.T) {
+func TestSearchReturnsAndHighlightsFields(t *testing.T) {
 	d := create(t, "i SCHEMA title AS w TEXT body TEXT t TAG")
 	var got []string
 	for _, r := range request(t, d, "* RETURN 6 w other AS o w t").Return {

@@ -122,7 +122,7 @@ func TestRenderingIsThatOfRedisCli(t *testing.T) {
 	}
 }
 
-func TestReadValueRefusesNonsense(t *testing.T) {
+func TestReadValueRejectsMalformedReplies(t *testing.T) {
 	for _, wire := range []string{
 		"\r\n", "?1\r\n", "$x\r\n", "$-2\r\n", "$3\r\nabcd\r\n", "$999999999999\r\n", "*9999999999\r\n", "%-1\r\n",
 		"#x\r\n", "_x\r\n", ":1\n", "=3\r\ntxt\r\n", strings.Repeat("*1\r\n", 64), ":\r\n", "*2\r\n:1\r\n",
@@ -199,7 +199,7 @@ func TestParseAndRewrite(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsMalformedScripts(t *testing.T) {
 	for _, text := range []string{
 		"OK\n", "> \n", "> SET \"a\n", "@nope\n", "@sleep\n", "@sleep -1s\n", "@kill follower\n", "@unordered x\n> A\n",
 		"@unordered 0\n> A\n", "@approx 0\n> A\n", "@noredis\n> A\n", "@regexp\n", "@regexp\n@restart\n", "A< GET\n",

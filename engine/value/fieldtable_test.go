@@ -136,7 +136,7 @@ func tableModel(t *testing.T, seed uint64) {
 }
 
 // What is there during a whole scan is seen, once, whatever else comes and goes.
-func TestFieldTableScanKeepsItsPromise(t *testing.T) {
+func TestFieldTableScanReturnsStableFieldsOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 5))
 	table := newFieldTable(testSeed(r))
 	for i := range 3000 {

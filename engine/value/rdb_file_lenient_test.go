@@ -55,7 +55,7 @@ func oneEntry(live, length, lastMs byte) []byte {
 }
 
 // One odd key keeps no other out.
-func TestOddKeys(t *testing.T) {
+func TestMalformedKeyDoesNotBlockOtherKeys(t *testing.T) {
 	const after, mended = "after true 1", "odd true 1 " + noteMended + "; after true 1"
 	removed := oneEntry(1, 1, 1)
 	removed[bytes.Index(removed, []byte{flagSameFields, 1, 0})] |= flagRemoved
@@ -88,7 +88,7 @@ func TestOddKeys(t *testing.T) {
 }
 
 // What is malformed in a file whose checksum is wrong is damage, and nobody is told to go on without it.
-func TestOddKeyInADamagedFile(t *testing.T) {
+func TestMalformedKeyWithBadChecksumIsCorruption(t *testing.T) {
 	file := bytes.Replace(fileWith("REDIS0009", "", []byte("\x02\x02\x01a\x01b")), []byte("\x01b"), []byte("\x01a"), 1)
 	if got := keysOf(t, file); !strings.HasSuffix(got, "the file is corrupted or truncated") {
 		t.Error(got)
@@ -96,7 +96,7 @@ func TestOddKeyInADamagedFile(t *testing.T) {
 }
 
 // A server keeps wrong counters, so that DUMP has them, too. RESTORE takes them only when they are mended.
-func TestInspectMends(t *testing.T) {
+func TestInspectRepairsWrongCounters(t *testing.T) {
 	r := RDBRecord{Value: appendRDBFooter(oneEntry(1, 3, 1), 0, nil)}
 	restores := func() bool {
 		p, version, _ := OpenRDB(r.Value, RDBVersionMax, false)
@@ -110,7 +110,7 @@ func TestInspectMends(t *testing.T) {
 }
 
 // Passing over a stream ends where reading it does, in each form.
-func TestSkipStream(t *testing.T) {
+func TestSkippingStreamConsumesSameBytesAsReading(t *testing.T) {
 	s, _ := (&rdbReader{decoder: decoderIn(oneEntry(1, 1, 1)[1:])}).stream(rdbStream)
 	g := s.AddGroup([]byte("g"), StreamID{}, 0)
 	s.Deliver(g, s.AddConsumer(g, []byte("c"), 5), PendingEntry{ID: StreamID{1, 1}, DeliveredMs: 5, Deliveries: 1})

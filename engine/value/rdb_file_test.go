@@ -73,7 +73,7 @@ func TestRDBFile(t *testing.T) {
 }
 
 // Whatever a file has lost or changed, it is not read to its end.
-func TestDamagedRDBFile(t *testing.T) {
+func TestCorruptRDBFileIsRejected(t *testing.T) {
 	whole := testRDBFile()
 	for n := range whole {
 		if _, _, err := readRDBFile(whole[:n]); err == nil || err == io.EOF {

@@ -123,7 +123,7 @@ func vectorPayload(parts ...any) []byte {
 	return append(p, moduleEnd)
 }
 
-func TestMalformedVectorSets(t *testing.T) {
+func TestMalformedVectorSetsAreRejected(t *testing.T) {
 	const q8, one, notANumber = 16<<8 | 1, 0x3f800000, 0x7fc00000
 	element := []any{"a", "\x7f", 5, 1, 0, 0, 32, one}
 	with := func(head ...any) []any { return append(head, element...) }
@@ -161,7 +161,7 @@ func TestMalformedVectorSets(t *testing.T) {
 }
 
 // An empty set is no key, and a malformed one does not keep the others out.
-func TestOddVectorSetsInAFile(t *testing.T) {
+func TestEmptyOrMalformedVectorSetsBlockNoOtherKeys(t *testing.T) {
 	good, _ := hex.DecodeString(setsOfRedis[0].data)
 	file := []byte("REDIS0012")
 	for i, p := range [][]byte{vectorPayload(1, 0, 1, 0), vectorPayload(1, 1, 1, 0), good} {
@@ -181,7 +181,7 @@ func (w *brokenWriter) Write(p []byte) (int, error) {
 	return 0, io.ErrClosedPipe
 }
 
-func TestFileIsNotSilentWhileLinksAreChosen(t *testing.T) {
+func TestRDBWriterSendsKeepalivesDuringGraphBuild(t *testing.T) {
 	var w brokenWriter
 	f := NewRDBWriter(&w, RDBVersionMin, false)
 	f.silentSteps = rdbWaitSteps - 100

@@ -145,7 +145,7 @@ func trySnapshot(t testing.TB, b []byte) {
 	}
 }
 
-func TestDamagedEditsAndSnapshots(t *testing.T) {
+func TestCorruptEditsAndSnapshotsAreRejected(t *testing.T) {
 	x := compactingIndex(t)
 	e, snapshot := x.Clone().Work(Limits{}), x.AppendTo(nil)
 	flipped := func(b []byte, i int) []byte {

@@ -162,7 +162,7 @@ func TestIndexWithoutLinks(t *testing.T) {
 	}
 }
 
-func TestLinksLeadToTheNearest(t *testing.T) {
+func TestGraphSearchFindsNearestNeighbors(t *testing.T) {
 	for name, c := range map[string]struct {
 		*groups
 		form Form
@@ -309,7 +309,7 @@ func TestManyRemoved(t *testing.T) {
 	}
 }
 
-func TestEqualVectors(t *testing.T) {
+func TestDuplicateVectorsStayReachable(t *testing.T) {
 	g := newGroups(7, 3, 16, 0.7)
 	x := g.index(Bytes, 8)
 	for i := range 2400 {
@@ -366,7 +366,7 @@ func medianAllocated(f func()) uint64 {
 // which is the leader's choice.
 //
 //ci:arm
-func TestSameResultsEverywhere(t *testing.T) {
+func TestSearchResultsMatchRecordedChecksum(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 35))
 	next := func() []float32 {
 		v := make([]float32, 70)

@@ -85,7 +85,7 @@ func TestSmallStoresAreSmall(t *testing.T) {
 	runtime.KeepAlive(stores)
 }
 
-func TestStoreRefuses(t *testing.T) {
+func TestStoreRejectsInvalidVectors(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(-1))
 	for _, form := range []Form{Bytes, Bits, Floats} {
 		s := storeOf(t, StoreOptions{Dim: 2, Form: form}, [][]float32{{3, -4}})
@@ -102,7 +102,7 @@ func TestStoreRefuses(t *testing.T) {
 	}
 }
 
-func TestVectorsComeBack(t *testing.T) {
+func TestStoredVectorsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
 	for _, dim := range []int{1, 3, 70, MaxDim} {
 		for _, size := range []float32{0, 1e-44, 1e-33, 1, math.MaxFloat32} {

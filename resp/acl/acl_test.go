@@ -64,7 +64,7 @@ func TestDefaultUserIsConfiguredUntilItIsChanged(t *testing.T) {
 }
 
 // No password enters the log, and the default user starts from the configured one.
-func TestSetuserRules(t *testing.T) {
+func TestSetuserRulesContainNoPlaintextPassword(t *testing.T) {
 	u := newUsers(t, "secret")
 	base, rules, fault := u.SetuserRules("default", [][]byte{[]byte(">new"), []byte("+get")}, false, nil)
 	if fault != "" || !slices.Equal(base, []string{"#" + engine.HashPassword([]byte("secret"))}) ||
@@ -81,7 +81,7 @@ func TestSetuserRules(t *testing.T) {
 }
 
 // Equal denials within a minute are one entry, which is the newest then.
-func TestLog(t *testing.T) {
+func TestLogMergesEqualDenialsWithinAMinute(t *testing.T) {
 	var l Log
 	for i := range 4 {
 		l.Add(Denial{Reason: "key", Object: fmt.Sprint(i % 3)}, int64(i), 3)

@@ -154,7 +154,7 @@ func TestPlanIsTheShortest(t *testing.T) {
 	}
 }
 
-func TestPlan(t *testing.T) {
+func TestPlanBalancesDatabasesAcrossShards(t *testing.T) {
 	three := newShards(3)
 	weak := []Shard{{Number: 1, Voters: 3}, {Number: 2, Voters: 1}, {Number: 3, Voters: 3}}
 	leaves := []Shard{{Number: 1, Voters: 3}, {Number: 2, Voters: 3, Leaves: true}, {Number: 3, Voters: 3}}

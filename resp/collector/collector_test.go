@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestPercentage(t *testing.T) {
+func TestGCPercentDependsOnLiveHeap(t *testing.T) {
 	for _, c := range []struct {
 		live uint64
 		want int
@@ -113,7 +113,7 @@ func TestIdleProcessReturnsMemory(t *testing.T) {
 	}
 }
 
-func TestLooksFollowEachOther(t *testing.T) {
+func TestPeriodicIdleChecksReturnMemory(t *testing.T) {
 	start(t, time.Millisecond)
 	for range 2 {
 		burst()
@@ -135,7 +135,7 @@ func TestReleasedMemoryIsReturned(t *testing.T) {
 	}
 }
 
-func TestMemoryLimit(t *testing.T) {
+func TestMemoryLimitLeavesRoomAboveLiveHeap(t *testing.T) {
 	p := start(t, time.Hour)
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30)) // as a container would
 	defer SetMaxMemory(0)

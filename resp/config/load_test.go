@@ -26,7 +26,7 @@ func (s start) load(t *testing.T) (c *Config, log string, err error) {
 	return c, b.String(), err
 }
 
-func TestWhatKeepsTheData(t *testing.T) {
+func TestRedisPersistenceDirectivesSelectDurability(t *testing.T) {
 	for _, test := range []struct {
 		start
 		log, fsync, save, says string
@@ -58,7 +58,7 @@ func TestWhatKeepsTheData(t *testing.T) {
 	}
 }
 
-func TestTakenAsPeopleWriteIt(t *testing.T) {
+func TestCommonDirectiveVariantsAreAccepted(t *testing.T) {
 	const hashOfX = "#2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881"
 	for _, test := range []struct {
 		start

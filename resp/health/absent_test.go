@@ -25,7 +25,7 @@ const (
 	pod     = `launch={"by":"kubernetes","name":"fox-0"} `
 )
 
-func TestWhyANodeIsAbsent(t *testing.T) {
+func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
 	unknown := because("the name certificate.example can't be resolved")
 	outdated := because("it has an older version: update it")

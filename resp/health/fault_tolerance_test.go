@@ -7,7 +7,7 @@ import (
 )
 
 // What three nodes, of which the first leads, have seen; and how many may fail then.
-func TestWhoMayFail(t *testing.T) {
+func TestFaultToleranceReflectsNodeStates(t *testing.T) {
 	const follows = "term=2,leader=1,commit=114,voters="
 	const inStep = follows + "1:114:0+2:114:0+3:114:0"
 	for name, c := range map[string]struct {
@@ -77,7 +77,7 @@ func TestWhoMayFail(t *testing.T) {
 }
 
 // With a majority of voters that don't count, nothing may fail; and never more than the smaller half.
-func TestSpare(t *testing.T) {
+func TestToleratedFailuresPreserveQuorum(t *testing.T) {
 	for _, c := range []struct {
 		voters, leaving string // a letter for each: . counts, x does not
 		want            int

@@ -58,7 +58,7 @@ const (
 	but       = available + ", but "
 )
 
-func TestWords(t *testing.T) {
+func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 	lines := func(l ...string) string { return strings.Join(l, "\n") }
 	all := func(fields string) string { return lines(up+fields, up+fields, up+fields) }
 	first := func(fields string) string { return lines(up+fields, up, up) }
@@ -203,7 +203,7 @@ func TestWords(t *testing.T) {
 	}
 }
 
-func TestSince(t *testing.T) {
+func TestFindingsReportTheirDuration(t *testing.T) {
 	for status, want := range map[string]int64{
 		up + "\n" + up + "\n" + down + "down_seconds=720":                        720,
 		up + "\n" + up + "\n" + down:                                             -1,

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestLossesAndConflicts(t *testing.T) {
+func TestLossesAndConflictsAreReported(t *testing.T) {
 	for _, c := range []struct {
 		lines []string
 		has   string // parts between |

@@ -7,7 +7,7 @@ import (
 )
 
 // The findings on users name their nodes and a remedy, and leave the exit code of foxtail status at 0.
-func TestNoticesOnUsers(t *testing.T) {
+func TestUserFindingsAreOnlyNotices(t *testing.T) {
 	for _, test := range []struct{ field, kind, texts string }{
 		{"users_without_password=default", "no-password", "reach fox2 can log in as: default|CONFIG SET requirepass"},
 		{"users_without_password=app", "no-password", "log in as: app|ACL SETUSER"},

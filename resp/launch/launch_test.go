@@ -65,7 +65,7 @@ func TestCommandsFitTheInstallation(t *testing.T) {
 	}
 }
 
-func TestSecretsStayOut(t *testing.T) {
+func TestSecretsAreOmittedFromCommandLine(t *testing.T) {
 	for _, args := range [][]string{
 		{"--requirepass", "sesame"}, {"--REQUIREPASS", "--sesame"}, {"--requirepass=sesame"}, {"--requirepass sesame"},
 		{"--masterauth", "open", "sesame"}, {"--primaryauth", "sesame"}, {"--tls-key-file-pass", "sesame"},

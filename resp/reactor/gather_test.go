@@ -64,7 +64,7 @@ func TestShortWritesToSlowReaders(t *testing.T) {
 }
 
 // What a connection does not read at once, another Wait reports again, and nothing is lost.
-func TestInputThatWaits(t *testing.T) {
+func TestUnreadInputIsReportedAgain(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		want := bytes.Repeat([]byte("0123456789"), 2000)
@@ -103,7 +103,7 @@ func TestInputThatWaits(t *testing.T) {
 }
 
 // A peer that resets its connection ends that one alone.
-func TestResetBetweenOthers(t *testing.T) {
+func TestPeerResetClosesOnlyItsConnection(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		e := &echoer{buf: make([]byte, 4096)}

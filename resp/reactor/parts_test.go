@@ -7,7 +7,7 @@ import (
 )
 
 // Parts arrive in order, behind an earlier write that waits to be gathered, however the socket cuts them.
-func TestWriteParts(t *testing.T) {
+func TestWritePartsPreservesOrder(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		peer := dial(t, listen(t, r, "tcp", "127.0.0.1:0"))
 		c := accept(t, r)

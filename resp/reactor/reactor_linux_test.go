@@ -149,7 +149,7 @@ func TestOutOfFilesWithoutSpare(t *testing.T) {
 	accept(t, r)
 }
 
-func TestIdle(t *testing.T) {
+func TestIdleLoopDoesNotSpin(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		for range 50 {
@@ -215,7 +215,7 @@ func TestIdleMemory(t *testing.T) {
 
 // Where the peer has ended its side, the owner closes as soon as Write has taken all. So Write must not take more than
 // the socket does: a slow reader would lose the end.
-func TestWriteSaysWhatTheSocketHasTakenAtTheEnd(t *testing.T) {
+func TestWriteAfterHalfCloseReportsOnlyBytesSent(t *testing.T) {
 	r, err := newWithRing()
 	if errors.Is(err, errNoRingHere) {
 		t.Skip(err)

@@ -323,7 +323,7 @@ func TestCloseInsideLoop(t *testing.T) {
 	})
 }
 
-func TestPeerReset(t *testing.T) {
+func TestPeerResetIsReportedOnce(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		for _, reading := range []bool{true, false} {
@@ -353,7 +353,7 @@ func TestPeerReset(t *testing.T) {
 	})
 }
 
-func TestPost(t *testing.T) {
+func TestPostsArriveInOrder(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		const goroutines, posts = 8, 2000
 		next := make([]int, goroutines) // the loop's
@@ -405,7 +405,7 @@ func TestPostWakes(t *testing.T) {
 	})
 }
 
-func TestTimer(t *testing.T) {
+func TestWaitReturnsAtItsTimeout(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		for _, wait := range []time.Duration{0, time.Millisecond, 3500 * time.Microsecond, 30 * time.Millisecond} {
 			// A sleep in the same moment shows how late the machine is.
@@ -464,7 +464,7 @@ func TestDial(t *testing.T) {
 
 // A TLS connection carries what a plain one does; one that never shakes hands
 // keeps nobody waiting.
-func TestTLS(t *testing.T) {
+func TestTLSCarriesDataDespiteStalledHandshake(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -589,7 +589,7 @@ func TestClosedReactor(t *testing.T) {
 	})
 }
 
-func TestGoroutines(t *testing.T) {
+func TestReactorLeaksNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")

@@ -126,7 +126,7 @@ func TestTLSBackPressure(t *testing.T) {
 }
 
 // Cork keeps the last reply back until CloseWrite sends it with the end.
-func TestTLSCork(t *testing.T) {
+func TestTLSCorkHoldsReplyUntilCloseWrite(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p := connectTLS(t, r, l, &tls.Config{InsecureSkipVerify: true})
 		p.Cork(true)
@@ -289,7 +289,7 @@ func TestTLSFloodOfRecords(t *testing.T) {
 }
 
 // The replies to KeyUpdate do not pile up for a peer that reads nothing.
-func TestTLSKeyUpdatesThatAreNotRead(t *testing.T) {
+func TestTLSKeyUpdateRepliesAreBounded(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p, s := connectSealer(t, r, l)
 		fill(t, p.Conn, make([]byte, 100_000))

@@ -265,7 +265,7 @@ func TestTLSEndBeforeTheHandshake(t *testing.T) {
 }
 
 // All that Write has taken reaches a peer that reads only after Close or CloseWrite.
-func TestTLSSlowReader(t *testing.T) {
+func TestTLSSlowReaderGetsAllDataAfterClose(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l, data := listenTLS(t, r), randomBytes(1, 1<<20)
 		for _, end := range []func(*Conn) error{(*Conn).Close, (*Conn).CloseWrite} {
@@ -304,7 +304,7 @@ func fill(t *testing.T, c *Conn, p []byte) (sent []byte) {
 }
 
 // A record that is damaged, or ends too soon, is an error after all that came before it, and never the regular end.
-func TestTLSBadRecords(t *testing.T) {
+func TestTLSCorruptRecordIsErrorNotEOF(t *testing.T) {
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
 		for _, cut := range []bool{false, true} {
 			p := connectTLS(t, r, l, client)

@@ -9,7 +9,7 @@ import (
 )
 
 // Large arguments get buffers of their own, which must change neither the commands nor their offsets.
-func TestLargeArguments(t *testing.T) {
+func TestLargeArgumentsPreserveCommandsAndOffsets(t *testing.T) {
 	a, b := strings.Repeat("abc", 500_000), strings.Repeat("de", 100_000)
 	commands := [][]string{{"SET", "k", a, "PXAT", "1"}, {"PING"}, {"MSET", "a", b, "b", a}, {"SET", "k", b}, {"PING"}}
 	var stream []byte

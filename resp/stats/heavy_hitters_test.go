@@ -6,7 +6,7 @@ import (
 )
 
 // A key that becomes hot late, by small weights, is found among many that were there before.
-func TestHeaviest(t *testing.T) {
+func TestHeavyHittersFindKeyThatBecomesHotLate(t *testing.T) {
 	var h Heaviest
 	for i := range 200_000 {
 		h.Add(strconv.AppendInt(nil, int64(i), 10), 100)

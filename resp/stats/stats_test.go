@@ -24,7 +24,7 @@ func TestHistogram(t *testing.T) {
 }
 
 // The first sample after a long idle time alone makes the rate.
-func TestRates(t *testing.T) {
+func TestRateAfterIdlePeriodUsesOnlyNewSample(t *testing.T) {
 	var c Counters
 	now := time.Duration(0)
 	for range 3 * rateSamples {
@@ -42,7 +42,7 @@ func TestRates(t *testing.T) {
 	}
 }
 
-func TestErrorCodes(t *testing.T) {
+func TestErrorCodeCountersAreBounded(t *testing.T) {
 	var c Counters
 	for i := range 2 * errorCodesMax {
 		c.CountError(strings.Repeat("X", i) + " of a script")
@@ -80,7 +80,7 @@ func TestLatencyGraph(t *testing.T) {
 	}
 }
 
-func TestLogArgs(t *testing.T) {
+func TestLoggedArgumentsAreTruncated(t *testing.T) {
 	args := [][]byte{[]byte("MSET"), make([]byte, 1000), []byte("secret")}
 	for range 40 {
 		args = append(args, []byte("x"))

@@ -16,7 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-func TestWhyThereIsNoReply(t *testing.T) {
+func TestConnectionErrorsAreExplained(t *testing.T) {
 	dial := func(err error) error { return &net.OpError{Op: "dial", Err: err} }
 	for want, err := range map[string]error{
 		"is not running": dial(syscall.ECONNREFUSED),

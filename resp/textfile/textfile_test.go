@@ -30,7 +30,7 @@ func TestLines(t *testing.T) {
 	}
 }
 
-func TestOddity(t *testing.T) {
+func TestUnusualCharactersAreDescribed(t *testing.T) {
 	for s, want := range map[string]string{
 		"a\tä 日本 \"x\"": "", "a\u00a0b": "U+00A0", "“a”": "quote", "a\u200b": "invisible",
 		"\xe4": "UTF-8", "a\r": "line end",

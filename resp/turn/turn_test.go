@@ -36,7 +36,7 @@ func TestPartGetsTheTurnsThatItAsksFor(t *testing.T) {
 }
 
 // Part 1 rings during its turn: for the part before it, for itself, or for the one after it.
-func TestNoRingIsLost(t *testing.T) {
+func TestWakeupDuringTurnIsNotLost(t *testing.T) {
 	for rung, due := range []time.Duration{0, 0, Never} {
 		var l List
 		var bells []*Bell
@@ -61,7 +61,7 @@ func TestNoRingIsLost(t *testing.T) {
 	}
 }
 
-func TestIdlePartWaitsForItsBell(t *testing.T) {
+func TestIdlePartRunsOnlyAfterWakeup(t *testing.T) {
 	var l List
 	turns := 0
 	bell := l.AddIdle(func(time.Duration) Wake {

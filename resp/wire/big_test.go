@@ -57,9 +57,9 @@ func TestBigArgument(t *testing.T) {
 	}
 }
 
-// TestLent: lent bytes leave in their place, whatever pieces a socket takes, and
+// TestLentBytesKeepOrderAndCanBeRolledBack: lent bytes leave in their place, whatever pieces a socket takes, and
 // are taken back by Rollback.
-func TestLent(t *testing.T) {
+func TestLentBytesKeepOrderAndCanBeRolledBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	big := bytes.Repeat([]byte("0123456789"), refMin/8)
 	for range 200 {

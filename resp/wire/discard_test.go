@@ -11,7 +11,7 @@ import (
 )
 
 // A discarded command leaves its name and takes no buffer, wherever reads cut the stream. Its neighbors are intact.
-func TestDiscard(t *testing.T) {
+func TestDiscardedCommandIsNotBuffered(t *testing.T) {
 	long := strings.Repeat("x", 5000)
 	stream := client.AppendCommand(nil, "PING")
 	stream = client.AppendCommand(stream, "SET", "key", long, "", "*1\r\n", long)

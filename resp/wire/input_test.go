@@ -46,7 +46,7 @@ func feed(t testing.TB, shared *Scratch, input []byte, size int, authenticated b
 	return got
 }
 
-func TestNext(t *testing.T) {
+func TestNextParsesCommandsSplitAnywhere(t *testing.T) {
 	long := strings.Repeat("x", inlineSizeMax)
 	tests := []struct {
 		name, in string
@@ -211,7 +211,7 @@ func TestInputsInterleaved(t *testing.T) {
 }
 
 // Memory follows the bytes that arrived, not those announced.
-func TestInputGrowth(t *testing.T) {
+func TestInputGrowsWithReceivedNotAnnouncedBytes(t *testing.T) {
 	shared := NewScratch(DefaultLimits)
 	in := NewInput(shared)
 	const size = 8 << 20

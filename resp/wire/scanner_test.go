@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestScanner(t *testing.T) {
+func TestScannerFindsEndOfEachReply(t *testing.T) {
 	replies := []string{
 		"+OK\r\n", "-ERR no\r\n", ":1\r\n", "$-1\r\n", "$0\r\n\r\n", "$5\r\na\r\nbc\r\n", "*-1\r\n", "*0\r\n", "*2\r\n*1\r\n$1\r\na\r\n:3\r\n", "_\r\n", ",1.5\r\n", "#t\r\n",
 		"(123\r\n", "=6\r\ntxt:ab\r\n", "!5\r\nERR a\r\n", "%1\r\n+a\r\n*1\r\n+b\r\n", "~2\r\n+a\r\n+b\r\n", ">2\r\n+message\r\n$2\r\nhi\r\n", "|1\r\n+ttl\r\n:3\r\n+value\r\n",

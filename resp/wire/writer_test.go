@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-func TestWriter(t *testing.T) {
+func TestWriterEncodesRESP2AndRESP3(t *testing.T) {
 	tests := []struct {
 		name         string
 		write        func(w *Writer)
@@ -154,7 +154,7 @@ func TestWriterRollback(t *testing.T) {
 
 // A long answer of a goroutine of its own is in pieces, in their order, which count
 // for the limit.
-func TestWriterApart(t *testing.T) {
+func TestBackgroundReplyIsChunkedInOrder(t *testing.T) {
 	fill := func(w *Writer) {
 		for i := range 40_000 {
 			w.Int(int64(i))
@@ -253,7 +253,7 @@ func TestWriterRoundTrip(t *testing.T) {
 
 // An answer that is too long for Short leaves nothing behind, and what was there
 // before it, and what comes after, is not touched.
-func TestShort(t *testing.T) {
+func TestShortRollsBackOversizedReply(t *testing.T) {
 	piece, big := bytes.Repeat([]byte("p"), 1000), bytes.Repeat([]byte("b"), 2*refMin)
 	for _, c := range []struct {
 		name   string

@@ -33,7 +33,7 @@ func statusSays(t *testing.T, code int, pattern, password string, args ...string
 }
 
 // The command for a node that was started by hand starts it again, and has no password in it.
-func TestStatusStartsANode(t *testing.T) {
+func TestStatusSuggestsWorkingStartCommand(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--masterauth", "sesame")
@@ -58,7 +58,7 @@ func TestStatusStartsANode(t *testing.T) {
 	statusSays(t, 0, "^✓", "", c.Nodes[0].Addr())
 }
 
-func TestStatusKnowsAnotherPassword(t *testing.T) {
+func TestStatusReportsPasswordMismatch(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	first := harness.NewNode(t, "first", "--requirepass", "one")
@@ -72,7 +72,7 @@ func TestStatusKnowsAnotherPassword(t *testing.T) {
 }
 
 // A node with a certificate of another authority runs: nobody is told to start it, or to go on without the others.
-func TestStatusKnowsAnotherAuthority(t *testing.T) {
+func TestStatusReportsCertificateAuthorityMismatch(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	ours, theirs := newAuthority(t), newAuthority(t)

@@ -141,7 +141,7 @@ func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 
 // A node with waiting clients is killed: what is pushed afterwards stays for
 // those who live.
-func TestDeadNodeSwallowsNothing(t *testing.T) {
+func TestBlockedClientsOfDeadNodeConsumeNoElements(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -167,12 +167,13 @@ func (c talk) awaits(line, part string) {
 	})
 }
 
-// TestHardRequestsOnThreeNodes sends each hard request to a follower. There must be no election, every node must answer
-// PING in time and stay within its memory, and all must start again afterwards. The test needs a quiet machine.
+// TestExpensiveRequestsKeepClusterResponsive sends each hard request to a follower. There must be no election, every
+// node must answer PING in time and stay within its memory, and all must start again afterwards. The test needs a quiet
+// machine.
 //
 //ci:norace
 //ci:quiet
-func TestHardRequestsOnThreeNodes(t *testing.T) {
+func TestExpensiveRequestsKeepClusterResponsive(t *testing.T) {
 	tier.Slow(t)
 	for name, prepare := range hardRequests {
 		t.Run(name, func(t *testing.T) {

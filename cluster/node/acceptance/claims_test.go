@@ -54,7 +54,7 @@ func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 }
 
 // If the status tolerates a failure, any node may fail: the others stay available, and name the missing node.
-func TestStatusIsTakenAtItsWord(t *testing.T) {
+func TestClusterToleratesFailureThatStatusPromises(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -79,7 +79,7 @@ func TestStatusIsTakenAtItsWord(t *testing.T) {
 }
 
 // A node whose process hangs has a vote and a connection, and can't take the place of another.
-func TestStatusKnowsAProcessThatHangs(t *testing.T) {
+func TestStatusDetectsHungProcess(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -109,7 +109,7 @@ func TestStatusNamesAWrongClock(t *testing.T) {
 
 // What a node writes into a directory that was removed is gone at its next start. So it takes no writes, and the others
 // do.
-func TestDirectoryIsRemovedUnderANode(t *testing.T) {
+func TestNodeWithRemovedDirectoryRejectsWrites(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -143,7 +143,7 @@ func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 }
 
 // A single node keeps its data in memory then, until the directory is back or a backup has it.
-func TestDirectoryIsRemovedUnderASingleNode(t *testing.T) {
+func TestSingleNodeWithRemovedDirectoryKeepsData(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1).Nodes[0]

@@ -38,7 +38,7 @@ func demoPorts(t *testing.T, nodes int) int {
 
 // The demo's client survives the death of its node, the demo says how to start that node again, and a second demo
 // does not take the first one's nodes for its own.
-func TestDemo(t *testing.T) {
+func TestDemoSurvivesNodeFailure(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	port := demoPorts(t, 6)

@@ -29,7 +29,7 @@ func smallDisk(t *testing.T, megabytes int) string {
 
 // With a full disk writes are refused and leave nothing, reads are served, and writes work
 // again when there is space. The write that finds the disk full still fits into the log's grace.
-func TestFullDisk(t *testing.T) {
+func TestFullDiskRejectsWritesAndServesReads(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	disk := smallDisk(t, 24)

@@ -9,7 +9,7 @@ import (
 )
 
 // In a full memory, keys that no node uses go, on all nodes alike. What is read at any node stays.
-func TestEviction(t *testing.T) {
+func TestEvictionKeepsKeysReadOnAnyNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	const limit, hot = 8 << 20, 20

@@ -51,7 +51,7 @@ func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Nod
 // history is linearizable, and a client that retries goes on within 1.5 s.
 //
 //ci:quiet
-func TestLeaderKilledAgainAndAgain(t *testing.T) {
+func TestRepeatedLeaderKillsPreserveLinearizability(t *testing.T) {
 	t.Parallel()
 	limits := gapLimits{median: 800 * time.Millisecond, longest: 1500 * time.Millisecond}
 	endLeaders(t, rounds(1, 7, 30), limits, (*harness.Node).Kill)
@@ -113,7 +113,7 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 // SIGTERM hands the leadership over: clients hardly notice.
 //
 //ci:quiet
-func TestGracefulStop(t *testing.T) {
+func TestSigtermTransfersLeadership(t *testing.T) {
 	tier.Slow(t)
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the
 	// clients and other tests. An election takes longer than this.
@@ -170,7 +170,7 @@ func fill(t *testing.T, n *harness.Node, prefix string, keys int) {
 }
 
 // A node without a majority replies to PING with an error, once requests have waited for a leader.
-func TestPingWithoutAMajority(t *testing.T) {
+func TestPingFailsWithoutQuorum(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

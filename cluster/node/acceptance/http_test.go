@@ -29,7 +29,7 @@ func page(url string, secure *tls.Config, status int, mention string) error {
 	return err
 }
 
-func TestHTTPPages(t *testing.T) {
+func TestHTTPPortServesProbesAndMetrics(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	port := harness.FreePort(t)

@@ -49,7 +49,7 @@ func waitVoters(t *testing.T, c *harness.Cluster, want int) {
 
 // The same arguments serve for the first start, for later ones, and after a disk was lost,
 // also the first node's.
-func TestSameArgumentsForEver(t *testing.T) {
+func TestSameArgumentsBootstrapRestartAndRejoin(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 3)
 	launch(t, c)
@@ -76,7 +76,7 @@ func TestSameArgumentsForEver(t *testing.T) {
 }
 
 // A node that names itself only is a cluster, too.
-func TestNodeThatJoinsItself(t *testing.T) {
+func TestNodeThatJoinsItselfFormsCluster(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 1)
 	c.Nodes[0].Start()
@@ -87,7 +87,7 @@ func TestNodeThatJoinsItself(t *testing.T) {
 
 // A node in memory replies to PING once it has the data and the vote of the one before. So
 // those who restart one node after the other lose nothing.
-func TestRollingRestartInMemory(t *testing.T) {
+func TestInMemoryRollingRestartLosesNoData(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := alike(t, 3, "--appendonly", "no")
@@ -108,7 +108,7 @@ func TestRollingRestartInMemory(t *testing.T) {
 
 // Those who do not wait are made to: a node that the cluster needs stays until the one
 // before has its vote.
-func TestStopWaitsForTheNodeBefore(t *testing.T) {
+func TestShutdownWaitsUntilRestartedPeerIsVoter(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := alike(t, 3, "--appendonly", "no")
@@ -183,7 +183,7 @@ func TestAllInMemoryRestarted(t *testing.T) {
 
 // The first node, started without its disk and without --join, must not be a second, empty
 // cluster at the old address.
-func TestFirstNodeWithoutItsDisk(t *testing.T) {
+func TestWipedFirstNodeDoesNotStartSecondCluster(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -122,7 +122,7 @@ func askMoving(n *harness.Node, args ...string) (v client.Value, err error) {
 
 // The only node that is left has all keys, and lacks the last step of the move. Nothing that the old shard has
 // acknowledged is lost.
-func TestNodeWithoutTheLastStepIsLeft(t *testing.T) {
+func TestSurvivorMissingLastMoveStepLosesNoWrites(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)

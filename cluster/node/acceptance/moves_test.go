@@ -151,9 +151,9 @@ func writeWhileMoving(c *harness.Cluster) (writers []movedWriter, stop func()) {
 	}
 }
 
-// TestDatabaseMoves: a database moves to and fro while clients write to it at all nodes. No write is lost, and none is
-// refused.
-func TestDatabaseMoves(t *testing.T) {
+// TestDatabaseMoveLosesAndRefusesNoWrites: a database moves to and fro while clients write to it at all nodes. No write
+// is lost, and none is refused.
+func TestDatabaseMoveLosesAndRefusesNoWrites(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)

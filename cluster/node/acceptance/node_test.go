@@ -32,7 +32,7 @@ func TestNodesJoinUnderLoad(t *testing.T) {
 }
 
 // What one node acknowledged is there after kill -9.
-func TestOneNodeKilled(t *testing.T) {
+func TestSingleNodeKeepsAcknowledgedWritesAfterKill(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	l := startLoad(t, c)

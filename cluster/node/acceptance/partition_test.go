@@ -18,7 +18,7 @@ import (
 
 // Database 0 is cut, and half of it moves to another shard, while clients use it. They find all keys, whether they know
 // of slots or not.
-func TestDatabaseIsCut(t *testing.T) {
+func TestPartitioningKeepsAllKeysReachable(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)
 	var ports []string

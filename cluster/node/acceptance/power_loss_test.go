@@ -11,7 +11,7 @@ import (
 // All machines lose power at once, again and again, and then a follower alone. With everysec the last
 // writes may be gone, but what two disks had is there. All nodes come back by themselves,
 // with the same data.
-func TestPowerCutsWithEverysec(t *testing.T) {
+func TestEverysecClusterConvergesAfterPowerLoss(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendfsync", "everysec", "--kill-loses-unsynced", "yes")

@@ -14,7 +14,7 @@ import (
 
 // The preferred node gets the leadership while a client writes, and gets it back after kill -9. The nodes keep their
 // data in memory, because a disk that stalls on a busy machine rightly delays the handover.
-func TestPreferredLeader(t *testing.T) {
+func TestPreferredNodeGainsAndRegainsLeadership(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no", "--failover-hold", "60000", "--close-clients-when-unavailable", "no")

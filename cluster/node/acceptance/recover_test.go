@@ -131,7 +131,7 @@ func TestRecoverRefusesWhatIsNoSurvivor(t *testing.T) {
 // Three of six machines are lost for ever, and with them the majority of what all shards share, and that of the first
 // shard. A node that had no vote in the one brings it back, and the last node of the shard the other, as
 // docs/operate/disaster-recovery.md says. A lost node that comes back is resynchronized.
-func TestSharedByAllShardsIsRecovered(t *testing.T) {
+func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := startShards(t)

@@ -66,7 +66,7 @@ func (n restNode) must(t *testing.T, status int, method, path, body string, fiel
 
 // Clients count at the followers while the leader is killed. No connection breaks, so a library would repeat nothing:
 // each request has counted, has not, or says that it does not know. With an Idempotency-Key, each counts once.
-func TestRESTWhileTheLeaderDies(t *testing.T) {
+func TestRESTReportsAccurateOutcomesDuringFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 0)

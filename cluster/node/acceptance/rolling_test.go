@@ -19,7 +19,7 @@ import (
 
 // All nodes are restarted, one after the other, while go-redis writes: with its defaults it sees no error, whether
 // it listens for MOVING (RESP3) or not.
-func TestRollingRestart(t *testing.T) {
+func TestRollingRestartCausesNoClientErrors(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
 	// Behind a name, each node is tried, the one asked for first.

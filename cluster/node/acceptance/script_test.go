@@ -14,7 +14,7 @@ import (
 
 // A script without an end stops no node: another leader takes over while it runs, and SCRIPT KILL at any
 // node undoes all that it has written.
-func TestScriptWithoutAnEnd(t *testing.T) {
+func TestInfiniteScriptCanBeKilledFromAnyNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--busy-reply-threshold", "200", "--failover-hold", "15000")

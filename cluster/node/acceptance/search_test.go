@@ -17,7 +17,7 @@ import (
 )
 
 // Queries at all nodes are as true as reads while the leader is killed, and a node that starts again has its indexes.
-func TestQueriesSurviveTheLeader(t *testing.T) {
+func TestQueriesStayConsistentDuringFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -10,7 +10,7 @@ import (
 
 // CONFIG SET of what replies and events depend on holds for all nodes, and after their restart. A node
 // that starts with another value than before changes it for all.
-func TestSharedSettings(t *testing.T) {
+func TestSharedSettingsReachAllNodesAndSurviveRestart(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -63,7 +63,7 @@ func (w *cutWriter) check(t *testing.T, db redis.UniversalClient) {
 // write. The leaders of both shards are killed meanwhile. No write is lost, and no key is there twice.
 //
 //ci:norace The target shard would take minutes to catch up with the writers.
-func TestSlotsMove(t *testing.T) {
+func TestSlotMigrationLosesNoWritesDuringFailover(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)
 	var addrs []string

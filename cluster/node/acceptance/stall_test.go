@@ -61,7 +61,7 @@ func sendSet(t *testing.T, n *harness.Node) (reply func() string) {
 }
 
 // During a stall of all disks, nodes answer, writes wait and then succeed, and the leader stays.
-func TestSharedDiskStall(t *testing.T) {
+func TestSharedDiskStallDelaysWritesWithoutElection(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for _, test := range []struct {
@@ -96,7 +96,7 @@ func TestSharedDiskStall(t *testing.T) {
 }
 
 // A leader whose own disk stays stalled hands over, and its client learns that the outcome is unknown.
-func TestLeaderWithAStalledDisk(t *testing.T) {
+func TestLeaderWithStalledDiskTransfersLeadership(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := startStallable(t, 3)

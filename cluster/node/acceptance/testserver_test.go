@@ -78,7 +78,7 @@ func TestTestserver(t *testing.T) {
 	}
 }
 
-func TestOnlyATestserverTurnsItsClock(t *testing.T) {
+func TestOnlyTestserverAllowsFastForward(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, 1, "--appendonly", "no", "--enable-debug-command", "yes").Nodes[0]
 	v, err := harness.Ask(n.Addr(), "DEBUG", "FAST-FORWARD", "1000")

@@ -141,7 +141,7 @@ func startTLS(t *testing.T, ca *authority) (c *harness.Cluster, ports []string) 
 
 // Three nodes that speak TLS with each other and with clients: strangers get
 // nowhere, big values pass, and a leader may die.
-func TestTLS(t *testing.T) {
+func TestTLSClusterAuthenticatesAndSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	ca, other := newAuthority(t), newAuthority(t)
 	c, ports := startTLS(t, ca)

@@ -17,7 +17,7 @@ import (
 // updated. What is new waits for that.
 //
 //ci:norace
-func TestUpdate(t *testing.T) {
+func TestRollingUpgradeAllowsRollbackUntilLastNode(t *testing.T) {
 	tier.Slow(t)
 	before := releases[len(releases)-1]
 	older, newer := build(t, before.commit), harness.Binary(t)

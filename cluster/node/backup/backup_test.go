@@ -444,7 +444,7 @@ func TestForeignFiles(t *testing.T) {
 }
 
 // A busy node gets more time for its clients, until it is idle again.
-func TestPace(t *testing.T) {
+func TestBackupSlowsDownWhileNodeIsBusy(t *testing.T) {
 	d := &testNode{t: t}
 	var p pace
 	const ms = time.Millisecond

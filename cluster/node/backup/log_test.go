@@ -23,7 +23,7 @@ func TestLogShowsNoFlushForACopy(t *testing.T) {
 }
 
 // Who looks for what has happened to a key finds the commands that delete it without naming it, and those in ONCE.
-func TestLogShowsWhatConcernsAKey(t *testing.T) {
+func TestLogKeyFilterIncludesIndirectCommands(t *testing.T) {
 	for line, want := range map[string]bool{
 		"FT.DROPINDEX i DD": true, "FT.DROP i": true, "FT._DROPINDEXIFX i dd": true,
 		"FT.DROPINDEX i": false, "FT.DROP i KEEPDOCS": false, "FT.DROP": false, "FT.SEARCH i dd": false,

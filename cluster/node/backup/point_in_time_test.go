@@ -7,7 +7,7 @@ import (
 	_ "time/tzdata"
 )
 
-func TestMoments(t *testing.T) {
+func TestPointInTimeArgumentsAreParsed(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)

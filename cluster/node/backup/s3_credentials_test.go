@@ -46,7 +46,7 @@ func startLogins(t *testing.T) (url string) {
 	return s.URL
 }
 
-func TestS3Logins(t *testing.T) {
+func TestS3FindsCredentialsInEachSource(t *testing.T) {
 	words := strings.NewReplacer("LOGINS", startLogins(t), "TOKEN_PATH", textFile(t, "token"),
 		"PRINTS", textFile(t, `{"Version": 1, "AccessKeyId": "process", "SecretAccessKey": "secret"}`))
 	config := textFile(t, words.Replace(`
@@ -135,7 +135,7 @@ func TestS3WithoutALoginWhereNoneIsNeeded(t *testing.T) {
 }
 
 // An archive runs for months, and a login holds for an hour.
-func TestS3RenewsItsLogin(t *testing.T) {
+func TestS3RefreshesExpiringCredentials(t *testing.T) {
 	var valid atomic.Value
 	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if key, _ := signedBy(r, "secret"); key != valid.Load() {

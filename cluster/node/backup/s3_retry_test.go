@@ -95,7 +95,7 @@ func TestS3GivesUp(t *testing.T) {
 }
 
 // A snapshot may turn out to be damaged after its last byte.
-func TestS3WritesOnlyWhatEndsWell(t *testing.T) {
+func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 	s := storeBehind(t, handOn)
 	damage := errors.New("damaged")
 	for _, size := range []int64{10, 3 * s3PartBytes} {

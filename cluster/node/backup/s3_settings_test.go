@@ -111,7 +111,7 @@ func signedBy(r *http.Request, secret string) (key, region string) {
 	return m[1], scope[1]
 }
 
-func TestS3BehindAPathWithItsOwnAuthority(t *testing.T) {
+func TestS3SupportsEndpointPathAndCustomCA(t *testing.T) {
 	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if key, _ := signedBy(r, "secret"); key != "key" || r.Header.Get("X-Amz-Security-Token") != "token" {
 			replyS3(w, r, http.StatusForbidden, "SignatureDoesNotMatch", "the signature is wrong")

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestPriorities is one short run. TestSeeds makes more with -priorities.
-func TestPriorities(t *testing.T) {
+// TestLeaderPrioritiesCauseHandover is one short run. TestSeeds makes more with -priorities.
+func TestLeaderPrioritiesCauseHandover(t *testing.T) {
 	var trace bytes.Buffer
 	opt := Options{Seed: 1, Nodes: 3, Faulty: 4 * time.Second, Priorities: true, Trace: &trace}
 	report(t, opt, Run(opt))

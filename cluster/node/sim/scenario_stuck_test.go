@@ -95,7 +95,7 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 
 // A follower's replies to a new leader wait for the follower's disk until the leader has compacted the entries that
 // they name. The leader cannot compare these entries any more, and must drop its suspicion once the logs match.
-func TestLateReplyIsNoOtherHistory(t *testing.T) {
+func TestLateReplyIsNotTreatedAsLogDivergence(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		_, next, stalled := s.voters(1)
 		s.faults.stallUntilRepaired(stalled)

@@ -159,8 +159,8 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeft: a coroutine that stays keeps all memory of its run.
-func TestNothingIsLeft(t *testing.T) {
+// TestSimulationLeaksNoGoroutines: a coroutine that stays keeps all memory of its run.
+func TestSimulationLeaksNoGoroutines(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	before := runtime.NumGoroutine()
 	for s := range uint64(6) {
@@ -176,7 +176,7 @@ func TestNothingIsLeft(t *testing.T) {
 }
 
 // A failure that is there whatever is left out shrinks to a run without faults.
-func TestShrinkLeavesOutWhatIsNotNeeded(t *testing.T) {
+func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 	tier.Slow(t)
 	opt := Options{Seed: 7, Nodes: 3, Faulty: 2 * time.Second, fail: func(w *world) bool { return w.stats.Acked > 50 }}
 	r := Run(opt)

@@ -28,7 +28,7 @@ func torture(t *testing.T, bin string, args ...string) (string, error) {
 }
 
 // A cluster that keeps its promises passes.
-func TestShortRun(t *testing.T) {
+func TestCorrectClusterPassesShortRun(t *testing.T) {
 	t.Parallel()
 	runs := [][]string{
 		{"--seed", "3", "--time", "3s", "--rate", "500", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},

@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-func TestTableIsWhole(t *testing.T) {
+func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 	names := map[string]bool{}
 	for _, r := range table {
 		if r.field == "" || r.help == "" || r.kind != gauge && r.kind != counter {

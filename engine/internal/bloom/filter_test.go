@@ -53,7 +53,7 @@ func TestLayersAreThoseOfRedis(t *testing.T) {
 }
 
 // The expected values are the verification values of the SMHasher suite, which cover all lengths up to 255 bytes.
-func TestHashFunctions(t *testing.T) {
+func TestHashFunctionsMatchSMHasherValues(t *testing.T) {
 	var key, sums32, sums64 []byte
 	for i := range 256 {
 		h32, h64 := murmur32(key, uint32(256-i)), murmur64(key, uint64(256-i))
@@ -174,7 +174,7 @@ func TestEncodingIgnoresAllocatedZeros(t *testing.T) {
 	}
 }
 
-func TestInvalidLayers(t *testing.T) {
+func TestInvalidLayersAreRejected(t *testing.T) {
 	for name, change := range map[string]func(l *Layer){
 		"no bits":        func(l *Layer) { l.Bits = 0 },
 		"bits outside":   func(l *Layer) { l.Bits++ },

@@ -87,7 +87,7 @@ func sizesOf(t *testing.T, e *Engine) string {
 
 // Accounted memory decides -OOM inside an entry. So it must not depend on restores, snapshots, savepoints, or on when a
 // node has asked for it.
-func TestDataBytesFollowFromTheState(t *testing.T) {
+func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	t.Parallel()
 	limits := value.DefaultLimits()
 	limits.HashMaxListpackEntries, limits.SetMaxListpackEntries, limits.SetMaxIntsetEntries = 8, 8, 8

@@ -20,7 +20,7 @@ func (s *servedSink) Unblock(uint64) Reply {
 
 // A blocked call that takes many elements lets the entry be suspended, and gets the reply of the same call that did not
 // have to wait.
-func TestServingManyElementsPauses(t *testing.T) {
+func TestServingLargeBlockedCallYields(t *testing.T) {
 	const elements = 2 * ShortRead
 	for call, add := range map[string]string{
 		"BLMPOP 0 1 k LEFT COUNT 100000": "RPUSH from %d", "BZMPOP 0 1 k MIN COUNT 100000": "ZADD from 1 %d",

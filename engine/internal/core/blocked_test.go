@@ -91,7 +91,7 @@ func pop(key, val string) string {
 	return fmt.Sprintf("*2 $%d %s $%d %s ", len(key), key, len(val), val)
 }
 
-func TestNothingIsHandedToTheAbsent(t *testing.T) {
+func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 	c := newCrowd(t)
 	dead, live := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0")
 	c.batch.Absent(1)
@@ -140,7 +140,7 @@ func TestANewTermKeepsTheCallsOfTheLiving(t *testing.T) {
 	}
 }
 
-func TestUnblock(t *testing.T) {
+func TestUnblockEndsBlockedCalls(t *testing.T) {
 	c := newCrowd(t)
 	a, b := c.block(1, "BLMOVE q r LEFT LEFT 0"), c.block(1, "BLPOP q 0")
 	for _, u := range []struct {
@@ -196,7 +196,7 @@ func TestServedInTheOrderOfTheKeys(t *testing.T) {
 }
 
 // A long queue of waiters costs each push no more than a short one.
-func TestManyBlockedCalls(t *testing.T) {
+func TestPushCostIsIndependentOfBlockedCallCount(t *testing.T) {
 	c := newCrowd(t)
 	var ids []uint64
 	for range 5000 {

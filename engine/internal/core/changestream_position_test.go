@@ -31,7 +31,7 @@ func (n *node) gap() {
 }
 
 // The entry is written as soon as all nodes know gaps, whatever else the leader's program knows.
-func TestGapDuringAnUpdate(t *testing.T) {
+func TestGapIsRecordedOnceAllNodesSupportGaps(t *testing.T) {
 	e := New(Options{Level: 3})
 	if err := e.Apply(Entry{Index: 1, Term: 1, Data: GapBatch()}, oneReply{Discard}); err != nil {
 		t.Error(err)
@@ -98,7 +98,7 @@ func TestPlacesOfAHistoryThatIsGone(t *testing.T) {
 func idOf(reply string) string { return strings.Fields(reply)[1] }
 
 // Times are places, but for those before a loss.
-func TestReadFromATime(t *testing.T) {
+func TestChangeStreamAcceptsTimestampsUnlessBeforeALoss(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
 	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
@@ -125,7 +125,7 @@ func TestReadFromATime(t *testing.T) {
 }
 
 // Readers that wait hear of a loss at once. Groups do so until they have a new place.
-func TestReadersThatWaitDuringALoss(t *testing.T) {
+func TestBlockedChangeReadersAreNotifiedOfLoss(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
 	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
@@ -173,7 +173,7 @@ func (n *node) wantStarts(line, begins string) {
 }
 
 // The ID that FOXTAIL CHANGES returns stays a place, also if a client has set the last one.
-func TestReturnedIDIsAPlace(t *testing.T) {
+func TestChangesIDRemainsAValidPosition(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
 	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
@@ -189,7 +189,7 @@ func TestReturnedIDIsAPlace(t *testing.T) {
 }
 
 // A recording that has expired with many other keys is over, though its key was not removed yet.
-func TestExpiredChangeStream(t *testing.T) {
+func TestExpiredChangeStreamStopsRecording(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
 	for i := range dueMax + 10 {

@@ -52,7 +52,7 @@ func TestBlessedKeysInRDBFiles(t *testing.T) {
 }
 
 // Entries remove only so many keys that are due, and SET does not look at what it replaces.
-func TestDueKeyLeavesNoBlessing(t *testing.T) {
+func TestOverwritingExpiredKeyClearsBlessFlag(t *testing.T) {
 	n := newNode(t)
 	for i := range 30_000 {
 		n.batch.Command(0, args(fmt.Sprintf("SET first:%d v PX 10", i)))

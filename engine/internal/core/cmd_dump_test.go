@@ -215,7 +215,7 @@ func oldForms() []oldForm {
 	}
 }
 
-func TestRestoreOldForms(t *testing.T) {
+func TestRestoreAcceptsLegacyEncodings(t *testing.T) {
 	for _, f := range oldForms() {
 		n := newNode(t)
 		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), f.payload}); got != "+OK\r\n" {
@@ -228,7 +228,7 @@ func TestRestoreOldForms(t *testing.T) {
 	}
 }
 
-func TestRestoreOldFormsAsRedis(t *testing.T) {
+func TestLegacyEncodingResultsMatchRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	for _, f := range oldForms() {
 		if f.payload[len(f.payload)-dumpFooter] > 10 {
@@ -338,7 +338,7 @@ func show(t *testing.T, do func([][]byte) string, key string) string {
 }
 
 // Values go from here to Redis and from Redis to here.
-func TestDumpBothWays(t *testing.T) {
+func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	const seed = 5
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -429,7 +429,7 @@ func restoreDamaged(t *testing.T, val []byte) {
 	}
 }
 
-func TestRestoreDamaged(t *testing.T) {
+func TestRestoreHandlesCorruptPayloads(t *testing.T) {
 	const seed = 11
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -459,7 +459,7 @@ func TestRestoreDamaged(t *testing.T) {
 }
 
 // A payload of a few bytes can't claim much memory.
-func TestRestoreBounded(t *testing.T) {
+func TestRestoreBoundsMemoryForSmallPayloads(t *testing.T) {
 	n := newNode(t)
 	zeros := bytes.Repeat([]byte{0xE0, 255, 0}, 1<<10)
 	packed := append([]byte{0, 'x'}, zeros...)
@@ -516,7 +516,7 @@ func TestCompressedAsRedis(t *testing.T) {
 }
 
 // FUNCTION DUMP is read by redis-server, and the other way round.
-func TestFunctionDumpBothWays(t *testing.T) {
+func TestFunctionDumpInteroperatesWithRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	n := newNode(t)
 	code := "#!lua name=lib\n" + strings.Repeat("-- a comment that compresses\n", 20) +
@@ -545,7 +545,7 @@ func TestFunctionDumpBothWays(t *testing.T) {
 }
 
 // A file of Redis 8.10 has the names of fields once for many hashes. Their payloads have them again.
-func TestTemplatesInRDBFiles(t *testing.T) {
+func TestRDBHashTemplatesAreExpanded(t *testing.T) {
 	template := slices.Concat([]byte{242, 5, 2}, rdbText("f"), rdbText("gg"))
 	keys := slices.Concat([]byte{30}, rdbText("small"), rdbText(redisPack("5", "7", "v")),
 		[]byte{241, 32}, rdbText("big"), []byte{5, 0xC0, 7}, rdbText("v"), []byte{255}, make([]byte, 8))

@@ -8,7 +8,7 @@ import (
 )
 
 // A document with FPHA behaves as one with the rounded numbers, in all commands and indexes and after a restart.
-func TestFloatArraysBehaveAsOthers(t *testing.T) {
+func TestFloatArraysBehaveLikeRoundedPlainArrays(t *testing.T) {
 	r := testRand(t)
 	for _, as := range []string{"FP16", "BF16", "FP32", "FP64"} {
 		for _, count := range []int{3, 1500} {

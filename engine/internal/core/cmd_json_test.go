@@ -85,7 +85,7 @@ func TestJSONWorkIsBounded(t *testing.T) {
 }
 
 // Long reads leave the loop, and see the state of their moment there. Long writes can be suspended.
-func TestLongJSONCommands(t *testing.T) {
+func TestLongJSONCommandsDoNotBlockEventLoop(t *testing.T) {
 	text := jsonOfSize(1 << 19)
 	n := jsonNode(t, text)
 	for line, isShort := range map[string]bool{

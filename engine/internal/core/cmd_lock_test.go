@@ -148,7 +148,7 @@ func TestReleasedLocksAreForgotten(t *testing.T) {
 }
 
 // No clock makes tokens fall, or uses them up.
-func TestTokensRiseWithAnyClock(t *testing.T) {
+func TestFencingTokensIncreaseWithAnyClock(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL l", ":0")
 	last := tokenOf(t, n.do(args("LOCK l 1000")))

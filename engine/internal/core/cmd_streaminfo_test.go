@@ -12,7 +12,7 @@ import (
 
 // The lag is the number of entries that a group will still get, and entries-read that of all that were added up to its
 // last one. They may be unknown only after XDEL.
-func TestLagIsTrue(t *testing.T) {
+func TestConsumerGroupLagCountsUndeliveredEntries(t *testing.T) {
 	r := testRand(t)
 	progress := regexp.MustCompile(
 		`(\d+)-0\r\n\$12\r\nentries-read\r\n[:$](-?\d+)\r\n\$3\r\nlag\r\n([:$]-?\d+)`)

@@ -53,7 +53,7 @@ func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
 }
 
 // Redis calls these commands fast, so they bypass the meter unless they are expensive.
-func TestFastVectorReadsCanBeEnded(t *testing.T) {
+func TestExpensiveVectorReadsCanBeKilled(t *testing.T) {
 	n := newJudged(t, 0, always(Kill))
 	for i := range 500 {
 		n.batch.Command(0, args(fmt.Sprintf("VADD v FP32 %s e%d", strings.Repeat("abcd", 4096), i)))
@@ -85,7 +85,7 @@ func restoreOf(key string, payload []byte) [][]byte {
 	return [][]byte{[]byte("RESTORE"), []byte(key), []byte("0"), payload, []byte("REPLACE")}
 }
 
-func TestPayloadThatExpandsIsRefusedBeforeItDoes(t *testing.T) {
+func TestExpandingPayloadIsRefusedBeforeAllocation(t *testing.T) {
 	n := newJudged(t, 0, always(Keep))
 	n.run("SET l old; VADD r REDUCE 4096 FP32 " + strings.Repeat("abcd", 8192) + " e")
 	large := packedList(30 << 20)
@@ -109,7 +109,7 @@ func TestPayloadThatExpandsIsRefusedBeforeItDoes(t *testing.T) {
 }
 
 // DUMP and RESTORE of each type pause in proportion to their size, and a verdict ends RESTORE without a trace.
-func TestPayloadsCountTheirWork(t *testing.T) {
+func TestDumpAndRestoreAreMetered(t *testing.T) {
 	const items = 3000
 	text := strings.Repeat("0123456789", 8)
 	for _, form := range []string{

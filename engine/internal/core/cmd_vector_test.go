@@ -141,7 +141,7 @@ func TestVectorsMustBeFinite(t *testing.T) {
 	}
 }
 
-func TestPackedVaddDoesTheSame(t *testing.T) {
+func TestPackedVaddMatchesOriginalCommand(t *testing.T) {
 	var packer VectorPacker
 	plain, packed, values := vectorNode(t, 0, 1), vectorNode(t, 0, 1), strings.Repeat(" 0.1 -2.5e-3 7 0x10", 4)
 	for _, test := range []struct {
@@ -170,7 +170,7 @@ func TestPackedVaddDoesTheSame(t *testing.T) {
 }
 
 // Searches of the same state give the same order, also where scores are equal.
-func TestTiesSurviveARestore(t *testing.T) {
+func TestVectorSearchTieOrderSurvivesRestore(t *testing.T) {
 	n := vectorNode(t, 0, 2)
 	for i := range 60 {
 		n.do(args(fmt.Sprint("VADD v VALUES 2 1 1 ", i*7%40)))
@@ -302,7 +302,7 @@ func TestVectorSetsCountAsMemory(t *testing.T) {
 	}
 }
 
-func TestScriptsPayForSearches(t *testing.T) {
+func TestVectorSearchesCountAgainstScriptBudget(t *testing.T) {
 	spent := func(count int) int {
 		n := vectorNode(t, count, 256)
 		n.do(args("VSIM v ELE 0 TRUTH"))

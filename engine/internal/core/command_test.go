@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestLookup(t *testing.T) {
+func TestLookupFindsCommandsWithoutAllocating(t *testing.T) {
 	for _, c := range table.rows {
 		for _, name := range []string{c.Name, strings.ToUpper(c.Name), strings.ToUpper(c.Name[:1]) + c.Name[1:]} {
 			if Lookup([]byte(name)) != c {
@@ -58,8 +58,8 @@ func TestArrange(t *testing.T) {
 // isGroup reports whether a row has nothing to run but its subcommands.
 func isGroup(c *Command) bool { return c.Do == nil && !c.IsSub() && Lookup([]byte(c.Name)).Sub != nil }
 
-// TestRowsAreComplete holds what dispatch relies on.
-func TestRowsAreComplete(t *testing.T) {
+// TestCommandTableHasFieldsThatDispatchNeeds holds what dispatch relies on.
+func TestCommandTableHasFieldsThatDispatchNeeds(t *testing.T) {
 	for _, c := range Commands() {
 		if c.Do == nil && !isGroup(c) || c.Arity == 0 {
 			t.Errorf("%s: the row is not complete", c.Name)
@@ -74,7 +74,7 @@ func TestRowsAreComplete(t *testing.T) {
 }
 
 // Where a fact has no default that is always right, the rest of the row or the syntax shows that it is missing.
-func TestRowsForgetNothing(t *testing.T) {
+func TestCommandTableOmitsNoImpliedProperty(t *testing.T) {
 	namesDB := regexp.MustCompile(`(?i)\b(db|database|index1)\b`)
 	for _, c := range Commands() {
 		if isGroup(c) {

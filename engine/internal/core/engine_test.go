@@ -81,7 +81,7 @@ func (n *node) want(line, reply string) {
 	}
 }
 
-func TestFirstCommands(t *testing.T) {
+func TestBasicStringCommandsReplyCorrectly(t *testing.T) {
 	n := newNode(t)
 	n.want("SET a 1", "+OK")
 	n.want("GET a", "$1 1")
@@ -103,7 +103,7 @@ func TestFirstCommands(t *testing.T) {
 	n.want("EXISTS k", ":0")
 }
 
-func TestExecWatch(t *testing.T) {
+func TestExecAbortsWhenWatchedKeyChanges(t *testing.T) {
 	n := newNode(t)
 	exec := func(at uint64, key string, lines ...string) string {
 		var q []Queued
@@ -142,9 +142,9 @@ func TestExecWatch(t *testing.T) {
 	}
 }
 
-// TestRandomKeyInExec checks that a RANDOMKEY among writes picks the same key
+// TestRandomKeyInExecIsDeterministic checks that a RANDOMKEY among writes picks the same key
 // on a replica whose keyspace has grown in another way.
-func TestRandomKeyInExec(t *testing.T) {
+func TestRandomKeyInExecIsDeterministic(t *testing.T) {
 	a := newNode(t)
 	for i := range 5000 {
 		a.batch.Command(0, args("SET key:"+strconv.Itoa(i)+" v"))

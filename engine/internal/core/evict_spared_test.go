@@ -202,7 +202,7 @@ func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 
 // Even then, a key stays that has become a lock or been blessed since it was chosen, or has lost the deadline that the
 // policy asks for.
-func TestEvictionLooksAgainAtChangedKeys(t *testing.T) {
+func TestEvictionRechecksEligibilityOfChangedKeys(t *testing.T) {
 	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	for range 2 {
 		c.add(0, "MSETEX 4 blessed x lock x lasting x other x PX 1000000")

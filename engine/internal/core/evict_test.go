@@ -57,7 +57,7 @@ func (n *node) countKeys(from, to int) (count int) {
 	return count
 }
 
-func TestEvictionKeepsWhatIsUsed(t *testing.T) {
+func TestEvictionKeepsHotKeys(t *testing.T) {
 	for _, by := range []EvictionOrder{EvictLRU, EvictLFU, EvictLRM, EvictTTL} {
 		for _, volatile := range []bool{false, true} {
 			n := evictHalf(t, Eviction{Volatile: volatile, By: by})
@@ -98,7 +98,7 @@ func TestEvictionSparesChangedKeys(t *testing.T) {
 }
 
 // What another node has read counts as used.
-func TestUseElsewhere(t *testing.T) {
+func TestEvictionCountsReadsOnOtherNodes(t *testing.T) {
 	here, there := newCache(t), newCache(t)
 	for _, n := range []*node{here, there} {
 		for i := range 500 {
@@ -142,7 +142,7 @@ func TestEvictionGoesInSmallSteps(t *testing.T) {
 }
 
 // Steps grow if writers displace more keys than short steps remove, steadily or in bursts.
-func TestEvictionKeepsUp(t *testing.T) {
+func TestEvictionStepsGrowWithWriteRate(t *testing.T) {
 	const burst = 300_000 // bytes, for which about 4,000 keys must go
 	for _, policy := range []Eviction{{By: EvictLRU}, {By: EvictRandom}, {By: EvictLRU, Volatile: true},
 		{By: EvictTTL, Volatile: true}} {
@@ -196,7 +196,7 @@ func BenchmarkEvictionStep(b *testing.B) {
 }
 
 // Whoever follows the commands loses the same keys.
-func TestEvictionIsInTheFeed(t *testing.T) {
+func TestEvictionIsPropagatedToReplicas(t *testing.T) {
 	n := newCache(t)
 	n.batch.Feed(FeedOn)
 	n.apply()

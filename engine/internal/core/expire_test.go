@@ -11,10 +11,10 @@ type eventLog []string
 
 func (l *eventLog) Event(ev Event) { *l = append(*l, fmt.Sprintf("%d %s %s", ev.DB, ev.Name, ev.Key)) }
 
-// TestExpiryBacklog has more keys due at once than one entry removes: the
+// TestExpiredKeysAreHiddenUntilRemoved has more keys due at once than one entry removes: the
 // rest is absent to every command, and Deadline asks for the entries that
 // remove it.
-func TestExpiryBacklog(t *testing.T) {
+func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
 	const keys = dueMax + 500
 	for i := range keys {
@@ -63,9 +63,9 @@ func TestExpiryBacklog(t *testing.T) {
 	}
 }
 
-// TestWriteToExpiredKey writes to a key that is due but not removed yet: it
+// TestWriteTreatsExpiredKeyAsMissing writes to a key that is due but not removed yet: it
 // finds nothing there.
-func TestWriteToExpiredKey(t *testing.T) {
+func TestWriteTreatsExpiredKeyAsMissing(t *testing.T) {
 	n := newNode(t)
 	for i := range dueMax {
 		n.batch.Command(0, args(fmt.Sprintf("SET a%d v PX 1000", i)))
@@ -84,7 +84,7 @@ func TestWriteToExpiredKey(t *testing.T) {
 	n.want("DBSIZE", ":3")
 }
 
-func TestEvents(t *testing.T) {
+func TestCommandsEmitKeyspaceEvents(t *testing.T) {
 	n := newNode(t)
 	var got eventLog
 	n.e.Listen(&got)

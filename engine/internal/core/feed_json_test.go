@@ -29,7 +29,7 @@ func TestDocumentIsDumpedForRedis(t *testing.T) {
 	}
 }
 
-func TestFeedKnowsWhereDocumentsAre(t *testing.T) {
+func TestFeedFlagsCommandsThatNeedJSONModule(t *testing.T) {
 	n := newNode(t)
 	n.batch.Feed(FeedOn)
 	n.apply()

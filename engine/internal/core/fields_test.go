@@ -110,9 +110,9 @@ func randomFieldCommand(r *rand.Rand) string {
 	return fmt.Sprintf("HPEXPIRE %s %d FIELDS 1 %s", key, 1+r.IntN(5000)*r.IntN(5), field)
 }
 
-// TestFieldsAgainstMap runs random commands on hashes with fields that expire, on two engines,
+// TestHashFieldExpiryMatchesModel runs random commands on hashes with fields that expire, on two engines,
 // one of which is restored on the way, and on maps. Snapshots are held meanwhile.
-func TestFieldsAgainstMap(t *testing.T) {
+func TestHashFieldExpiryMatchesModel(t *testing.T) {
 	t.Parallel()
 	r := testRand(t)
 	n := newNode(t)
@@ -158,9 +158,9 @@ func TestFieldsAgainstMap(t *testing.T) {
 	}
 }
 
-// TestFieldBacklog has more fields due at once than one entry removes: no read shows the rest,
-// and a write does not find them.
-func TestFieldBacklog(t *testing.T) {
+// TestExpiredHashFieldsAreHiddenUntilRemoved has more fields due at once than one entry removes: no read shows the
+// rest, and a write does not find them.
+func TestExpiredHashFieldsAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
 	const fields = 2*dueMax + 500
 	for i := range fields {
@@ -207,7 +207,7 @@ func TestFieldBacklog(t *testing.T) {
 	n.want("HLEN h", ":2")
 }
 
-func TestFieldEvents(t *testing.T) {
+func TestHashFieldExpiryEmitsEvents(t *testing.T) {
 	n := newNode(t)
 	n.do(args("DEL h"))
 	var got eventLog

@@ -94,7 +94,7 @@ var revocations = map[string]func(b *BatchWriter){
 	"database":        func(b *BatchWriter) { b.SetUser("app", nil, []string{"db=0"}) },
 }
 
-func TestWriteIsJudgedByTheUsersAtApply(t *testing.T) {
+func TestWriteIsAuthorizedAtApply(t *testing.T) {
 	session := string(appendSession(nil, newSessionID(1<<55, 1), "app"))
 	command := func(line string) func(*BatchWriter) { return func(b *BatchWriter) { b.Command(1, args(line)) } }
 	exec := func(first string) func(*BatchWriter) {
@@ -173,7 +173,7 @@ func TestCurrentPermitIsNotCheckedAgain(t *testing.T) {
 	n.expect("the configured default user", n.send(NewPermit(DefaultUser()), 0, "SET k 1"), "+OK")
 }
 
-func TestSessionCommandIsJudgedAtApply(t *testing.T) {
+func TestSessionCommandIsAuthorizedAtApply(t *testing.T) {
 	setUser := NewCommand("acl|setuser", -3, Admin)
 	for rules, want := range map[string]string{
 		"-@admin": "-NOPERM", "-@slow": "-NOPERM", "-acl": "-NOPERM", "-acl|setuser": "-NOPERM",

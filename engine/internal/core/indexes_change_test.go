@@ -126,7 +126,7 @@ func (n *node) indexSteps(line string) (steps int) {
 	return steps
 }
 
-func TestIndexingCostsWhatChanged(t *testing.T) {
+func TestIndexingCostIsProportionalToChange(t *testing.T) {
 	n := indexedNode(t, "PREFIX 1 h SCHEMA t TEXT n NUMERIC",
 		"ON JSON PREFIX 1 j SCHEMA $.t AS t TEXT $.n AS n NUMERIC",
 		"ON JSON PREFIX 1 a SCHEMA $.a[*] AS t TEXT $.s AS s TEXT $.a AS g TAG SORTABLE $.o[*].n AS n NUMERIC")

@@ -8,7 +8,7 @@ import (
 )
 
 // All nodes change the rules of an index in the same entry, whether they have restarted before or not.
-func TestIndexesFollowTheLevel(t *testing.T) {
+func TestIndexRulesChangeWithFeatureLevel(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		n := newNode(t)
 		n.atLevel(4, "FT.CREATE", "i", "SCHEMA", "t", "TEXT")

@@ -8,7 +8,7 @@ import (
 )
 
 // An older version of the program stops at what it does not know, in the log and in snapshots, and says why.
-func TestOlderVersionStops(t *testing.T) {
+func TestOlderVersionStopsAtUnknownFeatureLevel(t *testing.T) {
 	var b BatchWriter
 	b.Command(0, args("SET a 1"))
 	b.SetLevel(3)
@@ -33,7 +33,7 @@ func TestOlderVersionStops(t *testing.T) {
 }
 
 // A command waits until all nodes know it, also in transactions and scripts. So do other results.
-func TestNewCommandWaits(t *testing.T) {
+func TestNewCommandRequiresItsFeatureLevel(t *testing.T) {
 	n := newNode(t)
 	apply := func(level int, data []byte) string {
 		n.reply.out = nil

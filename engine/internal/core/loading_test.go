@@ -10,7 +10,7 @@ import (
 )
 
 // What an RDB file holds is the same afterwards, in the form for Redis and in that for Valkey.
-func TestRDBFileAndBack(t *testing.T) {
+func TestRDBFileRoundTripPreservesData(t *testing.T) {
 	for _, valkey := range []bool{false, true} {
 		n := newNode(t)
 		for _, line := range []string{"SET a 1 PXAT 1900000000000", "HSET h f v g w",
@@ -47,7 +47,7 @@ func TestRDBFileAndBack(t *testing.T) {
 }
 
 // An error stops what reads ahead, also in the middle of a file.
-func TestLoadingStops(t *testing.T) {
+func TestLoadErrorStopsReadAhead(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {
 		n.do(args(fmt.Sprintf("SET k%d v", i)))

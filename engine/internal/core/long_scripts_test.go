@@ -63,7 +63,7 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 	return b.Bytes(), replies
 }
 
-func TestLongScriptsEndAlikeEverywhere(t *testing.T) {
+func TestLongScriptResultIsIndependentOfVerdictTiming(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		verdict Verdict
@@ -88,7 +88,7 @@ func TestLongScriptsEndAlikeEverywhere(t *testing.T) {
 	}
 }
 
-func TestKilledScriptLeavesNothing(t *testing.T) {
+func TestKilledScriptIsRolledBack(t *testing.T) {
 	var states [2][]byte
 	for i, script := range []string{longScript, `while true do end`} {
 		n := newNode(t)

@@ -86,9 +86,9 @@ func (m *membersModel) step(r *rand.Rand) (line, reply string) {
 	return fmt.Sprintf("SPTTL %s MEMBERS 1 %s", key, member), fmt.Sprint("*1 :", ms-m.nowMs)
 }
 
-// TestMembersAgainstMap runs random commands on sets with members that expire, on two engines, one of which is restored
-// on the way, and on maps. Meanwhile snapshots are held, and the sets go through DUMP and RESTORE.
-func TestMembersAgainstMap(t *testing.T) {
+// TestSetMemberExpiryMatchesModel runs random commands on sets with members that expire, on two engines, one of which
+// is restored on the way, and on maps. Meanwhile snapshots are held, and the sets go through DUMP and RESTORE.
+func TestSetMemberExpiryMatchesModel(t *testing.T) {
 	t.Parallel()
 	r, n := testRand(t), newNode(t)
 	other := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
@@ -136,9 +136,9 @@ func TestMembersAgainstMap(t *testing.T) {
 	held.Release()
 }
 
-// TestMemberBacklog has more members due at once than entries have removed: no read shows the rest, and no write finds
-// them.
-func TestMemberBacklog(t *testing.T) {
+// TestExpiredSetMembersAreHiddenUntilRemoved has more members due at once than entries have removed: no read shows the
+// rest, and no write finds them.
+func TestExpiredSetMembersAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
 	const many = 2*dueMax + 500
 	add := args(fmt.Sprint("SADDEX big PX 1000 MEMBERS ", many))
@@ -194,7 +194,7 @@ func TestMemberBacklog(t *testing.T) {
 	}
 }
 
-func TestMemberEvents(t *testing.T) {
+func TestSetMemberExpiryEmitsEvents(t *testing.T) {
 	n := newNode(t)
 	n.do(args("DEL s"))
 	var got eventLog
@@ -229,7 +229,7 @@ func TestMemberEvents(t *testing.T) {
 }
 
 // Sets with deadlines need a file of Redis 8.12, and are an error in one for Valkey. Without deadlines they are not.
-func TestMembersInRDBFiles(t *testing.T) {
+func TestSetMemberDeadlinesNeedNewerRDBFormat(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SADD s a"))
 	n.do(args("SADDEX s PXAT 9000000000000 MEMBERS 1 b"))
@@ -273,7 +273,7 @@ func TestRestoreOfMembersWaits(t *testing.T) {
 }
 
 // A script that is killed leaves members and their deadlines as they were.
-func TestKilledScriptLeavesMembers(t *testing.T) {
+func TestKilledScriptRestoresSetMembersAndDeadlines(t *testing.T) {
 	n := newNode(t)
 	n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
 	n.do(args("SADD plain a"))

@@ -68,7 +68,7 @@ func TestChargeIsCloseToTheLiveHeap(t *testing.T) {
 	}
 }
 
-func TestOlderLevelsKeepTheirCharge(t *testing.T) {
+func TestOlderLevelsKeepTheirMemoryAccounting(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("SET key:000000000001 "+strings.Repeat("x", 100)))
 	n.batch.SetLevel(5)

@@ -32,7 +32,7 @@ func transactionOf(lines ...string) func(b *BatchWriter) {
 	return func(b *BatchWriter) { b.Exec(0, nil, queuedOf(lines...)) }
 }
 
-func TestMemoryLimitInsideAnEntry(t *testing.T) {
+func TestMemoryLimitIsEnforcedWithinAnEntry(t *testing.T) {
 	t.Parallel()
 	const oom, noRoom = "-" + string(errOOM), "-" + string(errNoRoom)
 	set := func(key string) string { return "SET " + key + " " + strings.Repeat("x", 600<<10) }

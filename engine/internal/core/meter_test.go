@@ -73,7 +73,7 @@ var (
 func always(v Verdict) func(LongScript) Verdict { return func(LongScript) Verdict { return v } }
 
 // The result of a long command depends on its verdict, and not on when the verdict arrives (W2).
-func TestLongCommandsEndAlikeEverywhere(t *testing.T) {
+func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 	t.Parallel()
 	const killed, timedOut = "-" + string(errKilled), "-" + string(errTimeout)
 	inExec := func(line string) func(b *BatchWriter) {
@@ -123,7 +123,7 @@ func TestLongCommandsEndAlikeEverywhere(t *testing.T) {
 }
 
 // Work that is cheap by itself adds up within an entry, and not across entries.
-func TestPricesAddUpWithinAnEntry(t *testing.T) {
+func TestMeteredWorkAccumulatesWithinAnEntry(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][][]byte{args("SUNIONSTORE u s"), evalOf("for i = 1, 5000 do end")} {
 		n := newJudged(t, 0, always(Keep))
@@ -212,7 +212,7 @@ func TestKilledCommandOfOnceRunsAgain(t *testing.T) {
 }
 
 // A read-only script cannot yield on the event loop, so one expensive command sends it through the log.
-func TestExpensiveCommandLeavesTheLoop(t *testing.T) {
+func TestExpensiveReadOnlyScriptGoesThroughLog(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 0, always(Keep))
 	fillForMeter(n.node)
@@ -281,7 +281,7 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 }
 
 // A script pays for the indexes that follow its writes, because no verdict ends a script before its budget is spent.
-func TestScriptsPayForIndexes(t *testing.T) {
+func TestIndexUpdatesCountAgainstScriptBudget(t *testing.T) {
 	t.Parallel()
 	const script = "for i = 1, 50 do redis.call('hset', KEYS[1], 't', ARGV[1]) redis.call('del', KEYS[1]) end return 1"
 	const killed = "-ERR Script killed by user with SCRIPT KILL."

@@ -108,7 +108,7 @@ func TestOnceSessionIsForOneUser(t *testing.T) {
 }
 
 // The oldest replies go first. What may have run does not run again.
-func TestOnceWindow(t *testing.T) {
+func TestOnceEvictsOldestRepliesWithoutRerunning(t *testing.T) {
 	n := newNode(t)
 	n.e.opt.onceWindow = onceWindow{3, 2 * onceReplyMax}
 	busy, rare := n.newSession(), n.newSession()
@@ -138,7 +138,7 @@ func TestOnceWindow(t *testing.T) {
 }
 
 // A session that nothing is known of any more has ended, and later ones have not.
-func TestOnceSessionsEnd(t *testing.T) {
+func TestForgottenOnceSessionCountsAsEnded(t *testing.T) {
 	e := New(Options{})
 	id := func(i int) sessionID { return newSessionID(int64(i), 1) }
 	e.once.keep(&onceCall{session: id(1), number: 9})
@@ -156,7 +156,7 @@ func TestOnceSessionsEnd(t *testing.T) {
 }
 
 // What was refused or undone leaves its number free.
-func TestOnceKeepsOnlyWhatHasRun(t *testing.T) {
+func TestOnceDoesNotRecordRefusedOrUndoneCalls(t *testing.T) {
 	n := newNode(t)
 	s := n.newSession()
 	full := func(number int, words ...string) string {
@@ -272,7 +272,7 @@ func TestOnceKeepsTheErrorOfAScript(t *testing.T) {
 	n.want("GET a", "$1 2")
 }
 
-func TestOnceForATransaction(t *testing.T) {
+func TestOnceDeduplicatesTransactions(t *testing.T) {
 	n := newNode(t)
 	s := n.newSession()
 	begin := Queued{0, OnceArgs(args("ONCE "+s+" 1"), "default", 2)}

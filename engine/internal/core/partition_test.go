@@ -103,7 +103,7 @@ func TestCutDoesTheSame(t *testing.T) {
 }
 
 // What is for all keys of database 0 finds them in their parts, and in the undivided rest.
-func TestWholeCutDatabase(t *testing.T) {
+func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 	n := newNode(t)
 	want := map[string]bool{}
 	for i := range 500 {
@@ -177,7 +177,7 @@ func TestWholeCutDatabase(t *testing.T) {
 }
 
 // Programs must do with the keys of one slot at a time, wherever the parts are.
-func TestOneSlotAtATime(t *testing.T) {
+func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "MSET a 1 b 2 {a}2 3", "+OK")
 	n.wantIn(3, "MSET a 3 b 3", "+OK")
@@ -251,7 +251,7 @@ func TestOneSlotAtATime(t *testing.T) {
 }
 
 // A transaction sees whether a watched key changes while its database is cut, wherever the key is then.
-func TestWatchDuringCut(t *testing.T) {
+func TestWatchDetectsWritesDuringPartitioning(t *testing.T) {
 	for _, change := range []string{"SET a 2", "DEL a", "PEXPIREAT a 1", ""} {
 		n := newNode(t)
 		n.wantIn(0, "MSET a 1 b 1", "+OK")
@@ -270,7 +270,7 @@ func TestWatchDuringCut(t *testing.T) {
 }
 
 // The parts of a database that was never cut are where that is.
-func TestPartsAreWithTheirDatabase(t *testing.T) {
+func TestUnpartitionedDatabaseKeepsAllPartsOnItsShard(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		option := DefaultOptions()
 		option.NoDatabases = away
@@ -282,7 +282,7 @@ func TestPartsAreWithTheirDatabase(t *testing.T) {
 }
 
 // A shard gets a part of the database that it had before. Of what that had then, it keeps nothing.
-func TestPartComesAfterDatabaseHasLeft(t *testing.T) {
+func TestReturningPartitionHasNoStaleKeys(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "SET a old", "+OK")
 	n.leaves(1, 0)

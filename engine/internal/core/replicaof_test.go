@@ -46,8 +46,8 @@ func (n *node) leave() {
 	n.apply()
 }
 
-// TestOnlyTheSourceWrites: clients read, and their writes are refused in whatever form they come.
-func TestOnlyTheSourceWrites(t *testing.T) {
+// TestReplicaRejectsClientWrites: clients read, and their writes are refused in whatever form they come.
+func TestReplicaRejectsClientWrites(t *testing.T) {
 	n := newNode(t)
 	n.want("SET old 1", "+OK")
 	n.follow("SET a 1", "RPUSH l x")
@@ -96,8 +96,9 @@ func TestNewIDIsForOneOffset(t *testing.T) {
 	}
 }
 
-// TestSourceIsAppliedOnce: entries that come again, too late, or from a leader that has another copy have no effect.
-func TestSourceIsAppliedOnce(t *testing.T) {
+// TestDuplicateAndStaleReplicationEntriesAreIgnored: entries that come again, too late, or from a leader that has
+// another copy have no effect.
+func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 0")
 	old := n.e.Following().Began
@@ -143,9 +144,9 @@ func TestLateDeadlinesOfFields(t *testing.T) {
 	n.want("HPEXPIRETIME h FIELDS 3 a b c", "*3 :70368744177663 :70368744177663 :-1")
 }
 
-// TestSourceDecidesWhatExpires: clients don't see a key or field past its deadline, the source's commands do, and
+// TestReplicaLeavesExpiryToPrimary: clients don't see a key or field past its deadline, the source's commands do, and
 // nothing is removed before the source says so, or is left.
-func TestSourceDecidesWhatExpires(t *testing.T) {
+func TestReplicaLeavesExpiryToPrimary(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("SET x 1"))
 	n.batch.SetSettings(nil) // fields that expire are of level 2
@@ -184,8 +185,9 @@ func TestSourceDecidesWhatExpires(t *testing.T) {
 	n.want("HLEN h", ":2")
 }
 
-// TestSourceTrims: Redis sends the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from clients.
-func TestSourceTrims(t *testing.T) {
+// TestReplicaAcceptsXtrimRewrittenByRedis: Redis sends the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it
+// refuses from clients.
+func TestReplicaAcceptsXtrimRewrittenByRedis(t *testing.T) {
 	n := newNode(t)
 	n.follow("XADD s 1-0 f v", "XADD s 2-0 f v")
 	n.source(1000, 1100, "XTRIM s MAXLEN = 1 LIMIT 5")
@@ -194,8 +196,8 @@ func TestSourceTrims(t *testing.T) {
 	n.want("XTRIM s MAXLEN = 1 LIMIT 5", "-ERR syntax error, LIMIT cannot be used without the special ~ option")
 }
 
-// TestSourceFails: a command that fails here ends the copying, with all that was there.
-func TestSourceFails(t *testing.T) {
+// TestFailedReplicatedCommandStopsReplication: a command that fails here ends the copying, with all that was there.
+func TestFailedReplicatedCommandStopsReplication(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
 	n.source(1000, 1100, "SET b 1", "LPUSH a x", "SET a 2")
@@ -212,8 +214,8 @@ func TestSourceFails(t *testing.T) {
 	}
 }
 
-// TestFollowingIsInTheSnapshot: a node that is filled goes on as the others.
-func TestFollowingIsInTheSnapshot(t *testing.T) {
+// TestReplicationStateSurvivesSnapshot: a node that is filled goes on as the others.
+func TestReplicationStateSurvivesSnapshot(t *testing.T) {
 	n := newNode(t)
 	for _, step := range []func(){
 		func() { n.follow("SET a 1 PX 1000") },
@@ -233,8 +235,8 @@ func TestFollowingIsInTheSnapshot(t *testing.T) {
 	}
 }
 
-// TestSourcePublishes: the subscribers of all nodes get what is published at the source.
-func TestSourcePublishes(t *testing.T) {
+// TestReplicatedPublishReachesSubscribers: the subscribers of all nodes get what is published at the source.
+func TestReplicatedPublishReachesSubscribers(t *testing.T) {
 	n := newNode(t)
 	n.follow()
 	var got []string
@@ -274,8 +276,8 @@ func TestChangesOfSource(t *testing.T) {
 	}
 }
 
-// TestDetach: a state that is restored elsewhere takes writes.
-func TestDetach(t *testing.T) {
+// TestDetachedReplicaAcceptsWrites: a state that is restored elsewhere takes writes.
+func TestDetachedReplicaAcceptsWrites(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
 	n.e.Detach()

@@ -44,7 +44,7 @@ func TestVectorSetIsRestored(t *testing.T) {
 	}
 }
 
-func TestFeedKnowsWhereVectorSetsAre(t *testing.T) {
+func TestFeedFlagsCommandsThatNeedVectorSets(t *testing.T) {
 	n := newNode(t)
 	n.batch.Feed(FeedOn)
 	n.apply()

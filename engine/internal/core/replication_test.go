@@ -20,7 +20,7 @@ import (
 
 // A replica that runs the commands of the feed has the same data after each step of each session. Its clock stands
 // still, so that relative times would show; but for streams, which keep the time at which each node saw a consumer.
-func TestSessionsOnAReplica(t *testing.T) {
+func TestReplicaMatchesPrimaryAfterSessionScripts(t *testing.T) {
 	t.Parallel()
 	for _, f := range sessiontest.Files(t, "../../testdata") {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestSessionsOnAReplica(t *testing.T) {
 }
 
 // The same with random commands, of all kinds and on few keys.
-func TestRandomCommandsOnAReplica(t *testing.T) {
+func TestReplicaMatchesPrimaryAfterRandomCommands(t *testing.T) {
 	t.Parallel()
 	rnd, writes := core.TestRand(t), []*engine.Command(nil)
 	for _, c := range engine.Commands() {
@@ -77,7 +77,7 @@ func TestRandomCommandsOnAReplica(t *testing.T) {
 
 // A replica sees members that are past their deadline, until the feed removes them. That comes before each write that
 // reads them, also while entries lag behind with it.
-func TestDueMembersOnAReplica(t *testing.T) {
+func TestFeedRemovesExpiredMembersBeforeWrites(t *testing.T) {
 	e, r := engine.New(engine.DefaultOptions()), &replica{e: engine.New(engine.DefaultOptions())}
 	apply := func(unixMs int64, lines ...string) {
 		t.Helper()

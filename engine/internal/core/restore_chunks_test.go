@@ -40,7 +40,7 @@ func smallPieces(t *testing.T) [][][]byte {
 	return piecesOf(value.AppendRDB(nil, n.record("k")), 100_000)
 }
 
-func TestRestoreInPieces(t *testing.T) {
+func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
 			payload := value.AppendRDB(nil, k.build(t).record("k"))
@@ -71,7 +71,7 @@ func TestRestoreInPieces(t *testing.T) {
 }
 
 // The last piece must not hold the payload and the value at the same time.
-func TestLastPieceFreesTheOthers(t *testing.T) {
+func TestLastRestoreChunkFreesPayload(t *testing.T) {
 	commands := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/16)
 	n := newNode(t)
 	n.wantOK(commands[:len(commands)-1]...)
@@ -85,7 +85,7 @@ func TestLastPieceFreesTheOthers(t *testing.T) {
 	runtime.KeepAlive(commands)
 }
 
-func TestPiecesAreChecked(t *testing.T) {
+func TestInvalidRestoreChunksAreRejected(t *testing.T) {
 	n, pieces := newNode(t), smallPieces(t)
 	for line, fault := range map[string]Error{
 		"RESTORE k 0 abc PIECE 1 0 2":                    errPieceRange,

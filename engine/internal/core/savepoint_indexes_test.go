@@ -117,7 +117,7 @@ func changeOfFewKeys(r *rand.Rand) string {
 }
 
 // Wherever a verdict ends a script, the indexes equal new ones afterwards, in content and in accounted memory.
-func TestIndexesAfterScriptsKilledAnywhere(t *testing.T) {
+func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 	t.Parallel()
 	r := testRand(t)
 	for range repeats(10, 1000) {

@@ -10,7 +10,7 @@ import (
 
 // Where memory is full, a script may not begin with what takes more, as in
 // Redis; what it declares decides before it starts.
-func TestScriptsInFullMemory(t *testing.T) {
+func TestScriptsObeyRedisOOMRules(t *testing.T) {
 	n := newNode(t)
 	full := true
 	eval := func(want string, words ...string) {
@@ -52,7 +52,7 @@ func TestScriptsInFullMemory(t *testing.T) {
 }
 
 // A script pays for what its commands go through, whether they answer it or not.
-func TestScriptsPayForTheirCommands(t *testing.T) {
+func TestCommandWorkCountsAgainstScriptBudget(t *testing.T) {
 	n := newNode(t)
 	fill := [][]byte{[]byte("RPUSH"), []byte("list")}
 	sadd := [][]byte{[]byte("SADD"), []byte("set")}
@@ -80,7 +80,7 @@ func TestScriptsPayForTheirCommands(t *testing.T) {
 
 // OBJECT ENCODING goes by the configured sizes outside scripts, and nothing else
 // does.
-func TestEncodingAtConfiguredSizes(t *testing.T) {
+func TestObjectEncodingUsesConfiguredThresholds(t *testing.T) {
 	n := newNode(t)
 	for _, line := range []string{"HSET h f v g w", "ZADD z 1 a 2 b", "SADD s a b", "SADD i 1 2", "RPUSH l a b"} {
 		n.do(args(line))

@@ -231,7 +231,7 @@ func (s *searching) compareReply(line string, copies bool) {
 
 // Database 0 is cut while it has indexes, and its parts move between the hops of commands. Some changes of definitions
 // fail before they have reached all shards. Each reply is that of an engine with all keys.
-func TestRelayRepliesAsOneShard(t *testing.T) {
+func TestShardedSearchMatchesSingleEngine(t *testing.T) {
 	copies := 0
 	for range core.Repeats(3, 30) {
 		s := newSearching(t)

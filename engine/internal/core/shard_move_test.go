@@ -223,10 +223,10 @@ func (m *move) take(f engine.Following, log *engine.FeedLog, from, to int64) {
 	}
 }
 
-// TestMovesChangeNothing: databases move to and fro between two shards while clients write, leaders die at any time,
-// and entries come late and twice. Each database is on one shard at most, and what is there is the same as on an engine
-// that has never had another shard.
-func TestMovesChangeNothing(t *testing.T) {
+// TestDatabaseMovesPreserveDataUnderFaults: databases move to and fro between two shards while clients write, leaders
+// die at any time, and entries come late and twice. Each database is on one shard at most, and what is there is the
+// same as on an engine that has never had another shard.
+func TestDatabaseMovesPreserveDataUnderFaults(t *testing.T) {
 	rnd, writes := core.TestRand(t), []*engine.Command(nil)
 	for _, c := range engine.Commands() {
 		// Others choose by how a set lies in memory, make values of hundreds of megabytes, or concern the whole shard.
@@ -373,9 +373,9 @@ func (m *move) until(reached func(f engine.Following) bool) {
 	m.t.Fatalf("the move does not go on: %+v", m.to.Followed())
 }
 
-// TestMoveAfterRestarts: the shards are restored from snapshots after each step. The stream goes with all nodes that
-// have it.
-func TestMoveAfterRestarts(t *testing.T) {
+// TestMoveSurvivesRestoreAfterEachStep: the shards are restored from snapshots after each step. The stream goes with
+// all nodes that have it.
+func TestMoveSurvivesRestoreAfterEachStep(t *testing.T) {
 	m := newMove(t)
 	steps := 0
 	for done := false; !done; steps++ {
@@ -432,9 +432,9 @@ func TestCancelledMove(t *testing.T) {
 	}
 }
 
-// TestExpiredKeysStayGone: the clock of the shard that gets a database may be behind, and the other one may not have
-// removed all keys that had expired for its clients.
-func TestExpiredKeysStayGone(t *testing.T) {
+// TestMoveDoesNotReviveExpiredKeys: the clock of the shard that gets a database may be behind, and the other one may
+// not have removed all keys that had expired for its clients.
+func TestMoveDoesNotReviveExpiredKeys(t *testing.T) {
 	m := newMove(t)
 	m.write("SET gone v PX 500")
 	m.until(func(f engine.Following) bool { return f.MustArrive })
@@ -451,8 +451,9 @@ func TestExpiredKeysStayGone(t *testing.T) {
 	}
 }
 
-// TestRepliesGoWithTheirDatabase: what ONCE has kept is found wherever the database is, and nothing of it stays behind.
-func TestRepliesGoWithTheirDatabase(t *testing.T) {
+// TestOnceRepliesMoveWithTheirDatabase: what ONCE has kept is found wherever the database is, and nothing of it stays
+// behind.
+func TestOnceRepliesMoveWithTheirDatabase(t *testing.T) {
 	for _, cut := range []bool{false, true} {
 		m := newMove(t)
 		other, key := 2, "new"

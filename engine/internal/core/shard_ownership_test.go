@@ -49,7 +49,7 @@ func (n *node) leaves(number uint64, db int) string {
 const elsewhere, apart = "-" + string(ErrElsewhere), "-" + string(errApart)
 
 // Nothing that needs a database of another shard has an effect, however it comes, and the rest goes on.
-func TestDatabaseElsewhere(t *testing.T) {
+func TestCommandsOnUnownedDatabaseHaveNoEffect(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "SET a 0", "+OK")
 	n.wantIn(3, "SET a 3", "+OK")
@@ -175,7 +175,7 @@ func (s *unblocked) Unblock(id uint64) Reply {
 }
 
 // A shard that is new has no database. Snapshots say what is where, and those of before that all is here.
-func TestOwnershipInSnapshots(t *testing.T) {
+func TestSnapshotsRecordDatabaseOwnership(t *testing.T) {
 	empty := New(Options{NoDatabases: true})
 	for db := range 16 {
 		if empty.IsHere(db) {

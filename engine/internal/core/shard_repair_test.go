@@ -19,7 +19,7 @@ func keysOf(e *engine.Engine, db int) int {
 
 // A database that has left, and does not arrive, returns with all keys. Whatever comes late of the move has no effect.
 // Group 0 may have forgotten that, and cancel it by a later number.
-func TestDatabaseReturns(t *testing.T) {
+func TestCanceledMoveReturnsAllKeys(t *testing.T) {
 	for later := range uint64(2) {
 		m := newMove(t)
 		m.until(func(engine.Following) bool { return !m.from.IsHere(m.db) })
@@ -51,7 +51,7 @@ func TestDatabaseReturns(t *testing.T) {
 }
 
 // A shard takes a database with what there is of it, but not if a later move has taken that elsewhere.
-func TestTakeWhatThereIs(t *testing.T) {
+func TestShardAdoptsPartiallyMovedDatabase(t *testing.T) {
 	m := newMove(t)
 	m.until(func(f engine.Following) bool { return f.ID != "" })
 	arrived, _, _ := m.to.Arriving()
@@ -69,7 +69,7 @@ func TestTakeWhatThereIs(t *testing.T) {
 }
 
 // The keys that the old shard keeps do not hold up FLUSHALL, and do not survive it. Snapshots have them.
-func TestSpareCopy(t *testing.T) {
+func TestFlushallRemovesSpareCopyOfMovedDatabase(t *testing.T) {
 	m := newMove(t)
 	m.until(func(engine.Following) bool { return m.to.IsHere(m.db) })
 	flush := func() engine.Error {
@@ -96,7 +96,7 @@ func TestSpareCopy(t *testing.T) {
 }
 
 // A shard that goes on with an old state lets go of what is elsewhere by now, and keeps the rest.
-func TestDisown(t *testing.T) {
+func TestStaleShardDisownsOnlyMovedDatabases(t *testing.T) {
 	for _, cut := range []bool{false, true} {
 		s := &shards{t: t, nowMs: 1_700_000_000_000}
 		e := engine.New(engine.DefaultOptions())

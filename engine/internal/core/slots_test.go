@@ -3,7 +3,7 @@ package core
 import "testing"
 
 // The slots are those of Redis Cluster: its clients find them, too.
-func TestSlots(t *testing.T) {
+func TestHashSlotsMatchRedisCluster(t *testing.T) {
 	for key, slot := range map[string]int{"": 0, "123456789": 12739, "foo": 12182, "{user1000}.following": 3443,
 		"user1000": 3443, "{}foo": 9500, "foo{{bar}}zap": 4015, "{bar": 4015, "key:000000123456": 11249,
 		"{a long tag of 33 bytes, and more}": 316} {

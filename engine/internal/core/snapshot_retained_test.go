@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-func TestRetainedBySnapshot(t *testing.T) {
+func TestSnapshotReportsRetainedMemory(t *testing.T) {
 	e := New(Options{})
 	const keys, size = 100, 10_000
 	set := func(n int, version uint64) {

@@ -141,8 +141,8 @@ func TestRestoreKeepsEverything(t *testing.T) {
 	}
 }
 
-// TestSnapshotDuringWrites walks a snapshot while the engine goes on.
-func TestSnapshotDuringWrites(t *testing.T) {
+// TestSnapshotIsIsolatedFromLaterWrites walks a snapshot while the engine goes on.
+func TestSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {
 		n.batch.Command(0, args(fmt.Sprintf("SET key:%d %d", i, i)))
@@ -178,7 +178,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 }
 
 // A value that moves to another database may change there while a snapshot of the old one is written.
-func TestSnapshotKeepsWhatMoves(t *testing.T) {
+func TestSnapshotIsIsolatedFromWritesToMovedKeys(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {
 		n.in(0, fmt.Sprintf("HSET h field:%d v", i))
@@ -199,7 +199,7 @@ func TestSnapshotKeepsWhatMoves(t *testing.T) {
 
 var rewrite = flag.Bool("rewrite", false, "write the golden snapshot of the present format")
 
-func TestGoldenSnapshots(t *testing.T) {
+func TestSnapshotFormatMatchesGoldenFiles(t *testing.T) {
 	const file = "testdata/snapshot/v1"
 	if *rewrite {
 		if err := os.WriteFile(file, snapshotBytes(t, smallState(t)), 0o644); err != nil {

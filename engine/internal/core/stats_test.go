@@ -2,7 +2,7 @@ package core
 
 import "testing"
 
-func TestStats(t *testing.T) {
+func TestStatsCountHitsMissesKeysAndMemory(t *testing.T) {
 	n := newNode(t)
 	for _, line := range []string{"SET a 1", "SET b 2 PX 4000", "SET c 3 PX 2000", "GET a", "GET none",
 		"EXISTS a b none", "TTL a", "INCR a", "SET none2 1 XX"} {
@@ -34,7 +34,7 @@ func TestStats(t *testing.T) {
 }
 
 // A key counts once, as long as a field or member of it has a deadline. The IDs that a stream forgets don't count.
-func TestSubExpiry(t *testing.T) {
+func TestSubExpiryCountsEachKeyOnce(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET other 1"))
 	for _, test := range []struct {

@@ -53,7 +53,7 @@ func TestIdempotenceSettingsAreReplicated(t *testing.T) {
 	}
 }
 
-func TestFeedKnowsWhichRedisCanFollow(t *testing.T) {
+func TestFeedReportsRequiredRedisVersion(t *testing.T) {
 	s, e := &shards{t: t, nowMs: 1000}, engine.New(engine.DefaultOptions())
 	s.apply(e, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
 	for _, step := range [][2]string{

@@ -6,7 +6,7 @@ import (
 )
 
 // Users are in the snapshot, and what can't be applied changes nothing.
-func TestUsersInSnapshot(t *testing.T) {
+func TestUsersSurviveSnapshot(t *testing.T) {
 	n := newNode(t)
 	change := func(want string, add func(b *BatchWriter)) {
 		t.Helper()

@@ -124,7 +124,7 @@ type countedEvents struct{ n int }
 func (c *countedEvents) Event(Event) { c.n++ }
 
 // H2, also while a snapshot shares the set. The log gives the same state again.
-func TestEditsChangeNoKey(t *testing.T) {
+func TestGraphEditsDoNotCountAsKeyWrites(t *testing.T) {
 	n := newLinkNode(t)
 	var events countedEvents
 	n.e.Listen(&events, NotifyNew, NotifyRead)
@@ -162,7 +162,7 @@ func TestEditsChangeNoKey(t *testing.T) {
 	}
 }
 
-func TestSetsTakeTurns(t *testing.T) {
+func TestLinkJobsRotateAmongVectorSets(t *testing.T) {
 	n := newLinkNode(t)
 	if n.e.Links.HasRivals(n.e.Links.NextJob()) {
 		t.Error("the only set has rivals")
@@ -181,7 +181,7 @@ func TestSetsTakeTurns(t *testing.T) {
 	}
 }
 
-func TestNoLinksInADatabaseThatHasLeft(t *testing.T) {
+func TestLinkingStopsAfterDatabaseMoves(t *testing.T) {
 	n := newLinkNode(t)
 	job := n.e.Links.NextJob()
 	n.batch.Leave(1, 0)
@@ -191,7 +191,7 @@ func TestNoLinksInADatabaseThatHasLeft(t *testing.T) {
 }
 
 // An operation that is cut off or damaged anywhere is refused, or leaves a sound graph.
-func TestDamagedEdits(t *testing.T) {
+func TestCorruptGraphEditsLeaveGraphValid(t *testing.T) {
 	n := newLinkNode(t)
 	job := n.e.Links.NextJob()
 	var b BatchWriter

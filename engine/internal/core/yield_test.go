@@ -7,7 +7,7 @@ import (
 )
 
 // A single command that goes through many elements can be suspended on its way.
-func TestLongCommandsPause(t *testing.T) {
+func TestLongCommandsYield(t *testing.T) {
 	n := newNode(t)
 	for i := range 500 {
 		n.do(args(fmt.Sprintf("SADD s%d %d", i%2, i)))
@@ -33,7 +33,7 @@ func TestLongCommandsPause(t *testing.T) {
 }
 
 // A script or a MULTI block that reads many elements with one command can be suspended meanwhile.
-func TestLongReadsPause(t *testing.T) {
+func TestLongReadsInScriptsAndTransactionsYield(t *testing.T) {
 	n := newNode(t)
 	for i := 0; i < 2*ShortRead; i += 64 {
 		for _, add := range []string{"RPUSH l", "SADD s", "HSET h", "ZADD z", "MSET"} {
@@ -67,7 +67,7 @@ func TestLongReadsPause(t *testing.T) {
 }
 
 // What removes many members of a sorted set can be suspended between two changes of the key.
-func TestRemovingARangePauses(t *testing.T) {
+func TestLargeSortedSetRangeRemovalYields(t *testing.T) {
 	n := newNode(t)
 	for i := range 5 * ChangeMax {
 		n.do(args(fmt.Sprintf("ZADD z %d %d", i, i)))
@@ -94,7 +94,7 @@ func TestRemovingARangePauses(t *testing.T) {
 }
 
 // So can SPOP of many members. Each comes once.
-func TestPoppingManyPauses(t *testing.T) {
+func TestLargeSpopYields(t *testing.T) {
 	n := newNode(t)
 	for i := range 5 * ChangeMax {
 		n.do(args(fmt.Sprintf("SADD s %d", i)))
@@ -118,7 +118,7 @@ func TestPoppingManyPauses(t *testing.T) {
 }
 
 // So can pops of many elements, from either end. They come in the order of single pops.
-func TestPoppingFromAnEndPauses(t *testing.T) {
+func TestLargePopsYieldAndKeepOrder(t *testing.T) {
 	n := newNode(t)
 	const total = 3*ChangeMax + 100
 	for _, pop := range []string{"LPOP l", "RPOP l", "ZPOPMIN z", "ZPOPMAX z", "LMPOP 1 l LEFT COUNT",

@@ -86,7 +86,7 @@ func TestResultsInQueries(t *testing.T) {
 }
 
 // Old logs have these filters, so their results must never follow those of queries.
-func TestResultsInIndexes(t *testing.T) {
+func TestIndexFilterResultsAreStable(t *testing.T) {
 	for _, c := range [][2]string{
 		{"@null == NULL", "0"}, {"@null != 1", "0"}, {"exists(@null)", "0"}, {"contains('aaaa', 'aa')", "2"},
 		{"substr(@word, -9, 1)", "'F'"}, {"to_str(2^50)", "'1.12589990684e+15'"}, {"0/0 == 1", "0"},

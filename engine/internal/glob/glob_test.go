@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestMatch(t *testing.T) {
+func TestMatchSupportsWildcardsAndClasses(t *testing.T) {
 	for _, test := range []struct {
 		pattern, s string
 		want       bool
@@ -107,7 +107,7 @@ func matchPlainly(pattern, s []byte) bool {
 }
 
 // Scripts pay for the work of a match, so it must stay as recorded.
-func TestMatchWork(t *testing.T) {
+func TestMatchStepCountsAreStable(t *testing.T) {
 	for _, tt := range []struct {
 		pattern, name string
 		matched       bool

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestLongDouble(t *testing.T) {
+func TestLongDoubleParsesAddsAndDetectsOverflow(t *testing.T) {
 	for _, test := range []struct{ a, b, sum string }{
 		{"0.1", "0.2", "0.3"},
 		{"1", "1.0000000000000000001", "2"},

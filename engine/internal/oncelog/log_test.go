@@ -90,7 +90,7 @@ func checkLog(t *testing.T, l *Log, list []modelCall) {
 	}
 }
 
-func TestRetained(t *testing.T) {
+func TestSnapshotReportsRetainedBytes(t *testing.T) {
 	l := New([4]uint64{})
 	l.Put(Session{}, 1, []byte("a"), 1, 1)
 	s := l.Snapshot()

@@ -10,7 +10,7 @@ import (
 func newRecorder() *Recorder { return &Recorder{Reply: Discarder{}, BytesMax: math.MaxInt} }
 
 // A recorder that gets a played reply records the same bytes, whatever the size of the parts.
-func TestPlayInParts(t *testing.T) {
+func TestReplayIsIndependentOfChunkSize(t *testing.T) {
 	want := newRecorder()
 	for _, n := range []int64{0, 1, -1, 63, 64, -64, -65, 300, math.MaxInt64, math.MinInt64} {
 		want.Int(n)

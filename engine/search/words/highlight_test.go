@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestMark(t *testing.T) {
+func TestMarkHighlightsMatchingWords(t *testing.T) {
 	highlight, summary := DefaultStyle, DefaultStyle
 	highlight.Highlights = true
 	summary.Summarizes, summary.Length, summary.Fragments = true, 6, 2

@@ -186,9 +186,10 @@ func sharesWords(root *query.Node, number uint32, doc []occurrence) (shares bool
 	return shares
 }
 
-// TestOnlyContentsCount compares an index with a history, one made anew, and the same documents in three shards.
+// TestScoresAreIndependentOfHistoryAndSharding compares an index with a history, one made anew, and the same documents
+// in three shards.
 // The hash holds the bits of all scores, on every processor.
-func TestOnlyContentsCount(t *testing.T) {
+func TestScoresAreIndependentOfHistoryAndSharding(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	x, docs, bits := New(), map[uint32]string{}, fnv.New64a()
 	for range 8 {

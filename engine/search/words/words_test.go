@@ -140,7 +140,7 @@ func find(t testing.TB, x *Index, text string, o Options) []uint32 {
 	return docs.ToArray()
 }
 
-func TestTokenizer(t *testing.T) {
+func TestTokenizerSplitsAndLowercasesWords(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                          "",
 		"Hello, World! foo_bar":     "hello|world|foo_bar",
@@ -160,7 +160,7 @@ func TestTokenizer(t *testing.T) {
 	}
 }
 
-func TestMatch(t *testing.T) {
+func TestTextQueriesMatchExpectedDocuments(t *testing.T) {
 	x := indexOf(
 		"the quick brown fox|jumps",
 		"brown and quick|jumping foxes",
@@ -212,7 +212,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-func TestLanguages(t *testing.T) {
+func TestStemmingUsesSelectedLanguage(t *testing.T) {
 	german, ok := ParseLanguage("GERMAN")
 	if _, isKnown := ParseLanguage("klingon"); !ok || isKnown || german.String() != "german" {
 		t.Fatal(german, ok, isKnown)
@@ -264,7 +264,7 @@ func TestLimitOfExpansions(t *testing.T) {
 	check("ww*", nil)
 }
 
-func TestWorkEndsAQuery(t *testing.T) {
+func TestWorkCallbackCanAbortQuery(t *testing.T) {
 	x := New()
 	for i := range uint32(3000) {
 		x.Put(i, schema, 0, texts(fmt.Sprintf("one two w%d", i)))

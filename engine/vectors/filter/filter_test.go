@@ -38,7 +38,7 @@ func TestShortIntegersAreReadLikeOtherNumbers(t *testing.T) {
 	}
 }
 
-func TestRules(t *testing.T) {
+func TestFilterExpressionsMatchExpectedAttributes(t *testing.T) {
 	const json = `{"n": 25, "s": "Alice", "digits": "25", "yes": true, "no": false, "nil": null, "empty": "",
 		"list": [1, "x", null, [2]], "object": {"n": 1}, "mixed": [1, {}], "q": "a\"b\n\u00e9", "a-b_1": -1.5e1,
 		"n": 7, "object": 3, "last": 1 "lost": 1}`
@@ -71,7 +71,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-func TestMistakes(t *testing.T) {
+func TestSyntaxErrorsReportTheirPosition(t *testing.T) {
 	for text, near := range map[string]string{
 		``: ``, `.a >`: `.a >`, `(.a > 3`: `(.a > 3`, `.a > 3 )`: `.a > 3 )`, `.a 3`: `.a 3`, `- .a`: `- .a`,
 		`.a == true`: `.a == true`, `.a > foo 3`: ` 3`, `.a > $ 3`: `$ 3`, `.a > 1e-3`: `-3`, `1..2 > 3`: ` > 3`,
@@ -103,7 +103,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-func TestWorkEndsMatch(t *testing.T) {
+func TestWorkCallbackCanAbortMatch(t *testing.T) {
 	var c Columns
 	for slot := range uint32(64) {
 		c.Set(slot, `{"s":"`+strings.Repeat("a", 30_000)+`"}`)

@@ -231,7 +231,7 @@ func TestRotationIsFixed(t *testing.T) {
 }
 
 // Signs differ as if each was drawn with a probability of angle / pi, or more evenly, whatever the vectors look like.
-func TestSignsTellAngles(t *testing.T) {
+func TestSignDifferencesEstimateAngles(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	for _, n := range []int{48, 128, 320, 768, 3072} {
 		for _, used := range []int{2, 8, n} {

@@ -105,7 +105,7 @@ func (f *fixture) expectEmpty() {
 	}
 }
 
-func TestPages(t *testing.T) {
+func TestCursorReturnsRowsInPages(t *testing.T) {
 	for proto := 2; proto <= 3; proto++ {
 		f := newFixture(t, proto, 1)
 		f.expect(f.open("", "a", "b"), "a b", false)

@@ -110,7 +110,7 @@ func (n *node) expect(missed Class, got ...string) {
 	}
 }
 
-func TestShortCutIsBridged(t *testing.T) {
+func TestBriefDisconnectLosesNoMessages(t *testing.T) {
 	w := newNetwork(t)
 	a, c := w.nodes[0], w.nodes[2]
 	a.publish("1")

@@ -147,7 +147,7 @@ func TestIndexesComeBackFromABackup(t *testing.T) {
 }
 
 // A Redis without JSON keeps what it has, and its log says why it gets no more.
-func TestReplicaWithoutJSON(t *testing.T) {
+func TestReplicaWithoutJSONModuleKeepsItsData(t *testing.T) {
 	t.Parallel()
 	addr, dir := redisServer(t, "--logfile", "log", "--appendonly", "no") // no child writes after its end
 	if !canFollow(t, dial(t, addr)) || !strings.Contains(replyOf(addr, "JSON.GET", "a")(), "unknown command") {

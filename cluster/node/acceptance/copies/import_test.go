@@ -54,7 +54,7 @@ func aofIn(dir string) string {
 }
 
 // What redis-server has written, as an RDB file and as an AOF, is the same here afterwards.
-func TestImport(t *testing.T) {
+func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	// The build can take minutes, which must not pass after the TTLs are set.

@@ -87,7 +87,7 @@ func waitForSource(t *testing.T, n *harness.Node) {
 
 // A cluster follows a redis-server under load through the death of its leader and broken connections, and takes over
 // with all that was written.
-func TestFollowRedis(t *testing.T) {
+func TestReplicationFromRedisSurvivesFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	const password = "of the source"
@@ -194,7 +194,7 @@ func TestFollowRedis(t *testing.T) {
 
 // The session scripts of package engine are run at a redis-server. What they leave there is the same at a node that
 // follows.
-func TestFollowedCommands(t *testing.T) {
+func TestReplicaMatchesRedisAfterSessionScripts(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	addr, _ := redisServer(t)

@@ -16,7 +16,7 @@ var nondeterministic = map[string][]string{
 		"Uint", "UintN", "N", "Float32", "Float64", "NormFloat64", "ExpFloat64", "Perm", "Shuffle"},
 }
 
-func TestNoClockNoDice(t *testing.T) {
+func TestDeterministicCodeUsesNoClockOrRandomness(t *testing.T) {
 	fset, files := goFiles(t)
 	checked := 0
 	for path, f := range files {
@@ -55,9 +55,10 @@ func TestNoClockNoDice(t *testing.T) {
 	}
 }
 
-// TestSecretsCantBeGuessed: the process makes its secrets, and the nonces that strangers see, with one generator.
+// TestSecretsUseSecureRandomGenerator: the process makes its secrets, and the nonces that strangers see, with one
+// generator.
 // From a few numbers of PCG, all others follow.
-func TestSecretsCantBeGuessed(t *testing.T) {
+func TestSecretsUseSecureRandomGenerator(t *testing.T) {
 	_, files := goFiles(t)
 	checked := 0
 	for path, f := range files {

@@ -18,7 +18,7 @@ const (
 	columnsSince = "a3f29e8"
 )
 
-func TestNewLinesAreNarrow(t *testing.T) {
+func TestChangedLinesFitColumnLimit(t *testing.T) {
 	if out, err := exec.Command("git", "cat-file", "-e", columnsSince+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("it takes git, and the history back to %s, to tell which lines are new: %v %s", columnsSince, err, out)
 	}

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// TestTreesAreHidden keeps the build quick: every importer compiles a generic B-tree again if the importer can reach
-// its type. Only function bodies and the signatures of private functions are out of reach. The test forbids all other
-// uses, so an alias can't hide a field's type either.
-func TestTreesAreHidden(t *testing.T) {
+// TestGenericBTreesAreUnreachableByImporters keeps the build quick: every importer compiles a generic B-tree again if
+// the importer can reach its type. Only function bodies and the signatures of private functions are out of reach. The
+// test forbids all other uses, so an alias can't hide a field's type either.
+func TestGenericBTreesAreUnreachableByImporters(t *testing.T) {
 	fset, files := goFiles(t)
 	checked := 0
 	for path, f := range files {

@@ -85,7 +85,7 @@ func TestSourcesAreShort(t *testing.T) {
 	}
 }
 
-func TestPackagesSayWhatTheyAre(t *testing.T) {
+func TestEveryPackageHasDocComment(t *testing.T) {
 	_, files := goFiles(t)
 	said := map[string]bool{}
 	for path, f := range files {

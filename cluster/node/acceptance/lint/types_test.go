@@ -119,7 +119,7 @@ func countFields(decls []ast.Decl, name string) (n int) {
 	return n
 }
 
-func TestWhatCountsForAType(t *testing.T) {
+func TestTypeSizeLintCountsMethodsAndFields(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "", `package p
 		type T struct { a, b int; U }
 		type U struct { c int }

@@ -85,7 +85,7 @@ func (v variables) match(want, got string) error {
 	return nil
 }
 
-func TestMatch(t *testing.T) {
+func TestOutputMatcherSupportsWildcards(t *testing.T) {
 	v := variables{"4711": ""}
 	for _, c := range []struct {
 		want, got string

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-func TestRedisBlocks(t *testing.T) {
+func TestRedisExamplesGiveDocumentedReplies(t *testing.T) {
 	for _, p := range readPages(t) {
 		blocks := slices.DeleteFunc(p.blocks, func(b block) bool { return b.language != "redis" || b.isSkipped() })
 		if len(blocks) == 0 {

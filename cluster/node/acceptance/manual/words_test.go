@@ -86,7 +86,7 @@ func TestFlagsInProseExist(t *testing.T) {
 	}
 }
 
-func TestNoBlockEscapesTheTests(t *testing.T) {
+func TestEveryCodeBlockIsTestedOrExempt(t *testing.T) {
 	allowed := regexp.MustCompile(`Docker|Kubernetes|cloud account`)
 	prompt := regexp.MustCompile(`(?m)^(\$ [a-z]|> [A-Z])`)
 	for _, p := range readPages(t) {

@@ -92,7 +92,7 @@ var errorSections = []struct {
 	}},
 }
 
-func TestErrorsPage(t *testing.T) {
+func TestErrorsPageIsUpToDate(t *testing.T) {
 	p := newPage("Errors", "cluster/node/acceptance/reference/errors_test.go")
 	p.block("This page lists the first word (prefix) of every error reply, whether the write was applied, and " +
 		"whether a retry is safe. Match errors by prefix, because the rest of the text can change between versions.")

@@ -73,7 +73,7 @@ func metricOfCall(call *ast.CallExpr) (m metric) {
 	return m
 }
 
-func TestMetricsPage(t *testing.T) {
+func TestMetricsPageIsUpToDate(t *testing.T) {
 	p := newPage("Metrics and INFO fields", "cluster/node/web and cluster/node/acceptance/reference/info_test.go")
 	p.block("A node with [http-port](configuration.md#http-port) serves Prometheus metrics at `/metrics`. Metrics " +
 		"whose names start with `redis_` have the names and types of redis_exporter, so that existing dashboards " +

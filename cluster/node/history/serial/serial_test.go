@@ -265,7 +265,7 @@ func legal(all []*Transaction) bool {
 }
 
 // Whatever is wrong with a small history, a search for an order says the same.
-func TestSameAsSearch(t *testing.T) {
+func TestCheckerAgreesWithExhaustiveSearch(t *testing.T) {
 	verdicts := map[bool]int{}
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 1))

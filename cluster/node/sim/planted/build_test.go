@@ -10,7 +10,7 @@ import (
 
 // A change of the code must not take away the place of a mistake: the checks
 // that are there for it would no longer be put to the test.
-func TestRowsFit(t *testing.T) {
+func TestEveryMistakeStillAppliesToTheSource(t *testing.T) {
 	root, err := harness.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)

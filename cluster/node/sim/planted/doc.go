@@ -6,8 +6,8 @@
 // and compiles the copies in place of the originals (go build -overlay). The environment variable PLANT_MISTAKE then
 // selects the one mistake that is active.
 //
-// A change of the code may remove the fragment that a row quotes. TestRowsFit then fails and names the row. Adapt the
-// row to the new code, and check that the mistake is still caught:
+// A change of the code may remove the fragment that a row quotes. TestEveryMistakeStillAppliesToTheSource then fails
+// and names the row. Adapt the row to the new code, and check that the mistake is still caught:
 //
 //	TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted/follower-read
 package planted

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestInOrder(t *testing.T) {
+func TestOrderCheckRejectsDuplicateAndReorderedMessages(t *testing.T) {
 	for _, c := range []struct {
 		name, messages string
 		ok             bool

@@ -43,7 +43,7 @@ func pair(t *testing.T) (n *Proxies, dialler, acceptor net.Conn) {
 }
 
 // Nodes that have moved are reached at their new ports, and known by their old ones as well.
-func TestMove(t *testing.T) {
+func TestMovedNodesAreReachableAtNewPorts(t *testing.T) {
 	n, _, _ := pair(t)
 	old := n.Port(0)
 	node, err := net.Listen("tcp", "127.0.0.1:0")
@@ -157,7 +157,7 @@ func TestBreakEndsConnections(t *testing.T) {
 }
 
 // A dialler sees the end of the node behind the proxy.
-func TestNodeEnds(t *testing.T) {
+func TestProxyClosesConnectionWhenNodeExits(t *testing.T) {
 	_, dialler, acceptor := pair(t)
 	acceptor.Close()
 	if !ended(dialler) {

@@ -126,7 +126,7 @@ func TestChances(t *testing.T) {
 }
 
 // A delay keeps the order of packets, jitter does not.
-func TestDelay(t *testing.T) {
+func TestDelayKeepsPacketOrderAndJitterDoesNot(t *testing.T) {
 	const sent = 100
 	send := func(c Condition) (order []byte) {
 		n, w := wires(t, 2)
@@ -156,7 +156,7 @@ func TestDelay(t *testing.T) {
 }
 
 // What waits too long for a slow link is lost; the rest comes at its rate.
-func TestRate(t *testing.T) {
+func TestRateLimitPacesAndDropsPackets(t *testing.T) {
 	n, w := wires(t, 3)
 	n.Set(0, 1, Condition{Rate: 10_000})
 	began := time.Now()
@@ -205,7 +205,7 @@ func TestBreak(t *testing.T) {
 	}
 }
 
-func TestOddPacketsGoNowhere(t *testing.T) {
+func TestInvalidPacketsAreDropped(t *testing.T) {
 	n, w := wires(t, 2)
 	n.Break(0, 1)
 	for _, p := range [][]byte{{}, {0x45}, make([]byte, 40), packet(0, 0, 0, ""), packet(0, 200, 0, ""), packet(0, 255, 0, "")} {

@@ -55,7 +55,7 @@ func connected(t *testing.T, n *Switch) (client, server net.Conn) {
 }
 
 // TCP delivers everything though packets are lost, duplicated, delayed and corrupted.
-func TestStream(t *testing.T) {
+func TestTCPStreamSurvivesPacketFaults(t *testing.T) {
 	n := namespaces(t)
 	client, server := connected(t, n)
 	n.SetAll(0, Condition{Lose: 0.02, Double: 0.1, Corrupt: 0.02, Jitter: 2 * time.Millisecond})
@@ -78,7 +78,7 @@ func TestStream(t *testing.T) {
 }
 
 // One end sees the reset at once, the other when it sends again.
-func TestHalfOpen(t *testing.T) {
+func TestHalfOpenConnectionResetsOnNextSend(t *testing.T) {
 	n := namespaces(t)
 	client, server := connected(t, n)
 	n.Break(n.Clients(), 0)
@@ -106,7 +106,7 @@ func TestHalfOpen(t *testing.T) {
 }
 
 // A process that is started in a namespace sees that only, and Close leaves no device.
-func TestProcessAndClose(t *testing.T) {
+func TestNamespaceIsolatesProcessAndCloseRemovesDevices(t *testing.T) {
 	n := namespaces(t)
 	cmd := exec.Command("cat", "/proc/net/dev")
 	var out strings.Builder

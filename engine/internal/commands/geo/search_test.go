@@ -13,7 +13,7 @@ import (
 )
 
 // A search finds what a look at every point finds, on all of the earth.
-func TestGeoSearchAgainstEveryPoint(t *testing.T) {
+func TestGeoSearchMatchesBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
 	var batch core.BatchWriter
 	for i := range 2000 {

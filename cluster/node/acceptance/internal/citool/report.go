@@ -23,7 +23,7 @@ type event struct {
 	Elapsed                       float64 // in seconds
 }
 
-// name identifies the test in the whole module, as in "./resp TestModel".
+// name identifies the test in the whole module, as in "./resp TestRandomSessionsMatchModel".
 func (e event) name() string { return "." + strings.TrimPrefix(e.Package, module) + " " + e.Test }
 
 // report prints the output of failed tests, a line for each package, and the slowest tests. Lines that are not events
