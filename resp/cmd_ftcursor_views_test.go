@@ -88,6 +88,21 @@ func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
 	}
 }
 
+func TestTotalOfFirstPageExcludesRowsThatALateFilterDrops(t *testing.T) {
+	c := newCursorClient(newHarness(t))
+	for steps, want := range map[string]int64{
+		"SORTBY 1 @n MAX 3000 FILTER @n<400":       1200,
+		"SORTBY 1 @n LIMIT 900 600 FILTER @n<400":  2700,
+		"SORTBY 1 @n LIMIT 4000 600 FILTER @n<400": 3000,
+	} {
+		whole := c.ask("FT.AGGREGATE i * LOAD 1 n", steps).Elems[0].Int
+		first := c.ask("FT.AGGREGATE i * LOAD 1 n", steps, "WITHCURSOR COUNT 3").Elems[0].Elems[0].Int
+		if first != want || whole != want {
+			t.Errorf("%s: the total is %d with a cursor and %d without, want %d", steps, first, whole, want)
+		}
+	}
+}
+
 func TestCursorKeepsAViewInsteadOfRows(t *testing.T) {
 	c := newCursorClient(newHarness(t))
 	want := c.rowsOf(c.ask("FT.AGGREGATE i * LOAD *"))

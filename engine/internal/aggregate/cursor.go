@@ -18,6 +18,7 @@ type Cursor struct {
 	isStarted bool
 	at, end   int // the numbers of the next row and of the row after the last one
 	total     int
+	dropped   int // the rows of total that a FILTER behind SORTBY or LIMIT drops
 
 	references []*Row
 	previous   *Row // the reference of the row before at
@@ -45,8 +46,8 @@ var errRowsGone = errors.New("The cursor cannot find its remaining rows")
 // IsExhausted reports whether no row is left.
 func (c *Cursor) IsExhausted() bool { return c.isStarted && c.at >= c.end }
 
-// Total is Result.Total, except that a FILTER behind SORTBY or LIMIT may not have seen the rows of later pages yet.
-func (c *Cursor) Total() int { return c.total }
+// Total is Result.Total.
+func (c *Cursor) Total() int { return c.total - c.dropped }
 
 // Bytes returns the memory that the Cursor holds.
 func (c *Cursor) Bytes() int { return c.bytes }
@@ -55,9 +56,34 @@ func (c *Cursor) Bytes() int { return c.bytes }
 func (c *Cursor) Read(page Page) error {
 	p := page.Pipeline
 	if len(p.stages) == 2 && !p.isGrouped && !p.stages[1].normalizes && !p.onlyCounts {
+		if err := c.countDropped(page); err != nil {
+			return err
+		}
 		return c.readReferences(page)
 	}
 	return c.readFinished(page)
+}
+
+// countDropped visits all rows before the first page if the last stage has a FILTER, because the first page reports the
+// total. The visit keeps only one window of references at a time.
+func (c *Cursor) countDropped(page Page) error {
+	stages := page.Pipeline.stages
+	if c.isStarted || !slices.ContainsFunc(stages[1].expressions, func(e evaluation) bool { return e.slot < 0 }) {
+		return nil
+	}
+	const rowsPerRead = 1 << 20
+	all, passed := Cursor{}, 0
+	page.Count, page.Emit = rowsPerRead, func(Output) bool {
+		passed++
+		return true
+	}
+	for !all.IsExhausted() {
+		if err := all.readReferences(page); err != nil {
+			return err
+		}
+	}
+	c.dropped = max(all.end-stages[0].sorting.offset, 0) - passed
+	return nil
 }
 
 func (c *Cursor) readReferences(page Page) error {
@@ -74,7 +100,6 @@ func (c *Cursor) readReferences(page Page) error {
 			case err != nil:
 				return err
 			case !passes:
-				c.total--
 			case !page.Emit(out):
 				return nil
 			default:
