@@ -162,3 +162,21 @@ func TestSourceOfAPostponedCopyIsNotEvicted(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestMessagesOfAGoneClientWaitForItsPostponedWrite(t *testing.T) {
+	h, c := fullCache(t, "allkeys-lru", 0)
+	subscriber := h.dial()
+	subscriber.do("SUBSCRIBE", "news")
+	h.rep.atOnce = false
+	c.sendAll(growLarge + "|PUBLISH news written")
+	h.rest(c)
+	c.kill()
+	h.commitAll(subscriber)
+	if got := subscriber.got(); got != "" || len(h.srv.writes.postponed) != 1 {
+		t.Fatalf("got %q before the write, with %d postponed batches", got, len(h.srv.writes.postponed))
+	}
+	h.rep.atOnce = true
+	if got := h.lead(subscriber); got != "*3 $7 message $4 news $7 written " {
+		t.Errorf("got %q after the write", got)
+	}
+}
