@@ -2,38 +2,41 @@ package value
 
 import (
 	"bytes"
-	"encoding/binary"
-	"math"
 	"sort"
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/deadlinelist"
+	"github.com/laurocaetano/foxtail/engine/internal/deadlineorder"
+	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
 // fieldDeadlines has the deadlines of a timedValue in the order of (deadline, field). For snapshots and for Bytes they
-// are a sorted set, which is packed or big by the limits of sorted sets. The fields of a table do have that sorted set.
-// Packed fields have a deadlinelist.List instead, which takes a half to a sixth of the memory.
+// are a sorted set, which is packed or big by the limits of sorted sets. In memory they have one of three forms:
+//   - Packed fields have a deadlinelist.List.
+//   - A table with few deadlines has the packed sorted set itself.
+//   - A table with a big sorted set has a deadlineorder.Order, and keeps each deadline with the field's entry, too.
 //
 // A parameter named pack is the current form of the packed fields, and is ignored for a table.
 type fieldDeadlines struct {
-	data []byte   // the list, or the packed sorted set
-	z    *bigZset // the big sorted set
-
-	// These describe the sorted set for which a list stands.
-	listedBytes int        // its accounted memory, which is positive; 0 if there is no list
-	listedSeed  *[4]uint64 // nil if it is packed
+	data        []byte // the list, or the packed sorted set
+	order       *deadlineorder.Order
+	listedBytes int        // the accounted memory of a list, which is positive; 0 if there is no list
+	seed        *[4]uint64 // of a big sorted set; nil if the sorted set is packed
 }
 
 func (d *fieldDeadlines) isList() bool            { return d.listedBytes > 0 }
-func (d *fieldDeadlines) isBig() bool             { return d.z != nil || d.listedSeed != nil }
+func (d *fieldDeadlines) isBig() bool             { return d.seed != nil }
 func (d *fieldDeadlines) list() deadlinelist.List { return d.data }
-func (d *fieldDeadlines) zset() *Zset             { return &Zset{pack: d.data, z: d.z} }
+func (d *fieldDeadlines) zset() *Zset             { return &Zset{pack: d.data} }
 
 func (d *fieldDeadlines) len() int {
 	if d.isList() {
 		return d.list().Len()
 	}
-	return d.zset().Len()
+	if d.order != nil {
+		return d.order.Len()
+	}
+	return packLen(d.data) / 2
 }
 
 // bytes returns the accounted memory of the sorted set.
@@ -41,7 +44,10 @@ func (d *fieldDeadlines) bytes() int {
 	if d.isList() {
 		return d.listedBytes
 	}
-	return len(d.data) + d.zset().bigBytes()
+	if o := d.order; o != nil {
+		return bigZsetBytes(o.Len(), o.NameBytes()+scoreBytes*o.Len())
+	}
+	return len(d.data)
 }
 
 // bytesOf returns the share of one field in listedBytes.
@@ -86,7 +92,7 @@ func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs in
 		d.data = d.list().Delete(i)
 	} else if unixMs != 0 {
 		if pos = find(); !d.isBig() && d.outgrows(&config.Limits, field) {
-			d.listedSeed, d.listedBytes = &config.Seed, bigZsetBytes(0, 0)
+			d.seed, d.listedBytes = &config.Seed, bigZsetBytes(0, 0)
 			for i := range d.len() {
 				d.listedBytes += d.bytesOf(d.nameAt(pack, i, &buf), 0)
 			}
@@ -112,57 +118,61 @@ func (d *fieldDeadlines) outgrows(limits *Limits, field []byte) bool {
 	return d.len() >= limits.ZsetMaxListpackEntries || len(field) > limits.ZsetMaxListpackValue
 }
 
-// encodeList returns the sorted set for which the list stands: a packed one as it is, a big one in its snapshot form.
-func (d *fieldDeadlines) encodeList(pack []byte) []byte {
+// each calls f for all deadlines in order. A name is valid during its call.
+func (d *fieldDeadlines) each(pack []byte, f func(unixMs int64, name []byte)) {
 	var buf [20]byte
-	b, l := make([]byte, 0, d.listedBytes), d.list()
-	if d.isBig() {
-		b = appendLength(appendSeed(append(b, codecVersion), d.listedSeed), l.Len())
-		for i := range l.Len() {
-			b = binary.LittleEndian.AppendUint64(b, math.Float64bits(float64(l.Deadline(i))))
-			name := d.nameAt(pack, i, &buf)
-			b = append(appendLength(b, len(name)), name...)
+	switch {
+	case d.order != nil:
+		d.order.Each(f)
+	case d.isList():
+		for i := range d.len() {
+			f(d.list().Deadline(i), d.nameAt(pack, i, &buf))
 		}
-		return b
+	default:
+		for pos := packHead; pos < len(d.data); pos = elementsSkip(d.data, pos, 2) {
+			name, _ := elementAt(d.data, pos)
+			f(deadlineAt(d.data, pos), name.text(&buf))
+		}
 	}
-	b = packNew(b)
-	for i := range l.Len() {
-		b = appendIntElement(appendElement(b, d.nameAt(pack, i, &buf)), l.Deadline(i))
+}
+
+// packed returns the packed sorted set, which may be in the empty buffer dst. REQUIRES: d is not big.
+func (d *fieldDeadlines) packed(dst, pack []byte) []byte {
+	if !d.isList() {
+		return d.data
 	}
-	packSetLen(b, 2*l.Len())
+	var buf [20]byte
+	b := packNew(room.Grow(dst, d.listedBytes))
+	for i := range d.len() {
+		b = appendIntElement(appendElement(b, d.nameAt(pack, i, &buf)), d.list().Deadline(i))
+	}
+	packSetLen(b, 2*d.len())
 	return b
 }
 
-// toZset replaces the list by the sorted set, before the packed fields become a table.
-func (d *fieldDeadlines) toZset(pack []byte) {
+// spread changes the form of the deadlines after the packed fields have become a table, or after the packed sorted set
+// of a table has been given a seed.
+func (d *fieldDeadlines) spread(pack []byte, table *fieldTable) {
 	if !d.isBig() {
-		*d = fieldDeadlines{data: d.encodeList(pack)}
+		var buf [256]byte
+		*d = fieldDeadlines{data: append(d.data[:0], d.packed(buf[:0], pack)...)}
 		return
 	}
-	var buf [20]byte
-	members := make([]Scored, d.len())
-	for i := range members {
-		members[i] = Scored{float64(d.list().Deadline(i)), string(d.nameAt(pack, i, &buf))}
-	}
-	*d = fieldDeadlines{z: loadBigZset(d.listedSeed, members, uncounted)}
+	old := *d
+	*d = fieldDeadlines{order: deadlineorder.New(), seed: d.seed}
+	old.each(pack, func(unixMs int64, name []byte) { d.setOrdered(table, name, unixMs) })
 }
 
-// toList replaces a decoded sorted set by a list. It returns false if a field is not in pack, or has two deadlines.
-func (d *fieldDeadlines) toList(pack []byte, width int) bool {
-	old, search, field := d.zset(), packSearch{}, []byte(nil)
-	*d = fieldDeadlines{listedBytes: packHead}
-	if old.z != nil {
-		d.listedSeed, d.listedBytes = old.z.seed, bigZsetBytes(0, 0)
+// setOrdered sets when a field of a table expires, or removes the deadline if unixMs is 0. REQUIRES: d has an order.
+func (d *fieldDeadlines) setOrdered(table *fieldTable, field []byte, unixMs int64) {
+	old, found := table.swapDeadline(field, unixMs)
+	if !found || old == unixMs {
+		return
 	}
-	old.Ascend(0, func(e ZsetEntry) bool {
-		field = e.Member.Append(field[:0])
-		pos, tag := search.find(pack, width, want(field)), tagOf(field)
-		if pos < 0 || d.itemOf(pack, field, tag) >= 0 {
-			return false
-		}
-		d.data = d.list().Insert(d.len(), int64(e.Score), pos, tag)
-		d.listedBytes += d.bytesOf(field, int64(e.Score))
-		return true
-	})
-	return d.len() == old.Len()
+	if old != 0 {
+		d.order.Delete(old, field)
+	}
+	if unixMs != 0 {
+		d.order.Insert(unixMs, field)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
@@ -18,20 +19,16 @@ func TestDeadlinesEqualSortedSet(t *testing.T) {
 		limits.ZsetMaxListpackEntries, limits.HashMaxListpackEntries, limits.SetMaxListpackEntries = 20, 60, 60
 		names := [][][]byte{manyNames(15), manyNames(55), manyNames(200), edgeElements()}[round/2%4]
 		typ := []Type{TypeHash, TypeSet}[round%2]
-		timed, plain := newTimedValue(true), Zset{pack: packNew(nil), work: w}
-		timed.pack = packNew(nil)
+		timed, plain := w.newTimedValue(packNew(nil), nil), Zset{pack: packNew(nil), work: w}
+		frozen, frozenFacts := timed.Clone().(*timedValue), allFacts(timed, names)
 		for step := range 300 {
 			changeDeadlines(t, r, typ, timed, &plain, names[r.IntN(len(names))])
-			want := &timedValue{pack: timed.pack, table: timed.table, deadlines: fieldDeadlines{z: plain.z}}
-			if plain.z == nil {
-				want.deadlines.data = plain.pack
-			}
-			encoded, nowMs := encodeObject(nil, timed), int64(r.IntN(4))<<20
-			facts := func(v *timedValue) string {
-				return fmt.Sprint(v.Bytes(), v.NextDeadlineMs(), v.hiding(nowMs).due, tableBytes(nil, v))
-			}
-			if !bytes.Equal(encoded, encodeObject(nil, want)) || facts(timed) != facts(want) {
-				t.Fatalf("round %d, step %d: the deadlines differ: %s, want %s", round, step, facts(timed), facts(want))
+			encoded := checkDeadlines(t, timed, &plain, int64(r.IntN(4))<<20)
+			if step%70 == 0 {
+				if allFacts(frozen, names) != frozenFacts {
+					t.Fatalf("round %d, step %d: a value has changed with its clone", round, step)
+				}
+				frozen, frozenFacts, timed = timed, allFacts(timed, names), timed.Clone().(*timedValue)
 			}
 			if step%50 == 49 {
 				restored, err := codecs[typ].Decode(encoded)
@@ -81,5 +78,82 @@ func changeDeadlines(t *testing.T, r *rand.Rand, typ Type, timed *timedValue, pl
 	default:
 		set()
 		plain.Set(name, float64(ms))
+	}
+}
+
+// allFacts returns the snapshot form and the result of looking up each deadline, which the snapshot does not show.
+func allFacts(timed *timedValue, names [][]byte) string {
+	b := encodeObject(nil, timed)
+	for _, name := range names {
+		b = fmt.Appendln(b, timed.deadline(timed.open(nil), timed.table, name, new(packSearch)))
+	}
+	return string(b)
+}
+
+// checkDeadlines compares a value with one whose deadlines are the sorted set plain, and returns the snapshot form.
+func checkDeadlines(t *testing.T, timed *timedValue, plain *Zset, nowMs int64) []byte {
+	t.Helper()
+	parts, firstMs := [4][]byte{0: timed.open(nil), 2: plain.pack}, int64(0)
+	if timed.table != nil {
+		parts[1] = encodeObject(nil, timed.table)
+	}
+	if plain.z != nil {
+		parts[2], parts[3] = nil, encodeObject(nil, plain.z)
+	}
+	encoded := []byte{timedVersion}
+	for _, part := range parts {
+		encoded = append(appendLength(encoded, len(part)), part...)
+	}
+	plain.Ascend(0, func(e ZsetEntry) bool {
+		firstMs = int64(e.Score)
+		return false
+	})
+	size := 192 + len(parts[0]) + len(parts[2]) + tableBytes(timed.table, nil) + plain.bigBytes()
+	got := fmt.Sprint(timed.Bytes(), timed.NextDeadlineMs(), timed.hiding(nowMs).due, tableBytes(nil, timed))
+	want := fmt.Sprint(size, firstMs, plain.CountBelow(float64(nowMs), true), plain.bigBytes())
+	if got != want || !bytes.Equal(encodeObject(nil, timed), encoded) {
+		t.Fatalf("the deadlines or their snapshot form differ: %s, want %s", got, want)
+	}
+	return encoded
+}
+
+// Segments with and without deadlines split, are rewritten and join, down to a table that could be flat.
+func TestDeadlinesFollowTheirEntries(t *testing.T) {
+	for _, every := range []int{1, 90} {
+		r, w := rand.New(rand.NewPCG(3, 4)), &Workspace{Config: &Config{Limits: DefaultLimits()}}
+		w.Config.Limits.ZsetMaxListpackEntries = 0
+		h, names, want := w.Hash(keyspace.Record{}, false, nil), manyNames(3000), map[string]int64{}
+		for i, name := range names {
+			if i%every == 0 {
+				want[string(name)] = 1 + r.Int64N(deadlineMsMax)
+			}
+			h.SetUntil(name, make([]byte, r.IntN(2*entryInlineMax)), want[string(name)])
+			h.Replace(names[r.IntN(i+1)], make([]byte, r.IntN(2*entryInlineMax)))
+		}
+		for _, name := range slices.Backward(names) {
+			if got := h.Deadline(name); got != want[string(name)] || h.timed.deadlines.len() != len(want) {
+				t.Fatalf("%q has the deadline %d, want %d as one of %d", name, got, want[string(name)], len(want))
+			}
+			h.Delete(name)
+			delete(want, string(name))
+		}
+	}
+}
+
+func TestSmallTimedHashIsUsedWithoutAllocation(t *testing.T) {
+	w, field := &Workspace{Config: &Config{Limits: DefaultLimits()}}, []byte("field")
+	timed, ms := w.newTimedValue(packNew(nil), nil), int64(0)
+	allocs := testing.AllocsPerRun(10, func() {
+		ms++
+		h := hashOf(timed, w)
+		h.SetUntil(field, field, ms)
+		h.Stored()
+		h = hashOf(timed, nil)
+		if h.Hide(0); h.Deadline(field) != ms || !timed.isSealed() {
+			t.Fatal("the hash is not sealed with its deadline")
+		}
+	})
+	if allocs != 0 {
+		t.Errorf("%v allocations, want 0", allocs)
 	}
 }

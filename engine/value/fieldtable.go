@@ -34,8 +34,9 @@ type fieldTable struct {
 
 // segment holds the entries whose hashes begin with its depth bits.
 type segment struct {
-	token *cowToken
-	depth uint8
+	token   *cowToken
+	depth   uint8
+	trailer uint8 // bytes behind each entry; see fieldtable_deadlines.go
 	// index has hash<<32 | offset into data for each entry, ordered by hash and field.
 	index []uint64
 	// data has the entries: length of field + 1 (varint), field, length of
@@ -126,8 +127,12 @@ func (t *fieldTable) set(field, value []byte) bool {
 			copy(old, value)
 			return false
 		}
-		s.forget(uint32(s.index[i]))
-		s.index[i] = uint64(hash)<<32 | uint64(s.put(field, value))
+		from := uint32(s.index[i])
+		s.forget(from)
+		to := s.put(field, value)
+		if s.index[i] = uint64(hash)<<32 | uint64(to); s.trailer > 0 {
+			copy(s.trailerAt(to), s.trailerAt(from))
+		}
 		s.tidy()
 		return false
 	}
@@ -177,7 +182,8 @@ func (t *fieldTable) delete(field []byte) bool {
 	s.tidy()
 	for t.join(hash) {
 	}
-	if t.count <= flatEntriesMax/2 && t.fitsFlat() { // well below the limit, so that the form does not alternate
+	// The count is well below the limit, so that the form does not alternate. A flat table has no room for deadlines.
+	if t.count <= flatEntriesMax/2 && t.fitsFlat() && t.dir[0].trailer == 0 {
 		t.fold()
 	}
 	return true
@@ -187,7 +193,8 @@ func (t *fieldTable) delete(field []byte) bool {
 func (s *segment) put(field, value []byte) (offset uint32) {
 	if len(field)+len(value) <= entryInlineMax {
 		offset = uint32(len(s.data))
-		s.data = appendEntry(room.Grow(s.data, inlineSize(field, value)), field, value)
+		s.data = appendEntry(room.Grow(s.data, inlineSize(field, value)+int(s.trailer)), field, value)
+		s.endEntry()
 		return offset
 	}
 	both := append(append(make([]byte, 0, len(field)+len(value)), field...), value...)
@@ -207,6 +214,7 @@ func (s *segment) putBig(field, value []byte) (offset uint32) {
 	s.big[n] = bigEntry{field[:len(field):len(field)], value[:len(value):len(value)]}
 	s.data = append(s.data, 0)
 	s.data = binary.LittleEndian.AppendUint32(s.data, uint32(n))
+	s.endEntry()
 	return offset
 }
 
@@ -261,7 +269,7 @@ func (t *fieldTable) mutable(at int) *segment {
 	if s.token == t.token {
 		return s
 	}
-	c := &segment{token: t.token, depth: s.depth, big: append([]bigEntry(nil), s.big...)}
+	c := &segment{token: t.token, depth: s.depth, trailer: s.trailer, big: append([]bigEntry(nil), s.big...)}
 	c.index = append(make([]uint64, 0, len(s.index)+len(s.index)/4+4), s.index...)
 	c.data = append(make([]byte, 0, len(s.data)+len(s.data)/8+32), s.data...)
 	c.dead = s.dead
@@ -319,7 +327,7 @@ func (t *fieldTable) double() {
 
 // part makes a segment, one bit deeper than s, with some of its entries.
 func (t *fieldTable) part(s *segment, index []uint64) *segment {
-	p := &segment{token: t.token, depth: s.depth + 1}
+	p := &segment{token: t.token, depth: s.depth + 1, trailer: s.trailer}
 	p.index = append(make([]uint64, 0, indexRoom(len(index))), index...)
 	size := s.sizeOf(index)
 	p.data = room.Copy(nil, size+room.Spare(size))
@@ -337,16 +345,20 @@ func indexRoom(n int) int {
 	return max(n, segmentMax+1)
 }
 
-// take copies an entry from another segment.
+// take copies an entry from another segment. REQUIRES: s has trailers if that segment has.
 func (s *segment) take(from *segment, offset uint32) uint32 {
 	at := uint32(len(s.data))
 	if from.data[offset] == 0 {
 		s.big = append(s.big, from.big[binary.LittleEndian.Uint32(from.data[offset+1:])])
 		s.data = append(s.data, 0)
 		s.data = binary.LittleEndian.AppendUint32(s.data, uint32(len(s.big)-1))
-		return at
+		s.data = append(s.data, from.trailerAt(offset)...)
+	} else {
+		s.data = append(s.data, from.data[offset:int(offset)+from.entrySize(offset)]...)
 	}
-	s.data = append(s.data, from.data[offset:int(offset)+from.entrySize(offset)]...)
+	if from.trailer == 0 {
+		s.endEntry()
+	}
 	return at
 }
 
@@ -365,6 +377,7 @@ func (t *fieldTable) join(hash uint32) bool {
 		return false
 	}
 	both := &segment{token: t.token, depth: low.depth - 1, index: make([]uint64, 0, segmentJoin)}
+	both.trailer = max(low.trailer, high.trailer)
 	for _, s := range [2]*segment{low, high} {
 		for _, x := range s.index {
 			both.index = append(both.index, x>>32<<32|uint64(both.take(s, uint32(x))))

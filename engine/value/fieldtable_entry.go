@@ -31,15 +31,15 @@ func (s *segment) entry(offset uint32) (field, value []byte) {
 func (s *segment) entrySize(offset uint32) int {
 	b := s.data[offset:]
 	if b[0] == 0 {
-		return 5
+		return 5 + int(s.trailer)
 	}
 	if n := int(b[0]); n < 0x80 && b[n] < 0x80 {
-		return n + 1 + int(b[n])
+		return n + 1 + int(b[n]) + int(s.trailer)
 	}
 	n, w := binary.Uvarint(b)
 	size := w + int(n) - 1
 	n, w = binary.Uvarint(b[size:])
-	return size + w + int(n)
+	return size + w + int(n) + int(s.trailer)
 }
 
 // sizeOf is how many bytes of data some entries take.

@@ -353,7 +353,9 @@ func FuzzDecodeValue(f *testing.F) {
 		field := fmt.Append(nil, i)
 		h.Set(field, field)
 		if h.SetDeadline(field, int64(1000-i)); i == 9 || i == 200 || i == 599 {
-			f.Add(encodeObject(nil, h.Stored().Object))
+			h.Stored()
+			f.Add(encodeObject(nil, h.timed))
+			h = w.Hash(keyspace.Record{}, true, h.timed)
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

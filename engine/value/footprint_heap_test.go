@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
@@ -33,7 +34,7 @@ var heapShapes = []struct {
 		h.Set(c.text[:10], c.text)
 		return h.Stored()
 	}},
-	{"hash with deadlines", 400, 110, func(c change) Stored {
+	{"hash with deadlines", 400, 70, func(c change) Stored {
 		h := c.w.Hash(c.rec, c.found, c.obj)
 		h.SetUntil(c.text[:10], c.text, 1<<41+int64(c.n))
 		return h.Stored()
@@ -78,9 +79,9 @@ func liveHeap() int {
 }
 
 // heapPerKey builds collections element by element. It returns the heap of one with its key, and the last object.
-func heapPerKey(add func(change) Stored, count, length int) (int, keyspace.Object) {
+func heapPerKey(add func(change) Stored, count, length, totalBytes int) (int, keyspace.Object) {
 	c, r := change{w: &Workspace{Config: &Config{Limits: DefaultLimits()}}}, rand.New(rand.NewPCG(1, 2))
-	keys, space := 1+500_000/(count*(length+50)+100), keyspace.New([4]uint64{})
+	keys, space := 1+totalBytes/(count*(length+50)+100), keyspace.New([4]uint64{})
 	before, padding := 0, strings.Repeat("x", length-10)
 	for k := range 1 + keys {
 		if k == 1 { // the first key has filled the buffers that all keys use
@@ -112,7 +113,7 @@ func TestCollectionsAreCompact(t *testing.T) {
 		for _, length := range lengths[:tier.Size(1, 4, 4)] {
 			line := ""
 			for _, count := range counts[:tier.Size(2, 10, 10)] {
-				heap, obj := heapPerKey(shape.add, count, length)
+				heap, obj := heapPerKey(shape.add, count, length, 500_000)
 				if limit := shape.perKey + count*(shape.perElement+length*13/10); heap > limit {
 					t.Errorf("%s, %d of %d bytes: %d bytes, at most %d", shape.name, count, length, heap, limit)
 				}
@@ -123,6 +124,18 @@ func TestCollectionsAreCompact(t *testing.T) {
 				}
 			}
 			t.Logf("%s, length %d; count:heap(footprint) per element:%s", shape.name, length, line)
+		}
+	}
+}
+
+// The first two limits are 1.2 times the memory of Redis 8.8 for such hashes. The third hash is a small table.
+func TestHashesWithDeadlinesAreCompact(t *testing.T) {
+	for _, c := range []struct{ count, length, limit int }{{5, 20, 434}, {20_000, 20, 1_980_000}, {4, 100, 900}} {
+		heap, obj := heapPerKey(heapShapes[1].add, c.count, c.length, 5_000_000)
+		estimate := footprint.OfBytes(16) + footprint.ObjectOverhead + obj.(*timedValue).Footprint()
+		t.Logf("%d fields: a heap of %d bytes, and a footprint of %d", c.count, heap, estimate)
+		if heap > c.limit || estimate < heap*85/100 || estimate > heap*115/100 {
+			t.Errorf("want a heap of at most %d bytes, and a footprint within 15 %% of the heap", c.limit)
 		}
 	}
 }

@@ -1,7 +1,5 @@
 package value
 
-import "bytes"
-
 // Fields of hashes that expire: see timedValue.
 
 func (h *Hash) hidesSome() bool { return h.timed != nil && h.timed.due > 0 }
@@ -15,7 +13,7 @@ func (h *Hash) Hide(nowMs int64) {
 
 // Deadline returns when a field expires, in unix milliseconds; 0: never.
 func (h *Hash) Deadline(field []byte) int64 {
-	return h.timed.deadline(h.pack, field, &h.deadlineSearch)
+	return h.timed.deadline(h.pack, h.table, field, &h.deadlineSearch)
 }
 
 // FindDeadline is Deadline that also reports whether Get finds the field. Only fields that exist have a deadline, so
@@ -35,15 +33,15 @@ func (h *Hash) SetDeadline(field []byte, unixMs int64) {
 	case h.timed == nil && unixMs == 0:
 		return
 	case h.timed == nil:
-		h.pack = bytes.Clone(h.pack) // it is in the memory of h.work
-		h.timed, h.kept = newTimedValue(h.table == nil), false
+		h.timed, h.kept = h.work.newTimedValue(h.pack, h.table), false
+		h.pack = h.timed.pack
 	}
 	if h.table == nil {
 		find := func() int { return h.search.find(h.pack, 2, want(field)) }
 		h.timed.deadlines.setListed(h.work.Config, h.pack, field, unixMs, find)
 		return
 	}
-	h.timed.setDeadline(h.work, field, unixMs, &h.deadlineSearch)
+	h.timed.setDeadline(h.work, h.table, field, unixMs, &h.deadlineSearch)
 }
 
 // DeleteDue removes at most limit fields that are past their deadline, those with the earliest

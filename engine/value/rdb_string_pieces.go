@@ -1,5 +1,7 @@
 package value
 
+import "github.com/laurocaetano/foxtail/engine/internal/lzf"
+
 // lzfWindow is the greatest distance of a back reference in LZF.
 const lzfWindow = 8 << 10
 
@@ -70,7 +72,7 @@ func (s openedString) expand(do func(offset int, piece []byte)) bool {
 		if len(d.Rest) < d.Left() { // a run must not cross the end of the input that is in memory
 			inStop = min(inStop, len(d.Rest)-lzfRunInputMax)
 		}
-		read, written, ok := lzfDecode(out[:min(len(out), size-offset)], used, full, d.Rest, inStop)
+		read, written, ok := lzf.Decode(out[:min(len(out), size-offset)], used, full, d.Rest, inStop)
 		if !ok {
 			return false
 		}

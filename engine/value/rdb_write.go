@@ -64,7 +64,7 @@ func RDBVersion(rec keyspace.Record) uint16 {
 		return rdbVersionOf(rdbStreamKind(obj))
 	case *timedValue:
 		switch {
-		case obj.deadlines.len() == 0:
+		case obj.NextDeadlineMs() == 0:
 		case TypeOf(rec) == TypeSet:
 			return rdbVersion812
 		default:
@@ -147,7 +147,7 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 
 func appendRDBSet(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	s := ReadSet(rec, true)
-	if s.timed != nil && s.timed.deadlines.len() > 0 {
+	if s.timed != nil && s.timed.NextDeadlineMs() != 0 {
 		return appendRDBTimedSet(dst, &s, out)
 	}
 	if s.kind == setInts {
@@ -188,7 +188,7 @@ func appendRDBDeadline(dst []byte, unixMs, first int64) []byte {
 
 func appendRDBHash(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	h := ReadHash(rec, true)
-	if h.timed != nil && h.timed.deadlines.len() > 0 {
+	if h.timed != nil && h.timed.NextDeadlineMs() != 0 {
 		return appendRDBTimedHash(dst, &h, out)
 	}
 	if h.table == nil {

@@ -1,7 +1,5 @@
 package value
 
-import "bytes"
-
 // Members of sets that expire. They are kept as fields of hashes are: see timedValue.
 
 func (s *Set) hidesSome() bool { return s.timed != nil && s.timed.due > 0 }
@@ -15,7 +13,7 @@ func (s *Set) Hide(nowMs int64) {
 
 // Deadline returns when a member expires, in unix milliseconds; 0: never.
 func (s *Set) Deadline(member []byte) int64 {
-	return s.timed.deadline(s.blob, member, &s.deadlineSearch)
+	return s.timed.deadline(s.blob, s.table, member, &s.deadlineSearch)
 }
 
 // SetDeadline sets when a member expires; 0: never. REQUIRES: s is from Workspace.Set, and the member is there unless
@@ -32,22 +30,21 @@ func (s *Set) SetDeadline(member []byte, unixMs int64) {
 		s.timed.deadlines.setListed(s.work.Config, s.blob, member, unixMs, find)
 		return
 	}
-	s.timed.setDeadline(s.work, member, unixMs, &s.deadlineSearch)
+	s.timed.setDeadline(s.work, s.table, member, unixMs, &s.deadlineSearch)
 }
 
 // beginDeadlines gives s a form that has room for deadlines. An intset has none.
 func (s *Set) beginDeadlines() {
 	limits := &s.work.Config.Limits
 	switch {
-	case s.kind == setPack:
-		s.blob = bytes.Clone(s.blob) // it is in the memory of s.work
-	case s.kind == setTable:
+	case s.kind != setInts:
 	case s.Len() <= limits.SetMaxListpackEntries && s.textMax() <= limits.SetMaxListpackValue:
 		s.toPack()
 	default:
 		s.spread()
 	}
-	s.timed, s.kept = newTimedValue(s.table == nil), false
+	s.timed, s.kept = s.work.newTimedValue(s.blob, s.table), false
+	s.blob = s.timed.pack
 }
 
 // DeleteDue removes at most limit members that are past their deadline, those with the earliest first, and returns how

@@ -149,7 +149,9 @@ func (x *Index) Scan(cursor uint64, count int, f func(member string, score float
 	for last := uint32(0); cursor < 1<<32; {
 		place, depth := x.place(uint32(cursor))
 		entries := x.buckets[place].entries
-		for _, e := range entries[lower(entries, uint32(cursor), depth):] {
+		entries = entries[lower(entries, uint32(cursor), depth):]
+		prefetchMembers(entries[:min(max(count, 0), len(entries))])
+		for _, e := range entries {
 			if count <= 0 && e.hash != last {
 				return uint64(e.hash)
 			}

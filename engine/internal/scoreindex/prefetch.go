@@ -36,3 +36,15 @@ func Prefetch(probes []Probe) {
 	}
 	runtime.KeepAlive(sum)
 }
+
+// prefetchMembers reads the first byte of each member. The members of a bucket are scattered over the heap, and only in
+// so short a loop do their cache misses overlap.
+func prefetchMembers(entries []Entry) {
+	sum := byte(0)
+	for i := range entries {
+		if entries[i].size > 0 {
+			sum += *entries[i].text
+		}
+	}
+	runtime.KeepAlive(sum)
+}
