@@ -20,7 +20,8 @@ func init() {
 	}
 }
 
-// settled returns a *Space whose changed objects have been counted.
+// settled converts its argument to a *Space and measures the modified objects again, so that the memory totals of the
+// Space are current.
 func settled(space any) *Space {
 	s := space.(*Space)
 	if len(s.dirty) > 0 {
@@ -32,7 +33,7 @@ func settled(space any) *Space {
 // heapUnit is the unit of side.heap, in bytes. It lets that field fit into the padding of its struct.
 const heapUnit = 16
 
-// measure notes the present size of the entry's object.
+// measure stores the current size and heap footprint of the entry's object in the entry.
 func (x *side) measure() {
 	x.bytes = sizeOf(x.obj)
 	heap := footprint.OfObject(x.obj, x.bytes)
@@ -43,7 +44,8 @@ func (r Record) class() footprint.Class {
 	return footprint.Class(r.b[0]/flagDeadline&1)*footprint.Expires | footprint.Class(r.blessing())*footprint.Blessed
 }
 
-// sizes returns Size and the footprint, by the size that an object had when it was last measured.
+// sizes returns the two memory estimates of a record in bytes: Record.Size and the heap footprint. For an object, both
+// use the last measurement, which may be older than the last change.
 func (r Record) sizes() (size, heap int) {
 	from, _, end := offsets(r.b)
 	n := end - from
@@ -63,8 +65,8 @@ func (r Record) footprint() int {
 	return heap
 }
 
-// count adds a record to the sums if sign is 1, and takes the record out if sign is -1. A live record must be out of
-// the sums while its lengths or its class change.
+// count adds a record to the memory totals of the Space if sign is 1, and subtracts the record if sign is -1. Callers
+// subtract a live record before they change its lengths or its footprint class, and add it again afterwards.
 func (s *Space) count(r Record, sign int) {
 	size, heap := r.sizes()
 	s.data += sign * size
@@ -74,7 +76,8 @@ func (s *Space) count(r Record, sign int) {
 	}
 }
 
-// changeDeadline is Record.setDeadline for a live record.
+// changeDeadline changes the deadline of a live record in place and updates the memory totals. It returns false, and
+// changes nothing, if the record would no longer fit its slot.
 func (s *Space) changeDeadline(r Record, ms int64) bool {
 	if (r.deadline() != 0) == (ms != 0) {
 		return r.setDeadline(ms)

@@ -1,19 +1,19 @@
 package keyspace
 
-// A blessed key has a flag that stays when its value is replaced, and goes with the key. The flag is a bit of the
-// record, and takes no memory.
+// A blessed key is protected from eviction. The flag survives when the value is replaced, and is removed when the key
+// is deleted. It is one bit of the record header, so it takes no extra memory.
 
-// Blessed reports whether the key is blessed.
+// Blessed reports whether the key is protected from eviction (see Space.Bless).
 func (r Record) Blessed() bool { return r.blessing() != 0 }
 
-// blessing returns 1 for a blessed key, else 0.
+// blessing returns 1 if the key is protected from eviction (blessed), and 0 otherwise.
 func (r Record) blessing() int { return int(r.b[1]) / (flagBlessed >> 8) }
 
-// Blessed returns the number of blessed keys.
+// Blessed returns the number of keys that are protected from eviction.
 func (s *Space) Blessed() int { return s.blessed }
 
-// Bless sets or clears the flag of key, and sets the version. It returns false, and changes nothing, if the key is
-// absent or its flag is so already.
+// Bless sets or clears the flag that protects a key from eviction, and updates the key's version. It returns false,
+// and changes nothing, if the key is absent or the flag already has the requested value.
 func (s *Space) Bless(key []byte, blessed bool, version uint64) bool {
 	if !blessed && s.blessed == 0 {
 		return false
@@ -27,7 +27,8 @@ func (s *Space) Bless(key []byte, blessed bool, version uint64) bool {
 	return true
 }
 
-// setBlessed sets the flag of a live record that no snapshot sees.
+// setBlessed sets or clears a live record's protection from eviction and updates the counters. It writes in place, so
+// the record must not be visible to a snapshot.
 func (s *Space) setBlessed(r Record, blessed bool) {
 	s.count(r, -1)
 	s.blessed -= r.blessing()

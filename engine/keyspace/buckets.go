@@ -7,33 +7,38 @@ import (
 	"sort"
 )
 
-// buckets divides all possible keys into ranges. Each has the handles of its keys that are in no leaf yet.
+// buckets partitions all possible keys into ranges. Each range has a bucket with the handles of the keys that have not
+// been inserted into the ordered tree yet.
 type buckets struct {
-	all    []bucket // by low; the first one has all keys below the second
-	prefix []byte   // all lows but the first begin with it
-	words  []uint64 // of each low, the eight bytes after prefix: nearly all searches read nothing else
-	bytes  int      // of the handles
+	// all is sorted by lower bound. The first bucket covers every key below the bound of the second.
+	all    []bucket
+	prefix []byte // prefix is the common prefix of the lower bounds of all buckets except the first.
+	// words holds the eight bytes that follow prefix in each lower bound. Most searches compare only these words.
+	words []uint64
+	bytes int // bytes is the memory allocated for the handle slices of all buckets.
 }
 
-// A bucket notes a handle when its key comes, and again when the key goes or moves. So it only grows at its end, a
-// snapshot can share it, and no record is read to tell which keys are there: those noted an odd number of times.
+// A bucket is an append-only list of record handles for one key range. A handle is appended when its key is added, and
+// again when the key is deleted or moved, so the live handles are those that occur an odd number of times. This lets a
+// snapshot share the list, and finding the live handles reads no records.
 type bucket struct {
 	low     []byte
 	handles []handle
-	n       int32 // keys
+	n       int32 // number of live keys
 	sorted  bool  // handles has each key once, in order
 }
 
-// bucketMax is the most handles of a bucket. A walk in order waits until one or two buckets have entered the leaves.
+// bucketMax is the maximum number of handles in a bucket. It bounds the delay of an ordered iteration, which must
+// first insert the keys of one or two buckets into the tree.
 const bucketMax = 1024
 
-// noBuckets returns one range without keys.
+// noBuckets returns the initial state: a single empty bucket that covers all keys.
 func noBuckets() buckets { return buckets{all: make([]bucket, 1), words: make([]uint64, 1)} }
 
 // find returns the number of the bucket that key belongs to.
 func (t *buckets) find(key []byte) int { return t.findAmong(key, 0, len(t.all)) }
 
-// findAmong is find for a key that belongs to one of the n buckets from first on.
+// findAmong returns the index of the bucket whose range contains key. It searches only the buckets [first, first+n).
 func (t *buckets) findAmong(key []byte, first, n int) int {
 	if n == 1 {
 		return first
@@ -62,7 +67,8 @@ func notAbove(a, b uint64) int {
 	return int(borrow) - 1
 }
 
-// insert adds empty buckets after number i. REQUIRES: the lows ascend, and are inside its range.
+// insert splits the range of bucket i by adding an empty bucket for each lower bound in lows. REQUIRES: the bounds
+// ascend and lie inside the range of bucket i.
 func (t *buckets) insert(i int, lows ...[]byte) {
 	for _, low := range lows {
 		i++
@@ -78,7 +84,7 @@ func (t *buckets) insert(i int, lows ...[]byte) {
 	}
 }
 
-// join makes one of the empty bucket i and its empty neighbours, so that a walk in order comes to few of them.
+// join merges the empty bucket i with its empty neighbours, so that ordered iterations visit few empty buckets.
 func (t *buckets) join(i int) {
 	if i+1 < len(t.all) && t.all[i+1].n == 0 {
 		t.remove(i + 1)
@@ -88,7 +94,7 @@ func (t *buckets) join(i int) {
 	}
 }
 
-// remove leaves the range of an empty bucket to the one before it.
+// remove deletes the empty bucket i. The preceding bucket takes over its key range.
 func (t *buckets) remove(i int) {
 	t.setHandles(&t.all[i], nil)
 	t.all, t.words = slices.Delete(t.all, i, i+1), slices.Delete(t.words, i, i+1)
@@ -99,7 +105,7 @@ func (t *buckets) setHandles(b *bucket, handles []handle) {
 	b.handles = handles
 }
 
-// note notes that a key has come (change is 1) or gone (-1).
+// note appends handle h to bucket b to record that a key was added (change is 1) or removed (change is -1).
 func (t *buckets) note(b *bucket, h handle, change int32) {
 	if len(b.handles) == cap(b.handles) {
 		room := min(2*len(b.handles)+2, bucketMax)
@@ -110,7 +116,7 @@ func (t *buckets) note(b *bucket, h handle, change int32) {
 	b.sorted = false
 }
 
-// appendKeys appends the handles of the keys that are there to dst, in the order in which they came.
+// appendKeys appends the handles of the bucket's live keys to dst, in the order of the bucket's list.
 func (b *bucket) appendKeys(dst []handle) []handle {
 	if int(b.n) == len(b.handles) {
 		return append(dst, b.handles...)
@@ -136,5 +142,5 @@ func (b *bucket) appendKeys(dst []handle) []handle {
 	return dst
 }
 
-// memory returns the bytes that the buckets occupy, with lows of a usual length.
+// memory estimates the bytes that the buckets occupy, assuming lower bounds of typical length.
 func (t *buckets) memory() int { return t.bytes + 80*cap(t.all) }

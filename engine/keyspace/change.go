@@ -61,7 +61,8 @@ func (s *Space) Append(key, tail []byte, encoding uint8, version uint64) bool {
 		copy(s.extend(hash, h, r, key, size+len(tail), encoding, version)[size:], tail)
 		return true
 	}
-	// Both entries now have the same bytes, and a rollback may bring the old one back.
+	// The old and the new side entry will share one array, and a rollback may restore the old entry. The old entry
+	// must therefore neither modify the bytes nor append to them.
 	r.x.shared, r.x.lacksRoom = true, true
 	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key}
 	l.sideFlags = flagValSide
@@ -71,14 +72,15 @@ func (s *Space) Append(key, tail []byte, encoding uint8, version uint64) bool {
 	return true
 }
 
-// extend is Extend for the record of key, which holds bytes.
+// extend implements Extend after the lookup: it grows the value of record r to at least newLen bytes and returns the
+// value for writing. The record must not hold an object.
 func (s *Space) extend(hash uint32, h handle, r Record, key []byte, newLen int, encoding uint8, version uint64) []byte {
 	value := r.Value()
 	newLen = max(newLen, len(value))
 	if newLen > valueInlineMax {
 		return s.extendBig(hash, h, r, key, newLen, encoding, version)
 	}
-	// The same length and no snapshot: nothing moves.
+	// The length is unchanged and the record is not shared, so the caller can write in place.
 	if newLen == len(value) && !s.pinned(h, r) && (r.x == nil || !s.sidePinned(h, r.x)) {
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).Value()
 	}
@@ -99,7 +101,8 @@ func (s *Space) extend(hash uint32, h handle, r Record, key []byte, newLen int, 
 // roomyMin is the length from which Extend leaves room in the slot of a growing value.
 const roomyMin = 1 << 10
 
-// extendBig is Extend for a value that is, or becomes, a big one.
+// extendBig grows a value to n bytes and returns it for writing, when n is too large for an arena slot. The value is
+// kept in the side table, and is copied first if it is shared.
 func (s *Space) extendBig(hash uint32, h handle, r Record, key []byte, n int, encoding uint8, version uint64) []byte {
 	value := r.Value()
 	if r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) {
@@ -116,7 +119,8 @@ func (s *Space) extendBig(hash uint32, h handle, r Record, key []byte, n int, en
 	return s.store(hash, &l, h, r).x.data
 }
 
-// bigCap returns the capacity for a big value that grows to n.
+// bigCap returns the capacity to allocate for a large value whose length changes from old to n bytes. A growing value
+// gets one eighth extra.
 func bigCap(old, n int) int {
 	if n == old {
 		return n
@@ -130,7 +134,8 @@ func grown(value []byte, n int) []byte {
 	if len(value) < n/2 { // fresh memory from the system is zero already, and clearing it would fault every page in
 		return append(make([]byte, 0, size), value...)[:n]
 	}
-	data := make([]byte, size) // followed by copy, and without a capacity, it clears only the bytes after the copy
+	// When make has no capacity argument and copy follows directly, Go clears only the bytes that are not copied.
+	data := make([]byte, size)
 	copy(data, value)
 	return data[:n]
 }
@@ -172,8 +177,9 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	return r.x.obj, true
 }
 
-// Rename moves the value, type, encoding, deadline and blessing of from to to, replacing what is there, and sets the
-// version. An object is moved, not cloned. It returns false if from is absent.
+// Rename moves a value from one key to another, with its type, encoding, deadline and protection from eviction. It
+// overwrites the destination key and sets its version. An object is moved, not cloned. Rename returns false if the
+// source key is absent.
 func (s *Space) Rename(from, to []byte, version uint64) bool {
 	hash := s.hashOf(from)
 	h, r := s.lookup(hash, from)
@@ -192,8 +198,8 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 	s.recountDirty()
 	s.putSide(&l, th, tr)
 	if r.x != nil && l.sideFlags&(flagValSide|flagObject) != 0 {
-		// The new entry has the key, if long, and shares what the old one has: as old as that one, so that a snapshot
-		// that sees the one pins the other.
+		// The new side entry shares the value with the old entry. It inherits the old epoch, so that the value is not
+		// modified in place while a snapshot can see the old entry (K2).
 		x := s.sides.entries[l.side]
 		x.epoch = r.x.epoch
 		if j := &s.journal; j.isOn() && (r.x.refs > 1 || j.keeps(h)) { // a rollback may bring the old entry back
@@ -211,7 +217,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 	stored := s.store(toHash, &l, th, tr)
 	s.setBlessed(stored, blessed)
 	s.noteUnfinished(stored.Key(), stored.Object())
-	// to may have moved what from's record was read from, but not from itself.
+	// Storing the destination key leaves the source handle valid, so the source record is fetched again by handle.
 	s.remove(hash, h, s.record(h), version&versionMax)
 	return true
 }

@@ -8,7 +8,8 @@ import (
 	"slices"
 )
 
-// deadlineItem is a key with a deadline, or with an element that has one.
+// deadlineItem is an entry of an expiry index. It pairs a record with the time at which the key, or the earliest
+// element of its value, expires.
 type deadlineItem struct {
 	ms   int64
 	hash uint32
@@ -17,14 +18,14 @@ type deadlineItem struct {
 
 func (d deadlineItem) ref() Ref { return Ref(d.hash)<<32 | Ref(d.h) }
 
-// Timed is an Object with elements that expire before the key: a hash with such fields. After a change by Mutate, the
-// caller calls ElementsChanged.
+// Timed is an Object whose elements can expire individually, such as a hash with field TTLs. A caller that changes
+// such an object through Mutate must call ElementsChanged afterwards.
 type Timed interface {
 	Object
-	NextDeadlineMs() int64 // of the element that expires first; 0: none does
+	NextDeadlineMs() int64 // earliest deadline of any element, or 0 if no element expires
 }
 
-// elementMs returns when the first element of an object expires; 0: none does.
+// elementMs returns the earliest deadline of the object's elements in Unix milliseconds, or 0 if no element expires.
 func elementMs(obj Object) int64 {
 	if t, ok := obj.(Timed); ok {
 		return t.NextDeadlineMs()
@@ -32,18 +33,20 @@ func elementMs(obj Object) int64 {
 	return 0
 }
 
-// isTiedWith reports whether only the keys decide the order of two items (K8).
+// isTiedWith reports whether two items have the same deadline and hash, so that their keys must be compared to order
+// them (K8).
 func (d deadlineItem) isTiedWith(o deadlineItem) bool { return d.ms == o.ms && d.hash == o.hash }
 
-// deadlines keeps exactly the records with a deadline (K1). Its tree orders items of equal time and hash by their
-// handles, which differ between replicas. So keys are taken from it only by itemAt and ascend, which order such ties by
-// key (K8).
+// deadlines is an expiry index, which contains exactly the records that have a deadline (K1). Its tree orders items of
+// equal time and hash by their handles, which differ between replicas. Keys must therefore be read through itemAt and
+// ascend, which order such ties by key (K8).
 type deadlines struct {
 	tree         deadlineTree
 	sumHi, sumLo uint64
 }
 
-// itemAt returns the item of a rank in the order of K8. REQUIRES: 0 <= rank < d.tree.n.
+// itemAt returns the item at a zero-based rank in the order (deadline, hash, key), which is the same on all replicas
+// (K8). REQUIRES: 0 <= rank < d.tree.n.
 func (s *Space) itemAt(d *deadlines, rank int) deadlineItem {
 	items := d.tree.from(rank)
 	it, first := items[0], rank
@@ -57,7 +60,8 @@ func (s *Space) itemAt(d *deadlines, rank int) deadlineItem {
 	return s.appendTies(room[:0], d, first)[rank-first]
 }
 
-// appendTies appends the item of a rank and the items behind it that are tied with it to an empty list, ordered by key.
+// appendTies collects the item at the given rank and all following items with the same deadline and hash, and returns
+// them sorted by key. The buffer ties must be empty.
 func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadlineItem {
 	for ; rank < d.tree.n; rank++ {
 		it := d.tree.from(rank)[0]
@@ -72,8 +76,8 @@ func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadli
 	return ties
 }
 
-// ascend calls f for the items from a rank on, in the order of K8, until f returns false. REQUIRES: the item of that
-// rank is not tied with the one before it.
+// ascend calls f for each item from the given rank on, in the order (deadline, hash, key) (K8), until f returns false.
+// REQUIRES: the first item differs from its predecessor in deadline or hash.
 func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
 	var room [2]deadlineItem
 	for rank < d.tree.n {
@@ -119,7 +123,7 @@ func (d *deadlines) move(hash uint32, from handle, fromMs int64, to handle, toMs
 // Expires returns the number of keys with a deadline.
 func (s *Space) Expires() int { return s.deadlines.tree.n }
 
-// HasDeadlines reports whether a key or an element of one expires.
+// HasDeadlines reports whether any key, or any element of a collection, has a deadline.
 func (s *Space) HasDeadlines() bool { return s.deadlines.tree.n > 0 || s.elements.tree.n > 0 }
 
 // DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average
@@ -129,7 +133,7 @@ func (s *Space) DeadlineSumMs() (hi, lo uint64) { return s.deadlines.sumHi, s.de
 // NextDeadline returns the earliest deadline.
 func (s *Space) NextDeadline() (int64, bool) { return s.deadlines.msAt(0) }
 
-// msAt returns the deadline of a rank, if there are so many.
+// msAt returns the deadline at a zero-based rank. It returns false if the rank is past the last item.
 func (d *deadlines) msAt(rank int) (int64, bool) {
 	if rank >= d.tree.n {
 		return 0, false
@@ -137,7 +141,8 @@ func (d *deadlines) msAt(rank int) (int64, bool) {
 	return d.tree.from(rank)[0].ms, true
 }
 
-// NextDeadlineAfter returns the earliest time after ms at which a key or an element of one expires.
+// NextDeadlineAfter returns the earliest deadline later than ms among the keys and the first-expiring element of each
+// collection.
 func (s *Space) NextDeadlineAfter(ms int64) (next int64, ok bool) {
 	for _, d := range []*deadlines{&s.deadlines, &s.elements} {
 		if at, has := d.after(ms); has && (!ok || at < next) {
@@ -151,7 +156,8 @@ func (d *deadlines) after(ms int64) (int64, bool) {
 	return d.msAt(d.tree.rankAfter(deadlineItem{max(ms, 0), math.MaxUint32, math.MaxUint32}))
 }
 
-// ElementsChanged must be called after a Timed object was changed by Mutate. REQUIRES: key is there and has an object.
+// ElementsChanged updates the expiry index of elements for a key. It must be called after a Timed object was changed
+// through Mutate. REQUIRES: the key exists and holds an object.
 func (s *Space) ElementsChanged(key []byte) {
 	hash, h, r := s.locate(key)
 	before := r.firstElement()
@@ -159,7 +165,8 @@ func (s *Space) ElementsChanged(key []byte) {
 	s.changeElements(hash, h, before, h, r.firstElement())
 }
 
-// firstElement says when the first element of a record expires, and what type the record has. It is zero if none does.
+// firstElement holds the earliest deadline of a record's elements, and the record's value type. It is the zero value
+// if no element expires.
 type firstElement struct {
 	ms   int64
 	kind uint8
@@ -172,7 +179,8 @@ func (r Record) firstElement() firstElement {
 	return firstElement{}
 }
 
-// changeElements is deadlines.change for the elements of a record.
+// changeElements updates the expiry index of elements and its per-type counters when a record's handle or earliest
+// element deadline changes.
 func (s *Space) changeElements(hash uint32, from handle, before firstElement, to handle, after firstElement) {
 	if before.ms|after.ms != 0 {
 		s.moveElements(hash, from, before, to, after)
@@ -192,7 +200,8 @@ func (s *Space) moveElements(hash uint32, from handle, before firstElement, to h
 // WithExpiringElements returns the number of keys of a type that have an element with a deadline.
 func (s *Space) WithExpiringElements(kind uint8) int { return s.withElements[kind] }
 
-// NextElement returns the key whose object has the element that expires first, and when.
+// NextElement returns the record that contains the next element to expire, and the deadline of this element. It
+// returns false if no element has a deadline.
 func (s *Space) NextElement() (Record, int64, bool) {
 	if s.elements.tree.n == 0 {
 		return Record{}, 0, false
@@ -248,8 +257,8 @@ func (s *Space) loadDue(nowMs int64, most int) (n int) {
 	return n
 }
 
-// PartsChanged is another name of ElementsChanged.
+// PartsChanged is an alias of ElementsChanged, which updates the expiry index after a collection has changed.
 func (s *Space) PartsChanged(key []byte) { s.ElementsChanged(key) }
 
-// NextPart is another name of NextElement.
+// NextPart is an alias of NextElement, which returns the record that contains the next element to expire.
 func (s *Space) NextPart() (Record, int64, bool) { return s.NextElement() }

@@ -5,10 +5,11 @@ import (
 	"errors"
 )
 
-// deletions remembers when keys were deleted. To bound its size, it keeps the last index for each of 64 Ki buckets of
-// the hash only: an absent key may seem to have changed because another one was deleted.
+// deletions records the log index at which keys were deleted, so that absent keys have a version too. To bound its
+// size, it hashes keys into 65,536 slots and keeps only the latest index per slot. An absent key may therefore appear
+// modified because another key was deleted.
 type deletions struct {
-	floor uint64 // of all keys: a flush
+	floor uint64 // minimum version of every absent key, raised by a flush
 	pages [deletionPages]*deletionPage
 	own   [deletionPages]bool // no snapshot holds the page: it may be changed
 }
@@ -20,7 +21,7 @@ const (
 	deletionPages = 256
 )
 
-// slot makes one that may be changed.
+// slot returns a writable pointer to slot i. It first allocates the slot's page, or copies the page if it is shared.
 func (d *deletions) slot(i int) *uint64 {
 	k := i / len(deletionPage{})
 	if !d.own[k] {
@@ -41,7 +42,7 @@ func (d *deletions) last(hash uint32) uint64 {
 	return max(d.floor, page[hash>>16&0xff])
 }
 
-// share returns a copy that does not change with d.
+// share returns a copy-on-write copy of the table, which later changes of d do not affect.
 func (d *deletions) share() deletions {
 	clear(d.own[:])
 	return *d
@@ -61,7 +62,7 @@ func (d *deletions) each(f func(i int, version uint64)) {
 	}
 }
 
-// bytes is what the pages occupy.
+// bytes returns the memory that the table's allocated pages occupy.
 func (d *deletions) bytes() (n int) {
 	for _, page := range d.pages {
 		if page != nil {
@@ -71,7 +72,8 @@ func (d *deletions) bytes() (n int) {
 	return n
 }
 
-// append appends the table, compact if mostly empty: floor, count, then (gap, version) pairs, all as varints.
+// append serializes the table to dst as varints: the floor, the number of non-empty slots, and for each such slot its
+// distance from the previous one and its version.
 func (d *deletions) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, d.floor)
 	n := 0
@@ -130,8 +132,9 @@ func (s *Space) LoadDeletions(b []byte) error { return s.deleted.load(b) }
 // DeleteAll sets the version of all absent keys. FLUSHDB makes a new Space and then calls it, or DeleteThoseOf.
 func (s *Space) DeleteAll(version uint64) { s.deleted.floor = max(s.deleted.floor, version&versionMax) }
 
-// DeleteThoseOf is DeleteAll for a new Space that replaces old, with the same seed: the version of keys that were
-// absent there stays.
+// DeleteThoseOf records that all keys of the Space old were deleted at the given version. Unlike DeleteAll, it carries
+// over the versions of the keys that were already absent. s must be a new Space that replaces old and has the same
+// seed.
 func (s *Space) DeleteThoseOf(old *Space, version uint64) {
 	s.deleted = old.deleted.share()
 	note := func(r Ref) { s.noteDeletion(r.Hash(), version&versionMax) }

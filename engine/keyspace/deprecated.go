@@ -17,8 +17,8 @@ func (s *Space) Seed() [4]uint64 { return s.seed }
 // Deprecated: Use the seed that was passed to [New].
 func (sn *Snapshot) Seed() [4]uint64 { return sn.seed }
 
-// Due calls f for at most max keys whose deadline is not after nowMs, in the order of K8, until f returns false.
-// f must not change s.
+// Due calls f for at most max keys whose deadline is not after nowMs, earliest first (K8), until f returns false. f
+// must not change s.
 //
 // Deprecated: Use [Space.EachDueKey].
 func (s *Space) Due(nowMs int64, max int, f func(Record) bool) {

@@ -48,13 +48,17 @@
 //
 // # Cost
 //
-// A key of 16 bytes with a value of 64 takes 110 bytes: record 90, index 10, order 10. Get, and Set of a value that
-// fits its slot, cost a search of the index and allocate nothing. A deletion and a value that changes its size class
-// also cost a search of the order. A new key only waits in a bucket; a full bucket is cut into four. It enters a leaf
-// when a Range comes to its bucket, or Maintain finds that new keys have become rare. Keys that come in ascending
-// order, and those beyond about two million that wait, enter a thousand at a time. The reader of a snapshot sorts for
-// itself what waits. TestBytesPerKey and the benchmarks measure it. In a large space, nearly all of that time is cache
-// misses; a Prefetcher lets those of several keys overlap.
+// A key of 16 bytes with a value of 64 bytes takes 110 bytes: 90 for the record, 10 in the hash index and 10 in the
+// ordered tree. Get, and Set of a value that fits its slot, cost one index lookup and allocate nothing. Deleting a key
+// or changing the size class of its value also costs a search of the tree.
+//
+// A new key is only appended to an unsorted bucket, and a full bucket is split into four. The key is inserted into the
+// tree when a Range reaches its bucket, or when Maintain finds that new keys have become rare. If keys arrive in
+// ascending order, or about two million keys are already in buckets, keys are inserted a thousand at a time. The
+// reader of a snapshot sorts its own copy of the buckets.
+//
+// TestBytesPerKey and the benchmarks measure these costs. In a large space, cache misses take nearly all of the time;
+// a Prefetcher overlaps the misses of several keys.
 package keyspace
 
 //go:generate go run ../internal/treegen

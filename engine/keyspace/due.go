@@ -12,13 +12,16 @@ func (c DueCursor) isBefore(d deadlineItem) bool {
 	return c.ms < d.ms || c.ms == d.ms && c.hash < d.hash
 }
 
-// EachDueKey calls f for the keys after a cursor whose deadline is not after nowMs, and moves the cursor past them.
-// When f returns false, it gets only the keys with the same deadline and hash any more. f must not change s.
+// EachDueKey calls f for the keys after cursor c whose deadline is not after nowMs, and advances the cursor past them.
+// After f returns false, f is still called for the remaining keys with the same deadline and hash, because the cursor
+// cannot point between them. f must not change s.
 func (s *Space) EachDueKey(c *DueCursor, nowMs int64, f func(Record) bool) {
 	s.eachDue(&s.deadlines, c, nowMs, f)
 }
 
-// EachDueElement is EachDueKey by the first deadline of each key's elements.
+// EachDueElement calls f for the keys after cursor c that contain an element whose deadline is not after nowMs, and
+// advances the cursor past them. Keys are ordered by their earliest element deadline. The rules for f are those of
+// EachDueKey.
 func (s *Space) EachDueElement(c *DueCursor, nowMs int64, f func(Record) bool) {
 	s.eachDue(&s.elements, c, nowMs, f)
 }

@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// unsortedKey is a key while it is sorted: its first bytes, without those that all have in common, decide nearly every
-// comparison.
+// unsortedKey is the sort key of a record. h0 and h1 hold the 16 key bytes after the prefix that all keys being sorted
+// share, so most comparisons read no record.
 type unsortedKey struct {
 	h0, h1 uint64
 	h      handle
 }
 
-// sortKeys returns the keys of some records in order, valid until the next call.
+// sortKeys sorts the given records by key. The result is valid until the next call.
 func (s *Space) sortKeys(handles []handle) []unsortedKey {
 	if len(handles) == 0 {
 		return nil
@@ -42,7 +42,7 @@ func (s *Space) sortKeys(handles []handle) []unsortedKey {
 	return keys
 }
 
-// loadKeys gets the beginnings of some records into the CPU cache, with cache misses that overlap.
+// loadKeys prefetches the first bytes of the given records into the CPU cache, so that their cache misses overlap.
 func (s *Space) loadKeys(handles []handle) {
 	sum := byte(0)
 	for _, h := range handles {
@@ -52,7 +52,7 @@ func (s *Space) loadKeys(handles []handle) {
 	runtime.KeepAlive(sum)
 }
 
-// enter puts keys that have waited into leaves.
+// enter inserts records that were in unsorted buckets into the ordered tree.
 func (s *Space) enter(handles []handle) {
 	for _, h := range handles {
 		s.arena.setWaiting(h, false)
@@ -60,8 +60,9 @@ func (s *Space) enter(handles []handle) {
 	s.insertSorted(s.sortKeys(handles))
 }
 
-// insertSorted puts sorted keys into leaves. Those above all others go first and in ascending order, so that they fill
-// their leaves. The others go in descending order: then a leaf's sep tells whether the next key is in it, too.
+// insertSorted inserts sorted keys into the ordered tree. Keys above the tree's maximum are inserted first, in
+// ascending order, so that they fill their leaves. The other keys are inserted in descending order, so that one
+// comparison with a leaf's separator shows whether the next key belongs to the same leaf.
 func (s *Space) insertSorted(keys []unsortedKey) {
 	n := 0
 	if it, ok := s.order.tree.Max(); ok {
@@ -100,6 +101,7 @@ func (s *Space) insertDescending(keys []unsortedKey) {
 	found := s.order.changes
 	for i := len(keys) - 1; i >= 0; i-- {
 		key, l := s.record(keys[i].h).Key(), leaves[i]
+		// An earlier insertion may have replaced or split the prefetched leaf.
 		if found != s.order.changes {
 			l = s.order.leafFor(key)
 		}

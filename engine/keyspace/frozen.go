@@ -1,7 +1,7 @@
 package keyspace
 
-// Drop empties the space at once, whoever else refers to it. Its snapshots stay readable, and its savepoints must not
-// be used any more.
+// Drop empties the space in place, so every holder of the pointer sees an empty space. Its snapshots stay readable,
+// but its savepoints must not be used any more.
 func (s *Space) Drop() { *s = *New(s.seed) }
 
 // Retained is the memory that stays in use only because of a snapshot, in bytes.
@@ -38,7 +38,8 @@ func (sn *Snapshot) Bytes() int { return sn.data }
 // IsOf reports whether the snapshot was made of a space.
 func (sn *Snapshot) IsOf(s *Space) bool { return sn.space == s }
 
-// Retained returns the memory that the snapshot retains, together with the newer ones. Only the owner may call it.
+// Retained returns the memory that this snapshot and all newer snapshots keep from being freed. Only the goroutine
+// that owns the Space may call it.
 func (sn *Snapshot) Retained() (r Retained) {
 	all := sn.space.snapshots
 	for i := len(all) - 1; i >= 0; i-- {

@@ -2,18 +2,18 @@ package keyspace
 
 import "unsafe"
 
-// hints are where the last Prefetcher.Load has found its keys in the index. Those keys are nearly always asked for
-// next, in that order, and then need neither a hash nor a search. A hint may be stale or for another key: it only says
-// which record to compare first.
+// hints caches the index positions of the keys that the last Prefetcher.Load looked up. The same keys are nearly
+// always accessed next, in the same order, and then need neither hashing nor a search. A hint may be stale or belong
+// to another key, so the record's key is always compared.
 type hints struct {
 	all     [PrefetchMax]hint
-	next, n int // all[next] was used last, or is the first
+	next, n int // next indexes the most recently used hint (initially 0); n is the number of hints
 }
 
 type hint struct {
 	key  uintptr
 	hash uint32
-	at   uint32 // in the segment of hash
+	at   uint32 // slot position within the index segment that hash selects
 }
 
 func addressOf(key []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(key))) }
@@ -21,7 +21,8 @@ func addressOf(key []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceD
 // isInside reports whether part begins in the memory of whole.
 func isInside(part, whole []byte) bool { return addressOf(part)-addressOf(whole) < uintptr(len(whole)) }
 
-// locate is lookup that also returns the hash of key.
+// locate returns the hash, handle and record of a key. The handle is 0 if the key is absent. It tries the position
+// cached by the last prefetch before it searches the index.
 func (s *Space) locate(key []byte) (uint32, handle, Record) {
 	if t := &s.hints; t.next < t.n {
 		if t.all[t.next].key != addressOf(key) {

@@ -2,22 +2,25 @@ package keyspace
 
 import "slices"
 
-// index is an extendible hash table by the top bits of the hash. A slot is hash<<32 | handle, 0 if empty. A segment is
-// a linear-probing table kept in hash order: its home is proportional to the hash, so growing, splitting and scanning
-// read no record and nothing but one segment is ever rehashed.
+// index maps key hashes to record handles. It is an extendible hash table, whose directory selects a segment by the
+// top bits of the hash. A slot holds hash<<32 | handle, or 0 if it is empty.
+//
+// A segment is a linear-probing table that is kept in hash order: a key's home slot, where probing starts, is
+// proportional to its hash. Growing, splitting and scanning therefore read no records, and only one segment is
+// rehashed at a time.
 type index struct {
 	dir     []*segment
 	bits    uint8 // len(dir) == 1<<bits
 	n       int
-	slots   int // of all segments
-	biggest int // the most slots of a segment so far
+	slots   int // total number of slots in all segments
+	biggest int // slot count of the largest segment so far
 }
 
 type segment struct {
-	slots []uint64 // size homes, then room for what the last homes displace
+	slots []uint64 // probes start in slots[:size]; the remaining slots take the overflow
 	size  int
 	n     int
-	depth uint8 // the hash bits that all its keys share
+	depth uint8 // number of leading hash bits that all keys of the segment share
 }
 
 const segmentMax = 2048
@@ -25,7 +28,7 @@ const segmentMax = 2048
 // segmentSteps are lengths of a segment's slots that Go's allocator gives without rounding up.
 var segmentSteps = [...]int{64, 80, 96, 128, 160, 192, 256, 336, 432, 512, 640, 768, 1024, 1280, 1536, 1792, 2048}
 
-// segmentLen returns the least step that holds n keys at 7/8 of its homes.
+// segmentLen returns the smallest segment length, in slots, that holds n keys at a load factor of at most 7/8.
 func segmentLen(n int) int {
 	for _, l := range segmentSteps {
 		if n <= segmentHomes(l)*7/8 {
@@ -50,7 +53,8 @@ func (x *index) segment(hash uint32) *segment { return x.dir[hash>>(32-x.bits)] 
 
 func (g *segment) home(hash uint32) int { return int(uint64(hash<<g.depth) * uint64(g.size) >> 32) }
 
-// lower returns the first position that holds a slot >= hash<<32, or the end of the run where it would be.
+// lower returns the position of the first slot that is empty or holds a hash of at least the given hash, probing from
+// the hash's home slot.
 func (g *segment) lower(hash uint32) int {
 	i := g.home(hash)
 	for want := uint64(hash) << 32; g.slots[i] != 0 && g.slots[i] < want; {
@@ -59,11 +63,12 @@ func (g *segment) lower(hash uint32) int {
 	return i
 }
 
-// buildSegment makes a segment with room for room keys from slots in hash order, empty ones skipped.
+// buildSegment returns a new segment with the non-empty slots of the given slice, which must be in hash order. room is
+// the number of keys for which the segment is sized.
 func buildSegment(from []uint64, room int, depth uint8) *segment {
 	l := segmentLen(room)
 	g := &segment{size: segmentHomes(l), depth: depth}
-	end := 0 // first, how far the displaced ones reach
+	end := 0 // the first pass finds how far collisions push the last entry
 	for _, e := range from {
 		if e != 0 {
 			end = max(end, g.home(uint32(e>>32))) + 1
@@ -82,7 +87,7 @@ func buildSegment(from []uint64, room int, depth uint8) *segment {
 	return g
 }
 
-// insert adds h under hash, after those of the same hash.
+// insert adds handle h to the index, after any existing entries with the same hash.
 func (x *index) insert(hash uint32, h handle) {
 	for {
 		g := x.segment(hash)
@@ -112,7 +117,8 @@ func (g *segment) insert(e uint64) bool {
 	return true
 }
 
-// grow makes room in g: a longer segment, or two if it has the greatest length and its hashes can be told apart.
+// grow makes room in segment g. It splits a segment of maximum length in two if the directory allows this, and
+// otherwise replaces the segment with a longer one.
 func (x *index) grow(hash uint32, g *segment) {
 	if len(g.slots) >= segmentMax && x.split(hash, g) {
 		return
@@ -159,7 +165,7 @@ func (x *index) split(hash uint32, g *segment) bool {
 	return true
 }
 
-// reach returns the directory entries that lead to g, a segment of hash.
+// reach returns the range of directory entries that point to segment g, which must be the segment that hash selects.
 func (x *index) reach(hash uint32, g *segment) (first, span int) {
 	span = 1 << (x.bits - g.depth)
 	return int(hash>>(32-x.bits)) &^ (span - 1), span
@@ -174,7 +180,7 @@ func (x *index) replace(hash uint32, g, by *segment) {
 	x.biggest = max(x.biggest, len(by.slots))
 }
 
-// position returns where h is. It must be there (K1).
+// position returns the index of the slot that holds handle h. It panics if the handle is missing (K1).
 func (g *segment) position(hash uint32, h handle) int {
 	for i, e := g.lower(hash), uint64(hash)<<32|uint64(h); g.slots[i]>>32 == uint64(hash); i++ {
 		if g.slots[i] == e {
@@ -190,7 +196,7 @@ func (x *index) move(hash uint32, from, to handle) {
 	g.slots[g.position(hash, from)] = uint64(hash)<<32 | uint64(to)
 }
 
-// remove takes h out and closes the gap.
+// remove deletes handle h from the index and shifts later entries back to close the gap in the probe sequence.
 func (x *index) remove(hash uint32, h handle) {
 	g := x.segment(hash)
 	i := g.position(hash, h)
@@ -218,8 +224,8 @@ func (x *index) reserve(n int) {
 	}
 }
 
-// load builds the index from all n slots at once, given in chunks: by counting into the directory's entries, then
-// sorting each.
+// load builds the index in bulk from n slot values, which are passed in chunks. It distributes the values to the
+// segments with a counting sort, and then sorts each segment.
 func (x *index) load(chunks [][]uint64, n int) {
 	x.n = n
 	x.bits = 0

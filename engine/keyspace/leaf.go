@@ -5,19 +5,19 @@ import (
 	"encoding/binary"
 )
 
-// A leaf is one block without pointers:
+// A leaf holds the handles of consecutive keys of the ordered tree, in one block without pointers:
 //
 //	n u16 | cap u16 | prefix u32 | epoch u32 | sepLen u32 | sep, padded to 4 | heads cap x u32 | handles cap x u32
 //
-// sep is the leaf's place in the tree: not above its first key, above the last key of the leaf before, except in the
-// first leaf, which also has the keys below it. It never changes. All keys of the leaf begin with the first prefix
-// bytes of sep; a head is the next four bytes of a key, padded with zeros, as a number. So most comparisons read no
-// record.
+// sep is the separator by which the tree orders the leaf, and never changes. It is greater than the last key of the
+// preceding leaf, and not greater than this leaf's first key. Only the first leaf may hold keys below its separator.
+// All keys of the leaf begin with sep[:prefix]. A head is the next four bytes of a key as a number, padded with zeros,
+// so most comparisons read no record.
 type leaf []byte
 
 const (
 	leafHeader = 16
-	leafBlock  = 2048 // bytes of the greatest block, unless sep is long
+	leafBlock  = 2048 // maximum size of a leaf in bytes, unless its separator is long
 	leafKeys   = 256
 )
 
@@ -41,13 +41,13 @@ func (l leaf) handles() leafWords {
 
 func leafStart(sepLen int) int { return leafHeader + (sepLen+3)&^3 }
 
-// leafWords is an array of numbers inside a block.
+// leafWords is an array of little-endian uint32 values inside a leaf.
 type leafWords []byte
 
 func (w leafWords) at(i int) uint32     { return binary.LittleEndian.Uint32(w[4*i:]) }
 func (w leafWords) set(i int, v uint32) { binary.LittleEndian.PutUint32(w[4*i:], v) }
 
-// leafMax returns the most keys a leaf with a sep of sepLen bytes may hold.
+// leafMax returns the maximum number of keys in a leaf whose separator key has sepLen bytes.
 func leafMax(sepLen int) int {
 	if start := leafStart(sepLen); start <= leafBlock/8 {
 		return min((leafBlock-start)/8, leafKeys)
@@ -55,7 +55,8 @@ func leafMax(sepLen int) int {
 	return leafKeys
 }
 
-// leafSize returns the bytes of a block with a sep of sepLen bytes and room for at least room keys.
+// leafSize returns the bytes to allocate for a leaf whose separator key has sepLen bytes. room is the minimum number
+// of keys that must fit.
 func leafSize(sepLen, room int) int {
 	start := leafStart(sepLen)
 	if start > leafBlock/8 {
@@ -69,7 +70,7 @@ func leafSize(sepLen, room int) int {
 	return leafBlock
 }
 
-// reset makes an empty leaf of a block.
+// reset initializes l as an empty leaf with the given separator key and snapshot epoch.
 func (l leaf) reset(sep []byte, epoch uint32) {
 	clear(l[:leafHeader])
 	binary.LittleEndian.PutUint16(l[2:], uint16(min((len(l)-leafStart(len(sep)))/8, leafKeys)))
@@ -78,7 +79,7 @@ func (l leaf) reset(sep []byte, epoch uint32) {
 	copy(l[leafHeader:], sep)
 }
 
-// take appends the keys from to to of another leaf with the same prefix.
+// take appends the entries [i, j) of another leaf to l. Both leaves must have the same key prefix.
 func (l leaf) take(from leaf, i, j int) {
 	n := l.n()
 	copy(l.heads()[4*n:], from.heads()[4*i:4*j])
@@ -119,8 +120,9 @@ func headOf(key []byte, prefix int) uint32 {
 	return h
 }
 
-// equalHeads returns the positions whose head is that of key: from lo, below hi. If key does not begin with the leaf's
-// prefix, both are 0 or n, as key is below or above all keys.
+// equalHeads narrows a search to the positions [lo, hi) whose keys match key in the four bytes after the leaf's common
+// prefix. If key lacks this prefix, the range is empty and lies at the start or the end of the leaf, wherever key
+// sorts.
 func (l leaf) equalHeads(key []byte) (lo, hi int) {
 	n, p := l.n(), l.prefix()
 	if p > 0 {
@@ -147,7 +149,8 @@ func (l leaf) equalHeads(key []byte) (lo, hi int) {
 	return lo, hi
 }
 
-// shorten lowers the prefix to p. The heads follow from sep and the old heads, without reading a record.
+// shorten reduces the leaf's common prefix to p bytes. It recomputes the heads (the four cached bytes of each key)
+// from the separator and the old heads, without reading records.
 func (l leaf) shorten(p int) {
 	old := l.prefix()
 	first := headOf(l.sep()[:old], p)

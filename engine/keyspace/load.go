@@ -11,8 +11,8 @@ var ErrUnsorted = errors.New("keyspace: load: keys not strictly ascending")
 // ErrNotEmpty is returned by Load on a space that holds keys.
 var ErrNotEmpty = errors.New("keyspace: load: space is not empty")
 
-// loadLeaf is the block a loaded leaf fills: not the greatest one, so that the next insert grows it and does not split
-// it.
+// loadLeaf is the size in bytes of the leaves that Load fills. It is below the maximum, so that the next insertion
+// grows the leaf instead of splitting it.
 const loadLeaf = 1792
 
 // loader builds a space from a sorted stream: leaves are appended, the index is built at the end from all hashes at
@@ -20,7 +20,7 @@ const loadLeaf = 1792
 type loader struct {
 	s     *Space
 	leaf  leaf
-	last  []byte     // the key before; a copy
+	last  []byte     // copy of the previous key
 	slots [][]uint64 // hash<<32 | handle, in chunks, so that growing copies nothing
 	n     int
 }
@@ -97,7 +97,8 @@ func (b *loader) note(slot uint64) {
 	b.n++
 }
 
-// append adds a key after all others. The leaf's prefix is the whole sep at first, shortened as keys come.
+// append adds a key, which must be greater than all earlier keys, to the leaf being built. A new leaf starts with its
+// whole separator as the common prefix, which shrinks as keys are added.
 func (b *loader) append(key []byte, h handle) {
 	if b.leaf != nil && b.leaf.n() == b.leaf.cap() {
 		b.flush()
@@ -114,7 +115,7 @@ func (b *loader) append(key []byte, h handle) {
 	addKey(b.leaf, b.leaf.n(), key, h)
 }
 
-// flush puts the leaf into the tree, with heads from its final prefix.
+// flush appends the leaf that is being built, if any, to the ordered tree.
 func (b *loader) flush() {
 	l := b.leaf
 	if l == nil {

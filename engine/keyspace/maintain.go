@@ -2,22 +2,26 @@ package keyspace
 
 import "math/bits"
 
-// compaction empties pages that are less than three quarters full into others of their class, a few records at a time.
-// It moves records, so it never runs while there is a snapshot: K2 would copy them and free nothing.
+// compaction is the state of the arena's incremental defragmentation, which moves records out of pages that are less
+// than three quarters full into other pages of their size class. It never runs while a snapshot exists, because the
+// old records would have to be kept (K2) and no memory would be freed.
 type compaction struct {
 	running bool
-	next    uint32 // page to look at
-	end     uint32 // pages that existed when it began (K7)
-	usedAt  int    // arena.used when the last pass ended: another one needs a change
-	deleted int    // keys since the last pass; during a pass, those that have not paid for moves yet
+	next    uint32 // number of the next page to examine
+	end     uint32 // number of pages when the pass began (K7)
+	usedAt  int    // arena.used at the end of the last pass, to measure the change since then
+	// deleted counts the keys deleted since the last pass. During a pass, it counts the deletions that have not yet
+	// been converted into extra budget for moving records.
+	deleted int
 }
 
-// compactMin is the waste that is not worth a pass.
+// compactMin is the minimum number of unused arena bytes for which a compaction pass starts.
 const compactMin = 1 << 20
 
-// Maintain frees the records that only released snapshots needed, then compacts the arena, then sorts keys that wait.
-// It does work for about budget records, and reports whether there is more to do. It changes no state, so that each
-// replica can call it at other times.
+// Maintain does incremental housekeeping and reports whether work remains. It frees the records that only released
+// snapshots needed, then compacts the arena, then inserts unsorted keys into the ordered tree. budget is the
+// approximate number of records to process. The logical state does not change, so replicas may call Maintain at
+// different times.
 func (s *Space) Maintain(budget int) bool {
 	return s.reclaim(budget) || len(s.unsorted.all) > 1 && s.sortSome(budget)
 }
@@ -36,6 +40,7 @@ func (s *Space) reclaim(budget int) bool {
 	if s.limbo.n > 0 {
 		return true
 	}
+	// Compaction frees the slots that it moves records from, which snapshots and savepoints still need (K2, K10).
 	if len(s.snapshots) > 0 || s.journal.isOn() {
 		return false
 	}
@@ -55,8 +60,8 @@ func (s *Space) reclaim(budget int) bool {
 	return true
 }
 
-// beginCompaction starts a pass if more than an eighth of the arena is free slots and that changed much since the last
-// pass.
+// beginCompaction starts a compaction pass if one is worthwhile, and reports whether it did. At least an eighth of the
+// arena must be unused, and at least a sixteenth must have changed since the last pass.
 func (s *Space) beginCompaction() bool {
 	waste := s.arena.bytes - s.arena.used
 	changed := max(s.arena.used, s.compact.usedAt) - min(s.arena.used, s.compact.usedAt)
@@ -77,8 +82,8 @@ func (s *Space) stopCompaction() {
 	s.compact = compaction{usedAt: s.compact.usedAt}
 }
 
-// compactSlice moves at most budget records out of one page. It returns what it did of the budget and whether the pass
-// goes on.
+// compactSlice moves records out of one sparse page, up to the number given by budget. It returns the budget that it
+// used and whether the compaction pass has more work.
 func (s *Space) compactSlice(budget int) (used int, more bool) {
 	c, a := &s.compact, &s.arena
 	for a.evacuating == 0 {
@@ -134,8 +139,8 @@ func (s *Space) moveRecord(h handle) {
 	s.arena.free(h)
 }
 
-// evacuate takes a page out of use for new records if it is worth emptying: less than three quarters full, and the
-// class's other pages or a single new one can take what it holds.
+// evacuate selects a page for compaction and stops allocation from it. It does nothing unless the page is less than
+// three quarters full and another page of its size class has free slots.
 func (a *arena) evacuate(id uint32) {
 	m := &a.meta[id]
 	if a.pages[id].data == nil || m.at < 0 || m.live == 0 || int(m.live)*4 >= int(m.slots)*3 || len(a.classes[m.class].partial) < 2 {
@@ -146,7 +151,7 @@ func (a *arena) evacuate(id uint32) {
 	a.evacuating = id
 }
 
-// relist puts a page back that was taken out by evacuate.
+// relist makes a page available for allocation again when its compaction is abandoned.
 func (a *arena) relist(id uint32) {
 	m := &a.meta[id]
 	c := &a.classes[m.class]

@@ -1,16 +1,16 @@
 package keyspace
 
-// Memory is what a Space occupies in this process, by part, in bytes.
+// Memory breaks down the bytes that a Space occupies in this process by data structure.
 type Memory struct {
 	Arena     int // pages, free slots included
 	Free      int // share of Arena that is free slots
 	Index     int
 	Order     int
 	Deadlines int
-	Side      int // big keys, big values
-	Objects   int // by Object.Bytes, what snapshots hold included
+	Side      int // keys and values that are too large for the arena
+	Objects   int // estimated size of all objects, including objects that only snapshots hold
 	Deletions int
-	Limbo     int // records in Arena and Side that only snapshots or savepoints hold, or that wait to be freed
+	Limbo     int // number of dead records that snapshots or savepoints hold, or that wait to be freed
 }
 
 // Total returns the sum of the parts. Free and Limbo are shares of others and not added again.

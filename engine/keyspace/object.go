@@ -13,15 +13,16 @@ type Object interface {
 	Bytes() int
 }
 
-// Padded is an Object that takes memory beyond Bytes. Replies show Bytes, which therefore never changes its formula.
-// The padding counts only for Record.Size and DataBytes.
+// Padded is an Object that uses more memory than its Bytes method reports. The formula of Bytes cannot change, because
+// command replies expose it, so the extra memory is reported separately. It counts only towards Record.Size and
+// DataBytes.
 type Padded interface {
 	Object
-	// Padding must follow from the state that a snapshot has, and be O(1).
+	// Padding returns the extra bytes. It must be O(1), and depend only on state that is saved in snapshots.
 	Padding() int
 }
 
-// sizeOf returns the memory that an object counts for.
+// sizeOf returns the accounted size of an object: its Bytes, plus its Padding if it has any.
 func sizeOf(obj Object) int {
 	if p, ok := obj.(Padded); ok {
 		return p.Bytes() + p.Padding()
@@ -32,11 +33,11 @@ func sizeOf(obj Object) int {
 // SetOptions says how a value is stored.
 type SetOptions struct {
 	Type         uint8  // 4 bits; 0 is the string
-	Encoding     uint8  // 4 bits, for the caller
+	Encoding     uint8  // 4 bits that the Space stores but does not interpret
 	Version      uint64 // log index of the change, 48 bits
-	DeadlineMs   int64  // 0: none
+	DeadlineMs   int64  // expiry time in Unix milliseconds, or 0 for none
 	KeepDeadline bool   // an existing key keeps its deadline; DeadlineMs is used only for a new key
-	Immutable    bool   // the value's bytes will never change, so a big one needs no copy
+	Immutable    bool   // the value's bytes will never change, so a large value is not copied
 	OwnsRoom     bool   // with Immutable: nothing else uses the value's spare capacity, so Append may fill it
 }
 
@@ -49,6 +50,6 @@ type Item struct {
 	Version    uint64
 	DeadlineMs int64
 	Blessed    bool
-	// OwnsValue says that nothing else refers to Value, so that a long one needs no copy.
+	// OwnsValue means that nothing else refers to Value, so Load may keep a large value without copying it.
 	OwnsValue bool
 }

@@ -6,27 +6,30 @@ import (
 	"slices"
 )
 
-// order keeps the keys in order: a B-tree of leaves. A record's handle is in exactly one leaf (K1).
+// order is the ordered index of the keys: a B-tree of leaves that hold record handles. Each live record is in exactly
+// one leaf, unless it is still in an unsorted bucket (K1).
 //
-// A leaf made before the newest live snapshot was taken is never written (K2): the epoch tells.
+// A leaf that is older than the newest live snapshot is never modified (K2). The leaf's epoch gives its age.
 type order struct {
 	tree    leafTree
 	bytes   int
 	leaves  int
-	changes int // how often a leaf has come or gone
+	changes int // counts added, replaced and removed leaves, to detect stale leaf references
 
-	// Free blocks for new leaves, by their step.
+	// freeLeaves holds unused leaves for reuse, with one list for each size in leafSteps.
 	freeLeaves      [len(leafSteps)][]leaf
 	freeLeavesBytes int
 
-	// Of the owner's own searches, so that they allocate nothing. Walkers of snapshots don't use them.
+	// probe, found and take are scratch state that lets searches run without allocating. Readers of snapshots do not
+	// share them.
 	probe leaf
 	found leafItem
 	take  func(leafItem) bool
 }
 
-// leafItem is a leaf in the tree, with the first 32 bytes of its sep inline: nearly all comparisons stay inside the
-// tree's node. (With 16, keys like counter:000000123456 went to the leaves of all that begin alike, each in no cache.)
+// leafItem is the B-tree's entry for a leaf. It holds the first 32 bytes of the leaf's separator key inline, so that
+// few comparisons read the leaf. With only 16 bytes, keys such as counter:000000123456 would cause a cache miss for
+// each compared leaf with the same prefix.
 type leafItem struct {
 	h0, h1, h2, h3 uint64
 	l              leaf
@@ -37,7 +40,7 @@ func itemOf(l leaf) leafItem {
 	return leafItem{wordOf(sep, 0), wordOf(sep, 8), wordOf(sep, 16), wordOf(sep, 24), l}
 }
 
-// wordOf returns the eight bytes of key from at on, padded with zeros.
+// wordOf returns key[at:at+8] as a big-endian number. Bytes beyond the end of the key count as zeros.
 func wordOf(key []byte, at int) uint64 {
 	if len(key) >= at+8 {
 		return binary.BigEndian.Uint64(key[at:])
@@ -45,7 +48,8 @@ func wordOf(key []byte, at int) uint64 {
 	return uint64(headOf(key, at))<<32 | uint64(headOf(key, at+4))
 }
 
-// leafLess reads only its arguments: a copy of the tree shares it, and may be searched on another goroutine.
+// leafLess orders leaves by their separator keys. It must read only its arguments, because snapshots call it from
+// other goroutines.
 func leafLess(a, b leafItem) bool {
 	if a.h0 != b.h0 {
 		return a.h0 < b.h0
@@ -70,7 +74,7 @@ func (o *order) init() {
 	}
 }
 
-// pivot returns an item for key to search with. It is valid until the next call.
+// pivot wraps key in a leafItem with which the tree can be searched. The item is valid until the next call.
 func (o *order) pivot(key []byte) leafItem {
 	n := leafHeader + len(key)
 	if cap(o.probe) < n || cap(o.probe) > 64<<10 {
@@ -87,7 +91,7 @@ func fillProbe(l leaf, key []byte) {
 	copy(l[leafHeader:], key)
 }
 
-// leafFor returns the leaf that key is in or would be in, nil if there is none at all.
+// leafFor returns the leaf whose range covers key, or nil if the tree is empty.
 func (o *order) leafFor(key []byte) leaf {
 	o.found.l = nil
 	o.tree.Descend(o.pivot(key), o.take)
@@ -111,7 +115,7 @@ func (o *order) leafAfter(l leaf) leaf {
 	return next
 }
 
-// putLeaf puts l into the tree, in the place of the leaf with the same sep if there is one.
+// putLeaf inserts l into the tree, replacing any leaf with the same separator key.
 func (s *Space) putLeaf(l leaf) {
 	o := &s.order
 	o.changes++
@@ -133,7 +137,7 @@ func (s *Space) dropLeaf(l leaf) {
 	s.recycleLeaf(l)
 }
 
-// newLeaf returns an empty leaf with room for at least room keys.
+// newLeaf returns an empty leaf with the separator key sep. room is the minimum number of keys that must fit.
 func (s *Space) newLeaf(sep []byte, room int) leaf {
 	size := leafSize(len(sep), room)
 	var l leaf
@@ -150,7 +154,7 @@ func (s *Space) newLeaf(sep []byte, room int) leaf {
 	return l
 }
 
-// copyLeaf returns l with room for room keys.
+// copyLeaf returns a writable copy of l. room is the minimum number of keys that must fit into the copy.
 func (s *Space) copyLeaf(l leaf, room int) leaf {
 	c := s.newLeaf(l.sep(), room)
 	c.setPrefix(l.prefix())
@@ -190,7 +194,8 @@ func (s *Space) seek(l leaf, key []byte) int {
 	return lo
 }
 
-// find returns the leaf and position of a record. It must be there (K1).
+// find returns the leaf that holds a record, and the record's position in the leaf. It panics if the record is missing
+// (K1).
 func (s *Space) find(key []byte, h handle) (leaf, int) {
 	l := s.order.leafFor(key)
 	if l != nil {
@@ -205,7 +210,8 @@ func (s *Space) find(key []byte, h handle) (leaf, int) {
 	panic("keyspace: a record is not in the order")
 }
 
-// orderMove changes the handle of a record.
+// orderMove replaces a key's handle in the ordered tree or in its unsorted bucket, after the record has moved to
+// another slot.
 func (s *Space) orderMove(key []byte, from, to handle) {
 	if s.arena.isWaiting(from) {
 		s.removeUnsorted(key, from)
@@ -220,7 +226,8 @@ func (s *Space) orderMove(key []byte, from, to handle) {
 	l.handles().set(i, to)
 }
 
-// orderInsert adds a key to l, the leaf that it belongs to; nil: there is none at all.
+// orderInsert inserts a key into the ordered tree. l is the leaf whose range covers the key, or nil if the tree is
+// empty.
 func (s *Space) orderInsert(l leaf, key []byte, h handle) {
 	if l == nil {
 		l = s.newLeaf(sepOf(key, 0), 1)
@@ -250,12 +257,13 @@ func addKey(l leaf, i int, key []byte, h handle) {
 	l.insert(i, headOf(key, l.prefix()), h)
 }
 
-// sepOf returns the bytes of key that a leaf keeps as its place: all of it, but of a long key no more than tell it from
-// the key before, with which it has common bytes in common.
+// sepOf returns the separator for a leaf or bucket that starts with key. common is the length of the prefix that key
+// shares with the preceding key. The separator is key truncated to 64 bytes, or to common+1 bytes if more are needed
+// to distinguish the two keys.
 func sepOf(key []byte, common int) []byte { return key[:min(len(key), max(common+1, 64))] }
 
-// split makes two leaves of a full one and inserts key at what was position i. A key after the last of all starts a
-// leaf of its own, so that ascending keys leave full leaves behind.
+// split divides the full leaf l in two and inserts key, which belongs at position i of l. A key above the tree's
+// maximum starts a new leaf instead, so that ascending insertions leave full leaves behind.
 func (s *Space) split(l leaf, i int, key []byte, h handle) {
 	l = s.relabel(l)
 	n := l.n()
@@ -292,14 +300,15 @@ func (s *Space) split(l leaf, i int, key []byte, h handle) {
 	s.putLeaf(r)
 }
 
-// relabel gives the first leaf a sep not above its first key, which a split relies on.
+// relabel returns l, or a replacement of l, whose separator is not greater than its first key, as split requires. Only
+// the first leaf of the tree can need a replacement.
 func (s *Space) relabel(l leaf) leaf {
 	first := s.keyAt(l, 0)
 	if bytes.Compare(first, l.sep()) >= 0 {
 		return l
 	}
 	old := s.copyLeaf(l, l.n())
-	// The new sep is no longer than the old one: a full block has no room for it.
+	// The new separator must not be longer than the old one, because a full leaf has no spare bytes.
 	sep := sepOf(first, 0)
 	r := s.newLeaf(sep[:min(len(sep), l.sepLen())], l.n())
 	if r.sepLen() < old.prefix() {
@@ -314,8 +323,8 @@ func (s *Space) relabel(l leaf) leaf {
 
 func (s *Space) keyAt(l leaf, i int) []byte { return s.record(l.handles().at(i)).Key() }
 
-// tighten sets the prefix to what the keys have in common and computes the heads anew, if that is more than before:
-// only then does it read more records than the first and the last.
+// tighten extends the leaf's stored prefix to the longest prefix that its keys and its separator share, and recomputes
+// the four cached bytes of each key. If the prefix cannot grow, only the first and last records are read.
 func (s *Space) tighten(l leaf) {
 	sep := l.sep()
 	p := min(commonPrefix(sep, s.keyAt(l, 0)), commonPrefix(sep, s.keyAt(l, l.n()-1)))
@@ -329,7 +338,7 @@ func (s *Space) tighten(l leaf) {
 	}
 }
 
-// orderRemove takes a key out.
+// orderRemove removes a record from the ordered tree or from its unsorted bucket.
 func (s *Space) orderRemove(r Record, h handle) {
 	if s.arena.isWaiting(h) {
 		s.removeUnsorted(r.Key(), h)
@@ -355,7 +364,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 	}
 }
 
-// merge joins a small leaf with the next one if both together stay well below the most.
+// merge joins a small leaf with the next leaf if together they hold at most half of the maximum number of keys.
 func (s *Space) merge(l leaf) {
 	r := s.order.leafAfter(l)
 	if r == nil || l.n()+r.n() > leafKeys/2 {

@@ -2,7 +2,8 @@ package keyspace
 
 import "runtime"
 
-// PrefetchMax is the most keys that Prefetch takes: about as many loads as a core can have in flight.
+// PrefetchMax is the maximum number of keys that Prefetcher.Load handles at once. It is about the number of memory
+// loads that a core can have in flight.
 const PrefetchMax = 16
 
 const (
@@ -10,9 +11,10 @@ const (
 	cacheLine      = 64
 )
 
-// Prefetcher loads into the CPU cache what Get, Set and Delete will read.
+// Prefetcher loads the index slots and records of several keys into the CPU cache before Get, Set or Delete access
+// them.
 type Prefetcher struct {
-	// In has the space of each key; if Several is false, the first one has all.
+	// In[i] is the Space that holds key i. If Several is false, In[0] applies to all keys.
 	In      [PrefetchMax]*Space
 	Several bool
 
@@ -28,11 +30,11 @@ func (a *Prefetcher) space(i int) *Space {
 	return a.In[i]
 }
 
-// Load loads what is read for these keys. It changes nothing but hints. In a large space,
-// each operation on a key has several cache misses, one after the other. Here the loads for different keys don't depend
-// on each other, so that the misses overlap (group prefetching: Chen, Ailamaki, Gibbons, Mowry, "Improving Hash Join
-// Performance through Prefetching", 2004). Keys beyond PrefetchMax are ignored, and arguments that are no keys do no
-// harm.
+// Load prefetches the index slots and records of the keys, and caches their index positions. It changes no data. In a
+// large space, each operation on a key has several consecutive cache misses. Here the loads for different keys are
+// independent, so the misses overlap (group prefetching: Chen, Ailamaki, Gibbons, Mowry, "Improving Hash Join
+// Performance through Prefetching", 2004). Keys beyond PrefetchMax are ignored, and passing arguments that are not
+// keys is harmless.
 //
 // Load uses ordinary loads. Prefetch instructions need assembly, and are slower for a group of keys. Issued ahead of
 // each key, they save only 26 ns in a model, a tenth of a GET.
@@ -78,7 +80,8 @@ func (a *Prefetcher) Load(keys [][]byte) {
 	runtime.KeepAlive(sum)
 }
 
-// Done forgets the spaces and their memory: they may be dropped before the next Load.
+// Done clears the references to spaces and records, so that the Prefetcher does not keep the memory of a dropped space
+// alive.
 func (a *Prefetcher) Done() {
 	if a.In[0] = nil; a.Several {
 		clear(a.In[:])
@@ -86,8 +89,8 @@ func (a *Prefetcher) Done() {
 	clear(a.records[:])
 }
 
-// Object returns the object that key number i of the last Load probably has. It must not be changed, and is valid until
-// the next change of its space.
+// Object returns the object that the last Load found for key i, or nil. Load compares only hashes, so the object may
+// belong to another key. It must not be modified, and is valid until its space changes.
 func (a *Prefetcher) Object(i int) Object {
 	b := a.records[i]
 	if len(b) == 0 || b[0]&flagSide == 0 {

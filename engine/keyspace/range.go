@@ -2,10 +2,12 @@ package keyspace
 
 import "bytes"
 
-// Range calls f for the keys k with from <= k < to in ascending order, or descending if reverse, until f returns false.
-// A nil bound is open. f must not change s. Keys that wait enter the leaves on the way, a bucket at a time.
+// Range calls f for the keys k with from <= k < to in ascending order, or descending if reverse is set, until f
+// returns false. A nil bound is open. f must not change s. As a side effect, Range moves the keys of each unsorted
+// bucket that it reaches into the ordered tree.
 func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 	u := &s.unsorted
+	// The leaves must not change if they belong to a snapshot (K2) or an outer Range is iterating over them.
 	if s.frozen || u.walking {
 		s.merged(from, to, reverse, f, func(f func(Record) bool) { s.walk(from, to, reverse, f) })
 		return
@@ -17,7 +19,7 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 		more = f(r)
 		return more
 	}
-	for more { // bucket by bucket: only those that it comes to are emptied
+	for more { // one bucket at a time, so that only the buckets that are reached get sorted
 		i := u.firstOf(from, to, reverse)
 		start, end, isLast := from, to, true
 		if reverse && i > 0 && bytes.Compare(u.all[i].low, from) > 0 {
@@ -47,7 +49,8 @@ func (t *buckets) firstOf(from, to []byte, reverse bool) int {
 	return i
 }
 
-// walk is Range for the keys that are in leaves.
+// walk calls f for the keys of the ordered tree in [from, to) until f returns false. It skips keys that are still in
+// unsorted buckets.
 func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 	if reverse {
 		s.descend(from, to, f)

@@ -12,32 +12,35 @@ import (
 // Savepoints nest. Rollback and Release also end all later savepoints of the Space.
 type Savepoint struct {
 	space     *Space
-	depth     int // of its layer
+	depth     int // index of the savepoint's layer in journal.layers
 	serial    uint64
 	forgotten uint64 // journal.forgotten when the savepoint was taken
 }
 
-// journal has the changes since the oldest savepoint, in one layer for each savepoint.
+// journal is the undo log of a Space. It records the changes since the oldest savepoint, in one layer per savepoint.
 type journal struct {
-	layers []layer // the last layer takes the changes; the memory of those beyond the length is reused
-	serial uint64  // of the last savepoint
+	layers []layer // new changes go to the last layer; layers in the spare capacity are reused
+	serial uint64  // serial number of the most recent savepoint
 
-	// forgotten counts the events after which the journal may lack a key that has changed: a rollback, and the end of a
-	// record that was created since a savepoint.
+	// forgotten counts the events that can remove a modified key from the journal: a rollback, and the deletion or
+	// replacement of a record that was created after a savepoint.
 	forgotten uint64
 }
 
-// layer is the difference between two states. Its size depends on how many keys differ, not on how often they changed.
+// layer records how to undo the changes between one savepoint (the earlier state) and the next savepoint or the
+// present (the later state). Its size depends on how many keys differ, not on how often they changed.
 type layer struct {
-	serial   uint64    // of its savepoint; 0: that was released, and the layer is undone with the layer below
-	created  handleSet // the records that only the later state has
-	replaced []handle  // the records that only the earlier state has
+	// serial identifies the layer's savepoint. It is 0 once the savepoint is released; the layer is then undone
+	// together with the layer below.
+	serial   uint64
+	created  handleSet // records created since the savepoint
+	replaced []handle  // records that were live at the savepoint and have been replaced or deleted
 
-	floor     uint64 // deletions.floor of the earlier state
+	floor     uint64 // value of deletions.floor at the savepoint
 	deletions []oldDeletion
 }
 
-// oldDeletion is what a slot of the table of deletions held before a change.
+// oldDeletion saves the previous version in one slot of the deletions table, so that a rollback can restore it.
 type oldDeletion struct {
 	slot    int
 	version uint64
@@ -47,7 +50,8 @@ const (
 	// releaseMax is the most records of a layer that Release handles one by one, which takes about a millisecond.
 	// Release leaves a larger layer to Maintain, or to the savepoint below.
 	releaseMax = 8192
-	// layerKept is the most records for which a layer keeps its memory for the next savepoint.
+	// layerKept is the largest capacity, in entries, at which a layer's buffers are kept for reuse by the next
+	// savepoint.
 	layerKept = 256
 )
 
@@ -121,10 +125,10 @@ func (j *journal) pop() {
 	j.layers = j.layers[:len(j.layers)-1]
 }
 
-// keeps reports whether a savepoint needs a live record as it is.
+// keeps reports whether the live record h predates the newest savepoint, and so must stay unmodified for a rollback.
 func (j *journal) keeps(h handle) bool { return j.isOn() && !j.top().created.has(h) }
 
-// noteCreated notes a new live record.
+// noteCreated registers a new record so that a rollback removes it. It does nothing if there is no savepoint.
 func (j *journal) noteCreated(h handle) {
 	if j.isOn() {
 		j.top().created.add(h)
@@ -147,7 +151,8 @@ func (s *Space) noteDeletion(hash uint32, version uint64) {
 
 func (l *layer) size() int { return l.created.n + len(l.replaced) + len(l.deletions) }
 
-// takeReplaced gives a layer a record that is no longer live. It returns false if the earlier state lacks the record.
+// takeReplaced keeps a replaced or deleted record in layer l for a rollback. It returns false if the record was
+// created after the layer's savepoint; the caller must then discard the record.
 func (j *journal) takeReplaced(l *layer, h handle) bool {
 	if l.created.remove(h) {
 		j.forgotten++
@@ -157,7 +162,7 @@ func (j *journal) takeReplaced(l *layer, h handle) bool {
 	return true
 }
 
-// reset makes the layer one without changes.
+// reset empties the layer, and keeps small buffers for reuse.
 func (l *layer) reset() {
 	l.created.reset()
 	if l.replaced = l.replaced[:0]; cap(l.replaced) > layerKept {
@@ -168,7 +173,8 @@ func (l *layer) reset() {
 	}
 }
 
-// discardReplaced gives up the records that a layer has kept.
+// discardReplaced releases the old records that a layer kept for a rollback. If there are many, they are queued and
+// freed later.
 func (s *Space) discardReplaced(l *layer) {
 	if len(l.replaced) <= releaseMax {
 		for _, h := range l.replaced {
@@ -227,7 +233,7 @@ func (s *Space) undo(l *layer, restored func(key []byte)) {
 type handleSet struct {
 	pages map[uint32][4]uint64 // no bitmap is empty
 	n     int
-	peak  int // the most pages since the map was made
+	peak  int // largest len(pages) since the map was allocated
 }
 
 func (t *handleSet) has(h handle) bool { return t.pages[h>>8][h&255>>6]>>(h&63)&1 != 0 }
@@ -259,7 +265,7 @@ func (t *handleSet) addAll(other *handleSet) {
 	t.n += other.n
 }
 
-// remove reports whether the set had h.
+// remove deletes h from the set and reports whether it was present.
 func (t *handleSet) remove(h handle) bool {
 	slots, bit := t.pages[h>>8], uint64(1)<<(h&63)
 	if slots[h&255>>6]&bit == 0 {
@@ -274,7 +280,7 @@ func (t *handleSet) remove(h handle) bool {
 	return true
 }
 
-// each yields the handles in ascending order, so that a seeded run repeats.
+// each yields the handles in ascending order, so that seeded test runs are reproducible.
 func (t *handleSet) each(yield func(handle) bool) {
 	for _, page := range slices.Sorted(maps.Keys(t.pages)) {
 		for i, word := range t.pages[page] {

@@ -17,7 +17,7 @@ func (s *Space) Scan(cursor uint64, count int, f func(Record)) uint64 {
 	return next
 }
 
-// visit calls f for some records. It loads them first, so that their cache misses overlap.
+// visit calls f for the record of each handle. It prefetches all records first, so that their cache misses overlap.
 func (s *Space) visit(handles []handle, f func(Record)) {
 	s.loadKeys(handles)
 	for _, h := range handles {
@@ -25,16 +25,17 @@ func (s *Space) visit(handles []handle, f func(Record)) {
 	}
 }
 
-// Ref names a record until s changes.
+// Ref is a compact reference to a record: the key's hash and the record's handle. It is valid until the Space changes.
 type Ref uint64
 
 // Hash returns the hash of the key. Equal keys have equal hashes on all nodes, as their seeds are the same.
 func (r Ref) Hash() uint32 { return uint32(r >> 32) }
 
-// At returns a record.
+// At returns the record that r refers to.
 func (s *Space) At(r Ref) Record { return s.record(handle(r)) }
 
-// ScanRefs is Scan without reading the records.
+// ScanRefs iterates in hash order like Scan and returns the next cursor, but passes references to f and so avoids
+// reading the records.
 func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 	if cursor >= 1<<32 {
 		return 0
@@ -50,6 +51,7 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 			if e == 0 {
 				continue
 			}
+			// The cursor is a hash, so a call must not stop between keys of equal hash (K4).
 			if seen >= count && e>>32 != last {
 				return e >> 32
 			}
@@ -69,9 +71,9 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 	}
 }
 
-// RandomKey returns a key chosen by the random number r, each with the same chance unless the table is nearly empty;
-// false only if there is none. The choice depends on this process' layout (K5): it is for reads, never for a replicated
-// decision.
+// RandomKey returns a key chosen by the random number r, or false if the space is empty. The choice is uniform unless
+// the hash table is very sparse. It depends on the memory layout of this process (K5), so it may serve reads but never
+// a replicated decision.
 func (s *Space) RandomKey(r uint64) (Record, bool) {
 	x := &s.index
 	if x.n == 0 {
@@ -88,7 +90,7 @@ func (s *Space) RandomKey(r uint64) (Record, bool) {
 			return s.record(handle(g.slots[at])), true
 		}
 	}
-	// A nearly empty table: the first key at or after a random position, around the end.
+	// The table is nearly empty. Take the first key at or after a random position, wrapping around at the end.
 	rec, found := Record{}, false
 	s.Scan(r>>32, 1, func(at Record) { rec, found = at, true })
 	for cursor := uint64(0); !found; {

@@ -6,28 +6,29 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 )
 
-// side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches
-// refs, the sizes, elementMs and the flags; a snapshot's walker reads the others, which don't change while a snapshot
-// may see them (K2).
+// side is an entry of the side table, which holds the parts of a record that are not in the arena: a long key, a large
+// value or an object. Only the goroutine that owns the Space accesses refs, the sizes, elementMs and the flags.
+// Snapshot readers use the other fields, which do not change while a snapshot may see them (K2).
 type side struct {
 	*sideBytes
 	obj   Object
-	epoch uint32 // when it was made: a live snapshot as old or newer may see it
-	refs  int32  // records that hold its id; more than one only while a snapshot keeps an older record
-	bytes int    // of obj, as last counted
-	// elementMs is when the first element of obj expires, as Space.elements has it; 0: none does.
+	epoch uint32 // Space.epoch at creation; snapshots of this or a later epoch may see the entry
+	refs  int32  // number of records that use the entry; above 1 only while an older record is retained
+	bytes int    // size of obj when it was last measured
+	// elementMs is the earliest deadline of obj's elements as registered in Space.elements, or 0 if no element
+	// expires.
 	elementMs int64
 	heap      uint32          // the footprint of obj in units of heapUnit, as last counted
-	class     footprint.Class // of the live record
-	dirty     bool            // in Space.dirty: obj may have changed since
+	class     footprint.Class // accounting class of the live record that uses the entry
+	dirty     bool            // the entry is in Space.dirty, because obj may have changed since it was measured
 
 	shared bool // others may refer to data or obj, so these must never change
-	// lacksRoom says that the spare capacity of data belongs to an entry that has succeeded this one.
+	// lacksRoom forbids appending to data in place, because a newer entry owns the spare capacity of the same array.
 	lacksRoom bool
 }
 
-// sideBytes has the parts of an entry that an object with a short key lacks. All such entries share noSideBytes, which
-// is never written, and so take half the memory.
+// sideBytes holds the long key and the large value of a side table entry. Entries that have neither, which are objects
+// with short keys, all point to the read-only noSideBytes and so take half the memory.
 type sideBytes struct {
 	key  []byte // a long key, never changed
 	data []byte // a big value
@@ -35,7 +36,8 @@ type sideBytes struct {
 
 var noSideBytes sideBytes
 
-// newSide returns an entry for a record with these flags.
+// newSide allocates a side table entry. The entry gets its own sideBytes only if the record flags indicate a long key
+// or a large value.
 func newSide(flags uint64, epoch uint32) *side {
 	if flags&(flagKeySide|flagValSide) == 0 {
 		return &side{sideBytes: &noSideBytes, epoch: epoch}
@@ -54,7 +56,7 @@ const sideOverhead = 128
 type sideTable struct {
 	entries []*side // entry 0 is never used
 	ids     []uint32
-	bytes   int // of keys, data and entries
+	bytes   int // memory of the entries, including their long keys and large values
 	objects int // sum of side.bytes
 }
 
@@ -87,15 +89,16 @@ func (t *sideTable) release(id uint32) {
 	t.ids = append(t.ids, id)
 }
 
-// sidePinned reports whether x, the entry of the live record h, must not change: a snapshot, a savepoint or another
-// record may have it.
+// sidePinned reports whether x, the side table entry of the live record h, must be copied before a change because a
+// snapshot, a savepoint or another holder may refer to it.
 func (s *Space) sidePinned(h handle, x *side) bool {
 	sn := s.newest()
 	return x.shared || x.refs > 1 || sn != nil && x.epoch <= sn.epoch || s.journal.keeps(h)
 }
 
-// heldMax is how many of the objects that were last handed out may still change. They are counted again on each
-// request, so DataBytes does not depend on whether somebody has asked in the middle of a command (K5).
+// heldMax is the number of objects, most recently passed through Mutate or SetObject, that the caller may still
+// modify. They are measured again on every size query, so a query in the middle of a command does not affect later
+// results of DataBytes (K5).
 const heldMax = 4
 
 // markDirty marks an object whose size must be counted again, because the caller may change it.
@@ -110,7 +113,8 @@ func (s *Space) markDirty(x *side) {
 	s.dirty = append(s.dirty, x)
 }
 
-// recountDirty counts the bytes of changed objects again. The last heldMax objects stay dirty.
+// recountDirty measures the possibly modified objects again and updates the memory totals. The last heldMax objects
+// stay marked as dirty, because the caller may still modify them.
 func (s *Space) recountDirty() {
 	var held [heldMax]*side
 	first := heldMax

@@ -1,26 +1,28 @@
 package keyspace
 
-// Unfinished is an Object on which work may be left for later: a vector set whose vectors wait for links. A Space
-// notes the keys of such objects whenever it stores, renames or hands them out for a change, so nobody has to search.
+// Unfinished is an Object that can have deferred work, such as a vector set whose new vectors are not linked into its
+// graph yet. A Space queues the key whenever such an object is stored, renamed or returned by Mutate, so finding the
+// work needs no scan.
 type Unfinished interface {
 	Object
 	// NeedsWork reports whether work is left. It must be O(1).
 	NeedsWork() bool
 }
 
-// unfinished is a queue with all keys whose objects need work (K9), and others that have not been looked at since they
-// were noted. Its order differs between replicas.
+// unfinished is a queue that contains every key whose object has deferred work (K9). It may also contain keys without
+// work that have not been checked yet. Its order differs between replicas.
 type unfinished struct {
 	queue []string
 	has   map[string]bool
-	kept  int // keys that the last pruning has left
+	kept  int // length of the queue after the last pruning
 }
 
-// pruneFrom is how many keys the queue takes beyond twice those that were kept, before it is pruned. So it stays short
-// at a replica that never asks for them.
+// pruneFrom sets when the queue of keys with deferred work is pruned: at more than 2*unfinished.kept + pruneFrom keys.
+// Pruning keeps the queue short on a replica that never consumes it.
 const pruneFrom = 64
 
-// noteUnfinished notes the key of an object that may need work now, or after the change that follows.
+// noteUnfinished queues the key if obj is of a type that can have deferred work. It does not call NeedsWork, because
+// the caller may be about to change the object.
 func (s *Space) noteUnfinished(key []byte, obj Object) {
 	u := &s.unfinished
 	if _, may := obj.(Unfinished); !may || u.has[string(key)] {
@@ -39,7 +41,8 @@ func (u *unfinished) add(key string) {
 	u.queue, u.has[key] = append(u.queue, key), true
 }
 
-// pruneUnfinished drops the keys that need no work, but for the last one: its change may be yet to come.
+// pruneUnfinished removes the keys without deferred work from the queue. It always keeps the newest key, because the
+// caller may be about to change its object.
 func (s *Space) pruneUnfinished() {
 	old := s.unfinished.queue
 	s.unfinished = unfinished{}
@@ -61,10 +64,12 @@ func needsWork(obj Object) bool {
 	return may && u.NeedsWork()
 }
 
-// HasUnfinished reports whether an object needs work. In a space without Unfinished objects it is one comparison.
+// HasUnfinished reports whether any object has deferred work. In a space without Unfinished objects it costs one
+// comparison.
 func (s *Space) HasUnfinished() bool { return len(s.unfinished.queue) > 0 && s.skipFinished() }
 
-// skipFinished drops keys until the first one needs work, and reports whether one is left.
+// skipFinished removes keys without deferred work from the front of the queue, and reports whether a key with work
+// remains.
 func (s *Space) skipFinished() bool {
 	u := &s.unfinished
 	for len(u.queue) > 0 {
@@ -77,7 +82,8 @@ func (s *Space) skipFinished() bool {
 	return false
 }
 
-// NextUnfinished returns a record whose object needs work. All such records have their turn before one comes again.
+// NextUnfinished returns a record whose object has deferred work. Successive calls return such records in round-robin
+// order.
 func (s *Space) NextUnfinished() (Record, bool) {
 	if !s.HasUnfinished() {
 		return Record{}, false

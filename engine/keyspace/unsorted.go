@@ -5,32 +5,33 @@ import (
 	"slices"
 )
 
-// unsorted holds the new keys that are in no leaf yet (K1), in buckets by their range. To put a key into a leaf costs
-// more than all else that a new key needs, so it is left until a walk in order comes to the bucket, or Maintain has
-// time. A key that is deleted before never enters a leaf.
+// unsorted buffers new keys in buckets by key range before they are inserted into the ordered tree (K1). That
+// insertion costs more than the rest of creating a key, so it is deferred until an ordered iteration reaches the
+// bucket or Maintain has time. A key that is deleted earlier is never inserted.
 type unsorted struct {
 	buckets
-	full  int  // a bucket with so many handles is cut or emptied; at most bucketMax
-	most  int  // buckets
-	later bool // there may be any number of buckets
+	full  int  // number of handles at which a bucket is split or emptied; at most bucketMax
+	most  int  // maximum number of buckets
+	later bool // SortLater has lifted the limit on the number of buckets
 
-	came  int // keys since the last call of Maintain
-	quiet int // calls of Maintain in a row before which few keys came
+	came  int // number of keys added since the last call of Maintain
+	quiet int // number of consecutive Maintain calls that found few new keys
 
 	walking bool // Range is running: the leaves must not change
 
-	keys   []handle // for keysOf
+	keys   []handle // reusable buffer for the result of keysOf
 	sorted []unsortedKey
 }
 
 const (
-	// bucketsMax bounds what Snapshot copies. So many buckets hold two million keys.
+	// bucketsMax is the maximum number of unsorted buckets, which bounds the cost of copying their list in Snapshot.
+	// This many buckets hold about two million keys.
 	bucketsMax = 4096
 
-	cutParts   = 4              // buckets that are made of a full one
-	cutSamples = 4*cutParts - 1 // keys that tell where
+	cutParts   = 4              // number of buckets into which a full bucket is split
+	cutSamples = 4*cutParts - 1 // number of keys sampled to choose the split points
 
-	quietCalls = 16 // of Maintain, after which it empties buckets
+	quietCalls = 16 // consecutive Maintain calls with few new keys before buckets are sorted into the tree
 )
 
 func (u *unsorted) init() { u.buckets, u.full, u.most = noBuckets(), bucketMax, bucketsMax }
@@ -42,15 +43,16 @@ func (s *Space) Expect(n int) {
 	}
 }
 
-// SortLater lets any number of new keys wait until something needs their order: a fast way to fill a space.
-// SortLater(false) sorts all that wait.
+// SortLater(true) speeds up bulk loading by letting any number of new keys stay unsorted until their order is needed.
+// SortLater(false) restores the limit and inserts all unsorted keys into the ordered tree.
 func (s *Space) SortLater(yes bool) {
 	if s.unsorted.later = yes; !yes {
 		s.sort()
 	}
 }
 
-// addUnsorted lets the key of a new record wait.
+// addUnsorted adds a new record to the unsorted bucket for its key range, deferring its insertion into the ordered
+// tree.
 func (s *Space) addUnsorted(key []byte, h handle) {
 	u := &s.unsorted
 	u.came++
@@ -62,7 +64,7 @@ func (s *Space) addUnsorted(key []byte, h handle) {
 	}
 }
 
-// removeUnsorted forgets a key that waits.
+// removeUnsorted removes a record from its unsorted bucket.
 func (s *Space) removeUnsorted(key []byte, h handle) {
 	u := &s.unsorted
 	s.arena.setWaiting(h, false)
@@ -82,15 +84,16 @@ func (u *unsorted) keysOf(b *bucket) []handle {
 	return u.keys
 }
 
-// clearBucket takes all handles out of b. It leaves their memory to a snapshot that may read it (K2).
+// clearBucket empties bucket b. While a snapshot exists, the handle array is not reused, because the snapshot may read
+// it (K2).
 func (s *Space) clearBucket(b *bucket) {
 	if b.handles, b.n = b.handles[:0], 0; len(s.snapshots) > 0 {
 		s.unsorted.setHandles(b, nil)
 	}
 }
 
-// makeRoom makes room in the full bucket i: it drops the handles of keys that have gone, or cuts the bucket, or puts
-// its keys into leaves.
+// makeRoom makes room in the full bucket i by dropping the handles of removed keys. If the bucket is still more than
+// half full, it is split, or else its keys are inserted into the ordered tree.
 func (s *Space) makeRoom(i int) {
 	u := &s.unsorted
 	keys, parts := u.keysOf(&u.all[i]), 1
@@ -111,8 +114,9 @@ func (s *Space) makeRoom(i int) {
 	}
 }
 
-// cut divides the range of the empty bucket i, so that each part has about as many of these keys. It returns false if
-// there are too many buckets, or if the keys came in ascending order: such keys enter leaves cheaply.
+// cut splits the range of the empty bucket i into cutParts ranges that divide the given keys about evenly. It returns
+// false, without splitting, if there are too many buckets or if the keys arrived in ascending order, which makes them
+// cheap to insert into the tree.
 func (s *Space) cut(i int, keys []handle) bool {
 	u := &s.unsorted
 	if len(u.all)+cutParts-1 > u.most && !u.later {
@@ -139,7 +143,7 @@ func (s *Space) cut(i int, keys []handle) bool {
 	return true
 }
 
-// emptyBucket puts the keys of bucket i into leaves. The numbers of buckets may change.
+// emptyBucket moves the keys of bucket i into the ordered tree. It merges empty buckets, so bucket indexes may change.
 func (s *Space) emptyBucket(i int) {
 	u := &s.unsorted
 	if b := &u.all[i]; b.n > 0 {
@@ -149,7 +153,7 @@ func (s *Space) emptyBucket(i int) {
 	}
 }
 
-// sort puts all keys into leaves, in ascending order, so that they fill them.
+// sort moves all unsorted keys into the ordered tree. It proceeds in ascending order, so that the leaves end up full.
 func (s *Space) sort() {
 	u := &s.unsorted
 	for i := range u.all {
@@ -158,8 +162,9 @@ func (s *Space) sort() {
 	u.buckets = noBuckets()
 }
 
-// sortSome puts at most budget keys into leaves, once new keys have come more slowly than that for a while. It reports
-// whether there is more to do now. The first bucket stays, for keys that are soon deleted.
+// sortSome moves unsorted keys into the ordered tree, up to the number given by budget, and reports whether more can
+// be moved now. It starts only after quietCalls consecutive calls have each seen fewer new keys than the budget. The
+// first bucket is left unsorted, for the benefit of short-lived keys.
 func (s *Space) sortSome(budget int) bool {
 	u := &s.unsorted
 	if u.quiet++; u.came >= budget {

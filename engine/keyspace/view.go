@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// View returns the snapshot as a Space for Get, Len, Range and Prefix only. One goroutine at a time may call these,
-// until Release, while the space changes.
+// View returns the snapshot as a read-only Space that supports only Get, Len, Range and Prefix. One goroutine at a
+// time may use the view until Release, even while the original Space changes.
 func (sn *Snapshot) View() *Space {
 	v := &Space{seed: sn.seed, epoch: sn.epoch, frozen: true}
 	v.arena.pages, v.sides.entries = sn.pages, sn.sides
@@ -19,7 +19,7 @@ func (sn *Snapshot) View() *Space {
 	return v
 }
 
-// search finds a key without the index, which no snapshot has.
+// search looks up a key by an ordered search. Snapshot views use it because they have no hash index.
 func (s *Space) search(key []byte) (rec Record, found bool) {
 	s.Range(key, nil, false, func(r Record) bool {
 		rec, found = r, string(r.Key()) == string(key)
@@ -28,7 +28,8 @@ func (s *Space) search(key []byte) (rec Record, found bool) {
 	return rec, found
 }
 
-// merged is Range without a change of the leaves: it mixes the keys that wait with those that walk finds there.
+// merged calls f for the keys in [from, to) in order, without modifying the ordered tree. It merges the keys of the
+// unsorted buckets with the tree's keys, which the function walk supplies.
 func (s *Space) merged(from, to []byte, reverse bool, f func(Record) bool, walk func(func(Record) bool)) {
 	w := waitingKeys{s: s, from: from, to: to, reverse: reverse, next: s.unsorted.firstOf(from, to, reverse)}
 	waiting, more := w.pop(), true
@@ -46,16 +47,16 @@ func (s *Space) merged(from, to []byte, reverse bool, f func(Record) bool, walk 
 	}
 }
 
-// waitingKeys goes through the keys of a Range that are in buckets.
+// waitingKeys is an ordered iterator over the keys in [from, to) that are still in unsorted buckets.
 type waitingKeys struct {
 	s        *Space
 	from, to []byte
 	reverse  bool
-	rest     []handle // of the present bucket
-	next     int      // bucket
+	rest     []handle // handles of the current bucket that have not been returned yet
+	next     int      // index of the next bucket to read
 }
 
-// pop returns the next record; after the last, one without bytes.
+// pop returns the next record, or the zero Record at the end.
 func (w *waitingKeys) pop() Record {
 	for all := w.s.unsorted.all; len(w.rest) == 0; {
 		if w.next < 0 || w.next == len(all) {
@@ -85,7 +86,8 @@ func (w *waitingKeys) pop() Record {
 	return w.s.record(h)
 }
 
-// sortBucket returns the handles of the keys of b in order. It keeps them there, in memory that no other space reads.
+// sortBucket returns the live handles of bucket b in key order. It caches the result in b as a new slice, because the
+// old slice may be shared with a snapshot.
 func (s *Space) sortBucket(b *bucket) []handle {
 	if !b.sorted {
 		handles := make([]handle, b.n)
@@ -98,7 +100,7 @@ func (s *Space) sortBucket(b *bucket) []handle {
 	return b.handles
 }
 
-// position returns how many of some sorted records are below key.
+// position returns the index of the first record whose key is not less than key. The handles must be sorted by key.
 func (s *Space) position(handles []handle, key []byte) int {
 	i, _ := slices.BinarySearchFunc(handles, key, func(h handle, key []byte) int {
 		return bytes.Compare(s.record(h).Key(), key)
