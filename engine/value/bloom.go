@@ -5,7 +5,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// Bloom is the object of a key of TypeBloom.
+// Bloom is the keyspace object that holds a Bloom filter (TypeBloom).
 type Bloom struct{ Filter *bloom.Filter }
 
 // Clone implements keyspace.Object.
@@ -14,7 +14,7 @@ func (b *Bloom) Clone() keyspace.Object { return &Bloom{b.Filter.Clone()} }
 // Bytes implements keyspace.Object.
 func (b *Bloom) Bytes() int { return b.Filter.Bytes() }
 
-// EncodePieces implements Piecewise.
+// EncodePieces implements Piecewise. It writes the codec version, followed by the filter.
 func (b *Bloom) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	return b.Filter.Encode(append(dst, codecVersion), flusher(flush).ifFull)
 }

@@ -9,11 +9,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// The snapshot form of values that are objects. Each begins with a version.
-// Counts and sizes are varints, fixed numbers little endian. The blocks of a
-// list and the segments of a table are written as they are, because replies
-// depend on them: SPOP must pick the same members after a restore. A decoder
-// returns an error for bytes that no encoder can have written.
+// This file encodes objects for snapshots. Each encoding begins with a version. Counts and sizes are varints, and
+// fixed-width numbers are little endian. List blocks and hash table segments keep their boundaries, because replies
+// depend on them: SPOP must pick the same members after a restore. A decoder returns an error for bytes that no
+// encoder can have written.
 
 const codecVersion = 1
 
@@ -26,7 +25,7 @@ func appendSeed(dst []byte, seed *[4]uint64) []byte {
 	return dst
 }
 
-// lastSeed lets the values of a snapshot share their seed, as they did before they were encoded.
+// lastSeed caches the most recently decoded hash seed, so that restored values share one copy of the seed.
 var lastSeed atomic.Pointer[[4]uint64]
 
 func (d *decoder) seed() *[4]uint64 {
@@ -38,7 +37,7 @@ func (d *decoder) seed() *[4]uint64 {
 	return shared
 }
 
-// EncodePieces implements Piecewise.
+// EncodePieces implements Piecewise. It writes the list block by block, preserving the block boundaries.
 func (l *List) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	dst = append(dst, codecVersion, 0)
 	if l.quick {
@@ -77,7 +76,7 @@ func decodeList(d *decoder) (keyspace.Object, error) {
 	return l, nil
 }
 
-// EncodePieces implements Piecewise.
+// EncodePieces implements Piecewise. It writes the hash seed, and then the depth and entries of each segment.
 func (t *fieldTable) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	out := flusher(flush)
 	dst = appendSeed(append(dst, codecVersion), t.seed)
@@ -122,8 +121,8 @@ func decodeTable(d *decoder) (keyspace.Object, error) {
 	return t, nil
 }
 
-// entries reads n entries of a segment. It returns false unless they are in order
-// and their hashes are from..to.
+// entries decodes n entries into segment s of table t. It returns false unless the entries are sorted by hash and
+// field, and all hashes lie in [from, to].
 func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) bool {
 	var last []byte
 	lastHash := uint32(0)
@@ -147,7 +146,8 @@ func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) boo
 	return true
 }
 
-// entry reads a field and its value into the data of a segment. A long one goes directly into its final buffer.
+// entry decodes one field and its value into segment s, and returns the entry's offset. A long entry is read directly
+// into its final buffer.
 func (d *decoder) entry(s *segment) (offset uint32) {
 	d.Advance()
 	n := d.Count(1)
@@ -162,7 +162,7 @@ func (d *decoder) entry(s *segment) (offset uint32) {
 	return s.putBig(append([]byte{}, field...), d.Own(n))
 }
 
-// fillFrom builds dir from segments that are in order and cover all hashes.
+// fillFrom builds the table's directory from segments that are in hash order and cover all hashes.
 func (t *fieldTable) fillFrom(segments []*segment) {
 	t.depth, t.deepest = 0, 0
 	for _, s := range segments {
@@ -184,7 +184,7 @@ func (t *fieldTable) fillFrom(segments []*segment) {
 	}
 }
 
-// EncodePieces implements Piecewise.
+// EncodePieces implements Piecewise. It writes the hash seed, and then the scores and members in sorted order.
 func (z *bigZset) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	dst = appendLength(appendSeed(append(dst, codecVersion), z.seed), z.len())
 	z.order.ascend(0, func(x Scored) bool {

@@ -1,21 +1,22 @@
 package value
 
-// pieceBytes is the size after which an encoder hands its buffer over.
+// pieceBytes is the buffer size at which an encoder flushes its output.
 const pieceBytes = 64 << 10
 
-// Piecewise is an object that can hand over the bytes of its Codec in pieces, so that they are never in memory at once.
-// All objects of this package are Piecewise.
+// Piecewise is an object that can stream its snapshot encoding in pieces, so that the whole encoding is never in
+// memory at once. All objects of this package are Piecewise.
 type Piecewise interface {
-	// EncodePieces appends to buf. Now and then it calls flush, which takes all bytes of its argument and returns the
-	// next buffer. The argument may be a part of the object, so flush must neither change nor keep it. EncodePieces
-	// returns the last piece. If flush is nil, there is only one piece.
+	// EncodePieces appends the object's encoding to buf and returns the final, unflushed piece. It periodically calls
+	// flush, which consumes its argument and returns the next buffer. The argument may alias the object, so flush must
+	// neither modify nor keep it. If flush is nil, the result contains the whole encoding.
 	EncodePieces(buf []byte, flush func([]byte) []byte) []byte
 }
 
-// flusher is the flush of Piecewise.
+// flusher consumes a piece of encoded output and returns the buffer for the next piece. With a nil flusher, all output
+// accumulates in one buffer.
 type flusher func([]byte) []byte
 
-// ifFull hands buf over if it is as long as a piece.
+// ifFull flushes buf if it holds at least pieceBytes, and returns the buffer in which to continue.
 func (flush flusher) ifFull(buf []byte) []byte {
 	if len(buf) < pieceBytes || flush == nil {
 		return buf
@@ -23,7 +24,7 @@ func (flush flusher) ifFull(buf []byte) []byte {
 	return flush(buf)
 }
 
-// raw appends b, or hands it over without a copy if it is long.
+// raw appends b to the output buffer. A long b is instead flushed directly after buf, which avoids copying it.
 func (flush flusher) raw(buf, b []byte) []byte {
 	if len(b) < pieceBytes || flush == nil {
 		return flush.ifFull(append(buf, b...))
@@ -33,12 +34,13 @@ func (flush flusher) raw(buf, b []byte) []byte {
 	return buf
 }
 
-// bytes appends what decoder.Bytes reads.
+// bytes writes b with a varint length prefix, the format that decoder.Bytes reads.
 func (flush flusher) bytes(buf, b []byte) []byte {
 	return flush.raw(appendLength(buf, len(b)), b)
 }
 
-// nested appends an object as a string of bytes. As the length comes first, the object is encoded twice.
+// nested writes the encoding of obj with a length prefix. It encodes the object twice, the first time to measure the
+// length.
 func (flush flusher) nested(buf []byte, obj Piecewise) []byte {
 	return obj.EncodePieces(appendLength(buf, encodedSize(obj.EncodePieces)), flush)
 }

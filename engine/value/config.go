@@ -4,11 +4,15 @@ package value
 // replicas.
 type Config struct {
 	Limits Limits
-	Seed   [4]uint64 // for the hash of fields and members
+	Seed   [4]uint64 // key of the hash function for fields and members
 
-	LinksFrom int // the size from which a new vector set gets links; 0: that from which they pay
+	// LinksFrom is the number of vectors at which a new vector set starts to build a search graph. Zero selects the
+	// size at which a graph becomes worthwhile.
+	LinksFrom int
 
-	SentSeconds, SentPerMax int // for Stream.SetSentWindow
+	// SentSeconds and SentPerMax say for how long a stream remembers idempotency IDs, and how many per producer. They
+	// are passed to Stream.SetSentWindow.
+	SentSeconds, SentPerMax int
 }
 
 // Limits are Redis' directives that say when a collection is too big for a packed

@@ -1,8 +1,6 @@
 package value
 
-// cowToken is for copy-on-write. A part with the same token as its list, table or
-// stream belongs to that one alone, which may change it in place. Clone gives both
-// sides new tokens, so that either side copies a shared part before it changes it.
-// Readers don't look at tokens: one goroutine may read a snapshot while another
-// changes its clone.
+// cowToken marks ownership for copy-on-write. A list, table or stream may modify one of its blocks in place only if
+// the block carries the collection's own token. Clone gives both collections new tokens, so each copies a shared block
+// before changing it. Readers ignore tokens, so one goroutine may read a snapshot while another changes its clone.
 type cowToken struct{ _ byte }

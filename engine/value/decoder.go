@@ -9,7 +9,7 @@ import (
 
 var errMalformed = errors.New("malformed value")
 
-// decoder reads what the encoders wrote. After the first error it reads zeros.
+// decoder reads the binary encoding of a value. Errors are sticky: after the first error, every read returns zero.
 type decoder struct{ binread.Reader }
 
 // decoderIn returns a decoder for bytes in memory.

@@ -2,8 +2,8 @@ package value
 
 import "github.com/laurocaetano/foxtail/engine/keyspace"
 
-// EncodingAt returns what OBJECT ENCODING replies if the limits are shown, where
-// the value itself was built with the limits kept.
+// EncodingAt returns the OBJECT ENCODING reply for a value under size limits that may differ from the limits it was
+// built with. The parameter kept holds the limits used for storage, and shown holds the limits that clients see.
 func EncodingAt(rec keyspace.Record, kept, shown *Limits) string {
 	switch TypeOf(rec) {
 	case TypeList:
@@ -53,10 +53,11 @@ func EncodingAt(rec keyspace.Record, kept, shown *Limits) string {
 // fit checks whether elements are few and short enough for a listpack.
 type fit struct {
 	entries, value int
-	ints           bool // all of them are integers, so far
+	ints           bool // all elements seen so far are integers
 }
 
-// fitMax bounds the work: a value of more elements is not looked at, and is big.
+// fitMax bounds the work of OBJECT ENCODING. A collection with more elements is reported in its large encoding without
+// being inspected.
 const fitMax = 1 << 16
 
 func (f *fit) name(big string, n int, each func(take func(Element) bool)) string {
@@ -84,8 +85,8 @@ func isIntElement(e Element) bool {
 	return ok
 }
 
-// listEncodingAt is EncodingAt for a list; size is list-max-listpack-size: a
-// number of elements, or -1 to -5 for 4 to 64 KiB.
+// listEncodingAt returns the encoding name that a list would have if list-max-listpack-size were set to size: a number
+// of elements, or -1 to -5 for 4 to 64 KiB.
 func listEncodingAt(rec keyspace.Record, size int) string {
 	n, bytes := 0, 0
 	if l, _ := rec.Object().(*List); l != nil {

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// Odd words with as many ones as zeros, from wyhash. They keep the hash good if the
-// seed has small numbers.
+// These constants from wyhash are odd and have as many one bits as zero bits. They are mixed into the seed, so that
+// the hash is well distributed even if the seed consists of small numbers.
 const (
 	hashWord0 = 0xa0761d6478bd642f
 	hashWord1 = 0xe7037ed1a0b428db

@@ -6,17 +6,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
-// A table that a command creates is staged first: its segments have their indexes, but share one run of entries in the
-// Workspace, so a split moves no entries. Reading a staged table is no different. Any change other than a new short
-// entry settles it, which gives each segment its own data. The segments are those that set alone would make.
+// A hash table that a command creates starts out staged: its segments have their own indexes, but store their entries
+// in one shared Workspace buffer, so splitting a segment moves no entries. A staged table is read like any other. Any
+// change except adding a short entry settles the table, which copies each segment's entries into its own buffer. The
+// resulting segments are the same as if fieldTable.set had added every entry.
 
-// stagedEntriesMax and stagedBytesMax bound the time that settling takes, since it cannot be suspended.
+// stagedEntriesMax and stagedBytesMax limit the size of a table that is built in the Workspace buffer, because copying
+// the table out of this buffer cannot be interrupted.
 const (
 	stagedEntriesMax = 16 << 10
 	stagedBytesMax   = 1 << 20
 )
 
-// newTable returns an empty table, for put. finishTable must follow.
+// newTable returns an empty hash table that borrows the Workspace buffer, to be filled with put. The caller must call
+// finishTable afterwards.
 func (w *Workspace) newTable() *fieldTable {
 	t := newFieldTable(&w.Config.Seed)
 	w.staged = w.staged[:0]
@@ -24,7 +27,8 @@ func (w *Workspace) newTable() *fieldTable {
 	return t
 }
 
-// put is fieldTable.set, and is faster for a table from newTable.
+// put sets a field in t and reports whether the field is new. It is faster than fieldTable.set for a table that
+// newTable created.
 func (w *Workspace) put(t *fieldTable, field, value []byte) bool {
 	if t.staged && t.isFlat() {
 		if isNew, ok := t.flatSet(field, value); ok {
@@ -49,7 +53,7 @@ func (w *Workspace) put(t *fieldTable, field, value []byte) bool {
 	return true
 }
 
-// finishTable makes a table independent of w. t may be nil.
+// finishTable copies a table's entries out of the Workspace buffer, if they are still there. t may be nil.
 func (w *Workspace) finishTable(t *fieldTable) {
 	if t != nil && t.staged {
 		t.settle()
@@ -59,7 +63,8 @@ func (w *Workspace) finishTable(t *fieldTable) {
 	}
 }
 
-// splitStaged returns the two halves of a staged segment. The lower half is s itself.
+// splitStaged splits a segment at index cut without moving its entries, which are still in the Workspace buffer. It
+// reuses s as the lower half.
 func splitStaged(s *segment, cut int) (low, high *segment) {
 	s.depth++
 	high = &segment{token: s.token, depth: s.depth, data: s.data}
@@ -68,7 +73,8 @@ func splitStaged(s *segment, cut int) (low, high *segment) {
 	return s, high
 }
 
-// settle gives a staged table its own data. It leaves no spare room there, because many tables never grow.
+// settle copies the table's entries from the Workspace buffer into buffers that the table owns. It leaves no spare
+// capacity, because many tables never grow.
 func (t *fieldTable) settle() {
 	t.staged, t.flat = false, room.SmallOf(room.Copy(t.flat.Bytes(), 0))
 	t.segments(func(s *segment) bool {

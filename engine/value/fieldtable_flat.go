@@ -12,8 +12,8 @@ import (
 // snapshots and random picks, so replicas may differ in which tables are flat.
 
 const (
-	flatEntriesMax = 8    // a linear search of so many entries is as fast as hashing the field
-	flatBytesMax   = 2048 // of all fields and values
+	flatEntriesMax = 8    // a linear search of this many entries is as fast as hashing the field
+	flatBytesMax   = 2048 // maximum total length of the fields and values
 )
 
 func (t *fieldTable) isFlat() bool { return t.dir == nil }
@@ -67,7 +67,8 @@ func (t *fieldTable) flatPlace(field []byte) (pos int, lead byte) {
 	return pos, lead
 }
 
-// flatSet is set for a flat table. If the entry does not fit, flatSet only unfolds the table, and ok is false.
+// flatSet sets a field in a flat (single-buffer) table. If the entry does not fit, it converts the table to segments
+// without storing the entry, and ok is false.
 func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
 	old, pos, end := t.flatFind(field)
 	count, size := t.count, t.bytes+len(value)-len(old)
@@ -129,7 +130,8 @@ func (t *fieldTable) flatScan(cursor uint64, count int, f func(field, value []by
 	return next
 }
 
-// flatRandom draws the numbers that random draws for one segment, and returns the number of the chosen entry.
+// flatRandom returns the index of a random entry of a flat (single-buffer) table. It consumes the same random numbers
+// as fieldTable.random does for one segment, so both representations pick the same entry.
 func (t *fieldTable) flatRandom(r Rand) int {
 	for range randomTriesMax / randomAtOnce {
 		chosen := -1
@@ -145,7 +147,8 @@ func (t *fieldTable) flatRandom(r Rand) int {
 	return int(r.Uint64N(uint64(t.count)))
 }
 
-// unfold gives a flat table a segment. The segment takes over the buffer, in which the bytes of the hashes are dead.
+// unfold converts a flat (single-buffer) table into a table with one segment. The segment reuses the buffer, and
+// counts the hash byte before each entry as unused space.
 func (t *fieldTable) unfold() {
 	t.token = new(cowToken)
 	s := &segment{token: t.token, data: t.flat.Bytes(), dead: t.count, index: make([]uint64, 0, 2*t.count)}
@@ -157,7 +160,8 @@ func (t *fieldTable) unfold() {
 	t.dir, t.flat = []*segment{s}, room.Small{}
 }
 
-// fold makes a table flat. REQUIRES: t.fitsFlat(), and t is not flat.
+// fold converts a table with one segment into the flat form, a single buffer without an index. REQUIRES: t.fitsFlat(),
+// and t is not flat.
 func (t *fieldTable) fold() {
 	s, b := t.dir[0], room.Copy(nil, t.bytes+3*t.count+min(t.bytes/127, 2*t.count))
 	for _, x := range s.index {

@@ -1,7 +1,8 @@
 package value
 
-// SetImmutable is Set for a value whose bytes never change. A table refers to such a value instead of copying it. The
-// hash has the same state as after Set, because nodes differ in which of the two they call.
+// SetImmutable sets a field and reports whether the field is new. It keeps a long value by reference, so the caller
+// must never modify the value's bytes. The logical result must equal that of Set, because replicas may differ in which
+// of the two they call.
 func (h *Hash) SetImmutable(field, value []byte) bool {
 	if len(value) <= max(flatBytesMax, h.work.Config.Limits.HashMaxListpackValue) {
 		return h.Set(field, value)

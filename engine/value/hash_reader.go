@@ -2,10 +2,11 @@ package value
 
 import "strconv"
 
-// FieldReader reads several fields of one Hash that does not change meanwhile. It looks first behind the field that it
-// has found last, so fields that are asked for in their order need no search. Another hash needs a zero FieldReader.
+// FieldReader reads several fields of one Hash, which must not change in the meantime. Each search starts after the
+// last field found, so reading fields in their stored order needs no scan. Reset the FieldReader to its zero value
+// before using it with another hash.
 type FieldReader struct {
-	next   int // in the pack
+	next   int // listpack offset after the last entry found
 	digits [20]byte
 }
 
@@ -41,7 +42,8 @@ func (r *FieldReader) text(v *Element) []byte {
 	return v.Str
 }
 
-// shortAt returns the element at pos if there is one, and it is a string of at most 63 bytes.
+// shortAt returns the listpack element at offset pos if it is a string of at most 63 bytes. ok is false for any other
+// element and at the end of p.
 func shortAt(p []byte, pos int) (s []byte, ok bool) {
 	if pos >= len(p) || p[pos]&0xC0 != 0x80 {
 		return nil, false

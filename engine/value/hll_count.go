@@ -5,16 +5,17 @@ import (
 	"sync"
 )
 
-// hllCounts remembers recent estimates, because a read must not store one in the value as Redis does. An entry is used
-// only for a HyperLogLog with the very same bytes, so it never changes a result. All entries take less than 1 MiB.
+// hllCounts caches recent cardinality estimates. Redis caches the estimate inside the value, but here a read must not
+// modify the value. An entry is used only for a HyperLogLog with identical bytes, so the cache never changes a result.
+// It takes less than 1 MiB.
 var hllCounts [64]struct {
 	sync.Mutex
 	of    []byte
 	count int64
 }
 
-// CountHLL estimates the number of different elements of b. ok false: b is corrupt. The key only chooses the entry of a
-// cache. CountHLL is safe for concurrent use.
+// CountHLL estimates the number of distinct elements in the HyperLogLog b. ok is false if b is corrupt. The key is
+// used only to select a cache entry. CountHLL is safe for concurrent use.
 func CountHLL(key, b []byte) (count int64, ok bool) {
 	const cachedMin, keyBytesMax = 64, 128
 	if len(b) < cachedMin || len(b) > hllDenseBytes {

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// LargeJSON is a document that is a tree. A small one is the bytes of its record.
+// LargeJSON is the keyspace object for a JSON document that is stored as a tree. Small documents are stored as packed
+// bytes in their records instead.
 type LargeJSON struct{ jsondoc.Doc }
 
 // Clone implements keyspace.Object.
@@ -24,7 +25,8 @@ func ReadJSON(rec keyspace.Record) jsondoc.Value {
 	return jsondoc.FromPacked(rec.Value())
 }
 
-// StoredJSON returns a document as a key keeps it. Blob refers to the bytes of v.
+// StoredJSON converts a JSON document to the form that is stored under a key. For a small document, the result's Blob
+// aliases the bytes of v.
 func StoredJSON(v jsondoc.Value) Stored {
 	if b := v.Packed(); b != nil {
 		return Stored{Type: TypeJSON, Len: 1, Blob: b}
@@ -32,7 +34,8 @@ func StoredJSON(v jsondoc.Value) Stored {
 	return Stored{Type: TypeJSON, Len: 1, Object: &LargeJSON{jsondoc.NewDoc(v)}}
 }
 
-// EncodePieces implements Piecewise. It writes the text, which does not show the shape of the tree.
+// EncodePieces implements Piecewise. It writes the document as text, so the output does not depend on the in-memory
+// tree layout.
 func (j *LargeJSON) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	return j.Value().AppendStoredPieces(dst, flush)
 }

@@ -16,7 +16,7 @@ type List struct {
 	spine  []*listBlock // spine[first:] are the blocks in order; none is empty
 	first  int          // free places before the first block, for pushes at the head
 	count  int
-	bytes  int // of all elements as encoded
+	bytes  int // total encoded size of the elements
 	limits listLimits
 
 	// quick says that OBJECT ENCODING replies "quicklist". It does not follow from
@@ -24,23 +24,25 @@ type List struct {
 	quick bool
 }
 
-// listBlock holds n elements in buf[head:]. At least packHead bytes are free before
-// head, where their count goes when the block is stored as bytes.
+// listBlock is a node of a List, and holds n encoded elements in buf[head:]. At least packHead bytes before head are
+// reserved, so that the element count can be prepended when the list is stored as a byte string.
 type listBlock struct {
 	token *cowToken
 	buf   []byte
 	head  int
 	n     int
 
-	shared []byte // the only element, if buf has just its placeholder (list_shared.go); such a block never changes
+	// shared, if not nil, is the block's only element: a long string that is held by reference (list_shared.go). buf
+	// then holds just a placeholder, and the block is never modified.
+	shared []byte
 }
 
-// listLimits are the limits of one block.
+// listLimits holds the maximum size in bytes and the maximum element count of a list block.
 type listLimits struct {
 	bytes, count int
 }
 
-const listCountBytesMax = 8192 // limits a block whose number of elements is configured
+const listCountBytesMax = 8192 // byte limit of a block when list-max-listpack-size is an element count
 
 func listLimitsOf(fill int) listLimits {
 	if fill >= 0 {
@@ -81,7 +83,8 @@ func (b *listBlock) size() int {
 	return len(b.buf) - b.head
 }
 
-// mutable returns block i, after copying it if a clone shares it. REQUIRES: its element is not shared.
+// mutable returns block i for writing, after copying it if a clone shares it. REQUIRES: the block does not hold its
+// element by reference (listBlock.shared).
 func (l *List) mutable(i int) *listBlock {
 	b := l.spine[l.first+i]
 	if b.token != l.token {
@@ -117,21 +120,20 @@ func (l *List) addBlock(i int, b *listBlock) {
 	l.spine[l.first+i] = b
 }
 
-// newBlock makes an empty block for an element of that size. In a long list it will
-// soon be full, so it gets its memory at once: growing it step by step would copy
-// each element several times.
+// newBlock returns an empty block with room for an element of the given encoded size. In a long list the block will
+// soon be full, so its whole capacity is allocated at once; growing it in steps would copy each element several times.
 func (l *List) newBlock(size int) *listBlock {
 	return &listBlock{token: l.token, buf: room.Copy(nil, packHead+l.blockRoom(size))[:packHead], head: packHead}
 }
 
-// newFront is newBlock for pushes at the head.
+// newFront returns an empty block for pushes at the head of the list, which fill its buffer from the end.
 func (l *List) newFront(size int) *listBlock {
 	buf := make([]byte, packHead+l.blockRoom(size))
 	return &listBlock{token: l.token, buf: buf, head: len(buf)}
 }
 
-// blockRoom returns the room of a new block. A full block must not exceed the limit even with packHead, because the
-// allocator's next size is a sixth larger.
+// blockRoom returns the capacity in bytes for a new block whose first element has the given size. It leaves space for
+// packHead within the block limit, because the allocator's next size class is a sixth larger.
 func (l *List) blockRoom(size int) int {
 	n := max(size, 120, min(l.limits.bytes-packOverhead, l.bytes/8))
 	if size > n/8 { // the next elements are probably as long, and would leave the remainder unused
@@ -140,12 +142,14 @@ func (l *List) blockRoom(size int) int {
 	return n
 }
 
-// growth returns the room that is added to a block of used bytes, for an element of that size.
+// growth returns the number of bytes by which to enlarge a block. used is the block's current size, and size is the
+// size of the element to add.
 func (l *List) growth(used, size int) int {
 	return max(size, min(l.blockRoom(size), l.limits.bytes-packOverhead-used))
 }
 
-// trim frees the spare room of block i, if there is one, when pushes go on in a new block.
+// trim releases the spare capacity of block i, and is called before pushes continue in a new block. It does nothing if
+// the list has no blocks or a clone shares the block.
 func (l *List) trim(i int) {
 	if blocks := l.blocks(); len(blocks) > 0 && blocks[i].token == l.token {
 		if b := blocks[i]; cap(b.buf) > b.size()+b.size()/7+room.Negligible {
@@ -200,8 +204,8 @@ func (l *List) pushFront(s []byte) {
 	l.bytes += size
 }
 
-// insertInto puts s at pos. It moves the elements before pos or those after it,
-// whichever are fewer and have room next to them.
+// insertInto inserts the element s, whose encoding has size bytes, at offset pos of block b. It shifts the preceding
+// elements if there is room before them or they are the shorter part, and otherwise shifts the following elements.
 func (l *List) insertInto(b *listBlock, pos int, s []byte, size int) {
 	before := pos - b.head
 	if b.head-packHead < size && before < len(b.buf)-pos {
@@ -219,9 +223,9 @@ func (l *List) insertInto(b *listBlock, pos int, s []byte, size int) {
 	b.n++
 }
 
-// openHead makes room for size bytes before the first element, openTail after the
-// last. If the other side of the buffer has much room, they slide the elements
-// there: so a queue stays in one buffer for ever. Else the buffer grows.
+// openHead makes room for size bytes before a block's first element, and openTail after its last element. If the
+// buffer has enough free space at the other end, they shift the elements there, so that a queue keeps reusing one
+// buffer. Otherwise they enlarge the buffer.
 
 func (l *List) openHead(b *listBlock, size int) {
 	used := b.size()
@@ -255,8 +259,8 @@ func (l *List) openTail(b *listBlock, size int) {
 	b.buf, b.head = b.buf[:head+used], head
 }
 
-// PopBack and PopFront remove an element and return it. It is valid until the list
-// changes. REQUIRES: the list is not empty.
+// popBack and popFront remove an element and return it. The element is valid until the list changes. REQUIRES: the
+// list is not empty.
 
 func (l *List) popBack() Element {
 	i := len(l.blocks()) - 1
@@ -298,7 +302,7 @@ type ListPosition struct {
 	block, pos int
 }
 
-// Seek finds the element number i. REQUIRES: 0 <= i < len.
+// Seek returns the position of the element with index i. REQUIRES: 0 <= i < l.Len().
 func (l *List) Seek(i int) ListPosition {
 	blocks := l.blocks()
 	at := 0
@@ -427,7 +431,8 @@ func (l *List) openAt(p ListPosition, size int) ListPosition {
 	return ListPosition{p.block, pos}
 }
 
-// split moves the elements from p on to a new block, and returns the new end of their old block.
+// split divides a block at position p by moving the elements from p onwards into a new block. It returns the end
+// offset of the shortened block.
 func (l *List) split(p ListPosition) int {
 	offset := p.pos - l.blocks()[p.block].head
 	b := l.mutable(p.block)
@@ -441,8 +446,8 @@ func (l *List) split(p ListPosition) int {
 	return pos
 }
 
-// remove deletes the element at p and returns the position of the next one. At the
-// end of the list, its block is one past the last.
+// remove deletes the element at p and returns the position of the following element. If none follows, the returned
+// block index equals the number of blocks.
 func (l *List) remove(p ListPosition) ListPosition {
 	if l.blocks()[p.block].shared != nil {
 		l.replaceBlock(p.block, l.newPlaceholder(nil))
@@ -473,7 +478,8 @@ func (l *List) remove(p ListPosition) ListPosition {
 	return ListPosition{p.block + 1, 0}
 }
 
-// RemoveRange deletes n elements from number i on. It drops whole blocks at once.
+// RemoveRange deletes n elements starting at index i. Blocks that lie entirely in the range are dropped without being
+// read.
 func (l *List) RemoveRange(i, n int) {
 	if n <= 0 {
 		return
@@ -643,12 +649,12 @@ func (l *List) removeBackward(w wanted, most uint64) (n int) {
 	}
 }
 
-// FindOptions are those of LPOS.
+// FindOptions holds the options of the LPOS command, for List.Positions.
 type FindOptions struct {
 	Backward bool   // begin at the end
 	Skip     uint64 // how many matches to leave out
-	Count    uint64 // how many to return; 0: all
-	Limit    uint64 // how many elements to look at; 0: all
+	Count    uint64 // maximum number of matches to return, or 0 for all
+	Limit    uint64 // maximum number of elements to compare, or 0 for all
 }
 
 // Positions returns the indexes of elements that equal s.
@@ -677,7 +683,7 @@ func (l *List) Positions(s []byte, o FindOptions) (hits []int) {
 	return hits
 }
 
-// Range calls f for n elements from number i on. REQUIRES: they are there.
+// Range calls f for n elements starting at index i. REQUIRES: i+n <= l.Len().
 func (l *List) Range(i, n int, f func(Element)) {
 	if n == 0 {
 		return

@@ -1,7 +1,8 @@
 package value
 
-// FillBack is PushBack for as many short values from the start of values as the last block has room for, and returns
-// their number. The block grows only once.
+// FillBack appends the leading values to the list's last block and returns how many it appended. It stops at the first
+// value that is longer than 256 bytes or does not fit. Unlike repeated PushBack calls, it grows the block at most
+// once.
 func (l *List) FillBack(values [][]byte) (n int) {
 	const shortMax = 256
 	last := len(l.blocks()) - 1

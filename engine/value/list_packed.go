@@ -4,11 +4,12 @@ import "github.com/laurocaetano/foxtail/engine/keyspace"
 
 // A short list is kept as bytes: the number of its elements, then the elements.
 
-// listBlobMax is the longest list that is kept as bytes. A change copies it twice.
+// listBlobMax is the maximum encoded size of a list that is stored as a byte string instead of an object. Every change
+// copies such a list twice.
 const listBlobMax = 1024
 
-// workList is a List for commands on lists that are kept as bytes. Its memory is used
-// again by the next command.
+// workList is the scratch memory with which a command treats a short list, stored as a byte string, as a List. The
+// next command reuses the memory.
 type workList struct {
 	list  List
 	token cowToken
@@ -38,9 +39,9 @@ func (w *Workspace) ReadList(rec keyspace.Record) *List {
 	return w.list.over(rec.Value(), w.listLimits())
 }
 
-// List returns the list of a record, to be changed; a new one if found is false. obj
-// is the record's object, if it has one, from keyspace.Space.Mutate. Positions in
-// what ReadList returned are valid in it, too.
+// List returns the record's list for modification, or a new empty list if found is false. If the record holds an
+// object, obj must be the result of keyspace.Space.Mutate. Positions obtained from ReadList for the same record remain
+// valid.
 func (w *Workspace) List(rec keyspace.Record, found bool, obj keyspace.Object) *List {
 	switch {
 	case !found:
@@ -53,8 +54,8 @@ func (w *Workspace) List(rec keyspace.Record, found bool, obj keyspace.Object) *
 	return w.list.over(append(w.list.buf[:0], rec.Value()...), w.listLimits())
 }
 
-// StoredList returns how the key keeps a list from Workspace.List. The list must not
-// be used after this.
+// StoredList finishes the modification of a list from Workspace.List, and returns the form to store under the key. The
+// list must not be used afterwards.
 func (w *Workspace) StoredList(l *List) Stored {
 	s := Stored{Type: TypeList, Len: l.Len()}
 	if l != &w.list.list {

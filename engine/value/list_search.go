@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Searches in lists. A list may be long, so they tell their caller how much they have done, in elements.
+// This file searches lists. A list may be long, so the searches report their progress to the caller, measured in
+// elements.
 
-// compareBytes is how many bytes are compared in the time for one element.
+// compareBytes is the number of compared bytes that count as one step of metered work.
 const compareBytes = 256
 
 // Search compares at most limit elements with s, from the head or from the tail, until f returns false. It calls f for
@@ -30,8 +31,9 @@ func (l *List) Search(s []byte, backward bool, limit int, f func(compared int, i
 	}
 }
 
-// passEqual moves *pos over at most limit elements, and stops after one that equals w. It returns how many elements it
-// has passed. REQUIRES: the block has so many in that direction.
+// passEqual advances *pos through the block until it has passed an element equal to w, or has passed limit elements.
+// It returns the number of elements passed and whether the last one matched. REQUIRES: at least limit elements remain
+// in that direction.
 func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n int, isEqual bool) {
 	if b.shared != nil {
 		return 1, b.find(b.head, w) >= 0
@@ -62,7 +64,8 @@ func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n i
 	return n, false
 }
 
-// First returns the position of the first element that equals s. It calls did after each block.
+// First returns the position of the first element that equals s. After each block without a match, it reports the work
+// done to the callback did.
 func (l *List) First(s []byte, did func(steps int)) (ListPosition, bool) {
 	w := want(s)
 	for i, b := range l.blocks() {
@@ -76,9 +79,9 @@ func (l *List) First(s []byte, did func(steps int)) (ListPosition, bool) {
 
 func (b *listBlock) steps() int { return 1 + b.n/4 + b.size()/compareBytes }
 
-// RemoveEqual removes up to count elements that equal s, and returns how many it has removed. If count is negative, it
-// starts at the tail; 0 means all. It takes linear time, and calls did after each block. did must not use the list,
-// except for its size.
+// RemoveEqual removes up to |count| elements that equal s, in linear time, and returns the number removed. A negative
+// count starts at the tail, and 0 removes all matches. The callback did receives the work done after each block, and
+// may read only the list's size.
 func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed int) {
 	w, most := want(s), l.count
 	if count != 0 && count != math.MinInt64 {
@@ -105,8 +108,8 @@ func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed 
 	return removed
 }
 
-// removeFromBlock removes the first or the last elements of block i that equal w, at most so many. The block stays in
-// the list even if it is empty then.
+// removeFromBlock removes elements equal to w from block i and returns their number, which the parameter most limits.
+// If last is set, it removes the last matches instead of the first. A block that becomes empty stays in the list.
 func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 	b, equal := l.blocks()[i], 0
 	for pos := b.find(b.head, w); pos >= 0; pos = b.find(elementSkip(b.buf, pos), w) {

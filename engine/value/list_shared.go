@@ -2,10 +2,11 @@ package value
 
 import "bytes"
 
-// The methods for immutable elements give a list the same blocks as those that copy, but a long element stays where it
-// is (shared.go). The caller promises that its bytes never change.
+// The Immutable methods keep a long element by reference instead of copying it (shared.go), so the caller must never
+// modify the element's bytes. They produce the same block boundaries as the methods that copy.
 
-// PushImmutable is Push for an immutable element.
+// PushImmutable adds s at the head or the tail of the list. A long s is kept by reference, so its bytes must never
+// change.
 func (l *List) PushImmutable(s []byte, front bool) {
 	switch {
 	case len(s) < sharedMin:
@@ -20,7 +21,8 @@ func (l *List) PushImmutable(s []byte, front bool) {
 	}
 }
 
-// InsertImmutable is InsertBefore or InsertAfter for an immutable element.
+// InsertImmutable inserts s before or after the element at p. A long s is kept by reference, so its bytes must never
+// change.
 func (l *List) InsertImmutable(p ListPosition, s []byte, after bool) {
 	if after {
 		p.pos = elementSkip(l.blocks()[p.block].buf, p.pos)
@@ -32,7 +34,7 @@ func (l *List) InsertImmutable(p ListPosition, s []byte, after bool) {
 	l.insertShared(p, s)
 }
 
-// SetImmutable is Set for an immutable element.
+// SetImmutable replaces the element at p with s. A long s may be kept by reference, so its bytes must never change.
 func (l *List) SetImmutable(p ListPosition, s []byte) {
 	switch b := l.blocks()[p.block]; {
 	case len(s) < sharedMin || b.n > 1 && elementSkip(b.buf, p.pos)-p.pos >= elementSize(s):
@@ -44,7 +46,8 @@ func (l *List) SetImmutable(p ListPosition, s []byte) {
 	}
 }
 
-// insertShared is insertAt for a shared element.
+// insertShared inserts s by reference at position p, in a block of its own. It splits the existing block if p lies
+// inside it.
 func (l *List) insertShared(p ListPosition, s []byte) {
 	if p.block < len(l.blocks()) && p.pos != l.blocks()[p.block].head {
 		if p.pos != len(l.blocks()[p.block].buf) {
@@ -55,7 +58,7 @@ func (l *List) insertShared(p ListPosition, s []byte) {
 	l.addShared(p.block, s)
 }
 
-// addShared puts a block for a shared element before block i.
+// addShared inserts a new block before block i. The new block holds s by reference as its only element.
 func (l *List) addShared(i int, s []byte) {
 	b := l.newPlaceholder(s)
 	l.addBlock(i, b)
@@ -63,19 +66,20 @@ func (l *List) addShared(i int, s []byte) {
 	l.bytes += b.size()
 }
 
-// newPlaceholder makes a block whose only element is shared, or is the empty string if shared is nil.
+// newPlaceholder returns a block that holds the given bytes by reference as its only element. For nil, it returns an
+// ordinary block that contains one empty string.
 func (l *List) newPlaceholder(shared []byte) *listBlock {
 	buf := appendElement(make([]byte, packHead, packHead+placeholderSize), nil)
 	return &listBlock{token: l.token, buf: buf, head: packHead, n: 1, shared: shared[:len(shared):len(shared)]}
 }
 
-// replaceBlock puts b in the place of block i, which has as many elements.
+// replaceBlock replaces block i with b. Both blocks must have the same number of elements.
 func (l *List) replaceBlock(i int, b *listBlock) {
 	l.bytes += b.size() - l.blocks()[i].size()
 	l.blocks()[i] = b
 }
 
-// dropShared removes block i, and returns its shared element.
+// dropShared removes block i, which must hold a single element by reference, and returns this element.
 func (l *List) dropShared(i int) Element {
 	b := l.blocks()[i]
 	l.removed(b.size(), 1)

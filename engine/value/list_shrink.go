@@ -6,10 +6,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
-// Removals leave unused memory in a list. These functions return it, and so invalidate all positions. Elements that
-// were popped stay valid. No reply and no snapshot shows a capacity.
+// These functions release the memory that removals leave unused in a list. They invalidate every ListPosition, but
+// popped elements stay valid. Capacities affect neither replies nor snapshots.
 
-// fitEnds returns what pops and trims have left unused. The ends of a long list keep their room for the next pushes.
+// fitEnds releases the memory that pops and trims have left unused in the first and last block. A long list keeps this
+// capacity for later pushes.
 func (l *List) fitEnds() {
 	n := len(l.blocks())
 	if n == 0 {
@@ -22,7 +23,8 @@ func (l *List) fitEnds() {
 	}
 }
 
-// fit copies block i if more than a third of its memory, and more than so many bytes besides, is unused.
+// fit moves block i into a smaller buffer if its capacity exceeds about 1.5 times its size. spare is the number of
+// additional unused bytes to tolerate.
 func (l *List) fit(i, spare int) {
 	b := l.blocks()[i]
 	size := b.size()
@@ -33,7 +35,8 @@ func (l *List) fit(i, spare int) {
 	l.blocks()[i] = &listBlock{token: l.token, buf: buf, head: packHead, n: b.n}
 }
 
-// fitAll fits the blocks between the ends. A list that has such blocks is never kept as bytes.
+// fitAll releases excess capacity in all blocks except the first and the last. A list with such inner blocks is never
+// stored as a byte string.
 func (l *List) fitAll() {
 	for i := 1; i < len(l.blocks())-1; i++ {
 		l.fit(i, 0)

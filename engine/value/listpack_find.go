@@ -2,8 +2,8 @@ package value
 
 import "math/bits"
 
-// packFind returns the position of the first element that is w, looking at every step-th one from pos on; -1 if there
-// is none. step is 1 or 2.
+// packFind searches a listpack from offset pos and returns the offset of the first element equal to w, or -1. A step
+// of 1 compares every element, and a step of 2 compares only the first element of each pair.
 //
 // Short strings and small integers are compared as they are encoded. The first byte holds the length of a string, and
 // names of one length mostly differ in their last byte, so these two bytes reject nearly all other elements.
@@ -54,8 +54,9 @@ func packFind(p []byte, pos, step int, w wanted) int {
 	return -1
 }
 
-// ends returns the first byte of w as a short string or a 7-bit integer, and the last byte before the trailing length
-// of a short string. If w is neither, no element starts with first.
+// ends returns two bytes with which a search can quickly reject elements: the first byte of w's listpack encoding and,
+// for a short string, the last byte before the trailing length. Unless w is a short string or a 7-bit integer, first
+// is 0xFF, which starts no element.
 func (w *wanted) ends() (first, last byte) {
 	switch n := len(w.Str); {
 	case w.IsInt && uint64(w.Num) < 0x80:
@@ -69,24 +70,26 @@ func (w *wanted) ends() (first, last byte) {
 	}
 }
 
-// packSearch makes repeated searches in one blob cheap during a command. Each search starts at the last hit, because
-// clients tend to name fields in the order in which they stored them. Once the searches have read the blob several
-// times over, an index is built. The elements that are searched must be distinct, so neither changes a result.
+// packSearch speeds up repeated searches in one listpack during a command. Each search starts at the last hit, because
+// clients tend to name fields in the order in which they stored them. After several full scans, it builds a hash
+// index. The searched elements must be distinct, so that these optimizations cannot change a result.
 //
-// The zero value is ready for use. Elements may be appended without notice; moved must follow any other change in size.
+// The zero value is ready for use. The caller may append elements freely, but must call moved after any other change
+// of size.
 type packSearch struct {
 	at      int // position of the last hit, or 0
-	scanned int // bytes read since the last move
+	scanned int // bytes scanned since the last call of moved
 	index   *packIndex
 }
 
 const (
-	indexAfterScans = 5  // building an index costs about as much as so many scans
+	indexAfterScans = 5  // building an index costs about as much as this many scans
 	indexEntriesMin = 16 // fewer entries are scanned as fast as an index is probed
 	indexBytesMax   = 1 << 20
 )
 
-// find is packFind from the first element on.
+// find searches the whole listpack and returns the offset of the element equal to w, or -1. step is the number of
+// elements per entry, of which only the first is compared.
 func (s *packSearch) find(p []byte, step int, w wanted) int {
 	if s.scanned > indexAfterScans*len(p) && s.index == nil && packLen(p) >= step*indexEntriesMin {
 		s.index = new(packIndex)
@@ -108,7 +111,8 @@ func (s *packSearch) find(p []byte, step int, w wanted) int {
 	return pos
 }
 
-// moved notes that elements from pos on have moved. pos is the position of an entry, or the end of the blob.
+// moved discards the cached search state after an edit has shifted the elements from offset pos onwards. pos must be
+// the start of an entry or the end of the listpack.
 func (s *packSearch) moved(pos int) { *s = packSearch{at: pos} }
 
 // packIndex is a hash table, with open addressing, of the entries of a blob. Its hash needs no secret: if all entries

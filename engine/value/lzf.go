@@ -7,10 +7,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/lzf"
 )
 
-// compressor has the memory for writing compressed strings.
+// compressor holds reusable buffers for writing LZF-compressed RDB strings.
 type compressor struct {
 	lzf.Compressor
-	body []byte // for appendRDBPack
+	body []byte // buffer in which appendRDBPack assembles a listpack
 }
 
 const (

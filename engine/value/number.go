@@ -75,9 +75,8 @@ func ParseFloat(b []byte) (float64, bool) {
 	return f, ok && inRange
 }
 
-// Strtod parses b as C's strtod does: it skips white space and ends at the first zero
-// byte. An empty string is 0. inRange false: the number is too large or too small for
-// a double, and f is infinite or 0. It refuses "nan".
+// Strtod parses b as C's strtod does: it skips leading white space and stops at the first zero byte. An empty string
+// is 0, and "nan" is refused. If the number overflows or underflows a double, inRange is false and f is infinite or 0.
 func Strtod(b []byte) (f float64, inRange, ok bool) {
 	if f, ok := fpconv.ParseShort(b); ok {
 		return f, true, true
@@ -109,8 +108,9 @@ func parseDouble(b []byte) (f float64, inRange, ok bool) {
 	return parseFloat(b, hex, nonzero)
 }
 
-// parseFloat is the end of parseDouble. addExponent adds "p0" to a hexadecimal number:
-// Go insists on an exponent, C does not.
+// parseFloat converts text that parseDouble has checked. addExponent appends "p0" to a hexadecimal number, because Go
+// requires an exponent and C does not. nonzero says that the mantissa has a non-zero digit, so a result of 0 is an
+// underflow.
 func parseFloat(b []byte, addExponent, nonzero bool) (f float64, inRange, ok bool) {
 	s := string(b)
 	if addExponent {

@@ -19,21 +19,20 @@ import (
 // to the entries of a stream, and version 14 (Redis 8.8) pending entries that were released. Version 17
 // (Redis 8.12) adds members of sets that expire.
 //
-// Valkey 9 begins with version 80. From type 22 on, the numbers of its types are others than those
-// of Redis.
+// Valkey 9 starts at version 80. From 22 upwards, its type numbers have other meanings than in Redis.
 const (
-	RDBVersionMin    = 10 // of what is written here
+	RDBVersionMin    = 10 // lowest version that this package writes
 	RDBVersion72     = 11
 	rdbVersion74     = 12
 	rdbVersion86     = 13
 	rdbVersion88     = 14
 	rdbVersion812    = 17
 	rdbVersionValkey = 80
-	RDBVersionMax    = math.MaxUint16 // new versions bring new types, and change no old ones
+	RDBVersionMax    = math.MaxUint16 // any version is readable, because new versions only add types
 	rdbFooter        = 10
 )
 
-// The first byte of a value: its type and form.
+// These are the RDB type bytes. The type byte starts each value, and identifies its data type and encoding.
 const (
 	rdbString       = 0
 	rdbList         = 1
@@ -46,37 +45,37 @@ const (
 	rdbSetIntset    = 11
 	rdbZsetZiplist  = 12
 	rdbHashZiplist  = 13
-	rdbListQuick    = 14 // of ziplists
+	rdbListQuick    = 14 // quicklist of ziplists
 	rdbHashListpack = 16
 	rdbZsetListpack = 17
-	rdbListQuick2   = 18 // of listpacks
+	rdbListQuick2   = 18 // quicklist of listpacks
 	rdbSetListpack  = 20
 
-	rdbHashValkey        = 22 // with the deadlines of fields, of Valkey
-	rdbHashTimed         = 24 // the same of Redis
+	rdbHashValkey        = 22 // Valkey's hash with field deadlines
+	rdbHashTimed         = 24 // Redis' hash with field deadlines
 	rdbHashListpackTimed = 25
 	rdbHashNamesListpack = 29 // first all names of fields, then the values as a listpack
 	rdbHashNames         = 31
 
-	rdbSetListpackTimed = 34 // with the deadlines of members
+	rdbSetListpackTimed = 34 // listpack set with member deadlines
 	rdbSetTimed         = 35
 
-	rdbArray = 28 // of Redis 8.8; it can only be skipped
+	rdbArray = 28 // the array type of Redis 8.8, which can only be skipped
 
 	rdbStream  = 15
-	rdbStream2 = 19 // with the IDs that a stream remembers
-	rdbStream3 = 21 // with the time a consumer was active
-	rdbStream4 = 26 // with SentIDs
-	rdbStream5 = 27 // with pending entries that were released
+	rdbStream2 = 19 // adds the first ID, the greatest deleted ID and the count of added entries
+	rdbStream3 = 21 // adds each consumer's active time
+	rdbStream4 = 26 // adds the producers' idempotency IDs
+	rdbStream5 = 27 // adds pending entries that were released and have no consumer
 )
 
-// The forms of a length, in its first byte.
+// The first byte of an RDB length selects one of these encodings.
 const (
 	rdbLen6    = 0 << 6
 	rdbLen14   = 1 << 6
 	rdbLen32   = 0x80
 	rdbLen64   = 0x81
-	rdbSpecial = 3 << 6 // no length: a string in one of the forms below
+	rdbSpecial = 3 << 6 // not a length: an integer or a compressed string follows
 
 	rdbInt8  = 0
 	rdbInt16 = 1
@@ -97,7 +96,8 @@ func (w RDBWork) checksum(b []byte) (sum uint64) {
 	return sum
 }
 
-// rdbVersionOf returns the version in which a form that is written here came.
+// rdbVersionOf returns the RDB version to declare for a payload with the given type byte. It covers only the types
+// that this package writes.
 func rdbVersionOf(kind byte) uint16 {
 	switch kind {
 	case rdbHashTimed:
@@ -124,13 +124,15 @@ func appendRDBFooter(dst []byte, from int, work RDBWork) []byte {
 	return binary.LittleEndian.AppendUint64(dst, work.checksum(dst[from:]))
 }
 
-// OpenRDB returns the value in a payload and its version; ok false: the version is above
-// versionMax, or the checksum is wrong. A trusted payload may have none, but 0.
+// OpenRDB verifies the footer of a DUMP payload, and returns the encoded value and its RDB version. ok is false if the
+// version is above versionMax or the checksum is wrong. If trusted is set, a checksum of 0 is accepted without
+// verification.
 func OpenRDB(p []byte, versionMax uint16, trusted bool) (value []byte, version uint16, ok bool) {
 	return RDBMeter{}.Open(p, versionMax, trusted)
 }
 
-// Open is OpenRDB that reports its work.
+// Open verifies a DUMP payload's version and checksum and strips its footer, as OpenRDB does. It reports the work of
+// computing the checksum to m.Work.
 func (m RDBMeter) Open(p []byte, versionMax uint16, trusted bool) (value []byte, version uint16, ok bool) {
 	n := len(p) - rdbFooter
 	if n < 0 {
@@ -141,15 +143,15 @@ func (m RDBMeter) Open(p []byte, versionMax uint16, trusted bool) (value []byte,
 	return p[:n], version, version <= versionMax && (trusted && sum == 0 || m.Work.checksum(p[:n+2]) == sum)
 }
 
-// rdbMissing has what the types hold that can't be restored here.
+// rdbMissing maps the Redis RDB types that Foxtail cannot restore to their names for error messages.
 var rdbMissing = map[byte]string{
 	6: "modules", rdbArray: "arrays", 33: "compressed bitmaps", 36: "rate limiters",
 }
 
 var rdbMissingValkey = map[byte]string{6: "modules", 23: "path hashes", 24: "sets whose members expire"}
 
-// MissingRDB returns what a value from OpenRDB is that can't be restored here; "" if it is not of
-// such a type.
+// MissingRDB returns the name of the value's type, such as "arrays", if the type is known to be unsupported, and ""
+// otherwise. p is a value that OpenRDB returned.
 func MissingRDB(p []byte, version uint16) string {
 	if len(p) == 0 {
 		return ""
@@ -160,7 +162,7 @@ func MissingRDB(p []byte, version uint16) string {
 	return missingRDB(p[0], version)
 }
 
-// IsTimedSetRDB reports whether a value from OpenRDB is a set whose members expire, in a form of Redis.
+// IsTimedSetRDB reports whether a value from OpenRDB is a Redis set with member deadlines.
 func IsTimedSetRDB(p []byte, version uint16) bool {
 	return len(p) > 0 && version < rdbVersionValkey && (p[0] == rdbSetListpackTimed || p[0] == rdbSetTimed)
 }

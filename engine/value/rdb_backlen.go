@@ -14,10 +14,11 @@ import (
 // hasTwoBackLens reports whether servers disagree on the trailing length of an element of n bytes.
 func hasTwoBackLens(n int) bool { return n == 1<<14-1 || n == 1<<21-1 || n == 1<<28-1 }
 
-// longStringHead is the size of the head of a string element from 4096 bytes on.
+// longStringHead is the header size of a listpack string element of at least 4096 bytes.
 const longStringHead = 5
 
-// shortElementSizeAt is elementSizeAt for an element with the short form; -1 for any other element.
+// shortElementSizeAt returns the size of the first listpack element of b if its trailing length uses the form of Redis
+// 8.8, which is one byte shorter at certain sizes. It returns -1 for any other element.
 func shortElementSizeAt(b []byte) int {
 	if b[0] != 0xF0 || len(b) < longStringHead {
 		return -1
@@ -34,7 +35,8 @@ func shortElementSizeAt(b []byte) int {
 	return n + w
 }
 
-// packedSizeAt is elementSizeAt for a listpack of another server. isShort says that the element has the short form.
+// packedSizeAt validates the first listpack element of b and returns its size, or -1 if it is malformed. Unless
+// m.LongBackLenOnly is set, it also accepts the shorter trailing length of Redis 8.8, which isShort reports.
 func (m *RDBMeter) packedSizeAt(b []byte) (size int, isShort bool) {
 	if size = elementSizeAt(b); size >= 0 || m.LongBackLenOnly {
 		return size, false
@@ -42,7 +44,8 @@ func (m *RDBMeter) packedSizeAt(b []byte) (size int, isShort bool) {
 	return shortElementSizeAt(b), true
 }
 
-// withLongBackLens returns a copy of well-formed elements in which all have the long form.
+// withLongBackLens copies validated listpack elements, and converts the shorter trailing lengths of Redis 8.8 to the
+// long form that Foxtail uses.
 func (d *rdbReader) withLongBackLens(b []byte) []byte {
 	long := make([]byte, 0, len(b)+len(b)>>13+1)
 	for n := 0; len(b) > 0 && (n%elementsPerStep != 0 || d.did(1)); n++ {
@@ -58,10 +61,11 @@ func (d *rdbReader) withLongBackLens(b []byte) []byte {
 	return long
 }
 
-// hasTwoForms reports whether servers disagree on the trailing length of an element with this text.
+// hasTwoForms reports whether Redis versions differ in how they encode the trailing length of a listpack element with
+// this text.
 func hasTwoForms(text []byte) bool { return hasTwoBackLens(longStringHead + len(text)) }
 
-// twoFormsMin is the size of the shortest element with two forms.
+// twoFormsMin is the smallest listpack element size for which Redis versions encode the trailing length differently.
 const twoFormsMin = 1<<14 - 1
 
 // listNode is a node of a list in a payload: a listpack of n elements, or one element outside a listpack.
@@ -70,7 +74,8 @@ type listNode struct {
 	n               int
 }
 
-// splitBlock returns the nodes for a block that has an element with two forms, and nil for any other block.
+// splitBlock splits a list block into RDB nodes so that every Redis version can read it: each element with a
+// version-dependent listpack encoding becomes a plain node. It returns nil if the block can be written unchanged.
 func (out rdbOutput) splitBlock(b *listBlock) (nodes []listNode) {
 	if !out.avoidsTwoBackLens || b.size() < twoFormsMin {
 		return nil
@@ -94,7 +99,7 @@ func (out rdbOutput) splitBlock(b *listBlock) (nodes []listNode) {
 	return nodes
 }
 
-// hasTwoForms reports whether a field or a value of the stream has two forms.
+// hasTwoForms reports whether the stream has a field or value whose listpack encoding differs between Redis versions.
 func (s *Stream) hasTwoForms() (found bool) {
 	s.Nodes.Scan(func(x streamNodeItem) bool {
 		found = x.node.withShortBackLens() != nil
@@ -103,7 +108,8 @@ func (s *Stream) hasTwoForms() (found bool) {
 	return found
 }
 
-// withShortBackLens returns the elements of the node in the short form; nil if no element has two forms.
+// withShortBackLens returns the node's elements with the shorter trailing lengths that Redis 8.8 expects. It returns
+// nil if no element would change.
 func (n *streamNode) withShortBackLens() (p packParts) {
 	if n.size() < twoFormsMin {
 		return nil
@@ -111,7 +117,7 @@ func (n *streamNode) withShortBackLens() (p packParts) {
 	from, found := 0, false
 	for pos := 0; pos < len(n.buf); {
 		e, next := n.valueAt(pos)
-		if len(e.Str)+longStringHead >= twoFormsMin { // so is each shared value
+		if len(e.Str)+longStringHead >= twoFormsMin { // this includes every value that is held by reference
 			p, from = append(p, n.buf[from:pos]).withShared(e.Str), next
 		}
 		if hasTwoForms(e.Str) {
@@ -127,8 +133,9 @@ func (n *streamNode) withShortBackLens() (p packParts) {
 	return append(p, n.buf[from:])
 }
 
-// streamKind returns the form for a stream that needs at least kind. If the stream has an element with two forms, the
-// payload gets the short form and the version of Redis 8.8, so that an older server refuses the payload unharmed.
+// streamKind returns the RDB type, which is at least kind, and the output options for a stream. If an element's
+// listpack encoding differs between Redis versions, and m allows it, both the encoding and the type of Redis 8.8 are
+// chosen. An older server then rejects the payload instead of misreading it.
 func (m RDBMeter) streamKind(s *Stream, kind byte) (_ byte, out rdbOutput) {
 	out = rdbOutput{RDBWork: m.Work}
 	if !m.LongBackLenOnly && (!m.Before88 || kind == rdbStream5) && s.hasTwoForms() {
@@ -137,14 +144,16 @@ func (m RDBMeter) streamKind(s *Stream, kind byte) (_ byte, out rdbOutput) {
 	return kind, out
 }
 
-// RDBTarget is what the writer of a file knows of the reader.
+// RDBTarget describes the server that will read an RDB file, so that the writer can choose compatible encodings.
 type RDBTarget struct {
-	Valkey     bool
-	Before88   bool   // the reader is older than Redis 8.8 or Valkey 9.1, or is Foxtail: it reads the long form
-	VersionMin uint16 // of the file
+	Valkey bool
+	// Before88 means that the reader is Foxtail, or is older than Redis 8.8 or Valkey 9.1. Such readers accept the
+	// long form of listpack trailing lengths (rdb_backlen.go).
+	Before88   bool
+	VersionMin uint16 // lowest RDB version that the file may declare
 }
 
-// VersionFor returns the lowest version of a file with a value.
+// VersionFor returns the lowest RDB file version that can hold the record's value for this target.
 func (t RDBTarget) VersionFor(rec keyspace.Record) uint16 {
 	if s, isStream := rec.Object().(*Stream); isStream && !t.Before88 && !t.Valkey && s.hasTwoForms() {
 		return rdbVersion88

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 )
 
-// A Bloom filter in Redis' form. The numbers in parentheses are the first encodings that have a field.
+// Redis serializes a Bloom filter as follows. A number in parentheses is the encoding version that added the field.
 //
 //	filter = count layers flags(2) expansion(4) layer{layers}
 //	layer  = capacity errorRate hashes bitsPerItem bits(1) log2Bits(1) BITS count

@@ -17,62 +17,65 @@ import (
 type RDBFile struct {
 	Version uint16
 	Values  RDBValues
-	// LongFrom is the size from which a payload is in RDBRecord.Long instead of Value; 0: none is.
+	// LongFrom is the size in bytes from which a payload is streamed through RDBRecord.Long instead of being copied
+	// into RDBRecord.Value. Zero disables streaming.
 	LongFrom int
-	// Evict, if set, gets parts of the data that have been read, so that those of a mapped file can leave the resident
-	// memory. The parts begin at multiples of 64 KB, and must remain readable.
+	// Evict, if set, is called with ranges of the data that have been read, so that the caller can drop the pages of a
+	// memory-mapped file from resident memory. The ranges begin at multiples of 64 KB, and must remain readable.
 	Evict   func(part []byte)
-	evicted int // up to where
+	evicted int // offset up to which the data has been passed to Evict
 
 	data []byte
 	d    rdbReader
 	db   int
-	keys int // of the database, by what the file says
+	keys int // key count that the file declares for the current database
 	work Workspace
-	into *Workspace // nil: values are for RESTORE
+	into *Workspace // builds the values for EachParsed; nil if values are returned as RESTORE payloads
 
 	templates map[uint64]template
-	named     rdbReader // of a hash that has got another form
+	named     rdbReader // reads a hash after its conversion from a template or a pre-release encoding
 
-	indexes uint64 // of search, whose definitions were passed over
+	indexes uint64 // number of search index definitions that were skipped
 
-	skips bool // no value is read
+	skips bool // values are skipped instead of decoded
 	whole bool // the checksum is known to be right
 }
 
-// RDBValues says what RDBRecord.Value is.
+// RDBValues selects the format in which RDBFile returns values in RDBRecord.Value.
 type RDBValues uint8
 
 const (
-	RDBDumps    RDBValues = iota // as DUMP replies with it
-	RDBUnsummed                  // the same, but its checksum is 0: who applies it must trust it
-	RDBNoValues                  // nothing
+	RDBDumps    RDBValues = iota // a DUMP payload with its checksum
+	RDBUnsummed                  // a DUMP payload with checksum 0, which must be opened as trusted
+	RDBNoValues                  // no payload is produced
 )
 
 // RDBRecord is a key with its value, or a function library.
 type RDBRecord struct {
 	DB      int
-	Keys    int // about how many the database has; 0: unknown
+	Keys    int // approximate number of keys in the database, or 0 if unknown
 	Key     []byte
 	UntilMs int64        // when the key expires; 0: never
 	Blessed bool         // the key has the flag NO-EVICT
-	Value   []byte       // see RDBFile.Values
-	Long    *LongPayload // instead of Value: see RDBFile.LongFrom
-	Parsed  Stored       // instead of Value, by EachParsed
-	Bytes   int          // of the value in the file
-	Missing string       // what the value is that can't be read; then there is no Value
-	Note    string       // in what the key is not as the file has it, as the rest of a sentence about it
+	Value   []byte       // the payload, in the format that RDBFile.Values selects
+	Long    *LongPayload // replaces Value for a payload of at least RDBFile.LongFrom bytes
+	Parsed  Stored       // the decoded value, which EachParsed sets instead of Value
+	Bytes   int          // size of the value in the file
+	Missing string       // names the unsupported type if the value cannot be read; Value is then unusable
+	// Note describes how the loaded key differs from the key in the file. It is worded to follow the key's name in a
+	// sentence.
+	Note string
 
-	Function []byte // the code of a library; nil: it is a key
+	Function []byte // source code of a function library, or nil if the record is a key
 }
 
-// The kinds of records that are no values, and a value of a module.
+// These are the RDB type byte of module values, and the opcodes of the records that hold no key.
 const (
 	rdbModule = 7
 
-	rdbInMemory     = 107 // of Redis Enterprise: when the next key was used
-	rdbNoEvict      = 241 // the next key is one that Redis does not evict
-	rdbKeyData      = 243 // what modules keep beside the next key; of Valkey: slots that are being imported
+	rdbInMemory     = 107 // Redis Enterprise only: the last access time of the next key
+	rdbNoEvict      = 241 // the next key is protected from eviction
+	rdbKeyData      = 243 // in Redis, module metadata of the next key; in Valkey, slots being imported
 	rdbSlotInfo     = 244
 	rdbModuleData   = 247
 	rdbIdle         = 248
@@ -85,12 +88,13 @@ const (
 	rdbEnd          = 255
 )
 
-// rdbNoteNoEvict stands for rdbNoEvict in a file of an older version, whose other readers pass over a note.
+// rdbNoteNoEvict names the auxiliary field that protects the next key from eviction in RDB versions without the
+// rdbNoEvict opcode. Other servers ignore the field.
 const rdbNoteNoEvict = "foxtail-no-evict"
 
 const (
 	rdbHeader    = 9
-	rdbRecordMin = 4 // a kind, and two strings of one byte or none
+	rdbRecordMin = 4 // smallest key record assumed, in bytes: a type byte and two very short strings
 )
 
 // IsRDBFile reports whether data begins as an RDB file does.
@@ -98,7 +102,8 @@ func IsRDBFile(data []byte) bool {
 	return len(data) >= rdbHeader && (string(data[:5]) == "REDIS" || string(data[:6]) == "VALKEY")
 }
 
-// NewRDBFile begins to read a file, and verifies its end.
+// NewRDBFile checks the header of an RDB file and returns a reader for it. The checksum is verified later, when Next
+// reaches the end.
 func NewRDBFile(data []byte) (*RDBFile, error) {
 	if !IsRDBFile(data) {
 		return nil, errors.New("the file is not an RDB file")
@@ -120,10 +125,10 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 // RDBCreated returns the time at which a server began to write a file, in unix seconds; 0: unknown.
 func RDBCreated(data []byte) (unix int64) { return max(rdbNote(data, "ctime"), 0) }
 
-// RDBStreamDB returns the database that is selected where the stream of commands goes on after a file.
+// RDBStreamDB returns the database that is selected at the start of the replication stream that follows an RDB file.
 func RDBStreamDB(data []byte) int { return int(max(rdbNote(data, "repl-stream-db"), 0)) }
 
-// rdbNote returns a number from the beginning of a file; 0: it has none.
+// rdbNote returns the integer in the named auxiliary field at the start of an RDB file, or 0 if the field is absent.
 func rdbNote(data []byte, name string) (n int64) {
 	f, err := NewRDBFile(data)
 	for err == nil && !f.d.Failed && f.d.Byte() == rdbInfo {
@@ -134,7 +139,7 @@ func rdbNote(data []byte, name string) (n int64) {
 	return n
 }
 
-// Rest returns what follows the last record that was read.
+// Rest returns the bytes after the last record that was read.
 func (f *RDBFile) Rest() []byte { return f.d.Rest }
 
 func (f *RDBFile) at() int { return len(f.data) - len(f.d.Rest) }
@@ -198,7 +203,7 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 	}
 }
 
-// Each hands all records to do, until that returns an error. The record itself is valid during the call only.
+// Each calls the function do for every record, and stops at the first error. The record is valid only during the call.
 func (f *RDBFile) Each(do func(r *RDBRecord) error) error {
 	var r RDBRecord
 	for {
@@ -216,7 +221,8 @@ func (f *RDBFile) Each(do func(r *RDBRecord) error) error {
 	}
 }
 
-// skipKeyData reads over a record of rdbKeyData, and returns the Note for the next key.
+// skipKeyData skips an rdbKeyData record. If the record held module metadata, it returns a warning for the next key's
+// RDBRecord.Note.
 func (f *RDBFile) skipKeyData() (note string) {
 	if f.Version >= rdbVersionValkey {
 		f.text()
@@ -234,13 +240,13 @@ func (f *RDBFile) fault(begins int) error {
 	return nil
 }
 
-// text reads a string in any form.
+// text reads an RDB string, which may be plain, integer-encoded or compressed.
 func (f *RDBFile) text() []byte {
 	f.d.room = int64(len(f.data)) * lzfGain
 	return f.d.string()
 }
 
-// value reads a key and its value. isEmpty: there is no such key.
+// value reads a key and its value into r. isEmpty reports an empty collection, whose key the caller must skip.
 func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 	if r.Key = f.text(); f.d.Failed {
 		return false, f.fault(f.at())
@@ -286,7 +292,8 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 	return false, nil
 }
 
-// read reads a value, which is how its end is found.
+// read decodes a value from d and stores it in r in the configured format. Even a raw payload must be decoded, because
+// the file does not record where a value ends.
 func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	data := d.Rest
 	d.mends, d.mended = true, false
@@ -319,7 +326,8 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	return true
 }
 
-// end verifies the checksum. It is 0 if rdbchecksum was off, and files before Redis 2.6 have none.
+// end verifies the file's checksum and returns io.EOF on success. It accepts a checksum of 0, which Redis writes when
+// rdbchecksum is off, and files from before Redis 2.6, which have no checksum.
 func (f *RDBFile) end(begins int) error {
 	const summedFrom = 5
 	if f.Version < summedFrom && len(f.d.Rest) == 0 {

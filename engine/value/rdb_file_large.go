@@ -10,14 +10,15 @@ import (
 // of a value's bytes, in the resident memory.
 
 const (
-	// OwnedStringMin is the length from which a string of EachParsed, or of RDBMeter.ReadPieces, has its own memory.
+	// OwnedStringMin is the length from which a string that EachParsed or RDBMeter.ReadPieces returns has its own
+	// allocation, so that the caller may keep it without copying.
 	OwnedStringMin = 1 << 20
 
 	evictBytes     = 4 << 20
 	evictAlignment = 64 << 10 // the largest size of a page
 )
 
-// evictRead hands to Evict what has been read since the last time, if that is much.
+// evictRead passes the newly read part of the file to the Evict callback, once this part has reached evictBytes.
 func (f *RDBFile) evictRead() {
 	if f.Evict != nil && !f.d.Failed && f.at()-f.evicted >= evictBytes {
 		f.evict(f.evicted, f.at())
@@ -25,14 +26,15 @@ func (f *RDBFile) evictRead() {
 	}
 }
 
-// evict also covers some bytes before from, which may have been used since they were evicted.
+// evict passes data[from:to] to the Evict callback. It extends the range backwards, because earlier bytes may have
+// been accessed again since their eviction.
 func (f *RDBFile) evict(from, to int) {
 	if f.Evict != nil {
 		f.Evict(f.data[max(from-evictBytes, 0)&^(evictAlignment-1) : to])
 	}
 }
 
-// eachPart calls do for the parts of the data between two offsets, and evicts each afterwards.
+// eachPart passes data[from:to] to the callback in chunks, and lets each chunk leave resident memory afterwards.
 func (f *RDBFile) eachPart(from, to int, do func(part []byte)) {
 	for ; from < to; from += evictBytes {
 		end := min(from+evictBytes, to)
@@ -54,7 +56,8 @@ func (f *RDBFile) copyRead(n int) []byte {
 	return b
 }
 
-// LongPayload is a payload that is read once, in pieces. It is valid as long as the data of its file.
+// LongPayload streams a large DUMP payload from an RDB file. It can be read once, and only while the file's data
+// remains valid.
 type LongPayload struct {
 	io.Reader
 	Size int
@@ -72,7 +75,7 @@ func (f *RDBFile) longPayload(kind byte, size int) *LongPayload {
 	return &LongPayload{all, 1 + size + rdbFooter}
 }
 
-// fileReader reads a part of a file's data, and evicts it.
+// fileReader reads a byte range of an RDB file, and passes the bytes that it has read to RDBFile.Evict.
 type fileReader struct {
 	file     *RDBFile
 	from, to int

@@ -5,9 +5,10 @@ import (
 	"io"
 )
 
-// Redis trusts its own files, and loads values that it would refuse from a client: empty ones, or streams that count
-// wrongly. A file is not kept out by these. What can be mended is, with a Note. Another value is Missing if the file
-// shows where it ends, and is whole.
+// Redis trusts its own files, and loads values that it would refuse from a client, such as empty collections or
+// streams with wrong counters. Such values must not prevent a file from loading. A repairable value is repaired and
+// gets an RDBRecord.Note. Any other value is reported in RDBRecord.Missing, provided that its end can be found and the
+// file's checksum is correct.
 
 // Hashes whose fields expire, as the release candidates of Redis 7.4 wrote them: without the earliest deadline.
 const (
@@ -19,16 +20,18 @@ func (f *RDBFile) isEarlyHash(kind byte) bool {
 	return f.Version == rdbVersion74 && (kind == rdbHashTimedEarly || kind == rdbHashListpackTimedEarly)
 }
 
-// withEarliest reads an early hash, and returns it in the later form.
+// withEarliest reads a hash with field deadlines that a Redis 7.4 release candidate wrote. It converts the hash to the
+// released format by prepending the earliest-deadline header.
 func (f *RDBFile) withEarliest(kind byte) (laterKind byte, data []byte) {
 	from := f.d.Rest
 	f.skipValue(kind)
-	data = []byte{1, 0, 0, 0, 0, 0, 0, 0} // deadlines count from one millisecond before it
+	data = []byte{1, 0, 0, 0, 0, 0, 0, 0} // a base time of 1 makes relative deadlines equal to absolute ones
 	return kind + rdbHashTimed - rdbHashTimedEarly, append(data, from[:len(from)-len(f.d.Rest)]...)
 }
 
-// odd is called for a value that was not read, and begins with rest. isEmpty: it has no elements, so that there is no
-// such key.
+// odd skips a value that failed to decode, whose bytes start at rest. It sets isEmpty for an empty collection, whose
+// key is to be ignored, and sets r.Missing for other values. It returns an error if the type is unknown or the file is
+// corrupted.
 func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err error) {
 	f.d = rdbReader{decoder: decoderIn(rest), meter: f.d.meter}
 	what := fmt.Sprintf("offset %d: the value of key %q can't be read (type %d in a file of version %d)",
@@ -48,11 +51,11 @@ func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err e
 	return elements == 0, nil
 }
 
-// byKeys says how to go on with a file that can't be read to its end.
+// byKeys is the advice in error messages about an RDB file that cannot be read to its end.
 const byKeys = "Load the file into its server: there, remove the key and SAVE, " +
 	"or take the other keys by foxtail import redis://HOST:PORT --skip-unknown"
 
-// isWhole reports whether the rest of the file can be passed over, up to a checksum that is right.
+// isWhole reports whether the file is intact: all remaining records can be skipped, and the checksum matches.
 func (f *RDBFile) isWhole() bool {
 	if !f.whole {
 		rest := RDBFile{Version: f.Version, data: f.data, d: f.d, templates: f.templates, skips: true}
@@ -65,15 +68,15 @@ func (f *RDBFile) isWhole() bool {
 	return f.whole
 }
 
-// skipValue passes over a value without a look at its elements, and returns a number that is 0 if it has none. known
-// false: there is no such type here.
+// skipValue skips a value without building it. elements is 0 if the value is an empty collection, and is otherwise
+// positive but not an exact count. known is false for an unknown RDB type.
 func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 	d := &f.d
 	each := func(skip func()) {
 		d.times(func() bool { skip(); elements++; return true })
 	}
 	packed := func(read func([]byte, func(Element) bool) bool) {
-		if !read(f.text(), func(Element) bool { return false }) { // it has one, or is malformed
+		if !read(f.text(), func(Element) bool { return false }) { // it has an element, or is malformed
 			elements++
 		}
 	}
@@ -92,7 +95,7 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		each(text)
 	case rdbZset:
 		each(func() {
-			if text(); len(d.Rest) > 0 && d.Rest[0] >= 253 { // no number, or an infinite one
+			if text(); len(d.Rest) > 0 && d.Rest[0] >= 253 { // NaN or infinity
 				d.Byte()
 			} else {
 				d.Take(uint64(d.Byte()))
@@ -134,7 +137,8 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 	return elements, true
 }
 
-// skipOther is skipValue for what is a key even without elements.
+// skipOther skips a value of a type that is never dropped for being empty, such as a string, a stream or a module
+// value. It returns false if it does not know how to skip the value.
 func (f *RDBFile) skipOther(kind byte) (known bool) {
 	switch {
 	case kind == rdbModule:
@@ -214,15 +218,15 @@ func (f *RDBFile) skipStream(kind byte) {
 	}
 }
 
-// noteMended is the Note of a stream that was mended.
+// noteMended is the RDBRecord.Note for a stream whose counters were repaired during loading.
 const noteMended = "is a stream whose counters were wrong: it has all its entries"
 
 func isRDBStream(kind byte) bool {
 	return kind == rdbStream || kind == rdbStream2 || kind == rdbStream3 || kind == rdbStream4 || kind == rdbStream5
 }
 
-// Inspect does for a record whose Value is a reply to DUMP what a file does for its own: it names what is Missing, and
-// mends streams.
+// Inspect applies the checks of RDB file loading to a record whose Value came from a DUMP reply. It sets Missing if
+// the type is unsupported, and repairs a stream with wrong counters.
 func (r *RDBRecord) Inspect() {
 	p, version, ok := OpenRDB(r.Value, RDBVersionMax, false)
 	if !ok || len(p) == 0 {

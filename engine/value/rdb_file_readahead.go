@@ -2,23 +2,23 @@ package value
 
 import "io"
 
-// EachParsed hands over at most so many records at once, and no more after so many bytes of values: they may be large,
-// and compressed in the file.
+// EachParsed ends a batch after parsedMax records or parsedBytesMax bytes of values. The byte limit is needed because
+// values may be large, even if they are small in the compressed file.
 const (
 	parsedMax      = 256
 	parsedBytesMax = 1 << 20
 )
 
-// parsedRecords is what EachParsed has read ahead.
+// parsedRecords is a batch of records that EachParsed has decoded in the background.
 type parsedRecords struct {
 	records []RDBRecord
-	blobs   []byte // of the records: the Workspace uses its own memory again
-	err     error  // what came after them
+	blobs   []byte // copies of the records' packed values, because the Workspace reuses its buffers
+	err     error  // the error or io.EOF that followed the records
 }
 
-// EachParsed hands all records to do, some at a time, until that returns an error. Their values are in the form that a
-// Workspace with this Config makes. It reads ahead in what background starts. What do gets is valid during the call
-// only, except for objects and for strings of at least OwnedStringMin bytes.
+// EachParsed decodes all records into in-memory values according to config, and passes them in batches to the function
+// do. It stops at the first error. Decoding runs ahead on a goroutine that the function background must start. A batch
+// is valid only during the call, except for objects and for strings of at least OwnedStringMin bytes.
 func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]RDBRecord) error) (err error) {
 	f.into = &Workspace{Config: config}
 	read, free := make(chan *parsedRecords), make(chan *parsedRecords, 2)
@@ -35,7 +35,7 @@ func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]
 	})
 	for p := range read {
 		if err != nil {
-			continue // until the background has ended
+			continue // drain the channel until the background goroutine has ended
 		}
 		if err = do(p.records); err == nil {
 			err = p.err

@@ -9,34 +9,36 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors/hnsw"
 )
 
-// RDBWriter writes an RDB file, as RDBFile reads it: first notes and function libraries, then for each
-// database its keys.
+// RDBWriter writes an RDB file. The caller adds the auxiliary fields and function libraries first, and then the keys
+// of each database.
 type RDBWriter struct {
-	// ForFoxtail says that no Redis reads the file. Vector sets then go without links, which take long to choose.
+	// ForFoxtail means that only Foxtail will read the file. Vector sets are then written without the HNSW graph that
+	// Redis needs, which is slow to build.
 	ForFoxtail bool
-	// ShortBackLens writes streams for Redis 8.8 and Valkey 9.1 (rdb_backlen.go).
+	// ShortBackLens encodes the trailing lengths in stream listpacks as Redis 8.8 and Valkey 9.1 expect
+	// (rdb_backlen.go).
 	ShortBackLens bool
 
 	w       io.Writer
 	buf     []byte
-	sum     uint64 // of what has left buf
+	sum     uint64 // checksum of the bytes flushed so far
 	written int64
 	err     error
 	valkey  bool
 	version uint16
 
-	value     []byte  // a buffer for pieces
-	key       []byte  // that is being written
-	isBegun   bool    // key is in the file
-	takePiece flusher // piece, bound once so that Key does not allocate
+	value     []byte  // reusable buffer for encoding values
+	key       []byte  // the key that is being written
+	isBegun   bool    // the current key's type byte and name have been written
+	takePiece flusher // the method value f.piece, created once so that Key does not allocate
 
-	silentSteps int // since the last note of graphFor
+	silentSteps int // work done on vector graphs since graphFor last wrote a keepalive field
 }
 
 const rdbWriteBytes = 256 << 10
 
-// NewRDBWriter begins a file of a version, which must be the highest that RDBVersion returns for its values. Where it
-// is one with fields that expire, Valkey needs another file than Redis.
+// NewRDBWriter starts an RDB file. version must be the highest result of RDBVersion for the values to be written.
+// valkey selects Valkey's format, which differs from Redis' in the versions that support field deadlines.
 func NewRDBWriter(w io.Writer, version uint16, valkey bool) *RDBWriter {
 	f := &RDBWriter{w: w, buf: fmt.Appendf(nil, "REDIS%04d", version), version: version}
 	if f.takePiece = f.piece; valkey && version >= rdbVersion74 {
@@ -45,7 +47,7 @@ func NewRDBWriter(w io.Writer, version uint16, valkey bool) *RDBWriter {
 	return f
 }
 
-// Note adds a name with a value about the file.
+// Note writes an auxiliary (AUX) field, a name and value that describe the file.
 func (f *RDBWriter) Note(name, value string) {
 	f.buf = appendRDBString(appendRDBString(append(f.buf, rdbInfo), stringBytes(name)), stringBytes(value))
 }
@@ -56,13 +58,13 @@ func (f *RDBWriter) Function(code string) {
 	f.flush(rdbWriteBytes)
 }
 
-// DB begins a database with so many keys.
+// DB starts the section of database db, and declares its number of keys.
 func (f *RDBWriter) DB(db, keys int) {
 	f.buf = appendRDBLen(append(f.buf, rdbDB), db)
 	f.buf = appendRDBLen(appendRDBLen(append(f.buf, rdbSizes), keys), 0)
 }
 
-// Key adds a key of the database, and reports whether all was written so far.
+// Key writes a key and its value to the current database. It returns false if this or an earlier write has failed.
 func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	var graph *hnsw.Graph
 	vectorSet, isVectorSet := rec.Object().(*VectorSet)
@@ -100,7 +102,8 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	return f.err == nil
 }
 
-// piece writes the next piece of a value. The key stands behind the first byte of the value.
+// piece writes the next chunk of an encoded value, and returns the emptied buffer. In the first chunk it inserts the
+// key after the type byte, as the file format requires.
 func (f *RDBWriter) piece(p []byte) []byte {
 	rest := p
 	if !f.isBegun {
@@ -114,7 +117,7 @@ func (f *RDBWriter) piece(p []byte) []byte {
 	return p[:0]
 }
 
-// flush writes what is in the buffer if that is at least so much.
+// flush writes out the buffer if it holds at least the given number of bytes.
 func (f *RDBWriter) flush(least int) {
 	if len(f.buf) < least || f.err != nil {
 		return
@@ -127,7 +130,7 @@ func (f *RDBWriter) flush(least int) {
 	}
 }
 
-// End writes the end of the file with its checksum, and returns how long it is.
+// End writes the end marker and the checksum, and returns the size of the file in bytes.
 func (f *RDBWriter) End() (int64, error) {
 	f.buf = append(f.buf, rdbEnd)
 	f.flush(0)

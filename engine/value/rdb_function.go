@@ -1,6 +1,6 @@
 package value
 
-// rdbFunction begins the code of a function library in a payload.
+// rdbFunction is the RDB opcode that precedes the source code of a function library.
 const rdbFunction = 245
 
 // AppendRDBFunctions appends the payload of FUNCTION DUMP, which has the code of
@@ -16,8 +16,8 @@ func AppendRDBFunctions(dst []byte, codes []string) []byte {
 // RDBFunctions reads the code of function libraries from a payload.
 type RDBFunctions struct{ d rdbReader }
 
-// FunctionReader reads what OpenRDB gave. The code may take up to codeBytesMax
-// when it is decompressed.
+// FunctionReader returns a reader for the libraries of a FUNCTION DUMP payload, whose footer OpenRDB has removed.
+// codeBytesMax limits the total size of the decompressed code.
 func FunctionReader(p []byte, codeBytesMax int64) RDBFunctions {
 	return RDBFunctions{rdbReader{decoder: decoderIn(p), room: codeBytesMax}}
 }
@@ -25,8 +25,8 @@ func FunctionReader(p []byte, codeBytesMax int64) RDBFunctions {
 // More reports whether there is another library.
 func (r *RDBFunctions) More() bool { return len(r.d.Rest) > 0 }
 
-// Next reads the code of a library. isFunction false: the payload holds
-// something else; ok false: it is malformed.
+// Next returns the source code of the next library. isFunction is false if the next record is not a library. ok is
+// false in that case too, and if the record is malformed.
 func (r *RDBFunctions) Next() (code []byte, isFunction, ok bool) {
 	if r.d.Byte() != rdbFunction {
 		return nil, false, false

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// Redis keeps a document as the value of a module: the number of its type, then numbers and strings, each behind its
-// kind, and moduleEnd.
+// These opcodes tag the fields of a module value in RDB, such as a JSON document. The value consists of the module
+// type ID, then numbers and strings that each follow their opcode, and finally moduleEnd.
 const (
 	moduleEnd      = 0
 	moduleSigned   = 1
@@ -21,10 +21,10 @@ const (
 	moduleString   = 5
 )
 
-// The names of the types of modules that are known here.
+// These are the names under which Redis modules register their data types.
 const (
 	moduleJSON    = "ReJSON-RL"
-	moduleIndexes = "ft_index0" // it has no keys, but definitions before them in a file
+	moduleIndexes = "ft_index0" // the search module, which stores index definitions before the keys of a file
 )
 
 // The encodings of moduleJSON. Documents are written as text, which all modules since RedisJSON 2.0 read.
@@ -34,7 +34,8 @@ const (
 	jsonAsCBOR         = 4 // since Redis 8.8
 )
 
-// missingModule returns what the values are that begin with the number of a module's type; "": they can be read.
+// missingModule returns a description of a module value's type if the type or its encoding is unsupported, and "" if
+// the value can be read. p must start with the module type ID.
 func missingModule(p []byte) string {
 	d := rdbReader{decoder: decoderIn(p)}
 	switch name, encoding := rdbmodule.Split(d.number()); {
@@ -57,10 +58,10 @@ func missingModule(p []byte) string {
 	return "modules"
 }
 
-// IsJSONRDB reports whether a value from OpenRDB is a document, in any encoding.
+// IsJSONRDB reports whether a value from OpenRDB is a JSON document, in any encoding.
 func IsJSONRDB(p []byte) bool { return rdbmodule.TypeOf(p) == moduleJSON }
 
-// module reads the value of a module.
+// module decodes a value of a Redis module type: a vector set, suggestion dictionary, Bloom filter or JSON document.
 func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok bool) {
 	ahead := *d
 	switch name, _ := rdbmodule.Split(ahead.number()); name {
@@ -97,11 +98,12 @@ func documentText(doc jsondoc.Value, work RDBWork) []byte {
 	return doc.AppendText(nil)
 }
 
-// documentBytesPerText bounds the memory for a byte of text while a document is parsed: the packed form, and the tree
-// that is made of it.
+// documentBytesPerText is the memory reserved per byte of JSON text during parsing. It covers both the packed document
+// and the tree built from it.
 const documentBytesPerText = 3
 
-// document reads the value of a module, which must be a document whose text has at most so many bytes.
+// document decodes a RedisJSON module value. It fails for other module types, and if the JSON text is longer than
+// textBytesMax.
 func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 	name, encoding := rdbmodule.Split(d.number())
 	if name != moduleJSON {
@@ -145,7 +147,7 @@ func (d *rdbReader) expect(number uint64) {
 	}
 }
 
-// skipModule reads over what a module has written.
+// skipModule skips the tagged fields of a module value, up to and including the end marker.
 func (f *RDBFile) skipModule() {
 	for !f.d.Failed {
 		switch f.d.number() {
@@ -165,7 +167,8 @@ func (f *RDBFile) skipModule() {
 	}
 }
 
-// skipModuleData reads over what a module keeps beside all keys. That of search begins with the number of its indexes.
+// skipModuleData skips a record of global module data. For the search module, it counts the skipped index definitions
+// so that Unread can report them.
 func (f *RDBFile) skipModuleData() {
 	name, _ := rdbmodule.Split(f.d.number())
 	f.d.number() // the kind of the next number
@@ -176,7 +179,7 @@ func (f *RDBFile) skipModuleData() {
 	f.skipModule()
 }
 
-// Unread returns a sentence about what the file had so far beside keys, and was passed over; "": nothing of worth.
+// Unread returns a warning about the search index definitions that have been skipped so far, or "" if there were none.
 func (f *RDBFile) Unread() string {
 	if f.indexes == 0 {
 		return ""

@@ -2,11 +2,12 @@ package value
 
 import "github.com/laurocaetano/foxtail/engine/keyspace"
 
-// A payload can stand for far more than its own size: a byte of LZF for 88 bytes, and two of those for an element of a
-// sorted set. So a reader reports its work and its memory while it builds the value.
+// A payload can expand to far more than its own size: one byte of LZF can yield 88 bytes, and every two of these bytes
+// can be a sorted set element. A reader therefore reports its work and memory while it builds the value.
 
-// RDBWork is told how long the work on a payload takes, in steps of about the time for an element. The steps follow
-// from the value or the payload alone. The function may be nil, and may end the work by a panic.
+// RDBWork is a callback that meters the encoding or decoding of an RDB payload. One step is roughly the cost of one
+// element. The steps are deterministic: they depend only on the value or the payload. The callback may be nil, and may
+// abort the work by panicking.
 type RDBWork func(steps int)
 
 func (w RDBWork) did(steps int) {
@@ -15,19 +16,20 @@ func (w RDBWork) did(steps int) {
 	}
 }
 
-// always is did for work that can be ended by its result.
+// always reports the steps and returns true. It adapts an RDBWork to a progress callback whose result says whether to
+// continue.
 func (w RDBWork) always(steps int) (continues bool) {
 	w.did(steps)
 	return true
 }
 
-// wrote counts an element, or a run of elements, that was compressed and written.
+// wrote reports the work of compressing and writing the given number of bytes.
 func (w RDBWork) wrote(bytes int) { w.did(1 + bytes/lzfBytesPerStep) }
 
 const (
 	lzfBytesPerStep      = 64
 	checksumBytesPerStep = 256
-	jsonStepsPerStep     = 4 // of a jsondoc.Budget
+	jsonStepsPerStep     = 4 // jsondoc.Budget steps that count as one RDBWork step
 
 	// rdbPieceBytes is how many bytes are checked, decompressed or copied between two reports.
 	rdbPieceBytes = 64 << 10
@@ -37,7 +39,7 @@ const (
 	rdbGrowthAtOnce = 256 << 10
 )
 
-// RDBSteps returns about how much work RDBMeter.Append has with a value.
+// RDBSteps estimates the steps of metered work that RDBMeter.Append needs to serialize the record's value.
 func RDBSteps(rec keyspace.Record) int {
 	if s, isVectorSet := rec.Object().(*VectorSet); isVectorSet {
 		return s.RDBSteps()
@@ -45,21 +47,26 @@ func RDBSteps(rec keyspace.Record) int {
 	return Len(rec) + rec.Size()/lzfBytesPerStep
 }
 
-// RDBMeter is told what reading or writing a payload takes. The zero value allows everything.
+// RDBMeter reads and writes DUMP payloads while reporting the work and memory used to its callbacks. The zero value
+// imposes no limits.
 type RDBMeter struct {
 	Work RDBWork
-	// Fits is asked whether a value that is being read may take so many bytes, temporary ones included: while the value
-	// grows, and at its end. If Fits returns false, reading fails. The bytes follow from the payload alone.
+	// Fits reports whether a value being decoded may use the given number of bytes, including temporary memory. It is
+	// called as the value grows and once at the end; if it returns false, decoding fails. The byte counts depend only
+	// on the payload.
 	Fits func(bytes int) bool
-	// LongBackLenOnly reads and writes listpacks as the levels below 5 do (rdb_backlen.go).
+	// LongBackLenOnly reads and writes only the long form of listpack trailing lengths, as feature levels below 5 do
+	// (rdb_backlen.go).
 	LongBackLenOnly bool
 	// Before88 writes streams for a Redis before 8.8 (rdb_backlen.go).
 	Before88 bool
-	// PacksFloats is jsondoc.Parser.PacksFloats for a document that is read, whose text does not show its float arrays.
+	// PacksFloats makes a decoded JSON document store float arrays in packed form (jsondoc.Parser.PacksFloats). The
+	// payload's text does not say which arrays were packed.
 	PacksFloats bool
 }
 
-// did counts the steps of a reader, and reports whether reading continues.
+// did records steps of decoding work, and periodically reports them and checks the memory limit. It returns false once
+// decoding has failed.
 func (d *rdbReader) did(steps int) bool {
 	if d.steps += steps; d.steps >= rdbStepsAtOnce {
 		d.meter.Work.did(d.steps)
@@ -69,7 +76,8 @@ func (d *rdbReader) did(steps int) bool {
 	return !d.Failed
 }
 
-// didEach is did(1) for each of n elements.
+// didEach records one step of work for each of n elements, exactly as n calls of did(1) would. It stops and returns
+// false if decoding fails.
 func (d *rdbReader) didEach(n int) bool {
 	for n > 0 && !d.Failed {
 		steps := min(n, rdbStepsAtOnce-d.steps)
@@ -79,10 +87,11 @@ func (d *rdbReader) didEach(n int) bool {
 	return !d.Failed
 }
 
-// work is did as an RDBWork.
+// work records steps of decoding work. It wraps did so that the method can be passed as an RDBWork.
 func (d *rdbReader) work(steps int) { d.did(steps) }
 
-// reserve reports whether the value so far leaves room for more bytes. If not, reading fails.
+// reserve checks that the partly decoded value, plus the given number of additional bytes, is within the meter's
+// memory limit. Otherwise it marks the reader as failed and returns false.
 func (d *rdbReader) reserve(more int) bool {
 	if d.meter.Fits == nil || d.Failed {
 		return !d.Failed
@@ -98,7 +107,7 @@ func (d *rdbReader) reserve(more int) bool {
 	return !d.Failed
 }
 
-// finish reports the last steps, and whether the value that was read fits.
+// finish reports the remaining work to the meter, and returns whether the decoded value is within the memory limit.
 func (d *rdbReader) finish(v Stored) bool {
 	d.meter.Work.did(d.steps)
 	d.steps, d.size, d.nextCheck = 0, nil, 0
@@ -108,12 +117,13 @@ func (d *rdbReader) finish(v Stored) bool {
 	return d.reserve(len(v.Blob))
 }
 
-// counting returns f for the elements of a packed form, which also counts each of them.
+// counting wraps the callback f so that each element is metered before it is passed to f.
 func (d *rdbReader) counting(f func(Element) bool) func(Element) bool {
 	return func(e Element) bool { return d.did(1+len(e.Str)/checksumBytesPerStep) && f(e) }
 }
 
-// workEach is work(1) for each of n elements: unlike didEach, it continues after a failure.
+// workEach records one step of work for each of n elements. Unlike didEach, it keeps counting after decoding has
+// failed.
 func (d *rdbReader) workEach(n int) {
 	for n > 0 {
 		steps := min(n, rdbStepsAtOnce-d.steps)
@@ -133,7 +143,8 @@ func (d *rdbReader) elementsOf(p []byte, f func(Element) bool) bool {
 	return d.meter.eachListpack(p, d.counting(f))
 }
 
-// tableBytes returns the memory of a hash or set that is being built. A packed form is small.
+// tableBytes returns the memory of a hash or set that is being built. Listpacks and intsets are small, and are not
+// counted.
 func tableBytes(table *fieldTable, timed *timedValue) (n int) {
 	if table != nil {
 		n = table.Bytes()

@@ -2,14 +2,14 @@ package value
 
 import "encoding/binary"
 
-// The packed forms of small collections in payloads.
+// This file parses the compact encodings of small collections in RDB: listpack, ziplist and zipmap.
 
 const (
-	rdbPackHead     = 6 // bytes in all, number of elements
+	rdbPackHead     = 6 // size of a Redis listpack header: total bytes and element count
 	rdbPackOverhead = rdbPackHead + 1
 	rdbPackEnd      = 0xFF
 
-	rdbPackUncounted = 0xFFFF // as the number of elements: there may be any number
+	rdbPackUncounted = 0xFFFF // in a header, means that the element count is unknown
 )
 
 // eachListpack calls f for the elements of a Redis listpack. It returns false as soon as
@@ -35,13 +35,14 @@ func (m *RDBMeter) eachListpack(p []byte, f func(Element) bool) (ok bool) {
 }
 
 const (
-	ziplistHead  = 10 // bytes in all, offset of the last element, number of elements
+	ziplistHead  = 10 // header size: total bytes, offset of the last element, and element count
 	ziplistEnd   = 0xFF
 	ziplistLong  = 0xFE // the size of the previous element follows in four bytes
 	ziplistShort = 0xF0 // 0xF1 to 0xFD are the numbers 0 to 12
 )
 
-// eachZiplist is eachListpack for a ziplist, the older form.
+// eachZiplist calls f for the elements of a ziplist, the predecessor of the listpack. It returns false if f returns
+// false or the ziplist is malformed.
 func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 	if len(p) < ziplistHead+1 || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) || p[len(p)-1] != ziplistEnd {
 		return false
@@ -67,8 +68,8 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 	return n == told || told == rdbPackUncounted
 }
 
-// ziplistElement reads the element at b, without the size of the previous one that
-// precedes it. used is its size, 0 if it is malformed.
+// ziplistElement decodes a ziplist element from b, which starts after the element's previous-length field. used is the
+// number of bytes consumed, or 0 if the element is malformed.
 func ziplistElement(b []byte) (e Element, used int) {
 	if len(b) == 0 {
 		return e, 0
@@ -122,8 +123,8 @@ func ziplistInt(b []byte) (e Element, used int) {
 	return e, 1 + size
 }
 
-// eachZipmap is eachListpack for a zipmap, as Redis kept small hashes before 2.6. f gets
-// fields and values in turn.
+// eachZipmap calls f alternately with the fields and values of a zipmap, the encoding of small hashes before Redis
+// 2.6. It returns false if f returns false or the zipmap is malformed.
 func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 	if len(p) < 2 || p[len(p)-1] != 0xFF {
 		return false

@@ -10,18 +10,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/intset"
 )
 
-// A payload mostly has its packed elements exactly as commands would have stored them. Such elements are checked in one
-// pass and copied as they are. Anything else, valid or not, is left to the functions that build a value element by
-// element. Both ways give the same value, and tell the meter the same steps and bytes at the same moments.
+// The listpack elements in a payload are usually canonical ("plain"): they are encoded exactly as commands would store
+// them. Such elements are validated in one pass and copied unchanged. All other input, valid or not, goes to the
+// functions that build a value element by element. Both paths produce the same value, and report the same steps and
+// bytes to the meter at the same points.
 
 const (
-	// adoptedBytesMax bounds the work that is done before the meter hears of it.
+	// adoptedBytesMax is the size limit for copying a listpack or intset directly from a payload. It bounds the work
+	// done before the next report to the meter.
 	adoptedBytesMax = 64 << 10
 	intTextMax      = len("-9223372036854775808")
 )
 
-// plainEnd returns the end of the untrusted element at pos, if appendElement would write the same bytes and the element
-// counts as one step. Otherwise it returns 0.
+// plainEnd validates the listpack element at pos for direct copying, and returns its end offset. It returns 0 unless
+// the element is encoded exactly as appendElement would encode it and is short enough to cost one metered step.
 func plainEnd(p []byte, pos int) int {
 	switch c := p[pos]; {
 	case c&0xC0 == 0x80:
@@ -55,12 +57,14 @@ func plainEnd(p []byte, pos int) int {
 	return 0
 }
 
-// isPackedKind reports whether a value of this kind is one string that adopt may take.
+// isPackedKind reports whether an RDB type consists of a single listpack or intset, which Workspace.adopt may be able
+// to copy directly.
 func isPackedKind(kind byte) bool {
 	return kind == rdbSetIntset || kind == rdbSetListpack || kind == rdbHashListpack || kind == rdbZsetListpack
 }
 
-// adopt returns the value for the string of a packed kind, and the number of its elements; 0 if it must be built.
+// adopt tries to turn the listpack or intset p from a payload into a stored value by copying it unchanged. It returns
+// the value and the element count. A count of 0 means that the caller must build the value element by element.
 func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 	if len(p) > adoptedBytesMax {
 		return v, 0
@@ -108,8 +112,9 @@ func isPlainIntset(p []byte, entriesMax int) bool {
 	return intset.Width(p) == max(intset.WidthOf(intset.At(p, 0)), intset.WidthOf(intset.At(p, intset.Len(p)-1)))
 }
 
-// arePlain reports whether p has exactly n plain elements of at most textMax bytes, in entries of step elements whose
-// first elements differ. It compares only their hashes, so it may refuse elements that are fine.
+// arePlain reports whether p holds exactly n canonically encoded elements of at most textMax bytes each, without
+// duplicate keys. The key is the first element of each entry, and step is the number of elements per entry. Keys are
+// compared only by hash, so valid input may be refused.
 func (w *Workspace) arePlain(p []byte, n, step, textMax int) bool {
 	if n%step != 0 || n > len(p) || textMax < intTextMax {
 		return false
@@ -148,8 +153,8 @@ func (w *Workspace) arePlain(p []byte, n, step, textMax int) bool {
 	return pos == len(p)
 }
 
-// arePlainScores reports whether well-formed pairs are in the order of a sorted set, with scores as appendPair writes
-// them.
+// arePlainScores reports whether the validated member and score pairs in p are in sorted set order, with each score
+// formatted as appendPair would format it.
 func arePlainScores(p []byte) bool {
 	last, lastPos := 0.0, 0
 	for pos := 0; pos < len(p); {
@@ -170,7 +175,8 @@ func isTextBefore(p []byte, first, second int) bool {
 	return string(a.Append(digits[0][:0])) < string(b.Append(digits[1][:0]))
 }
 
-// plainScore returns the score in a plain element, and whether appendPair would write that element for it.
+// plainScore parses the score in a canonically encoded listpack element. ok reports whether appendPair would encode
+// this score identically.
 func plainScore(e Element) (score float64, ok bool) {
 	if e.IsInt {
 		return float64(e.Num), e.Num >= -1<<53 && e.Num <= 1<<53
@@ -197,12 +203,13 @@ func listpackBody(p []byte) (body []byte, told int, ok bool) {
 	return p[rdbPackHead : len(p)-1], int(binary.LittleEndian.Uint16(p[4:])), true
 }
 
-// listNode appends the elements of a listpack to a list. add takes those that pushPlain leaves.
+// listNode appends the elements of the listpack p to l. It copies elements in bulk where possible, and passes the
+// remaining elements to add.
 func (d *rdbReader) listNode(p []byte, l *List, add func(Element) bool) bool {
 	body, told, ok := listpackBody(p)
 	n := 0
 	for ok && len(body) > 0 {
-		size, pushed := l.pushPlain(body, rdbStepsAtOnce-1-d.steps) // stops before the meter is due
+		size, pushed := l.pushPlain(body, rdbStepsAtOnce-1-d.steps) // stops before the next report to the meter
 		if d.steps += pushed; pushed == 0 {
 			if size, _ = d.meter.packedSizeAt(body); size < 0 {
 				return false
@@ -215,8 +222,9 @@ func (d *rdbReader) listNode(p []byte, l *List, add func(Element) bool) bool {
 	return ok && (n == told || told == rdbPackUncounted)
 }
 
-// pushPlain appends the plain elements at the beginning of p, as many as fit the last block but no more than most. It
-// returns their size and number. REQUIRES: the list has a block, and no shared element.
+// pushPlain copies canonically encoded elements from the start of p into the list's last block while they fit, and
+// returns their total size and number. The parameter most limits the number. REQUIRES: the list has a block, and holds
+// no element by reference.
 func (l *List) pushPlain(p []byte, most int) (size, n int) {
 	b := l.mutable(len(l.blocks()) - 1)
 	p = p[:min(len(p), max(l.limits.bytes-packOverhead-b.size(), 0))]

@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// RDBPieces is a payload in several pieces.
+// RDBPieces is a DUMP payload that is split into consecutive byte slices.
 type RDBPieces [][]byte
 
 // IsStringRDB reports whether a payload that begins with p is that of a string.
 func IsStringRDB(p []byte) bool { return len(p) > 0 && p[0] == rdbString }
 
-// Head returns a copy of enough of the beginning to tell the type, as MissingRDB and IsJSONRDB do.
+// Head returns a copy of the payload's first bytes, enough for MissingRDB or IsJSONRDB to identify the type.
 func (p RDBPieces) Head() []byte {
 	const headBytes = 16
 	var head []byte
@@ -22,7 +22,7 @@ func (p RDBPieces) Head() []byte {
 	return head
 }
 
-// cut returns a new list without the last n bytes, and these; fewer if there are not so many.
+// cut splits the last n bytes off the payload without modifying p. If the payload is shorter, end holds all of it.
 func (p RDBPieces) cut(n int) (rest RDBPieces, end []byte) {
 	for rest = slices.Clone(p); len(end) < n && len(rest) > 0; {
 		last := &rest[len(rest)-1]
@@ -47,7 +47,8 @@ func (p *RDBPieces) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// OpenPieces is Open for a payload in pieces. The value is a new list of the same bytes.
+// OpenPieces verifies the checksum of a split DUMP payload, and returns the value without its footer, and the RDB
+// version. The value shares its bytes with p. If trusted is set, a checksum of 0 is accepted.
 func (m RDBMeter) OpenPieces(p RDBPieces, trusted bool) (value RDBPieces, version uint16, ok bool) {
 	value, footer := p.cut(rdbFooter)
 	if len(footer) < rdbFooter {
@@ -66,8 +67,8 @@ func (m RDBMeter) OpenPieces(p RDBPieces, trusted bool) (value RDBPieces, versio
 	return value, version, continueChecksum(sum, footer[:2]) == want
 }
 
-// ReadPieces is Read for a value from OpenPieces. It empties the list while it builds the value, so that both together
-// take about as much memory as the larger one. A string may refer to a piece.
+// ReadPieces decodes a value that OpenPieces returned. It releases each piece of p after reading it, so peak memory is
+// about the larger of the payload and the value instead of their sum. A string value may alias a piece.
 func (m RDBMeter) ReadPieces(w *Workspace, p RDBPieces, version uint16, stringBytesMax int64) (v Stored, ok bool) {
 	if len(p) == 1 && IsStringRDB(p[0]) {
 		return m.Read(w, p[0], version, stringBytesMax)

@@ -13,19 +13,19 @@ import (
 type rdbReader struct {
 	decoder
 	room     int64 // how many bytes may still be decompressed
-	itemRoom int64 // the same for each item of a payload that is not in memory at once
+	itemRoom int64 // decompression limit for each item of a streamed payload, in bytes
 
-	mends  bool // counters that contradict what they count are put right, and no error
-	mended bool // one was
+	mends  bool // wrong stream counters are repaired instead of causing an error
+	mended bool // a wrong counter has been found
 
 	meter     RDBMeter
-	steps     int        // that meter has not been told
-	size      func() int // of the value so far; nil: it has no parts yet
+	steps     int        // work not yet reported to the meter
+	size      func() int // returns the memory of the partly built value; nil before building starts
 	expanded  int        // bytes of the last string that was decompressed
-	aside     int        // bytes that are kept until the value takes them
-	nextCheck int        // bytes from which meter is asked again
+	aside     int        // temporary bytes of data that has not been added to the value yet
+	nextCheck int        // memory use in bytes at which meter.Fits is called next
 
-	scratch *rdbScratch // while a value other than a string is read
+	scratch *rdbScratch // temporary buffers, set only while a non-string value is read
 }
 
 // rdbScratch is the temporary memory for reading one value.
@@ -37,10 +37,11 @@ type rdbScratch struct {
 
 var rdbScratches = sync.Pool{New: func() any { return new(rdbScratch) }}
 
-// newMemory stands for no buffer of rdbScratch.
+// newMemory, passed instead of the index of an rdbScratch buffer, requests a fresh allocation.
 const newMemory = -1
 
-// nextItem is decoder.Advance. A payload that is read in pieces may have any size, so only its items are bounded.
+// nextItem prepares for the next item of a streamed payload: it advances the input buffer and resets the decompression
+// limit. Such a payload may have any size, so the limit applies per item.
 func (d *rdbReader) nextItem() {
 	if d.IsStreaming() {
 		d.room = d.itemRoom
@@ -48,13 +49,15 @@ func (d *rdbReader) nextItem() {
 	}
 }
 
-// agrees takes whether a counter is right, and reports whether reading goes on.
+// agrees records the result of a consistency check on a counter. It returns true if decoding may continue, because the
+// counter is right or the reader is allowed to repair it.
 func (d *rdbReader) agrees(right bool) bool {
 	d.mended = d.mended || !right
 	return right || d.mends
 }
 
-// length reads a length. special true: n is the form of a string that has no length.
+// length reads an RDB length. If special is true, n is not a length but identifies a string encoding, such as rdbInt8
+// or rdbLZF.
 func (d *rdbReader) length() (n uint64, special bool) {
 	head := d.Byte()
 	switch head >> 6 {
@@ -80,7 +83,8 @@ func (d *rdbReader) length() (n uint64, special bool) {
 	return 0, false
 }
 
-// number reads a length, and fails for a special form.
+// number reads an unsigned integer in the RDB length encoding. It fails on the marker of an integer-encoded or
+// compressed string.
 func (d *rdbReader) number() uint64 {
 	n, special := d.length()
 	if special {
@@ -90,10 +94,11 @@ func (d *rdbReader) number() uint64 {
 	return n
 }
 
-// string reads a string in any form. The result may be part of the input.
+// string reads an RDB string, which may be plain, integer-encoded or compressed. The result may alias the input.
 func (d *rdbReader) string() []byte { return d.transient(newMemory) }
 
-// transient is string whose result is valid only until the same buffer, 0 or 1, is used again or the value ends.
+// transient reads an RDB string, using scratch buffer 0 or 1 if the string needs decoding. The result is valid only
+// until the same buffer is used again or the value ends.
 func (d *rdbReader) transient(buffer int) []byte {
 	if b := d.Rest; len(b) > 0 && b[0] < 1<<6 && int(b[0]) < len(b) { // the most frequent form, too short for a step
 		end := 1 + int(b[0])
@@ -142,7 +147,7 @@ func (d *rdbReader) memoryFor(size, buffer int) []byte {
 	return (*b)[:0:size]
 }
 
-// lzfGain is the most bytes that one byte of LZF stands for: three stand for up to 264.
+// lzfGain is the maximum expansion ratio of LZF: three input bytes can produce 264 output bytes.
 const lzfGain = 88
 
 func (d *rdbReader) compressed(buffer int) []byte {

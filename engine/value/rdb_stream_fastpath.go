@@ -5,7 +5,8 @@ import "bytes"
 // Most nodes of a stream have no removed entries, and the same fields in all entries. Such a node is checked here in
 // one pass instead of three. Any other node, valid or not, is left to rdbReader.streamNode.
 
-// plainNodeReader reads untrusted elements. After an unusual or malformed one, it stays at the end.
+// plainNodeReader reads the untrusted listpack elements of a stream node on the fast path. A malformed or
+// non-canonical element sets failed and moves the reader to the end.
 type plainNodeReader struct {
 	buf    []byte
 	pos    int
@@ -49,7 +50,9 @@ func (r *plainNodeReader) skip(n int) {
 	}
 }
 
-// plainStreamNode returns the node for the elements of a listpack, of which there are total; nil if it is not plain.
+// plainStreamNode is the fast path that builds a stream node from the listpack elements in buf; total is their
+// declared count. It returns nil unless the node is small and valid, has no deleted entries, and has the same fields
+// in all entries.
 func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNode {
 	r := plainNodeReader{buf: buf}
 	live, dead := r.int(), r.int()
@@ -80,5 +83,5 @@ func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNod
 		buf: bytes.Clone(buf[start:])}
 }
 
-// stepsToSkip returns the steps for checking or skipping so many elements.
+// stepsToSkip returns the steps of metered work for validating or skipping the given number of listpack elements.
 func stepsToSkip(elements int) int { return (elements + elementsPerStep - 1) / elementsPerStep }

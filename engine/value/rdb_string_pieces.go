@@ -5,13 +5,13 @@ import "github.com/laurocaetano/foxtail/engine/internal/lzf"
 // lzfWindow is the greatest distance of a back reference in LZF.
 const lzfWindow = 8 << 10
 
-// openedString is a string of a payload whose length has been read. Reading the rest takes constant memory.
+// openedString is an RDB string whose header has been read. Its contents can be streamed in constant memory.
 type openedString struct {
 	d            *rdbReader
 	size         uint64
 	isCompressed bool
 	packedSize   uint64
-	digits       []byte // of a string that is stored as an integer
+	digits       []byte // decimal text, if the string is integer-encoded
 }
 
 func (d *rdbReader) openString() openedString {
@@ -34,8 +34,8 @@ func (d *rdbReader) openString() openedString {
 	return openedString{d: d, size: uint64(len(digits)), digits: digits}
 }
 
-// each calls do with consecutive pieces, which are valid during the call only, and reports whether the string was
-// complete. No piece ends beyond size. REQUIRES: size fits an int.
+// each passes the string's contents to the callback in consecutive pieces, and reports whether the whole string was
+// read. A piece is valid only during the call, and never extends past s.size. REQUIRES: s.size fits an int.
 func (s openedString) each(do func(offset int, piece []byte)) bool {
 	d, size := s.d, int(s.size)
 	switch {

@@ -14,23 +14,24 @@ import (
 type tableLoader struct {
 	seed    *[4]uint64
 	data    []byte   // the entries in the order of their arrival, encoded as in a segment
-	offsets []uint32 // of each entry in data, and of the end
-	bytes   int      // of all fields and values
+	offsets []uint32 // start of each entry in data, followed by the end of the last entry
+	bytes   int      // total length of the fields and values
 
-	// slots has hash<<32 | number of the entry + 1, in the order of a table, with gaps. An entry is at or after its
-	// share of the first spread slots. 0 is a free slot.
+	// slots is a linear-probing table that is kept sorted by hash and field. A slot holds hash<<32 | (entry index +
+	// 1), or 0 if it is free. Probing starts at position hash*spread>>32.
 	slots    []uint64
 	spread   uint64
 	segments []*segment
 	members  []Scored
 }
 
-// Limits of a tableLoader. They bound the work of its last step, which the meter does not see.
+// These constants limit the input of a tableLoader. They bound the final construction of the table, which is not
+// metered.
 const (
 	loadedMin      = 8
 	loadedMax      = 1 << 15
 	loadedBytesMax = 4 << 20
-	loadedRunMax   = 256 // slots without a gap; only chosen hashes come near it
+	loadedRunMax   = 256 // longest probe sequence; only deliberately colliding hashes come near it
 )
 
 func (l *tableLoader) reset(seed *[4]uint64, n int) {
@@ -47,8 +48,8 @@ func (l *tableLoader) entry(i int) (field, value []byte) {
 	return s.entry(l.offsets[i])
 }
 
-// add takes an entry. It returns false and changes nothing if the field is not new, or exceeds a limit of the loader.
-// REQUIRES: reset has expected this entry.
+// add collects an entry. It returns false and changes nothing if the field is a duplicate or a limit of the loader is
+// exceeded. REQUIRES: fewer entries have been added than the count passed to reset.
 func (l *tableLoader) add(field, value []byte) bool {
 	if len(field)+len(value) > entryInlineMax || len(l.data) > loadedBytesMax {
 		return false
@@ -80,8 +81,9 @@ func (l *tableLoader) add(field, value []byte) bool {
 	return true
 }
 
-// table returns the table that adding the entries one by one builds, even if the first reordered ones are added in
-// another order. It returns nil if the segments may depend on that order. No entry can be added after this.
+// table builds the same fieldTable that inserting the entries one by one would produce. reordered is the number of
+// leading entries that such insertion may process in another order. table returns nil if the segment layout may depend
+// on the insertion order. No entry can be added afterwards.
 func (l *tableLoader) table(reordered int) *fieldTable {
 	n := l.closeGaps()
 	t := &fieldTable{token: new(cowToken), seed: l.seed, count: n, bytes: l.bytes}
@@ -105,7 +107,8 @@ func (l *tableLoader) closeGaps() (n int) {
 	return n
 }
 
-// divide makes the segments for the slots whose hashes are equal in their first depth bits.
+// divide recursively splits sorted slots into table segments. depth is the number of leading hash bits that the slots
+// share. It returns false if inserting the entries one by one might produce other segments.
 func (l *tableLoader) divide(t *fieldTable, slots []uint64, depth uint8, reordered int) bool {
 	if len(slots) <= segmentMax {
 		l.segments = append(l.segments, l.segment(t, slots, depth))
@@ -161,23 +164,25 @@ func (l *tableLoader) bigZset() *bigZset {
 	return z
 }
 
-// tableReader says how the entries of one type are read and stored.
+// tableReader holds the callbacks with which rdbReader.entries decodes and stores the entries of a hash, set or sorted
+// set.
 type tableReader struct {
 	seed      *[4]uint64
-	reordered int // see tableLoader.table
+	reordered int // number of leading entries whose order set may change, as an intset does
 
 	next func() (field, value []byte, ok bool)
 	set  func(field, value []byte) (isNew bool) // adds one entry, as a command does
-	// setNew is set for a field that is known to be new; nil if that would not be faster.
+	// setNew adds an entry whose field is known to be new. It is nil if it would not be faster than set.
 	setNew func(field, value []byte) bool
-	// spreads is told of each new entry, the n-th one, until it reports that set would have made a table by now.
+	// spreads reports whether the n-th entry would convert the value from its compact encoding to a hash table. It is
+	// called for each new entry until it returns true.
 	spreads func(n int, field, value []byte) bool
-	bytes   func(t *fieldTable) int // the memory of a value with such a table
+	bytes   func(t *fieldTable) int // returns the memory of a value with t's entry count and size
 	build   func(l *tableLoader)    // makes the value from the loader; nil if the value is a table
 }
 
-// entries reads a count and as many entries. It returns either a table of all entries, or nil after it has given them
-// to r.set or r.build. The meter cannot tell the difference.
+// entries reads an entry count and the entries. It either returns a bulk-loaded table, or passes the entries to r.set
+// or r.build and returns nil. The metered work and memory are the same in both cases.
 func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	n, l, size := d.number(), &d.scratch.loader, d.size
 	loads, isTable := n >= loadedMin && n <= uint64(min(loadedMax, d.Left())), false
@@ -225,7 +230,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	return t, ok
 }
 
-// plainHash reads a count, and then fields and values in turn.
+// plainHash decodes a hash of the basic RDB type into v: a count, followed by pairs of field and value.
 func (d *rdbReader) plainHash(v *Hash) bool {
 	limits := &v.work.Config.Limits
 	t, ok := d.entries(&tableReader{
@@ -246,7 +251,7 @@ func (d *rdbReader) plainHash(v *Hash) bool {
 	return ok
 }
 
-// plainSet reads a count and as many members.
+// plainSet decodes a set of the basic RDB type into v: a count, followed by the members.
 func (d *rdbReader) plainSet(v *Set) bool {
 	limits, allInts, longest := &v.work.Config.Limits, true, 0
 	t, ok := d.entries(&tableReader{
@@ -275,9 +280,9 @@ func (d *rdbReader) plainSet(v *Set) bool {
 	return ok
 }
 
-// plainZset reads a count, and then members and scores in turn.
+// plainZset decodes a sorted set of the basic RDB types into v: a count, followed by pairs of member and score.
 func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
-	v.spread() // at once, as a set that grows from the packed form loses the sign of -0
+	v.spread() // start in the large encoding, because the listpack would lose the sign of -0
 	longest := 0
 	_, ok := d.entries(&tableReader{
 		seed: &v.work.Config.Seed,

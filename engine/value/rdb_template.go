@@ -10,13 +10,14 @@ const (
 	rdbHashTemplate         = 32 // the number, and the values
 )
 
-// template is the names of fields, as rdbReader.namesHash reads them.
+// template is a list of field names that several hashes of an RDB file share, in the encoding that rdbReader.namesHash
+// reads.
 type template struct {
 	fields uint64
 	names  []byte
 }
 
-// readTemplate reads a record: the template's number, and names.
+// readTemplate reads the ID and field names of a hash template, and saves them for the hashes that refer to it.
 func (f *RDBFile) readTemplate() {
 	id, from, t := f.d.number(), f.d.Rest, template{}
 	f.d.times(func() bool {
@@ -31,7 +32,8 @@ func (f *RDBFile) readTemplate() {
 	f.templates[id] = t
 }
 
-// withNames reads a hash that names a template, and returns it in a form that has the names.
+// withNames reads a hash that refers to a template of field names by ID. It returns an equivalent RDB type and
+// encoding that contain the names themselves.
 func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) {
 	var id uint64
 	from := f.d.Rest

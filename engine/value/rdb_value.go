@@ -8,22 +8,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// ReadRDB reads a value from what OpenRDB returned, and builds it as commands would: its
-// form does not depend on that in the payload. ok false: no command can have made the
-// value, because a field or member is there twice, a score is not a number, a collection
-// is empty, or a string is longer than stringBytesMax.
+// ReadRDB decodes a value that OpenRDB returned. It chooses the in-memory encoding as commands would, regardless of
+// the encoding in the payload. ok is false if the payload is malformed or no command could have created the value: a
+// field or member is duplicated, a score is NaN, a collection is empty, or a string is longer than stringBytesMax.
 func (w *Workspace) ReadRDB(p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
 	return RDBMeter{}.Read(w, p, version, stringBytesMax)
 }
 
-// Read is Workspace.ReadRDB that reports its work and its memory. A vector set has no ID yet.
+// Read decodes a value that OpenRDB returned, as Workspace.ReadRDB does, and reports the work and memory to m. A
+// decoded vector set has not been assigned an ID yet.
 func (m RDBMeter) Read(w *Workspace, p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
 	d := rdbReader{decoder: decoderIn(p), meter: m}
 	v, ok = w.readRDB(&d, d.Byte(), version, stringBytesMax)
 	return v, ok && d.done() == nil && d.finish(v)
 }
 
-// readRDB reads the value that follows its kind.
+// readRDB decodes a value from d. kind is the value's RDB type byte, which the caller has already read.
 func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
 	d.room, d.itemRoom, d.size = stringBytesMax, stringBytesMax, nil
 	if kind >= rdbHashValkey && (version < rdbVersion74 || (version >= rdbVersionValkey) != (kind == rdbHashValkey)) {
@@ -48,7 +48,8 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 	return w.buildRDB(d, kind, packed, stringBytesMax)
 }
 
-// buildRDB reads any value but a string. packed is the string of a packed kind, which has been read.
+// buildRDB decodes a non-string value element by element. If isPackedKind(kind) holds, packed is the listpack or
+// intset that the caller has already read.
 func (w *Workspace) buildRDB(d *rdbReader, kind byte, packed []byte, stringBytesMax int64) (v Stored, ok bool) {
 	switch kind {
 	case rdbList, rdbListZiplist, rdbListQuick, rdbListQuick2:
@@ -75,7 +76,7 @@ func (w *Workspace) buildRDB(d *rdbReader, kind byte, packed []byte, stringBytes
 		d.size = z.bigBytes
 		ok = d.zset(kind, packed, &z) && z.Len() > 0
 		v = z.Stored()
-	case rdbStream, rdbStream2, rdbStream3, rdbStream4, rdbStream5: // one without entries is a stream, too
+	case rdbStream, rdbStream2, rdbStream3, rdbStream4, rdbStream5: // an empty stream is valid
 		var s *Stream
 		s, ok = d.stream(kind)
 		v = Stored{Type: TypeStream, Len: 1, Object: s}
@@ -98,8 +99,8 @@ func texts(f func([]byte) bool) func(Element) bool {
 	}
 }
 
-// pairs returns a function that takes elements and calls f for each two. complete reports
-// whether their number was even.
+// pairs returns a callback that groups consecutive elements into pairs and passes each pair to f. The function
+// complete reports whether no unpaired element is left.
 func pairs(f func(a, b []byte) bool) (each func(Element) bool, complete func() bool) {
 	var first []byte
 	half := false
@@ -113,11 +114,11 @@ func pairs(f func(a, b []byte) bool) (each func(Element) bool, complete func() b
 	return each, func() bool { return !half }
 }
 
-// times reads a length and calls f as often, until f returns false or reading fails. It
-// allocates nothing by the length, which may be wrong. Strings that were read before are invalid from now on.
+// times reads a count and calls f that many times, stopping if f returns false or reading fails. It allocates nothing
+// based on the untrusted count. It invalidates strings that were read earlier.
 func (d *rdbReader) times(f func() bool) bool { return d.repeat(d.number(), f) }
 
-// repeat is times for a length that has been read.
+// repeat calls f n times and meters each call. It stops and returns false if f returns false or reading fails.
 func (d *rdbReader) repeat(n uint64, f func() bool) bool {
 	for ; n > 0 && !d.Failed; n-- {
 		if d.nextItem(); !f() || !d.did(1) {
@@ -192,7 +193,8 @@ func (d *rdbReader) set(kind byte, packed []byte, v *Set) bool {
 	return d.plainSet(v)
 }
 
-// addUntil is Hash.setUntil for a member.
+// addUntil adds a member that expires at unixMs, or never if unixMs is 0. It returns false if the member already
+// exists or the deadline is out of range.
 func (s *Set) addUntil(member []byte, unixMs uint64) bool {
 	if unixMs > deadlineMsMax || !s.Add(member) {
 		return false
@@ -201,7 +203,8 @@ func (s *Set) addUntil(member []byte, unixMs uint64) bool {
 	return true
 }
 
-// deadline reads a time that counts from one millisecond before first; 0: none.
+// deadline reads an expiry time that is stored as an offset from first-1, and returns the absolute time. A stored 0
+// means no deadline, and is returned as 0.
 func (d *rdbReader) deadline(first uint64) (unixMs uint64) {
 	if unixMs = d.number(); unixMs != 0 {
 		unixMs += first - 1
@@ -230,7 +233,8 @@ func (d *rdbReader) hash(kind byte, packed []byte, v *Hash) bool {
 	return d.plainHash(v)
 }
 
-// timedHash reads the earliest deadline, and then each field after its own.
+// timedHash decodes a Redis hash with field deadlines: the earliest deadline, a count, and then the relative deadline,
+// name and value of each field.
 func (d *rdbReader) timedHash(v *Hash) bool {
 	first := d.Uint64()
 	return first <= deadlineMsMax && d.times(func() bool {
@@ -239,8 +243,8 @@ func (d *rdbReader) timedHash(v *Hash) bool {
 	})
 }
 
-// timedListpack reads the earliest deadline, which the listpack has, too, and then fields, values
-// and deadlines in turn; 0: none.
+// timedListpack decodes a hash from a listpack of (field, value, deadline) triples, in which 0 means no deadline. It
+// skips the redundant earliest deadline that precedes the listpack.
 func (d *rdbReader) timedListpack(v *Hash) bool {
 	d.Uint64()
 	n := 0
@@ -260,7 +264,8 @@ func (d *rdbReader) timedListpack(v *Hash) bool {
 	return ok && n%3 == 0
 }
 
-// valkeyHash reads fields, each with its value and deadline; -1: none. Valkey has later ones than there are here.
+// valkeyHash decodes a Valkey hash of (field, value, deadline) triples, in which -1 means no deadline. Valkey allows
+// later deadlines than Foxtail, so they are capped at FieldDeadlineMax.
 func (d *rdbReader) valkeyHash(v *Hash) bool {
 	return d.times(func() bool {
 		field, value, unixMs := d.string(), d.string(), int64(d.Uint64())
@@ -306,7 +311,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 		}
 		return true
 	}
-	first := true // the number that the list of names has in Redis
+	first := true // the first element is Redis' template ID, not a value
 	return d.listpack(texts(func(value []byte) bool {
 		if first {
 			first = false
@@ -316,8 +321,8 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	})) && len(names) == 0
 }
 
-// setUntil stores a value that expires at a time; 0: never. It returns false if the field is there
-// already, or lives for too long.
+// setUntil adds a field that expires at unixMs, or never if unixMs is 0. It returns false if the field already existed
+// or the deadline is out of range.
 func (h *Hash) setUntil(field, value []byte, unixMs uint64) bool {
 	if unixMs > deadlineMsMax || !h.Set(field, value) {
 		return false

@@ -16,7 +16,8 @@ import (
 //	element = NAME [ATTRIBUTES] VECTOR numbers-that-follow id (version<<24|level) layer{level+1} (range<<32|length)
 //	layer   = links room-for-links id{links} [its longest link, from version 1 on]
 //
-// Links are not read: the vectors wait for the leader's. Elements are written in version 0, which all releases read.
+// The reader ignores the graph links, because the leader computes new links for the loaded vectors. The writer uses
+// element version 0, which all Redis releases read.
 const (
 	moduleVectorSet = "vectorset"
 
@@ -25,10 +26,11 @@ const (
 	vectorVersionMax      = 1
 )
 
-// vectorForms has the forms by their numbers in Redis.
+// vectorForms maps Redis' quantization numbers to the storage forms of vectors.
 var vectorForms = []vectors.Form{vectors.Floats, vectors.Bytes, vectors.Bits}
 
-// rdbBytesPerStep is how many bytes of vectors are copied or compared in a step. Each counts as 128 bytes more.
+// rdbBytesPerStep is the number of vector bytes copied or compared per step of metered work. Each vector is charged
+// 128 extra bytes.
 const rdbBytesPerStep = 1024
 
 // floatsPerStep is how many numbers of a matrix are written or read in a step.
@@ -38,7 +40,7 @@ func rdbVectorSteps(s *VectorSet, vectors int) int {
 	return vectors * (s.Index().Store().RawBytes() + 128) / rdbBytesPerStep
 }
 
-// RDBSteps returns about how much work AppendRDBVectorSet has with s.
+// RDBSteps estimates the steps of metered work that AppendRDBVectorSet needs to serialize s.
 func (s *VectorSet) RDBSteps() int {
 	searched := s.Index().Waiting() + s.Len()/8
 	steps := s.Bytes()/lzfBytesPerStep + s.Len() + rdbVectorSteps(s, hnsw.Comparisons(searched))
@@ -48,8 +50,8 @@ func (s *VectorSet) RDBSteps() int {
 	return steps
 }
 
-// RDBBytes returns about how much memory AppendRDBVectorSet takes for s: the payload, which spells out the matrix of a
-// projection, and the graph.
+// RDBBytes estimates the memory that AppendRDBVectorSet needs to serialize s: the payload, including the full
+// projection matrix, and the HNSW graph.
 func (s *VectorSet) RDBBytes() int {
 	n := s.Bytes() + hnsw.Bytes(s.Len(), s.Index().Options().M)
 	if p := s.Projection(); p != nil && p.Matrix() == nil {
@@ -61,8 +63,9 @@ func (s *VectorSet) RDBBytes() int {
 // IsVectorSetRDB reports whether a value from OpenRDB is a vector set, in any encoding.
 func IsVectorSetRDB(p []byte) bool { return rdbmodule.TypeOf(p) == moduleVectorSet }
 
-// AppendRDBVectorSet is AppendRDB for a vector set. It chooses links for Redis, which takes long: see RDBSteps. Without
-// links, the payload is only for Foxtail: Redis would load it, and find nothing.
+// AppendRDBVectorSet appends the DUMP payload of a vector set to dst. If links is true, it builds the HNSW graph that
+// Redis needs, which is slow (see RDBSteps). Otherwise the payload suits only Foxtail: Redis would load it, but its
+// searches would find nothing.
 func AppendRDBVectorSet(dst []byte, s *VectorSet, links bool, work RDBWork) []byte {
 	var graph *hnsw.Graph
 	if links {
@@ -83,7 +86,8 @@ func (s *VectorSet) slots(work RDBWork) []uint32 {
 	return slots
 }
 
-// graphForRedis returns nil if goOn has ended it.
+// graphForRedis builds the HNSW graph that Redis expects in a serialized vector set. It reports its work to goOn, and
+// returns nil if goOn cancels the build by returning false.
 func graphForRedis(s *VectorSet, goOn func(steps int) bool) *hnsw.Graph {
 	x := s.Index()
 	return hnsw.Build(hnsw.Source{Store: x.Store(), Slots: s.slots(func(steps int) { goOn(steps) }), M: x.Options().M,
@@ -91,12 +95,13 @@ func graphForRedis(s *VectorSet, goOn func(steps int) bool) *hnsw.Graph {
 		Compared: func(n int) bool { return goOn(1 + rdbVectorSteps(s, n)) }})
 }
 
-// rdbWaitSteps take some seconds at most.
+// rdbWaitSteps is the amount of graph-building work, a few seconds at most, after which an RDBWriter emits a keepalive
+// field.
 const rdbWaitSteps = 1 << 22
 
-// graphFor returns the graph with which a set goes into the file, if it needs one and the file goes on. A replica gives
-// up a copy that is silent for long, and a writer learns only by writing that nobody waits for it any more. So the file
-// gets a note now and then, which readers pass over.
+// graphFor builds the HNSW graph to write with a vector set. It returns nil if the file is only for Foxtail or a write
+// fails. During the build it periodically writes an auxiliary field, which readers ignore. This keeps a replica from
+// timing out, and lets the writer notice that the reader has gone.
 func (f *RDBWriter) graphFor(s *VectorSet) *hnsw.Graph {
 	if f.ForFoxtail {
 		return nil
@@ -124,7 +129,8 @@ func appendModuleNumbers(dst []byte, numbers ...uint64) []byte {
 
 func (out rdbOutput) moduleString(dst, s []byte) []byte { return out.raw(append(dst, moduleString), s) }
 
-// appendRDBVectorSet writes for Foxtail alone if there is no graph.
+// appendRDBVectorSet writes a vector set as a Redis module value. If graph is nil, the elements have no links, and
+// only Foxtail can use the result.
 func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutput) []byte {
 	x, hasAttributes := s.Index(), s.Columns().Len() > 0
 	slots, m := s.slots(out.RDBWork), x.Options().M
@@ -189,7 +195,8 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 	return dst
 }
 
-// ReadRDBVectorSet is ReadRDB for a value that may be a vector set. The set has no ID yet.
+// ReadRDBVectorSet decodes a vector set from a value that OpenRDB returned, and fails for any other type. The set has
+// not been assigned an ID yet.
 func (w *Workspace) ReadRDBVectorSet(p []byte, stringBytesMax int64, work RDBWork) (v Stored, ok bool) {
 	d := rdbReader{decoder: decoderIn(p), room: stringBytesMax, meter: RDBMeter{Work: work}}
 	d.expect(rdbModule)
@@ -202,8 +209,8 @@ func (d *rdbReader) moduleNumber() uint64 {
 	return d.number()
 }
 
-// vectorSet reads the value of a module. It refuses a set without elements, a name that comes twice, and numbers that
-// are not finite.
+// vectorSet decodes a vector set from a Redis module value. It rejects an empty set, duplicate names and non-finite
+// numbers.
 func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 	d.expect(rdbmodule.ID(moduleVectorSet, 0))
 	dim, count, options, flags := d.moduleNumber(), d.moduleNumber(), d.moduleNumber(), d.moduleNumber()
@@ -233,7 +240,7 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 			return v, false
 		}
 		if stored.Form != vectors.Bytes {
-			raw.Range = 0 // Redis writes whatever its memory has there
+			raw.Range = 0 // Redis leaves this field uninitialized for the other forms
 		}
 		slot, isNew, err := s.AddWith(name, func(to *vectors.Store, slot uint32) error { return to.SetRaw(slot, raw) })
 		if err != nil || !isNew {
@@ -246,7 +253,8 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 	return Stored{Type: TypeVectorSet, Len: s.Len(), Object: s}, !d.Failed
 }
 
-// projection returns nil for one that is malformed.
+// projection reads the REDUCE matrix of a vector set; out is the dimension after the reduction. It returns nil if the
+// matrix is malformed.
 func (d *rdbReader) projection(out uint64) *vectors.Projection {
 	in, data := d.moduleNumber(), d.moduleString()
 	if d.Failed || in > vectors.MaxDim || uint64(len(data)) != 4*in*out {
@@ -266,7 +274,8 @@ func (d *rdbReader) projection(out uint64) *vectors.Projection {
 	return p
 }
 
-// isMatrixOf reports whether data spells out the matrix that a projection has of itself, and so needs no memory.
+// isMatrixOf reports whether data equals the default matrix that projection p generates. Such a matrix does not have
+// to be stored.
 func (d *rdbReader) isMatrixOf(p *vectors.Projection, data []byte) bool {
 	var own, given []float32
 	for i := range p.Out() {
@@ -286,7 +295,8 @@ func (d *rdbReader) appendFloats(floats []float32, data []byte) []float32 {
 	return floats
 }
 
-// vectorNumbers reads the numbers behind a vector. Of its links it checks only that they fill their place.
+// vectorNumbers reads the metadata that follows a vector, and returns the vector's norm and quantization range. It
+// skips the graph links, checking only that their counts are consistent.
 func (d *rdbReader) vectorNumbers() (length, peak float32) {
 	left := d.moduleNumber()
 	next := func() uint64 {
@@ -318,8 +328,8 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 	return math.Float32frombits(uint32(last)), math.Float32frombits(uint32(last >> 32))
 }
 
-// isEmptyVectorSet reports whether what follows the kind of a value is a vector set without elements. A VADD that fails
-// can leave one in Redis.
+// isEmptyVectorSet reports whether p, a module value without its RDB type byte, is a vector set with no elements. A
+// failed VADD can leave such a set in Redis.
 func isEmptyVectorSet(p []byte) bool {
 	d := rdbReader{decoder: decoderIn(p)}
 	d.expect(rdbmodule.ID(moduleVectorSet, 0))

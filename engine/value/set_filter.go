@@ -2,8 +2,9 @@ package value
 
 import "github.com/laurocaetano/foxtail/engine/internal/intset"
 
-// EachIn calls f for the members of s that are in all others, or in none of them if in is false, in the order of Each.
-// It returns false as soon as f does. It calls did with the steps since the last call.
+// EachIn calls f for each member of the intersection of s and the other sets if the flag in is true, or of their
+// difference if it is false. Members come in the order of Each. EachIn stops and returns false when f returns false.
+// The callback did receives the steps of work done.
 func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element) bool) bool {
 	if s.Len() == 0 {
 		return true
@@ -38,7 +39,7 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 	return more
 }
 
-// stepBatch saves most calls of did.
+// stepBatch accumulates steps of metered work and reports them in batches, to save calls of the callback.
 type stepBatch struct {
 	did   func(int)
 	steps int
@@ -51,7 +52,8 @@ func (b *stepBatch) add(steps int) {
 	}
 }
 
-// filterInts is EachIn for intsets. They are all sorted, so each lookup continues where the last one has ended.
+// filterInts computes the intersection or difference for EachIn when all sets are intsets. Intsets are sorted, so each
+// lookup resumes where the previous lookup ended.
 func filterInts(p []byte, others []Set, in bool, work *stepBatch, f func(Element) bool) bool {
 members:
 	for i := range intset.Len(p) {
@@ -71,7 +73,8 @@ members:
 	return true
 }
 
-// filterTable is EachIn for tables with the same seed, so no member is hashed again.
+// filterTable computes the intersection or difference for EachIn when all sets are hash tables with the same seed. It
+// reuses the stored hashes instead of hashing members again.
 func filterTable(t *fieldTable, others []Set, in bool, work *stepBatch, f func(Element) bool) bool {
 	for at := 0; at < len(t.dir); at += 1 << (t.depth - t.dir[at].depth) {
 		s := t.dir[at]

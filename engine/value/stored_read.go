@@ -14,7 +14,7 @@ func IsHashRDB(p []byte) bool {
 	}, p[0])
 }
 
-// Hash returns a hash that was just decoded, to be read.
+// Hash returns a read-only view of s, which must be a freshly decoded hash.
 func (s Stored) Hash() Hash {
 	if s.Object != nil {
 		return hashOf(s.Object, nil)
@@ -22,7 +22,7 @@ func (s Stored) Hash() Hash {
 	return Hash{pack: s.Blob}
 }
 
-// JSON returns a document that was just decoded.
+// JSON returns the document in s, which must be a freshly decoded JSON value.
 func (s Stored) JSON() jsondoc.Value {
 	if j, ok := s.Object.(*LargeJSON); ok {
 		return j.Value()

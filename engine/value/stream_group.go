@@ -11,24 +11,24 @@ import (
 type StreamGroup struct {
 	token *cowToken
 	Name  string
-	Last  StreamID // of the last entry that was delivered
+	Last  StreamID // ID of the last entry delivered to the group
 	// Read is entries-read in XINFO: how many entries were ever added up to Last;
 	// ReadUnknown if removed entries make it impossible to say.
 	Read      int64
 	Pending   PendingTree
 	Consumers ConsumerTree
-	Released  int // pending entries of no consumer
+	Released  int // number of pending entries that were released and have no consumer
 
-	// oldest has the same entries as Pending in the order of their delivery. It is nil until
-	// something needs it, which it never does in most groups.
+	// oldest indexes the entries of Pending by delivery time. It is built on first use, because most groups never need
+	// it.
 	oldest deliveryTree
 }
 
 const ReadUnknown = -1
 
-// PendingEntry is an entry that was delivered to a consumer and not acknowledged yet. If the
-// consumer has released it, it belongs to none, and DeliveredMs is the time of the release plus
-// releasedMs, which is below zero: so released entries count as the oldest.
+// PendingEntry is a stream entry that was delivered to a consumer and has not been acknowledged. A consumer can
+// release the entry, which then has no owner. DeliveredMs is then the release time plus the large negative offset
+// releasedMs, so that released entries sort as the oldest.
 type PendingEntry struct {
 	ID          StreamID
 	Consumer    string
@@ -40,7 +40,7 @@ const releasedMs = math.MinInt64 / 2
 
 func (p PendingEntry) IsReleased() bool { return p.DeliveredMs < 0 }
 
-// delivery is when a pending entry was delivered.
+// delivery is the key by which pending entries are ordered by age: the delivery time, then the entry ID.
 type delivery struct {
 	ms int64
 	id StreamID
@@ -67,7 +67,7 @@ type StreamConsumerItem struct {
 	Consumer *StreamConsumer
 }
 
-// Estimates of memory, without the names.
+// These are the estimated bytes per consumer group, consumer and pending entry, excluding names.
 const (
 	groupBytesFixed    = 256
 	consumerBytesFixed = 160
@@ -83,7 +83,8 @@ func (s *Stream) Group(name []byte) *StreamGroup {
 	return x.Group
 }
 
-// MutableGroup returns g, or a copy in its place if a clone shares it.
+// MutableGroup returns a writable version of group g. If a clone of the stream shares the group, it is first replaced
+// by a copy.
 func (s *Stream) MutableGroup(g *StreamGroup) *StreamGroup {
 	if g.token == s.token {
 		return g
@@ -98,7 +99,7 @@ func (s *Stream) MutableGroup(g *StreamGroup) *StreamGroup {
 	return &c
 }
 
-// AddGroup adds a group and returns it; nil if there is one of that name.
+// AddGroup creates a consumer group and returns it. It returns nil if the name is already in use.
 func (s *Stream) AddGroup(name []byte, last StreamID, read int64) *StreamGroup {
 	if s.Group(name) != nil {
 		return nil
@@ -129,8 +130,8 @@ func (g *StreamGroup) Consumer(name []byte) *StreamConsumer {
 	return x.Consumer
 }
 
-// MutableConsumer returns u, or a copy in its place if a clone shares it. REQUIRES: g is
-// from MutableGroup.
+// MutableConsumer returns a writable version of consumer u. If a clone of the stream shares the consumer, it is first
+// replaced by a copy. REQUIRES: g is from MutableGroup.
 func (g *StreamGroup) MutableConsumer(u *StreamConsumer) *StreamConsumer {
 	if u.token == g.token {
 		return u
@@ -142,8 +143,8 @@ func (g *StreamGroup) MutableConsumer(u *StreamConsumer) *StreamConsumer {
 	return &c
 }
 
-// AddConsumer adds a consumer and returns it; nil if there is one of that name.
-// REQUIRES: g is from MutableGroup.
+// AddConsumer creates a consumer in group g and returns it, or nil if the name is already in use. REQUIRES: g is from
+// MutableGroup.
 func (s *Stream) AddConsumer(g *StreamGroup, name []byte, nowMs int64) *StreamConsumer {
 	if g.Consumer(name) != nil {
 		return nil
@@ -184,8 +185,8 @@ func (s *Stream) Deliver(g *StreamGroup, u *StreamConsumer, p PendingEntry) {
 	u.Pending.Set(p.ID)
 }
 
-// Release makes p pending for no consumer, after all that were released before. REQUIRES: g is from
-// MutableGroup.
+// Release detaches the pending entry p from its consumer but keeps it pending in the group. The entry is ordered after
+// all previously released entries. REQUIRES: g is from MutableGroup.
 func (s *Stream) Release(g *StreamGroup, p PendingEntry, nowMs int64) {
 	p.Consumer, p.DeliveredMs = "", releasedMs+nowMs
 	g.indexOldest()
@@ -198,7 +199,7 @@ func (s *Stream) Release(g *StreamGroup, p PendingEntry, nowMs int64) {
 	}
 }
 
-// released returns how many pending entries of all groups were released.
+// released returns the number of pending entries, in all groups, that were released and have no consumer.
 func (s *Stream) released() (n int) {
 	s.Groups.Scan(func(x StreamGroupItem) bool {
 		n += x.Group.Released
@@ -222,7 +223,8 @@ func (g *StreamGroup) releasedEntries() (list []PendingEntry) {
 	return list
 }
 
-// setPending adds or replaces a pending entry of the group, but not of a consumer.
+// setPending adds or replaces an entry in the group's pending list, and returns the replaced entry. It does not update
+// the consumers' pending lists.
 func (s *Stream) setPending(g *StreamGroup, p PendingEntry) (old PendingEntry, had bool) {
 	if old, had = g.Pending.Set(p); had {
 		g.unindex(old)
@@ -246,7 +248,7 @@ func (g *StreamGroup) deletePending(id StreamID) (p PendingEntry, had bool) {
 	return p, had
 }
 
-// unindex removes an entry that is no longer in Pending from Released and oldest.
+// unindex updates the Released counter and the delivery-time index after entry p has left the pending list.
 func (g *StreamGroup) unindex(p PendingEntry) {
 	if p.IsReleased() {
 		g.Released--
@@ -256,8 +258,8 @@ func (g *StreamGroup) unindex(p PendingEntry) {
 	}
 }
 
-// EachOldest calls f for the pending entries, those first that were delivered first, until f
-// returns false. f must not change the group. Only the goroutine that changes the stream may call it.
+// EachOldest calls f for the pending entries in order of delivery time, until f returns false. f must not change the
+// group. EachOldest may build an index, so only the goroutine that changes the stream may call it.
 func (g *StreamGroup) EachOldest(f func(p PendingEntry) bool) {
 	g.indexOldest()
 	g.oldest.Scan(func(d delivery) bool {

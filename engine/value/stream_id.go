@@ -52,13 +52,15 @@ func (id StreamID) Append(dst []byte) []byte {
 // streamIDTextMax is the length of the longest text that is parsed.
 const streamIDTextMax = 127
 
-// ParseStreamID parses "ms-seq", or "ms", for which Seq is missing.
+// ParseStreamID parses a stream ID of the form "ms-seq" or "ms". The parameter missing is the sequence number to use
+// if the text has none.
 func ParseStreamID(b []byte, missing uint64) (StreamID, bool) {
 	id, auto, ok := ParseAutoStreamID(b, missing)
 	return id, ok && !auto
 }
 
-// ParseAutoStreamID is ParseStreamID, but also takes "ms-*"; then auto is true.
+// ParseAutoStreamID parses a stream ID of the form "ms-seq", "ms" or "ms-*". auto is true for "ms-*". The parameter
+// missing is the sequence number to use for "ms".
 func ParseAutoStreamID(b []byte, missing uint64) (id StreamID, auto, ok bool) {
 	if len(b) > streamIDTextMax {
 		return id, false, false

@@ -1,21 +1,22 @@
 package value
 
-// SentIDs remembers the entries that producers have added with IDs of their own (XADD IDMP), so
-// that one that is sent again is not added again. Clones share its trees until either side changes.
+// SentIDs records the idempotency IDs that producers attach to stream entries (XADD IDMP), so that a retried XADD does
+// not add a duplicate. Its trees are copy-on-write and shared with clones.
 type SentIDs struct {
-	DurationMs int64 // how long it remembers an entry
-	PerMax     int   // how many of one producer
-	Added      int64 // IDs that were new
-	Repeated   int64 // IDs that were known
+	DurationMs int64 // how long an idempotency ID is retained
+	PerMax     int   // maximum number of IDs retained per producer
+	Added      int64 // number of IDs ever recorded
+	Repeated   int64 // number of duplicates detected
 
 	byID       sentTree
-	byProducer sentTree // and by age
+	byProducer sentTree // ordered by producer, then by stream entry ID
 	byAge      sentTree
 	producers  producerTree
 	bytes      int
 }
 
-// Defaults, as in Redis, and what commands may set.
+// These are the defaults, as in Redis, and the maximums for how long idempotency IDs are retained and how many per
+// producer.
 const (
 	sentDurationMs     = 100_000
 	sentPerMax         = 100
@@ -23,13 +24,13 @@ const (
 	SentPerMaxMax      = 10_000
 )
 
-// sentBytesMax bounds the memory of the IDs of one stream. Beyond it, the oldest are forgotten.
+// sentBytesMax bounds the memory of one stream's idempotency IDs. Above this limit, the oldest IDs are dropped.
 const (
 	sentBytesMax = 64 << 20
-	sentIDBytes  = 160 // without the ID
+	sentIDBytes  = 160 // estimated overhead per idempotency ID, excluding its text
 )
 
-// sentID is an entry that a producer has added. It never changes.
+// sentID maps a producer's idempotency ID to the stream entry that was added with it. It is immutable.
 type sentID struct {
 	producer, id string
 	entry        StreamID
@@ -39,7 +40,7 @@ func (x *sentID) before(y *sentID) bool {
 	return x.producer < y.producer || x.producer == y.producer && x.id < y.id
 }
 
-// producer counts the IDs of a producer.
+// producer holds the name of an XADD IDMP producer and the number of its retained idempotency IDs.
 type producer struct {
 	name string
 	n    int
@@ -74,7 +75,7 @@ func (s *SentIDs) clone() *SentIDs {
 	return &c
 }
 
-// Len returns how many IDs there are, and of how many producers.
+// Len returns the number of retained idempotency IDs and the number of producers.
 func (s *SentIDs) Len() (ids, producers int) { return s.byID.Len(), s.producers.Len() }
 
 // Find returns the entry that a producer has added with an ID. s may be nil.
@@ -88,7 +89,8 @@ func (s *SentIDs) Find(producer, id []byte) (entry StreamID, found bool) {
 	return StreamID{}, false
 }
 
-// add remembers an entry. REQUIRES: the ID is not there.
+// add records that the named producer added an entry with the idempotency ID id. REQUIRES: the producer does not have
+// this ID yet.
 func (s *SentIDs) add(name, id []byte, entry StreamID) {
 	p, known := s.producers.Get(producer{name: viewString(name)})
 	if !known {
@@ -104,7 +106,8 @@ func (s *SentIDs) add(name, id []byte, entry StreamID) {
 	s.bytes += sentIDBytes + len(id)
 }
 
-// limit forgets the oldest IDs of a producer, and of all, that are too many.
+// limit drops the oldest idempotency IDs until the named producer is within PerMax and the stream is within
+// sentBytesMax.
 func (s *SentIDs) limit(name []byte) {
 	for p, _ := s.producers.Get(producer{name: viewString(name)}); p.n > s.PerMax; p.n-- {
 		var oldest *sentID
@@ -134,9 +137,10 @@ func (s *SentIDs) remove(x *sentID) {
 	s.bytes -= sentIDBytes + len(p.name)
 }
 
-// eachProducer calls of for each producer, and after it each for its IDs, the oldest first.
+// eachProducer visits the producers in name order. It passes each producer to the first callback, and then passes this
+// producer's idempotency IDs, oldest first, to the second.
 func (s *SentIDs) eachProducer(of func(producer), each func(*sentID)) {
-	pivot := &sentID{} // one for all producers, of which there may be millions
+	pivot := &sentID{} // allocated once, because there may be millions of producers
 	s.producers.Scan(func(p producer) bool {
 		of(p)
 		pivot.producer = p.name
@@ -150,7 +154,7 @@ func (s *SentIDs) eachProducer(of func(producer), each func(*sentID)) {
 	})
 }
 
-// MutableSent returns what s remembers, to be changed.
+// MutableSent returns the stream's idempotency state for modification, creating it if necessary.
 func (s *Stream) MutableSent() *SentIDs {
 	if s.Sent == nil {
 		s.Sent = newSentIDs()
@@ -158,8 +162,8 @@ func (s *Stream) MutableSent() *SentIDs {
 	return s.Sent
 }
 
-// SetSentWindow sets for how many seconds a new stream remembers IDs, and how many of each producer. A value outside
-// the permitted range leaves the default.
+// SetSentWindow sets for how many seconds a new stream retains idempotency IDs, and how many it retains per producer.
+// A value outside the permitted range leaves the default.
 func (s *Stream) SetSentWindow(seconds, perMax int) {
 	if ms := int64(seconds) * 1000; seconds > 0 && seconds <= SentDurationSecMax && ms != sentDurationMs {
 		s.MutableSent().DurationMs = ms
@@ -169,10 +173,10 @@ func (s *Stream) SetSentWindow(seconds, perMax int) {
 	}
 }
 
-// AddSent remembers the last entry of s by the ID that its producer gave it.
+// AddSent records a producer's idempotency ID for the entry that was last added to s.
 func (s *Stream) AddSent(producer, id []byte) { s.RecordSent(producer, id, s.Last) }
 
-// RecordSent remembers an entry by the ID that its producer gave it, instead of another entry with that ID.
+// RecordSent maps a producer's idempotency ID to a stream entry, replacing any earlier mapping of this ID.
 func (s *Stream) RecordSent(producer, id []byte, entry StreamID) {
 	sent := s.MutableSent()
 	if old, had := sent.byID.Get(&sentID{producer: viewString(producer), id: viewString(id)}); had {
@@ -183,7 +187,8 @@ func (s *Stream) RecordSent(producer, id []byte, entry StreamID) {
 	sent.limit(producer)
 }
 
-// NextDeadlineMs returns when the first ID of a producer is forgotten; 0: there is none.
+// NextDeadlineMs returns the Unix time in milliseconds at which the stream's oldest idempotency ID expires, or 0 if it
+// has none.
 func (s *Stream) NextDeadlineMs() int64 {
 	if s.Sent == nil {
 		return 0
@@ -195,10 +200,11 @@ func (s *Stream) NextDeadlineMs() int64 {
 	return int64(min(x.entry.Ms, sentEntryMsMax)) + s.Sent.DurationMs
 }
 
-// sentEntryMsMax is the latest time of an entry that counts: clients can make later IDs.
+// sentEntryMsMax caps the timestamp of a stream ID when the expiry of an idempotency ID is computed. Clients can
+// choose stream IDs so large that the sum would overflow.
 const sentEntryMsMax = 1 << 62
 
-// ForgetDue removes at most limit IDs of producers that are past their deadline, and returns how many.
+// ForgetDue removes expired idempotency IDs, up to the given limit, and returns the number removed.
 func (s *Stream) ForgetDue(nowMs int64, limit int) int {
 	for n := range limit {
 		if ms := s.NextDeadlineMs(); ms == 0 || ms > nowMs {

@@ -1,9 +1,11 @@
 package value
 
-// How far a group has read. Entries that were removed before the group got them count as read. Advance and Lag forget
-// those that were trimmed, and stay for old logs; AdvanceExactly and ExactLag are right, or say that they don't know.
+// This file tracks a consumer group's entries-read counter and lag. Entries that were removed before delivery count as
+// read. Advance and Lag miscount trimmed entries, and remain for replaying old logs. AdvanceExactly and ExactLag
+// either give the correct result or report that it is unknown.
 
-// AdvanceExactly updates Last and Read of a group that delivers an entry. REQUIRES: g is from MutableGroup.
+// AdvanceExactly updates a group's last delivered ID and entries-read counter when an entry is delivered. Unlike
+// Advance, it accounts for trimmed entries. REQUIRES: g is from MutableGroup.
 func (s *Stream) AdvanceExactly(g *StreamGroup, id StreamID) {
 	if !g.Last.Before(id) {
 		return
@@ -31,13 +33,14 @@ func (s *Stream) ExactLag(g *StreamGroup) (int64, bool) {
 	return s.Added - read, read != ReadUnknown
 }
 
-// canCountOn reports whether Read is known, and all entries that were added after those are still there.
+// canCountOn reports whether the group's entries-read counter is reliable: it is known, and no entry from the group's
+// position onwards has been deleted or trimmed.
 func (s *Stream) canCountOn(g *StreamGroup) bool {
 	return g.Read != ReadUnknown && !g.Last.Before(s.First) && !s.gapsFrom(g.Last)
 }
 
-// Advance updates Last and Read of a group that delivers an entry. REQUIRES: g is from
-// MutableGroup.
+// Advance updates a group's last delivered ID and entries-read counter when an entry is delivered. It miscounts
+// trimmed entries and remains for old logs; see AdvanceExactly. REQUIRES: g is from MutableGroup.
 func (s *Stream) Advance(g *StreamGroup, id StreamID) {
 	if !g.Last.Before(id) {
 		return
@@ -50,8 +53,8 @@ func (s *Stream) Advance(g *StreamGroup, id StreamID) {
 	g.Last = id
 }
 
-// gapsFrom reports whether XDEL may have removed entries between an ID and the end: the
-// entries that are left can't be counted on then.
+// gapsFrom reports whether XDEL may have removed an entry at or after the given ID. If so, the counters do not tell
+// how many entries follow the ID.
 func (s *Stream) gapsFrom(id StreamID) bool {
 	return s.Length > 0 && !s.MaxRemoved.IsZero() && !s.MaxRemoved.Before(s.First) && !s.MaxRemoved.Before(id)
 }

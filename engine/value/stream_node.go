@@ -6,28 +6,28 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
-// streamNode has up to stream-node-max-entries entries in the same form as a listpack of
-// a stream in Redis: where nodes end decides what XTRIM ~ removes. buf has the elements
-// after the two counters with which Redis begins:
+// streamNode holds up to stream-node-max-entries entries in the listpack format of Redis streams. The format must
+// match, because node boundaries decide which entries XTRIM ~ removes. buf omits the two entry counters with which
+// Redis' listpack begins:
 //
 //	node   = nfields field{nfields} 0 entry*
 //	entry  = flags ms seq value{nfields} n              (flagSameFields)
 //	       | flags ms seq k (field value){k} n
 //
-// ms and seq are relative to the ID of the node, which is that of its first entry. n is
-// the number of elements of the entry before it, to step backwards. A removed entry is
-// only marked. When all are marked, the node is removed.
+// ms and seq are relative to the node's ID, which is the ID of its first entry. The trailing n counts the other
+// elements of its entry, so that the node can be read backwards. A deleted entry is only marked, and the node is
+// removed when all its entries are marked.
 type streamNode struct {
 	token   *cowToken
 	ID      StreamID
-	last    StreamID // of the last entry, which may be a removed one
+	last    StreamID // ID of the last entry, even if that entry is deleted
 	live    int
 	dead    int // removed entries
 	nfields int
 	head    int // where the first entry begins
-	skipped int // so many bytes after head are known to have only removed entries
+	skipped int // length of a prefix of buf[head:] that is known to hold only deleted entries
 	buf     []byte
-	shared  []sharedValue // in the order of their positions
+	shared  []sharedValue // long values that are held by reference, ordered by position
 }
 
 const (
@@ -40,7 +40,7 @@ type StreamEntry struct {
 	node    *streamNode
 	ID      StreamID
 	pos     int // where the flags begin
-	body    int // where the values begin, or k
+	body    int // offset of the values, or of the field count if the entry has its own fields
 	next    int // where the next entry begins
 	removed bool
 	same    bool
@@ -64,8 +64,8 @@ func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable
 	return n
 }
 
-// handOver frees the spare room of a full node. The next node probably becomes as large, so it gets that size at once,
-// unless the reserve would be a large share of the stream.
+// handOver releases the spare capacity of the full node n and preallocates the buffer of its successor, which will
+// probably become as large. The preallocation is at most a fifth of the stream's size.
 func (n *streamNode) handOver(next *streamNode, streamBytes int) {
 	const reservedMax = 4096
 	n.buf = room.Trim(n.buf)

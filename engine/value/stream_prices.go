@@ -1,11 +1,12 @@
 package value
 
-// Prices of work on streams, in elements. They follow from the contents alone, so they are the same on every node.
+// This file estimates the cost of stream operations in metered steps, each about the work for one element. The costs
+// depend only on the stream's contents, so they are equal on all replicas.
 
 // StepsToFind returns the work of finding the entry with an ID and going through its fields.
 func (s *Stream) StepsToFind(id StreamID) int { return s.nodeOf(id).stepsToFind() }
 
-// stepsToFind is StepsToFind for an entry of n, which may be nil.
+// stepsToFind returns the metered cost of finding an entry in node n and reading its fields. n may be nil.
 func (n *streamNode) stepsToFind() int {
 	const sharedBytesMax = 4096 // by default, a larger node has a single entry
 	if n == nil {
@@ -17,14 +18,15 @@ func (n *streamNode) stepsToFind() int {
 // StepsPerEntry returns the average work of replying with an entry.
 func (s *Stream) StepsPerEntry() int { return 1 + s.nodeBytes/max(s.Length, 1)/128 }
 
-// Memory that commands add to a stream, without names.
+// These are the accounted bytes of one pending entry, and of one consumer without its name.
 const (
 	PendingBytes  = pendingBytes
 	ConsumerBytes = consumerBytesFixed
 )
 
-// OrderByAge builds the order that EachOldest and Release need, unless the group has it. It calls did for each pending
-// entry. Only the goroutine that changes the stream may call it.
+// OrderByAge builds the group's index of pending entries by delivery time, which EachOldest and Release need, unless
+// it exists. It reports one step per entry to the callback did. Only the goroutine that changes the stream may call
+// it.
 func (g *StreamGroup) OrderByAge(did func(steps int)) {
 	if g.oldest.Exists() {
 		return

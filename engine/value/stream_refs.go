@@ -1,13 +1,13 @@
 package value
 
-// StreamRefs says what happens to the references to an entry that is removed: groups refer to it
-// while it is pending, or still to be delivered.
+// StreamRefs selects how deleting a stream entry treats the consumer groups that refer to it. A group refers to an
+// entry that is pending or not yet delivered.
 type StreamRefs int
 
 const (
-	KeepRefs StreamRefs = iota // it stays pending
-	DropRefs                   // it is no longer pending in any group
-	NoRefs                     // it is removed only if no group refers to it
+	KeepRefs StreamRefs = iota // delete the entry, but leave it in the pending lists
+	DropRefs                   // delete the entry, and remove it from all pending lists
+	NoRefs                     // delete the entry only if no group refers to it
 )
 
 // IsReferenced reports whether a group has not delivered an entry yet, or has it pending.
@@ -20,7 +20,8 @@ func (s *Stream) IsReferenced(id StreamID) (found bool) {
 	return found
 }
 
-// RemoveReferenced removes an entry, if refs permits that.
+// RemoveReferenced deletes an entry, treats the consumer groups' references to it as refs specifies, and reports
+// whether the entry was deleted.
 func (s *Stream) RemoveReferenced(id StreamID, refs StreamRefs) (removed bool) {
 	switch refs {
 	case NoRefs:
@@ -37,8 +38,8 @@ func (s *Stream) RemoveReferenced(id StreamID, refs StreamRefs) (removed bool) {
 	return s.Remove(id)
 }
 
-// trimReferenced is Trim for all t.Refs but KeepRefs. It looks at each entry, and never leaves more than
-// it must.
+// trimReferenced trims the stream under the policies DropRefs and NoRefs, and returns the number of deleted entries.
+// It examines entries one by one, and trims exactly even if t.Approx is set.
 func (s *Stream) trimReferenced(t *StreamTrim) int64 {
 	var ids []StreamID
 	s.Ascend(StreamID{}, StreamIDMax, func(e StreamEntry) bool {

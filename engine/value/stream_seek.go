@@ -27,7 +27,8 @@ func skipElements(p []byte, pos, n int) int {
 	return pos
 }
 
-// header reads the beginning of the entry at pos. body is where the values begin, or their number.
+// header decodes the ID and flags of the entry at offset pos. body is the offset of the entry's values, or of its
+// field count if it has its own fields.
 func (n *streamNode) header(pos int) (id StreamID, flags uint64, body int) {
 	if h := n.buf[pos:]; len(h) > 4 && h[0]|h[2]|h[4] < 0x80 {
 		return StreamID{n.ID.Ms + uint64(h[2]), n.ID.Seq + uint64(h[4])}, uint64(h[0]), pos + 6
@@ -38,7 +39,8 @@ func (n *streamNode) header(pos int) (id StreamID, flags uint64, body int) {
 	return StreamID{n.ID.Ms + ms, n.ID.Seq + seq}, flags, pos
 }
 
-// after returns where the next entry begins, from the results of header.
+// after returns the offset of the next entry, given the flags and body offset that header returned for the current
+// entry.
 func (n *streamNode) after(flags uint64, body int) int {
 	if flags&flagSameFields != 0 {
 		return skipElements(n.buf, body, n.nfields+1)
@@ -47,7 +49,8 @@ func (n *streamNode) after(flags uint64, body int) int {
 	return skipElements(n.buf, body, 2*int(fields)+1)
 }
 
-// seekFrom returns the position of the first entry from pos on that is not removed and not before an ID, or the end.
+// seekFrom scans from offset pos, and returns the offset of the first undeleted entry whose ID is at least id, or
+// len(n.buf).
 func (n *streamNode) seekFrom(pos int, id StreamID) int {
 	for pos < len(n.buf) {
 		there, flags, body := n.header(pos)
@@ -59,7 +62,8 @@ func (n *streamNode) seekFrom(pos int, id StreamID) int {
 	return pos
 }
 
-// seek is seekFrom for the whole node. It begins at the end that seems nearer to the ID.
+// seek returns the offset of the node's first undeleted entry whose ID is at least id, or len(n.buf). It scans from
+// the end of the node that seems nearer.
 func (n *streamNode) seek(id StreamID) int {
 	fromHead, fromEnd := id.Ms-n.ID.Ms, n.last.Ms-id.Ms
 	if n.ID.Ms == n.last.Ms {
@@ -83,7 +87,8 @@ func (n *streamNode) seek(id StreamID) int {
 	return found
 }
 
-// entryIf returns the entry at pos, which may be the end, if it has an ID.
+// entryIf returns the entry at offset pos if its ID equals id. It returns false otherwise, and if pos is the end of
+// the node.
 func (n *streamNode) entryIf(pos int, id StreamID) (StreamEntry, bool) {
 	if pos < len(n.buf) {
 		if e := n.entry(pos); e.ID == id {
@@ -93,8 +98,8 @@ func (n *streamNode) entryIf(pos int, id StreamID) (StreamEntry, bool) {
 	return StreamEntry{}, false
 }
 
-// StreamFinder finds many entries. It continues where it has found the last one, so ascending IDs are found quickly.
-// It is valid until entries are added or removed.
+// StreamFinder looks up a series of stream entries. Each search resumes at the previous hit, so ascending IDs are
+// found quickly. It is valid until entries are added or removed.
 type StreamFinder struct {
 	s    *Stream
 	last StreamEntry
@@ -103,7 +108,8 @@ type StreamFinder struct {
 // Finder returns a StreamFinder for the stream.
 func (s *Stream) Finder() StreamFinder { return StreamFinder{s: s} }
 
-// Find is Stream.Find, and steps is Stream.StepsToFind.
+// Find returns the entry with the given ID, whether it exists, and the metered cost of the lookup, which equals
+// Stream.StepsToFind.
 func (f *StreamFinder) Find(id StreamID) (e StreamEntry, found bool, steps int) {
 	n := f.last.node
 	if n != nil && !id.Before(f.last.ID) && !n.last.Before(id) {

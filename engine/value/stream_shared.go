@@ -5,10 +5,12 @@ import (
 	"slices"
 )
 
-// Immutable returns the bytes of a value in memory that never changes, or nil if the value must be copied.
+// Immutable is a callback that lets a stream keep a long value by reference. It returns the value's bytes in memory
+// that will never change, or nil if the value must be copied.
 type Immutable func(value []byte) []byte
 
-// shared returns the value in memory that a stream may share, or nil. A nil Immutable shares nothing.
+// shared returns bytes that the stream may keep by reference, or nil if the value must be copied. Short values are
+// always copied, as are all values if f is nil.
 func (f Immutable) shared(value []byte) []byte {
 	if f == nil || len(value) < sharedMin {
 		return nil
@@ -16,14 +18,14 @@ func (f Immutable) shared(value []byte) []byte {
 	return f(value)
 }
 
-// sharedValue is a value of a stream node that lies elsewhere (shared.go).
+// sharedValue is a long field value that a stream node holds by reference, outside its buffer (shared.go).
 type sharedValue struct {
-	pos     int // of its placeholder
+	pos     int // offset of the value's placeholder in the node's buffer
 	text    []byte
-	outside int // by how many bytes this value and those before it exceed their placeholders
+	outside int // bytes by which the buffer would grow if this and all earlier values were inlined
 }
 
-// size returns the length that buf would have with all values in place.
+// size returns the node's encoded size, counting values that are held by reference as if they were in buf.
 func (n *streamNode) size() int { return len(n.buf) + n.outside() }
 
 func (n *streamNode) outside() int {
@@ -33,7 +35,8 @@ func (n *streamNode) outside() int {
 	return n.shared[len(n.shared)-1].outside
 }
 
-// appendValue is appendElement for the value of a field. b is the node's next buf.
+// appendValue encodes a field value into b, which will become n.buf. A long immutable value is held by reference, and
+// only a placeholder is appended.
 func (n *streamNode) appendValue(b, value []byte, immutable Immutable) []byte {
 	text := immutable.shared(value)
 	if text == nil {
@@ -44,7 +47,8 @@ func (n *streamNode) appendValue(b, value []byte, immutable Immutable) []byte {
 	return appendElement(b, nil)
 }
 
-// valueAt is elementAt for the value of a field.
+// valueAt returns the field value at offset pos and the offset of the next element. It resolves the placeholder of a
+// value that is held by reference.
 func (n *streamNode) valueAt(pos int) (Element, int) {
 	if len(n.shared) > 0 {
 		byPosition := func(v sharedValue, pos int) int { return cmp.Compare(v.pos, pos) }
@@ -55,7 +59,8 @@ func (n *streamNode) valueAt(pos int) (Element, int) {
 	return elementAt(n.buf, pos)
 }
 
-// appendParts appends the elements of the node, with all values in place.
+// appendParts appends the node's encoded elements to p, replacing each placeholder with the long value that it stands
+// for.
 func (n *streamNode) appendParts(p packParts) packParts {
 	from := 0
 	for _, v := range n.shared {

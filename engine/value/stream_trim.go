@@ -10,7 +10,9 @@ type StreamTrim struct {
 	Limit    int64 // how many entries may be removed; 0: any number
 	Refs     StreamRefs
 
-	Last StreamID // set by Trim: the last entry that it has removed, unless that is noted in MaxRemoved
+	// Last is set by Trim to the ID of the last entry removed. It stays unset with DropRefs and NoRefs, which update
+	// Stream.MaxRemoved instead.
+	Last StreamID
 }
 
 // Applies reports whether there is anything to remove.

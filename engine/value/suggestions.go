@@ -19,7 +19,7 @@ func appendRDBSuggestions(dst []byte, dict *suggest.Dictionary, out rdbOutput) [
 	return append(dst, moduleEnd)
 }
 
-// suggestions reads the value of a module, which must be a suggestion dictionary.
+// suggestions decodes a suggestion dictionary (FT.SUGADD) from a Redis module value.
 func (d *rdbReader) suggestions() (v Stored, ok bool) {
 	_, encoding := rdbmodule.Split(d.number())
 	dict := new(suggest.Dictionary)

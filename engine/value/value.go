@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// Type is what a key holds. The numbers are part of the snapshot format.
+// Type is the data type of a key's value. The numbers are part of the snapshot format.
 type Type uint8
 
 const (
@@ -24,7 +24,7 @@ const (
 	TypeBloom     Type = 9
 	// The number 10 is suggest.Type.
 
-	TypeNone Type = 0xff // no value has it
+	TypeNone Type = 0xff // a sentinel that matches no stored value
 )
 
 var typeNames = map[Type]string{
@@ -121,15 +121,14 @@ func EncodingOf(rec keyspace.Record) string {
 	return "listpack"
 }
 
-// Codec is the snapshot form of a type's objects; it has no functions if values
-// of the type are always bytes. Equal objects encode to equal bytes, whatever
-// commands have made them. Decode copies what it needs of b, and returns an
-// error for bytes that Encode can't have made.
+// Codec holds the functions that serialize one type's objects for snapshots. They are nil for a type whose values are
+// always byte strings. Equal objects encode to equal bytes, regardless of the commands that built them. Decode does
+// not retain its input, and returns an error for bytes that Encode cannot have produced.
 type Codec struct {
 	Encode func(dst []byte, obj keyspace.Object) []byte
 	Decode func(b []byte) (keyspace.Object, error)
-	// DecodeFrom is Decode for the next size bytes of r, of which only a small part is in memory at a time. An error of
-	// r makes the value malformed.
+	// DecodeFrom decodes an object from the next size bytes of r, buffering only a small part at a time. A read error
+	// is reported as a malformed value.
 	DecodeFrom func(r io.Reader, size int) (keyspace.Object, error)
 }
 
@@ -159,7 +158,7 @@ func encodeObject(dst []byte, obj keyspace.Object) []byte {
 	return obj.(Piecewise).EncodePieces(dst, nil)
 }
 
-// CodecOf finds the codec of a type; false: there is no such type.
+// CodecOf returns the snapshot codec of a type, or false if the type is unknown.
 func CodecOf(t Type) (Codec, bool) {
 	if int(t) >= len(codecs) {
 		return Codec{}, false

@@ -9,23 +9,24 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors/filter"
 )
 
-// The range of the option M, as in Redis.
+// VectorMMin and VectorMMax limit the M option of VADD, the number of graph links per vector, as in Redis.
 const (
 	VectorMMin = 4
 	VectorMMax = 4096
 )
 
 const (
-	// vectorSetOverhead estimates the memory of an empty set beside its parts, and nameOverhead that of a name beside
-	// its bytes: its end in a block, its place in a leaf, and the room that these have left.
+	// vectorSetOverhead is the estimated fixed memory of a vector set. nameOverhead is the memory per element name
+	// beyond its bytes: its end offset, its entry in the name index, and spare capacity.
 	vectorSetOverhead = 512
 	nameOverhead      = 11
-	// vectorSetPadding is what the first pages of a set take beyond that.
+	// vectorSetPadding is the memory of a set's first pages that vectorSetOverhead does not cover.
 	vectorSetPadding = 256
 )
 
-// VectorSet has elements with a name, a vector and maybe attributes. Its Index gives each a slot, by which the names
-// and the attributes are kept. A slot is valid until its element is removed or gets another vector.
+// VectorSet is a Redis vector set, whose elements have a name, a vector and optional attributes. The Index assigns
+// each element a slot number, under which its name and attributes are stored. A slot is valid until the element is
+// removed or its vector is replaced.
 type VectorSet struct {
 	id         uint64
 	added      uint64
@@ -48,7 +49,7 @@ func (s *VectorSet) Clone() keyspace.Object {
 	}
 }
 
-// Bytes implements keyspace.Object.
+// Bytes implements keyspace.Object. It estimates the memory of the index, names, attributes and projection.
 func (s *VectorSet) Bytes() int {
 	n := vectorSetOverhead + int(s.index.Bytes()) + int(s.attributes.Bytes()) + s.names.Bytes() + s.Len()*nameOverhead
 	if s.projection != nil {
@@ -57,30 +58,33 @@ func (s *VectorSet) Bytes() int {
 	return n
 }
 
-// Padding implements keyspace.Padded. It counts what free slots take beside used ones: all names of a block have their
-// ends in it.
+// Padding implements keyspace.Padded. It estimates the memory of unused slots, each of which still occupies an end
+// offset in its block of names.
 func (s *VectorSet) Padding() int {
 	const bytesPerEnd = 4
 	free := s.index.Slots() - s.Len()
 	return vectorSetPadding + s.index.SpareBytes() + bytesPerEnd*min(free, (nameindex.NamesPerBlock-1)*s.Len())
 }
 
-// NeedsWork implements keyspace.Unfinished.
+// NeedsWork implements keyspace.Unfinished. It reports whether the search graph has deferred work, such as linking new
+// vectors.
 func (s *VectorSet) NeedsWork() bool { return s.index.NeedsWork() }
 
-// ID returns what tells s from other sets that its key has held: links that were chosen for one don't fit another.
+// ID returns a number that distinguishes s from other vector sets that the same key has held. It prevents graph links
+// computed for one set from being applied to another.
 func (s *VectorSet) ID() uint64 { return s.id }
 
-// SetID makes s another set than the one of which it is a copy.
+// SetID gives s a new identity, so that a copied set is not mistaken for its original.
 func (s *VectorSet) SetID(id uint64) { s.id = id }
 
-// Added returns how many vectors s has ever got.
+// Added returns the number of vectors ever added to s, including replacements.
 func (s *VectorSet) Added() uint64 { return s.added }
 
-// Index returns the vectors and their links. Only s may add or remove vectors.
+// Index returns the index that holds the vectors and their search graph. Callers must add and remove vectors through
+// s, not through the index.
 func (s *VectorSet) Index() *vectors.Index { return s.index }
 
-// Projection returns what turns the vectors of clients into those of s; nil if they are the same.
+// Projection returns the dimensionality reduction (REDUCE) that is applied to input vectors, or nil if there is none.
 func (s *VectorSet) Projection() *vectors.Projection { return s.projection }
 
 // Columns returns the attributes, to be read only.
@@ -92,7 +96,7 @@ func (s *VectorSet) Len() int { return s.index.Len() }
 // Dim returns the number of components of a vector, after the projection.
 func (s *VectorSet) Dim() int { return s.index.Store().Options().Dim }
 
-// Slot finds an element.
+// Slot returns the slot number of the element with the given name.
 func (s *VectorSet) Slot(name []byte) (slot uint32, found bool) { return s.names.Find(name) }
 
 // Name returns the name of an element, to be read until the next change of s.
@@ -101,10 +105,10 @@ func (s *VectorSet) Name(slot uint32) []byte { return s.names.Name(slot) }
 // NameBytes returns the length of all names.
 func (s *VectorSet) NameBytes() int { return s.names.Bytes() }
 
-// Attributes returns those of an element; "" if it has none.
+// Attributes returns the JSON attributes of the element in a slot, or "" if it has none.
 func (s *VectorSet) Attributes(slot uint32) string { return s.attributes.Get(slot) }
 
-// SetAttributes replaces those of an element; "" removes them.
+// SetAttributes replaces the JSON attributes of the element in a slot. An empty string removes them.
 func (s *VectorSet) SetAttributes(slot uint32, json string) { s.attributes.Set(slot, json) }
 
 // Add adds an element, or replaces its vector and keeps its attributes. The errors are those of vectors.Index.Add, and
@@ -113,7 +117,8 @@ func (s *VectorSet) Add(name []byte, v []float32) (slot uint32, isNew bool, err 
 	return s.AddWith(name, func(store *vectors.Store, slot uint32) error { return store.Set(slot, v) })
 }
 
-// AddWith is Add for a vector in its stored form, which set puts into the slot.
+// AddWith adds an element or replaces its vector, keeping its attributes. The callback set writes the vector into the
+// given slot of the store, so the vector can be supplied in its stored form.
 func (s *VectorSet) AddWith(name []byte, set func(*vectors.Store, uint32) error) (slot uint32, isNew bool, err error) {
 	if slot, err = s.index.AddWith(set); err != nil {
 		return 0, false, err
@@ -145,10 +150,10 @@ func (s *VectorSet) remove(name []byte, slot uint32) {
 	s.index.Remove(slot)
 }
 
-// Rank returns how many names are below a name, and whether that is there itself.
+// Rank returns the number of element names that sort before name, and whether name itself is present.
 func (s *VectorSet) Rank(name []byte) (rank int, found bool) { return s.names.Rank(name) }
 
-// From returns the slots in the order of their names, but for the first rank ones.
+// From iterates over the elements' slots in name order, starting at the given zero-based rank.
 func (s *VectorSet) From(rank int) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) { s.names.Walk(rank, yield) }
 }
@@ -163,7 +168,7 @@ func (s *VectorSet) nameAt(rank int) (name []byte) {
 // Random returns a name, each with the same probability. REQUIRES: s is not empty.
 func (s *VectorSet) Random(r Rand) []byte { return s.nameAt(int(r.Uint64N(uint64(s.Len())))) }
 
-// RandomSome gives f n different names, each with the same probability. REQUIRES: s has so many.
+// RandomSome calls f with n distinct element names, chosen uniformly at random. REQUIRES: n <= s.Len().
 func (s *VectorSet) RandomSome(r Rand, n int, f func(name []byte)) {
 	left := s.Len()
 	if n > left/8 { // a walk through all costs less than so many searches

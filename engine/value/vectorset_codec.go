@@ -15,10 +15,10 @@ import (
 //	set        = version id added index projection (slot name attributes)*
 //	projection = 0 | inputs n float{n}
 //
-// Package vectors has the form of the index, which says how many elements follow. They are in the order of their names.
-// n is 0 for a projection with its own matrix.
+// Package vectors defines the encoding of the index, which includes the number of elements. The elements follow in
+// name order. n is 0 for a projection that generates its default matrix.
 
-// EncodePieces implements Piecewise.
+// EncodePieces implements Piecewise. It writes the index, the projection, and each element's name and attributes.
 func (s *VectorSet) EncodePieces(buf []byte, flush func([]byte) []byte) []byte {
 	buf = binary.AppendUvarint(binary.AppendUvarint(append(buf, codecVersion), s.id), s.added)
 	buf = appendProjection(s.index.Encode(buf, flush), s.projection, flush)
@@ -43,10 +43,12 @@ func appendProjection(dst []byte, p *vectors.Projection, out flusher) []byte {
 	return dst
 }
 
-// AppendContents appends what clients have put into s, for a digest. It depends neither on slots nor on links.
+// AppendContents appends the client-visible contents of s to dst, for computing a digest. The output is independent of
+// slot numbers and graph links.
 func (s *VectorSet) AppendContents(dst []byte) []byte { return s.ContentsPieces(dst, nil) }
 
-// ContentsPieces is AppendContents in the manner of Piecewise.
+// ContentsPieces streams the client-visible contents of s through flush, for computing a digest. It returns the last
+// piece, as Piecewise.EncodePieces does.
 func (s *VectorSet) ContentsPieces(dst []byte, flush func([]byte) []byte) []byte {
 	o := s.index.Options()
 	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(o.Form)), uint64(o.Dim)), uint64(o.M))
@@ -88,7 +90,7 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	return s, nil
 }
 
-// next is Take for a caller that uses no earlier slice any more.
+// next reads n bytes. It may reuse the input buffer, which invalidates slices from earlier reads.
 func (d *decoder) next(n int) (b []byte, ok bool) {
 	d.Advance()
 	b = d.Take(uint64(n))

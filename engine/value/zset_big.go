@@ -15,7 +15,7 @@ type bigZset struct {
 	seed  *[4]uint64
 	index scoreindex.Index
 	order scoreTree
-	bytes int // of all members, and scoreBytes for each
+	bytes int // total length of the members, plus scoreBytes per member
 }
 
 const scoreBytes = 8
@@ -80,7 +80,7 @@ func (z *bigZset) put(old ZsetSpot, member []byte, score float64) {
 	}
 }
 
-// insert adds a member that find has not found, and keeps its string.
+// insert adds a new member at the spot that find returned. It keeps the member's string without copying it.
 func (z *bigZset) insert(spot ZsetSpot, x Scored) {
 	z.index.Insert(spot.at, x.Member, x.Score)
 	z.order.insert(x)

@@ -12,7 +12,7 @@ import (
 // Sorted sets are built here from all their members at once. A function with the parameter did calls it with the
 // number of steps since the last call, so that a long build can be suspended.
 
-// stepBytes is how many bytes of a member count as one more step.
+// stepBytes is the number of bytes of a member that cost one additional step of metered work.
 const stepBytes = 256
 
 func uncounted(int) {}
@@ -46,9 +46,9 @@ func SortMembers(members []Scored, did func(steps int)) {
 	}
 }
 
-// BuildZset builds a sorted set of members, which must be different. It sorts them, and may keep their strings.
-// oneByOne gives the result of single commands that add them in order. As in Redis, this shows in a big set with a
-// score of -0: built one by one it begins as bytes, where -0 is 0.
+// BuildZset builds a sorted set from distinct members. It sorts the slice and may keep its strings. If oneByOne is
+// set, the result equals that of adding the members individually in sorted order. As in Redis, this matters only for a
+// score of -0 in a large set: such a set starts as a listpack, which stores -0 as 0.
 func (w *Workspace) BuildZset(members []Scored, oneByOne bool, did func(steps int)) Zset {
 	SortMembers(members, did)
 	s, fit := w.Zset(keyspace.Record{}, false, nil), w.packable(members)
@@ -88,7 +88,7 @@ func (w *Workspace) BigZsetOf(members []Scored, did func(steps int)) (s Zset, ok
 	return Zset{z: z, work: w}, true
 }
 
-// packable returns how many of the first members fit into the packed form.
+// packable returns the length of the longest prefix of members that is within the listpack limits of a sorted set.
 func (w *Workspace) packable(members []Scored) int {
 	limits := &w.Config.Limits
 	members = members[:min(len(members), limits.ZsetMaxListpackEntries)]
@@ -109,7 +109,7 @@ func dropZeroSigns(members []Scored) {
 	}
 }
 
-// loadBigZset builds a bigZset of different members that are in order.
+// loadBigZset builds a large sorted set from members that are distinct and already sorted.
 func loadBigZset(seed *[4]uint64, members []Scored, did func(int)) *bigZset {
 	z := &bigZset{seed: seed}
 	z.loadIndex(members, did)
@@ -117,7 +117,7 @@ func loadBigZset(seed *[4]uint64, members []Scored, did func(int)) *bigZset {
 	return z
 }
 
-// loadIndex replaces the index by one of these members. It returns false if a member is given twice.
+// loadIndex rebuilds the member-to-score index from the given members. It returns false if a member occurs twice.
 func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 	keys := radix.Keys(len(members), func(i int) uint64 {
 		name := members[i].Member
@@ -189,7 +189,7 @@ func loadScoreTree(items []Scored, did func(int)) scoreTree {
 	return t
 }
 
-// ZsetUnion collects different members.
+// ZsetUnion accumulates the distinct members of several sorted sets, using a hash table to detect duplicates.
 type ZsetUnion struct {
 	Members []Scored // in the order of their arrival
 
@@ -197,7 +197,7 @@ type ZsetUnion struct {
 	slots []uint64 // open addressing: hash<<32 | index in Members + 1; 0 is free
 }
 
-// ZsetUnion returns an empty union with room for about so many members.
+// ZsetUnion returns an empty union that is sized for the expected number of members.
 func (w *Workspace) ZsetUnion(expected int) ZsetUnion {
 	expected = min(expected, 1<<14) // a larger union grows in steps, between which its memory is checked
 	u := ZsetUnion{Members: make([]Scored, 0, expected), seed: &w.Config.Seed}

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
-// A packed sorted set has pairs of elements, a member and its score, in order. A position is that of a pair.
+// A small sorted set is a listpack of (member, score) pairs in sorted order. In this file, a position is the byte
+// offset of a pair.
 
 // elementScore parses a score that appendScore wrote.
 func elementScore(e Element) float64 {
@@ -79,8 +80,9 @@ func skipPairs(p []byte, pos, n int) int {
 	return pos
 }
 
-// searchPairs returns the position of the first pair from pos on that is not before a bound, and the number of pairs
-// that it has passed. Skipping a pair is cheaper than parsing its score, so it asks before in shrinking strides.
+// searchPairs scans the (member, score) pairs from offset pos for the first pair for which the predicate is false. It
+// returns this pair's offset and the number of pairs skipped. Skipping a pair is cheaper than parsing its score, so it
+// tests every 16th pair, then every 4th, then each.
 func searchPairs(p []byte, pos int, before func(pos int) bool) (at, passed int) {
 	for _, stride := range [...]int{16, 4} {
 		for {
@@ -97,7 +99,8 @@ func searchPairs(p []byte, pos int, before func(pos int) bool) (at, passed int) 
 	return pos, passed
 }
 
-// placePair returns the position where a member belongs that p lacks. hint is a position near which it may belong.
+// placePair returns the offset at which a new member must be inserted to keep the listpack p sorted. hint is the
+// offset to try first.
 func placePair(p []byte, hint int, member []byte, score float64) int {
 	before := func(pos int) bool {
 		if there, _ := scoreAt(p, elementSkip(p, pos)); there != score {

@@ -14,7 +14,8 @@ func (s *Zset) View() ZsetView {
 	return ZsetView{&scoreNode{count: s.Len(), items: s.Range(0, s.Len(), uncounted)}}
 }
 
-// From returns one or more consecutive members that begin at a rank; none at the end. The slice must not be changed.
+// From returns a slice of consecutive members that starts at the given rank, but may end before the set does. It
+// returns nil if the rank is past the end. The slice must not be modified.
 func (v ZsetView) From(rank int) []Scored {
 	if rank >= v.root.count {
 		return nil
@@ -30,7 +31,8 @@ func (v ZsetView) CountBelow(score float64) int { return v.root.countBelow(score
 // allocation, which each of them keeps alive.
 func (s *Zset) IsPacked() bool { return s.z == nil }
 
-// Range returns n members from a rank on, in a new slice. did receives the number of members as they are copied.
+// Range returns a new slice with n members, starting at the given rank. It reports its work, counted in members, to
+// the callback did.
 func (s *Zset) Range(rank, n int, did func(steps int)) []Scored {
 	if n == 0 {
 		return nil
