@@ -2,7 +2,8 @@ package keyspace
 
 import "math/bits"
 
-// Slots come in classes: every 2 bytes up to 128, every 4 to 256, every 8 to 512, then sixteen to a power of two.
+// classCount is the number of size classes of arena slots. The sizes increase in steps of 2 bytes up to 128, 4 bytes
+// up to 256, and 8 bytes up to 512. Above that there are sixteen classes per doubling.
 const classCount = 257
 
 func classOf(n int) int {
@@ -45,7 +46,8 @@ const (
 	sharedSpanCost = 0.03
 )
 
-// pageBytes chooses the bytes of a page for about want slots of size bytes: the largest of nearly the least waste.
+// pageBytes returns the size in bytes for a page whose slots have the given size. want is the approximate number of
+// slots. It picks the largest candidate whose waste is close to the minimum.
 func pageBytes(size, want int) int {
 	target := max(min(want, 256)*size, size)
 	if limit := max(32<<10, 4*size); target > limit {
