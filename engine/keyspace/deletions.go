@@ -123,13 +123,15 @@ func (d *deletions) load(b []byte) error {
 	return nil
 }
 
-// AppendDeletions appends the table of deleted versions to dst, for LoadDeletions.
+// AppendDeletions serializes the table that records when keys were deleted, and appends it to dst. LoadDeletions reads
+// the result.
 func (s *Space) AppendDeletions(dst []byte) []byte { return s.deleted.append(dst) }
 
-// LoadDeletions replaces the table of deleted versions by one that AppendDeletions made.
+// LoadDeletions restores the table that records when keys were deleted from the output of AppendDeletions.
 func (s *Space) LoadDeletions(b []byte) error { return s.deleted.load(b) }
 
-// DeleteAll sets the version of all absent keys. FLUSHDB makes a new Space and then calls it, or DeleteThoseOf.
+// DeleteAll makes every absent key count as deleted at the given version, but removes no keys. FLUSHDB creates an
+// empty Space and then calls DeleteAll or DeleteThoseOf on it.
 func (s *Space) DeleteAll(version uint64) { s.deleted.floor = max(s.deleted.floor, version&versionMax) }
 
 // DeleteThoseOf records that all keys of the Space old were deleted at the given version. Unlike DeleteAll, it carries

@@ -26,7 +26,7 @@ func (s *Space) EachDueElement(c *DueCursor, nowMs int64, f func(Record) bool) {
 	s.eachDue(&s.elements, c, nowMs, f)
 }
 
-// HasDueAfter reports whether EachDueKey or EachDueElement would find anything after these cursors.
+// HasDueAfter reports whether a key or collection element beyond the respective cursor has expired by nowMs.
 func (s *Space) HasDueAfter(keys, elements DueCursor, nowMs int64) bool {
 	_, hasKey := s.deadlines.firstDue(keys, nowMs)
 	_, hasElement := s.elements.firstDue(elements, nowMs)
@@ -49,7 +49,8 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 	})
 }
 
-// firstDue returns the rank of the first item after a cursor, if it is due.
+// firstDue returns the rank of the first deadline after cursor c, and whether such a deadline exists and is at or
+// before nowMs.
 func (d *deadlines) firstDue(c DueCursor, nowMs int64) (rank int, isDue bool) {
 	rank = d.tree.rankAfter(deadlineItem{c.ms, c.hash, math.MaxUint32})
 	ms, found := d.msAt(rank)

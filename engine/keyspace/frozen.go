@@ -6,10 +6,10 @@ func (s *Space) Drop() { *s = *New(s.seed) }
 
 // Retained is the memory that stays in use only because of a snapshot, in bytes.
 type Retained struct {
-	// Certain counts the records that were replaced or deleted.
+	// Certain is the size of the replaced or deleted records that share no memory with live values.
 	Certain int
-	// Possible counts large values that may still share most of their memory with a live one, as a collection does with
-	// its clone.
+	// Possible is the size of old values that may share most of their memory with a live value, as a collection does
+	// with its copy-on-write clone. Releasing the snapshot may free much less.
 	Possible int
 }
 
@@ -35,7 +35,7 @@ func (sn *Snapshot) retain(h handle, r Record) {
 // Bytes returns DataBytes as it was when the snapshot was made.
 func (sn *Snapshot) Bytes() int { return sn.data }
 
-// IsOf reports whether the snapshot was made of a space.
+// IsOf reports whether the snapshot was taken from the Space s.
 func (sn *Snapshot) IsOf(s *Space) bool { return sn.space == s }
 
 // Retained returns the memory that this snapshot and all newer snapshots keep from being freed. Only the goroutine

@@ -25,7 +25,8 @@ type segment struct {
 
 const segmentMax = 2048
 
-// segmentSteps are lengths of a segment's slots that Go's allocator gives without rounding up.
+// segmentSteps lists the slot counts in which index segments are allocated. They match Go's size classes, so no memory
+// is lost to rounding.
 var segmentSteps = [...]int{64, 80, 96, 128, 160, 192, 256, 336, 432, 512, 640, 768, 1024, 1280, 1536, 1792, 2048}
 
 // segmentLen returns the smallest segment length, in slots, that holds n keys at a load factor of at most 7/8.

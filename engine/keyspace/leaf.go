@@ -21,7 +21,8 @@ const (
 	leafKeys   = 256
 )
 
-// leafSteps are lengths of a block that Go's allocator gives without rounding up.
+// leafSteps lists the sizes in bytes in which leaves are allocated. They match Go's size classes, so no memory is lost
+// to rounding.
 var leafSteps = [...]int{128, 256, 384, 512, 768, 1024, 1280, 1536, 1792, leafBlock}
 
 func (l leaf) n() int           { return int(binary.LittleEndian.Uint16(l)) }

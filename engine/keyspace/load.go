@@ -15,8 +15,8 @@ var ErrNotEmpty = errors.New("keyspace: load: space is not empty")
 // grows the leaf instead of splitting it.
 const loadLeaf = 1792
 
-// loader builds a space from a sorted stream: leaves are appended, the index is built at the end from all hashes at
-// once.
+// loader bulk-loads a Space from keys in ascending order. It appends to the ordered tree as keys arrive, and builds
+// the hash index at the end.
 type loader struct {
 	s     *Space
 	leaf  leaf

@@ -41,7 +41,7 @@ type SetOptions struct {
 	OwnsRoom     bool   // with Immutable: nothing else uses the value's spare capacity, so Append may fill it
 }
 
-// Item is one key of a sorted stream, for Load.
+// Item is one key with its value and metadata, as input to Space.Load.
 type Item struct {
 	Key, Value []byte // Value is ignored if Object is set; both are copied
 	Object     Object

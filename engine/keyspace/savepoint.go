@@ -55,8 +55,8 @@ const (
 	layerKept = 256
 )
 
-// Savepoint returns the present state for Rollback. It takes constant time, and usually allocates nothing. An object
-// that Mutate has returned must not be changed after it.
+// Savepoint marks the current state so that Rollback can restore it. It takes constant time, and usually allocates
+// nothing. Objects that Mutate returned earlier must not be modified after this call.
 func (s *Space) Savepoint() Savepoint {
 	s.recountDirty()
 	j := &s.journal
@@ -73,9 +73,9 @@ func (p Savepoint) isLive() bool {
 	return p.depth < len(layers) && layers[p.depth].serial == p.serial
 }
 
-// Rollback returns the Space to the savepoint, which stays live. It calls restored after each key that it has changed,
-// in no fixed order, and possibly more than once for a key. restored may read the Space and release snapshots. Rollback
-// drops changed objects without looking at them, so a change may have been left incomplete.
+// Rollback undoes all changes since the savepoint, which remains usable. It passes each reverted key to the callback,
+// in no fixed order and possibly more than once. The callback may read the Space and release snapshots. Modified
+// objects are discarded without being read, so Rollback is safe after an interrupted modification.
 func (p Savepoint) Rollback(restored func(key []byte)) {
 	if !p.isLive() {
 		panic("keyspace: rollback to a savepoint that has ended")
@@ -96,8 +96,8 @@ func (p Savepoint) Rollback(restored func(key []byte)) {
 // The result is conservative: it may be false although no key is omitted.
 func (p Savepoint) ReportsAllChanges() bool { return p.space.journal.forgotten == p.forgotten }
 
-// Release keeps the changes since the savepoint. It takes bounded time for each savepoint that it ends. A second
-// Release does nothing.
+// Release ends this savepoint and all later savepoints, and keeps their changes. It takes bounded time per savepoint.
+// A second Release does nothing.
 func (p Savepoint) Release() {
 	if !p.isLive() {
 		return

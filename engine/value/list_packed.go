@@ -18,7 +18,7 @@ type workList struct {
 	buf   []byte
 }
 
-// over returns a list of one block that uses blob in place.
+// over wraps the listpack blob as a List of one block, without copying it.
 func (w *workList) over(blob []byte, limits listLimits) *List {
 	n := packLen(blob)
 	w.block = listBlock{token: &w.token, buf: blob, head: packHead, n: n}

@@ -115,8 +115,8 @@ func (s *packSearch) find(p []byte, step int, w wanted) int {
 // the start of an entry or the end of the listpack.
 func (s *packSearch) moved(pos int) { *s = packSearch{at: pos} }
 
-// packIndex is a hash table, with open addressing, of the entries of a blob. Its hash needs no secret: if all entries
-// collide, a search compares each entry once, as a scan does.
+// packIndex is an open-addressing hash index over the entries of a listpack. Its hash needs no secret seed: if all
+// entries collide, a search compares each entry once, as a scan does.
 type packIndex struct {
 	slots []uint32 // position<<8 | the low byte of the hash; 0: free
 	end   int      // entries before this position are in slots
@@ -144,7 +144,8 @@ func (x *packIndex) find(p []byte, step int, w wanted) int {
 	return -1
 }
 
-// extend adds the entries that were appended to the blob. At most half of the slots are used.
+// extend indexes the entries that were appended to the listpack since the last call. It grows the table to keep the
+// load factor at or below one half.
 func (x *packIndex) extend(p []byte, step int) {
 	if n := packLen(p) >> (step - 1); 2*n > len(x.slots) {
 		x.slots, x.end = make([]uint32, max(256, 4<<bits.Len(uint(n-1)))), packHead

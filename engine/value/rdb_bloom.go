@@ -19,7 +19,7 @@ const (
 
 	bloomWithBits      = 1
 	bloomWithFlags     = 2
-	bloomWithExpansion = 4 // the encoding that is written
+	bloomWithExpansion = 4 // the encoding version that Foxtail writes
 
 	bloomExpansionOld = 2
 )
@@ -65,7 +65,7 @@ func appendRDBBloom(dst []byte, f *bloom.Filter, out rdbOutput) []byte {
 	return append(dst, moduleEnd)
 }
 
-// bloomFilter reads the value of a module, which must be a Bloom filter.
+// bloomFilter decodes a Bloom filter from a Redis module value.
 func (d *rdbReader) bloomFilter() (v Stored, ok bool) {
 	_, encoding := rdbmodule.Split(d.number())
 	count, layers, flags, expansion := d.moduleNumber(), d.moduleNumber(), uint64(0), uint64(bloomExpansionOld)

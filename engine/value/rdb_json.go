@@ -27,9 +27,10 @@ const (
 	moduleIndexes = "ft_index0" // the search module, which stores index definitions before the keys of a file
 )
 
-// The encodings of moduleJSON. Documents are written as text, which all modules since RedisJSON 2.0 read.
+// These are the RDB encoding versions of RedisJSON. Foxtail writes jsonAsText, which all versions since RedisJSON 2.0
+// read.
 const (
-	jsonAsTextAndIndex = 2 // of early versions of 2.0: two names of an index may follow
+	jsonAsTextAndIndex = 2 // early RedisJSON 2.0: two strings that name an index may follow the text
 	jsonAsText         = 3
 	jsonAsCBOR         = 4 // since Redis 8.8
 )

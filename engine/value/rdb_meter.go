@@ -31,9 +31,10 @@ const (
 	checksumBytesPerStep = 256
 	jsonStepsPerStep     = 4 // jsondoc.Budget steps that count as one RDBWork step
 
-	// rdbPieceBytes is how many bytes are checked, decompressed or copied between two reports.
+	// rdbPieceBytes is the number of bytes that are checksummed, decompressed or copied between two reports to the
+	// work meter.
 	rdbPieceBytes = 64 << 10
-	// rdbStepsAtOnce is how many steps a reader adds up before it reports them.
+	// rdbStepsAtOnce is the number of work steps that an rdbReader accumulates before it reports them to the meter.
 	rdbStepsAtOnce = 256
 	// rdbGrowthAtOnce is by how many bytes a value may grow between two calls of RDBMeter.Fits.
 	rdbGrowthAtOnce = 256 << 10

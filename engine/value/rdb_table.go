@@ -168,7 +168,7 @@ func (l *tableLoader) bigZset() *bigZset {
 // set.
 type tableReader struct {
 	seed      *[4]uint64
-	reordered int // number of leading entries whose order set may change, as an intset does
+	reordered int // number of leading entries that insertion may reorder, as an intset does
 
 	next func() (field, value []byte, ok bool)
 	set  func(field, value []byte) (isNew bool) // adds one entry, as a command does

@@ -6,8 +6,8 @@ import "fmt"
 // hashes name it by a number. A payload of DUMP has the names itself.
 const (
 	rdbTemplate             = 242
-	rdbHashTemplateListpack = 30 // a listpack: the number, and the values
-	rdbHashTemplate         = 32 // the number, and the values
+	rdbHashTemplateListpack = 30 // a hash stored as a listpack of the template ID and the values
+	rdbHashTemplate         = 32 // a hash stored as the template ID, followed by the values
 )
 
 // template is a list of field names that several hashes of an RDB file share, in the encoding that rdbReader.namesHash

@@ -52,7 +52,7 @@ func newSentIDs() *SentIDs {
 	return s
 }
 
-// Forget removes all IDs.
+// Forget removes all idempotency IDs, but keeps the limits and counters.
 func (s *SentIDs) Forget() {
 	s.byID = newSentTree((*sentID).before)
 	s.byProducer = newSentTree(func(a, b *sentID) bool {
@@ -78,7 +78,7 @@ func (s *SentIDs) clone() *SentIDs {
 // Len returns the number of retained idempotency IDs and the number of producers.
 func (s *SentIDs) Len() (ids, producers int) { return s.byID.Len(), s.producers.Len() }
 
-// Find returns the entry that a producer has added with an ID. s may be nil.
+// Find returns the ID of the stream entry that a producer added under the idempotency ID id. s may be nil.
 func (s *SentIDs) Find(producer, id []byte) (entry StreamID, found bool) {
 	if s == nil {
 		return StreamID{}, false

@@ -3,7 +3,8 @@ package value
 // This file estimates the cost of stream operations in metered steps, each about the work for one element. The costs
 // depend only on the stream's contents, so they are equal on all replicas.
 
-// StepsToFind returns the work of finding the entry with an ID and going through its fields.
+// StepsToFind returns the cost, in steps of metered work, of finding the entry with the given ID and reading its
+// fields.
 func (s *Stream) StepsToFind(id StreamID) int { return s.nodeOf(id).stepsToFind() }
 
 // stepsToFind returns the metered cost of finding an entry in node n and reading its fields. n may be nil.
@@ -15,7 +16,8 @@ func (n *streamNode) stepsToFind() int {
 	return 1 + n.nfields/4 + min(n.size(), sharedBytesMax)/64
 }
 
-// StepsPerEntry returns the average work of replying with an entry.
+// StepsPerEntry returns the average cost, in steps of metered work, of including one of the stream's entries in a
+// reply.
 func (s *Stream) StepsPerEntry() int { return 1 + s.nodeBytes/max(s.Length, 1)/128 }
 
 // These are the accounted bytes of one pending entry, and of one consumer without its name.

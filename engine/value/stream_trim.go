@@ -15,7 +15,7 @@ type StreamTrim struct {
 	Last StreamID
 }
 
-// Applies reports whether there is anything to remove.
+// Applies reports whether stream s exceeds the MAXLEN or MINID bound of the trim.
 func (t *StreamTrim) Applies(s *Stream) bool {
 	return t.ByLength && int64(s.Length) > t.MaxLen || t.ByID && s.Length > 0 && s.First.Before(t.MinID)
 }
