@@ -10,18 +10,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
-// fieldDeadlines has the deadlines of a timedValue in the order of (deadline, field). For snapshots and for Bytes they
-// are a sorted set, which is packed or big by the limits of sorted sets. In memory they have one of three forms:
+// fieldDeadlines holds the expiry times of a hash's fields or a set's members, ordered by (deadline, field). Snapshots
+// and memory accounting treat them as a sorted set, which is a listpack ("packed") or large ("big") according to the
+// sorted set limits. In memory they have one of three forms:
 //   - Packed fields have a deadlinelist.List.
 //   - A table with few deadlines has the packed sorted set itself.
 //   - A table with a big sorted set has a deadlineorder.Order, and keeps each deadline with the field's entry, too.
 //
-// A parameter named pack is the current form of the packed fields, and is ignored for a table.
+// In the methods, the parameter pack is the collection's current listpack. It is ignored for a hash table.
 type fieldDeadlines struct {
-	data        []byte // the list, or the packed sorted set
+	data        []byte // a deadlinelist.List, or a listpack of (field, deadline) pairs
 	order       *deadlineorder.Order
 	listedBytes int        // the accounted memory of a list, which is positive; 0 if there is no list
-	seed        *[4]uint64 // of a big sorted set; nil if the sorted set is packed
+	seed        *[4]uint64 // hash seed, set only once the deadlines have exceeded the listpack limits
 }
 
 func (d *fieldDeadlines) isList() bool            { return d.listedBytes > 0 }
@@ -39,7 +40,7 @@ func (d *fieldDeadlines) len() int {
 	return packLen(d.data) / 2
 }
 
-// bytes returns the accounted memory of the sorted set.
+// bytes returns the accounted memory of the deadlines, which is the size that they would have as a sorted set.
 func (d *fieldDeadlines) bytes() int {
 	if d.isList() {
 		return d.listedBytes
@@ -50,7 +51,7 @@ func (d *fieldDeadlines) bytes() int {
 	return len(d.data)
 }
 
-// bytesOf returns the share of one field in listedBytes.
+// bytesOf returns the accounted memory that one field's deadline adds to listedBytes.
 func (d *fieldDeadlines) bytesOf(field []byte, unixMs int64) int {
 	if d.isBig() {
 		return bigZsetBytes(1, len(field)+scoreBytes) - bigZsetBytes(0, 0)
@@ -58,12 +59,13 @@ func (d *fieldDeadlines) bytesOf(field []byte, unixMs int64) int {
 	return elementSize(field) + intElementSize(unixMs)
 }
 
-// tagSeed need not be secret: if all tags are equal, a search compares each field once, as a search in the pack does.
+// tagSeed is the seed for the one-byte hashes that speed up searches in a deadline list. It need not be secret: if all
+// hashes collide, a search compares each field once, as a listpack search does.
 var tagSeed [4]uint64
 
 func tagOf(field []byte) byte { return byte(hashField(&tagSeed, field)) }
 
-// nameAt returns the field of item i of the list. The text of a number is in buf.
+// nameAt returns the field name for entry i of the deadline list. An integer name is formatted into buf.
 func (d *fieldDeadlines) nameAt(pack []byte, i int, buf *[20]byte) []byte {
 	name, num, isInt, _ := decodeAt(pack, d.list().Pos(i))
 	if isInt {
@@ -72,7 +74,7 @@ func (d *fieldDeadlines) nameAt(pack []byte, i int, buf *[20]byte) []byte {
 	return name
 }
 
-// itemOf returns the item of a field in the list, or -1.
+// itemOf returns the index of a field in the deadline list, or -1. tag must be tagOf(field).
 func (d *fieldDeadlines) itemOf(pack, field []byte, tag byte) int {
 	var buf [20]byte
 	i := d.list().Next(0, tag)
@@ -82,7 +84,8 @@ func (d *fieldDeadlines) itemOf(pack, field []byte, tag byte) int {
 	return i
 }
 
-// setListed sets when a packed field expires; 0: never. find returns the position of the field in pack.
+// setListed sets the deadline of a field of a listpack-encoded collection, or removes it if unixMs is 0. The callback
+// find returns the field's offset in pack.
 func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs int64, find func() int) {
 	var buf [20]byte
 	tag, pos := tagOf(field), -1
@@ -113,7 +116,8 @@ func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs in
 	d.listedBytes += d.bytesOf(field, unixMs)
 }
 
-// outgrows reports whether a packed sorted set becomes big with a new field.
+// outgrows reports whether a deadline for one more field would take the deadlines beyond the listpack limits of sorted
+// sets.
 func (d *fieldDeadlines) outgrows(limits *Limits, field []byte) bool {
 	return d.len() >= limits.ZsetMaxListpackEntries || len(field) > limits.ZsetMaxListpackValue
 }
@@ -136,7 +140,8 @@ func (d *fieldDeadlines) each(pack []byte, f func(unixMs int64, name []byte)) {
 	}
 }
 
-// packed returns the packed sorted set, which may be in the empty buffer dst. REQUIRES: d is not big.
+// packed returns the deadlines as a listpack of (field, deadline) pairs. It may use the empty buffer dst. REQUIRES:
+// !d.isBig().
 func (d *fieldDeadlines) packed(dst, pack []byte) []byte {
 	if !d.isList() {
 		return d.data
@@ -150,8 +155,8 @@ func (d *fieldDeadlines) packed(dst, pack []byte) []byte {
 	return b
 }
 
-// spread changes the form of the deadlines after the packed fields have become a table, or after the packed sorted set
-// of a table has been given a seed.
+// spread converts the deadlines to the representation that a hash table needs. It is called when the collection
+// changes from a listpack to a table, and when a table's deadlines exceed the listpack limits.
 func (d *fieldDeadlines) spread(pack []byte, table *fieldTable) {
 	if !d.isBig() {
 		var buf [256]byte
@@ -163,7 +168,8 @@ func (d *fieldDeadlines) spread(pack []byte, table *fieldTable) {
 	old.each(pack, func(unixMs int64, name []byte) { d.setOrdered(table, name, unixMs) })
 }
 
-// setOrdered sets when a field of a table expires, or removes the deadline if unixMs is 0. REQUIRES: d has an order.
+// setOrdered updates a field's deadline in both the hash table and the ordered index. A unixMs of 0 removes the
+// deadline. REQUIRES: d.order is not nil.
 func (d *fieldDeadlines) setOrdered(table *fieldTable, field []byte, unixMs int64) {
 	old, found := table.swapDeadline(field, unixMs)
 	if !found || old == unixMs {

@@ -10,26 +10,28 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// timedValue is how a key keeps a hash or a set once one of its fields has had a deadline. Most
-// never do, so their forms have no room for one. The fields of a set are its members.
+// timedValue is the keyspace object for a hash or set in which a field or member has had a deadline. It is a separate
+// type so that ordinary collections spend no memory on deadlines. Its methods refer to set members as fields too.
 type timedValue struct {
 	*timedParts
-	table  *fieldTable         // nil: pack has the fields
-	sealed deadlinelist.Sealed // see field_expiry_sealed.go
+	table  *fieldTable         // nil if the fields are in a listpack
+	sealed deadlinelist.Sealed // a small value's listpack and deadlines in one buffer (field_expiry_sealed.go)
 }
 
-// timedParts are the contents of a timedValue that is not sealed.
+// timedParts holds the listpack and the deadlines of a timedValue in separate, editable buffers. A small value has its
+// own parts only while a command modifies it.
 type timedParts struct {
-	pack      []byte         // as in Hash, or as a Set of the kind setPack has it
-	deadlines fieldDeadlines // of fields, in unix milliseconds
+	pack      []byte         // listpack of the hash's fields and values, or of the set's members
+	deadlines fieldDeadlines // expiry times of the fields, in Unix milliseconds
 
-	// A read hides fields past their deadline that no entry has removed yet. It sets these
-	// in a copy.
+	// Reads must hide expired fields that no log entry has deleted yet. They use a copy of the value in which nowMs is
+	// the time of the read.
 	nowMs int64
-	due   int // how many fields are hidden
+	due   int // number of expired fields that are hidden
 }
 
-// newTimedValue returns a value without deadlines, for a table or else for a copy of packed fields.
+// newTimedValue returns a timedValue that has no deadlines yet. If table is nil, the value holds a copy of the
+// listpack pack.
 func (w *Workspace) newTimedValue(pack []byte, table *fieldTable) *timedValue {
 	if table == nil {
 		return &timedValue{timedParts: w.lendParts(pack, nil, packHead)}
@@ -76,17 +78,17 @@ func (t *timedValue) Footprint() int {
 	if t.table != nil {
 		n += t.table.Footprint()
 	}
-	if d.order != nil && t.table != nil { // While a command spreads the fields, only the command has the table.
-		// One deadline gives trailers to a whole segment.
+	if d.order != nil && t.table != nil { // During the conversion from a listpack, t.table is not set yet.
+		// A single deadline adds deadline bytes to every entry of its segment.
 		n += d.order.Footprint() + (trailerSize+1)*min(t.table.len(), d.len()*segmentJoin)
 		if t.table.fitsFlat() {
-			n += 120 + 8*t.table.len() // Trailers keep the table from being flat.
+			n += 120 + 8*t.table.len() // A table that stores deadlines cannot use the flat form.
 		}
 	}
 	return n
 }
 
-// NextDeadlineMs returns when the first field expires; 0: none does.
+// NextDeadlineMs returns the earliest deadline of any field in Unix milliseconds, or 0 if no field expires.
 func (t *timedValue) NextDeadlineMs() int64 {
 	switch _, d := t.view(new(fieldDeadlines)); {
 	case d.len() == 0:
@@ -105,13 +107,13 @@ func (t *timedValue) hasDue(nowMs int64) bool {
 	return ms != 0 && ms <= nowMs
 }
 
-// deadlineAt returns the deadline of the field at pos of packed deadlines, which are integers.
+// deadlineAt returns the deadline of the (field, deadline) pair at offset pos of the listpack p.
 func deadlineAt(p []byte, pos int) int64 {
 	_, unixMs, _, _ := decodeAt(p, elementSkip(p, pos))
 	return unixMs
 }
 
-// deadline returns when a field expires; 0: never. t may be nil.
+// deadline returns a field's expiry time in Unix milliseconds, or 0 if it has none. t may be nil.
 func (t *timedValue) deadline(pack []byte, table *fieldTable, field []byte, search *packSearch) int64 {
 	if t == nil {
 		return 0
@@ -160,14 +162,15 @@ func (t *timedValue) hiding(nowMs int64) *timedValue {
 	return &c.value
 }
 
-// moved notes that the packed fields after pos have moved by delta bytes. t may be nil.
+// moved adjusts the field offsets in the deadline list after an edit has shifted the listpack bytes after pos by
+// delta. t may be nil.
 func (t *timedValue) moved(pos, delta int) {
 	if t != nil {
 		t.deadlines.list().Shift(pos, delta)
 	}
 }
 
-// setDeadline sets when a field of a table expires; 0: never.
+// setDeadline sets the expiry time of a field of a hash table, or removes it if unixMs is 0.
 func (t *timedValue) setDeadline(w *Workspace, table *fieldTable, field []byte, unixMs int64, search *packSearch) {
 	d := &t.deadlines
 	if d.order == nil {
@@ -188,8 +191,8 @@ func (t *timedValue) setDeadline(w *Workspace, table *fieldTable, field []byte, 
 	}
 }
 
-// insertDeadline is Zset.Set for a field that packed deadlines do not have. It searches from the end, because a new
-// deadline is usually the latest.
+// insertDeadline inserts a (field, deadline) pair into the sorted listpack p, which must not contain the field. It
+// searches from the end, because a new deadline is usually the latest.
 func insertDeadline(p, field []byte, unixMs int64) []byte {
 	var text [20]byte
 	pos := len(p)
@@ -218,8 +221,8 @@ func insertDeadline(p, field []byte, unixMs int64) []byte {
 	return p
 }
 
-// popDue calls remove for at most limit fields that are past their deadline, the earliest first, and returns for how
-// many. remove must remove the field with its deadline, and keep *pack current.
+// popDue passes expired fields to the callback remove, earliest first and up to the given limit, and returns their
+// number. The callback must delete the field and its deadline, and keep *pack current.
 func (t *timedValue) popDue(pack *[]byte, nowMs int64, limit int, remove func(field []byte)) int {
 	var field []byte
 	for n := range limit {

@@ -8,11 +8,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// timedVersion begins the snapshot form of a timedValue, where codecVersion begins that of a
-// table. Four byte strings follow: pack, table, and both forms of deadlines; two are empty.
+// timedVersion is the first byte of a timedValue in a snapshot, and distinguishes it from a plain table, which starts
+// with codecVersion. Four length-prefixed strings follow: the fields as a listpack and as a table, then the deadlines
+// as a small and as a large sorted set. One string of each pair is empty.
 const timedVersion = 2
 
-// EncodePieces implements Piecewise.
+// EncodePieces implements Piecewise. It writes the fields, followed by their deadlines as a sorted set.
 func (t *timedValue) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	out := flusher(flush)
 	pack, d := t.view(new(fieldDeadlines))
@@ -40,7 +41,8 @@ func decodeHash(d *decoder) (keyspace.Object, error) { return decodeFields(d, 2)
 
 func decodeSet(d *decoder) (keyspace.Object, error) { return decodeFields(d, 1) }
 
-// decodeFields decodes the object of a hash or a set, whose pack has width elements for each field.
+// decodeFields decodes a hash or set object from a snapshot. width is the number of listpack elements per entry: 2 for
+// a hash, and 1 for a set.
 func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 	if len(d.Rest) == 0 || d.Rest[0] != timedVersion {
 		return decodeTable(d)
@@ -60,7 +62,8 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 	return t, nil
 }
 
-// nested reads what flusher.nested has written; nil if the string is empty or malformed.
+// nested decodes a length-prefixed object with the given function. It returns nil if the length is 0 or the object is
+// malformed.
 func (d *decoder) nested(decode func(*decoder) (keyspace.Object, error)) keyspace.Object {
 	size := d.Count(1)
 	if size == 0 {
@@ -75,7 +78,7 @@ func (d *decoder) nested(decode func(*decoder) (keyspace.Object, error)) keyspac
 	return obj
 }
 
-// deadlineLoader gives a decoded value its deadlines.
+// deadlineLoader validates the field deadlines in a snapshot and adds them to the decoded hash or set.
 type deadlineLoader struct {
 	*timedValue
 	width  int
@@ -83,7 +86,7 @@ type deadlineLoader struct {
 	search packSearch
 }
 
-// loadPacked loads a packed sorted set, and reports whether it is valid.
+// loadPacked loads the deadlines from a listpack of (field, deadline) pairs, and reports whether they are valid.
 func (l *deadlineLoader) loadPacked(p []byte) bool {
 	if l.table == nil {
 		l.deadlines.listedBytes = packHead
@@ -100,7 +103,7 @@ func (l *deadlineLoader) loadPacked(p []byte) bool {
 	return ok
 }
 
-// loadBig loads the output of encodeBigDeadlines.
+// loadBig loads deadlines that encodeBigDeadlines has written in the format of a large sorted set.
 func (l *deadlineLoader) loadBig(d *decoder) (keyspace.Object, error) {
 	d.version()
 	if l.deadlines.seed = d.seed(); l.table == nil {
@@ -123,7 +126,8 @@ func (l *deadlineLoader) loadBig(d *decoder) (keyspace.Object, error) {
 	return l.timedValue, nil
 }
 
-// add loads the next deadline. It returns false if the deadline is out of order, or if its field cannot take it.
+// add loads the next deadline. It returns false if the deadline is out of range or out of order, or if the field is
+// missing or is detected as a duplicate.
 func (l *deadlineLoader) add(field []byte, unixMs int64) bool {
 	if unixMs < max(l.lastMs, 1) || unixMs > deadlineMsMax {
 		return false
@@ -147,14 +151,14 @@ func (l *deadlineLoader) add(field []byte, unixMs int64) bool {
 	return true
 }
 
-// deadlineMsMax is the latest deadline that a field can have, and FieldDeadlineMax the latest that it gets, as in
-// Redis.
+// deadlineMsMax is the latest field deadline that can be stored or loaded. FieldDeadlineMax is the latest deadline
+// that commands assign, as in Redis. Both are Unix milliseconds.
 const (
 	deadlineMsMax    = 1<<48 - 1
 	FieldDeadlineMax = 1<<46 - 1
 )
 
-// groupsCheck reports whether p is a well-formed blob with groups of width elements.
+// groupsCheck reports whether p is a well-formed listpack whose element count is a multiple of width.
 func groupsCheck(p []byte, width int) bool {
 	if len(p) < packHead {
 		return false

@@ -11,13 +11,14 @@ import (
 // timedParts. A command that changes the value borrows parts from the Workspace, and store returns them. No result
 // depends on whether a value is sealed.
 
-// noParts are the parts of all sealed values, and are never written. They say that no field is hidden. For the packed
-// fields and the deadlines, readers call view.
+// noParts is the read-only sentinel that marks a timedValue as sealed, that is, packed into a single buffer. Its zero
+// fields mean that no expired field is hidden. Readers get the actual contents from view.
 var noParts timedParts
 
 func (t *timedValue) isSealed() bool { return t.timedParts == &noParts }
 
-// view returns the packed fields and the deadlines, to be read only. The deadlines of a sealed value are put into buf.
+// view returns the value's listpack and deadlines for reading. If the value is packed into a single buffer (sealed),
+// buf is used to describe the deadlines.
 func (t *timedValue) view(buf *fieldDeadlines) (pack []byte, d *fieldDeadlines) {
 	if !t.isSealed() {
 		return t.pack, &t.deadlines
@@ -26,7 +27,8 @@ func (t *timedValue) view(buf *fieldDeadlines) (pack []byte, d *fieldDeadlines) 
 	return pack, buf
 }
 
-// sealedSize returns the length of the buffer of a sealed value with these parts, and whether they can be sealed.
+// sealedSize returns the size of a single buffer for the given listpack and deadlines, and whether they are small
+// enough to be stored that way.
 func sealedSize(pack []byte, d *fieldDeadlines) (size int, ok bool) {
 	size, limit := deadlinelist.SealedSize(pack, d.data), deadlinelist.SealedMax
 	if !d.isList() { // The fields are in a table, which is several times as large as its deadlines.
@@ -35,7 +37,8 @@ func sealedSize(pack []byte, d *fieldDeadlines) (size int, ok bool) {
 	return size, max(size, d.listedBytes) <= limit && !d.isBig()
 }
 
-// seal seals t if it is small, and reports whether it did. REQUIRES: t is not sealed.
+// seal packs a small value's listpack and deadlines into a single buffer, and reports whether the value was small
+// enough. REQUIRES: t is not sealed.
 func (t *timedValue) seal() bool {
 	_, ok := sealedSize(t.pack, &t.deadlines)
 	if ok {
@@ -45,8 +48,8 @@ func (t *timedValue) seal() bool {
 	return ok
 }
 
-// lendParts returns parts with copies of packed fields and of their deadlines. w keeps no reference to the parts, so a
-// value that is never stored simply owns them.
+// lendParts copies a listpack and its deadlines into editable buffers, reusing the Workspace's spare buffers if there
+// are any. w keeps no reference to the result, so the buffers need not be returned.
 func (w *Workspace) lendParts(pack, list []byte, listedBytes int) *timedParts {
 	p := w.spareParts
 	if w.spareParts = nil; p == nil {
@@ -57,7 +60,8 @@ func (w *Workspace) lendParts(pack, list []byte, listedBytes int) *timedParts {
 	return p
 }
 
-// open returns the packed fields. They and t may be changed, unless w is nil.
+// open returns the value's listpack. If w is not nil, it first makes the value editable; otherwise the result is
+// read-only.
 func (t *timedValue) open(w *Workspace) []byte {
 	if w != nil && t.isSealed() {
 		t.timedParts = w.lendParts(t.sealed.Parts())
@@ -66,7 +70,8 @@ func (t *timedValue) open(w *Workspace) []byte {
 	return pack
 }
 
-// store takes the changed fields, and says in s how the key keeps t. kept says that the key has t already.
+// store finishes a modification: it saves the edited listpack or table in t, and describes the result in s. kept means
+// that t is already stored under the key.
 func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTable, kept bool) {
 	if s.Timed = kept; !kept {
 		s.Object = t
@@ -75,7 +80,7 @@ func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTab
 	p.pack, t.table = pack, table
 	switch isBorrowed := !kept || t.sealed != (deadlinelist.Sealed{}); {
 	case t.seal():
-	case isBorrowed: // Exact copies leave no garbage between the values that stay.
+	case isBorrowed: // Copy at the exact size, so that long-lived values are not interleaved with garbage.
 		*t = timedValue{timedParts: new(*p), table: table}
 		t.pack, t.deadlines.data = bytes.Clone(pack), bytes.Clone(p.deadlines.data)
 	default:

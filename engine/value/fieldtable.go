@@ -8,35 +8,34 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// fieldTable maps fields to values: the big form of hashes and sets.
+// fieldTable maps fields to values. It is the encoding of hashes and sets that exceed the listpack limits.
 //
-// It is an extendible hash table. The top depth bits of a field's keyed hash
-// choose a place in dir; neighbouring places may share a segment, which covers
-// the hashes that begin with its own, fewer bits. A full segment splits in two;
-// two half-empty ones join. Segments hold their entries in hash order, packed
-// into one slice, so the collector sees one pointer for dozens of entries.
+// It is an extendible hash table. The leading bits of a field's keyed hash select a slot of the directory, which
+// points to a segment. Neighbouring slots may share a segment. A full segment splits in two, and two sparse siblings
+// merge. A segment packs its entries into one slice and indexes them in hash order, so the garbage collector sees one
+// pointer for dozens of entries.
 //
-// Iteration is in the order of (hash, field). Random picks depend on the segments,
-// too, which are the same on every node: the same log makes the same segments, and
-// a snapshot restores them as they were. The cursor of a scan is a hash, and the
-// hash of a field never changes: so a scan sees each field that stays, once.
+// Iteration is in the order of (hash, field). Random picks also depend on the segment boundaries, which are equal on
+// all replicas: the same log produces the same segments, and snapshots preserve them. A scan cursor is a hash, and a
+// field's hash never changes, so a scan returns each field that remains in the table exactly once.
 type fieldTable struct {
 	token   *cowToken
 	seed    *[4]uint64
-	dir     []*segment // 1 << depth of them; nil in a flat table
-	flat    room.Small // see fieldtable_flat.go
-	depth   uint8      // the greatest depth of a segment
-	staged  bool       // see fieldtable_build.go
-	deepest int32      // how many segments have that depth
+	dir     []*segment // directory with 1<<depth slots; nil if the entries are in flat
+	flat    room.Small // all entries of a very small table, in one buffer (fieldtable_flat.go)
+	depth   uint8      // number of hash bits that index dir, which is the greatest segment depth
+	staged  bool       // the entries are still in the Workspace's buffer (fieldtable_build.go)
+	deepest int32      // number of segments whose depth equals the table's depth
 	count   int
-	bytes   int // of all fields and values
+	bytes   int // total length of the fields and values
 }
 
-// segment holds the entries whose hashes begin with its depth bits.
+// segment is a bucket of a fieldTable. It holds the entries whose hashes share a prefix; depth is the length of this
+// prefix in bits.
 type segment struct {
 	token   *cowToken
 	depth   uint8
-	trailer uint8 // bytes behind each entry; see fieldtable_deadlines.go
+	trailer uint8 // bytes reserved after each entry for its deadline (fieldtable_deadlines.go)
 	// index has hash<<32 | offset into data for each entry, ordered by hash and field.
 	index []uint64
 	// data has the entries: length of field + 1 (varint), field, length of
@@ -47,15 +46,16 @@ type segment struct {
 	big  []bigEntry // long entries
 }
 
-// bigEntry is never changed in place, so its value may be shared with a log entry. A nil field marks a free one.
+// bigEntry holds a long field and value outside a segment's buffer. The bytes are never modified, so the value may
+// alias a Raft log entry. A nil field marks an unused slot.
 type bigEntry struct{ field, value []byte }
 
 const (
-	segmentMax      = 64  // entries, unless dir must not grow
-	segmentJoin     = 32  // two halves with fewer entries together become one
-	depthMax        = 26  // of the 32 bits of a hash
-	entryInlineMax  = 512 // longer entries lie outside of data
-	segmentDeadFree = 128 // dead bytes that are never worth a rewrite
+	segmentMax      = 64  // a segment with more entries is split, if the directory may grow
+	segmentJoin     = 32  // sibling segments merge when together they have fewer entries
+	depthMax        = 26  // maximum number of hash bits that index the directory
+	entryInlineMax  = 512 // longer entries are stored in segment.big instead of segment.data
+	segmentDeadFree = 128 // up to this many unused bytes never cause a segment to be compacted
 )
 
 func newFieldTable(seed *[4]uint64) *fieldTable {
@@ -140,7 +140,8 @@ func (t *fieldTable) set(field, value []byte) bool {
 	return true
 }
 
-// insert adds the entry at an offset of s.data to the index, at place i. size is the length of its field and value.
+// insert adds an entry, already written at the given offset of s.data, to the segment's index at position i, and
+// splits the segment if it overflows. size is the total length of the field and value.
 func (t *fieldTable) insert(s *segment, i int, hash, offset uint32, size int) {
 	t.count++
 	t.bytes += size
@@ -189,7 +190,8 @@ func (t *fieldTable) delete(field []byte) bool {
 	return true
 }
 
-// put adds an entry to data. REQUIRES: field is not a part of data.
+// put copies an entry into the segment and returns its offset, without updating the index. REQUIRES: field does not
+// alias s.data.
 func (s *segment) put(field, value []byte) (offset uint32) {
 	if len(field)+len(value) <= entryInlineMax {
 		offset = uint32(len(s.data))
@@ -233,7 +235,8 @@ func appendEntry(b, field, value []byte) []byte {
 	return append(b, value...)
 }
 
-// forget counts the bytes of an entry as dead, and frees it if it is a long one.
+// forget marks the bytes of the entry at an offset as unused. For a long entry, it also releases the separate
+// allocation.
 func (s *segment) forget(offset uint32) {
 	if s.data[offset] == 0 {
 		s.big[binary.LittleEndian.Uint32(s.data[offset+1:])] = bigEntry{}
@@ -241,7 +244,8 @@ func (s *segment) forget(offset uint32) {
 	s.dead += s.entrySize(offset)
 }
 
-// tidy rewrites data when a ninth of it is dead, and index when most of it is unused.
+// tidy compacts the segment's data when more than a ninth of it is unused, and shrinks the index when most of its
+// capacity is unused.
 func (s *segment) tidy() {
 	if live := len(s.data) - s.dead; s.dead > segmentDeadFree && 8*s.dead > live {
 		s.data = s.pack(make([]byte, 0, live+live/16+32))
@@ -252,7 +256,7 @@ func (s *segment) tidy() {
 	}
 }
 
-// pack writes the live entries to data and points index to them.
+// pack appends the segment's live entries to the given buffer and returns it. It updates the index to the new offsets.
 func (s *segment) pack(data []byte) []byte {
 	for i, x := range s.index {
 		offset := uint32(x)
@@ -262,8 +266,7 @@ func (s *segment) pack(data []byte) []byte {
 	return data
 }
 
-// mutable returns the segment at a place of dir, after copying it if a clone
-// shares it.
+// mutable returns the segment in the given directory slot for writing, after copying it if a clone shares it.
 func (t *fieldTable) mutable(at int) *segment {
 	s := t.dir[at]
 	if s.token == t.token {
@@ -277,7 +280,7 @@ func (t *fieldTable) mutable(at int) *segment {
 	return c
 }
 
-// fill puts s at all places of dir that it covers; at is one of them.
+// fill points all directory slots that segment s covers to s. The parameter at is the index of any one of these slots.
 func (t *fieldTable) fill(at int, s *segment) {
 	width := 1 << (t.depth - s.depth)
 	first := at &^ (width - 1)
@@ -325,7 +328,8 @@ func (t *fieldTable) double() {
 	t.depth++
 }
 
-// part makes a segment, one bit deeper than s, with some of its entries.
+// part builds one half of a split of segment s: a new segment, one hash bit deeper, with copies of the entries listed
+// in index.
 func (t *fieldTable) part(s *segment, index []uint64) *segment {
 	p := &segment{token: t.token, depth: s.depth + 1, trailer: s.trailer}
 	p.index = append(make([]uint64, 0, indexRoom(len(index))), index...)
@@ -345,7 +349,8 @@ func indexRoom(n int) int {
 	return max(n, segmentMax+1)
 }
 
-// take copies an entry from another segment. REQUIRES: s has trailers if that segment has.
+// take appends a copy of another segment's entry to s and returns its new offset. REQUIRES: if the source segment
+// stores deadlines after its entries, s does too.
 func (s *segment) take(from *segment, offset uint32) uint32 {
 	at := uint32(len(s.data))
 	if from.data[offset] == 0 {
@@ -393,7 +398,7 @@ func (t *fieldTable) join(hash uint32) bool {
 	return true
 }
 
-// halve halves dir as long as no segment needs its last bit.
+// halve shrinks the directory by half, repeatedly, until some segment uses all of the directory's hash bits.
 func (t *fieldTable) halve() {
 	for t.deepest == 0 && t.depth > 0 {
 		dir := make([]*segment, len(t.dir)/2)
@@ -476,9 +481,9 @@ const randomTriesMax, randomAtOnce = 1000, 4
 
 // random returns an entry, each with the same probability. REQUIRES: t is not empty.
 //
-// It draws a place of dir and a number below segmentMax until that is an entry. Of
-// a segment that covers many places, only one place counts. It draws four at a time
-// and takes the first hit, so that the cache misses of four segments overlap.
+// It uses rejection sampling: it draws a directory slot and an index below segmentMax until they identify an entry. If
+// several slots share a segment, only the first slot counts. It makes four draws at a time and takes the first hit, so
+// that their cache misses overlap.
 func (t *fieldTable) random(r Rand) (field, value []byte) {
 	if t.isFlat() {
 		return t.at(t.flatRandom(r))

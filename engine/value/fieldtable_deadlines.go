@@ -12,13 +12,14 @@ import (
 
 const trailerSize = 6
 
-// trailerAt returns the trailer of the entry at an offset. It is empty if the segment has no trailers.
+// trailerAt returns the bytes that hold the deadline of the entry at an offset. The result is empty if the segment
+// stores no deadlines.
 func (s *segment) trailerAt(offset uint32) []byte {
 	end := int(offset) + s.entrySize(offset)
 	return s.data[end-int(s.trailer) : end]
 }
 
-// endEntry completes the last entry of data with a trailer of zeros, if the segment has trailers.
+// endEntry appends a zero deadline after the entry just written, if the segment stores deadlines.
 func (s *segment) endEntry() {
 	if s.trailer > 0 {
 		s.data = append(s.data, 0, 0, 0, 0, 0, 0)

@@ -42,7 +42,7 @@ func (s *segment) entrySize(offset uint32) int {
 	return size + w + int(n) + int(s.trailer)
 }
 
-// sizeOf is how many bytes of data some entries take.
+// sizeOf returns the number of bytes of s.data that the entries listed in index occupy.
 func (s *segment) sizeOf(index []uint64) (size int) {
 	for _, x := range index {
 		size += s.entrySize(uint32(x))

@@ -11,13 +11,13 @@ func (h *Hash) Hide(nowMs int64) {
 	}
 }
 
-// Deadline returns when a field expires, in unix milliseconds; 0: never.
+// Deadline returns a field's expiry time in Unix milliseconds, or 0 if it has none.
 func (h *Hash) Deadline(field []byte) int64 {
 	return h.timed.deadline(h.pack, h.table, field, &h.deadlineSearch)
 }
 
-// FindDeadline is Deadline that also reports whether Get finds the field. Only fields that exist have a deadline, so
-// one search is usually enough.
+// FindDeadline returns a field's expiry time (0 if it has none) and whether the field exists. A field with a deadline
+// must exist, which usually saves a second lookup.
 func (h *Hash) FindDeadline(field []byte) (unixMs int64, has bool) {
 	if unixMs = h.Deadline(field); unixMs != 0 && !h.hidesSome() {
 		return unixMs, true
@@ -26,8 +26,8 @@ func (h *Hash) FindDeadline(field []byte) (unixMs int64, has bool) {
 	return unixMs, has
 }
 
-// SetDeadline sets when a field expires; 0: never. REQUIRES: h is from Workspace.Hash, and
-// the field is there unless unixMs is 0.
+// SetDeadline sets a field's expiry time, or removes it if unixMs is 0. REQUIRES: h is from Workspace.Hash, and the
+// field exists unless unixMs is 0.
 func (h *Hash) SetDeadline(field []byte, unixMs int64) {
 	switch {
 	case h.timed == nil && unixMs == 0:
@@ -44,8 +44,8 @@ func (h *Hash) SetDeadline(field []byte, unixMs int64) {
 	h.timed.setDeadline(h.work, h.table, field, unixMs, &h.deadlineSearch)
 }
 
-// DeleteDue removes at most limit fields that are past their deadline, those with the earliest
-// first, and returns how many. gone gets each. REQUIRES: h is from Workspace.Hash.
+// DeleteDue deletes expired fields, earliest first and up to the given limit, and returns their number. It passes each
+// deleted field to the callback gone. REQUIRES: h is from Workspace.Hash.
 func (h *Hash) DeleteDue(nowMs int64, limit int, gone func(field []byte)) int {
 	return h.timed.popDue(&h.pack, nowMs, limit, func(field []byte) {
 		h.Delete(field)

@@ -2,8 +2,8 @@ package value
 
 import "github.com/laurocaetano/foxtail/engine/internal/lzf"
 
-// lzfExpand decompresses in and appends the result to out. It fails if that exceeds the capacity of out, all of which
-// it may overwrite: copying a fixed number of bytes is faster than copying just enough.
+// lzfExpand decompresses LZF data and appends the result to out. It fails if the result exceeds the capacity of out.
+// It may overwrite all spare capacity, because fixed-size copies are faster than exact ones.
 func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
 	op := len(out)
 	out = out[:cap(out)]
@@ -19,7 +19,7 @@ func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
 	}
 }
 
-// The most bytes that one run of LZF, which is literals or a back reference, takes and produces.
+// These are the maximum input and output sizes of one LZF instruction, which is a run of literals or a back reference.
 const (
 	lzfRunInputMax  = 1 + lzfLit
 	lzfRunOutputMax = 2 + 7 + 255

@@ -8,12 +8,13 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// AppendRDB appends the payload of a value, in the form that is the same at all levels.
+// AppendRDB appends the DUMP payload of a record's value to dst. The encoding does not depend on the feature level.
 func AppendRDB(dst []byte, rec keyspace.Record) []byte {
 	return RDBMeter{LongBackLenOnly: true}.Append(dst, rec)
 }
 
-// Append is AppendRDB that reports its work.
+// Append appends the DUMP payload of a record's value to dst, using the encoding options of m and reporting the work
+// to m.Work.
 func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {
 	if s, isStream := rec.Object().(*Stream); isStream {
 		kind, out := m.streamKind(s, rdbStreamKind(s))
@@ -23,7 +24,8 @@ func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {
 	return appendRDBFooter(appendRDBValue(dst, rec, out), len(dst), m.Work)
 }
 
-// AppendRDBValue appends a value as an RDB file has it, but for the key, which stands behind the first byte there.
+// AppendRDBValue appends a value's RDB type byte and data, without a footer. In an RDB file, the key must be inserted
+// after the type byte.
 func AppendRDBValue(dst []byte, rec keyspace.Record) []byte {
 	return appendRDBValue(dst, rec, rdbOutput{})
 }
@@ -57,7 +59,7 @@ func appendRDBValue(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	return dst
 }
 
-// RDBVersion returns the lowest version of RDB that has a form for a value.
+// RDBVersion returns the lowest RDB version that can represent the record's value.
 func RDBVersion(rec keyspace.Record) uint16 {
 	switch obj := rec.Object().(type) {
 	case *Stream:
@@ -86,7 +88,7 @@ func appendRDBLen(dst []byte, n int) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, rdbLen64), uint64(n))
 }
 
-// rdbIntLen is the length of the longest text that fits 32 bits as a number.
+// rdbIntLen is the maximum length of the decimal text of a 32-bit integer.
 const rdbIntLen = 11
 
 func appendRDBString(dst, s []byte) []byte {
@@ -178,7 +180,8 @@ func appendRDBTimedSet(dst []byte, s *Set, out rdbOutput) []byte {
 	return dst
 }
 
-// appendRDBDeadline appends what rdbReader.deadline reads.
+// appendRDBDeadline appends a field's deadline relative to the collection's earliest deadline, as unixMs-first+1. It
+// writes 0 for no deadline.
 func appendRDBDeadline(dst []byte, unixMs, first int64) []byte {
 	if unixMs == 0 {
 		return appendRDBLen(dst, 0)
@@ -219,7 +222,7 @@ func appendRDBTimedHash(dst []byte, h *Hash, out rdbOutput) []byte {
 	return dst
 }
 
-// appendRDBValkeyHash appends the form that valkeyHash reads.
+// appendRDBValkeyHash appends a hash with field deadlines in Valkey's RDB format.
 func appendRDBValkeyHash(dst []byte, h Hash, out rdbOutput) []byte {
 	dst = appendRDBLen(append(dst, rdbHashValkey), h.Len())
 	var digits []byte

@@ -11,13 +11,13 @@ func (s *Set) Hide(nowMs int64) {
 	}
 }
 
-// Deadline returns when a member expires, in unix milliseconds; 0: never.
+// Deadline returns a member's expiry time in Unix milliseconds, or 0 if it has none.
 func (s *Set) Deadline(member []byte) int64 {
 	return s.timed.deadline(s.blob, s.table, member, &s.deadlineSearch)
 }
 
-// SetDeadline sets when a member expires; 0: never. REQUIRES: s is from Workspace.Set, and the member is there unless
-// unixMs is 0.
+// SetDeadline sets a member's expiry time, or removes it if unixMs is 0. REQUIRES: s is from Workspace.Set, and the
+// member exists unless unixMs is 0.
 func (s *Set) SetDeadline(member []byte, unixMs int64) {
 	switch {
 	case s.timed == nil && unixMs == 0:
@@ -33,7 +33,8 @@ func (s *Set) SetDeadline(member []byte, unixMs int64) {
 	s.timed.setDeadline(s.work, s.table, member, unixMs, &s.deadlineSearch)
 }
 
-// beginDeadlines gives s a form that has room for deadlines. An intset has none.
+// beginDeadlines prepares the set for its first member deadline. An intset cannot have deadlines, so it is converted
+// to a listpack or a hash table.
 func (s *Set) beginDeadlines() {
 	limits := &s.work.Config.Limits
 	switch {
@@ -47,8 +48,8 @@ func (s *Set) beginDeadlines() {
 	s.blob = s.timed.pack
 }
 
-// DeleteDue removes at most limit members that are past their deadline, those with the earliest first, and returns how
-// many. gone gets each. REQUIRES: s is from Workspace.Set, and has had a deadline.
+// DeleteDue deletes expired members, earliest first and up to the given limit, and returns their number. It passes
+// each deleted member to the callback gone. REQUIRES: s is from Workspace.Set, and has had a deadline.
 func (s *Set) DeleteDue(nowMs int64, limit int, gone func(member []byte)) int {
 	return s.timed.popDue(&s.blob, nowMs, limit, func(member []byte) {
 		s.Remove(member)

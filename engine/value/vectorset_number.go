@@ -6,8 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/shortdecimal"
 )
 
-// ParseComponent parses a component of a vector as Redis does: as a double, which it rounds to a float. It refuses what
-// is not finite then.
+// ParseComponent parses a vector component as Redis does: as a float64 that is then rounded to a float32. It returns
+// false if the text is invalid or the result is not finite.
 func ParseComponent(b []byte) (float32, bool) {
 	if f, ok := shortdecimal.Parse(b); ok {
 		return f, true
