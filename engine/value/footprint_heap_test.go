@@ -23,7 +23,8 @@ type change struct {
 	score float64
 }
 
-// heapShapes have a bound on the heap: so many bytes for the key and for each element, besides 1.3 times the text.
+// heapShapes have a bound on the heap: so many bytes for the key and for each element, besides 1.4 times the text.
+// That factor is reached right after a buffer has grown by a quarter and the allocator has rounded it up by an eighth.
 var heapShapes = []struct {
 	name               string
 	perKey, perElement int
@@ -114,7 +115,7 @@ func TestCollectionsAreCompact(t *testing.T) {
 			line := ""
 			for _, count := range counts[:tier.Size(2, 10, 10)] {
 				heap, obj := heapPerKey(shape.add, count, length, 500_000)
-				if limit := shape.perKey + count*(shape.perElement+length*13/10); heap > limit {
+				if limit := shape.perKey + count*(shape.perElement+length*14/10); heap > limit {
 					t.Errorf("%s, %d of %d bytes: %d bytes, at most %d", shape.name, count, length, heap, limit)
 				}
 				line += fmt.Sprintf(" %d:%d", count, heap/count)
