@@ -15,7 +15,7 @@ const errBelowLevel core.Error = "ERR Aggregations are not supported: use FT.SEA
 
 var _ = core.RegisterQuery("ft.aggregate", -3, errBelowLevel, cmdAggregate)
 
-// compiledBytesPerStep is how many bytes of expressions and paths are parsed in a step.
+// compiledBytesPerStep is the number of bytes of expressions and paths whose parsing counts as one step of work.
 const compiledBytesPerStep = 4
 
 func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
@@ -68,8 +68,9 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	return false
 }
 
-// charge states the price of a run. All nodes must state the same price, so the price cannot be the steps of the run,
-// which depend on the order of the documents.
+// charge computes the price (the metered work) of an aggregation from the number and size of the matching documents,
+// and charges it to q. All nodes must charge the same price, so the price cannot be the steps that the pipeline
+// actually takes, which depend on the order of the documents.
 func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline) error {
 	rows, bytes := 0, 0
 	unscored := *request
@@ -98,14 +99,16 @@ func (o *options) reply(c *core.Call, pipeline *aggregate.Pipeline, result *aggr
 	c.Int(0)
 }
 
-// progress is what the shards before have found. The relay adds a checksum, and both parts have a version.
+// progress is the partial result of FT.AGGREGATE that each shard passes to the next shard. The code that relays the
+// encoded result adds a checksum, and the encodings of counts and run each carry a version.
 type progress struct {
-	isCounted bool // counts are those of all shards
+	isCounted bool // isCounted is true once counts includes the scoring statistics of all shards.
 	counts    search.Counts
-	run       []byte // of aggregate.Run.Append, or empty
+	// run is the pipeline state as encoded by aggregate.Run.Append, or empty if no shard has run the pipeline yet.
+	run []byte
 }
 
-// appendCounts adds all but the run, which follows.
+// appendCounts appends the encoding of p.counts and p.isCounted to dst. The caller appends the pipeline state, if any.
 func (p *progress) appendCounts(dst []byte) []byte {
 	counts := p.counts.Append(nil)
 	dst = append(binary.AppendUvarint(dst, uint64(len(counts))), counts...)
@@ -128,7 +131,7 @@ func (p *progress) read(found []byte) (err error) {
 	return err
 }
 
-// scan continues the run with the documents of this shard.
+// scan restores the pipeline state of the previous shards into run, and then adds this shard's matching documents.
 func (p *progress) scan(q core.Query, request *search.Request, run *aggregate.Run) error {
 	if len(p.run) > 0 {
 		if err := run.Restore(p.run); err != nil {

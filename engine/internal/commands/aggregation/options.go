@@ -56,7 +56,8 @@ func (o *options) parseForm(arg []byte) (used int) {
 	return 1
 }
 
-// parseOption reads an option that is no step. The parser of FT.SEARCH checks the arguments of the shared options.
+// parseOption parses the option at args[at], which is not a pipeline step, and returns the number of arguments
+// consumed. Options that FT.SEARCH also has are copied to o.query, so that the parser of FT.SEARCH validates them.
 func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	rest := args[at:]
 	switch option := keyword(rest[0]); option {
@@ -67,7 +68,7 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 		return 1, nil
 	case "SCORER":
 		if used = min(2, len(rest)); used == 2 {
-			if _, ok := words.ParseScoring(keyword(rest[1])); ok { // in any case
+			if _, ok := words.ParseScoring(keyword(rest[1])); ok { // Scorer names are case-insensitive here.
 				rest = [][]byte{rest[0], []byte(keyword(rest[1]))}
 			}
 		}
@@ -95,7 +96,8 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	return used, nil
 }
 
-// parseCursor only checks WITHCURSOR [COUNT n] [MAXIDLE ms], because the session chooses the size of the pages.
+// parseCursor validates WITHCURSOR [COUNT n] [MAXIDLE ms] and returns the number of arguments consumed. The values are
+// discarded, because the client's session chooses the page size.
 func parseCursor(args [][]byte) (used int, err error) {
 	for used = 1; used < len(args); used += 2 {
 		option := keyword(args[used])

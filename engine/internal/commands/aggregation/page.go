@@ -6,25 +6,28 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search"
 )
 
-// pageReply is the Reply of a session that runs the same command on the same ReadView once for each page of a cursor.
-// Only an error is written to the Reply itself. The type Page of resp/internal/cursors implements this interface.
+// pageReply is a core.Reply that collects one page of an FT.AGGREGATE cursor. The session runs the same command on the
+// same ReadView once per page. Rows go to the writer that BeginPage returns, and only errors go to the Reply itself.
+// The type Page of resp/internal/cursors implements this interface.
 type pageReply interface {
 	// BeginPage returns the writer for the rows, the position from the previous EndPage or nil, the number of rows
 	// that are wanted, and the bytes that the position may take.
 	BeginPage() (rows core.Reply, position any, count, room int)
-	// EndRow follows each row, which has so many elements. If the row does not fit, the page has discarded it.
+	// EndRow is called after each row with the number of reply elements in the row. If the row does not fit, the page
+	// discards the row and returns false.
 	EndRow(elements int) (fits bool)
-	// EndPage completes the page. The position takes so many bytes, and is nil if no row is left.
+	// EndPage completes the page. position is the state from which the next page resumes, or nil if no row is left,
+	// and bytes is the memory that position occupies.
 	EndPage(total int, position any, bytes int)
 }
 
-// rowWriter writes to a page, and counts the work for the call.
+// rowWriter writes result rows to a cursor page, and counts the work of writing toward the running command.
 type rowWriter struct {
 	core.Reply
 	c *core.Call
 }
 
-// CountSteps implements aggregate.Writer.
+// CountSteps implements aggregate.Writer by counting the steps toward the running command.
 func (w *rowWriter) CountSteps(steps int) { w.c.CountSteps(steps) }
 
 // fill writes the next rows of a cursor to a page. REQUIRES: this shard has all documents of the index.

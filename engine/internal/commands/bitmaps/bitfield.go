@@ -15,7 +15,7 @@ type bitField struct {
 	signed   bool
 	width    int
 	offset   int64
-	value    int64 // to set or to add
+	value    int64 // value is the operand of SET or INCRBY.
 	overflow byte  // 'w'rap, 's'at, 'f'ail
 }
 
@@ -95,11 +95,11 @@ func bitfield(c *core.Call, readOnly bool) {
 	}
 }
 
-// fewBitFields is how many operations need no allocation.
+// fewBitFields is the number of operations that one BITFIELD command can have without a heap allocation.
 const fewBitFields = 8
 
-// parseBitfield appends the operations to fields. grow is the length in bytes that the
-// string needs for those that write.
+// parseBitfield parses the operations of BITFIELD and appends them to fields. grow is the string length in bytes that
+// the SET and INCRBY operations need. If ok is false, parseBitfield has replied with an error.
 func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField, grow int, ok bool) {
 	overflow := byte('w')
 	for i := 2; i < len(c.Args); {
@@ -154,7 +154,8 @@ func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField
 	return fields, grow, true
 }
 
-// parseFieldType reads i1 to i64 or u1 to u63.
+// parseFieldType parses argument i as a BITFIELD type (i1 to i64 or u1 to u63) and stores the type in f. For an
+// invalid type, it replies with an error and returns false.
 func parseFieldType(c *core.Call, f *bitField, i int) bool {
 	text := c.Args[i]
 	if len(text) > 1 && (text[0] == 'i' || text[0] == 'u') {
@@ -171,7 +172,7 @@ func parseFieldType(c *core.Call, f *bitField, i int) bool {
 
 // A field lies within nine bytes. The methods below take the first eight as a big-endian word.
 
-// read returns the field's value. A string reads as zeros after its end.
+// read returns the value of the bit field in the string b. Bits beyond the end of b read as zeros.
 func (f *bitField) read(b []byte) int64 {
 	var window [9]byte
 	copy(window[:], b[min(f.offset>>3, int64(len(b))):])
@@ -193,8 +194,8 @@ func (f *bitField) write(b []byte, val int64) {
 	copy(b, window[:])
 }
 
-// apply returns what the field becomes. fits is false if it overflowed; the
-// value is then wrapped or limited.
+// apply returns the field's new value after a SET or INCRBY operation. On overflow, fits is false, and result is
+// saturated for OVERFLOW SAT and wrapped around otherwise.
 func (f *bitField) apply(old int64) (result int64, fits bool) {
 	base, add := old, f.value
 	if f.op == 's' {

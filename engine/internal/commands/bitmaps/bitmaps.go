@@ -13,16 +13,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Commands on the bits of strings. Bit 0 is the highest of the first byte.
+// This file has the commands on the bits of strings. Bit 0 is the most significant bit of the first byte.
 
 const (
 	errBitOffset core.Error = "ERR bit offset is not an integer or out of range"
 	errBitValue  core.Error = "ERR bit is not an integer or out of range"
 )
 
-// argBitOffset reads argument i as a bit number. If hash is set, "#n" is the
-// n-th field of that many bits. If it returns false, it has replied with an
-// error.
+// argBitOffset parses argument i as the bit offset of a field that is width bits wide. If hash is true, the form "#n"
+// is accepted too, and means n*width. If argBitOffset returns false, it has replied with an error.
 func argBitOffset(c *core.Call, i int, hash bool, width int) (int64, bool) {
 	text, unit := c.Args[i], int64(1)
 	if hash && len(text) > 0 && text[0] == '#' {
@@ -76,7 +75,7 @@ func cmdSetbit(c *core.Call) {
 		return
 	}
 	old := bitAt(val, i)
-	if old == on && i>>3 < int64(len(val)) { // nothing changes, so no event
+	if old == on && i>>3 < int64(len(val)) { // Nothing changes, so no keyspace event is sent.
 		c.Int(old)
 		return
 	}
@@ -110,10 +109,11 @@ type bitRange struct {
 	endGiven bool
 }
 
-// argBitRange reads [start [end [BYTE|BIT]]] from argument i on. In an empty
-// range, from is above to. For BITCOUNT, counts makes a start without an end a
-// syntax error below level 4, and a range that ends before it starts is empty whatever the
-// string holds.
+// argBitRange parses [start [end [BYTE|BIT]]], beginning at argument i, for a string of size bytes. An empty range has
+// r.from > r.to. If ok is false, argBitRange has replied with an error.
+//
+// counts selects two rules of BITCOUNT: below feature level 4, a start without an end is a syntax error, and two
+// negative indexes in reverse order give an empty range whatever the length of the string.
 func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 	n := len(c.Args) - i
 	total := int64(size)
@@ -168,8 +168,9 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 	return r, true
 }
 
-// isBitRange checks the arguments of a range before the key is looked at, from level 4 on: so they are wrong whatever
-// it holds. If it returns false, it has replied with an error.
+// isBitRange validates the range arguments of BITCOUNT or BITPOS before the key is looked up, so that an invalid range
+// is an error even for a missing key. Below feature level 4, it checks nothing. If isBitRange returns false, it has
+// replied with an error.
 func isBitRange(c *core.Call, i int, counts bool) bool {
 	if c.Level() < 4 {
 		return true
@@ -204,10 +205,11 @@ func cmdBitcount(c *core.Call) {
 	c.Int(n)
 }
 
-// pieceBytes is how many bytes of a bitmap a command handles before it counts its steps.
+// pieceBytes is the number of bitmap bytes that a command processes between two calls of Call.CountSteps.
 const pieceBytes = 16 << 10
 
-// pieces divides the range, and counts the steps for each piece.
+// pieces splits the range into pieces of at most pieceBytes bytes, and yields the first and last bit offset of each
+// piece. The iterator counts the work of each piece toward c.
 func (r bitRange) pieces(c *core.Call) iter.Seq2[int64, int64] {
 	return func(yield func(from, to int64) bool) {
 		for from := r.from; from <= r.to && yield(from, min(from+8*pieceBytes-1, r.to)); from += 8 * pieceBytes {
@@ -216,7 +218,7 @@ func (r bitRange) pieces(c *core.Call) iter.Seq2[int64, int64] {
 	}
 }
 
-// countBits counts the ones between two bits, both included.
+// countBits returns the number of set bits of b at the bit offsets in [from, to].
 func countBits(b []byte, from, to int64) int64 {
 	if from > to {
 		return 0
@@ -270,9 +272,10 @@ func cmdBitpos(c *core.Call) {
 	}
 }
 
-// findBit returns the first place of a bit between two bits, both included. REQUIRES: from <= to.
+// findBit returns the first bit offset in [from, to] at which b has the given bit value, or false if there is no such
+// offset. REQUIRES: from <= to.
 func findBit(b []byte, bit, from, to int64) (int64, bool) {
-	skip := byte(bit - 1) // a byte without the bit
+	skip := byte(bit - 1) // skip is the byte in which no bit matches.
 	at := from >> 3
 	matches := (b[at] ^ skip) & (0xff >> (from & 7))
 	if matches == 0 {
@@ -289,8 +292,8 @@ var _ = core.Register("bitop", -4, core.Write|core.DenyOOM|core.CatBitmap, cmdBi
 	core.KeyAt(2, core.KeyOW|core.KeyUpdate), core.KeysFrom(3, core.KeyRO|core.KeyAccess)).WalksKeys(1).
 	Verbatim().Multiplies(nil).Overwrites()
 
-// bitop is an operation of BITOP. Most fold all sources. Those with last fold all but the first source, and then
-// combine the result with the first one.
+// bitop describes an operator of BITOP. Most operators reduce all source strings with fold. If the function last is
+// set, fold reduces all sources except the first, and last then combines that result with the first source.
 type bitop struct {
 	name  string
 	level int
@@ -312,8 +315,8 @@ var bitops = []bitop{
 // bitopMemory is the temporary memory of one BITOP.
 type bitopMemory struct {
 	result []byte
-	padded [2][pieceBytes]byte // for pieces of sources that end before the result does
-	seen   [pieceBytes]byte    // for the operation ONE
+	padded [2][pieceBytes]byte // padded holds zero-padded pieces of sources that are shorter than the result.
+	seen   [pieceBytes]byte    // seen holds, for BITOP ONE, the bits that are set in any source so far.
 }
 
 // bitopResultMax is the size of the largest result whose memory is kept for the next BITOP.
@@ -321,7 +324,8 @@ const bitopResultMax = 16 << 20
 
 var bitopMemories = sync.Pool{New: func() any { return new(bitopMemory) }}
 
-// combine returns the result, which has so many bytes and may be a part of m. A shorter source continues with zeros.
+// combine applies the operator to sources and returns a result of size bytes, which may alias m.result. Shorter
+// sources are padded with zeros.
 func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byte) []byte {
 	result := m.result
 	if cap(result) < size {
@@ -345,11 +349,12 @@ func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byt
 	return result[:size]
 }
 
-// bitopBytesPerStep is how many bytes of a source BITOP counts as the work for one element.
+// bitopBytesPerStep is the number of source bytes that BITOP counts as one step of work.
 const bitopBytesPerStep = 64
 
-// combinePiece sets a piece of the result. source returns the same piece of one of the n sources; those of two
-// neighbouring sources are valid at the same time. seen is memory for the operation ONE.
+// combinePiece computes one piece of the BITOP result from n sources. source(i) returns the corresponding piece of
+// source i, and the pieces of two consecutive sources must be valid at the same time. seen is scratch memory for BITOP
+// ONE.
 func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []byte) {
 	next := 0
 	if op.last != nil {
@@ -411,7 +416,7 @@ func cmdBitop(c *core.Call) {
 		c.Int(0)
 		return
 	}
-	// the keyspace copies the result
+	// Twice the size must fit into memory, because the keyspace copies the result.
 	if !core.Affords(c, core.StepsTimes(size/bitopBytesPerStep, len(sources))) || !c.Fits(2*size) {
 		return
 	}

@@ -12,12 +12,13 @@ import (
 var _ = core.Register("bitrangeintarray", -4, core.ReadOnly|core.CatBitmap, cmdBitrangeintarray,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(4)
 
-// bitQuery is what BITRANGEINTARRAY looks for.
+// bitQuery holds the parsed arguments of BITRANGEINTARRAY, which lists the offsets of the set or clear bits in a
+// range.
 type bitQuery struct {
-	start, end int64 // as the arguments have them
-	inBits     bool  // else in bytes
+	start, end int64 // start and end are the range arguments. Negative values count from the end of the string.
+	inBits     bool  // inBits is true if start and end count bits, and false if they count bytes.
 	limit      int64
-	flip       byte // 0xff: it looks for zeros
+	flip       byte // flip is XORed with each byte: 0xff to find clear bits (ZEROS), or 0 to find set bits.
 }
 
 func cmdBitrangeintarray(c *core.Call) {
@@ -38,7 +39,9 @@ func cmdBitrangeintarray(c *core.Call) {
 		n += int64(bits.OnesCount8(matches))
 		return n < q.limit && n <= elements.RepliesMax
 	})
-	if q.inBits { // else the last byte is completed, so that a client can go on with the next one
+	// A byte range returns all matches of the last byte, even beyond LIMIT, so that the client can resume at the next
+	// byte.
+	if q.inBits {
 		n = min(n, q.limit)
 	}
 	if n > elements.RepliesMax {
@@ -91,8 +94,8 @@ func parseBitQuery(c *core.Call) (q bitQuery, ok bool) {
 	return q, true
 }
 
-// span returns the first and the last bit to look at in a string of size bytes, as BITCOUNT finds them. If there are
-// none, from is in a later byte than to.
+// span returns the first and last bit offset of the query's range in a string of size bytes, by the rules of BITCOUNT.
+// For an empty range, the first offset lies in a later byte than the last offset.
 func (q *bitQuery) span(size int) (from, to int64) {
 	from, to = q.start, q.end
 	total := int64(size)
@@ -114,8 +117,8 @@ func (q *bitQuery) span(size int) (from, to int64) {
 	return from * 8, to*8 + 7
 }
 
-// eachByte calls f for each byte with matching bits between two bits, until it returns false. at is the offset of the
-// byte's first bit.
+// eachByte calls f for each byte of val that has matching bits, within the bit offsets [from, to], until f returns
+// false. f receives the offset of the byte's first bit and a mask of the matching bits.
 func (q *bitQuery) eachByte(c *core.Call, val []byte, from, to int64, f func(at int64, matches byte) bool) {
 	for i, last := from>>3, to>>3; i <= last; i++ {
 		if i%core.BytesPerStep == 0 {

@@ -46,12 +46,12 @@ type outcome uint8
 const (
 	present outcome = iota
 	added
-	full      // no further item is tried
-	exhausted // the filter cannot have another layer, in Redis either
+	full      // full means that a non-scaling filter is at capacity. The remaining items are skipped.
+	exhausted // exhausted means that the filter cannot add a layer, and that Redis could not either.
 	tooLarge  // another layer would exceed bloom.BytesMax
 )
 
-// insert adds items to f, which is the filter of the key or nil, and replies.
+// insert adds in.items to the key's Bloom filter f and replies. If f is nil, insert creates the filter.
 func insert(c *core.Call, f *bloom.Filter, in insertion) {
 	var buf [16]outcome
 	var outcomes []outcome
@@ -84,8 +84,9 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 	replyOutcomes(c, in, outcomes)
 }
 
-// addToClone adds items to a clone of f, which may grow. The number of new layers shows only while items are added, and
-// the clone lets the command price each layer before the key changes. If draft is nil, the handler must return.
+// addToClone adds items to a clone of f, and returns the clone and the outcome of each item. The number of new layers
+// is only known while items are added, so working on a clone lets the command check the work and memory of each layer
+// before the key changes. If draft is nil, the handler must return.
 func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outcomes []outcome) (
 	draft *bloom.Filter, _ []outcome) {
 	draft, tally, bytesBefore := f.Clone(), core.NewTally(c), f.Bytes()
@@ -113,8 +114,8 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 	return draft, outcomes
 }
 
-// addInPlace adds items to the filter of the key, which does not grow. Items that change nothing leave the key's
-// version alone.
+// addInPlace adds items directly to the key's filter, which must not need a new layer, and appends each item's outcome
+// to outcomes. If no item changes the filter, the key does not count as modified.
 func addInPlace(c *core.Call, f *bloom.Filter, items [][]byte, outcomes []outcome) []outcome {
 	isEditing := false
 	for _, item := range items {
@@ -164,7 +165,8 @@ func replicateAdded(c *core.Call, items [][]byte, outcomes []outcome) {
 
 const errCannotGrow core.Error = "ERR problem inserting into filter"
 
-// errFullOnlyHere stops replication, because the primary may have items that this cluster would drop.
+// errFullOnlyHere is the error for a replicated insertion into a filter that is full here but possibly not at the
+// Redis primary. The error stops replication, because this cluster would otherwise drop items that the primary has.
 const errFullOnlyHere core.Error = "ERR non scaling filter is full, and the primary's filter may not be: " +
 	"bf-initial-size and bf-expansion-factor are not known to be those of the primary"
 
@@ -183,8 +185,8 @@ func isFullAtPrimary(c *core.Call, in insertion) bool {
 
 func replyOutcomes(c *core.Call, in insertion, outcomes []outcome) {
 	if c.IsFromPrimary() {
-		// A Redis primary also passes on the items that it has refused, so an error is a divergence only if the primary
-		// may not have had it.
+		// A Redis primary also replicates the items that it has refused, so a failed insertion is a divergence only if
+		// the insertion may have succeeded at the primary.
 		switch {
 		case slices.Contains(outcomes, tooLarge):
 			c.Err(errCannotGrow)

@@ -35,7 +35,8 @@ func find(c *core.Call) (f *bloom.Filter, ok bool) {
 	return rec.Object().(*value.Bloom).Filter, true
 }
 
-// findExisting is find for a command that needs the key. If the result is nil, findExisting has replied.
+// findExisting returns the key's Bloom filter for reading. If the key is missing or has another type, findExisting
+// replies with an error and returns nil.
 func findExisting(c *core.Call) *bloom.Filter {
 	f, ok := find(c)
 	if f == nil && ok {
@@ -53,17 +54,18 @@ func store(c *core.Call, f *bloom.Filter) {
 
 func notify(c *core.Call) { c.Notify(core.NotifyModule, c.Command().Name, c.Args[1]) }
 
-// itemSteps returns the most work that a lookup or an insertion takes.
+// itemSteps returns an upper bound on the steps of work for looking up or inserting item in f.
 func itemSteps(f *bloom.Filter, item []byte) int {
 	const probesPerStep = 4
 	return core.StepsFor(len(item)) + f.Probes()/probesPerStep
 }
 
-// pageSteps returns the most work for the pages that new items allocate or copy.
+// pageSteps returns an upper bound on the steps of work for allocating or copying pages of f's bit arrays when the
+// given number of items is inserted.
 func pageSteps(f *bloom.Filter, items int) int { return f.CopiedBytes(items) / core.BytesPerStep }
 
-// affordsItems prices the work on items, and adds that to price. If affordsItems returns false, the handler must return
-// without a reply.
+// affordsItems reports whether the command's work budget allows looking up or inserting items, plus price extra steps.
+// If affordsItems returns false, the handler must return without a reply.
 func affordsItems(c *core.Call, f *bloom.Filter, items [][]byte, price int) bool {
 	for _, item := range items {
 		price += itemSteps(f, item)
@@ -71,7 +73,8 @@ func affordsItems(c *core.Call, f *bloom.Filter, items [][]byte, price int) bool
 	return affords(c, price)
 }
 
-// affords is core.Affords that also makes a calling script pay.
+// affords reports whether the command's work budget allows price steps (see core.Affords). If so, the steps also count
+// toward the budget of a calling script.
 func affords(c *core.Call, price int) bool {
 	if !core.Affords(c, price) {
 		return false

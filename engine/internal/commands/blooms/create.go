@@ -42,7 +42,7 @@ func newFilter(c *core.Call, o bloom.Options) *bloom.Filter {
 	return nil
 }
 
-// replicateEmpty sends replicas a filter without items.
+// replicateEmpty sends the header of the new, empty filter f to Redis replicas as a BF.LOADCHUNK command.
 func replicateEmpty(c *core.Call, f *bloom.Filter) {
 	if c.HasReplicas() {
 		c.Replicate("BF.LOADCHUNK", c.Args[1], []byte("1"), f.AppendHeader(nil))
@@ -69,7 +69,7 @@ func cmdReserve(c *core.Call) {
 	}
 }
 
-// parseReserve ignores unknown options, as Redis does.
+// parseReserve parses the arguments of BF.RESERVE. Unknown options are ignored, as in Redis.
 func parseReserve(c *core.Call) (o bloom.Options, fault core.Error) {
 	if len(c.Args) > 7 {
 		return o, c.Command().ArityError()
@@ -115,11 +115,11 @@ type insertion struct {
 	items       [][]byte
 }
 
-// hasLetter reports whether a word has a lower-case letter at an index, in any case.
+// hasLetter reports whether word[i] exists and equals letter, ignoring case. letter must be lower-case.
 func hasLetter(word []byte, i int, letter byte) bool { return i < len(word) && word[i]|0x20 == letter }
 
-// parseInsert tells options apart by as few letters as Redis does, because a Redis primary passes on the words that
-// its clients have sent.
+// parseInsert parses the arguments of BF.INSERT. Like Redis, it recognizes options by their first few letters, because
+// a Redis primary replicates options exactly as its clients spelled them.
 func parseInsert(c *core.Call) (in insertion, fault core.Error) {
 	in.Options = defaults(c)
 	for args := c.Args[2:]; len(args) > 0; args = args[1:] {

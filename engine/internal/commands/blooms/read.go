@@ -14,7 +14,7 @@ var (
 	_ = readCommand("bf.mexists", -3, core.Fast, cmdExists)
 )
 
-// cmdExists treats a key of another type like an absent key, as Redis does.
+// cmdExists handles BF.EXISTS and BF.MEXISTS. A key of another type is treated as missing, as in Redis.
 func cmdExists(c *core.Call) {
 	var f *bloom.Filter
 	items := c.Args[2:]
@@ -56,7 +56,8 @@ type infoField struct {
 var infoFields = []infoField{
 	{"capacity", "Capacity", func(c *core.Call, f *bloom.Filter) { c.Int(int64(f.Capacity())) }},
 	{"size", "Size", func(c *core.Call, f *bloom.Filter) {
-		const filterOverhead, layerOverhead = 32, 64 // in Redis; MEMORY USAGE shows the memory in Foxtail
+		// These are the overheads in Redis. MEMORY USAGE reports the memory that Foxtail uses.
+		const filterOverhead, layerOverhead = 32, 64
 		c.Int(int64(filterOverhead + layerOverhead*f.Layers() + f.ArrayBytes()))
 	}},
 	{"filters", "Number of filters", func(c *core.Call, f *bloom.Filter) { c.Int(int64(f.Layers())) }},

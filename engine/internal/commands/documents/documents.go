@@ -9,12 +9,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// What the JSON. commands share. They are in the other files cmd_json*.go.
+// This file has the code that all JSON commands share.
 //
-// For a path that begins with $, a command replies a list with a result for each match, which is null where the match
-// has another type than the command needs. For a legacy path, it replies one result, or an error.
+// For a path that begins with $, a command replies with an array that has one result per match. The result is null if
+// the match has the wrong type for the command. For a legacy path, the command replies with one result or an error.
 
-// Errors in the words of RedisJSON, some of which have no code.
+// These errors have the exact texts of RedisJSON, so some lack a prefix such as ERR.
 const (
 	errJSONType   jsondoc.Error = "Existing key has wrong Redis type"
 	errJSONNoKey  jsondoc.Error = "ERR could not perform this operation on a key that doesn't exist"
@@ -26,19 +26,22 @@ const (
 	errJSONExpected = jsondoc.Error("WRONGTYPE wrong type of path value - expected ")
 )
 
-// jsonCall is a Call of a JSON. command, with memory that the next one uses again.
+// jsonCall is the state of a running JSON command. Its buffers are reused by the next JSON command.
 type jsonCall struct {
 	*core.Call
-	budget   jsondoc.Budget
-	size     int // of arguments and documents, which gives the limit of the budget
+	budget jsondoc.Budget
+	// size is the total bytes of the arguments and opened documents, from which budget.Limit is computed.
+	size     int
 	argBytes int
-	pause    func(steps int) // onProgress
-	yield    func(steps int) // onYield
+	pause    func(steps int) // pause caches the method value of onProgress.
+	yield    func(steps int) // yield caches the method value of onYield.
 
-	charged int  // steps of the budget that the meter has got as a price
-	settled bool // the command has begun to reply or to write, so nothing is priced any more
-	refused bool // the reply is -OOM
-	grown   int  // bytes by which the drafts that are finished exceed their documents
+	charged int // charged is the part of budget.Spent that has already been passed to Call.Charge.
+	// settled is true once the command has begun to reply or write. No work or memory is charged after that.
+	settled bool
+	refused bool // refused is true if the command has replied with an OOM error.
+	// grown is the total bytes by which the finished, unstored copies of JSON.MSET exceed the original documents.
+	grown int
 
 	parser  jsondoc.Parser
 	path    jsondoc.Path
@@ -46,27 +49,30 @@ type jsonCall struct {
 	editor  jsondoc.Editor
 	printer jsondoc.Printer
 
-	key     []byte
-	doc     jsondoc.Value // of key
-	draft   jsondoc.Doc   // a clone of doc, which takes its place when all changes have been made
-	inPlace bool          // the key's own document is changed, and no draft
+	key []byte
+	doc jsondoc.Value // doc is the document stored at key.
+	// draft is a clone of doc that receives the edits, and replaces doc when all edits have succeeded.
+	draft jsondoc.Doc
+	// inPlace is true while the stored document is edited directly instead of through a clone.
+	inPlace bool
 
-	draftsOnly bool // no change is made in place
+	draftsOnly bool // draftsOnly forces every edit to go to a clone of the document.
 
-	values  []jsondoc.Value // of arguments
-	results []jsonResult    // by match
+	values  []jsondoc.Value // values holds the JSON values parsed from the arguments.
+	results []jsonResult    // results holds one result for each match of the path.
 	order   []int
 }
 
-// jsonResult is what a command has found or made at one match.
+// jsonResult is the result of a JSON command for one match of its path.
 type jsonResult struct {
-	isSet    bool // false: null
+	isSet    bool // isSet is false if the reply for this match is null.
 	n        int
-	from, to int      // in the printer's text
-	number   [16]byte // packed, n bytes
+	from, to int      // from and to delimit the result's JSON text in jsonCall.printer.Text.
+	number   [16]byte // number holds a computed number, in jsondoc's packed encoding, in its first n bytes.
 }
 
-// jsonCommand puts a row into the table. Its handler replies, or returns an error and has changed nothing.
+// jsonCommand registers a JSON command in the command table. The handler, do, must either reply, or return an error
+// without having changed any data.
 func jsonCommand(name string, arity int, flags core.Flags, do func(*jsonCall) error,
 	keys ...core.KeySpec) *core.Command {
 	for i := range keys {
@@ -84,13 +90,14 @@ func jsonCommand(name string, arity int, flags core.Flags, do func(*jsonCall) er
 	return row
 }
 
-// mayMatchMany reports whether a path of a write may have several matches, or replicas get whole documents for it.
+// mayMatchMany reports whether a JSON write may need much more memory than its arguments. That is the case if a path
+// may have several matches, or if the write is sent to Redis replicas as whole documents.
 func mayMatchMany(c *core.Call) bool {
 	for at := 2; at < len(c.Args); at += 3 {
 		if bytes.ContainsAny(c.Args[at], "*,:?") || bytes.Contains(c.Args[at], []byte("..")) {
 			return true
 		}
-		if c.Command().Keys[0].Last == 0 { // it has one key
+		if c.Command().Keys[0].Last == 0 { // The command has only one key and one path.
 			break
 		}
 	}
@@ -120,7 +127,7 @@ func beginJSON(c *core.Call) *jsonCall {
 	return j
 }
 
-// allow raises the budget for so many more bytes to work on.
+// allow raises the command's work budget in proportion to the given number of additional input bytes.
 func (j *jsonCall) allow(bytes int) {
 	j.size += bytes
 	j.budget.Limit = jsondoc.StepsFor(j.size)
@@ -129,8 +136,9 @@ func (j *jsonCall) allow(bytes int) {
 	}
 }
 
-// onProgress lets the entry be suspended, unless the key itself is being changed. It also prices the work and the
-// memory so far: the steps of a budget, and the moments of this call, follow from the contents alone.
+// onProgress is called periodically during long JSON operations. It charges the work and memory used so far, and lets
+// the engine suspend the current log entry. It does nothing while the stored document is edited in place. The charges
+// are the same on all nodes, because the step counts and the points of these calls depend only on the data.
 func (j *jsonCall) onProgress(steps int) {
 	if j.inPlace {
 		return
@@ -145,17 +153,19 @@ func (j *jsonCall) onProgress(steps int) {
 	j.onYield(steps)
 }
 
-// onYield is onProgress without any price.
+// onYield counts steps so that the engine can suspend the current log entry, but charges no work or memory. It does
+// nothing while the stored document is edited in place.
 func (j *jsonCall) onYield(steps int) {
 	if !j.inPlace {
 		j.CountSteps(steps / core.JsonStepsPerElement)
 	}
 }
 
-// jsonFreeBytes is how much temporary memory a command may take without a price.
+// jsonFreeBytes is the temporary memory that a JSON command may use without a check against the memory limit.
 const jsonFreeBytes = 8 << 20
 
-// fitsSoFar prices the memory of drafts, matches and text. If that does not fit, it has replied, and ends the budget.
+// fitsSoFar reports whether the command's document copies, matches and output text fit within the memory limit. If
+// not, fitsSoFar replies with an OOM error and exhausts the work budget, so that the running operation stops.
 func (j *jsonCall) fitsSoFar() bool {
 	temporary := max(0, 2*len(j.printer.Text)+j.found.Bytes()-jsonFreeBytes)
 	if !j.refused && !(j.Fits(j.grown+j.draftGrowth()+temporary) && j.readFits()) {
@@ -167,12 +177,13 @@ func (j *jsonCall) fitsSoFar() bool {
 
 const errReplyNoRoom core.Error = "OOM The reply would take used memory far above 'maxmemory'."
 
-// textPerStoredByte is how much text a read may make of a stored byte without a price. Packed values expand: false
-// takes one byte in a document, and six in the text of an array.
+// textPerStoredByte is the number of bytes of JSON text per stored byte that a read may produce without a memory
+// check. Text is larger than the stored encoding: false takes one byte in a document, and six in the text of an array.
 const textPerStoredByte = 8
 
-// readFits is Fits for a read outside the log. Such a read pays only for text that indentation or repeated matches
-// have multiplied, so that a plain read of a document still succeeds when memory is full.
+// readFits reports whether the output of a read that bypasses the Raft log fits into memory, and replies with an OOM
+// error if not. Only text that indentation or repeated matches have multiplied counts, so that a plain read of a
+// document still succeeds when memory is full.
 func (j *jsonCall) readFits() bool {
 	temporary := 2*(len(j.printer.Text)-textPerStoredByte*j.size) - jsonFreeBytes
 	if temporary <= 0 || j.IsApplying() {
@@ -186,7 +197,8 @@ func (j *jsonCall) readFits() bool {
 	return true
 }
 
-// draftGrowth returns by how many bytes the draft exceeds the document.
+// draftGrowth returns the number of bytes by which the edited copy of the document exceeds the original, or 0 if there
+// is no edited copy.
 func (j *jsonCall) draftGrowth() int {
 	if draft, changed := j.editor.Result(); changed && !j.inPlace {
 		return draft.Memory() - j.doc.Memory()
@@ -212,7 +224,8 @@ func (j *jsonCall) end(err error) {
 	j.printer = jsondoc.Printer{Text: emptied(j.printer.Text, 64<<10)}
 }
 
-// emptied returns a buffer for the next command; none if it has room for more than so many elements.
+// emptied truncates s to length 0 for reuse by the next command. If cap(s) > most, emptied returns nil to free the
+// memory.
 func emptied[T any](s []T, most int) []T {
 	if cap(s) > most {
 		return nil
@@ -220,7 +233,7 @@ func emptied[T any](s []T, most int) []T {
 	return s[:0]
 }
 
-// open looks up a key, and sets doc.
+// open looks up key and makes its document the current one (j.key and j.doc). A key of another type is an error.
 func (j *jsonCall) open(key []byte) (found bool, err error) {
 	rec, found := j.Lookup(key)
 	if j.key = key; !found {
@@ -234,7 +247,8 @@ func (j *jsonCall) open(key []byte) (found bool, err error) {
 	return true, nil
 }
 
-// need is open for the first argument. It returns absent if there is no such key.
+// need loads the document of the key at argument 1 into j.doc. If the key is missing, need returns the error passed as
+// absent.
 func (j *jsonCall) need(absent error) error {
 	found, err := j.open(j.Args[1])
 	if !found && err == nil {
@@ -243,7 +257,7 @@ func (j *jsonCall) need(absent error) error {
 	return err
 }
 
-// pathArg returns argument i, or the root if there is none.
+// pathArg returns the path at argument i, or the root path if the command has no such argument.
 func (j *jsonCall) pathArg(i int) []byte {
 	if i < len(j.Args) {
 		return j.Args[i]
@@ -270,7 +284,7 @@ func (j *jsonCall) parse(text []byte) (jsondoc.Value, error) {
 	return j.parser.Parse(text)
 }
 
-// parseAll sets values.
+// parseAll parses each text as JSON and appends the values to j.values.
 func (j *jsonCall) parseAll(texts [][]byte) error {
 	for _, text := range texts {
 		v, err := j.parse(text)
@@ -289,7 +303,8 @@ func (j *jsonCall) parsePath(text []byte) error {
 	return j.path.Parse(text)
 }
 
-// search finds the matches of a path in doc, to be read.
+// search stores the matches of path in the current document in j.found, for reading. A path that computes values
+// instead of selecting them is an error.
 func (j *jsonCall) search(path []byte) error {
 	err := j.evaluate(path)
 	if err == nil && j.path.Computes() {
@@ -298,7 +313,8 @@ func (j *jsonCall) search(path []byte) error {
 	return err
 }
 
-// evaluate is search for a path that may compute.
+// evaluate stores the results of path for the current document in j.found, for reading. The path may select stored
+// values or compute new ones.
 func (j *jsonCall) evaluate(path []byte) error {
 	if err := j.parsePath(path); err != nil {
 		return err
@@ -306,7 +322,8 @@ func (j *jsonCall) evaluate(path []byte) error {
 	return j.found.Find(&j.path, j.doc, &j.budget)
 }
 
-// locate finds the matches of a path in doc, to be changed.
+// locate stores the matches of path in the current document in j.found, with the positions that the editor needs to
+// modify them.
 func (j *jsonCall) locate(path []byte) error {
 	if err := j.parsePath(path); err != nil {
 		return err
@@ -314,20 +331,22 @@ func (j *jsonCall) locate(path []byte) error {
 	return j.found.Locate(&j.path, j.doc, &j.budget)
 }
 
-// inPlaceBytesMax is the most bytes of arguments for a change that is too short to be suspended.
+// inPlaceBytesMax is the largest total size of arguments for which a document is edited in place. Such an edit cannot
+// be suspended, so it must be short.
 const inPlaceBytesMax = 16 << 10
 
-// beginEdit prepares the editor for the matches. One small change of a tree is made in place: it fails before it
-// begins, or not at all. All others are made in a draft, so that they can fail or be suspended halfway.
+// beginEdit prepares j.editor to modify the matches in j.found. A small edit of a single match in a large
+// (tree-encoded) document is made in place, because such an edit can only fail before it changes anything. All other
+// edits go to a clone, so that they can safely fail or be suspended halfway.
 func (j *jsonCall) beginEdit() {
 	j.inPlace = !j.draftsOnly && j.doc.Packed() == nil && len(j.found.Matches) == 1 && j.argBytes <= inPlaceBytesMax
-	if j.inPlace && j.found.Matches[0].Kind() == jsondoc.String { // a change copies it
+	if j.inPlace && j.found.Matches[0].Kind() == jsondoc.String { // Editing a string copies the string.
 		j.Charge(j.found.Matches[0].Size() / core.BytesPerStep)
 	}
 	j.editor.Begin(j, &j.found)
 }
 
-// Writable implements jsondoc.Holder.
+// Writable implements jsondoc.Holder. It returns the stored document for an in-place edit, and otherwise a clone.
 func (j *jsonCall) Writable() *jsondoc.Doc {
 	if j.inPlace {
 		return &j.Mutate(j.key).(*value.LargeJSON).Doc
@@ -336,7 +355,8 @@ func (j *jsonCall) Writable() *jsondoc.Doc {
 	return &j.draft
 }
 
-// saveEdit stores what the editor has made, if that is a change. It fails if the result does not fit into memory.
+// saveEdit stores the edited document and sends the keyspace event, if the editor has changed anything. It fails if
+// the result does not fit into memory.
 func (j *jsonCall) saveEdit() error {
 	if !j.inPlace && !j.fitsSoFar() {
 		return jsondoc.ErrSteps
@@ -350,14 +370,14 @@ func (j *jsonCall) saveEdit() error {
 	return nil
 }
 
-// store makes v the document of key, which keeps its deadline.
+// store saves v as the document of j.key and sends the keyspace event. The key keeps its expiry time.
 func (j *jsonCall) store(v jsondoc.Value) {
 	j.settled = true
 	j.Save(j.key, value.StoredJSON(v))
 	j.notify()
 }
 
-// notify announces the change of key by the name of the command.
+// notify sends a keyspace event for j.key that is named after the command.
 func (j *jsonCall) notify() {
 	event := j.Command().Name
 	if event == "json.forget" {
@@ -366,7 +386,7 @@ func (j *jsonCall) notify() {
 	j.Notify(core.NotifyModule, event, j.key)
 }
 
-// clearResults makes a null result for each match.
+// clearResults resets j.results to one null result per match of the path.
 func (j *jsonCall) clearResults() {
 	n := len(j.found.Matches)
 	if n > cap(j.results) {
@@ -379,7 +399,7 @@ func (j *jsonCall) clearResults() {
 
 func (r *jsonResult) set(n int) { r.isSet, r.n = true, n }
 
-// replyInts replies the numbers of all results.
+// replyInts replies with an array of the integers in j.results, with null for each result that is not set.
 func (j *jsonCall) replyInts() {
 	j.Array(len(j.results))
 	for i := range j.results {

@@ -10,7 +10,8 @@ import (
 
 // Commands that change the booleans, numbers, strings or arrays of a document.
 
-// locateIn is locate in the document of the first argument, which must be there.
+// locateIn opens the document of the key at argument 1 and finds the matches of path for editing. A missing key is an
+// error.
 func (j *jsonCall) locateIn(path []byte) error {
 	if err := j.need(errJSONNoKey); err != nil {
 		return err
@@ -18,8 +19,9 @@ func (j *jsonCall) locateIn(path []byte) error {
 	return j.locate(path)
 }
 
-// changeEach calls change for each match of a path that has a kind, with the editor there, and stores the document.
-// Number stands for Integer, too. It returns the result of the last such match; nil if there is none.
+// changeEach calls change for each match of path that has the given kind, with j.editor positioned at the match, and
+// then stores the document. The kind Number also selects integers. changeEach returns the result of the last such
+// match, or nil if there is none.
 func (j *jsonCall) changeEach(path []byte, kind jsondoc.Kind, change func(jsondoc.Value, *jsonResult) error) (
 	last *jsonResult, err error,
 ) {
@@ -32,7 +34,8 @@ func (j *jsonCall) changeEach(path []byte, kind jsondoc.Kind, change func(jsondo
 	lastAt := -1
 	for _, i := range j.order {
 		if m := j.found.Matches[i]; m.Kind() == kind || kind == jsondoc.Number && m.IsNumber() {
-			v, _ := j.editor.Seek(m) // in this order, no change moves a match
+			// Inner matches are edited first, so no edit moves a match that is still to be visited.
+			v, _ := j.editor.Seek(m)
 			if err := change(v, &j.results[i]); err != nil {
 				return nil, err
 			}
@@ -44,7 +47,8 @@ func (j *jsonCall) changeEach(path []byte, kind jsondoc.Kind, change func(jsondo
 	return last, j.saveEdit()
 }
 
-// changeLengths is changeEach for commands that reply new lengths. none is the error for a legacy path without one.
+// changeLengths applies change to each match of path that has the given kind, and replies with the new lengths that
+// change returns. The parameter none is the error to return if a legacy path has no match of that kind.
 func (j *jsonCall) changeLengths(path []byte, kind jsondoc.Kind, none error, change func(jsondoc.Value) (int, error),
 ) error {
 	last, err := j.changeEach(path, kind, func(v jsondoc.Value, r *jsonResult) error {
@@ -98,7 +102,7 @@ func jsonNumberCommand(name string, op jsondoc.Operation) *core.Command {
 }
 
 func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
-	operand, unusable := j.parse(j.Args[3]) // is an error only if there is a number to change
+	operand, unusable := j.parse(j.Args[3]) // An invalid operand is reported only if the path matches a number.
 	if unusable == nil && !operand.IsNumber() {
 		unusable = jsondoc.Error("bad input number")
 	}
@@ -143,7 +147,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 	return nil
 }
 
-// value returns a computed number, or null.
+// value returns the number that an arithmetic command has stored in r, or JSON null if r is not set.
 func (r *jsonResult) value() jsondoc.Value {
 	if !r.isSet {
 		return jsondoc.NullValue
@@ -159,7 +163,7 @@ func cmdJSONStrAppend(j *jsonCall) error {
 	if len(j.Args) > 3 {
 		path, text = j.Args[2], j.Args[3]
 	}
-	tail, unusable := j.parse(text) // is an error only if there is a string to change
+	tail, unusable := j.parse(text) // An invalid suffix is reported only if the path matches a string.
 	if unusable == nil && tail.Kind() != jsondoc.String {
 		unusable = errJSONExpected + "string"
 	}
@@ -189,7 +193,8 @@ func cmdJSONArrInsert(j *jsonCall) error {
 	return j.insert(j.Args[4:], func(n int64) int64 { return fromEnd(index, n) })
 }
 
-// fromEnd returns an index that counts from the beginning of n elements, for one that may count from their end.
+// fromEnd converts a negative index, which counts from the end of n elements, to an index from the start. Other
+// indexes are returned unchanged.
 func fromEnd(index, n int64) int64 {
 	if index < 0 {
 		return n + index
@@ -197,7 +202,8 @@ func fromEnd(index, n int64) int64 {
 	return index
 }
 
-// insert adds values to arrays, before the index that place gives for a length.
+// insert parses texts as JSON values and inserts the values into each array that the path matches. place returns the
+// insertion index for an array of length n.
 func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
 	if err := j.parseAll(texts); err != nil {
 		return err
@@ -213,7 +219,8 @@ func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
 	})
 }
 
-// nearestIndex returns the index of the element that is nearest to one that may count from the end; 0 if n is.
+// nearestIndex clamps index to the valid indexes of an array of n elements. A negative index counts from the end. The
+// result is 0 for an empty array.
 func nearestIndex(index int64, n int) int {
 	return int(max(0, min(fromEnd(index, int64(n)), int64(n-1))))
 }
@@ -242,7 +249,8 @@ func cmdJSONArrTrim(j *jsonCall) error {
 var _ = jsonCommand("json.arrpop", -2, core.Write, cmdJSONArrPop,
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).Verbatim()
 
-// cmdJSONArrPop takes FORMAT in RESP2, too: a change must not depend on the protocol, which other nodes do not know.
+// cmdJSONArrPop handles JSON.ARRPOP. It accepts FORMAT in RESP2 too, because the effect of a write must not depend on
+// the client's protocol version, which other nodes do not know.
 func cmdJSONArrPop(j *jsonCall) error {
 	at, format := 2, jsonAsText
 	if len(j.Args) > 3 && j.ArgIs(2, "format") {

@@ -11,13 +11,14 @@ import (
 
 // Commands that return documents, or parts of them.
 
-// jsonFormat is the option FORMAT: how a value is replied.
+// jsonFormat is the value of the FORMAT option, which selects how JSON values are represented in a reply.
 type jsonFormat uint8
 
 const (
-	jsonAsText     jsonFormat = iota
-	jsonAsScalars             // null, booleans and numbers as those of RESP3, all else as text
-	jsonAsElements            // all as types of RESP3
+	jsonAsText jsonFormat = iota
+	// jsonAsScalars sends null, booleans and numbers as RESP3 types, and other values as JSON text.
+	jsonAsScalars
+	jsonAsElements // jsonAsElements sends all values as RESP3 types.
 )
 
 var jsonFormats = map[string]jsonFormat{"EXPAND1": jsonAsScalars, "EXPAND": jsonAsElements}
@@ -64,7 +65,8 @@ func (j *jsonCall) nullUnless(err error) error {
 	return err
 }
 
-// getOptions appends the paths among the arguments, and sets up the printer.
+// getOptions parses the arguments of JSON.GET. It appends the path arguments to paths, and stores the formatting
+// options in j.printer.
 func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, err error) {
 	for i := 2; i < len(j.Args); i++ {
 		var option *[]byte
@@ -95,7 +97,8 @@ func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, er
 	return paths, format, nil
 }
 
-// printMatches prints an array of all matches, or the first alone.
+// printMatches writes the matches of the path to j.printer as a JSON array. If onlyFirst is true and the path does not
+// compute values, only the first match is written, without an array.
 func (j *jsonCall) printMatches(onlyFirst bool) error {
 	p := &j.printer
 	if onlyFirst && !j.path.Computes() {
@@ -114,8 +117,9 @@ func (j *jsonCall) printMatches(onlyFirst bool) error {
 	return p.Err
 }
 
-// streamMatches replies with the text of printMatches without holding that text in memory, and reports whether it did.
-// Text that indentation or repeated matches multiply is left to the printer, whose budget bounds it.
+// streamMatches sends a large JSON.GET reply in pieces, without holding the whole text in memory, and reports whether
+// it has replied. It declines text that indentation or repeated matches multiply, because only j.printer has a budget
+// that bounds such text.
 func (j *jsonCall) streamMatches(onlyFirst bool) bool {
 	s, isStreamed := j.Reply.(replies.Streamer)
 	if p := &j.printer; !isStreamed || len(p.Indent)+len(p.Newline)+len(p.Space) > 0 {
@@ -148,7 +152,8 @@ func (j *jsonCall) streamMatches(onlyFirst bool) bool {
 	return true
 }
 
-// printPaths prints an object with a member for each path. As in Redis, it leaves out those that are not valid.
+// printPaths writes a JSON object to j.printer that maps each path to its matches. Invalid paths are omitted, as in
+// Redis.
 func (j *jsonCall) printPaths(paths [][]byte, onlyFirst bool) error {
 	seen := make(map[string]bool, len(paths))
 	j.printer.Open('{')
@@ -171,7 +176,7 @@ func (j *jsonCall) printPaths(paths [][]byte, onlyFirst bool) error {
 	return j.printer.Err
 }
 
-// getExpanded replies a list of matches for each path.
+// getExpanded replies to JSON.GET with FORMAT EXPAND or EXPAND1. The reply has one array of matches per path.
 func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
 	for _, path := range paths {
 		if err := j.evaluate(path); err != nil {
@@ -207,7 +212,8 @@ func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
 	return nil
 }
 
-// print makes the text of a value a result. Unlike the value, it outlasts a change of the key.
+// print appends the JSON text of v to j.printer and records the position of the text in r. Unlike v, the text stays
+// valid when the document is modified.
 func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
 	r.isSet, r.from = true, len(j.printer.Text)
 	j.printer.Value(v)
@@ -215,7 +221,8 @@ func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
 	return j.printer.Err
 }
 
-// replyPrinted replies a result that is text.
+// replyPrinted replies with the JSON text that r refers to, converted to the given format, or with null if r is not
+// set.
 func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 	j.settled = true
 	if j.CountSteps(core.StepsFor(r.to - r.from)); !r.isSet {
@@ -235,7 +242,7 @@ func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 	}
 }
 
-// replyScalar replies a value that is no container as a type of RESP3.
+// replyScalar replies with a JSON boolean, number, string or null as the corresponding RESP3 type.
 func (j *jsonCall) replyScalar(v jsondoc.Value) {
 	switch v.Kind() {
 	case jsondoc.Bool:
@@ -274,7 +281,7 @@ var _ = jsonCommand("json.mget", -3, core.ReadOnly, cmdJSONMget,
 
 func cmdJSONMget(j *jsonCall) error {
 	keys := j.Args[1 : len(j.Args)-1]
-	invalid := j.parsePath(j.Args[len(j.Args)-1]) // as in Redis, such a path finds nothing
+	invalid := j.parsePath(j.Args[len(j.Args)-1]) // As in Redis, an invalid path matches nothing.
 	if err := j.budget.Err(); err != nil {
 		return err
 	}

@@ -7,21 +7,28 @@ import (
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
-// Commands that tell something of each match of a path.
+// This file has the commands that report a property of each match of a path, such as its length or type.
 
-// jsonRead is a command that tells something of each match. Its errors are nil where it replies null.
+// jsonRead describes which values a read command such as JSON.STRLEN accepts, and which errors the command returns.
+// Where an error field is nil, the command replies with null instead.
 type jsonRead struct {
-	fits func(jsondoc.Value) bool // whether it has something to tell of a value; nil: of all, also computed ones
+	// fits reports whether the command applies to a value. If fits is nil, the command applies to all values,
+	// including values that the path computes.
+	fits func(jsondoc.Value) bool
 
-	noKey                    error // for a path with $
-	legacyNoKey, noPath, odd error // for a legacy path: no key, no match, a first match that does not fit
+	noKey error // noKey is the error for a missing key if the path begins with $.
+	// With a legacy path, legacyNoKey is the error for a missing key, noPath for a path without a match, and odd for a
+	// first match of the wrong type.
+	legacyNoKey, noPath, odd error
 }
 
 func isJSON(kind jsondoc.Kind) func(jsondoc.Value) bool {
 	return func(v jsondoc.Value) bool { return v.Kind() == kind }
 }
 
-// tell replies for the matches of a path. prepare does or pays the work for the i-th that fits, and then reply replies.
+// tell runs a read command that replies with one result per match of path. For each match that how.fits accepts,
+// prepare first computes the result or charges its work. When all matches are prepared, reply writes each result.
+// Other matches get null.
 func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value, r *jsonResult),
 	reply func(j *jsonCall, v jsondoc.Value, r *jsonResult),
 ) error {
@@ -73,7 +80,7 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 
 func replyJSONInt(j *jsonCall, _ jsondoc.Value, r *jsonResult) { j.Int(int64(r.n)) }
 
-// count sets the length of a string or a container.
+// count stores the length of the string, array or object v in r.n.
 func (j *jsonCall) count(v jsondoc.Value, r *jsonResult) {
 	j.budget.Spend(v.StepsToEnter())
 	if r.n = v.Len(); v.Kind() == jsondoc.String {
@@ -81,7 +88,7 @@ func (j *jsonCall) count(v jsondoc.Value, r *jsonResult) {
 	}
 }
 
-// payReply pays for a reply of its own for each value in v.
+// payReply charges the work budget for sending each value nested in v as a separate reply element.
 func (j *jsonCall) payReply(v jsondoc.Value, _ *jsonResult) { j.budget.Spend(4 * v.StepsToRead()) }
 
 var _ = jsonCommand("json.strlen", -2, core.ReadOnly, cmdJSONStrLen, core.KeyAt(1, core.KeyRO))

@@ -12,7 +12,7 @@ import (
 
 const errJSONNew jsondoc.Error = "ERR new objects must be created at the root"
 
-// jsonWrite says where and how a value is written.
+// jsonWrite holds the mode of a JSON write: NX (onlyNew), XX (onlyOld), or JSON.MERGE (merges).
 type jsonWrite struct {
 	onlyNew, onlyOld bool
 	merges           bool
@@ -103,7 +103,8 @@ func (j *jsonCall) replyDone(done bool) {
 	}
 }
 
-// places locates where a value goes: at the matches of a path, or if adds is true, into an object as a new member.
+// places finds the targets of a write to path and stores them in j.found. If adds is false, the targets are the
+// existing values to overwrite or merge into. If adds is true, the targets are the parents that get a new member.
 func (j *jsonCall) places(path []byte, w jsonWrite) (adds bool, err error) {
 	if err := j.locate(path); err != nil {
 		return false, err
@@ -128,8 +129,9 @@ func (j *jsonCall) places(path []byte, w jsonWrite) (adds bool, err error) {
 	return true, j.found.Locate(&parent, j.doc, &j.budget)
 }
 
-// write writes a value at a path of doc, by the editor. It leaves out a place where the document would become too deep.
-// It is done if it has left out none, or for a merge, not all.
+// write sets or merges v at path in the current document, using j.editor. It skips targets at which the document would
+// be nested too deeply. done is true if at least one target was written and, except for a merge, no target was
+// skipped.
 func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, err error) {
 	adds, err := j.places(path, w)
 	if err != nil {
@@ -158,8 +160,8 @@ func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, 
 	return written > 0 && (w.merges || written == len(j.found.Matches)), nil
 }
 
-// Replicas get a JSON.SET for each write: in JSON.MSET, Redis finds the matches of all paths before the first write,
-// and so may find others.
+// JSON.MSET is sent to Redis replicas as one JSON.SET per write. Redis' own JSON.MSET resolves all paths before the
+// first write, and so could find different matches.
 var _ = jsonCommand("json.mset", -4, core.Write|core.DenyOOM, cmdJSONMset,
 	core.KeySpec{Flags: core.KeyRW | core.KeyUpdate, Index: 1, Last: -1, Step: 3})
 
@@ -187,8 +189,8 @@ func cmdJSONMset(j *jsonCall) error {
 	return j.msetAll()
 }
 
-// msetAll does the writes of JSON.MSET. It makes all documents before it stores the first, so that it can be priced as
-// a whole.
+// msetAll performs the writes of JSON.MSET. It builds all new documents before it stores any of them, so that the work
+// and memory limits are checked for the whole command before any key changes.
 func (j *jsonCall) msetAll() error {
 	var changed [][]byte // a key for each write that has changed a document
 	var written []int    // the positions of these keys among the arguments
@@ -197,7 +199,7 @@ func (j *jsonCall) msetAll() error {
 	for i, v := range j.values {
 		key, path := j.Args[1+3*i], j.Args[2+3*i]
 		if j.CountSteps(1); !isJSONRoot(path) {
-			// An error concerns only this write: the reply tells that one has not been done.
+			// An error skips only this write. The null reply tells the client that some write was skipped.
 			done, err := j.draftOf(key, drafts)
 			if done {
 				done, err = j.write(path, v, jsonWrite{})
@@ -240,7 +242,8 @@ func (j *jsonCall) msetAll() error {
 	return nil
 }
 
-// draftOf is open for a key that may have a draft.
+// draftOf sets j.doc to the pending, edited copy of key's document in drafts, or to the stored document if drafts has
+// no copy.
 func (j *jsonCall) draftOf(key []byte, drafts map[string]jsondoc.Value) (found bool, err error) {
 	if j.doc, found = drafts[string(key)]; !found {
 		return j.open(key)

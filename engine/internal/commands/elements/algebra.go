@@ -13,8 +13,8 @@ const (
 	Difference
 )
 
-// Price adds set i to the price of the sets before it. steps is the work of walking through that set once, and n is
-// the number of all sets.
+// Price returns the estimated steps of work for the operation on its input sets 0 to i. The parameter before is the
+// estimate for the sets 0 to i-1, steps is the work of iterating over set i once, and n is the number of input sets.
 func (op SetOperation) Price(before, steps, i, n int) int {
 	switch {
 	case op == Union:

@@ -5,16 +5,17 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// What the commands reply for a field.
+// These are the codes with which expiry commands such as HEXPIRE and HTTL reply for each hash field or set member.
 const (
 	FieldAbsent  = -2
-	FieldLasting = -1 // it has no deadline
-	FieldKept    = 0  // a condition was not met
+	FieldLasting = -1 // The field has no expiry time.
+	FieldKept    = 0  // The condition NX, XX, GT or LT was not met.
 	FieldChanged = 1
-	FieldDeleted = 2 // the deadline is in the past
+	FieldDeleted = 2 // The field was deleted, for example by an expiry time in the past.
 )
 
-// ArgFieldDeadline reads the deadline of a field. If it returns false, it has replied with an error.
+// ArgFieldDeadline parses argument i as the expiry time of a hash field or set member, and converts the time to Unix
+// milliseconds. If ok is false, ArgFieldDeadline has replied with an error.
 func ArgFieldDeadline(c *core.Call, i int, unit core.ExpireUnit) (unixMs int64, ok bool) {
 	n, ok := c.ArgInt(i)
 	if !ok {
@@ -26,7 +27,8 @@ func ArgFieldDeadline(c *core.Call, i int, unit core.ExpireUnit) (unixMs int64, 
 	}
 	unixMs, ok = c.ToUnixMs(n, unit)
 	switch {
-	case ok && c.IsFromPrimary(): // a Valkey has later ones
+	// A Valkey primary allows later expiry times, so they are clamped instead of refused.
+	case ok && c.IsFromPrimary():
 		unixMs = min(unixMs, value.FieldDeadlineMax)
 	case !ok || unixMs > value.FieldDeadlineMax:
 		c.Err(core.InvalidExpireError(c.Command()))
@@ -50,7 +52,8 @@ func DecideExpiry(c *core.Call, unixMs int64, o core.ExpireConditions) func(dead
 	}
 }
 
-// DecidePersist decides whether a field or a member loses its expiry time.
+// DecidePersist returns the reply code for removing the expiry time of a hash field or set member: FieldChanged if
+// deadline is a time, and otherwise deadline itself (FieldAbsent or FieldLasting).
 func DecidePersist(deadline int64) int64 {
 	if deadline < 0 {
 		return deadline
@@ -58,12 +61,17 @@ func DecidePersist(deadline int64) int64 {
 	return FieldChanged
 }
 
-// FieldChange is what a command does with each of some fields, or members of a set.
+// FieldChange describes how a command such as HEXPIRE or HGETDEL changes each hash field or set member that it names.
 type FieldChange struct {
-	Decide func(deadline int64) int64 // gets what deadlineOfField returns, and returns one of the codes above
-	UnixMs int64                      // the deadline after FieldChanged; 0: none
-	Event  string                     // unless a field is deleted
-	Values bool                       // the reply has the values, not the codes
+	// Decide receives a field's expiry time in Unix milliseconds, or FieldAbsent or FieldLasting. It returns the reply
+	// code, which also selects the action, such as FieldChanged or FieldDeleted.
+	Decide func(deadline int64) int64
+	// UnixMs is the new expiry time of fields for which Decide returns FieldChanged. Zero removes the expiry time.
+	UnixMs int64
+	// Event is the keyspace event to send. If a field is deleted, the event for a deletion is sent instead.
+	Event string
+	// Values makes the command reply with the values of the fields instead of the codes from Decide.
+	Values bool
 }
 
 // ReplyFieldTimes replies with an array that has the expiry time of each field or member, or FieldAbsent or
@@ -88,15 +96,16 @@ func ArgCondition(c *core.Call, i int) core.ExpireConditions {
 	return core.ExpireConditions{NX: c.ArgIs(i, "nx"), XX: c.ArgIs(i, "xx"), GT: c.ArgIs(i, "gt"), LT: c.ArgIs(i, "lt")}
 }
 
-// NewDeadline says when the fields that HSETEX stores expire, or the members that SADDEX adds.
+// NewDeadline is the expiry option of HSETEX or SADDEX, which applies to the fields or members that the command
+// writes.
 type NewDeadline struct {
-	Expires bool // at UnixMs
+	Expires bool // Expires is true if the elements expire at UnixMs.
 	UnixMs  int64
 	KeepTTL bool
 }
 
-// ArgNewDeadline reads EX and the like, or KEEPTTL, at argument i, and returns how many arguments that are; 0: it has
-// replied with an error.
+// ArgNewDeadline parses EX, PX, EXAT, PXAT or KEEPTTL at argument i into d, and returns the number of arguments
+// consumed. If it returns 0, it has replied with an error.
 func ArgNewDeadline(c *core.Call, i int, d *NewDeadline) int {
 	switch unit := core.ExpireUnitOf(c.Args[i]); {
 	case unit == core.ExpireNone && !c.ArgIs(i, "keepttl"):

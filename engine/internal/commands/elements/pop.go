@@ -21,12 +21,12 @@ func FindFirst(c *core.Call, keys [][]byte, t value.Type) (key []byte, rec keysp
 // MultiPop has the arguments that LMPOP, ZMPOP and their blocking forms share.
 type MultiPop struct {
 	Keys     [][]byte
-	FromHead bool // LEFT or MIN
+	FromHead bool // FromHead is true for LEFT or MIN, and false for RIGHT or MAX.
 	Count    int64
 }
 
-// ArgMultiPop parses the number of keys at argument i, the keys, the word head or tail, and an optional COUNT. If ok is
-// false, ArgMultiPop has replied with an error.
+// ArgMultiPop parses "numkeys key... direction [COUNT n]", beginning at argument i. head and tail are the two accepted
+// direction keywords, such as "left" and "right". If ok is false, ArgMultiPop has replied with an error.
 func ArgMultiPop(c *core.Call, i int, head, tail string) (p MultiPop, ok bool) {
 	if p.Keys, i, ok = argKeys(c, i); !ok {
 		return p, false
@@ -47,12 +47,14 @@ func BlockOrNull(c *core.Call, kind value.Type, keys [][]byte, deadlineMs int64)
 	}
 }
 
-// PopAs returns the Effect of a blocking pop: the command that does not block, with the key that has lost an element.
+// PopAs returns an Effect that sends a blocking pop to Redis replicas as the named non-blocking command, on the key
+// from which the element was popped.
 func PopAs(name string) core.Effect {
 	return func(c *core.Call) { c.Replicate(name, core.FirstChangedKey(c)) }
 }
 
-// MultiPopAs is PopAs for a command with a number of keys, and options after the keys.
+// MultiPopAs returns an Effect that sends BLMPOP or BZMPOP to Redis replicas as the named non-blocking command, with
+// the original options and only the key from which elements were popped.
 func MultiPopAs(name string) core.Effect {
 	return func(c *core.Call) {
 		n, _ := value.ParseInt(c.Args[2])

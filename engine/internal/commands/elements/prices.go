@@ -8,8 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// AffordsFloats prices and counts the addition of two numbers. Only a number with an exponent or very many digits takes
-// notable time, since the result can have 5,000 digits. If AffordsFloats returns false, the handler must return.
+// AffordsFloats checks the work budget for adding the numbers with the texts a and b, and counts that work. Only a
+// number with an exponent or very many digits takes notable time, since the result can have 5,000 digits. If
+// AffordsFloats returns false, the handler must return.
 func AffordsFloats(c *core.Call, a, b []byte) bool {
 	const shortMax, price = 64, 4 * core.PriceMin
 	if len(a)+len(b) <= shortMax && !bytes.ContainsAny(a, "eEpP") && !bytes.ContainsAny(b, "eEpP") {
@@ -22,17 +23,20 @@ func AffordsFloats(c *core.Call, a, b []byte) bool {
 	return true
 }
 
-// movedMin is the least memory that is priced for the copies of elements on their way to another key.
+// movedMin is the size in bytes from which the temporary copies of elements that move to another key are checked
+// against the memory limit.
 const movedMin = 1 << 20
 
-// AffordsMove prices moving n elements of a key to another one. If it returns false, the handler must return.
+// AffordsMove reports whether the work and memory limits allow moving n elements of the given record to another key.
+// If it returns false, the handler must return.
 func AffordsMove(c *core.Call, from core.Record, n int) bool {
-	const overhead = 48 // of the copy of an element
+	const overhead = 48 // Each copied element takes this many extra bytes.
 	bytes := n * (overhead + from.Size()/value.Len(from))
 	return core.Affords(c, 4*n+bytes/core.BytesPerStep) && (bytes < movedMin || c.Fits(bytes))
 }
 
-// MovesMany is for the rows of commands that call AffordsMove for the key at their first argument.
+// MovesMany reports whether moving elements out of the key at argument 1 may need a memory check, because the key is
+// large or Redis replicas are attached. Commands that call AffordsMove pass MovesMany to Command.Multiplies.
 func MovesMany(c *core.Call) bool {
 	rec, found := c.Peek(c.Args[1])
 	return found && rec.Size() >= movedMin/32 || c.HasReplicas()
@@ -46,8 +50,8 @@ func StepsToWalk(c *core.Call, key []byte) int {
 	return 0
 }
 
-// ChangeSize returns how many of the n elements that a command removes from a key go in one change, and the steps for
-// that change. They are fewer than ChangeMax if they are large.
+// ChangeSize returns the batch size for removing n elements from rec, and the steps of work for one batch. A batch has
+// at most core.ChangeMax elements, and fewer if the elements are large.
 func ChangeSize(rec core.Record, n int) (some, steps int) {
 	if n == 1 {
 		return 1, 1
@@ -58,7 +62,8 @@ func ChangeSize(rec core.Record, n int) (some, steps int) {
 	return some, some * core.StepsFor(size)
 }
 
-// AnyOf is slices.ContainsFunc for a lookup of each argument, which counts its steps.
+// AnyOf reports whether f returns true for any of args. It counts the work of one lookup for each argument that it
+// tests.
 func AnyOf(c *core.Call, args [][]byte, f func(arg []byte) bool) bool {
 	return slices.ContainsFunc(args, func(arg []byte) bool {
 		c.CountSteps(core.StepsFor(len(arg)))

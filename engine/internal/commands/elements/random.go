@@ -48,8 +48,8 @@ func ArgRandOptions(c *core.Call, with string) (o RandOptions, ok bool) {
 // freely: random picks with repetition.
 const RepliesMax = 10_000_000
 
-// stepsPerPick returns the work of picking one random element of the key at the first argument. While elements are past
-// their deadline, a single pick may go through all of them.
+// stepsPerPick returns the steps of work for picking one random element of the key at argument 1. If the key holds
+// expired elements that are not yet deleted, a single pick may scan all elements.
 func stepsPerPick(c *core.Call, o RandOptions) int {
 	if rec, found := c.Peek(c.Args[1]); found && o.Repeats && value.HasDue(rec, c.DueMs()) {
 		return value.Len(rec)
@@ -104,10 +104,10 @@ func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, fu
 	}
 }
 
-// countedRand is the randomness of a call for picking elements. Each draw counts as a step.
+// countedRand is a value.Rand that draws from the command's random generator and counts each draw as one step of work.
 type countedRand struct{ c *core.Call }
 
-// Uint64N implements value.Rand.
+// Uint64N returns a random number in [0, n) and counts one step of work.
 func (r countedRand) Uint64N(n uint64) uint64 {
 	r.c.CountSteps(1)
 	return r.c.Rand().Uint64N(n)

@@ -6,9 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 )
 
-// Positions on the earth as sorted set scores: 26 bits of longitude and of
-// latitude, interleaved, as Redis does. Products and sums are kept apart by
-// conversions, so that every processor rounds alike.
+// As in Redis, a position is stored as a sorted set score that interleaves 26 bits of longitude and 26 bits of
+// latitude. Explicit float64 conversions prevent fused multiply-add, so that every processor rounds alike.
 
 const (
 	geoSteps    = 26
@@ -16,7 +15,7 @@ const (
 	geoLatMax   = 85.05112878
 	earthRadius = 6372797.560856 // metres
 	mercatorMax = 20037726.37    // metres, half the equator
-	radian      = math.Pi / 180  // of a degree
+	radian      = math.Pi / 180  // radians per degree
 	geoAlphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 )
 
@@ -39,10 +38,11 @@ func cellOf(p geoPoint, latMax float64, steps uint) geoCell {
 	return geoCell{uint32(column), uint32(row), steps}
 }
 
-// bits interleaves column and row, the column's bits higher.
+// bits returns the cell's geohash, which has the bits of the row at even positions and the bits of the column at odd
+// positions.
 func (c geoCell) bits() uint64 { return spread(c.row) | spread(c.column)<<1 }
 
-// spread puts a zero bit above each bit.
+// spread moves bit i of v to bit 2*i of the result. The odd bits of the result are zero.
 func spread(v uint32) uint64 {
 	x := uint64(v)
 	x = (x | x<<16) & 0x0000FFFF0000FFFF
@@ -67,7 +67,7 @@ func (c geoCell) scores() (from, to float64) {
 	return float64(c.bits() << shift), float64((c.bits() + 1) << shift)
 }
 
-// bounds are the cell's corners.
+// bounds returns the south-west and north-east corners of the cell.
 func (c geoCell) bounds() (low, high geoPoint) {
 	share := math.Float64frombits(uint64(1023-c.steps) << 52) // 2^-steps: multiplying by it is an exact division
 	at := func(n uint32, least float64) float64 {
@@ -80,7 +80,7 @@ func (c geoCell) bounds() (low, high geoPoint) {
 
 func geoScore(p geoPoint) float64 { return float64(cellOf(p, geoLatMax, geoSteps).bits()) }
 
-// geoPointOf is the middle of the smallest cell a score names.
+// geoPointOf decodes a sorted set score into a position, which is the center of the score's cell in the finest grid.
 func geoPointOf(score float64) geoPoint {
 	bits := exactmath.Uint64(score)
 	low, high := geoCell{gather(bits >> 1), gather(bits), geoSteps}.bounds()
@@ -93,12 +93,14 @@ func geoPointOf(score float64) geoPoint {
 	return geoPoint{middle(low.lon, high.lon, geoLonMax), middle(low.lat, high.lat, geoLatMax)}
 }
 
-// appendGeoHash appends the public form: eleven letters, over latitudes to the poles.
+// appendGeoHash appends the standard 11-character geohash of p to dst. Unlike a score, this geohash covers the
+// latitudes from -90 to 90.
 func appendGeoHash(dst []byte, p geoPoint) []byte {
 	bits := cellOf(p, 90, geoSteps).bits()
 	var text [11]byte
 	for i := range text {
-		n := uint64(0) // of the last letter there are only two bits: Redis shows none
+		// Only two bits remain for the last character, and Redis always encodes that character as zero.
+		n := uint64(0)
 		if i < 10 {
 			n = bits >> (52 - (i+1)*5) & 31
 		}
@@ -123,16 +125,17 @@ func geoDistance(a, b geoPoint) float64 {
 	return float64(2 * earthRadius * exactmath.Asin(math.Sqrt(h)))
 }
 
-// geoArea is what a search covers: a circle, a box, or a polygon if that has vertices.
+// geoArea is the area of a search. It is a polygon if polygon has vertices, a box if box is true, and otherwise a
+// circle.
 type geoArea struct {
 	center        geoPoint
-	radius        float64 // metres, as are the others
+	radius        float64 // radius, width and height are in metres.
 	width, height float64
 	box           bool
 	polygon       geoPolygon
 }
 
-// distance of a point that lies in the area.
+// distance reports whether p lies in the area and, if so, returns the distance of p from the center.
 func (a *geoArea) distance(p geoPoint) (metres float64, inside bool) {
 	if a.polygon.vertices != nil {
 		if !a.polygon.contains(p) {
@@ -161,8 +164,9 @@ func (a *geoArea) reach() float64 {
 	return a.radius
 }
 
-// cells are a few cells that cover the area: the one of the center and those
-// around it, of a size that they reach far enough. Two by two are the world.
+// cells returns up to nine grid cells that together cover the area: the cell that contains the center, and its
+// neighbours. The grid is made coarser until these cells suffice. In the coarsest grid, two by two cells cover the
+// world.
 func (a *geoArea) cells() []geoCell {
 	if a.polygon.vertices != nil {
 		return a.polygonCells()
@@ -175,8 +179,8 @@ func (a *geoArea) cells() []geoCell {
 	return around(cellOf(a.center, geoLatMax, steps))
 }
 
-// covered says whether the cells around the center's reach that far to all
-// sides. Beyond the first and last row there are no points.
+// covered reports whether the center's cell and its neighbours, in the grid with 1<<steps rows, extend at least reach
+// metres from the center in every direction. There are no points beyond the first and last row.
 func (a *geoArea) covered(reach float64, steps uint) bool {
 	c := cellOf(a.center, geoLatMax, steps)
 	low, high := c.bounds()
@@ -187,7 +191,8 @@ func (a *geoArea) covered(reach float64, steps uint) bool {
 		a.clearsMeridian(a.center.lon-low.lon+width, reach)
 }
 
-// clearsMeridian reports whether toMeridian is at least reach.
+// clearsMeridian reports whether the meridian at the given longitude difference from the center is at least reach
+// metres away. A fast estimate decides the clear cases.
 func (a *geoArea) clearsMeridian(degrees, reach float64) bool {
 	if degrees < 20 { // then arcsin(x) is between x and 1.03 x
 		least := float64(earthRadius * float64(estimateSin(float64(degrees*radian))*estimateCosLat(a.center.lat)))
@@ -198,8 +203,8 @@ func (a *geoArea) clearsMeridian(degrees, reach float64) bool {
 	return a.toMeridian(degrees) >= reach
 }
 
-// toMeridian is the distance from the center to the nearest point of the
-// meridian that many degrees away.
+// toMeridian returns the shortest distance in metres from the center to the meridian at the given longitude
+// difference.
 func (a *geoArea) toMeridian(degrees float64) float64 {
 	lat := float64(a.center.lat * radian)
 	if degrees >= 90 {
@@ -208,7 +213,8 @@ func (a *geoArea) toMeridian(degrees float64) float64 {
 	return float64(earthRadius * exactmath.Asin(float64(exactmath.Sin(float64(degrees*radian))*exactmath.Cos(lat))))
 }
 
-// steps guesses the finest grid whose cells are not smaller than the reach.
+// steps estimates the precision, in bits per coordinate, of the finest grid whose cells are at least reach metres
+// wide.
 func (a *geoArea) steps(reach float64) uint {
 	if reach <= 0 {
 		return geoSteps
@@ -226,9 +232,9 @@ func (a *geoArea) steps(reach float64) uint {
 	return uint(min(max(steps, 1), geoSteps))
 }
 
-// around gives a cell and its neighbours, each once; the grid has no edges.
+// around returns c and its neighbouring cells, without duplicates. The grid wraps around at its edges.
 func around(c geoCell) []geoCell {
-	// Redis searches in this order, which shows where nothing is sorted.
+	// Redis searches the cells in this order, which is visible in unsorted replies.
 	steps := [9][2]int32{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
 	last := uint32(1)<<c.steps - 1
 	cells := make([]geoCell, 0, len(steps))

@@ -16,7 +16,7 @@ const geoTolerance = 1e-11
 var sineTerms = [...]float64{-1.0 / 6, 1.0 / 120, -1.0 / 5040, 1.0 / 362880, -1.0 / 39916800, 1.0 / 6227020800,
 	-1.0 / 1307674368000, 1.0 / 355687428096000, -1.0 / 121645100408832000, 1.0 / 51090942171709440000}
 
-// arcsineTerms are the same for the arcsine.
+// arcsineTerms are the coefficients of x^3, x^5 and so on in the Taylor series of the arcsine.
 var arcsineTerms = [...]float64{1.0 / 6, 3.0 / 40, 5.0 / 112, 35.0 / 1152, 63.0 / 2816, 231.0 / 13312}
 
 // oddSeries returns x + terms[0] x^3 + terms[1] x^5 + ...
@@ -61,7 +61,8 @@ func estimateDistance(a, b geoPoint, cosines float64) float64 {
 // isNear reports whether the order of two distances may differ from the order of their estimates.
 func isNear(a, b float64) bool { return math.Abs(a-b) <= float64(2*geoTolerance*a) }
 
-// estimate is distance, except that metres is an estimate. cosCenter is estimateCosLat of the center.
+// estimate reports exactly whether p lies in the area and, if so, returns a fast estimate of the distance of p from
+// the center. cosCenter must be estimateCosLat of the center's latitude.
 func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, inside bool) {
 	if a.polygon.vertices != nil && !a.polygon.contains(p) ||
 		a.box && geoLatDistance(p.lat, a.center.lat) > a.height/2 {
@@ -86,7 +87,8 @@ func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, insid
 	return metres, metres <= a.radius
 }
 
-// geoWindow is a rectangle of the finest grid. Its bounds are spread like the bits of a score.
+// geoWindow is a bounding rectangle in the finest geohash grid. Each bound has its bits at the interleaved positions
+// that they have in a score, so scores can be compared with the bounds without decoding.
 type geoWindow struct{ west, east, south, north uint64 }
 
 const geoRowBits = 0x5555555555555555

@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// geoHit is a member that was found.
+// geoHit is a sorted set member that lies in the search area.
 type geoHit struct {
 	member string
 	score  float64
@@ -27,12 +27,13 @@ type geoFinder struct {
 	window    geoWindow
 	cosCenter float64
 	hits      []geoHit
-	last      *geoHit // with COUNT: the last of the best hits at the time of narrow; nil before that
+	// last is the worst of the COUNT best hits when narrow last ran, or nil before that. Worse members are skipped.
+	last *geoHit
 
 	work  core.Tally
-	steps int // that work lacks yet
-	// byTime is set if the steps only bound the time of a read. Otherwise they are a price, which counts each place in
-	// the cells alike.
+	steps int // steps counts the steps that have not been added to the tally f.work yet.
+	// byTime is true if the steps only limit the duration of a read, so members that are skipped may count less.
+	// Otherwise the steps are metered work, and every member in the searched cells counts in full.
 	byTime bool
 }
 
@@ -49,7 +50,7 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 			more = f.search(from, to)
 		}
 	}
-	if more { // points on the very edge, such as longitude 180, are behind all cells
+	if more { // Points on the very edge, such as longitude 180, have scores above those of all cells.
 		f.window = wholeEarth
 		f.search(1<<(2*geoSteps), math.Inf(1))
 	}
@@ -65,7 +66,8 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 	return f.hits, true
 }
 
-// search looks at the places with a score in a range, whose end is excluded. It reports whether more are wanted.
+// search collects the hits among the members with a score in [from, to). It reports whether the search should
+// continue.
 func (f *geoFinder) search(from, to float64) (more bool) {
 	for rank := f.view.CountBelow(from); ; {
 		run := f.view.From(rank)
@@ -96,15 +98,16 @@ func (f *geoFinder) search(from, to float64) (more bool) {
 	}
 }
 
-// misses reports whether the smallest cell that has all these places is outside the window.
+// misses reports whether all members of run, which is sorted by score, can be skipped because their smallest enclosing
+// cell lies outside the search window.
 func (f *geoFinder) misses(run []value.Scored) bool {
 	first, last := exactmath.Uint64(run[0].Score), exactmath.Uint64(run[len(run)-1].Score)
 	differing := uint64(1)<<bits.Len64(first^last) - 1
 	return !f.window.overlaps(first&^differing, first|differing)
 }
 
-// did counts steps, and reports whether the search may continue. A tally charges nothing before PriceMin steps, so
-// passing them on in such amounts states the same prices.
+// did counts steps of work, and reports whether the search may continue. The steps are passed to f.work in batches of
+// core.PriceMin. Batching does not change the charges, because a core.Tally charges nothing below that amount.
 func (f *geoFinder) did(steps int) bool {
 	f.steps += steps
 	return f.steps < core.PriceMin || f.flush()
@@ -116,7 +119,8 @@ func (f *geoFinder) flush() bool {
 	return f.work.Add(steps)
 }
 
-// consider keeps a place if it is in the area, and reports whether more are wanted.
+// consider adds m to the hits if m lies in the area and can still be within COUNT. It reports whether the search needs
+// more hits.
 func (f *geoFinder) consider(m *value.Scored) (more bool) {
 	metres, inside := f.area.estimate(geoPointOf(m.Score), f.cosCenter)
 	if !inside || f.last != nil && (metres > f.last.metres) != f.descending && !isNear(metres, f.last.metres) {
@@ -132,7 +136,8 @@ func (f *geoFinder) consider(m *value.Scored) (more bool) {
 // narrow drops the hits that COUNT excludes already, and shrinks the window to the places that can still be among the
 // nearest.
 func (f *geoFinder) narrow() {
-	const quarterMetres = 1e7 // of the equator; see sortExactly for what may be farther
+	// This is a quarter of the equator. A larger area may produce NaN distances (see sortExactly).
+	const quarterMetres = 1e7
 	if f.area.polygon.vertices != nil || f.area.reach() > quarterMetres {
 		return
 	}
@@ -162,7 +167,7 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 		flip = math.MaxUint64
 	}
 	keys := radix.Keys(len(hits), func(i int) uint64 { return radix.FloatBits(hits[i].metres) ^ flip }, c.CountSteps)
-	from, apart := 0, false // keys[from:to] are near ties; apart: they are not all at one point
+	from, apart := 0, false // keys[from:to] have nearly equal distances. apart is true if their positions differ.
 	for to := 1; to <= len(keys); to++ {
 		if c.CountSteps(1); to < len(keys) {
 			if a, b := &hits[keys[to-1].At], &hits[keys[to].At]; isNear(a.metres, b.metres) {
@@ -185,7 +190,8 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 	radix.Arrange(hits, keys, c.CountSteps)
 }
 
-// sortExactly is sort by comparisons, which defines the order if rounding has made the distance of an antipode NaN.
+// sortExactly sorts hits by their exact distances with a stable comparison sort. This slow path defines the order when
+// rounding has made the distance of an antipodal point NaN.
 func (g *geoSearch) sortExactly(c *core.Call, hits []geoHit) {
 	for i := range hits {
 		c.CountSteps(placeSteps)

@@ -15,7 +15,8 @@ var geoUnits = []struct {
 	metres float64
 }{{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}}
 
-// placeSteps is the work of decoding a place and computing with its coordinates.
+// placeSteps is the number of work steps counted for decoding one member's position and computing with its
+// coordinates.
 const placeSteps = 4
 
 func argUnit(c *core.Call, i int) (metres float64, ok bool) {
@@ -90,7 +91,8 @@ options:
 	zsets.HandleZadd(c)
 }
 
-// sendGeoadd relies on cmdGeoadd, which has made the arguments those of ZADD.
+// sendGeoadd sends GEOADD to Redis replicas as ZADD. cmdGeoadd has already rewritten c.Args into the arguments of
+// ZADD.
 func sendGeoadd(c *core.Call) { c.Replicate("ZADD", c.Args[1:]...) }
 
 // replyDistance replies with four digits after the point.

@@ -10,10 +10,10 @@ import (
 // latitudes, so none crosses longitude 180.
 type geoPolygon struct {
 	vertices  []geoPoint
-	low, high geoPoint // the corners of the box around it
+	low, high geoPoint // low and high are the corners of the polygon's bounding box.
 }
 
-// newGeoPolygon joins vertices, the last with the first. REQUIRES: there is one.
+// newGeoPolygon returns the closed polygon through vertices, with its bounding box. REQUIRES: vertices is not empty.
 func newGeoPolygon(vertices []geoPoint) geoPolygon {
 	g := geoPolygon{vertices: vertices, low: vertices[0], high: vertices[0]}
 	for _, v := range vertices {
@@ -23,8 +23,8 @@ func newGeoPolygon(vertices []geoPoint) geoPolygon {
 	return g
 }
 
-// center returns where distances are measured from: the point above the mean of the vertices in space. It calls
-// did for each vertex.
+// center returns the point from which distances are measured: the mean of the vertices as 3D vectors, projected onto
+// the earth's surface. The callback did is called once per vertex to count the work.
 func (g *geoPolygon) center(did func()) geoPoint {
 	var x, y, z float64
 	for _, v := range g.vertices {
@@ -39,7 +39,8 @@ func (g *geoPolygon) center(did func()) geoPoint {
 	return geoPoint{exactmath.Atan2(y, x) / radian, exactmath.Atan2(z, fromAxis) / radian}
 }
 
-// contains reports whether the way east from a point crosses an odd number of edges.
+// contains reports whether p lies inside the polygon, by testing whether a ray eastward from p crosses an odd number
+// of edges.
 func (g *geoPolygon) contains(p geoPoint) (inside bool) {
 	if p.lon < g.low.lon || p.lon > g.high.lon || p.lat < g.low.lat || p.lat > g.high.lat {
 		return false
@@ -55,7 +56,7 @@ func (g *geoPolygon) contains(p geoPoint) (inside bool) {
 	return inside
 }
 
-// polygonCells is cells for a polygon: they cover the box around it.
+// polygonCells returns up to nine grid cells that together cover the bounding box of the area's polygon.
 func (a *geoArea) polygonCells() []geoCell {
 	low, high := a.polygon.low, a.polygon.high
 	reach := 0.0

@@ -7,23 +7,25 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// runSearch is one search by GEOSEARCH, GEORADIUS or a variant of them.
+// geoSearch holds the parsed arguments of GEOSEARCH, GEORADIUS or one of their variants.
 type geoSearch struct {
-	area             geoArea
-	unit             float64
-	from, by         string // the options that have given center and shape; "": none has
-	coord, dist      bool
-	hash             bool
-	ascending        bool
-	descending, any  bool
-	count            int64
-	store            []byte
-	stored           bool // store is set
-	storeDist        bool
-	radius, canStore bool // by GEORADIUS' syntax, and with STORE
-	searchStore      bool // GEOSEARCHSTORE
+	area geoArea
+	unit float64
+	// from and by name the options that gave the center and the shape. They are empty until such an option is parsed.
+	from, by        string
+	coord, dist     bool
+	hash            bool
+	ascending       bool
+	descending, any bool
+	count           int64
+	store           []byte
+	stored          bool // stored is true if the result is written to the key in store.
+	storeDist       bool
+	// radius is true for GEORADIUS and its variants. canStore is true if the variant accepts STORE and STOREDIST.
+	radius, canStore bool
+	searchStore      bool // searchStore is true for GEOSEARCHSTORE.
 
-	steps int // for each place that is looked at
+	steps int // steps is the work counted for each member that the search examines.
 }
 
 var _ = core.Register("geosearch", -7, core.ReadOnly|core.CatGeo, cmdGeosearch,
@@ -120,7 +122,8 @@ func argMember(c *core.Call, g *geoSearch, s *value.Zset, i int) bool {
 	return true
 }
 
-// argPolygon reads the number of vertices at argument i, and these.
+// argPolygon parses the vertex count of BYPOLYGON at argument i, and the coordinates that follow, into g. If it
+// returns false, it has replied with an error.
 func argPolygon(c *core.Call, g *geoSearch, i int) bool {
 	n, ok := value.ParseInt(c.Args[i])
 	switch {
@@ -142,12 +145,14 @@ func argPolygon(c *core.Call, g *geoSearch, i int) bool {
 }
 
 const (
-	edgesPerStep = 16      // so many edges of a polygon take as long as one element
-	edgeTestsMax = 1 << 32 // of one search: some seconds
+	edgesPerStep = 16 // edgesPerStep is the number of polygon edge tests that count as one step of work.
+	// edgeTestsMax limits the polygon edge tests of one search, to a few seconds of CPU time.
+	edgeTestsMax = 1 << 32
 )
 
-// affordsPolygon looks at the work of a search, which grows with places times vertices. If it returns false, the
-// search must not run now; it has replied with an error if it never will.
+// affordsPolygon reports whether the work of a polygon search, which grows with members times vertices, is within the
+// limits. It also computes the center of the search. If it returns false, the handler must return. A search that
+// exceeds edgeTestsMax gets an error reply.
 func affordsPolygon(c *core.Call, g *geoSearch, s *value.Zset) bool {
 	vertices := len(g.area.polygon.vertices)
 	if !core.Affords(c, vertices) {
@@ -168,7 +173,8 @@ func affordsPolygon(c *core.Call, g *geoSearch, s *value.Zset) bool {
 	return true
 }
 
-// geosearchPrice takes all arguments for vertices, if there are more than other shapes have.
+// geosearchPrice estimates the work of GEOSEARCH or GEOSEARCHSTORE from the size of the keys. From feature level 4 on,
+// each pair of arguments is assumed to be a polygon vertex, which raises the estimate only for long argument lists.
 func geosearchPrice(h *core.Pricer, cmd *core.Command, args [][]byte) int {
 	steps := 1
 	if h.Level() >= 4 {
@@ -267,8 +273,8 @@ func geoFind(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) {
 	}
 }
 
-// geoFlag sets an option of one word. It returns the number of arguments used,
-// 0 if the word is another one.
+// geoFlag parses argument i into g if the argument is an option without a value, such as WITHDIST. It returns 1 for
+// such an option, and otherwise 0.
 func geoFlag(c *core.Call, g *geoSearch, i int) int {
 	switch {
 	case c.ArgIs(i, "withdist"):
@@ -291,9 +297,8 @@ func geoFlag(c *core.Call, g *geoSearch, i int) int {
 	return 1
 }
 
-// geoOption sets an option that has arguments. It returns the number of
-// arguments used, with the name; 0 if it is no such option, -1 if an error has
-// been sent.
+// geoOption parses an option with values, such as COUNT, at argument i into g. It returns the number of arguments
+// consumed, including the option's name. It returns 0 for an unknown option, and -1 after replying with an error.
 func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int {
 	left := len(c.Args) - i - 1
 	ok, n := true, 0
@@ -331,8 +336,8 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 	return n
 }
 
-// chooses notes one of several options that exclude each other, and reports whether it may come. From level 4 on the
-// same one may come again, as go-redis sends it: the last one counts.
+// chooses records option in *chosen, or returns false if an option of the same mutually exclusive group was given
+// before. From feature level 4 on, the same option may be repeated, as go-redis does, and the last occurrence wins.
 func chooses(c *core.Call, chosen *string, option string) bool {
 	if *chosen != "" && (*chosen != option || c.Level() < 4) {
 		return false
@@ -341,7 +346,7 @@ func chooses(c *core.Call, chosen *string, option string) bool {
 	return true
 }
 
-// geoFault returns what is wrong with the combination of options, or "".
+// geoFault returns the error for an invalid combination of search options, or "" if the combination is valid.
 func geoFault(c *core.Call, g *geoSearch) core.Error {
 	switch {
 	case g.stored && (g.dist || g.hash || g.coord):

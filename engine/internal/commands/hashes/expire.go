@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Fields of hashes that expire. As with keys, a relative time counts from the entry's time, and
-// a remaining time is shown by the clock of the node that replies.
+// This file has the commands for expiring hash fields. As with keys, a relative time counts from the timestamp of the
+// log entry, and a remaining time is computed from the clock of the node that replies.
 
 var _ = core.Register("hexpire", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHexpire,
 	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
@@ -39,8 +39,8 @@ const (
 	errFieldsMismatch core.Error = "ERR The `numfields` parameter must match the number of arguments"
 )
 
-// argFields returns the fields after FIELDS, at argument i, and their number. If it returns false,
-// it has replied with an error, which is fault if the number is not a positive one.
+// argFields parses "FIELDS numfields field...", beginning at argument i, and returns the fields. If ok is false,
+// argFields has replied with an error. fault is the error to send if numfields is not a positive integer.
 func argFields(c *core.Call, i int, fault core.Error) (fields [][]byte, ok bool) {
 	if i+1 >= len(c.Args) || !c.ArgIs(i, "fields") {
 		c.Err(errNoFields)
@@ -59,8 +59,8 @@ func argFields(c *core.Call, i int, fault core.Error) (fields [][]byte, ok bool)
 	return fields, true
 }
 
-// putFieldsLast moves options that follow the fields to before FIELDS, which is at argument i or later. Each field has
-// width arguments.
+// putFieldsLast reorders c.Args so that options given after the field list precede the keyword FIELDS, which is at
+// argument i or later. width is the number of arguments per field. Below feature level 4, nothing is reordered.
 func putFieldsLast(c *core.Call, i, width int) {
 	for i < len(c.Args) && !c.ArgIs(i, "fields") {
 		i++
@@ -111,8 +111,8 @@ func cmdHpersist(c *core.Call) {
 	}
 }
 
-// changeFields changes fields of the hash at the first argument, and replies with an element for
-// each.
+// changeFields applies an expiry change or a deletion to the given fields of the hash at argument 1. It replies with
+// an array that has a result code or a value for each field.
 func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 	key := c.Args[1]
 	rec, found, ok := c.FindHash(key)
@@ -129,6 +129,7 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 		}
 		return n > 0
 	})
+	// The hash is opened for writing only if a field changes, so that a no-op does not invalidate WATCH.
 	if changes {
 		h = c.EditHash(key, rec, true)
 	}
@@ -193,7 +194,8 @@ var _ = core.Register("hpexpiretime", -5, core.ReadOnly|core.Fast|core.CatHash, 
 
 func cmdHpexpiretime(c *core.Call) { fieldTimes(c, core.ExpireUnixMs) }
 
-// fieldTimes replies for each field when it expires.
+// fieldTimes handles HTTL and its variants. It replies with the TTL or expiry time of each named field, in the given
+// unit.
 func fieldTimes(c *core.Call, unit core.ExpireUnit) {
 	fields, ok := argFields(c, 2, errNumFields)
 	if !ok {
@@ -244,9 +246,9 @@ func cmdHgetex(c *core.Call) {
 var _ = core.Register("hsetex", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHsetex,
 	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
 
-// hsetexOptions are what precedes the fields of HSETEX.
+// hsetexOptions holds the conditions and the expiry option of HSETEX.
 type hsetexOptions struct {
-	nx, xx   bool // conditions on the key
+	nx, xx   bool // nx requires that the key is missing, and xx that the key exists.
 	fnx, fxx bool
 	elements.NewDeadline
 }
@@ -305,7 +307,8 @@ func cmdHsetex(c *core.Call) {
 	c.Int(1)
 }
 
-// setFieldUntil is setField for a field that gets a deadline; 0: none.
+// setFieldUntil sets a hash field to val with the expiry time unixMs, or without expiry if unixMs is 0. val must be
+// one of c.Args, because the hash may share a long argument's memory instead of copying it.
 func setFieldUntil(c *core.Call, h *value.Hash, field, val []byte, unixMs int64) {
 	if kept := core.ImmutableArg(c, val); kept != nil {
 		h.SetImmutable(field, kept)
@@ -344,7 +347,8 @@ func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 	return o, nil, false
 }
 
-// argPairs returns the fields and values after FIELDS, at argument i, and their number.
+// argPairs parses "FIELDS numfields field value...", beginning at argument i, and returns the alternating fields and
+// values. If ok is false, argPairs has replied with an error.
 func argPairs(c *core.Call, i int) (pairs [][]byte, ok bool) {
 	if i+3 >= len(c.Args) {
 		c.Err(c.Command().ArityError())

@@ -38,7 +38,8 @@ func cmdHmset(c *core.Call) {
 	}
 }
 
-// setField is Hash.Set for a value that is one of Args, and so may stay in the log entry.
+// setField sets a hash field to val and reports whether the field is new. val must be one of c.Args, because the hash
+// may refer to a long value inside the log entry instead of copying it.
 func setField(c *core.Call, h *value.Hash, field, val []byte) (isNew bool) {
 	if kept := core.ImmutableArg(c, val); kept != nil {
 		return h.SetImmutable(field, kept)
@@ -59,7 +60,8 @@ func hset(c *core.Call) (added int64, ok bool) {
 	if expectsTable {
 		h.StartAsTable()
 	}
-	if added = setFields(c, &h); expectsTable && !h.IsTooMany(h.Len()) { // fields were repeated
+	// Repeated fields have left the hash small enough for the compact encoding, so the hash is rebuilt.
+	if added = setFields(c, &h); expectsTable && !h.IsTooMany(h.Len()) {
 		h = c.EditHash(key, rec, false)
 		setFields(c, &h)
 	}
@@ -110,7 +112,7 @@ func cmdHget(c *core.Call) {
 	}
 }
 
-// fieldValue replies the value of a field, or nil.
+// fieldValue replies with the value of a hash field, or with null if the field is missing.
 func fieldValue(c *core.Call, h *value.Hash, field []byte) {
 	if val, has := h.Get(field); has {
 		c.ReplyElement(val)
@@ -271,7 +273,8 @@ func cmdHincrbyfloat(c *core.Call) {
 	c.Bulk(text)
 }
 
-// sendHincrbyfloat sends the result, as a replica may round in another way.
+// sendHincrbyfloat sends the result of HINCRBYFLOAT to Redis replicas as HSET, because a replica might round the sum
+// differently.
 func sendHincrbyfloat(c *core.Call) {
 	rec, _ := core.FindQuietly(c, c.Args[1])
 	h := value.ReadHash(rec, true)

@@ -12,8 +12,8 @@ const (
 	errCorruptHll core.Error = "INVALIDOBJ Corrupted HLL object detected"
 )
 
-// readHll finds a HyperLogLog. If it returns false, it has replied with an
-// error: the key holds something else.
+// readHll returns the HyperLogLog stored at key. If the key holds any other value, readHll replies with an error, and
+// ok is false.
 func readHll(c *core.Call, key []byte) (val []byte, found, ok bool) {
 	val, found, ok = c.GetString(key)
 	if found && ok && !value.IsHLL(val) {
@@ -23,7 +23,7 @@ func readHll(c *core.Call, key []byte) (val []byte, found, ok bool) {
 	return val, found, ok
 }
 
-// editHll returns a copy that may be changed, or a new empty one.
+// editHll returns a modifiable copy of the HyperLogLog b, or an empty HyperLogLog if found is false.
 func editHll(c *core.Call, b []byte, found bool) []byte {
 	if found {
 		return c.Workspace().Copy(b)
@@ -31,7 +31,8 @@ func editHll(c *core.Call, b []byte, found bool) []byte {
 	return value.NewHLL(c.Workspace().Copy(nil))
 }
 
-// sparseMax returns the size above which a HyperLogLog becomes dense. Levels below 5 ignore the directive.
+// sparseMax returns the size in bytes above which a sparse HyperLogLog is converted to the dense encoding. The setting
+// hll-sparse-max-bytes applies only from feature level 5 on.
 func sparseMax(c *core.Call) int {
 	if setting := core.Setting(c, "hll-sparse-max-bytes"); setting != "" && c.Level() >= 5 {
 		if n, err := strconv.Atoi(setting); err == nil {
@@ -41,7 +42,7 @@ func sparseMax(c *core.Call) int {
 	return c.Config().Limits.HllSparseMaxBytes
 }
 
-// saveHll stores a changed copy.
+// saveHll stores the modified HyperLogLog b at key, invalidates its cached cardinality, and sends the pfadd event.
 func saveHll(c *core.Call, key, b []byte) {
 	value.ClearHLLCache(b)
 	c.SetString(key, b, core.KeepTTL)
@@ -55,7 +56,7 @@ var _ = core.Register("pfadd", -2, core.Write|core.DenyOOM|core.Fast|core.CatHyp
 func cmdPfadd(c *core.Call) {
 	key := c.Args[1]
 	b, found, ok := readHll(c, key)
-	// only a forged value is so long
+	// The cost is nonzero only for a hand-crafted value that is longer than any real HyperLogLog.
 	if !ok || !core.Affords(c, core.StepsTimes(len(b)/core.BytesPerStep/64, len(c.Args))) {
 		return
 	}
@@ -86,8 +87,9 @@ func cmdPfadd(c *core.Call) {
 }
 
 const (
-	hllSteps      = 128      // the work of going through the registers of one HyperLogLog
-	hllDenseBytes = 12 << 10 // about the size of the largest one
+	// hllSteps is the number of work steps counted for scanning all registers of one HyperLogLog.
+	hllSteps      = 128
+	hllDenseBytes = 12 << 10 // hllDenseBytes is the approximate size of a HyperLogLog in the dense encoding.
 )
 
 // uniteHll merges the HyperLogLogs at some keys into u. If it returns false, the

@@ -9,16 +9,17 @@ import (
 	"strings"
 )
 
-// arguments are those that a parser has not read yet.
+// arguments holds the command arguments that remain to be parsed.
 type arguments [][]byte
 
-// keywordMax is longer than every keyword and every number, so that a vector is never copied or quoted.
+// keywordMax is the number of bytes of an argument that are examined as a keyword or number, or quoted in an error.
+// Every keyword and number is shorter, and the limit avoids copying a whole vector.
 const keywordMax = 64
 
-// shown returns an argument as an error quotes it.
+// shown returns arg truncated to keywordMax bytes, for example to quote it in an error message.
 func shown(arg []byte) string { return string(arg[:min(len(arg), keywordMax)]) }
 
-// keyword returns the next argument in capitals, without reading it. It is empty at the end.
+// keyword returns the next argument in upper case without consuming it, or "" if no argument is left.
 func (a arguments) keyword() string {
 	if len(a) == 0 {
 		return ""
@@ -31,14 +32,14 @@ func (a arguments) keyword() string {
 	}, shown(a[0]))
 }
 
-// next reads an argument. REQUIRES: there is one.
+// next consumes and returns the next argument. REQUIRES: an argument is left.
 func (a *arguments) next() []byte {
 	arg := (*a)[0]
 	*a = (*a)[1:]
 	return arg
 }
 
-// take reads the next argument if it is the keyword.
+// take consumes the next argument if it equals keyword, ignoring case, and reports whether it did.
 func (a *arguments) take(keyword string) bool {
 	is := a.keyword() == keyword
 	if is {
@@ -47,7 +48,7 @@ func (a *arguments) take(keyword string) bool {
 	return is
 }
 
-// value reads the value of an option.
+// value consumes the next argument as the value of the named option. It returns an error if no argument is left.
 func (a *arguments) value(option string) ([]byte, error) {
 	if len(*a) == 0 {
 		return nil, errors.New("Missing argument value for " + option)
@@ -55,10 +56,11 @@ func (a *arguments) value(option string) ([]byte, error) {
 	return a.next(), nil
 }
 
-// options are the values of a clause by their names in capitals.
+// options maps the upper-case option names of a clause, such as KNN or RRF, to their values.
 type options map[string][]byte
 
-// clause reads a count, and so many arguments: pairs of one of the names and a value.
+// clause parses an argument count followed by that many arguments, which are pairs of option name and value. names
+// lists the allowed options, and the parameter clause names the clause in error messages.
 func (a *arguments) clause(clause string, names ...string) (options, error) {
 	if len(*a) == 0 {
 		return nil, errors.New("Missing argument count for " + clause)
@@ -100,7 +102,7 @@ func (o options) has(name string) bool {
 	return has
 }
 
-// positive sets to to the value of an option, if there is one.
+// positive parses the named option as a positive integer into *to. If the option is absent, *to is unchanged.
 func (o options) positive(name string, to *int) error {
 	if !o.has(name) {
 		return nil
@@ -112,7 +114,7 @@ func (o options) positive(name string, to *int) error {
 	return nil
 }
 
-// number sets to to the value of an option, if there is one. The value must be from least to most.
+// number parses the named option as a float in [least, most] into *to. If the option is absent, *to is unchanged.
 func (o options) number(name string, least, most float64, to *float64) error {
 	if !o.has(name) {
 		return nil
@@ -124,7 +126,8 @@ func (o options) number(name string, least, most float64, to *float64) error {
 	return nil
 }
 
-// integer saturates at 2^31 - 1, so that results do not depend on the size of an int.
+// integer parses arg as an integer n >= least. The result saturates at 2^31 - 1, so that it does not depend on the
+// platform's size of an int.
 func integer(arg []byte, least int64) (n int, ok bool) {
 	wide, err := strconv.ParseInt(shown(arg), 10, 64)
 	return int(min(wide, math.MaxInt32)), err == nil && len(arg) <= keywordMax && wide >= least

@@ -9,19 +9,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search"
 )
 
-// fusion has the arguments of COMBINE.
+// fusion holds the arguments of FT.HYBRID's COMBINE clause, which defines how the text and vector rankings are merged.
 type fusion struct {
 	isLinear    bool
 	window      int
-	constant    float64 // of RRF
-	alpha, beta float64 // of LINEAR
-	invertsIP   bool    // below feature level 6, the score of an IP field grows with the distance
+	constant    float64 // constant is added to each rank in reciprocal rank fusion (RRF).
+	alpha, beta float64 // alpha and beta are the weights of the text score and the vector score in LINEAR fusion.
+	// invertsIP keeps the behaviour below feature level 6, where the score of an inner-product field grows with the
+	// distance.
+	invertsIP bool
 }
 
-// A ranking is the best hits of a subquery, the best first. The Score of a hit of VSIM is its negated distance.
+// A ranking holds the best hits of the text or vector subquery, best first. The Score of a vector hit is its negated
+// distance.
 type ranking []search.Hit
 
-// merge returns the best size hits of two rankings. Equal scores are ordered by key.
+// merge merges two rankings and truncates the result to size hits. Hits with equal scores are ordered by key.
 func (r ranking) merge(other ranking, size int) ranking {
 	all := make(ranking, 0, min(size, len(r)+len(other)))
 	for len(all) < cap(all) {
@@ -37,7 +40,7 @@ func compareHits(a, b *search.Hit) int {
 	return cmp.Or(cmp.Compare(b.Score, a.Score), bytes.Compare(a.Key, b.Key))
 }
 
-// within returns the ranking of those hits of a KNN that lie within a radius.
+// within converts the hits of a KNN query into a ranking, and drops the hits whose distance exceeds radius.
 func within(hits []search.Hit, radius float64) ranking {
 	for i := range hits {
 		hits[i].Score = -hits[i].Distances[0].Number
@@ -57,15 +60,18 @@ func (f *fusion) similarity(metric string, distance float64) float64 {
 	return (1 + (1 - distance)) / 2
 }
 
-// candidate is a document in one or both rankings.
+// candidate is a document that the text subquery, the vector subquery or both have found.
 type candidate struct {
-	key          []byte
-	part         int
-	text, vector expression.Value // its scores; missing if the ranking lacks the document
+	key  []byte
+	part int
+	// text and vector are the document's scores in the two subqueries, or the missing value if a subquery did not find
+	// it.
+	text, vector expression.Value
 	fused        float64
 }
 
-// fuse returns the documents of both rankings with their scores. work is told of each hit.
+// fuse returns the union of the text and vector rankings, with each document's combined score. It calls work once per
+// hit, and stops if work returns an error.
 func (f *fusion) fuse(text, nearest ranking, metric string, work func(steps int) error) ([]candidate, error) {
 	all := make([]candidate, 0, len(text)+len(nearest))
 	places := make(map[string]int, len(text))

@@ -12,17 +12,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
-// progress is what the shards so far have found. They are visited twice: first for the counts on which text scores
-// rest, and then for the hits. The relay adds a checksum.
+// progress is the partial result of FT.HYBRID that each shard passes to the next shard. The shards are visited twice:
+// first to collect the term statistics for text scoring, and then to collect the hits. The code that relays the result
+// adds a checksum to this encoding:
 //
 //	version isCounted counts (n (key score row){n}){2}
 //
 // A row is empty if the first ranking has it already.
 type progress struct {
-	isCounted     bool // counts are those of all shards
+	isCounted     bool // isCounted is true once counts includes the term statistics of all shards.
 	counts        search.Counts
 	text, nearest ranking
-	rows          map[string][]byte // of the hits of earlier shards, whose Part is elsewhere
+	// rows holds the encoded rows of hits from earlier shards, by key. Those hits have Part == elsewhere.
+	rows map[string][]byte
 }
 
 const (
@@ -113,7 +115,8 @@ func (p *progress) search(q core.Query, r *request, s subqueries) error {
 	return q.Work(len(p.text) + len(p.nearest))
 }
 
-// row returns the row of a candidate, which has all but the given values.
+// row returns the candidate's pipeline row, loaded from this shard or decoded from an earlier shard's result. The key
+// and score columns are left for setGiven to fill.
 func (p *progress) row(c *candidate, pipeline *aggregate.Pipeline, run *aggregate.Run) (aggregate.Row, error) {
 	if c.part != elsewhere {
 		return run.Load(c.part, c.key)

@@ -18,28 +18,30 @@ const (
 
 var errDialect = errors.New("DIALECT is not supported in FT.HYBRID or any of its subqueries: they use dialect 2")
 
-// request is an FT.HYBRID.
+// request holds the parsed arguments of FT.HYBRID.
 type request struct {
-	text, scorer []byte // of SEARCH
+	text, scorer []byte // text and scorer are the query and the SCORER option of the SEARCH clause.
 
-	field, vector []byte // of VSIM, as the client wrote them
+	// field and vector are the arguments of the VSIM clause, before parameters are substituted.
+	field, vector []byte
 	k             int
 	radius        float64
-	filter        []byte // nil: none
-	isExact       bool   // POLICY ADHOC
+	filter        []byte // filter is the FILTER query of the VSIM clause, or nil.
+	isExact       bool   // isExact is true for POLICY ADHOC, which asks for a brute-force vector search.
 
 	fusion
-	textName, vectorName, fusedName string // of YIELD_SCORE_AS
+	// These are the aliases that YIELD_SCORE_AS gives to the three scores, or "".
+	textName, vectorName, fusedName string
 
-	params  [][]byte // names and values
-	timeout []byte   // nil: none
+	params  [][]byte // params holds the alternating names and values of PARAMS.
+	timeout []byte   // timeout is the argument of TIMEOUT, or nil.
 
 	steps aggregate.Steps
-	has   map[string]bool // the keywords behind the subqueries
-	named map[string]bool // has keyName and scoreName if a step asks for them
+	has   map[string]bool // has is the set of keywords that follow the SEARCH and VSIM clauses.
+	named map[string]bool // named contains keyName or scoreName if the command asks for that property explicitly.
 }
 
-// parse reads the arguments behind the name of the index.
+// parse parses the arguments of FT.HYBRID that follow the index name.
 func parse(a arguments) (*request, error) {
 	r := &request{
 		k: 10, radius: math.Inf(1), fusion: fusion{window: 20, constant: 60, alpha: 0.3, beta: 0.7},
@@ -129,7 +131,8 @@ func (r *request) parseVsim(a *arguments) (err error) {
 	return err
 }
 
-// parseKNN validates the options that tune Redis' graph, and drops them, because an index has no graph.
+// parseKNN parses the KNN clause. Options that tune Redis' HNSW graph are validated and then ignored, because a
+// Foxtail search index has no such graph.
 func (r *request) parseKNN(a *arguments) error {
 	o, err := a.clause("KNN", "K", "EF_RUNTIME", "SHARD_K_RATIO", "YIELD_SCORE_AS")
 	if err == nil && !o.has("K") {
@@ -150,7 +153,7 @@ func (r *request) parseRange(a *arguments) error {
 		o.number("EPSILON", math.SmallestNonzeroFloat64, math.Inf(1), new(float64)))
 }
 
-// parseFilter reads a query alone, or a count, a query and options.
+// parseFilter parses the FILTER of a VSIM clause, which is either "query" or "count query [option value]...".
 func (r *request) parseFilter(a *arguments) (err error) {
 	if r.filter, err = a.value("FILTER"); err != nil {
 		return err
@@ -173,7 +176,7 @@ func (r *request) parseFilter(a *arguments) (err error) {
 	return cmp.Or(err, o.positive("BATCH_SIZE", new(int)))
 }
 
-// parseOption reads an option or a step behind the subqueries.
+// parseOption parses one of the options or aggregation steps that follow the SEARCH and VSIM clauses.
 func (r *request) parseOption(a *arguments) (err error) {
 	keyword := a.keyword()
 	if used, err := r.steps.Parse(*a); err != nil || used > 0 {
@@ -208,8 +211,8 @@ func (r *request) parseOption(a *arguments) (err error) {
 	return err
 }
 
-// noteNames checks the prefixes in LOAD, which FT.AGGREGATE does not demand, and notes whether the reply is to show the
-// key and the score.
+// noteNames records in r.named whether a LOAD or APPLY step asks for __key or __score explicitly. It also checks that
+// each name in LOAD begins with @ or $, which FT.AGGREGATE does not require.
 func (r *request) noteNames(keyword string, step arguments) error {
 	if keyword == "APPLY" && len(step) == 4 {
 		r.named[shown(step[3])] = true

@@ -18,7 +18,8 @@ func cmdAliasAdd(c *core.Call) {
 	}
 }
 
-// aliasTarget returns the index that is to get an alias. If the result is nil, aliasTarget has replied.
+// aliasTarget returns the index at argument 2, after checking that the index may get the alias at argument 1. If the
+// result is nil, aliasTarget has replied with an error.
 func aliasTarget(c *core.Call) core.Index {
 	catalog := core.CatalogOf(c)
 	switch x := catalog.Named(c.Args[2]); {

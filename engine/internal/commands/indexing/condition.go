@@ -13,11 +13,11 @@ import (
 // conditionBytesMax bounds the bytes that the IF of one FT.ADD reads and produces, and thus its time and memory.
 const conditionBytesMax = 16 << 20
 
-// storedDocument presents a hash to an expression.
+// storedDocument is the expression.Env through which the IF condition of FT.ADD reads the fields of the existing hash.
 type storedDocument struct {
 	c          *core.Call
 	hash       *value.Hash
-	fields     []*search.Field // by slot
+	fields     []*search.Field // fields maps the expression's property slots to index fields.
 	takenBytes int
 	lacksField bool // the expression has read a field that the hash does not have
 }
@@ -53,7 +53,7 @@ func meetsCondition(c *core.Call, d *search.Definition, h *value.Hash, text []by
 	return false
 }
 
-// Property implements expression.Env.
+// Property implements expression.Env. It returns the value of the hash field bound to slot, or the missing value.
 func (doc *storedDocument) Property(slot int) expression.Value {
 	var reader value.FieldReader
 	field := doc.fields[slot]
@@ -70,7 +70,8 @@ func (doc *storedDocument) Property(slot int) expression.Value {
 	return expression.StringOf(bytes.Clone(text))
 }
 
-// Take implements expression.Env.
+// Take implements expression.Env. It counts bytes that the expression processes, and returns false beyond
+// conditionBytesMax.
 func (doc *storedDocument) Take(bytes int) bool {
 	doc.takenBytes += bytes
 	doc.c.CountSteps(core.StepsFor(bytes))

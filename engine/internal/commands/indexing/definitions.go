@@ -11,7 +11,8 @@ const grows = core.Write | core.DenyOOM
 
 func replyError(c *core.Call, err error) { c.Err(core.Error(core.OneLine(err.Error()))) }
 
-// confirm replies to a change of the catalog, unless the catalog has refused the change and replied itself.
+// confirm replies OK if a change of the index catalog has succeeded. Otherwise the catalog has already replied with an
+// error.
 func confirm(c *core.Call, changed bool) {
 	if changed {
 		c.OK()

@@ -4,5 +4,5 @@
 // The handlers reach the definitions through core.Catalog. Package core builds the indexes, copies the definitions to
 // other shards, and has the commands that drop an index, since those may delete documents on all shards.
 //
-// Most errors have no code, as in Redis, and programs compare their words.
+// As in Redis, most errors lack a prefix such as ERR, and client programs match their exact texts.
 package indexing

@@ -13,7 +13,8 @@ import (
 // As in Redis, FT.ADD and FT.DEL write an ordinary hash, which every index with a matching prefix follows. They run at
 // the shard of their key, and replicas get HSET and DEL, which need no index.
 
-// FiltersKeys brings the user's key patterns to the handler, which checks them against the prefixes of the index.
+// writesDocument holds the command flags of FT.ADD and FT.DEL. FiltersKeys passes the user's ACL key patterns to the
+// handler, which checks them against the prefixes of the index.
 const writesDocument = core.Write | core.CatSearch | core.FiltersKeys
 
 var _ = core.Register("ft.del", -3, writesDocument, cmdDel, core.KeyAt(2, core.KeyRM|core.KeyDelete)).SinceLevel(6)
@@ -55,9 +56,10 @@ type addition struct {
 
 // property is a score, language or payload, which FT.ADD stores in a field of the hash.
 type property struct {
-	option, field string // the option of FT.CREATE that names the field
-	at            int    // as in addition
-	isDeclared    bool   // the index has the option
+	// field is the hash field that stores the property, and option is the FT.CREATE option that declares that field.
+	option, field string
+	at            int  // at is the index of the property's value in the command's arguments, or 0 if absent.
+	isDeclared    bool // isDeclared is true if the index definition already names a field for this property.
 }
 
 const scoreField = "__score"
@@ -152,8 +154,8 @@ func (a *addition) parseOptions(c *core.Call) core.Error {
 	return "No field list found"
 }
 
-// declareProperties makes the index read the fields of the document's properties, as Redis does on their first use.
-// If the result is false, declareProperties has replied.
+// declareProperties adds SCORE_FIELD, LANGUAGE_FIELD or PAYLOAD_FIELD to the index definition when FT.ADD first
+// supplies such a value, as Redis does. If the result is false, declareProperties has replied with an error.
 func (a *addition) declareProperties(c *core.Call, d *search.Definition) bool {
 	var options [][]byte
 	for _, p := range a.properties(d) {

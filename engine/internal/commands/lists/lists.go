@@ -179,8 +179,8 @@ func cmdLindex(c *core.Call) {
 	}
 }
 
-// indexIn converts an index that may count from the end into one from the
-// start.
+// indexIn converts i, which counts from the end if negative, into an offset from the start of a list of n elements. It
+// reports whether the offset is in range.
 func indexIn(i int64, n int) (int, bool) {
 	if i < 0 {
 		i += int64(n)
@@ -270,8 +270,8 @@ func cmdLtrim(c *core.Call) {
 	if found {
 		l := c.EditList(key, rec, true)
 		from, n := elements.RangeIn(start, end, l.Len())
-		const elementsPerStep = 16 // whole blocks go at once
-		for l.Len() > from+n {     // from the tail inwards, because dropping a block moves all blocks behind it
+		const elementsPerStep = 16 // Trimming is cheap per element, because whole blocks are dropped at once.
+		for l.Len() > from+n {     // Trim from the tail inwards, because dropping a block moves all later blocks.
 			some := min(l.Len()-from-n, core.ChangeMax)
 			l.RemoveRange(l.Len()-some, some)
 			c.CountSteps(1 + some/elementsPerStep)
@@ -410,7 +410,7 @@ func positions(c *core.Call, l *value.List, o value.FindOptions) (hits []int, ok
 		}
 		more := (o.Count == 0 || uint64(len(hits)) < o.Count) && uint64(compared) != o.Limit
 		if !more {
-			compared-- // the element that ends the search has no price
+			compared-- // The comparison that ends the search is not charged.
 		}
 		groups := compared/elementsPerStep - paid
 		paid += groups

@@ -43,7 +43,8 @@ var _ = core.Register("sdiffstore", -3, core.Write|core.DenyOOM|core.CatSet, cmd
 
 func cmdSdiffstore(c *core.Call) { setStore(c, elements.Difference, "sdiffstore") }
 
-// eachInResult calls f once for each member of the result, until f returns false. It may reorder sets.
+// eachInResult calls f once for each member of the intersection, union or difference of sets, until f returns false.
+// It may reorder the slice sets.
 func eachInResult(op elements.SetOperation, c *core.Call, sets []value.Set, f func(value.Element) bool) {
 	switch op {
 	case elements.Intersection:
@@ -60,10 +61,12 @@ func eachInResult(op elements.SetOperation, c *core.Call, sets []value.Set, f fu
 	}
 }
 
-// indexedSetsMax is how many sets of one operation may build an index, since a command may name a key many times.
+// indexedSetsMax is the number of input sets of one operation that may build a temporary lookup index. The limit
+// bounds memory, since a command may name the same key many times.
 const indexedSetsMax = 64
 
-// readSets returns the sets of an operation, and states its price. If it returns false, the handler must return.
+// readSets looks up the input sets of op and checks the estimated work against the command's budget. If it returns
+// false, the handler must return.
 func readSets(c *core.Call, op elements.SetOperation, keys [][]byte) ([]value.Set, bool) {
 	sets, price := make([]value.Set, len(keys)), 0
 	for i, key := range keys {
@@ -137,8 +140,8 @@ var _ = core.Register("sdiffcard", -3, core.ReadOnly|core.CatSet, cmdSdiffcard,
 
 func cmdSdiffcard(c *core.Call) { setCard(c, elements.Difference, false) }
 
-// setCard replies with the number of members of a result. approx: the option APPROX is allowed,
-// which changes nothing, as the exact number costs no memory here.
+// setCard replies with the cardinality of an intersection, union or difference. If approx is true, the option APPROX
+// is accepted but ignored, because the exact count needs no extra memory.
 func setCard(c *core.Call, op elements.SetOperation, approx bool) {
 	keys, limit, ok := elements.ArgCardinality(c, approx)
 	if !ok {

@@ -19,7 +19,8 @@ func cmdSadd(c *core.Call) {
 	}
 	s := value.ReadSet(rec, found)
 	members = skipPresent(c, &s, members)
-	if len(members) == 0 { // the set stays as it is, to WATCH and to clients' caches as well
+	// No member is new. The set is not opened for writing, so that WATCH and client-side caches stay valid.
+	if len(members) == 0 {
 		c.Int(0)
 		return
 	}
@@ -39,7 +40,7 @@ func cmdSadd(c *core.Call) {
 	c.Int(n)
 }
 
-// skipPresent is Set.SkipPresent, which counts its steps.
+// skipPresent returns members without the leading ones that s already contains, and counts the work of the lookups.
 func skipPresent(c *core.Call, s *value.Set, members [][]byte) [][]byte {
 	for len(members) > 0 && s.Has(value.Element{Str: members[0]}, nil) {
 		c.CountSteps(core.StepsFor(len(members[0])))
@@ -48,7 +49,7 @@ func skipPresent(c *core.Call, s *value.Set, members [][]byte) [][]byte {
 	return members
 }
 
-// hasAny is Set.HasAny, which counts its steps.
+// hasAny reports whether s contains any of members, and counts the work of the lookups.
 func hasAny(c *core.Call, s *value.Set, members [][]byte) bool {
 	return elements.AnyOf(c, members, func(m []byte) bool { return s.Has(value.Element{Str: m}, nil) })
 }
@@ -70,7 +71,8 @@ func cmdSrem(c *core.Call) {
 	c.Int(removeMembers(c, key, rec, c.Args[2:]))
 }
 
-// removeMembers removes members of a set that has one of them, and returns how many it had.
+// removeMembers removes members from the set at key and returns the number removed. The set must contain at least one
+// of the members.
 func removeMembers(c *core.Call, key []byte, rec core.Record, members [][]byte) (n int64) {
 	s := c.EditSet(key, rec, true)
 	for _, m := range members {
@@ -118,7 +120,8 @@ func cmdSmove(c *core.Call) {
 	c.Int(1)
 }
 
-// addMoved adds a member to a set, with its deadline. If the set has both already, it stays as it is, to WATCH as well.
+// addMoved adds member, with the expiry time unixMs (0 for none), to the destination set of SMOVE. If the set already
+// has the member with that expiry time, the key is not modified, so WATCH stays valid.
 func addMoved(c *core.Call, key, member []byte, unixMs int64) {
 	rec, found := c.Lookup(key)
 	s := value.ReadSet(rec, found)
@@ -240,7 +243,7 @@ func cmdSpop(c *core.Call) {
 	gone := [][]byte{key}
 	for left := int(count); left > 0; {
 		some := left
-		if c.Level() >= 2 { // in steps, others are picked
+		if c.Level() >= 2 { // Popping in batches picks different members, so batching depends on the feature level.
 			some = min(left, core.ChangeMax)
 		}
 		s = c.EditSet(key, rec, true)
@@ -288,8 +291,9 @@ func cmdSrandmember(c *core.Call) {
 	elements.ReplyRandom(c, o, s.Len(), pick, pickSome, nil)
 }
 
-// sampleSet picks the same n members as Set.RandomSome does for a large share of a set. It draws while it walks through
-// the set, so the walk counts its steps.
+// sampleSet calls f for n distinct random members of s, which are the members that Set.RandomSome picks when n is a
+// large share of the set. It draws one random number per member while iterating, so a generator that counts its draws
+// also counts the work of the iteration.
 func sampleSet(s *value.Set, r value.Rand, n int, f func(a, b value.Element)) {
 	left := s.Len()
 	s.Each(func(m value.Element) bool {

@@ -12,26 +12,29 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// sortOptions are those of SORT and SORT_RO.
+// sortOptions holds the parsed options of SORT and SORT_RO.
 type sortOptions struct {
-	by, store     []byte // nil: not given
+	by, store     []byte // by and store are the arguments of BY and STORE, or nil if absent.
 	gets          [][]byte
 	desc, alpha   bool
-	unsorted      bool // BY a pattern without a star
+	unsorted      bool // unsorted is true if the BY pattern has no "*", which disables sorting.
 	offset, count int64
 }
 
 // sortItems are the elements that SORT works on.
 type sortItems struct {
 	elements []value.Element
-	order    []radix.Key // refers to elements
-	spare    []radix.Key // for sorting order
-	weights  [][]byte    // of elements, with ALPHA and BY; nil: the key that BY names is absent
+	order    []radix.Key // order holds a sort key and an index into elements for each element.
+	spare    []radix.Key // spare is scratch memory for the radix sort.
+	// weights holds each element's sort string if both ALPHA and BY are given. An entry is nil if its BY key is
+	// missing.
+	weights [][]byte
 
-	texts, names value.Texts // copies of elements and values, and the names that patterns make
+	// texts stores copies of elements and values, and names stores the key names built from patterns.
+	texts, names value.Texts
 }
 
-// text returns the bytes of an element.
+// text returns s.elements[at] as bytes, converting an integer to decimal text.
 func (s *sortItems) text(at int) []byte {
 	e := &s.elements[at]
 	if e.IsInt {
@@ -40,10 +43,10 @@ func (s *sortItems) text(at int) []byte {
 	return e.Str
 }
 
-// sortPattern is a pattern of BY or GET, taken apart.
+// sortPattern is a parsed BY or GET pattern of SORT, of the form head*tail or head*tail->field.
 type sortPattern struct {
-	head, tail []byte // before and after the first star
-	field      []byte // after "->"; nil: the key is a string
+	head, tail []byte // head and tail are the parts of the key name before and after the first "*".
+	field      []byte // field is the hash field after "->", or nil if the pattern names a string key.
 	hasStar    bool
 }
 
@@ -86,7 +89,8 @@ func sort(c *core.Call, mayStore bool) {
 		if !sortWeights(c, &o, &items) {
 			return
 		}
-		// Elements of the same number are sorted by their bytes, so that the result is the same on every node.
+		// Elements with equal numeric weights are ordered by their bytes, so that the result is the same on every
+		// node.
 		order := radix.TextOrder{Text: items.text, Descending: o.desc, CountSteps: c.CountSteps}
 		if items.weights != nil {
 			order.Text = func(at int) []byte { return items.weights[at] }
@@ -115,10 +119,10 @@ func sort(c *core.Call, mayStore bool) {
 	})
 }
 
-// affords prices sorting the key at the first argument: each pattern makes the name of a key for each element. If it
-// returns false, the handler must return.
+// affords reports whether the work and memory limits allow sorting the key at argument 1, including one key lookup per
+// element and BY or GET pattern. If it returns false, the handler must return.
 func (o *sortOptions) affords(c *core.Call, mayStore bool) bool {
-	const itemBytes = 80 // of an element in sortItems
+	const itemBytes = 80 // Each element takes this much memory in sortItems.
 	rec, found := c.Peek(c.Args[1])
 	if !found || value.TypeOf(rec) != value.TypeList && value.TypeOf(rec) != value.TypeSet &&
 		value.TypeOf(rec) != value.TypeZset {
@@ -181,9 +185,9 @@ func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
 	return o, true
 }
 
-// staysInSlot reports whether all keys that a pattern of BY or GET makes have the slot of a key.
+// staysInSlot reports whether every key name that a BY or GET pattern can produce is in the same hash slot as key.
 func staysInSlot(pattern, key []byte) bool {
-	if bytes.IndexByte(pattern, '*') < 0 { // it makes none
+	if bytes.IndexByte(pattern, '*') < 0 { // A pattern without "*" looks up no keys.
 		return true
 	}
 	_, tag, _ := bytes.Cut(pattern, []byte("{"))
@@ -197,7 +201,8 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	if !found {
 		return true
 	}
-	looksUp := o.by != nil || o.gets != nil // a lookup may remove an expired key, and so move the elements
+	// A BY or GET lookup may delete an expired key, which can move the elements in memory, so they are copied.
+	looksUp := o.by != nil || o.gets != nil
 	if t := value.TypeOf(rec); t == value.TypeList || t == value.TypeSet || t == value.TypeZset {
 		items.elements = slices.Grow(items.elements, value.Len(rec))
 		items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
@@ -220,7 +225,7 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 		s := c.SetOf(c.Args[1], rec)
 		s.Each(add)
 		if o.unsorted && (o.store != nil || c.InScript() && c.Level() >= 2) {
-			// What is stored, and what a script does, must not hang on the order inside a set.
+			// A stored result and a script's behaviour must not depend on the internal order of a set.
 			o.unsorted, o.alpha, o.by = false, true, nil
 		}
 	case value.TypeZset:
@@ -238,9 +243,10 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	return true
 }
 
-// sortWeights sets the weight of each element. If it returns false, the handler must return.
+// sortWeights computes each element's sort key from the element itself or from the BY pattern. If it returns false,
+// the handler must return.
 func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
-	const comparisons = 16 // about so many has each weight
+	const comparisons = 16 // Each weight takes part in about this many comparisons.
 	work, by := core.NewTally(c), parseSortPattern(o.by)
 	if o.alpha && o.by != nil {
 		items.weights = make([][]byte, len(items.elements))
@@ -271,7 +277,8 @@ func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
 	return true
 }
 
-// sortNumber converts a weight. The conversion of an integer rounds as parsing its text does.
+// sortNumber converts a sort weight to a float, and returns false if the weight is not a valid number. An integer
+// rounds exactly as parsing its text would.
 func sortNumber(weight value.Element) (float64, bool) {
 	if weight.IsInt {
 		return float64(weight.Num), true
@@ -283,8 +290,8 @@ func sortNumber(weight value.Element) (float64, bool) {
 	return number, ok && inRange
 }
 
-// byPattern replaces the first star of the pattern by the element, and reads
-// the string of that name, or the field after "->" of that hash.
+// byPattern looks up the value that a BY or GET pattern names for element. The element replaces the first "*" to form
+// a key name. The result is that key's string value or, with "->", a field of its hash.
 func byPattern(c *core.Call, p *sortPattern, element []byte, names *value.Texts) (val value.Element, found bool) {
 	if c.CountSteps(core.StepsFor(len(p.head) + len(element) + len(p.tail) + len(p.field))); !p.hasStar {
 		return val, false
@@ -302,8 +309,8 @@ func byPattern(c *core.Call, p *sortPattern, element []byte, names *value.Texts)
 	return val, false
 }
 
-// sortOutput calls f for each value of the reply, until f returns false: the elements, or what GET asks for. A value
-// is valid during the call.
+// sortOutput calls f for each value of SORT's result, until f returns false. The values are the sorted elements, or
+// the results of the GET patterns. val is valid only until f returns.
 func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byte, found bool) bool) {
 	work := c.Workspace()
 	if o.gets == nil {
@@ -334,7 +341,7 @@ func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byt
 }
 
 func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
-	const valueOverhead = 64 // in values, which grows by copies, and in the list
+	const valueOverhead = 64 // This is the memory per value in the growing slice and in the stored list.
 	values := make([][]byte, 0, len(items.order))
 	size, work := core.NewResultSize(c), core.NewTally(c)
 	sortOutput(c, o, items, func(val []byte, _ bool) bool {
@@ -342,7 +349,8 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 			return false
 		}
 		values = pieces.Reserve(values, 1, c.CountSteps)
-		values = append(values, items.texts.Copy(value.Element{Str: val})) // storing moves what it lies in
+		// val is copied because storing the result may move the memory that val points to.
+		values = append(values, items.texts.Copy(value.Element{Str: val}))
 		return true
 	})
 	if work.Stopped || !size.Fits() {
@@ -364,7 +372,8 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 	c.Int(int64(len(values)))
 }
 
-// sortPrice is the price of SORT: each GET looks up a key for each element.
+// sortPrice estimates the steps of work for SORT before the command runs. Each GET option adds one key lookup per
+// element.
 func sortPrice(h *core.Pricer, cmd *core.Command, args [][]byte) int {
 	return core.StepsTimes(h.SizeOfKeys(cmd, args), 4+len(args)/2)
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// XREADGROUP CLAIM: a consumer gets what others have left pending for long, and then new entries.
-// XNACK: it gives back what it can't do.
+// This file has XREADGROUP CLAIM, with which a consumer takes over idle pending entries before it reads new ones, and
+// XNACK, with which a consumer releases entries that it cannot process.
 
-// parseClaim reads argument i, the least time for which an entry must have been idle.
+// parseClaim parses argument i as the min-idle-time of XREADGROUP CLAIM into o. If it returns false, it has replied
+// with an error.
 func parseClaim(c *core.Call, o *xreadOptions, i int) bool {
 	if !o.grouped {
 		c.Err(errXreadClaim)
@@ -30,16 +31,17 @@ func parseClaim(c *core.Call, o *xreadOptions, i int) bool {
 	return false
 }
 
-// claimAtMs returns when a pending entry will have been idle for so long.
+// claimAtMs returns the Unix time in milliseconds at which the pending entry p will have been idle for idleMs.
 func claimAtMs(p value.PendingEntry, idleMs int64) int64 {
 	if idleMs == 0 {
-		return 0 // also after the clock was set back
+		return 0 // The entry is claimable at once, even if the clock was set back.
 	}
 	return p.DeliveredMs + min(idleMs, math.MaxInt64-max(p.DeliveredMs, 0))
 }
 
-// claimable reports whether a pending entry has been idle for so long. If not, againMs is when the
-// first one will have been; Never: none is pending.
+// claimable reports whether any pending entry of g has been idle for at least idleMs. If not, againMs is the time at
+// which the oldest entry becomes claimable, or core.Never if there is none. Entries deleted from the stream are
+// ignored.
 func claimable(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs int64) (ready bool, againMs int64) {
 	againMs = core.Never
 	g.OrderByAge(c.CountSteps)
@@ -54,8 +56,8 @@ func claimable(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs int64
 	return againMs <= c.NowMs(), againMs
 }
 
-// claimableEntries returns up to limit pending entries that have been idle for so long, the oldest
-// first. Those that are no longer in the stream stay pending.
+// claimableEntries returns up to limit pending entries of g that have been idle for at least idleMs, oldest first.
+// Entries deleted from the stream are skipped and stay pending.
 func claimableEntries(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs,
 	limit int64) (list []value.PendingEntry) {
 	g.OrderByAge(c.CountSteps)
@@ -72,7 +74,8 @@ func claimableEntries(c *core.Call, s *value.Stream, g *value.StreamGroup, idleM
 	return list
 }
 
-// claim replies with a pending entry and delivers it to another consumer.
+// claim transfers the pending entry p to the consumer u, and replies with the entry, its idle time and its previous
+// delivery count.
 func claim(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer,
 	p value.PendingEntry,
 	e value.StreamEntry) {
@@ -82,7 +85,8 @@ func claim(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup, u *v
 	deliver(c, key, s, g, u, p)
 }
 
-// entryWithHistory replies with an entry, the milliseconds since it was delivered, and how often it was.
+// entryWithHistory replies with a stream entry in the format of XREADGROUP CLAIM: ID, fields, idle time and delivery
+// count.
 func entryWithHistory(c *core.Call, e value.StreamEntry, idleMs, deliveries int64) {
 	c.Array(4)
 	entryParts(c, e)
@@ -90,15 +94,16 @@ func entryWithHistory(c *core.Call, e value.StreamEntry, idleMs, deliveries int6
 	c.Int(deliveries)
 }
 
-// signalPending signals a stream for which entries have become pending, as time alone may let
-// blocked calls claim them.
+// signalPending makes the commands blocked on key check the stream again after its pending entries have changed. A
+// blocked XREADGROUP CLAIM must recompute the time at which it can claim an entry.
 func signalPending(c *core.Call, key []byte) {
 	if core.HasTimedWaiters(c) {
 		c.Signal(key)
 	}
 }
 
-// countDelivery counts one more delivery.
+// countDelivery increments the delivery count of p. From feature level 2 on, the count saturates instead of
+// overflowing.
 func countDelivery(c *core.Call, p *value.PendingEntry) {
 	if p.Deliveries < math.MaxInt64 || c.Level() < 2 {
 		p.Deliveries++
@@ -109,7 +114,7 @@ func countDelivery(c *core.Call, p *value.PendingEntry) {
 type xnackOptions struct {
 	ids        []value.StreamID
 	force      bool
-	deliveries func(n int64) int64 // their new number
+	deliveries func(n int64) int64 // deliveries maps an entry's delivery count to its new value.
 }
 
 // xnackModes say how XNACK changes the number of deliveries.

@@ -12,10 +12,10 @@ const (
 	errNumIDsMismatch core.Error = "ERR The `numids` parameter must match the number of arguments"
 )
 
-// deletion is one call of XDELEX or XACKDEL.
+// deletion holds the options of one XDELEX or XACKDEL command, and the IDs that the command has affected.
 type deletion struct {
 	refs    value.StreamRefs
-	at, end int // of the arguments with IDs
+	at, end int // The entry IDs are c.Args[at:end].
 
 	acked, unreferenced, removed []value.StreamID
 }
@@ -49,7 +49,7 @@ func (d *deletion) parse(c *core.Call, i int) bool {
 	return d.at > 0
 }
 
-// deleteEntries is XACKDEL if acks is set, and otherwise XDELEX.
+// deleteEntries runs XACKDEL if acks is true, and otherwise XDELEX. It is used from feature level 5 on.
 func deleteEntries(c *core.Call, acks bool) {
 	key, options := c.Args[1], 2
 	if acks {
@@ -68,7 +68,7 @@ func deleteEntries(c *core.Call, acks bool) {
 		}
 		return
 	}
-	groups := 0 // that are compared with each entry
+	groups := 0 // the steps for checking one entry against all consumer groups
 	if d.refs != value.KeepRefs {
 		groups = 2 * s.Groups.Len()
 	}
@@ -107,7 +107,8 @@ func (d *deletion) remove(s *value.Stream, g *value.StreamGroup, id value.Stream
 	switch {
 	case d.refs == value.NoRefs && s.IsReferenced(id):
 		return entryKept
-	case d.refs == value.DropRefs: // also if the entry is missing: this clears pending entries without a message
+	// DELREF also applies to a missing entry, so that dangling pending entries are cleared.
+	case d.refs == value.DropRefs:
 		d.unreferenced = append(d.unreferenced, id)
 	}
 	if s.Remove(id) {
@@ -118,7 +119,8 @@ func (d *deletion) remove(s *value.Stream, g *value.StreamGroup, id value.Stream
 	return entryRemoved
 }
 
-// dropReferences removes entries from the pending entries of all groups.
+// dropReferences removes ids from the pending entries list of every consumer group of s, and sends XACK to Redis
+// replicas.
 func dropReferences(c *core.Call, key []byte, s *value.Stream, ids []value.StreamID) {
 	if len(ids) == 0 {
 		return

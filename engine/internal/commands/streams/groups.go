@@ -12,7 +12,7 @@ const errGroupNeedsKey core.Error = "ERR The XGROUP subcommand requires the key 
 	"want to use the MKSTREAM " +
 	"option to create an empty stream automatically."
 
-// xgroupOptions are those of XGROUP CREATE and SETID.
+// xgroupOptions holds the parsed options of XGROUP CREATE and XGROUP SETID.
 type xgroupOptions struct {
 	mkstream bool
 	read     int64
@@ -216,7 +216,8 @@ func cmdXgroupDelconsumer(c *core.Call) {
 	g = s.MutableGroup(s.Group(c.Args[3]))
 	u := g.MutableConsumer(g.Consumer(c.Args[4]))
 	pending := u.Pending.Len()
-	for u.Pending.Len() > core.ChangeMax { // one by one, so that the entry can be suspended
+	// Pending entries are removed one at a time, so that the engine can suspend the log entry in between.
+	for u.Pending.Len() > core.ChangeMax {
 		id, _ := u.Pending.Min()
 		s.Acknowledge(g, id)
 		c.CountSteps(2)

@@ -11,9 +11,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// XADD IDMP and IDMPAUTO: an entry that a producer sends again, as it got no reply, is added once.
+// This file has XADD IDMP and IDMPAUTO, which add an entry only once even if its producer retries after a lost reply.
 
-// parseSent reads IDMP or IDMPAUTO at argument i, and returns the last argument of it.
+// parseSent parses the IDMP or IDMPAUTO option at argument i into o, and returns the index of the option's last
+// argument. If ok is false, it has replied with an error.
 func parseSent(c *core.Call, o *xaddOptions, i int) (last int, ok bool) {
 	word := strings.ToUpper(string(c.Args[i]))
 	switch {
@@ -35,7 +36,8 @@ func parseSent(c *core.Call, o *xaddOptions, i int) (last int, ok bool) {
 	return i + 2, true
 }
 
-// wasSent replies with the entry that its producer has added before, if there is one.
+// wasSent reports whether an XADD with IDMP or IDMPAUTO repeats an earlier XADD of the same producer. If so, wasSent
+// counts the duplicate and replies with the ID of the original entry.
 func wasSent(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte) bool {
 	if o.producer == nil {
 		return false
@@ -47,7 +49,8 @@ func wasSent(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte) bool
 		return false
 	}
 	id, found := s.Sent.Find(o.producer, o.sentID)
-	if isReplayed(c) { // the primary has decided, and may remember other IDs than this stream does
+	// Follow the Redis primary's decision, because the primary may remember different idempotent IDs than this stream.
+	if isReplayed(c) {
 		found = !o.given || !o.autoSeq && !s.Last.Before(o.id)
 	}
 	if found {
@@ -62,7 +65,8 @@ func wasSent(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte) bool
 // and a duplicate has "*" or the ID of an old entry.
 func isReplayed(c *core.Call) bool { return c.IsFromPrimary() && c.Level() >= 5 }
 
-// makeStream creates a stream that remembers IDs as stream-idmp-duration and stream-idmp-maxsize say at this moment.
+// makeStream creates an empty stream at key. From feature level 5 on, the stream's deduplication window is taken from
+// the current values of stream-idmp-duration and stream-idmp-maxsize.
 func makeStream(c *core.Call, key []byte) *value.Stream {
 	s := c.MakeStream(key)
 	if c.Level() >= 5 {
@@ -110,8 +114,8 @@ func cmdXidmprecord(c *core.Call) {
 	}
 }
 
-// hashPairs is the ID that IDMPAUTO gives an entry. It does not depend on the order of the fields,
-// and is that of Redis, as RESTORE brings such IDs.
+// hashPairs computes the idempotent ID of XADD IDMPAUTO from an entry's fields and values, independent of the field
+// order. The hash must equal Redis' hash, because RESTORE can import IDs that Redis computed.
 func hashPairs(pairs [][]byte) []byte {
 	var sum, xor xxh3.Uint128
 	var h xxh3.Hasher
@@ -177,7 +181,8 @@ func cmdXcfgset(c *core.Call) {
 	c.OK()
 }
 
-// argLimit reads the value of the option at argument i, which may be 1 to most.
+// argLimit parses the value that follows the XCFGSET option at argument i into *n. The value must be in [1, most]. If
+// argLimit returns false, it has replied with an error.
 func argLimit(c *core.Call, i int, n *int64, most int64, unit string) bool {
 	name := strings.ToUpper(string(c.Args[i]))
 	if *n != 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// XINFO.
+// This file has the subcommands of XINFO.
 
 // infoStream finds the stream at argument 2. If it returns false, it has
 // replied with an error.
@@ -82,8 +82,8 @@ func cmdXinfoStream(c *core.Call) {
 	infoEntry(c, s, s.LastID())
 }
 
-// infoSent replies with what producers have sent, if they give IDs. Redis 8.6 always has these fields,
-// but Redis 8.4 has not, and go-redis fails on any field that it does not know.
+// infoSent writes the fields of XINFO STREAM about idempotent producers, or nothing if s is nil. Redis 8.6 always
+// sends these fields, but Redis 8.4 does not, and go-redis fails on any field that it does not know.
 func infoSent(c *core.Call, s *value.SentIDs) {
 	if s == nil {
 		return
@@ -116,7 +116,7 @@ func infoEntry(c *core.Call, s *value.Stream, id value.StreamID) {
 	}
 }
 
-// infoProgress replies with how far a group has read.
+// infoProgress writes the XINFO fields last-delivered-id, entries-read and lag of a consumer group.
 func infoProgress(c *core.Call, s *value.Stream, g *value.StreamGroup) {
 	c.CountSteps(4 * core.StepsFor(len(g.Name)))
 	infoID(c, "last-delivered-id", g.Last)
@@ -141,7 +141,8 @@ func infoProgress(c *core.Call, s *value.Stream, g *value.StreamGroup) {
 	}
 }
 
-// infoLimit returns how many elements of each kind XINFO STREAM FULL shows for a COUNT.
+// infoLimit converts the COUNT of XINFO STREAM FULL, where 0 means unlimited, to the maximum length of a list in the
+// reply.
 func infoLimit(count int64) int {
 	if count == 0 {
 		return math.MaxInt32
@@ -149,8 +150,8 @@ func infoLimit(count int64) int {
 	return int(min(count, math.MaxInt32))
 }
 
-// infoFull replies with the entries and groups, up to count elements of each; 0
-// is no limit.
+// infoFull writes the "entries" and "groups" fields of XINFO STREAM FULL. count limits the stream entries and each
+// list of pending entries, and 0 means no limit.
 func infoFull(c *core.Call, s *value.Stream, count int64) {
 	c.BulkString("entries")
 	entries(c, s, value.StreamID{}, value.StreamIDMax, count, false)
@@ -168,7 +169,7 @@ func infoFull(c *core.Call, s *value.Stream, count int64) {
 		c.BulkString(g.Name)
 		infoProgress(c, s, g)
 		infoInt(c, "pel-count", int64(g.Pending.Len()))
-		if g.Released > 0 { // as in infoSent
+		if g.Released > 0 { // The field is omitted when zero, because go-redis fails on unknown fields.
 			infoInt(c, "nacked-count", int64(g.Released))
 		}
 		c.BulkString("pending")

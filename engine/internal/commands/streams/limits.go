@@ -9,11 +9,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// MAXCOUNT and MAXSIZE of XREAD and XREADGROUP limit the reply about all streams together. A reply begins with its
-// length, so they are turned into a COUNT for each stream before anything is read.
+// MAXCOUNT and MAXSIZE of XREAD and XREADGROUP limit the whole reply, across all streams. A reply begins with its
+// length, so the limits are converted to a COUNT for each stream before anything is read.
 //
-// Entries are added until the reply has MAXSIZE bytes: the last one may go beyond, and there is always one. The bytes
-// are those of RESP2 for every client, as what a group delivers must not depend on the protocol.
+// Entries are added until the reply reaches MAXSIZE bytes. The last entry may exceed the limit, and at least one entry
+// is returned. Sizes are computed in RESP2 for every client, because the entries that a group delivers must not depend
+// on the protocol.
 
 const errXreadMaxCount core.Error = "ERR MAXCOUNT must be greater than or equal to COUNT"
 
@@ -32,14 +33,15 @@ func parseXreadLimit(c *core.Call, o *xreadOptions, i int) bool {
 	return n > 0 && ok
 }
 
-// xreadRoom is what a reply may still get.
+// xreadRoom is the number of entries and bytes that MAXCOUNT and MAXSIZE still allow in a reply.
 type xreadRoom struct {
 	entries, bytes int64
 }
 
 func (r *xreadRoom) isUsedUp() bool { return r.entries <= 0 || r.bytes <= 0 }
 
-// limitSources returns the streams that the reply has room for, with the count of each, and how many are ready.
+// limitSources applies MAXCOUNT and MAXSIZE by setting the entry count of each stream in list. It returns the prefix
+// of list that fits into the reply, and the number of those streams that appear in the reply.
 func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []xreadSource, ready int) {
 	room := xreadRoom{math.MaxInt64, math.MaxInt64}
 	if o.maxCount > 0 {
@@ -54,7 +56,8 @@ func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []x
 		if len(delivered) > 0 && room.isUsedUp() {
 			return list[:i], ready
 		}
-		// What a group has in a stream that is named again is known only after the delivery: it is left for later.
+		// If XREADGROUP names a stream again, the remaining entries are only known after the first delivery, so they
+		// are left for a later command.
 		if src.ready = src.ready && !(o.grouped && delivered[src.s]); !src.ready {
 			continue
 		}
@@ -75,7 +78,8 @@ func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []x
 	return list, ready
 }
 
-// eachEntryBytes calls f with the size of each entry that a stream has for the reply, until it returns false.
+// eachEntryBytes calls f with the RESP2 size of each entry that XREAD or XREADGROUP would return from src, until f
+// returns false.
 func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadRoom, f func(bytes int64) bool) {
 	s, after, more := src.s, src.after, int64(0)
 	if o.grouped {
@@ -106,7 +110,7 @@ func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadR
 	}
 }
 
-// pendingBytes is entryReplyBytes for an entry that may have been deleted.
+// pendingBytes returns the RESP2 size of a pending entry in a reply. A deleted entry consists of its ID and a null.
 func pendingBytes(s *value.Stream, id value.StreamID) int64 {
 	if e, found := s.Find(id); found {
 		return entryReplyBytes(e)
@@ -127,7 +131,7 @@ func idBytes(id value.StreamID) int64 {
 
 func bulkBytes(size int) int64 { return headBytes(int64(size)) + int64(size) + 2 }
 
-// headBytes returns the size of a line with a kind and a number.
+// headBytes returns the size of a RESP line that consists of a type byte, the number n and CRLF.
 func headBytes(n int64) int64 {
 	var text [20]byte
 	return int64(len(strconv.AppendInt(text[:0], n, 10))) + 3

@@ -167,12 +167,13 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 // xclaimOptions are those after the IDs of XCLAIM.
 type xclaimOptions struct {
 	deliveredMs   int64
-	retries       int64 // negative: not given
+	retries       int64 // retries is the value of RETRYCOUNT, or negative if the option is absent.
 	force, justID bool
 	last          value.StreamID
 }
 
-// argNamed reads argument i as an integer. The error reply names it.
+// argNamed parses argument i as an integer. On failure, it replies with "ERR Invalid <what> for <command>" and returns
+// false.
 func argNamed(c *core.Call, i int, what string) (int64, bool) {
 	n, ok := value.ParseInt(c.Args[i])
 	if !ok {
@@ -314,7 +315,7 @@ func replyClaimed(c *core.Call, s *value.Stream, ids []value.StreamID, justID bo
 	}
 }
 
-// XAUTOCLAIM looks at this many pending entries for each one that it may claim.
+// These constants limit XAUTOCLAIM, which examines at most claimAttempts times COUNT pending entries.
 const (
 	claimAttempts     = 10
 	claimCountDefault = 100
@@ -391,10 +392,9 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 	signalPending(c, c.Args[1])
 }
 
-// idlePending returns up to count pending entries from an ID on that were
-// delivered at that time or earlier, or are no longer in the stream. It looks
-// at a limited number of entries. next is the ID to continue from, zero at the
-// end.
+// idlePending returns up to count pending entries, starting at the given ID, that were last delivered no later than
+// untilMs or are deleted from the stream. It examines at most count*claimAttempts entries. next is the cursor for the
+// next XAUTOCLAIM, or zero at the end.
 func idlePending(work *core.Tally, s *value.Stream, g *value.StreamGroup, from value.StreamID, untilMs, count int64,
 ) (list []value.PendingEntry, next value.StreamID) {
 	attempts := min(count, math.MaxInt64/claimAttempts) * claimAttempts

@@ -5,7 +5,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Commands that remove entries of a stream and heed the groups that refer to them.
+// This file has the commands that delete stream entries while taking the consumer groups' references into account.
 
 // parseRefs reads KEEPREF, DELREF or ACKED.
 func parseRefs(arg []byte) (refs value.StreamRefs, ok bool) {
@@ -20,7 +20,7 @@ func parseRefs(arg []byte) (refs value.StreamRefs, ok bool) {
 	return 0, false
 }
 
-// isRefs reports whether argument i is such a word.
+// isRefs reports whether argument i is KEEPREF, DELREF or ACKED.
 func isRefs(c *core.Call, i int) bool {
 	_, ok := parseRefs(c.Args[i])
 	return ok
@@ -48,11 +48,11 @@ func parseIDs(c *core.Call, i int) (refs value.StreamRefs, ids []value.StreamID,
 	return refs, ids, ok
 }
 
-// What XDELEX and XACKDEL reply for each ID.
+// These are the codes with which XDELEX and XACKDEL reply for each ID.
 const (
 	entryAbsent  = -1
 	entryRemoved = 1
-	entryKept    = 2 // a group still refers to it
+	entryKept    = 2 // A consumer group still refers to the entry.
 )
 
 var _ = core.Register("xdelex", -5, core.Write|core.Fast|core.CatStream, cmdXdelex,
@@ -97,7 +97,8 @@ func cmdXackdel(c *core.Call) {
 	})
 }
 
-// removeEntries replies with the result of remove for each ID, below level 5. The options begin at argument i.
+// removeEntries runs XDELEX or XACKDEL below feature level 5. It parses the options that begin at argument i, calls
+// remove for each ID, and replies with the returned codes.
 func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64) {
 	refs, ids, ok := parseIDs(c, i)
 	if !ok {
@@ -108,7 +109,7 @@ func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.St
 	if !ok {
 		return
 	}
-	groups := 0 // that are compared with each entry
+	groups := 0 // the steps for checking one entry against all consumer groups
 	if s != nil {
 		if refs != value.KeepRefs {
 			groups = 2 * s.Groups.Len()

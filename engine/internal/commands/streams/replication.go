@@ -9,7 +9,7 @@ import (
 
 // The commands by which replicas learn the effect of a stream command that depends on the time or the state.
 
-// sendsDelivery says that an entry of a stream is pending for a consumer.
+// sendsDelivery sends Redis replicas an XCLAIM that makes p a pending entry of the consumer u.
 func sendsDelivery(c *core.Call, key []byte, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
 	if core.ReplicatesElement(c, key, len(key)+len(g.Name)+len(u.Name)) {
 		c.Replicate("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), p.ID.Append(nil), []byte("TIME"),
@@ -19,7 +19,8 @@ func sendsDelivery(c *core.Call, key []byte, g *value.StreamGroup, u *value.Stre
 	}
 }
 
-// sendsLastID says that XCLAIM has advanced a group without claiming an entry. No entry has the ID 0-0.
+// sendsLastID sends Redis replicas the group's last delivered ID, after XCLAIM has advanced that ID without claiming
+// an entry. The replicated XCLAIM names the ID 0-0, which no entry has.
 func sendsLastID(c *core.Call, key []byte, g *value.StreamGroup, u *value.StreamConsumer) {
 	if c.HasReplicas() && c.Level() >= 5 {
 		c.Replicate("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), []byte("0-0"), []byte("LASTID"),
@@ -27,7 +28,7 @@ func sendsLastID(c *core.Call, key []byte, g *value.StreamGroup, u *value.Stream
 	}
 }
 
-// sendsGroup says how far a group has read.
+// sendsGroup sends the group's last delivered ID and entries-read counter to Redis replicas as XGROUP SETID.
 func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup) {
 	if !core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
 		return
@@ -41,7 +42,7 @@ func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup)
 		decimal(g.Read))
 }
 
-// sendsTrim says that a stream was trimmed.
+// sendsTrim sends Redis replicas the exact effect of the completed trim t, normally as an XTRIM command.
 func sendsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim) {
 	switch {
 	case !c.HasReplicas():
@@ -59,9 +60,9 @@ func sendsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim) {
 	}
 }
 
-// sendsEntry says that XADD has added the last entry of s. hadWindow says that replicas already know the settings of
-// XCFGSET. The idempotent ID follows in its own command: given XADD IDMP, a Redis that still remembers an expired ID
-// would drop the entry.
+// sendsEntry sends the entry that XADD has just appended to s to Redis replicas. hadWindow is true if the replicas
+// already know the stream's XCFGSET settings. The idempotent ID follows in a separate command, because with XADD IDMP,
+// a replica that still remembers an expired ID would drop the entry.
 func sendsEntry(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte, hadWindow bool) {
 	key, id := c.Args[1], s.Last.Append(nil)
 	c.Replicate("XADD", append([][]byte{key, id}, pairs...)...)
@@ -73,7 +74,8 @@ func sendsEntry(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte, h
 	}
 }
 
-// sendsDuplicate makes replicas count a duplicate. The ID is that of an old entry, so no replica can add an entry.
+// sendsDuplicate sends a duplicate XADD IDMP to Redis replicas, so that their duplicate counters advance too. The
+// command carries the ID of the original entry, so no replica can add a new entry.
 func sendsDuplicate(c *core.Call, o *xaddOptions, s *value.Stream, id value.StreamID, pairs [][]byte) {
 	if c.HasReplicas() && c.Level() >= 5 && !id.IsZero() && !s.Last.Before(id) {
 		head := [][]byte{c.Args[1], []byte("IDMP"), o.producer, o.sentID, id.Append(nil)}
@@ -81,7 +83,7 @@ func sendsDuplicate(c *core.Call, o *xaddOptions, s *value.Stream, id value.Stre
 	}
 }
 
-// sendsWindow says for how long a stream remembers idempotent IDs, and how many.
+// sendsWindow sends Redis replicas an XCFGSET with the stream's retention time and size limit for idempotent IDs.
 func sendsWindow(c *core.Call, key []byte, s *value.Stream) {
 	if c.HasReplicas() && c.Level() >= 5 {
 		c.Replicate("XCFGSET", key, []byte("IDMP-DURATION"), decimal(s.Sent.DurationMs/1000), []byte("IDMP-MAXSIZE"),
@@ -89,14 +91,14 @@ func sendsWindow(c *core.Call, key []byte, s *value.Stream) {
 	}
 }
 
-// sendsAcks says that entries are no longer pending in a group.
+// sendsAcks sends Redis replicas an XACK that removes ids from the pending entries of g.
 func sendsAcks(c *core.Call, key []byte, g *value.StreamGroup, ids []value.StreamID) {
 	if len(ids) > 0 && core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
 		sendsIDs(c, "XACK", [][]byte{key, []byte(g.Name)}, ids)
 	}
 }
 
-// sendsIDs sends a command whose arguments end with IDs.
+// sendsIDs sends the named command to Redis replicas, with args followed by ids as its arguments.
 func sendsIDs(c *core.Call, name string, args [][]byte, ids []value.StreamID) {
 	if !c.HasReplicas() {
 		return
@@ -108,7 +110,8 @@ func sendsIDs(c *core.Call, name string, args [][]byte, ids []value.StreamID) {
 	c.Replicate(name, args...)
 }
 
-// affordsResending prices a command for which replicas get the whole stream below level 5.
+// affordsResending reports whether the limits allow sending the whole stream at key to Redis replicas, as some
+// commands do below feature level 5. From that level on, the result is always true.
 func affordsResending(c *core.Call, key []byte) bool {
 	return c.Level() >= 5 || core.AffordsResending(c, key)
 }

@@ -17,21 +17,23 @@ const (
 	errTrimLimitExact    core.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
 )
 
-// xaddOptions are the options of XADD before the ID, and the ID.
+// xaddOptions holds the parsed options and the entry ID of XADD. XTRIM uses only the trimming options.
 type xaddOptions struct {
 	trim       value.StreamTrim
 	limited    bool
 	hasRefs    bool
 	noMkstream bool
-	given      bool // an ID is given; else it is "*"
-	autoSeq    bool // "ms-*"
+	given      bool // given is true if the ID argument is not "*".
+	autoSeq    bool // autoSeq is true if the ID has the form "ms-*".
 	id         value.StreamID
 
-	producer, sentID []byte // IDMP; with IDMPAUTO, sentID is nil until the fields are known
+	// producer and sentID are the producer ID and idempotent ID of IDMP. With IDMPAUTO, sentID is nil until it is
+	// computed from the fields.
+	producer, sentID []byte
 }
 
-// parseXadd reads the options of XADD or XTRIM. at is the argument with the ID.
-// If it returns false, it has replied with an error.
+// parseXadd parses the options of XADD, or of XTRIM if xadd is false, into o. It returns the index of the argument
+// that holds the entry ID. If ok is false, it has replied with an error.
 func parseXadd(c *core.Call, o *xaddOptions, xadd bool) (at int, ok bool) {
 	i := 2
 options:
@@ -272,8 +274,7 @@ func xrange(c *core.Call, low, high int, reverse bool) {
 	}
 }
 
-// argStreamIDs reads the arguments from i to before end as IDs. If it returns false, it
-// has replied with an error.
+// argStreamIDs parses c.Args[i:end] as stream IDs. If it returns false, it has replied with an error.
 func argStreamIDs(c *core.Call, i, end int) ([]value.StreamID, bool) {
 	ids := make([]value.StreamID, 0, end-i)
 	for ; i < end; i++ {
@@ -345,7 +346,8 @@ func cmdXtrim(c *core.Call) {
 	c.Int(n)
 }
 
-// trimmed tells of entries that were trimmed away.
+// trimmed reports a completed trim of s: it sends the xtrim event, sends the trim to Redis replicas, and records the
+// last trimmed ID if s is a change stream.
 func trimmed(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim) {
 	c.Notify(core.NotifyStream, "xtrim", key)
 	sendsTrim(c, key, s, t)
@@ -391,7 +393,7 @@ func cmdXsetid(c *core.Call) {
 	case s == nil:
 		c.Err(core.ErrNoSuchKey)
 	case !affordsFinding(c, s, []value.StreamID{s.Last}, 0):
-	case last.Before(s.MaxRemoved) && !c.IsFromPrimary(): // Redis 7.0 allows it
+	case last.Before(s.MaxRemoved) && !c.IsFromPrimary(): // A Redis 7.0 primary accepts such an ID.
 		c.Err("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	case s.Length > 0 && last.Before(s.LastID()):
 		c.Err("ERR The ID specified in XSETID is smaller than the target stream top item")
@@ -417,8 +419,8 @@ const (
 	errStreamRangeEnd   core.Error = "ERR invalid end ID for the interval"
 )
 
-// argStreamID reads argument i as an ID. missing is the sequence number of an
-// ID without one. If it returns false, it has replied with an error.
+// argStreamID parses argument i as a stream ID. If the ID has no sequence number, the parameter missing supplies the
+// number. If argStreamID returns false, it has replied with an error.
 func argStreamID(c *core.Call, i int, missing uint64) (value.StreamID, bool) {
 	id, ok := value.ParseStreamID(c.Args[i], missing)
 	if !ok {
@@ -427,8 +429,8 @@ func argStreamID(c *core.Call, i int, missing uint64) (value.StreamID, bool) {
 	return id, ok
 }
 
-// argStreamRange reads the two ends of an interval: "-", "+", an ID, or "(" and
-// an ID, which is then excluded.
+// argStreamRange parses the arguments at the indexes low and high into an inclusive range of stream IDs. A bound is
+// "-", "+", an ID, or "(" followed by an ID to exclude. If ok is false, it has replied with an error.
 func argStreamRange(c *core.Call, low, high int) (from, to value.StreamID, ok bool) {
 	if from, ok = argStreamFrom(c, low); !ok {
 		return from, to, false
@@ -442,7 +444,8 @@ func argStreamRange(c *core.Call, low, high int) (from, to value.StreamID, ok bo
 	return from, to, ok
 }
 
-// argStreamFrom reads the lower end of an interval.
+// argStreamFrom parses argument i as the lower bound of a range, and returns the first stream ID in the range. If it
+// returns false, it has replied with an error.
 func argStreamFrom(c *core.Call, i int) (value.StreamID, bool) {
 	id, open, ok := argStreamBound(c, i, 0)
 	if ok && open {

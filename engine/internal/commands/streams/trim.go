@@ -5,9 +5,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Trimming a stream for XTRIM and XADD, in pieces between which the entry can be suspended.
+// This file trims streams for XTRIM and XADD. Trimming works in batches, between which the engine can suspend the log
+// entry.
 
-// trimStream removes the oldest entries of a stream from EditStream, and returns how many.
+// trimStream removes the oldest entries of s as t specifies, and returns the number removed. s must come from
+// Call.EditStream.
 func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int64) {
 	if !t.Applies(s) {
 		return 0
@@ -33,8 +35,9 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 	return removed + s.Trim(t)
 }
 
-// eachTrimmed calls f for the entries that a trim with DELREF or ACKED looks at, until f returns false. The stream will
-// have length entries when it is trimmed.
+// eachTrimmed calls f for each entry that a trim with DELREF or ACKED would examine, until f returns false. The
+// argument goes is true if the entry would be removed. length is the length that the stream will have when the trim
+// starts.
 func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id value.StreamID, goes bool) bool) {
 	n := int64(0)
 	s.Ascend(value.StreamID{}, value.StreamIDMax, func(e value.StreamEntry) bool {
@@ -50,8 +53,9 @@ func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id val
 	})
 }
 
-// trimByNodes is the trim with DELREF or ACKED. Like any trim, it leaves max-deleted-entry-id alone, so the lag of the
-// groups remains known: the entries that it removes from the middle are ones that all groups have read.
+// trimByNodes performs a trim with DELREF or ACKED from feature level 5 on, and returns the number of entries removed.
+// Like any trim, it leaves max-deleted-entry-id unchanged, so the groups' lag stays known. That is correct because all
+// groups have read any entry removed from the middle.
 func trimByNodes(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	ids := s.TrimmedByNodes(t, func() { c.CountSteps(1 + s.Groups.Len()) })
 	maxRemoved := s.MaxRemoved
@@ -66,7 +70,8 @@ func trimByNodes(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	return int64(len(ids))
 }
 
-// trimReferenced is the trim with DELREF or ACKED below level 5.
+// trimReferenced performs a trim with DELREF or ACKED below feature level 5, and returns the number of entries
+// removed.
 func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	var ids []value.StreamID
 	eachTrimmed(s, t, s.Length, func(id value.StreamID, goes bool) bool {
@@ -82,9 +87,11 @@ func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	return int64(len(ids))
 }
 
-// affordsTrim prices a trim with DELREF or ACKED, which compares each entry with each group and may remove nothing.
-// Other trims only undo the work of earlier commands. s may be nil, and adds is how many entries it gets first. If
-// affordsTrim returns false, the handler must return.
+// affordsTrim reports whether the command's work budget allows the trim t. If not, the handler must return. Only
+// DELREF and ACKED are charged, because they check each entry against each group and may remove nothing. The work of
+// other trims is bounded by the earlier insertions.
+//
+// s may be nil. adds is the number of entries that the command appends before trimming.
 func affordsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim, adds int) bool {
 	if s == nil || t.Refs == value.KeepRefs || !t.ByLength && !t.ByID || !core.IsMetered(c) {
 		return true
@@ -97,7 +104,8 @@ func affordsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim,
 	return !work.Stopped && (work.Total == 0 || affordsResending(c, key))
 }
 
-// trimsReferences is for the rows of commands that call affordsTrim.
+// trimsReferences reports whether Redis replicas are attached and XADD or XTRIM has the option KEEPREF, DELREF or
+// ACKED. Such a command may need a memory check in affordsTrim, so this predicate is passed to Command.Multiplies.
 func trimsReferences(c *core.Call) bool {
 	const optionsMax = 12
 	for i := 2; c.HasReplicas() && i < min(len(c.Args), optionsMax); i++ {
@@ -108,8 +116,8 @@ func trimsReferences(c *core.Call) bool {
 	return false
 }
 
-// parseTrim reads MAXLEN or MINID at argument i, and returns the argument after
-// it.
+// parseTrim parses the MAXLEN or MINID option at argument i into o.trim, and returns the index of the option's last
+// argument. If it returns false, it has replied with an error.
 func parseTrim(c *core.Call, o *xaddOptions, i int) (int, bool) {
 	t := &o.trim
 	if t.ByLength || t.ByID {
@@ -136,8 +144,8 @@ func parseTrim(c *core.Call, o *xaddOptions, i int) (int, bool) {
 	return i, ok
 }
 
-// Approximate trimming removes at most this many entries at once if there is no
-// LIMIT: a hundred nodes, within bounds.
+// These constants give the default LIMIT of approximate trimming: the entries of trimNodesMax full stream nodes,
+// capped at trimLimitMax, or trimLimitDefault if nodes have no entry limit.
 const (
 	trimNodesMax     = 100
 	trimLimitDefault = 10_000
@@ -150,7 +158,8 @@ func checkTrim(c *core.Call, o *xaddOptions) bool {
 	case t.Limit != 0 && !t.ByLength && !t.ByID:
 		c.Err(errTrimLimitAlone)
 		return false
-	case o.limited && !t.Approx && c.IsFromPrimary(): // the server has put the result in the place of ~
+	// The Redis primary has rewritten "~" to an exact threshold but kept LIMIT.
+	case o.limited && !t.Approx && c.IsFromPrimary():
 		t.Limit = 0
 	case o.limited && !t.Approx:
 		c.Err(errTrimLimitExact)

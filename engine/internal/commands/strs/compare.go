@@ -10,16 +10,17 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Commands that write only if a string is, or is not, what the client expects. Its digest stands for a
-// long one.
+// This file has the compare-and-set commands, which write only if a string equals, or differs from, an expected value.
+// A client can send a digest instead of a long value.
 
-// expected is the condition of SET and DELEX. The zero value is none.
+// expected is a condition of SET or DELEX on the key's current value, such as IFEQ. The zero value means no condition.
 type expected struct {
 	word string // IFEQ, IFNE, IFDEQ, IFDNE, IFDIN, IFDNOTIN; in lower case
 	arg  []byte
 }
 
-// parse reads a condition whose argument follows, and reports whether it was one.
+// parse reports whether word is a condition keyword, such as IFEQ, at the given feature level. If so, it stores the
+// condition and its operand arg in x.
 func (x *expected) parse(word, arg []byte, level int) bool {
 	for _, w := range []string{"ifeq", "ifne", "ifdeq", "ifdne", "ifdin", "ifdnotin"} {
 		if found := (expected{w, arg}); core.EqualFold(word, w) && (level >= 5 || !found.isList()) {
@@ -38,10 +39,11 @@ func (x *expected) isList() bool { return x.word == "ifdin" || x.word == "ifdnot
 
 const (
 	noDigest = "none"   // stands for a missing key in a list of digests
-	listMax  = 64 << 10 // bytes of a list, which is therefore cheap to scan
+	listMax  = 64 << 10 // listMax limits the bytes of a digest list, so that scanning the list is cheap.
 )
 
-// isValid reports whether the argument can be what the condition compares.
+// isValid reports whether the condition's operand is a well-formed digest or digest list, where the condition needs
+// one.
 func (x *expected) isValid() bool {
 	if !x.isList() {
 		return x.word != "ifdeq" && x.word != "ifdne" || isDigest(x.arg)
@@ -65,7 +67,8 @@ func isDigest(text []byte) bool {
 	return err == nil
 }
 
-// lists reports whether the list has the digest of a string, or noDigest if the string was not found.
+// lists reports whether the digest list in x.arg contains the digest of val. For a missing key (found is false), it
+// looks for noDigest instead.
 func (x *expected) lists(c *core.Call, val []byte, found bool) bool {
 	wanted := []byte(noDigest)
 	if found {
@@ -80,7 +83,7 @@ func (x *expected) lists(c *core.Call, val []byte, found bool) bool {
 	return false
 }
 
-// holds reports whether a string, if there is one, is as expected.
+// holds reports whether the key's value val satisfies the condition. found is false if the key is missing.
 func (x *expected) holds(c *core.Call, val []byte, found bool) bool {
 	switch x.word {
 	case "ifeq":
@@ -136,7 +139,8 @@ func cmdDigest(c *core.Call) {
 var _ = core.Register("getmeta", 2, core.ReadOnly|core.Fast|core.CatString, cmdGetmeta,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(4)
 
-// cmdGetmeta is DIGEST, PTTL and GET at one moment, for a user who may only read: he has no MULTI.
+// cmdGetmeta handles GETMETA, which atomically returns the results of DIGEST, PTTL and GET. It serves read-only users,
+// who lack the permission for MULTI.
 func cmdGetmeta(c *core.Call) {
 	switch rec, found, ok := c.Find(c.Args[1], value.TypeString); {
 	case !ok || found && !core.Affords(c, len(rec.Value())/core.BytesPerStep):
@@ -202,7 +206,8 @@ func deleteIf(c *core.Call, x expected) {
 var _ = core.Register("msetex", -4, core.Write|core.DenyOOM|core.CatString, cmdMsetex,
 	core.PairsCounted(1, core.KeyOW|core.KeyUpdate)).SinceLevel(2).Overwrites()
 
-// cmdMsetex stores all strings with one deadline, or none.
+// cmdMsetex handles MSETEX, which sets several strings with a common expiry time. If NX or XX fails for any key, no
+// key is set.
 func cmdMsetex(c *core.Call) {
 	n, ok := value.ParseInt(c.Args[1])
 	switch {

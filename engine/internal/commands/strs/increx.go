@@ -14,26 +14,28 @@ var _ = core.Register("increx", -2, core.Write|core.DenyOOM|core.Fast|core.CatSt
 
 // increxOptions are the options of INCREX.
 type increxOptions struct {
-	by           increxNumber
-	hasBy        bool
-	isFloat      bool
-	lower, upper []byte // arguments; nil: the limits of the type
+	by      increxNumber
+	hasBy   bool
+	isFloat bool
+	// lower and upper are the arguments of LBOUND and UBOUND. If nil, the limit of the number type applies.
+	lower, upper []byte
 	least, most  increxNumber
 	saturate     bool
-	persist, enx bool // ENX: only a key without a deadline gets one
+	persist, enx bool // persist removes the key's TTL. enx sets the TTL only if the key has none.
 	expire       core.ExpireUnit
 	expireAt     []byte
 	deadline     int64
 }
 
-// increxNumber is an integer, or with BYFLOAT a long double. Only a bound can be infinite.
+// increxNumber is an operand of INCREX: the integer n, or with BYFLOAT the long double x. Only a bound can be
+// infinite.
 type increxNumber struct {
 	n int64
 	x *longdouble.Float
 }
 
-// cmdIncrex adds to a number within bounds, and sets the key's deadline. It replies with the new number
-// and with what was added.
+// cmdIncrex handles INCREX, which increments a number within optional bounds and can set the key's expiry time. It
+// replies with the new number and the increment that was actually applied.
 func cmdIncrex(c *core.Call) {
 	o, ok := parseIncrex(c)
 	if !ok {
@@ -117,12 +119,13 @@ func replyLongDouble(c *core.Call, x *longdouble.Float) {
 	if text := x.AppendTo(room[:0]); c.Level() >= 5 {
 		longdouble.ReplyDigits(c.Reply, string(text))
 	} else {
-		f, _ := strconv.ParseFloat(string(text), 64) // only too many digits, which round
+		f, _ := strconv.ParseFloat(string(text), 64) // The text is a valid number, and excess digits are rounded.
 		c.Double(f)
 	}
 }
 
-// errFromLevel5 replies with an error that Redis words more exactly than the levels below 5.
+// errFromLevel5 replies with its first error text, which matches Redis, from feature level 5 on. Lower levels keep the
+// second, less specific text.
 func errFromLevel5(c *core.Call, now, before core.Error) {
 	if c.Level() < 5 {
 		now = before
@@ -130,7 +133,7 @@ func errFromLevel5(c *core.Call, now, before core.Error) {
 	c.Err(now)
 }
 
-// notNumber is the error for a value that is no number of the increment's kind.
+// notNumber returns the error for an unparsable value: "not a float" with BYFLOAT, and otherwise "not an integer".
 func (o *increxOptions) notNumber() core.Error {
 	if o.isFloat {
 		return core.ErrNotFloat
@@ -138,12 +141,13 @@ func (o *increxOptions) notNumber() core.Error {
 	return core.ErrNotInt
 }
 
-// refuseArg replies that the argument with this name is no number of the increment's kind.
+// refuseArg replies with the error that the named INCREX argument is not a valid integer or, with BYFLOAT, not a valid
+// float.
 func (o *increxOptions) refuseArg(c *core.Call, name core.Error) {
 	errFromLevel5(c, "ERR "+name+o.notNumber()[len("ERR value"):], o.notNumber())
 }
 
-// passed returns the bound that a sum is beyond; nil if it is within both.
+// passed returns the upper or lower bound that sum violates, or nil if sum is within both bounds.
 func (o *increxOptions) passed(sum *longdouble.Float) *longdouble.Float {
 	switch {
 	case sum.F.Cmp(&o.most.x.F) > 0:
@@ -168,7 +172,8 @@ func storeIncrex(c *core.Call, sum []byte, o *increxOptions) {
 	if o.isFloat {
 		encoding = value.StringText
 	}
-	if o.isFloat && c.Level() >= 5 { // change streams record the events
+	// The event name depends on the feature level because change streams store events.
+	if o.isFloat && c.Level() >= 5 {
 		event = "incrbyfloat"
 	}
 	persists := o.persist && c.Level() >= 5 && c.Deadline(key) != 0
@@ -231,7 +236,8 @@ func parseIncrex(c *core.Call) (o increxOptions, ok bool) {
 	return o, boundIncrex(c, &o)
 }
 
-// boundIncrex reads the bounds, whose kind is that of the increment, and the deadline.
+// boundIncrex parses the LBOUND, UBOUND and expiry arguments saved in o. The bounds have the same number type as the
+// increment. If ok is false, it has replied with an error.
 func boundIncrex(c *core.Call, o *increxOptions) (ok bool) {
 	if !o.hasBy {
 		o.by.n = 1
@@ -255,7 +261,7 @@ func boundIncrex(c *core.Call, o *increxOptions) (ok bool) {
 	return true
 }
 
-// parse reads a float or an integer.
+// parse parses b into v, as a long double if isFloat is true and otherwise as an integer.
 func (v *increxNumber) parse(b []byte, isFloat bool) (ok bool) {
 	if !isFloat {
 		v.n, ok = value.ParseInt(b)
@@ -270,7 +276,8 @@ func (v *increxNumber) parse(b []byte, isFloat bool) (ok bool) {
 
 func (v *increxNumber) isInfinite() bool { return v.x != nil && v.x.Inf }
 
-// parseBound is parse for an argument that may be nil. Then the bound is limit, or the extreme float with its sign.
+// parseBound parses an LBOUND or UBOUND argument into v. If arg is nil, an integer bound defaults to limit, and a
+// float bound to the extreme value with the sign of limit.
 func (v *increxNumber) parseBound(c *core.Call, arg []byte, isFloat bool, limit int64) bool {
 	switch {
 	case arg != nil:

@@ -84,19 +84,21 @@ func cmdLcs(c *core.Call) {
 	}
 }
 
-// lcsCellsPerStep is how many pairs of bytes count as the work for one element.
+// lcsCellsPerStep is the number of cells of the LCS table (pairs of bytes) that count as one step of work.
 const lcsCellsPerStep = 32
 
-// lcsMatrix holds the way to one longest common subsequence of a and b. One bit for each pair of positions is enough
-// for that: a table of all lengths would take 32 times as much memory.
+// lcsMatrix is the backtracking table from which a longest common subsequence of a and b is reconstructed. It stores
+// one bit per pair of positions. A table of all lengths would take 32 times as much memory.
 type lcsMatrix struct {
 	c      *core.Call
 	a, b   []byte
 	length uint32
-	skipsA []uint64 // whether leaving out the last byte of a prefix of a gives a longer result than that of b
+	// skipsA has one bit per pair of prefixes. The bit is set if dropping the last byte of a's prefix leaves a longer
+	// common subsequence than dropping the last byte of b's prefix.
+	skipsA []uint64
 }
 
-// cell returns the number of the bit for a[i] and b[j].
+// cell returns the index of the bit in m.skipsA that belongs to the positions a[i] and b[j].
 func (m *lcsMatrix) cell(i, j int) int {
 	if len(m.b) <= len(m.a) {
 		return i*len(m.b) + j
@@ -104,9 +106,12 @@ func (m *lcsMatrix) cell(i, j int) int {
 	return j*len(m.a) + i
 }
 
-// lcsFill keeps one row of lengths, which runs along the shorter string, and computes 64 cells at a time (Crochemore et
-// al., 2001). A bit of the row is 0 where the length grows from the previous cell. A carry of the addition marks a cell
-// whose length has grown from the previous row. Without needsWay, lcsFill finds only the length.
+// lcsFill computes the length of the longest common subsequence of a and b and, if needsWay is true, the backtracking
+// table.
+//
+// The bit-parallel algorithm (Crochemore et al., 2001) keeps one row, which runs along the shorter string, and
+// computes 64 cells at a time. A bit of the row is 0 where the length grows from the previous cell. A carry of the
+// addition marks a cell whose length has grown from the previous row.
 func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 	m := &lcsMatrix{c: c, a: a, b: b}
 	long, short, aIsLong := a, b, len(b) <= len(a)
@@ -142,7 +147,8 @@ func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 	return m
 }
 
-// lcsMatches returns for each byte where its words are in matches. These have a bit for each place of that byte in s.
+// lcsMatches builds, for each byte value x, a bitmap of the positions at which x occurs in s. The bitmap of x is
+// matches[places[x]:][:words].
 func lcsMatches(s []byte, words int) (places [256]int32, matches []uint64) {
 	size := words // the first words are for the bytes that s lacks
 	for _, x := range s {
@@ -158,7 +164,7 @@ func lcsMatches(s []byte, words int) (places [256]int32, matches []uint64) {
 	return places, matches
 }
 
-// setSkips stores up to n of the bits in skips, from a cell on.
+// setSkips stores the lowest min(n, 64) bits of skips in m.skipsA, starting at the bit index cell.
 func (m *lcsMatrix) setSkips(cell int, skips uint64, n int) {
 	skips &= 1<<uint(n) - 1
 	word, shift := uint(cell)/64, uint(cell)%64
@@ -166,8 +172,8 @@ func (m *lcsMatrix) setSkips(cell int, skips uint64, n int) {
 	m.skipsA[word+1] |= skips >> 1 >> (63 - shift)
 }
 
-// back walks along one longest common subsequence from its end, and calls f for
-// each pair of equal positions.
+// back walks backwards through one longest common subsequence, and calls f with the positions of each of its bytes in
+// m.a and m.b.
 func (m *lcsMatrix) back(f func(i, j int)) {
 	i, j := len(m.a), len(m.b)
 	for i > 0 && j > 0 {
@@ -194,7 +200,7 @@ func (m *lcsMatrix) sequence() []byte {
 	return out
 }
 
-// lcsRange is a run of equal bytes, ends included.
+// lcsRange is a substring that both inputs of LCS share, given by its inclusive start and end offsets in each input.
 type lcsRange struct{ aStart, aEnd, bStart, bEnd int }
 
 // ranges returns the runs of equal bytes of one longest common subsequence, the
@@ -243,6 +249,6 @@ func replyLcsRanges(c *core.Call, m *lcsMatrix, o lcsOptions) {
 }
 
 func lcsPrice(h *core.Pricer, _ *core.Command, args [][]byte) int {
-	const byteSteps = 64 // bytes of a step elsewhere
+	const byteSteps = 64 // Pricer.SizeOf counts this many bytes of a string as one step.
 	return core.StepsTimes(h.SizeOf(args[1])+1, (h.SizeOf(args[2])+1)*byteSteps/8)
 }

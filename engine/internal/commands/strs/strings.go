@@ -11,12 +11,12 @@ type setOptions struct {
 
 	expire   core.ExpireUnit
 	expireAt []byte   // the argument of EX, PX, EXAT, PXAT
-	when     expected // SET only
+	when     expected // when is a condition such as IFEQ, which only SET accepts.
 }
 
-// parseSetOptions reads the options of SET, or of GETEX, from argument i on.
-// Which options exclude each other, and that the last of two expiries in one
-// unit counts, is as in Redis.
+// parseSetOptions parses the options of SET, or of GETEX if getex is true, beginning at argument i. The same options
+// are mutually exclusive as in Redis, and if an expiry option is repeated, the last one wins. If ok is false, it has
+// replied with an error.
 func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 	for ; i < len(c.Args); i++ {
 		unit := core.ExpireNone
@@ -67,7 +67,7 @@ func setKeyFlags(args [][]byte) core.KeyFlags {
 }
 
 func cmdSet(c *core.Call) {
-	if len(c.Args) == 3 { // the most frequent write of all
+	if len(c.Args) == 3 { // A plain SET is the most frequent write, so it has a fast path.
 		c.SetEncoded(c.Args[1], c.Args[2], value.StringCompact, core.NoTTL, isWorthSharing(c, c.Args[1], c.Args[2]))
 		c.Notify(core.NotifyString, "set", c.Args[1])
 		c.OK()
@@ -93,7 +93,8 @@ func isWorthSharing(c *core.Call, key, val []byte) bool {
 	return len(val) < core.RefMin || !isEdited(c, key, len(val))
 }
 
-// isEdited reports whether key has a string of a similar, moderate size that was changed in place.
+// isEdited reports whether key holds a string that was modified in place and whose memory suits a new value of size
+// bytes. The string must be at most an eighth longer than size, and size at most 1 MiB.
 func isEdited(c *core.Call, key []byte, size int) bool {
 	const copiedMax = 1 << 20
 	rec, found := c.Peek(key)
@@ -101,14 +102,16 @@ func isEdited(c *core.Call, key []byte, size int) bool {
 		len(rec.Value()) >= size && len(rec.Value()) <= size+size/8
 }
 
-// sendSet leaves a SET with options to the feed, which sends the new value.
+// sendSet sends a SET without options to Redis replicas verbatim. For a SET with options it sends nothing, so that the
+// engine replicates the key's resulting value instead.
 func sendSet(c *core.Call) {
 	if len(c.Args) == 3 {
 		c.ReplicateVerbatim()
 	}
 }
 
-// ttlOf returns the deadline for a written key. If it returns false, it has replied with an error.
+// ttlOf returns the expiry time that the SET options o ask for, in Unix milliseconds, or core.KeepTTL or core.NoTTL.
+// If ok is false, it has replied with an error.
 func ttlOf(c *core.Call, o setOptions) (ttl int64, ok bool) {
 	switch {
 	case o.expire != core.ExpireNone:
@@ -345,12 +348,14 @@ func cmdMsetnx(c *core.Call) {
 	c.Int(1)
 }
 
-// mset stores the pairs of key and value in some arguments, as SetString does.
+// mset stores the alternating keys and values in c.Args[from:to] as strings. ttl is an expiry time in Unix
+// milliseconds, core.KeepTTL or core.NoTTL.
 func mset(c *core.Call, from, to int, ttl int64) {
 	for i := from; i < to; i += 2 {
 		c.Prefetch(i, 2)
 		c.SetEncoded(c.Args[i], c.Args[i+1], value.StringCompact, ttl, true)
-		if ttl > 0 && c.Level() >= 5 { // the order of Redis, which change streams record
+		// Redis sends expire before set. The order depends on the feature level because change streams store events.
+		if ttl > 0 && c.Level() >= 5 {
 			c.Notify(core.NotifyGeneric, "expire", c.Args[i])
 		}
 		c.Notify(core.NotifyString, "set", c.Args[i])

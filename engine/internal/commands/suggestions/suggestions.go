@@ -37,7 +37,7 @@ func find(c *core.Call) (d *suggest.Dictionary, found, ok bool) {
 	return rec.Object().(*suggest.Dictionary), true, true
 }
 
-// changed reports a write to the key, and counts its work.
+// changed sends the keyspace event for a write to the suggestion dictionary, and counts the work of that write.
 func changed(c *core.Call) {
 	c.Notify(core.NotifyModule, c.Command().Name, c.Args[1])
 	c.SetSpent(suggest.AddSteps)

@@ -11,7 +11,8 @@ import (
 
 // The reads of vector sets that do not search.
 
-// without ends a read that has found no set, or no element: with the error if there is one, else with a reply.
+// without finishes a read that found no vector set or no element. It returns fault if the lookup failed with an error,
+// and otherwise calls reply to send the command's reply for a missing value.
 func (v *vectorCall) without(fault core.Error, reply func(core.Reply)) core.Error {
 	if fault == "" {
 		reply(v.Reply)
@@ -75,7 +76,7 @@ func (v *vectorCall) replyAttributes(s *value.VectorSet, slot uint32) {
 	}
 }
 
-// vectorFormNames are Redis' names of the forms.
+// vectorFormNames maps each quantization type to its name in Redis' replies.
 var vectorFormNames = [...]string{vectors.Bytes: "int8", vectors.Bits: "bin", vectors.Floats: "f32"}
 
 var _ = vectorCommand("vemb", -3, core.ReadOnly|core.Fast, cmdVemb, core.KeyRO|core.KeyAccess)
@@ -159,7 +160,7 @@ func cmdVrandmember(v *vectorCall) core.Error {
 		switch {
 		case !ok:
 			return "ERR COUNT value is not an integer"
-		case n == 0: // whatever the key holds
+		case n == 0: // A count of 0 gives an empty array even for a key of another type.
 			v.Array(0)
 			return ""
 		}
@@ -194,7 +195,8 @@ func (b nameBound) isValid() bool {
 	return string(b) == "-" || string(b) == "+" || len(b) > 1 && (b[0] == '[' || b[0] == '(')
 }
 
-// rank returns how many elements are before the bound. after is the bracket with which that is so for its own name.
+// rank returns the number of elements of s that sort before the bound. An element equal to the bound is counted too if
+// the bound's bracket equals the parameter after, which is '(' for a start bound and '[' for an end bound.
 func (b nameBound) rank(s *value.VectorSet, after byte) int {
 	switch b[0] {
 	case '-':
@@ -209,7 +211,8 @@ func (b nameBound) rank(s *value.VectorSet, after byte) int {
 	return rank
 }
 
-// rangeBytes bounds the length of n names from a rank on. It reads the names only if they are few.
+// rangeBytes returns an upper bound on the total length of n element names, starting at the rank first. It sums the
+// actual names only for a short range of a large set.
 func rangeBytes(s *value.VectorSet, first, n int) (bytes int) {
 	if n > core.ShortRead || s.NameBytes() < core.PriceMin*core.BytesPerStep {
 		return s.NameBytes()

@@ -12,38 +12,40 @@ import (
 
 // The commands that search a vector set.
 
-// A search counts its work in bytes that it compares, and a filter in nanoseconds. A step has few bytes, so that a
-// search leaves the loop from about a third of a millisecond on: clients send many, one behind the other.
+// These constants convert the work of a search (bytes compared) and of a filter (estimated nanoseconds) into steps. A
+// step has few bytes, so that a search of more than about a third of a millisecond moves off the event loop, because
+// clients pipeline many searches.
 const (
 	comparedPerStep = 512
 	comparedPerNano = comparedPerStep * core.ShortRead / 1_000_000
 )
 
-// filterNanosMax bounds the work of a filter, which is a function of the state: a megabyte of expression, times a
-// million elements, would take hours.
+// filterNanosMax limits the estimated time of one FILTER evaluation. The estimate depends only on the data, not on a
+// clock. Without a limit, a megabyte of expression on a million elements would take hours.
 const filterNanosMax = 10_000_000_000
 
-// filterNanosPerSurcharge is the estimated time of a filter that adds one unit to the price of a search in the log. A
-// step of a filter takes longer than the meter assumes for a unit, so that without the surcharge the searches of a
+// filterNanosPerSurcharge is the estimated filter time that adds one extra unit to the metered work of a search that
+// runs in the Raft log. Filters are slower than the work meter assumes, so without the surcharge the searches of a
 // transaction could run for seconds before SCRIPT KILL can end one.
 const filterNanosPerSurcharge = 128
 
-// filterBytesPerStep is how many bytes of an expression are parsed in a step.
+// filterBytesPerStep is the number of bytes of a FILTER expression whose parsing counts as one step of work.
 const filterBytesPerStep = 4
 
 const errFilterWork core.Error = "ERR FILTER expression is too much work for a set of this size"
 
-// vectorsFoundKeep is the size up to which the memory of a result is used again.
+// vectorsFoundKeep is the largest capacity, in hits, of a result buffer that is kept for the next search.
 const vectorsFoundKeep = 4096
 
-// vectorSearch runs one search after the other.
+// vectorSearch holds the state of a similarity search, and buffers that consecutive searches reuse.
 type vectorSearch struct {
-	c        *core.Call
-	query    vectors.Query
-	known    []uint32 // the slot that query was made from, if any
+	c     *core.Call
+	query vectors.Query
+	// known holds the slot of the element whose vector is the query, and is empty for a client-supplied vector.
+	known    []uint32
 	found    []vectors.Found
-	compared int           // bytes, so far
-	meter    vectors.Meter // onWork
+	compared int           // compared is the number of vector bytes that the search has compared so far.
+	meter    vectors.Meter // meter caches the method value of onWork.
 }
 
 // vectorSim has the options of VSIM.
@@ -55,13 +57,14 @@ type vectorSim struct {
 	withScores, withAttributes bool
 }
 
-// prepareSlot makes the vector of an element the query.
+// prepareSlot sets the search's query vector to the vector of the element in the given slot of s.
 func (x *vectorSearch) prepareSlot(s *value.VectorSet, slot uint32) {
 	s.Index().Store().PrepareSlot(&x.query, slot)
 	x.known = append(x.known[:0], slot)
 }
 
-// begin returns the meter for a search of a call.
+// begin resets the work counter for a new search by the command c, and returns the callback to which the search
+// reports its work.
 func (x *vectorSearch) begin(c *core.Call) vectors.Meter {
 	if x.c, x.compared = c, 0; x.meter == nil {
 		x.meter = x.onWork
@@ -69,7 +72,8 @@ func (x *vectorSearch) begin(c *core.Call) vectors.Meter {
 	return x.meter
 }
 
-// onWork lets the entry be suspended, and ends a read that turns out too long for the loop.
+// onWork counts bytes that the search has compared, which lets the engine suspend the log entry. It returns false to
+// stop a read that turns out too slow for the event loop.
 func (x *vectorSearch) onWork(bytes int) (goesOn bool) {
 	before := x.compared / comparedPerStep
 	x.compared += bytes
@@ -77,8 +81,8 @@ func (x *vectorSearch) onWork(bytes int) (goesOn bool) {
 	return !x.c.TooSlowSearch(x.compared / comparedPerStep)
 }
 
-// run returns the elements that are nearest to x.query. If ok is false, the handler must return: it has replied with an
-// error, or the call must run elsewhere.
+// run returns the elements of s that are nearest to x.query. If ok is false, the handler must return: either run has
+// replied with an error, or the read must be rerun off the event loop.
 func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (found []vectors.Found, ok bool) {
 	search := vectors.Search{Count: min(o.count, s.Len()), Exact: o.exact, Known: x.known}
 	search.Effort = max(o.effort, search.Count)
@@ -91,7 +95,7 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 		}
 		bytes += int(nanos) * comparedPerNano
 	}
-	// A script pays by the estimate, which is a function of the state.
+	// A calling script is charged the estimate, which depends only on the replicated state.
 	price := bytes/comparedPerStep + search.Count
 	if c.SetSpent(price); c.TooSlowSearch(price) {
 		return nil, false
@@ -112,12 +116,14 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 	return found, ok
 }
 
-// reserveShare is the part of its worst case that a search pays in addition to its estimate. The whole worst case would
-// make ordinary searches of a large set wait for a verdict.
+// reserveShare sets the safety margin of a search's metered work: 1/reserveShare of the worst case is added to the
+// estimate. Charging the whole worst case would make ordinary searches of a large set pause for the replicated
+// decision on whether a long command may continue.
 const reserveShare = 8
 
-// reserveFor returns the price of what an estimate cannot foresee: a walk that fails and compares all vectors after
-// all, and a filter that searches long strings. With it, no search takes more than a small multiple of its price.
+// reserveFor returns the extra steps to charge for work that a search's estimate cannot foresee: a failed graph
+// traversal that falls back to comparing all vectors, and a filter that scans long strings. With this margin, no
+// search takes more than a small multiple of the work charged.
 func reserveFor(s *value.VectorSet, e *filter.Expr) int {
 	bytes := float64(s.Index().Store().ScanCost(s.Len()))
 	if e != nil {
@@ -127,7 +133,8 @@ func reserveFor(s *value.VectorSet, e *filter.Expr) int {
 	return int(min(bytes/(comparedPerStep*reserveShare), math.MaxInt32/2))
 }
 
-// match returns the slots that pass a filter, or nil where run returns false.
+// match returns the slots of the elements that pass the filter e. It returns nil after replying that the filter is too
+// expensive, or if the read must be rerun off the event loop.
 func (x *vectorSearch) match(s *value.VectorSet, e *filter.Expr) *vectors.Bitmap {
 	var spent int64
 	within := s.Columns().Match(e, func(nanos int) bool {
@@ -140,7 +147,7 @@ func (x *vectorSearch) match(s *value.VectorSet, e *filter.Expr) *vectors.Bitmap
 	return within
 }
 
-// linked is run for the elements to which links lead.
+// linked ranks the graph neighbours in links by their distance from x.query. If ok is false, the handler must return.
 func (x *vectorSearch) linked(c *core.Call, s *value.VectorSet, links []uint32) (found []vectors.Found, ok bool) {
 	for _, to := range links {
 		found = append(found, vectors.Found{Slot: to})
@@ -148,7 +155,7 @@ func (x *vectorSearch) linked(c *core.Call, s *value.VectorSet, links []uint32) 
 	return s.Index().Store().Refine(&x.query, found, len(found), x.begin(c))
 }
 
-// unlikeness returns 1 minus the score of an element, with the digits that Redis has.
+// unlikeness returns 1 minus the similarity score of a hit, rounded to float32 as in Redis.
 func unlikeness(f vectors.Found) float32 { return float32(f.Distance / 2) }
 
 var _ = vectorCommand("vsim", -4, core.ReadOnly, cmdVsim, core.KeyRO|core.KeyAccess)
@@ -169,7 +176,7 @@ func cmdVsim(v *vectorCall) core.Error {
 	if fault != "" {
 		return fault
 	}
-	for _, arg := range args { // a filter was parsed
+	for _, arg := range args { // Count the work of parsing a FILTER expression.
 		v.CountSteps(len(arg) / filterBytesPerStep)
 	}
 	found, ok := v.search.run(v.Call, s, &o)
@@ -197,7 +204,8 @@ func (v *vectorCall) readQuery(s *value.VectorSet) (rest [][]byte, fault core.Er
 		return nil, errVector
 	}
 	vector := v.vector
-	if len(vector) != s.Dim() { // else it counts as reduced, as that of VEMB is
+	// A vector with the set's own dimension is taken as already reduced, like the output of VEMB.
+	if len(vector) != s.Dim() {
 		if s.Projection() == nil {
 			return nil, v.errDim(s)
 		}
@@ -236,7 +244,7 @@ func parseSim(args [][]byte) (o vectorSim, fault core.Error) {
 
 const errSimSyntax core.Error = "ERR syntax error in VSIM command"
 
-// set reads an option that has a value.
+// set parses the VSIM option word, such as COUNT or FILTER, with its value arg into o.
 func (o *vectorSim) set(word, arg []byte) core.Error {
 	var ok bool
 	switch {
@@ -269,7 +277,7 @@ func (o *vectorSim) set(word, arg []byte) core.Error {
 	return ""
 }
 
-// replySteps returns the work of replyFound.
+// replySteps estimates the steps of work for replying with the search hits in found.
 func replySteps(s *value.VectorSet, found []vectors.Found, o *vectorSim) int {
 	if len(found) > core.ShortRead {
 		return len(found) + int(int64(s.NameBytes())+s.Columns().Bytes())/core.BytesPerStep
@@ -283,7 +291,8 @@ func replySteps(s *value.VectorSet, found []vectors.Found, o *vectorSim) int {
 	return len(found) + bytes/core.BytesPerStep
 }
 
-// replyFound replies a list of names, or a map from names to what the options ask for. In RESP2 all is flat.
+// replyFound replies with the search hits: an array of names, or a map from names to scores or attributes if the
+// options ask for them. In RESP2, the reply is always a flat array.
 func (v *vectorCall) replyFound(s *value.VectorSet, found []vectors.Found, o *vectorSim) {
 	withBoth := o.withScores && o.withAttributes
 	withPairs := withBoth && v.Proto() == 3
@@ -310,8 +319,9 @@ func (v *vectorCall) replyFound(s *value.VectorSet, found []vectors.Found, o *ve
 
 var _ = vectorCommand("vlinks", -3, core.ReadOnly|core.Fast, cmdVlinks, core.KeyRO|core.KeyAccess)
 
-// cmdVlinks replies one level. For an element without links it replies the nearest ones, as clients use the command to
-// walk through a neighbourhood, and a small set has no links.
+// cmdVlinks handles VLINKS, and replies with the element's neighbours as a single graph layer. For an element without
+// links, it returns the nearest elements instead, because clients use the command to explore a neighbourhood, and a
+// small set has no graph.
 func cmdVlinks(v *vectorCall) core.Error {
 	o := vectorSim{effort: vectorSearchEffortDefault, withScores: len(v.Args) > 3}
 	if len(v.Args) > 4 || o.withScores && !v.ArgIs(3, "withscores") {
@@ -340,7 +350,8 @@ func cmdVlinks(v *vectorCall) core.Error {
 	return ""
 }
 
-// linksPrice returns the price of VLINKS for an element with so many links. Without any, the command searches.
+// linksPrice estimates the steps of work of VLINKS for an element with the given number of graph links. With no links,
+// the command performs a similarity search.
 func linksPrice(s *value.VectorSet, links int) int {
 	x := s.Index()
 	if links > 0 {

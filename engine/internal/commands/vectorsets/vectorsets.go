@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
-// What the commands of vector sets share, and those that write. The reads are in similarity.go and
-// read.go.
+// This file has the write commands of vector sets and the code that all their commands share. The reads are in
+// similarity.go and read.go.
 
 // Limits and defaults of options, as in Redis.
 const (
@@ -31,21 +31,23 @@ const (
 	errVectorEffort core.Error = "ERR invalid EF"
 )
 
-// projectionSizeMax limits the numbers in the matrix of REDUCE, which DUMP and RDB files spell out.
+// projectionSizeMax limits the number of entries in the projection matrix of VADD REDUCE, because DUMP and RDB files
+// contain the whole matrix.
 const projectionSizeMax = 1 << 25
 
-// componentsPerStep is how many components of a vector are read and stored in the time for an element.
+// componentsPerStep is the number of vector components whose parsing and storing counts as one step of work.
 const componentsPerStep = 16
 
-// vectorCall is a Call of a command for vector sets, with memory that the next one uses again.
+// vectorCall is the state of a running vector set command. Its buffers are reused by the next such command.
 type vectorCall struct {
 	*core.Call
-	vector  []float32 // of the arguments, or of an element
-	reduced []float32 // the same after REDUCE
+	vector  []float32 // vector is the vector parsed from the arguments, or read from an element.
+	reduced []float32 // reduced is the vector after the REDUCE projection.
 	search  vectorSearch
 }
 
-// vectorCommand puts a row into the table. Its handler replies, or returns an error and has changed nothing.
+// vectorCommand registers a vector set command in the command table. The handler, do, must either reply, or return an
+// error without having changed any data.
 func vectorCommand(name string, arity int, flags core.Flags, do func(*vectorCall) core.Error,
 	key core.KeyFlags) *core.Command {
 	return core.Register(name, arity, flags|core.CatVectorSet, func(c *core.Call) {
@@ -58,7 +60,8 @@ func vectorCommand(name string, arity int, flags core.Flags, do func(*vectorCall
 	}, core.KeyAt(1, key)).SinceLevel(4)
 }
 
-// set returns the set of the key, to be read only; nil if the key is absent, or with an error.
+// set returns the vector set at the command's key, for reading only. It returns nil for a missing key, and nil with an
+// error for a key of another type.
 func (v *vectorCall) set() (*value.VectorSet, core.Error) {
 	rec, found := v.Lookup(v.Args[1])
 	if !found {
@@ -71,7 +74,8 @@ func (v *vectorCall) set() (*value.VectorSet, core.Error) {
 	return s, ""
 }
 
-// element is set for a command whose argument 2 names an element. The set is nil also if the element is absent.
+// element returns the vector set at the command's key, and the slot of the element that argument 2 names. s is nil if
+// the key or the element is missing, or on an error.
 func (v *vectorCall) element() (s *value.VectorSet, slot uint32, fault core.Error) {
 	if s, fault = v.set(); s != nil {
 		if slot, found := s.Slot(v.Args[2]); found {
@@ -81,11 +85,11 @@ func (v *vectorCall) element() (s *value.VectorSet, slot uint32, fault core.Erro
 	return nil, 0, fault
 }
 
-// edit returns the set of the key, to be changed. REQUIRES: it is there.
+// edit returns the vector set at the command's key, for writing. REQUIRES: the key holds a vector set.
 func (v *vectorCall) edit() *value.VectorSet { return v.Mutate(v.Args[1]).(*value.VectorSet) }
 
-// readVector reads "FP32 blob" or "VALUES n x ..." into v.vector, and returns the arguments after it. It refuses what
-// is not finite, of which processors make different integers.
+// readVector parses "FP32 blob" or "VALUES n x ..." into v.vector, and returns the remaining arguments. It rejects NaN
+// and infinity, because processors convert those values to different integers.
 func (v *vectorCall) readVector(args [][]byte) (rest [][]byte, ok bool) {
 	switch {
 	case len(args) < 2:
@@ -121,14 +125,15 @@ func resized(buf *[]float32, n int) []float32 {
 	return *buf
 }
 
-// productsPerStep is how many numbers of a matrix are multiplied in the time for an element.
+// productsPerStep is the number of multiplications in a REDUCE projection that count as one step of work.
 const productsPerStep = 256
 
-// projectionSteps returns the work of a projection beyond that of reading the vector. Only a matrix that came with a
-// payload takes any.
+// projectionSteps returns the steps of work for applying p, beyond reading the vector. The result is nonzero only for
+// an explicit matrix, which comes from a RESTORE payload or an RDB file.
 func projectionSteps(p *vectors.Projection) int { return len(p.Matrix()) / productsPerStep }
 
-// project returns v.vector after the projection of a set. REQUIRES: the handler has neither replied nor written.
+// project reduces the dimension of v.vector with the projection p and returns the result. REQUIRES: the handler has
+// neither replied nor written.
 func (v *vectorCall) project(p *vectors.Projection) ([]float32, core.Error) {
 	if len(v.vector) != p.In() {
 		return nil, core.Error(fmt.Sprintf("ERR Input dimension mismatch for projection - got %d but projection "+
@@ -148,7 +153,7 @@ func (v *vectorCall) errDim(s *value.VectorSet) core.Error {
 	return core.Error(fmt.Sprintf("ERR Vector dimension mismatch - got %d but set has %d", len(v.vector), s.Dim()))
 }
 
-// vectorAdd has the arguments of VADD, but for the vector.
+// vectorAdd holds the parsed arguments of VADD, except for the vector.
 type vectorAdd struct {
 	name              []byte
 	attributes        []byte
@@ -202,7 +207,8 @@ func (v *vectorCall) parseAdd() (o vectorAdd, fault core.Error) {
 	return o, ""
 }
 
-// checkAdd compares the arguments of VADD with the options of the set.
+// checkAdd returns an error if the quantization, M or dimensions given to VADD differ from those of the existing set
+// s.
 func (v *vectorCall) checkAdd(o *vectorAdd, s *value.VectorSet) core.Error {
 	has, isReduced := s.Index().Options(), s.Projection() != nil
 	switch {
@@ -290,8 +296,8 @@ func cmdVadd(v *vectorCall) core.Error {
 	return ""
 }
 
-// keptAttributeBytes returns the length of the attributes that move to another slot when an element gets a new vector.
-// It spares the lookup in a set whose attributes are too small to have a price.
+// keptAttributeBytes returns the size of the named element's attributes, which move to another slot when VADD replaces
+// the element's vector. It returns 0 without a lookup if the set's attributes are too small in total to be charged.
 func keptAttributeBytes(s *value.VectorSet, name []byte) int {
 	if s.Columns().Bytes() >= core.PriceMin*core.ElementBytes {
 		if slot, found := s.Slot(name); found {
@@ -301,8 +307,8 @@ func keptAttributeBytes(s *value.VectorSet, name []byte) int {
 	return 0
 }
 
-// columnGrowth bounds the memory that attributes with many fields take beyond their text: each field may start a
-// column.
+// columnGrowth estimates the memory that JSON attributes need beyond their text, because each field may create a new
+// column in the set's filter index. It returns 0 for attributes with few fields.
 func columnGrowth(attributes []byte) int {
 	const few, most, bytesPerField = 16, 64, 256
 	if fields := bytes.Count(attributes, []byte(":")); fields > few {
@@ -311,7 +317,7 @@ func columnGrowth(attributes []byte) int {
 	return 0
 }
 
-// addsManyFields reports whether the attributes of VADD have a columnGrowth.
+// addsManyFields reports whether VADD sets attributes with enough fields to need a memory check (see columnGrowth).
 func addsManyFields(c *core.Call) bool {
 	for i := len(c.Args) - 2; i > 2; i-- {
 		if c.ArgIs(i, "setattr") && columnGrowth(c.Args[i+1]) > 0 {

@@ -13,14 +13,14 @@ import (
 // Unions, intersections and differences of sorted sets. Members of plain sets
 // have the score 1.
 
-// zsource is one input: a sorted set or a set.
+// zsource is one input of ZUNION, ZINTER, ZDIFF or their variants: a sorted set or a plain set.
 type zsource struct {
 	zset   value.Zset
 	set    value.Set
 	isSet  bool
 	weight float64
-	counts bool // each member has the score 1
-	steps  int  // for walking through it once
+	counts bool // counts is true for AGGREGATE COUNT, which treats every score as 1.
+	steps  int  // steps is the work of iterating over the input once.
 }
 
 func (s *zsource) len() int {
@@ -53,8 +53,8 @@ func (s *zsource) each(f func(value.Scored) bool) {
 	}
 }
 
-// find returns the weighted score of a member. A score that is not a number
-// counts as 0 only in the source whose members are walked, as in Redis.
+// find returns the weighted score of member, and whether the input contains the member. The score may be NaN: as in
+// Redis, NaN is replaced by 0 only for the input that is iterated over.
 func (s *zsource) find(member []byte) (float64, bool) {
 	if s.isSet {
 		var buf []byte
@@ -78,7 +78,7 @@ func (s *zsource) weigh(score float64) float64 {
 	return w
 }
 
-// aggregate combines the scores of one member in two sets.
+// aggregate is the AGGREGATE option, which selects how a member's scores from several inputs are combined.
 type aggregate uint8
 
 const (
@@ -90,7 +90,7 @@ const (
 func (a aggregate) of(x, y float64) float64 {
 	switch a {
 	case aggregateMin:
-		if y < x { // of 0 and -0 the first stays
+		if y < x { // Unlike the built-in min, this keeps the first of 0 and -0.
 			return y
 		}
 		return x
@@ -100,18 +100,18 @@ func (a aggregate) of(x, y float64) float64 {
 		}
 		return x
 	}
-	if sum := x + y; !math.IsNaN(sum) { // inf and -inf
+	if sum := x + y; !math.IsNaN(sum) { // The sum of inf and -inf counts as 0.
 		return sum
 	}
 	return 0
 }
 
-// zopOptions are the options of these commands.
+// zopOptions holds the inputs and options of ZUNION, ZINTER, ZDIFF and their variants.
 type zopOptions struct {
 	sources    []zsource
 	aggregate  aggregate
 	withScores bool
-	size       core.ResultSize // of a result that is stored
+	size       core.ResultSize // size tracks the result's memory for the STORE variants.
 }
 
 // parseZop reads the number of keys at argument i, the keys and the options.
@@ -202,10 +202,12 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 	return true
 }
 
-// zsetOp is an operation on sorted sets.
+// zsetOp implements the union, intersection or difference of sorted sets.
 type zsetOp struct {
-	members func(*core.Call, *zopOptions) []value.Scored // of the result, in any order
-	price   func(before, steps, i, n int) int            // as in SetOperation
+	// members computes the members of the result, in any order.
+	members func(*core.Call, *zopOptions) []value.Scored
+	// price adds input i to the estimated work (see elements.SetOperation.Price).
+	price func(before, steps, i, n int) int
 }
 
 var (
@@ -214,7 +216,7 @@ var (
 	zdiff  = zsetOp{zdiffMembers, elements.Difference.Price}
 )
 
-// affords states the price of the operation. If it returns false, the handler must return.
+// affords reports whether the command's work budget allows the operation on sources. If not, the handler must return.
 func (op zsetOp) affords(c *core.Call, sources []zsource) bool {
 	stepsPerMember, price := 2, 0
 	if core.IsUnpriced(c) {
@@ -333,7 +335,8 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	return union.Members
 }
 
-// roomForFirst returns an empty slice for a result that is a part of the first source.
+// roomForFirst returns an empty, preallocated slice for an intersection or difference, which is a subset of the first
+// input.
 func (o *zopOptions) roomForFirst() []value.Scored {
 	return make([]value.Scored, 0, min(o.sources[0].len(), 1024))
 }

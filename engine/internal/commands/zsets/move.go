@@ -44,7 +44,7 @@ func cmdBzmove(c *core.Call) {
 	deadline, ok := c.ArgTimeout(4)
 	switch {
 	case !ok || zmove(c, z):
-	case bytes.Equal(c.Args[1], c.Args[2]): // nothing can ever move
+	case bytes.Equal(c.Args[1], c.Args[2]): // A move to the same key can never succeed, so do not block.
 		c.NullArray()
 	default:
 		elements.BlockOrNull(c, value.TypeZset, c.Args[1:2], deadline)
@@ -63,7 +63,8 @@ func argZmoveEnd(c *core.Call, i int) (z zrange, ok bool) {
 	return z, ok
 }
 
-// readZmove returns both sorted sets. The source is empty if nothing can move: it is absent, or is the destination.
+// readZmove returns the source (argument 1) and destination (argument 2) of a move between sorted sets. src is empty
+// if the source key is missing or equals the destination key. If ok is false, it has replied with an error.
 func readZmove(c *core.Call) (src, dst value.Zset, ok bool) {
 	if src, ok = c.ReadZset(c.Args[1]); !ok || src.Len() == 0 || bytes.Equal(c.Args[1], c.Args[2]) {
 		return value.ReadZset(core.Record{}, false), dst, ok
@@ -72,7 +73,8 @@ func readZmove(c *core.Call) (src, dst value.Zset, ok bool) {
 	return src, dst, ok
 }
 
-// zmove moves the members of a range. It returns false, without a reply, if there are none.
+// zmove moves the members in the range z from the sorted set at argument 1 to that at argument 2, and replies with
+// them. It returns false, without a reply, if there is nothing to move.
 func zmove(c *core.Call, z zrange) (replied bool) {
 	src, _, ok := readZmove(c)
 	if !ok {
@@ -150,7 +152,8 @@ type movedMember struct {
 	score float64
 }
 
-// moveMembers moves different members of the source, and replies with them. event is that of the source.
+// moveMembers moves members from the sorted set at argument 1 to that at argument 2, and replies with them. The
+// members must be distinct and exist in the source. event is the keyspace event for the source key.
 func moveMembers(c *core.Call, members []movedMember, event string) {
 	from, to, added := c.Args[1], c.Args[2], false
 	c.Array(len(members))
@@ -176,7 +179,7 @@ func moveMembers(c *core.Call, members []movedMember, event string) {
 	}
 }
 
-// setScores stores members in a sorted set, and reports whether that has changed it.
+// setScores adds or updates members in the sorted set at key, and reports whether the sorted set has changed.
 func setScores(c *core.Call, key []byte, members []movedMember) (changed bool) {
 	rec, found := c.Lookup(key)
 	s := value.ReadZset(rec, found)
@@ -197,7 +200,7 @@ func setScores(c *core.Call, key []byte, members []movedMember) (changed bool) {
 	return changed
 }
 
-// sendsMove says that members have moved, by commands that each version of Redis has.
+// sendsMove sends a move between sorted sets to Redis replicas as ZREM and ZADD, which every version of Redis has.
 func sendsMove(c *core.Call, members []movedMember) {
 	if !c.HasReplicas() {
 		return

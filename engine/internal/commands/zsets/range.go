@@ -17,22 +17,24 @@ const (
 	byLex
 )
 
-// zrange is a range as the arguments describe it.
+// zrange is a parsed range of a sorted set, by rank, by score or in lexicographical order, with its options.
 type zrange struct {
 	by         rangeBy
-	start, end int64 // byRank
+	start, end int64 // start and end are the bounds of a range by rank.
 
-	min, max         float64 // byScore
-	minLex, maxLex   []byte  // byLex
-	minOpen, maxOpen bool    // the bound itself is not in the range
-	minEnd, maxEnd   int8    // byLex: -1 for "-", 1 for "+"
+	min, max         float64 // min and max are the bounds of a range by score.
+	minLex, maxLex   []byte  // minLex and maxLex are the bounds of a lexicographical range.
+	minOpen, maxOpen bool    // minOpen and maxOpen are true for exclusive bounds.
+	// minEnd and maxEnd are -1 for the lexicographical bound "-", 1 for "+", and otherwise 0.
+	minEnd, maxEnd int8
 
 	reverse, limited bool
 	offset, count    int64
-	needsKey         bool // XX: the reply for an absent key is null
+	needsKey         bool // needsKey is true for XX, which makes the reply null if the key is missing.
 }
 
-// parseBounds reads the two bounds. lower is the argument with the lower one.
+// parseBounds parses the arguments at the indexes lower and upper into z, as bounds of the kind z.by. If it returns
+// false, it has replied with an error.
 func parseBounds(c *core.Call, z *zrange, lower, upper int) bool {
 	var ok bool
 	switch z.by {
@@ -101,8 +103,8 @@ func countMembers(c *core.Call, s *value.Zset, isBefore func(value.Element) bool
 	return s.CountMembersByRank(isBefore)
 }
 
-// before reports whether a member is below a bound, or, if inclusive is set, at
-// it.
+// before reports whether m sorts before a lexicographical bound, or equals the bound if inclusive is true. end is -1
+// for the bound "-", 1 for "+", and otherwise 0.
 func before(m value.Element, bound []byte, end int8, inclusive bool) bool {
 	if end != 0 {
 		return end > 0
@@ -115,8 +117,8 @@ func before(m value.Element, bound []byte, end int8, inclusive bool) bool {
 	return string(text) < string(bound) || inclusive && string(text) == string(bound)
 }
 
-// limit applies LIMIT, whose offset counts from the end at which the reply
-// begins.
+// limit applies LIMIT to a range that is given by its first rank and its length, and returns the new first rank and
+// length. In a reversed range, the offset counts from the highest rank.
 func (z *zrange) limit(from, n int) (int, int) {
 	if z.offset < 0 || z.offset >= int64(n) {
 		return from, 0
@@ -217,8 +219,8 @@ func zrangeOptions(c *core.Call, key int, z *zrange, store, free bool) (withScor
 	return withScores, true
 }
 
-// zrangeParsed reads the options and the bounds, and replies with the range or
-// stores it.
+// zrangeParsed runs ZRANGE or one of its variants on the sorted set at the argument index key. It replies with the
+// range or, if store is true, stores the range. free permits the option REV.
 func zrangeParsed(c *core.Call, key int, z zrange, store, free bool) {
 	withScores, ok := zrangeOptions(c, key, &z, store, free)
 	if !ok {
