@@ -12,33 +12,35 @@ import (
 // window is one page, so the first page costs as much as a LIMIT. Later windows grow with the number of rows that were
 // read, so a long export needs few scans, and a cursor that is abandoned early holds little memory.
 //
-// If each row follows from one document, the window has references (window.go), and a page loads only its own
-// documents. Otherwise, as after GROUPBY, the whole pipeline runs for each window, and the window has finished rows.
+// If each row is computed from one document, the window holds only references to documents (window.go), and a page
+// loads only its own documents. Otherwise, as after GROUPBY, the whole pipeline runs for each window, and the window
+// holds finished rows.
 type Cursor struct {
 	isStarted bool
-	at, end   int // the numbers of the next row and of the row after the last one
+	at, end   int // at is the index of the next row in the whole result, and end is the index after the last row.
 	total     int
-	dropped   int // the rows of total that a FILTER behind SORTBY or LIMIT drops
+	dropped   int // dropped counts the rows in total that a FILTER after SORTBY or LIMIT removes.
 
 	references []*Row
-	previous   *Row // the reference of the row before at
+	previous   *Row // previous is the reference to the last row consumed. The next window begins after that row.
 	finished   []Output
-	bytes      int // of the window
+	bytes      int // bytes is the memory of the buffered rows.
 }
 
 // Page is a request for the next rows of a Cursor. All pages must have equal pipelines and the same documents.
 type Page struct {
 	Pipeline *Pipeline
 	Source   Source
-	Count    int // of rows
-	Room     int // in bytes, for a new window. A window has at least one row.
+	Count    int // Count is the number of rows wanted.
+	// Room is the memory limit in bytes for rows that the cursor buffers. At least one row is always buffered.
+	Room int
 	// Scan adds all documents to a run. Their keys must stay valid as long as the Cursor.
 	Scan func(run *Run) error
 	// Emit takes a row, which is valid during the call. If Emit returns false, the next page begins with that row.
 	Emit func(row Output) (fits bool)
 }
 
-// windowGrowth is the ratio of a new window to the rows before it.
+// windowGrowth limits a cursor's read-ahead: a refill buffers up to this many times the rows read so far.
 const windowGrowth = 32
 
 var errRowsGone = errors.New("The cursor cannot find its remaining rows")
@@ -46,7 +48,7 @@ var errRowsGone = errors.New("The cursor cannot find its remaining rows")
 // IsExhausted reports whether no row is left.
 func (c *Cursor) IsExhausted() bool { return c.isStarted && c.at >= c.end }
 
-// Total is Result.Total.
+// Total returns the number of documents or groups that pass every FILTER, as Result.Total does.
 func (c *Cursor) Total() int { return c.total - c.dropped }
 
 // Bytes returns the memory that the Cursor holds.
@@ -115,7 +117,8 @@ func (c *Cursor) readReferences(page Page) error {
 	return run.err
 }
 
-// findReferences fills the window with the references that follow c.previous.
+// findReferences scans all documents and buffers, in c.references, the keys and sort values of the rows that follow
+// c.previous.
 func (c *Cursor) findReferences(page Page) error {
 	run, order := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting
 	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
@@ -155,7 +158,7 @@ func (c *Cursor) readFinished(page Page) error {
 	return nil
 }
 
-// findFinished runs the whole pipeline, and fills the window with the rows from c.at on.
+// findFinished runs the whole pipeline and buffers the next output rows, starting at the index c.at, in c.finished.
 func (c *Cursor) findFinished(page Page) error {
 	run := page.Pipeline.Start(page.Source)
 	if err := page.Scan(run); err != nil {

@@ -2,7 +2,8 @@ package aggregate
 
 import "github.com/laurocaetano/foxtail/engine/internal/expression"
 
-// grouping is a GROUPBY. A row of the next scope has the values of the group, and then the results of the reducers.
+// grouping is a compiled GROUPBY step. Each output row has the group's key values, followed by the results of the
+// reducers.
 type grouping struct {
 	slots    []int
 	reducers []*reducer
@@ -10,11 +11,12 @@ type grouping struct {
 }
 
 type group struct {
-	key          string // the encoded values
+	key          string // key is the encoding of the group's GROUPBY values.
 	accumulators []accumulator
 }
 
-// groupOverhead and accumulatorOverhead are the memory beside the values.
+// groupOverhead and accumulatorOverhead are the estimated bytes of a group and of one reducer's state, excluding their
+// values.
 const (
 	groupOverhead       = 96
 	accumulatorOverhead = 96
@@ -33,7 +35,8 @@ func (g *grouper) add(row *Row) {
 	g.addFrom(0, row)
 }
 
-// addFrom completes g.key with the values from position i on. A row with a list is in a group for each item.
+// addFrom appends the row's GROUPBY values, starting with property i, to g.key, and adds the row to the group with
+// that key. If a value is a list, the row joins one group per list item.
 func (g *grouper) addFrom(i int, row *Row) {
 	for ; i < len(g.slots); i++ {
 		v := row.Values[g.slots[i]]
@@ -63,7 +66,8 @@ func (g *grouper) addFrom(i int, row *Row) {
 	g.spend(len(g.key) / unitBytes)
 }
 
-// extendKey appends a value to the first bytes of the key, and reports whether the run may continue.
+// extendKey truncates g.key to length bytes and appends the encoding of v. It returns false if the aggregation must
+// stop because of a work or memory limit.
 func (g *grouper) extendKey(length int, v expression.Value) bool {
 	if size := length + v.Size(); size > g.limit {
 		return g.hold(size)
@@ -82,7 +86,7 @@ func (g *grouper) newGroup(key string) *group {
 	return added
 }
 
-// rows orders the groups by their values.
+// rows returns one output row per group, sorted by the GROUPBY values.
 func (g *grouper) rows() []*Row {
 	g.byKey = nil
 	rows := make([]*Row, 0, len(g.groups))

@@ -12,25 +12,27 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// field is a value that comes from a document or its index.
+// field describes how one column of a row is loaded from a document or from the search index.
 type field struct {
-	slot        int
-	need        need
-	origin      origin
-	isSortValue bool // no LOAD names the field, so it has the value by which the index sorts
+	slot   int
+	need   need
+	origin origin
+	// isSortValue is true for a SORTABLE field that no LOAD names. Such a field has the index's sort value.
+	isSortValue bool
 
 	attribute *search.Field
-	name      []byte        // in a hash
-	path      *jsondoc.Path // in a JSON value
+	name      []byte        // name is the field's name, if the documents are hashes.
+	path      *jsondoc.Path // path is the field's path, if the documents are JSON.
 }
 
-// need says when a field is loaded.
+// need says whether a field is loaded for every document, only for the rows that survive the first sort or limit, or
+// never.
 type need uint8
 
 const (
 	unused need = iota
-	early       // for each document
-	late        // for the rows that the first collector has kept
+	early       // The field is loaded for every matching document.
+	late        // The field is loaded only for rows that survive the first sort or limit.
 )
 
 type origin uint8
@@ -85,12 +87,13 @@ type loader struct {
 	budget  jsondoc.Budget
 	pause   func(steps int)
 	matches []jsondoc.Value
-	texts   []byte // of the current row
+	texts   []byte // texts stores the strings of the current row.
 }
 
 var errKeyGone = errors.New("The index has a key that is gone")
 
-// load sets the fields with a need. Their texts are valid until the next call. stored may be nil.
+// load fills row with the fields of one loading phase (those with f.need == when). The loaded strings are valid until
+// the next call. stored holds the document's values in the index, and is looked up if nil.
 func (l *loader) load(fields []*field, when need, row *Row, stored search.Stored) (err error) {
 	l.isOpen, l.texts = false, l.texts[:0]
 	for _, f := range fields {
@@ -124,7 +127,8 @@ func (l *loader) load(fields []*field, when need, row *Row, stored search.Stored
 	return nil
 }
 
-// read returns a field of the document itself.
+// read returns the value of f from the row's hash or JSON document, rather than from the index. It opens the document
+// on first use.
 func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
 	if !l.isOpen {
 		if l.hash, l.json, _, l.isOpen = l.source.Open(row.part, row.Key); !l.isOpen {
@@ -170,12 +174,14 @@ func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
 	return v, err
 }
 
-// keep copies a text, unless the row is too large.
+// keep copies text into the loader's buffer and returns the copy as a string value. It returns the missing value if
+// the row exceeds its size limit.
 func (l *loader) keep(text []byte) expression.Value {
 	if !l.Take(len(text)) {
 		return expression.Value{}
 	}
-	if cap(l.texts)-len(l.texts) < len(text) { // earlier texts keep their block
+	// Allocate a new block, because earlier values still refer to the old one.
+	if cap(l.texts)-len(l.texts) < len(text) {
 		l.texts = make([]byte, 0, max(len(text), min(2*cap(l.texts), 64<<10), 256))
 	}
 	from := len(l.texts)
@@ -183,8 +189,8 @@ func (l *loader) keep(text []byte) expression.Value {
 	return expression.StringOf(l.texts[from:len(l.texts):len(l.texts)])
 }
 
-// ofMatches returns the first match. From dialect 3 on, that is the first element of an array, and the reply shows all
-// matches.
+// ofMatches converts the matches of a JSON path to one value, which is the first match. From dialect 3 on, an array is
+// represented by its first element, and the value appears in replies as a JSON array of all matches.
 func (l *loader) ofMatches(matches []jsondoc.Value) expression.Value {
 	first := matches[0]
 	if l.input.Dialect < allMatchesDialect {

@@ -8,12 +8,12 @@ import (
 const (
 	// A unit of work takes about 16 ns.
 	unitsPerStep = 16
-	unitBytes    = 16 // that are copied or compared in a unit
+	unitBytes    = 16 // unitBytes is the number of bytes whose copying or comparison counts as one unit of work.
 	batchUnits   = 1024
 
-	rowBytesMax  = 128 << 20 // that are loaded, read and made for one row in one stage
-	heldBytesMax = 512 << 20 // that one stage keeps
-	heldBytesMin = 16 << 20  // that one stage may keep however full memory is
+	rowBytesMax  = 128 << 20 // rowBytesMax limits the bytes that one stage loads, reads and produces for one row.
+	heldBytesMax = 512 << 20 // heldBytesMax limits the bytes that one stage keeps in memory.
+	heldBytesMin = 16 << 20  // heldBytesMin is the number of bytes that a stage may keep even if memory is full.
 )
 
 // heldLimit returns how many bytes one stage may keep. room is Source.MemoryLeft. A stage gets half of the room,
@@ -34,16 +34,17 @@ func tooLarge(limit int) error {
 		limit>>20, reason)
 }
 
-// meter counts the work and the memory of a run. After an error, results mean nothing, and loops end soon.
+// meter counts the work and memory of one aggregation and enforces their limits. Once err is set, loops stop early and
+// their results are invalid.
 type meter struct {
 	work  func(steps int) error
 	units int
-	taken int // see rowBytesMax
-	held  int // see heldBytesMax
-	limit int // of held, and of taken if that is less than rowBytesMax
+	taken int // taken counts the bytes processed for the current row.
+	held  int // held counts the bytes that the current stage keeps in memory.
+	limit int // limit is the maximum of the field held. The field taken may reach min(limit, rowBytesMax).
 	err   error
 
-	encoded []byte // the buffer of encode
+	encoded []byte // encoded is the reusable buffer of meter.encode.
 }
 
 // spend counts units of work, and reports whether the run may continue.
@@ -54,7 +55,8 @@ func (m *meter) spend(units int) bool {
 	return m.err == nil
 }
 
-// Take implements expression.Env.
+// Take implements expression.Env. It counts bytes processed for the current row, and returns false if the row's size
+// limit or the work limit is exceeded.
 func (m *meter) Take(bytes int) bool {
 	m.taken += bytes
 	return m.spend(2+bytes/unitBytes) && m.taken <= min(m.limit, rowBytesMax)
@@ -68,7 +70,8 @@ func (m *meter) hold(bytes int) bool {
 	return m.spend(bytes / unitBytes)
 }
 
-// sortCounted sorts a list, unless the run must end. compare counts the work for long values.
+// sortCounted sorts list and counts each comparison on m. If m reports an error, the order is undefined. compare must
+// itself count the extra work for long values.
 func sortCounted[T any](m *meter, list []T, compare func(a, b T) int) {
 	slices.SortFunc(list, func(a, b T) int {
 		if !m.spend(2) {
@@ -78,11 +81,12 @@ func sortCounted[T any](m *meter, list []T, compare func(a, b T) int) {
 	})
 }
 
-// bound is an upper bound of the memory of some of the items that were offered. Which items a collector keeps at a
-// moment depends on their order, but the bound does not.
+// bound computes an upper bound on the memory of a collection that keeps only the best N of its input items. The
+// actual memory depends on the input order, but the bound does not, so all nodes agree on whether a limit is exceeded.
 type bound struct{ total, longest int }
 
-// offer counts an item of which at most count are kept, and returns by how much the bound has grown.
+// offer records an input item of the given size, for a collection that keeps at most count items. It returns the
+// number of bytes by which the memory bound has grown.
 func (b *bound) offer(bytes, count int) (growth int) {
 	before := min(b.total, b.longest*count)
 	b.total, b.longest = min(b.total+bytes, heldBytesMax+1), min(max(b.longest, bytes), heldBytesMax+1)

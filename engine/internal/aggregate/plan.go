@@ -15,35 +15,39 @@ import (
 type Input struct {
 	Definition *search.Definition
 	Dialect    int
-	Given      []string // the names of the first values of a row, which the caller sets
+	// Given names the leading columns of each row, which the caller fills in instead of the loader.
+	Given []string
 
-	// Request is needed for Run.AddHit. Its distances and its score are then the given values.
+	// Request is the search whose hits are passed to Run.AddHit. If Request is set, its vector distances and score
+	// replace Given.
 	Request *search.Request
 	// HidesScore keeps the score of Request from becoming the property __score.
 	HidesScore bool
 	Form       Form
 }
 
-// Pipeline is a compiled list of steps. Runs do not change it.
+// Pipeline is a compiled list of FT.AGGREGATE steps. Executing a Pipeline does not modify it.
 type Pipeline struct {
 	input      Input
-	stages     []*stage // only the last one has no collector
-	fields     []*field // of the documents
+	stages     []*stage // Every stage except the last ends by sorting or grouping its rows.
+	fields     []*field // fields lists the columns that are loaded from documents.
 	output     []column
-	all        *field // of LOAD *, if it is part of the output
+	all        *field // all is the column for LOAD *, or nil if the output has none.
 	shown      map[string]bool
 	onlyCounts bool
 	isGrouped  bool
-	passes     int  // see expression.Node.Cost
-	multiplies bool // see there
+	passes     int // passes is the total cost of the expressions per row (see expression.Node.Cost).
+	// multiplies is true if a step can produce much more data than it reads, so that the cost has no bound.
+	multiplies bool
 
-	opensDocuments bool // the first stage needs more than the index has
+	opensDocuments bool // opensDocuments is true if the first stage reads fields that the index does not store.
 }
 
-// stage is a run of APPLY and FILTER steps, and the step that collects their rows.
+// stage is a section of a pipeline: consecutive APPLY and FILTER steps, and the SORTBY, LIMIT or GROUPBY that collects
+// their rows.
 type stage struct {
 	scope       *scope
-	normalizes  bool // the scores are first divided by the best one
+	normalizes  bool // normalizes is true if the stage first divides all scores by the highest score.
 	expressions []evaluation
 	sorting     *sorting
 	grouping    *grouping
@@ -51,15 +55,16 @@ type stage struct {
 
 type evaluation struct {
 	node *expression.Node
-	slot int // negative for a FILTER
+	slot int // slot receives the result of an APPLY, and is negative for a FILTER.
 }
 
-// scope has the names of the rows between two GROUPBY steps. Each step writes to a slot of its own, also if it takes
-// over a name. A field can therefore be loaded at any time before its first use.
+// scope maps property names to slots (indexes in Row.Values) for the part of a pipeline between two GROUPBY steps.
+// Each step writes to a new slot, even if it redefines a name. A field can therefore be loaded at any time before its
+// first use.
 type scope struct {
 	columns []column
-	byName  map[string]int // in columns
-	width   int            // slots
+	byName  map[string]int // byName maps a property name to its index in columns.
+	width   int            // width is the number of slots in a row.
 }
 
 type column struct {
@@ -68,7 +73,8 @@ type column struct {
 	field *field // nil if the value is computed
 }
 
-// put gives a name a new slot.
+// put allocates a new slot in the row and binds the property name to it, replacing any earlier binding. f is nil for a
+// computed property.
 func (s *scope) put(name string, f *field) (slot int) {
 	c := column{name, s.width, f}
 	if i, ok := s.byName[name]; ok {
@@ -92,7 +98,7 @@ type compiler struct {
 	stage *stage
 }
 
-// Compile resolves the names of the steps.
+// Compile resolves the property names in the steps against the input, and returns the executable pipeline.
 func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	r := in.Request
 	if r != nil {
@@ -129,7 +135,8 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	c.opensDocuments = slices.ContainsFunc(c.fields, func(f *field) bool {
 		return f.need == early && f.origin > storedText
 	})
-	for _, f := range c.fields { // a hash that is open is nearer than the index
+	// If the hash is opened anyway, reading a number from it is faster than from the index.
+	for _, f := range c.fields {
 		if c.opensDocuments && f.origin == storedNumber && !in.Definition.JSON {
 			f.origin, f.name = hashNumber, []byte(f.attribute.Path)
 		}
@@ -147,7 +154,8 @@ func (c *compiler) endWith(s *sorting) {
 	c.beginStage(c.stage.scope)
 }
 
-// chooseOutput leaves out the fields that are for the index itself, as FT.SEARCH does.
+// chooseOutput selects the columns of the reply. Like FT.SEARCH, it omits the index's language, score and payload
+// fields.
 func (c *compiler) chooseOutput() {
 	if c.input.Form.NoContent {
 		c.all = nil
@@ -168,7 +176,8 @@ func (c *compiler) chooseOutput() {
 	c.use(c.all)
 }
 
-// use notes that the current stage needs a field, which may be nil.
+// use marks f to be loaded: for every document if the first stage is being compiled, and otherwise only for surviving
+// rows. A nil f is ignored.
 func (c *compiler) use(f *field) {
 	if f != nil && f.need == unused {
 		if f.need = late; len(c.stages) == 1 {
@@ -177,7 +186,8 @@ func (c *compiler) use(f *field) {
 	}
 }
 
-// resolve returns the slot of a property. A SORTABLE field needs no LOAD, and with mayLoad no field of the schema does.
+// resolve returns the row slot of the named property, or false if the property is unavailable. A SORTABLE field is
+// loaded implicitly, without LOAD. If mayLoad is true, so is any other field of the schema.
 func (c *compiler) resolve(name string, mayLoad bool) (slot int, ok bool) {
 	s, d := c.stage.scope, c.input.Definition
 	if _, ok := s.byName[name]; !ok {
@@ -251,7 +261,7 @@ func (a *applyStep) compile(c *compiler) error {
 	return err
 }
 
-// allRows is more rows than memory can hold.
+// allRows is the row count that means "no limit". It is more rows than memory can hold.
 const allRows = 1 << 29
 
 func rowCount(n int64) int { return int(min(n, allRows)) }
@@ -297,13 +307,14 @@ func (g *groupStep) compile(c *compiler) error {
 		}
 		plan.reducers = append(plan.reducers, r)
 	}
-	c.multiplies = c.multiplies || c.isGrouped // a group for each item of a list
+	c.multiplies = c.multiplies || c.isGrouped // A second GROUPBY can create one group per item of a list.
 	c.stage.grouping, c.isGrouped = plan, true
 	c.beginStage(next)
 	return nil
 }
 
-// Price returns the price, as for core.Call.Charge, of a run over rows whose documents and keys have so many bytes.
+// Price estimates the work, in the steps of core.Call.Charge, of running the pipeline over the given number of rows.
+// documentBytes is the total size of their documents and keys.
 func (p *Pipeline) Price(rows, documentBytes int) int {
 	const elementBytes = 32
 	passes := p.passes

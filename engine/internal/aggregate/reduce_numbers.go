@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 )
 
-// The reducers of numbers skip a value that is no number.
+// The numeric reducers in this file skip values that are not numbers.
 
 type counter struct{ n int }
 
@@ -21,7 +21,7 @@ func (m *meter) number(v *expression.Value) (float64, bool) {
 	return v.AsNumber()
 }
 
-// extreme is MIN or MAX. It skips NaN.
+// extreme is the per-group state of the reducer MIN or MAX. NaN values are skipped.
 type extreme struct{ n float64 }
 
 func (e *extreme) add(m *meter, r *reducer, row *Row) {
@@ -38,11 +38,12 @@ func (e *extreme) result(*meter, *reducer) expression.Value { return expression.
 func (e *extreme) append(dst []byte) []byte                 { return appendFloat(dst, e.n) }
 func (e *extreme) read(_ *meter, in *reader)                { e.n = readFloat(in) }
 
-// moments is SUM, AVG or STDDEV.
+// moments is the per-group state of the reducer SUM, AVG or STDDEV.
 type moments struct {
-	count   int
-	sum     exactSum
-	squares *exactSum // only for STDDEV, which also takes the items of lists
+	count int
+	sum   exactSum
+	// squares is the sum of squares. It is set only for STDDEV, which also accumulates the items of lists.
+	squares *exactSum
 }
 
 func (s *moments) add(m *meter, r *reducer, row *Row) {
@@ -87,7 +88,8 @@ func (s *moments) read(_ *meter, in *reader) {
 	}
 }
 
-// numberList is QUANTILE. It keeps all numbers, because a sketch depends on their order.
+// numberList is the per-group state of the reducer QUANTILE. It keeps all numbers, because an approximate sketch would
+// depend on the input order, which differs between nodes.
 type numberList struct{ numbers []float64 }
 
 func (l *numberList) add(m *meter, r *reducer, row *Row) {
@@ -99,7 +101,8 @@ func (l *numberList) add(m *meter, r *reducer, row *Row) {
 	}
 }
 
-// result returns the least number that the given share of all numbers does not exceed.
+// result returns the quantile r.quantile of the collected numbers by the nearest-rank method, or NaN if there are no
+// numbers.
 func (l *numberList) result(m *meter, r *reducer) expression.Value {
 	if len(l.numbers) == 0 {
 		return expression.NumberOf(math.NaN())

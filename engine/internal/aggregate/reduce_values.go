@@ -10,7 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// encode returns bytes that are equal for equal values. They are valid until the next call.
+// encode returns a canonical encoding of v, for hashing and equality tests. The bytes are valid until the next call.
 func (m *meter) encode(v expression.Value) []byte {
 	v = v.Canonical()
 	m.spend(v.Size() / unitBytes)
@@ -18,10 +18,10 @@ func (m *meter) encode(v expression.Value) []byte {
 	return m.encoded
 }
 
-// valueSet is TOLIST or COUNT_DISTINCT.
+// valueSet is the per-group state of the reducer TOLIST or COUNT_DISTINCT: the set of distinct values.
 type valueSet struct {
-	members []string            // encoded
-	has     map[string]struct{} // nil while there are few members
+	members []string            // members holds the encoded values.
+	has     map[string]struct{} // has indexes members, and is nil up to fewMembers values.
 }
 
 const (
@@ -89,8 +89,9 @@ func (s *valueSet) read(m *meter, in *reader) {
 	}
 }
 
-// leastHashes is COUNT_DISTINCTISH. It keeps the least hashes of the values, whose density tells how many there are.
-// The standard error is 1/sqrt(hashesMax), about 3%, and fewer values are counted exactly.
+// leastHashes is the per-group state of the reducer COUNT_DISTINCTISH, a k-minimum-values sketch. It keeps the
+// hashesMax smallest hashes and estimates the distinct count from their density. The standard error is
+// 1/sqrt(hashesMax), about 3%, and counts below hashesMax are exact.
 type leastHashes struct{ hashes []uint64 }
 
 const hashesMax = 1024
@@ -133,9 +134,9 @@ func (l *leastHashes) read(m *meter, in *reader) {
 	}
 }
 
-// firstValue is FIRST_VALUE. Rows without a value for BY come last.
+// firstValue is the per-group state of the reducer FIRST_VALUE. Rows that lack the BY property sort last.
 type firstValue struct {
-	first *Row // its values are the result and that of BY
+	first *Row // first is the best row so far. Its two values are the result and the BY property.
 	bound bound
 }
 
@@ -175,9 +176,10 @@ func (f *firstValue) read(_ *meter, in *reader) {
 	f.first = &first
 }
 
-// sample is RANDOM_SAMPLE. It keeps the values of the rows with the least hashes, so every node picks the same.
+// sample is the per-group state of the reducer RANDOM_SAMPLE. It keeps the values of the rows with the smallest
+// hashes, so every node picks the same sample.
 type sample struct {
-	picks []pick // in order
+	picks []pick // picks is sorted by hash.
 	bound bound
 }
 

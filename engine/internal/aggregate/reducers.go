@@ -9,14 +9,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 )
 
-// reducer is a REDUCE.
+// reducer is a compiled REDUCE clause of a GROUPBY step.
 type reducer struct {
-	name  string // in capitals
+	name  string // name is the reducer function in upper case, such as "SUM".
 	start func() accumulator
 	slot  int
 
-	by         int  // of FIRST_VALUE; negative without BY
-	descending bool // of FIRST_VALUE
+	by         int  // by is the slot of FIRST_VALUE's BY property, or negative without BY.
+	descending bool // descending is true for FIRST_VALUE with DESC.
 	quantile   float64
 	sampleSize int
 }
@@ -97,7 +97,8 @@ func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 	return r, err
 }
 
-// parseQuantile accepts the resolution of Redis' estimate, which an exact quantile does not need.
+// parseQuantile parses the arguments of the reducer QUANTILE and returns the unused ones. Redis' optional resolution
+// is validated but ignored, because the quantile is computed exactly.
 func (r *reducer) parseQuantile(name string, args []string) (rest []string, err error) {
 	if len(args) == 0 {
 		return nil, badArguments(name, errNoArgument)
@@ -130,7 +131,8 @@ func (r *reducer) parseSampleSize(args []string) error {
 	return badArguments("<sample size>", err)
 }
 
-// itemsOf returns the items of a list, or else the value itself.
+// itemsOf returns the reducer's input values from row: the items of the property if it is a list, and otherwise its
+// single value.
 func (r *reducer) itemsOf(row *Row) []expression.Value {
 	if v := &row.Values[r.slot]; v.Kind == expression.List {
 		return v.Items()

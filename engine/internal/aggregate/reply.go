@@ -4,7 +4,7 @@ import "github.com/laurocaetano/foxtail/engine/internal/expression"
 
 // Result is the output of a pipeline.
 type Result struct {
-	Total int64 // the documents or groups that no FILTER has dropped, before LIMIT
+	Total int64 // Total counts the documents or groups that passed every FILTER, before LIMIT.
 	Rows  []Output
 	form  Form
 }
@@ -12,13 +12,13 @@ type Result struct {
 // Output is a row of a result.
 type Output struct {
 	Pairs []Pair
-	Score float64 // is set for Form.WithScores. The score of a group is 0, as in Redis.
+	Score float64 // Score is set only with Form.WithScores. The score of a group is 0, as in Redis.
 }
 
-// Form says which parts of a row the reply has.
+// Form holds the options WITHSCORES and NOCONTENT, which select the parts of each row that the reply includes.
 type Form struct{ WithScores, NoContent bool }
 
-// Elements returns how many elements a row adds to the array of the rows.
+// Elements returns the number of elements that one row occupies in the reply's array, in the given RESP version.
 func (f Form) Elements(proto int) int {
 	switch {
 	case proto != 2 || f.WithScores == f.NoContent:
@@ -55,7 +55,7 @@ func (f Form) Write(w Writer, row Output) {
 	}
 }
 
-// Pair is a property of a row.
+// Pair is the name and value of one property in an output row.
 type Pair struct {
 	Name  string
 	Value expression.Value
@@ -95,7 +95,7 @@ func (p *Pipeline) StreamedTotal(r *Result, proto int) int64 {
 	return int64(skipped + len(r.Rows))
 }
 
-// Write replies as FT.AGGREGATE does.
+// Write sends the result to w in the reply format of FT.AGGREGATE.
 func (r *Result) Write(w Writer) {
 	if w.Proto() == 2 {
 		w.Array(1 + len(r.Rows)*r.form.Elements(2))

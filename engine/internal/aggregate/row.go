@@ -12,12 +12,12 @@ import (
 
 // Row is a document or a group on its way through a pipeline. Without SORTBY, rows are ordered by Rank, then by Key.
 type Row struct {
-	Key    []byte // never changes
+	Key    []byte // Key is the document's key. Its bytes are immutable.
 	Rank   float64
-	Values []expression.Value // by slot
+	Values []expression.Value // Values holds the row's properties, indexed by slot.
 
 	part      int
-	isPartial bool // the fields with the need late are still to be loaded
+	isPartial bool // isPartial is true until the fields that only later stages need have been loaded.
 }
 
 const rowOverhead = 72
@@ -46,7 +46,7 @@ func (row *Row) clone() *Row {
 	return &own
 }
 
-// AppendRow adds a row of Run.Load to dst, for Pipeline.ReadRow on another shard.
+// AppendRow appends the encoding of row to dst, so that Pipeline.ReadRow can decode the row on another shard.
 func AppendRow(dst []byte, row *Row) []byte {
 	dst = appendFloat(append(appendInt(dst, len(row.Key)), row.Key...), row.Rank)
 	for i := range row.Values {
@@ -55,7 +55,7 @@ func AppendRow(dst []byte, row *Row) []byte {
 	return dst
 }
 
-// ReadRow reads what AppendRow has written. The row shares the bytes of the reader.
+// ReadRow decodes a row that AppendRow has encoded. The row aliases the reader's buffer.
 func (p *Pipeline) ReadRow(in *binread.Reader) Row { return readRow(in, p.stages[0].scope.width) }
 
 type reader = binread.Reader

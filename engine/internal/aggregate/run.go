@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Source has the documents of one shard. core.Query describes the methods.
+// Source gives an aggregation access to the documents of one shard, and to its work and memory limits. core.Query
+// documents the methods.
 type Source interface {
 	Stored(part int, key []byte) search.Stored
 	Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool)
@@ -19,12 +20,13 @@ type Source interface {
 	MemoryLeft() int
 }
 
-// collector ends a stage. It takes rows in any order, and keeps none of their memory but the keys.
+// collector sorts or groups the rows at the end of a pipeline stage. It accepts rows in any order, and copies all data
+// that it retains, except for Row.Key.
 type collector interface {
 	add(row *Row)
 	// rows returns the rows of the next stage, in order.
 	rows() []*Row
-	// append and read carry the state to another shard.
+	// append encodes the collector's state, and read restores that state on another shard.
 	append(dst []byte) []byte
 	read(in *reader)
 }
@@ -35,16 +37,18 @@ type Run struct {
 	p         *Pipeline
 	loader    loader
 	evaluator expression.Evaluator
-	collector collector // of the first stage
-	row       *Row      // that is being evaluated
+	collector collector // collector sorts or groups the rows of the first stage.
+	row       *Row      // row is the row whose expressions are being evaluated.
 	scratch   Row
-	passed    int // rows that have reached the first collector
+	passed    int // passed counts the rows that have passed the filters of the first stage.
 
-	failure   error // of the first row in order that has one
+	// failure is the error of the failed row that sorts first, so that it does not depend on the scan order.
+	failure   error
 	failedRow Row
 }
 
-// Start begins a run.
+// Start begins an execution of the pipeline on the documents of source. The caller adds rows and then calls
+// Run.Finish.
 func (p *Pipeline) Start(source Source) *Run {
 	const unitsPerJSONStep = 4
 	r := &Run{meter: meter{work: source.Work, limit: heldLimit(source.MemoryLeft())}, p: p}
@@ -66,13 +70,14 @@ func (r *Run) newCollector(s *stage) collector {
 	return &sorter{sorting: s.sorting, meter: &r.meter, width: s.scope.width}
 }
 
-// Property implements expression.Env.
+// Property implements expression.Env. It returns a value of the row that is being evaluated.
 func (r *Run) Property(slot int) expression.Value { return r.row.Values[slot] }
 
-// OpensDocuments reports whether AddHit needs more than the index has.
+// OpensDocuments reports whether AddHit reads the documents themselves, and not only values stored in the index.
 func (r *Run) OpensDocuments() bool { return r.p.opensDocuments }
 
-// AddHit adds a document that Input.Request has found. stored may be nil.
+// AddHit feeds a search hit of Input.Request into the pipeline. stored holds the document's values in the index, and
+// is looked up if nil.
 func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
 	row, request := &r.scratch, r.p.input.Request
 	clear(row.Values)
@@ -115,14 +120,15 @@ func (r *Run) loadOwned(row *Row, when need) error {
 		return cmp.Or(r.err, err)
 	}
 	for _, f := range r.p.fields {
-		if f.need == when && f.origin > storedText { // the bytes of an index never change
+		if f.need == when && f.origin > storedText { // Values from the index are immutable and need no copy.
 			row.Values[f.slot] = row.Values[f.slot].Clone()
 		}
 	}
 	return nil
 }
 
-// Add adds a row of Load or ReadRow. The error of an expression is left for Finish.
+// Add feeds a row from Run.Load or Pipeline.ReadRow into the pipeline. It returns only errors of the work and memory
+// limits. An error in an expression is reported later by Finish.
 func (r *Run) Add(row *Row) error {
 	if passes, err := r.evaluate(r.p.stages[0], row); err != nil {
 		r.noteFailure(row, err)
@@ -134,6 +140,7 @@ func (r *Run) Add(row *Row) error {
 }
 
 func (r *Run) noteFailure(row *Row, err error) {
+	// The scan order differs between nodes, so keeping the first error encountered would violate invariant A1.
 	if r.failure == nil || compareRanks(row, &r.failedRow) < 0 {
 		r.failure, r.failedRow = err, Row{Key: row.Key, Rank: row.Rank}
 	}
@@ -159,8 +166,8 @@ func (r *Run) evaluate(s *stage, row *Row) (passes bool, err error) {
 	return true, nil
 }
 
-// completeRows loads the other fields of the rows that the first collector has kept. With isLast, it leaves out the
-// rows before the offset.
+// completeRows loads the deferred fields of the rows that have survived the first stage's sort or limit. On the last
+// shard (isLast), rows before the LIMIT offset are skipped.
 func (r *Run) completeRows(isLast bool) error {
 	s, isSorter := r.collector.(*sorter)
 	if !isSorter || r.failure != nil || r.err != nil {
@@ -201,7 +208,8 @@ func (r *Run) Append(dst []byte) ([]byte, error) {
 	return dst, r.err
 }
 
-// Restore continues from the state of Append, whose bytes must not change. REQUIRES: the run has no rows yet.
+// Restore loads the state that Run.Append has encoded on the previous shard. The run aliases state, so the caller must
+// not modify those bytes. REQUIRES: the run has no rows yet.
 func (r *Run) Restore(state []byte) error {
 	in := &reader{Rest: state}
 	version := in.Byte()
@@ -216,7 +224,7 @@ func (r *Run) Restore(state []byte) error {
 	return r.err
 }
 
-// Finish runs the remaining stages.
+// Finish runs the stages after the first one and returns the result of the aggregation. All rows must have been added.
 func (r *Run) Finish() (*Result, error) {
 	if err := r.completeRows(true); err != nil || r.failure != nil {
 		return nil, cmp.Or(err, r.failure)
@@ -258,7 +266,7 @@ func (r *Run) Finish() (*Result, error) {
 	return result, nil
 }
 
-// normalize divides the scores in a slot by the best one.
+// normalize divides each row's score, which is in the given slot, by the highest score of all rows.
 func normalize(rows []*Row, slot int) {
 	best := 0.0
 	for _, row := range rows {
@@ -271,7 +279,8 @@ func normalize(rows []*Row, slot int) {
 	}
 }
 
-// resultOf names the values of the rows that are not nil.
+// resultOf converts the final rows into a Result. It skips nil entries, which stand for rows that a FILTER has
+// dropped.
 func (r *Run) resultOf(rows []*Row, total int) *Result {
 	result := &Result{Total: int64(total), form: r.p.input.Form}
 	for i := 0; i < len(rows) && !r.p.onlyCounts && r.spend(unitsPerStep*len(r.p.output)); i++ {
@@ -282,7 +291,7 @@ func (r *Run) resultOf(rows []*Row, total int) *Result {
 	return result
 }
 
-// outputOf names the values of a row that has passed the last stage.
+// outputOf converts a row that has passed the last stage into the name and value pairs of the reply.
 func (r *Run) outputOf(row *Row) Output {
 	values, out := row.Values, Output{Pairs: make([]Pair, 0, len(r.p.output))}
 	if r.p.input.Form.WithScores && !r.p.isGrouped {

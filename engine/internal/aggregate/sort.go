@@ -9,11 +9,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 )
 
-// sorting is a SORTBY with its LIMIT. Without keys, it keeps the order of the rows.
+// sorting is a compiled SORTBY step with its LIMIT. Without sort keys, rows are ordered by Row.Rank and Row.Key.
 type sorting struct {
 	keys          []sortKey
 	offset, count int
-	setsTotal     bool // the other rows do not count as found
+	// setsTotal is true if rows beyond count are excluded from the reply's total, as for a KNN query.
+	setsTotal bool
 }
 
 type sortKey struct {
@@ -21,18 +22,21 @@ type sortKey struct {
 	descending bool
 }
 
-// sorter keeps the first offset+count rows. It gathers twice as many, and then drops the worse half.
+// sorter selects the first offset+count rows in sort order. Whenever it has buffered twice that many rows, it sorts
+// them and drops the second half.
 type sorter struct {
 	*sorting
 	*meter
-	width    int
-	kept     []*Row
-	last     *Row // no later row is needed; nil: not known yet
+	width int
+	kept  []*Row
+	// last is the cutoff: rows that sort after it are discarded. It is nil until enough rows were seen.
+	last     *Row
 	isSorted bool
 	bound    bound
 }
 
-// compare puts missing values last in both directions.
+// compare orders two rows by the sort keys, and then by rank and document key. Missing values sort last in both
+// directions.
 func (s *sorter) compare(a, b *Row) int {
 	for _, key := range s.keys {
 		x, y := &a.Values[key.slot], &b.Values[key.slot]
@@ -47,7 +51,8 @@ func (s *sorter) compare(a, b *Row) int {
 	return compareRanks(a, b)
 }
 
-// sort sorts many rows by the heads of their first values, which lie side by side, so most comparisons need no row.
+// sort sorts rows in place. For many rows, it first copies a 64-bit prefix of each primary sort value into a
+// contiguous array, so that most comparisons need not access the rows.
 func (s *sorter) sort(rows []*Row) {
 	const fewRows = 256
 	shared, ok := s.sharedLead(rows)
@@ -77,7 +82,8 @@ func (s *sorter) sort(rows []*Row) {
 	}
 }
 
-// lead returns the value that is compared first.
+// lead returns the row's primary sort value: the first SORTBY property or, without SORTBY, the rank or the document
+// key.
 func (s *sorter) lead(row *Row) expression.Value {
 	switch {
 	case len(s.keys) > 0:
@@ -88,7 +94,8 @@ func (s *sorter) lead(row *Row) expression.Value {
 	return expression.NumberOf(row.Rank)
 }
 
-// sharedLead reports whether the leading values are all numbers or all strings, and how many bytes the strings share.
+// sharedLead reports whether the primary sort values of rows are all numbers or all strings. length is the size of the
+// strings' common prefix, up to 256 bytes.
 func (s *sorter) sharedLead(rows []*Row) (length int, ok bool) {
 	if len(rows) == 0 {
 		return 0, false
@@ -107,7 +114,8 @@ func (s *sorter) sharedLead(rows []*Row) (length int, ok bool) {
 	return len(prefix), first.Kind == expression.Number || first.Kind == expression.String
 }
 
-// headOf returns a number that is less for a value only if the value is less.
+// headOf returns an order-preserving 64-bit prefix of v: if headOf(a) < headOf(b), then a < b. shared is the length of
+// the prefix that all strings have in common, which is skipped.
 func headOf(v expression.Value, shared int) uint64 {
 	if v.Kind == expression.String {
 		var head [8]byte

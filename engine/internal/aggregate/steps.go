@@ -10,13 +10,13 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search"
 )
 
-// These bound a pipeline, which is parsed without a pause.
+// These constants limit the size of a pipeline, because parsing cannot be suspended.
 const (
 	stepsMax     = 1000
 	stepArgsMax  = 16384
 	stepBytesMax = 256 << 10
 	sortKeysMax  = 8
-	sortedRows   = 10 // of a SORTBY without MAX or LIMIT, as in Redis
+	sortedRows   = 10 // sortedRows is the number of rows that SORTBY returns without MAX or LIMIT, as in Redis.
 )
 
 var (
@@ -27,12 +27,12 @@ var (
 		stepsMax, stepArgsMax, stepBytesMax)
 )
 
-// Steps are the steps of a request, before their names are resolved. The zero value has none.
+// Steps holds the parsed steps of an aggregation, before property names are resolved. The zero value has no steps.
 type Steps struct {
 	list        []step
-	arranged    *arrangeStep // since the last GROUPBY
+	arranged    *arrangeStep // arranged is the SORTBY or LIMIT step after the last GROUPBY, or nil.
 	args, bytes int
-	onlyCounts  bool // LIMIT 0 0
+	onlyCounts  bool // onlyCounts is true for LIMIT 0 0, which asks for the total without rows.
 }
 
 type step interface{ compile(c *compiler) error }
@@ -57,7 +57,8 @@ type reduceClause struct {
 	args        []string
 }
 
-// arrangeStep is a SORTBY with its LIMIT. As in Redis, they form one step at the place of the first of them.
+// arrangeStep is a parsed SORTBY with its LIMIT. As in Redis, the two clauses form one step, at the position of
+// whichever comes first.
 type arrangeStep struct {
 	names         []string
 	descending    []bool
@@ -65,13 +66,14 @@ type arrangeStep struct {
 	hasCount      bool
 }
 
-// IsLimited reports whether the last rows are subject to a SORTBY or a LIMIT.
+// IsLimited reports whether the steps have a SORTBY or LIMIT that no GROUPBY follows.
 func (s *Steps) IsLimited() bool { return s.arranged != nil }
 
-// Bytes returns the length of all arguments so far.
+// Bytes returns the total length of the arguments that Parse has consumed.
 func (s *Steps) Bytes() int { return s.bytes }
 
-// Parse adds the step that args begin with, and returns the number of its arguments: 0 if args[0] names no step.
+// Parse parses the step at the start of args and appends the step to s. It returns the number of arguments consumed,
+// which is 0 if args[0] is not a step keyword.
 func (s *Steps) Parse(args [][]byte) (used int, err error) {
 	w := &words{rest: args, steps: s}
 	switch {
@@ -98,7 +100,8 @@ func (s *Steps) isTooLong() bool {
 	return len(s.list) > stepsMax || s.args > stepArgsMax || s.bytes > stepBytesMax
 }
 
-// words reads arguments from left to right. They end early if the steps are too long.
+// words consumes the arguments of aggregation steps from left to right. It discards the remaining arguments once the
+// steps exceed their size limits.
 type words struct {
 	rest  [][]byte
 	steps *Steps
@@ -125,7 +128,7 @@ func (w *words) text() (string, error) {
 	return string(word), nil
 }
 
-// ParseCount reads a whole number that is not below least. It may be written as 3.0 or 1e3.
+// ParseCount parses text as an integer n >= least. Float notation, such as 3.0 or 1e3, is accepted.
 func ParseCount(text []byte, least int64) (int64, error) {
 	n, ok := expression.ParseNumber(text)
 	switch {
@@ -145,7 +148,7 @@ func (w *words) count() (int64, error) {
 	return ParseCount([]byte(text), 0)
 }
 
-// list reads a count and as many arguments.
+// list consumes a count and then that many arguments, and returns those arguments.
 func (w *words) list() (list []string, err error) {
 	n, err := w.count()
 	for ; n > 0 && err == nil; n-- {
@@ -156,7 +159,7 @@ func (w *words) list() (list []string, err error) {
 	return list, err
 }
 
-// badArguments returns nil for nil.
+// badArguments wraps err in Redis' message "Bad arguments for <option>". It returns nil if err is nil.
 func badArguments(option string, err error) error {
 	if err == nil {
 		return nil

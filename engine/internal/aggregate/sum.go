@@ -7,23 +7,25 @@ import (
 	"math/bits"
 )
 
-// A digit has 26 bits, so that 2^37 additions need no carry, and a mantissa touches three digits.
+// An exactSum uses base 2^26 digits stored in int64s, so that 2^37 additions need no carry, and a mantissa spans three
+// digits.
 const (
 	digitBits    = 26
 	mantissaBits = 53
-	zeroExponent = -100 * digitBits // of digit 0: below that of the least square of a double
+	// zeroExponent is the binary exponent of digit 0. It is below the exponent of the smallest square of a float64.
+	zeroExponent = -100 * digitBits
 	digitsMax    = 200
 )
 
-// exactSum adds doubles without rounding, so its value does not depend on their order. It is a number with a fixed
-// point, of which only the digits in use take memory.
+// exactSum adds float64 values without rounding, so the sum does not depend on their order. It is a wide fixed-point
+// number that stores only the range of digits in use.
 type exactSum struct {
 	digits  []int64
 	first   int     // the position of digits[0]
 	special float64 // the sum of the infinities and NaNs
 }
 
-// decompose returns m and e of |n| = m * 2^e. REQUIRES: n is finite.
+// decompose splits n so that |n| = mantissa * 2^exponent. REQUIRES: n is finite.
 func decompose(n float64) (mantissa uint64, exponent int) {
 	b := math.Float64bits(n)
 	mantissa, exponent = b&(1<<52-1), int(b>>52&0x7ff)

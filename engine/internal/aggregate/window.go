@@ -2,13 +2,13 @@ package aggregate
 
 import "cmp"
 
-// window takes the place of the first sorter for a Cursor. It keeps references to the first rows behind a position, up
-// to a number of rows and a number of bytes. A reference is a Row with only the given values, which the document does
-// not have, followed by the sort keys.
+// window collects the next batch of rows for a Cursor, in place of the pipeline's first sorter. It keeps the first
+// rows after the cursor's position, up to a row count and a byte limit. To save memory, each row is reduced to a
+// reference: a Row with only the Input.Given values, which cannot be reloaded from the document, and the sort keys.
 type window struct {
 	sorter
-	slots       []int // in the row, for each value of its reference
-	after       *Row  // nil: the window begins with the first row
+	slots       []int // slots[i] is the slot of the full row from which value i of a reference is copied.
+	after       *Row  // after is the last row before the window, or nil if the window begins with the first row.
 	bytes, room int
 	scratch     Row
 }
@@ -40,7 +40,8 @@ func (w *window) add(row *Row) {
 	}
 }
 
-// shrink sorts the references, and drops the last ones until the others fit.
+// shrink sorts the buffered rows and drops rows from the end until at most w.count rows and room bytes remain. The
+// first row is always kept.
 func (w *window) shrink(room int) {
 	w.sort(w.kept)
 	for n := len(w.kept) - 1; n > 0 && (n >= w.count || w.bytes > room); n-- {
@@ -56,7 +57,8 @@ func (w *window) rows() []*Row {
 	return w.kept
 }
 
-// resolve loads the document of a reference, and evaluates the expressions of all stages for it.
+// resolve turns a cursor's row reference into an output row, by loading the document and evaluating the expressions of
+// all stages. passes is false if a FILTER drops the row.
 func (r *Run) resolve(ref *Row) (out Output, passes bool, err error) {
 	row := &r.scratch
 	clear(row.Values)

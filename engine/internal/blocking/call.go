@@ -2,28 +2,31 @@ package blocking
 
 import "github.com/laurocaetano/foxtail/engine/value"
 
-// Call is one blocked call. It never changes, so that a snapshot can be written while others are added and removed.
+// Call is a blocked command, such as a waiting BLPOP. It is immutable, so that a snapshot can be written while calls
+// are added and removed.
 type Call struct {
-	ID         uint64 // the order of IDs is the order in which calls came
-	Origin     uint64 // the process that proposed the call
-	User       string // with Born, the identity on whose behalf the call waits; "": it is not known
-	Born       uint64
-	DB         int
-	Kind       value.Type // of the keys that can serve the call; TypeNone: an absent one
-	DeadlineMs int64      // 0: none
-	// AgainMs is when time alone may have made a key ready; core.Never: no key is waiting for that; 0: time does not
-	// matter.
+	ID     uint64 // IDs increase in the order in which the calls arrived.
+	Origin uint64 // the process that proposed the call
+	// User and Born identify the ACL user on whose behalf the call waits. User is empty if unknown.
+	User string
+	Born uint64
+	DB   int
+	// Kind is the type of key that can wake the call. TypeNone means that the call waits for the key to be absent.
+	Kind       value.Type
+	DeadlineMs int64 // DeadlineMs is the Unix time at which the call times out, or 0 for no timeout.
+	// AgainMs is the Unix time at which the call must be checked again even if no key changes, as for XREADGROUP
+	// CLAIM. It is core.Never if no such check is scheduled now, and 0 if the call never depends on time.
 	AgainMs int64
-	Command any // the row of the command table, a *core.Command
+	Command any // Command is the call's *core.Command.
 	Args    [][]byte
-	Keys    [][]byte // each once, in the order of the arguments
+	Keys    [][]byte // Keys lists the awaited keys in argument order, without duplicates.
 }
 
-// UntilAbsent is in the turn of a call that is blocked until the key is absent (LOCK): these come after all others, so
-// that a change of the key looks at one of them only.
+// UntilAbsent is a bit that is set in Call.Turn for calls that wait until a key is absent (LOCK). The bit sorts these
+// calls after all other waiters, so that a change of the key needs to examine only one of them.
 const UntilAbsent = 1 << 63
 
-// Turn returns the place of a call among those on a key.
+// Turn returns the sort key of the call in a key's queue of waiters. Lower values are served first.
 func (call *Call) Turn() uint64 {
 	if call.Kind == value.TypeNone {
 		return call.ID | UntilAbsent

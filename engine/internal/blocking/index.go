@@ -6,19 +6,19 @@ import "bytes"
 // require that a call was added before.
 type Index struct {
 	count int
-	bytes int // of all calls
+	bytes int // bytes is the accounted memory of all calls.
 
 	byID       callTree
 	byKey      keyTree
-	byDeadline callTree // the calls with DeadlineMs
-	byAgain    callTree // the calls with AgainMs
+	byDeadline callTree // byDeadline holds the calls with a nonzero DeadlineMs.
+	byAgain    callTree // byAgain holds the calls with a nonzero AgainMs.
 }
 
 type callOnKey struct {
 	db   int
 	key  []byte
 	turn uint64
-	call *Call // nil in a pivot
+	call *Call // call is nil in an item that only serves as a search key.
 }
 
 func lessID(a, b *Call) bool { return a.ID < b.ID }
@@ -89,7 +89,8 @@ func (x *Index) Remove(call *Call) {
 	}
 }
 
-// Replace puts a copy with other times in the place of a call, because a snapshot may be reading the old call.
+// Replace replaces old with call, a copy that differs only in its times. Calls are not updated in place because a
+// snapshot may be reading them.
 func (x *Index) Replace(old, call *Call) {
 	x.byID.Set(call)
 	for _, key := range call.Keys {
@@ -134,7 +135,8 @@ func (x *Index) EachKey(db int, visit func(key []byte)) {
 	})
 }
 
-// CountKeys returns the number of keys on which calls are blocked, and how many of those have a call that matches.
+// CountKeys returns the number of keys on which calls are blocked, and the number of those keys with a call for which
+// matches returns true.
 func (x *Index) CountKeys(matches func(*Call) bool) (keys, matching int) {
 	if x.count == 0 {
 		return 0, 0
@@ -157,22 +159,23 @@ func (x *Index) CountKeys(matches func(*Call) bool) (keys, matching int) {
 // Scan calls visit for each call in the order of IDs, until visit returns false.
 func (x *Index) Scan(visit func(*Call) bool) { Frozen{x.byID}.Scan(visit) }
 
-// ScanDeadlines is like Scan for the calls that have a deadline, with the earliest first.
+// ScanDeadlines calls visit for each call that has a timeout, earliest deadline first, until visit returns false.
 func (x *Index) ScanDeadlines(visit func(*Call) bool) { x.byDeadline.Scan(visit) }
 
 // FirstDeadline returns the call with the lowest DeadlineMs above 0.
 func (x *Index) FirstDeadline() (*Call, bool) { return x.byDeadline.Min() }
 
-// FirstAgain returns the call with the lowest AgainMs above 0.
+// FirstAgain returns the call whose timed recheck (Call.AgainMs) is due first, or false if no call has one.
 func (x *Index) FirstAgain() (*Call, bool) { return x.byAgain.Min() }
 
-// HasAgain reports whether any call has an AgainMs.
+// HasAgain reports whether any blocked call can be woken by time alone (its AgainMs is not 0).
 func (x *Index) HasAgain() bool { return x.count > 0 && x.byAgain.Len() > 0 }
 
-// Frozen has the calls of an Index at one moment.
+// Frozen is an immutable snapshot of the blocked calls in an Index.
 type Frozen struct{ byID callTree }
 
-// Freeze returns the calls in constant time. Later changes of the Index do not affect the result.
+// Freeze returns a snapshot of the blocked calls, in constant time. Later changes of the Index do not affect the
+// snapshot.
 func (x *Index) Freeze() Frozen {
 	if x.count == 0 {
 		return Frozen{}

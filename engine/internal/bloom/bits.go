@@ -16,19 +16,21 @@ var zeros [pageBytes]byte
 
 func isZero(b []byte) bool { return bytes.Equal(b, zeros[:len(b)]) }
 
-// owner identifies the one filter that may change a part in place. Clone gives both filters new owners.
+// owner is an identity token for copy-on-write: a filter may modify in place only data tagged with its own token.
+// Filter.Clone gives both filters new tokens.
 type owner struct{ _ byte }
 
-// bitArray is a copy-on-write array of two levels. An absent group or page has only zeros.
+// bitArray is a copy-on-write bit array, stored as groups of pages. A nil group or page reads as zeros.
 type bitArray struct {
 	size   int    // in bytes
-	owner  *owner // of the slice groups
+	owner  *owner // owner identifies the filter that may modify the slice groups in place.
 	groups []*pageGroup
 }
 
 type pageGroup struct {
 	owner *owner
-	owned [pagesPerGroup / 64]uint64 // a bit for each page that belongs to the owner too
+	// owned has a set bit for each page that the group's owner may modify in place.
+	owned [pagesPerGroup / 64]uint64
 	pages [][]byte
 }
 
@@ -40,7 +42,7 @@ func newBitArray(size int, o *owner) bitArray {
 
 func (a *bitArray) pageCount() int { return ceilDiv(a.size, pageBytes) }
 
-// page returns a page for reading.
+// page returns page n of the array, for reading only. An unallocated page reads as zeros.
 func (a *bitArray) page(n int) []byte {
 	if g := a.groups[n/pagesPerGroup]; g != nil && g.pages[n%pagesPerGroup] != nil {
 		return g.pages[n%pagesPerGroup]
@@ -48,7 +50,7 @@ func (a *bitArray) page(n int) []byte {
 	return zeros[:min(pageBytes, a.size-n*pageBytes)]
 }
 
-// ownPage returns a page for writing.
+// ownPage returns page n for writing by the filter with the token o. A shared or unallocated page is copied first.
 func (a *bitArray) ownPage(n int, o *owner) []byte {
 	if a.owner != o {
 		a.owner, a.groups = o, slices.Clone(a.groups)
@@ -79,8 +81,8 @@ func (a *bitArray) set(bit uint64, o *owner) {
 	}
 }
 
-// write overwrites bytes. Pages that stay the same are neither copied nor allocated.
-// REQUIRES: data ends within the array.
+// write copies data into the array at the byte offset. Pages whose content does not change are neither copied nor
+// allocated. REQUIRES: data ends within the array.
 func (a *bitArray) write(offset int, data []byte, o *owner) {
 	for len(data) > 0 {
 		n, at := offset/pageBytes, offset%pageBytes

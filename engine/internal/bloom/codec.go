@@ -63,7 +63,8 @@ func readHeader(r *binread.Reader) *Filter {
 	return f
 }
 
-// Encode appends the snapshot form. After each page, Encode continues with the buffer that drain returns.
+// Encode appends the filter's snapshot encoding to dst. After each page, it passes the buffer to drain, which may
+// flush it, and continues with the buffer that drain returns.
 func (f *Filter) Encode(dst []byte, drain func([]byte) []byte) []byte {
 	dst = f.AppendHeader(dst)
 	for i := range f.layers {

@@ -57,8 +57,8 @@ func New(o Options) (*Filter, error) {
 	return f, f.grow(uint64(o.Capacity), o.ErrorRate)
 }
 
-// WithoutLayers starts a filter from stored parameters, and returns nil if these are invalid. The caller must call
-// AppendLayer before it uses the filter.
+// WithoutLayers returns a filter with the given stored parameters and no layers, or nil if the parameters are invalid.
+// The caller must call AppendLayer before it uses the filter.
 func WithoutLayers(flags, expansion uint64) *Filter {
 	if flags&^(flagExactSize|flagHash64|flagNonScaling) != 0 || expansion > math.MaxUint32 {
 		return nil
@@ -80,7 +80,8 @@ func (f *Filter) AppendLayer(l Layer) error {
 	return nil
 }
 
-// SetLastCount sets the Count of the last layer, which an RDB file has after the bits, and reports whether n is valid.
+// SetLastCount sets the item count of the last layer to n, and reports whether n is valid. The count is set separately
+// because an RDB file stores it after the layer's bits.
 func (f *Filter) SetLastCount(n uint64) bool {
 	if n > countMax {
 		return false
@@ -154,7 +155,7 @@ func (f *Filter) Count() uint64 { return f.count }
 // Capacity returns the sum of the capacities of all layers.
 func (f *Filter) Capacity() uint64 { return f.capacity }
 
-// Flags returns the flags for WithoutLayers.
+// Flags returns the filter's option bits as Redis stores them, and as WithoutLayers accepts them.
 func (f *Filter) Flags() uint64 { return f.flags }
 
 // Expansion returns the factor between the capacities of consecutive layers.
@@ -177,10 +178,11 @@ func (f *Filter) Layers() int { return len(f.layers) }
 // Layer returns the parameters of a layer.
 func (f *Filter) Layer(i int) Layer { return f.layers[i].Layer }
 
-// Probes returns the most bits that one lookup tests.
+// Probes returns the maximum number of bits that one lookup tests.
 func (f *Filter) Probes() int { return f.probes }
 
-// CopiedBytes returns the most bytes of pages that adding so many items to the last layer allocates or copies.
+// CopiedBytes returns an upper bound on the bytes of pages that are allocated or copied when the given number of items
+// is added to the last layer.
 func (f *Filter) CopiedBytes(items int) int {
 	return int(min(uint64(items)*f.last().Hashes*pageBytes, f.last().Bytes))
 }
@@ -194,7 +196,8 @@ func (f *Filter) Bytes() int {
 	return filterOverhead + layerOverhead*len(f.layers) + f.arrayBytes + f.arrayBytes/pageBytes*pageOverhead
 }
 
-// Locate finds an offset in the concatenated bit arrays of all layers. ok is false if the offset is outside.
+// Locate converts a byte offset in the concatenated bit arrays of all layers to a layer and an offset in that layer.
+// ok is false if the offset is out of range.
 func (f *Filter) Locate(offset int64) (layer, offsetInLayer int, ok bool) {
 	for i := 0; i < len(f.layers) && offset >= 0; i++ {
 		size := int64(f.layers[i].Bytes)

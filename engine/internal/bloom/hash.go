@@ -20,7 +20,7 @@ func (f *Filter) hashOf(item []byte) hash {
 	return hash{uint64(start), uint64(murmur32(item, start))}
 }
 
-// tail returns fewer than eight bytes as a little-endian number.
+// tail decodes b, which has fewer than eight bytes, as a little-endian number.
 func tail(b []byte) (n uint64) {
 	for i, c := range b {
 		n |= uint64(c) << (8 * i)

@@ -28,7 +28,7 @@ const (
 // Layer has the parameters of one fixed-size Bloom filter, as Redis stores them.
 type Layer struct {
 	Capacity    uint64
-	Count       uint64 // of the items that were added
+	Count       uint64 // Count is the number of items added to the layer.
 	ErrorRate   float64
 	BitsPerItem float64
 	Hashes      uint64
@@ -61,8 +61,8 @@ func planLayer(capacity uint64, errorRate float64, flags uint64) (Layer, error) 
 	return l, nil
 }
 
-// isValid reports whether lookups stay within the bit array and take bounded time. Unlike current versions of Redis,
-// isValid accepts unused bits at the end, which the first versions have written.
+// isValid reports whether the layer's parameters keep lookups within the bit array and within bounded time. Unlike
+// current versions of Redis, it accepts unused trailing bits, which early versions of the Redis module wrote.
 func (l *Layer) isValid() bool {
 	return l.ErrorRate > 0 && l.ErrorRate < 1 &&
 		l.Hashes >= 1 && l.Hashes <= hashesMax && float64(l.Hashes) == hashesFor(l.BitsPerItem) &&
@@ -70,7 +70,7 @@ func (l *Layer) isValid() bool {
 		l.Capacity <= countMax && l.Count <= countMax
 }
 
-// layer is a Layer with its bits.
+// layer is one fixed-size Bloom filter within a Filter: its parameters and its bit array.
 type layer struct {
 	Layer
 	array bitArray

@@ -2,7 +2,8 @@
 
 package bytekernel
 
-// spanBlocks returns the offset of the first block with a word that differs from all, or len(b).
+// spanBlocks returns the offset of the first 64-byte block of b that contains a 64-bit word other than the given one,
+// or len(b) if there is no such block.
 //
 //go:noescape
 func spanBlocks(b []byte, all uint64) int
@@ -19,7 +20,8 @@ func maxPacked(registers, packed []byte)
 //go:noescape
 func pack(registers, packed []byte)
 
-// fold reduces b, which has at least two blocks and follows bytes with the checksum sum, to one block.
+// fold reduces b by carry-less multiplication to one block, folded, whose CRC-64 equals the checksum sum continued
+// over b. b must have at least two blocks.
 //
 //go:noescape
 func fold(sum uint64, b []byte, factors *[2]uint64, folded *[block]byte)

@@ -82,8 +82,9 @@ func Combine(op Op, dst, a, b []byte) {
 	}
 }
 
-// Tally adds the bits of b to a count: once has the bits that have occurred exactly once, and seen has those that have
-// occurred at all. seen and b are at least as long as once.
+// Tally merges the bitmap b into two accumulators for BITOP ONE. The bitmap once has the bits that were set in exactly
+// one input so far, and the bitmap seen has the bits that were set in any input. seen and b must have at least
+// len(once) bytes.
 func Tally(once, seen, b []byte) {
 	seen, b = seen[:len(once)], b[:len(once)]
 	i := blocks(len(once))

@@ -3,7 +3,7 @@ package bytekernel
 // jones is the polynomial of Redis' CRC-64, with the highest power in the lowest bit.
 const jones = 0x95ac9329ac4bc9b5
 
-// timesX multiplies a remainder by x to the power of n.
+// timesX returns the polynomial r multiplied by x^n, modulo the CRC polynomial.
 func timesX(r uint64, n int) uint64 {
 	for range n {
 		r = r>>1 ^ jones&-(r&1)
@@ -23,11 +23,13 @@ var crcTables = func() (t [8][256]uint64) {
 	return t
 }()
 
-// foldFactors move the two halves of 16 bytes forward by one block. Each exponent is one less than the distance,
-// because a carry-less product of reflected numbers comes out multiplied by x.
+// foldFactors are the CRC folding constants, which advance the two halves of a 16-byte lane by one block. Each
+// exponent is one less than the distance in bits, because a carry-less product of bit-reflected numbers comes out
+// multiplied by x.
 var foldFactors = [2]uint64{timesX(1<<63, 8*block+64-1), timesX(1<<63, 8*block-1)}
 
-// CRC64 continues the checksum of RDB files and DUMP payloads, which begins with 0 and has no inversions.
+// CRC64 updates sum with the bytes of b, using the CRC-64 of RDB files and DUMP payloads. The initial sum is 0, and
+// neither input nor output is inverted.
 func CRC64(sum uint64, b []byte) uint64 {
 	if n := blocks(len(b)); n > block && canFold {
 		var folded [block]byte // has the same checksum as the blocks

@@ -10,14 +10,15 @@ package bytekernel
 // block is the number of bytes that the bitmap and checksum loops take at a time.
 const block = 64
 
-// portable is the choice of plain Go. Each processor numbers its own choices from there on, and a processor that
-// supports a choice supports all lower ones.
+// portable identifies the plain Go implementation. Each architecture gives its SIMD implementations higher numbers,
+// and a CPU that supports one implementation supports all lower ones.
 const portable = 0
 
-// chosen is changed only by tests.
+// chosen is the implementation in use, normally the best one that the CPU supports. Only tests change it.
 var chosen = best
 
-// blocks returns how many of n bytes the assembly handles.
+// blocks returns the number of leading bytes of an n-byte input that the assembly code handles: n rounded down to
+// whole blocks, or 0 without SIMD.
 func blocks(n int) int {
 	if chosen == portable {
 		return 0

@@ -5,7 +5,8 @@ import "bytes"
 // Packed registers have 6 bits each, the first one in the lowest bits of the first byte. Unpacked registers have one
 // byte each. The number of registers is a multiple of 4.
 
-// MaxPacked raises each register to the corresponding packed one.
+// MaxPacked merges HyperLogLog registers: it sets each byte of registers to the maximum of that byte and the
+// corresponding 6-bit register in packed.
 func MaxPacked(registers, packed []byte) {
 	packed = packed[:len(registers)/4*3]
 	i := blocks(len(registers))
@@ -21,7 +22,8 @@ func MaxPacked(registers, packed []byte) {
 	}
 }
 
-// Pack writes the registers to packed. REQUIRES: each register is below 64.
+// Pack encodes HyperLogLog registers of one byte each into packed, with 6 bits each. REQUIRES: each register is below
+// 64.
 func Pack(packed, registers []byte) {
 	packed = packed[:len(registers)/4*3]
 	i := blocks(len(registers))

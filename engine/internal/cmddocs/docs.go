@@ -12,7 +12,7 @@ import (
 //go:embed commands.txt
 var docsText string
 
-// Doc is what commands.txt says about a command.
+// Doc is the documentation of one command, parsed from commands.txt.
 type Doc struct {
 	Name       string // "set", "config|get"
 	Group      string // "string"
@@ -20,7 +20,7 @@ type Doc struct {
 	Summary    string
 	Since      string
 	Complexity string
-	History    [][2]string // version, change
+	History    [][2]string // History holds pairs of a version and the change that it made.
 
 	DeprecatedSince, ReplacedBy string
 
@@ -28,13 +28,14 @@ type Doc struct {
 	Notes    []Note
 	Args     []cmdsyntax.Arg
 	Tips     []string
-	KeyNotes []string // of the last key specs
+	KeyNotes []string // KeyNotes holds the notes of the command's last len(KeyNotes) key specs.
 
-	system         bool              // has the flag syscmd without being internal
-	added, removed map[string]string // version by the name or token of an argument
+	system bool // system is true if the command has the flag syscmd without being internal.
+	// added and removed map an argument's name or token to the version that added or deprecated the argument.
+	added, removed map[string]string
 }
 
-// Note explains one option of a command, or one form of a language that its arguments use.
+// Note documents one option of a command, or one construct of its query or filter syntax.
 type Note struct {
 	Heading    string // "Options", "Query syntax"
 	Term, Text string
@@ -45,7 +46,7 @@ var noteHeadings = map[string]string{
 	"option": "Options", "field": "Attribute types and options", "query": "Query syntax", "filter": "Filter syntax",
 }
 
-// IsUnsupported reports whether the command is known only to refuse it with an explanation.
+// IsUnsupported reports whether Foxtail recognizes the command only in order to refuse it with an explanation.
 func (d *Doc) IsUnsupported() bool { return strings.HasPrefix(d.Summary, "Not supported") }
 
 // IsSystem reports whether COMMAND DOCS shows the flag syscmd for a command.
@@ -54,20 +55,21 @@ func IsSystem(d *Doc) bool { return d.Internal || d.system }
 // IsForUsers reports whether lists of usable commands include the command.
 func (d *Doc) IsForUsers() bool { return !d.Internal && !d.IsUnsupported() }
 
-// docSet is commands.txt in memory.
+// docSet is the parsed content of a command documentation file such as commands.txt.
 type docSet struct {
 	list   []*Doc
 	byName map[string]*Doc
-	terms  map[string]string // types and names of arguments, for Parse
+	terms  map[string]string // terms maps words of syntax lines to argument types and names, for cmdsyntax.Parse.
 }
 
-// docs reads commands.txt when it is called first: a node starts without it.
+// docs returns the parsed commands.txt. The file is parsed on first use, so that parsing does not delay a node's
+// start.
 var docs = sync.OnceValue(func() *docSet { return readDocs(docsText) })
 
 // All lists all entries in the order of commands.txt.
 func All() []*Doc { return docs().list }
 
-// Find returns the entry of "set" or "config|get", nil if there is none.
+// Find returns the documentation of the command with a name such as "set" or "config|get", or nil if there is none.
 func Find(name string) *Doc { return docs().byName[name] }
 
 func readDocs(text string) *docSet {
@@ -164,8 +166,7 @@ func withVersion(versions map[string]string, words, version string) map[string]s
 	return versions
 }
 
-// readArgs derives the arguments from the syntax, and leaves of it what a person
-// reads.
+// readArgs parses d.Syntax into d.Args, and then strips the parser's annotations from d.Syntax for display.
 func (d *Doc) readArgs(terms map[string]string) {
 	names := 1 + strings.Count(d.Name, "|")
 	args := strings.Join(strings.Fields(d.Syntax)[names:], " ")
@@ -178,8 +179,8 @@ func (d *Doc) readArgs(terms map[string]string) {
 	d.Syntax = cmdsyntax.PlainSyntax(d.Syntax)
 }
 
-// date gives arguments the versions that brought them. A choice whose words all
-// came at once has the version itself.
+// date sets the versions in which each of args was added and deprecated, recursively. If all alternatives of a "oneof"
+// argument were added in the same version, that version is set on the parent instead.
 func (d *Doc) date(args []cmdsyntax.Arg) {
 	for i := range args {
 		a := &args[i]

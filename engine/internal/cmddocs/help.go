@@ -14,10 +14,11 @@ var helpLevel4Text string
 
 var helpLevel4 = sync.OnceValue(func() *docSet { return readDocs(helpLevel4Text) })
 
-// ReplyHelp lists the usable subcommands of a command.
+// ReplyHelp replies to the HELP subcommand of the named command with the syntax and summary of each usable subcommand.
 func ReplyHelp(r replies.Reply, name []byte) { docs().replyHelp(r, name) }
 
-// ReplyHelpOfLevel4 is ReplyHelp with the texts of feature level 4.
+// ReplyHelpOfLevel4 replies to the HELP subcommand of the named command with the texts as they were at feature level
+// 4.
 func ReplyHelpOfLevel4(r replies.Reply, name []byte) { helpLevel4().replyHelp(r, name) }
 
 func (s *docSet) replyHelp(r replies.Reply, name []byte) {
@@ -36,8 +37,8 @@ func (s *docSet) replyHelp(r replies.Reply, name []byte) {
 	}
 }
 
-// Help returns what commands.txt says about a command, for a terminal: CONFIG GET
-// is two words. "commands" lists all. It is empty if there is no such command.
+// Help returns the documentation of a command, formatted for a terminal, or "" for an unknown command. words is the
+// command's name, such as ["CONFIG", "GET"]. The single word "commands" lists all commands.
 func Help(words []string) string {
 	name := strings.ToLower(strings.Join(words, "|"))
 	if name == "commands" {
@@ -113,8 +114,8 @@ func listCommands() string {
 	return b.String()
 }
 
-// wrap cuts text into lines of less than 80 characters. The first one begins with
-// first, the others with next.
+// wrap word-wraps text to lines of at most 80 characters. The parameter first is the prefix of the first line, and
+// next is the prefix of all other lines.
 func wrap(text, first, next string) (lines []string) {
 	const width = 80
 	line := first

@@ -39,7 +39,8 @@ func replyHistory(r replies.Reply, history [][2]string) {
 	}
 }
 
-// argReplier replies arguments, and counts which key spec finds each key.
+// argReplier writes the argument descriptions of COMMAND DOCS, and tracks which key spec belongs to the next key
+// argument.
 type argReplier struct {
 	replies.Reply
 	isPattern []bool
@@ -65,7 +66,7 @@ func (r *argReplier) arg(a *cmdsyntax.Arg) {
 		flags = append(flags, "multiple_token")
 	}
 	var token, args any
-	if a.Token != "" || a.Type == "pure-token" { // MIGRATE has an empty one
+	if a.Token != "" || a.Type == "pure-token" { // MIGRATE has an empty token.
 		token = func() { r.BulkString(a.Token) }
 	}
 	if len(a.Args) > 0 {
@@ -77,9 +78,9 @@ func (r *argReplier) arg(a *cmdsyntax.Arg) {
 		Pair{"arguments", args})
 }
 
-// keySpec returns the index of the key spec for an argument, nil if it is no
-// key. Keys have their specs in order; a spec that finds no key (SORT ... BY) is
-// for patterns.
+// keySpec returns the key_spec_index of the next argument, which has the type argType, or nil if the argument has no
+// key spec. Key arguments take the specs in order. A pattern argument, as in SORT BY, takes the spec that is marked in
+// r.isPattern.
 func (r *argReplier) keySpec(argType string) any {
 	switch argType {
 	case "key":
@@ -98,7 +99,7 @@ func (r *argReplier) keySpec(argType string) any {
 	return nil
 }
 
-// ReplyNames replies with a set of names, each after a prefix.
+// ReplyNames replies with a set of status strings, each consisting of prefix and one of names.
 func ReplyNames(r replies.Reply, prefix string, names []string) {
 	r.Set(len(names))
 	for _, n := range names {
@@ -106,13 +107,14 @@ func ReplyNames(r replies.Reply, prefix string, names []string) {
 	}
 }
 
-// Pair is a field of a map in a reply. The value's type chooses its form.
+// Pair is one entry of a map reply for ReplyPairs. Value is a string, an int, a []string, a []Pair, or a func() that
+// writes the value itself.
 type Pair struct {
 	Name  string
 	Value any
 }
 
-// ReplyPairs replies a map, without the pairs that have no text or no names.
+// ReplyPairs replies with pairs as a map. Pairs whose value is nil, "" or an empty []string are omitted.
 func ReplyPairs(r replies.Reply, pairs ...Pair) {
 	pairs = slices.DeleteFunc(pairs, func(p Pair) bool {
 		names, isNames := p.Value.([]string)

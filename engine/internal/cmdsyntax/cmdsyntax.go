@@ -8,20 +8,20 @@ import (
 
 // Arg is one argument of a command, as COMMAND DOCS describes it.
 type Arg struct {
-	Name     string
-	Type     string // string integer double key pattern unix-time pure-token oneof block
-	Token    string // the word before the value; a pure-token is nothing else
+	Name string
+	Type string // string integer double key pattern unix-time pure-token oneof block
+	// Token is the keyword before the value. An argument of the type pure-token has only this keyword.
+	Token    string
 	Since    string
 	Optional bool
 	Multiple bool
-	// MultipleToken: Token is repeated before each value.
+	// MultipleToken is true if Token is repeated before each value.
 	MultipleToken   bool
 	DeprecatedSince string
-	Args            []Arg // of a oneof or a block
+	Args            []Arg // Args holds the nested arguments of the types oneof and block.
 }
 
-// syntaxReader derives arguments from a syntax line; commands.txt explains how
-// it is written.
+// syntaxReader parses the syntax line of a command into Args. The notation is described in cmddocs/commands.txt.
 type syntaxReader struct {
 	words []string
 	at    int
@@ -61,8 +61,8 @@ func (r *syntaxReader) sequence() []Arg {
 	return args
 }
 
-// repeated reads `[x ...]` after x, or just `...`. It returns how many words are
-// repeated; 0 if something else follows.
+// repeated consumes a repetition marker, which is either `[x ...]` after x, or a bare `...`. It returns the number of
+// preceding words that repeat, or 0 if no marker follows.
 func (r *syntaxReader) repeated() int {
 	if r.words[r.at] == "..." {
 		r.at++
@@ -107,7 +107,8 @@ func (r *syntaxReader) argument() Arg {
 
 func isLower(word string) bool { return 'a' <= word[0] && word[0] <= 'z' }
 
-// choice reads alternatives and the closing bracket.
+// choice parses alternatives separated by "|", up to and including the closing bracket. It returns a "oneof" argument,
+// or the only alternative.
 func (r *syntaxReader) choice(start int) Arg {
 	var all []Arg
 	for more := true; more; r.at++ {
@@ -125,8 +126,8 @@ func (r *syntaxReader) choice(start int) Arg {
 	return r.group("oneof", start, all)
 }
 
-// group makes one argument of several that begin at start. It is called by its
-// parts, if nothing else is said.
+// group wraps args, which begin at the word index start, in one argument of the given kind ("block" or "oneof"). By
+// default, the group's name is the names of args joined by "_".
 func (r *syntaxReader) group(kind string, start int, args []Arg) Arg {
 	names := make([]string, len(args))
 	for i := range args {
@@ -142,8 +143,8 @@ func (r *syntaxReader) group(kind string, start int, args []Arg) Arg {
 	return Arg{Name: r.name(strings.Join(names, "_"), bracket+r.words[start]), Type: kind, Args: args}
 }
 
-// name reads a type or a name in parentheses; without one it is that of the
-// terms, or usual.
+// name returns the name or type of the argument just parsed. It consumes an annotation in parentheses if one follows,
+// and otherwise returns r.terms[term] or, failing that, the default in usual.
 func (r *syntaxReader) name(usual, term string) string {
 	if next := r.words[r.at]; next[0] == '(' {
 		r.at++
@@ -155,7 +156,8 @@ func (r *syntaxReader) name(usual, term string) string {
 	return usual
 }
 
-// PlainSyntax leaves out what only Parse needs.
+// PlainSyntax returns a syntax line for display, without the braces and parenthesized annotations that only Parse
+// needs.
 func PlainSyntax(line string) string {
 	inNote := false
 	return strings.Map(func(c rune) rune {

@@ -9,22 +9,23 @@ import (
 
 const (
 	secondsPerDay = 86400
-	secondsMax    = 1 << 55 // the year of such a time fits 32 bits
-	timeBytesMax  = 1023    // of the result of timefmt
+	secondsMax    = 1 << 55 // secondsMax bounds Unix times so that the year fits into 32 bits.
+	timeBytesMax  = 1023    // timeBytesMax limits the length of the result of timefmt.
 )
 
 // date is a time in UTC, in the Gregorian calendar.
 type date struct {
 	unix                 int64
 	year, month, day     int64 // month and day count from 1
-	weekday, yearday     int64 // from 0: Sunday, and the first of January
+	weekday, yearday     int64 // weekday is 0 on Sunday, and yearday is 0 on January 1.
 	hour, minute, second int64
 }
 
 func floorDiv(a, b int64) int64 { return (a - floorMod(a, b)) / b }
 func floorMod(a, b int64) int64 { return (a%b + b) % b }
 
-// daysOf returns the days from 1970 to a date. Its years begin in March, so that a leap day is their last.
+// daysOf returns the number of days from 1970-01-01 to the given date. The formula lets years begin in March, so that
+// a leap day is the last day of a year.
 func daysOf(year, month, day int64) int64 {
 	if month -= 3; month < 0 {
 		year, month = year-1, month+12
@@ -47,7 +48,8 @@ func dateOf(unix int64) date {
 	return d
 }
 
-// ofDate makes a function of a Unix time. Its result is null for another value, and for a time before 1970.
+// ofDate wraps f as an expression function that takes a Unix time. The function returns null for an argument that is
+// not a number, is before 1970 or is too large.
 func ofDate(f func(date) int64) *function {
 	return &function{1, 1, func(_ *Evaluator, _ string, args []Value) Value {
 		if n, ok := args[0].AsNumber(); ok && n >= 0 && n < secondsMax {
@@ -62,12 +64,13 @@ var (
 	monthNames   = strings.Fields(`January February March April May June July August September October November
 		December`)
 
-	// shorthands are the conversions of strftime that stand for others, in the C locale.
+	// shorthands maps strftime's composite specifiers, such as %F, to their expansions in the C locale.
 	shorthands = map[byte]string{'c': "%a %b %e %T %Y", 'D': "%m/%d/%y", 'x': "%m/%d/%y", 'F': "%Y-%m-%d",
 		'T': "%H:%M:%S", 'X': "%H:%M:%S", 'R': "%H:%M", 'r': "%I:%M:%S %p", 'h': "%b", 'n': "\n", 't': "\t"}
 )
 
-// conversion cuts the conversion that follows a percent sign from a layout. Its letter is 0 at the end of the layout.
+// conversion parses one strftime specifier from layout, which is the text after a percent sign. It returns the
+// optional flag, the letter and the remaining layout. letter is 0 if layout is empty.
 func conversion(layout string) (flag, letter byte, rest string) {
 	if len(layout) > 1 && strings.IndexByte("-_0^EO", layout[0]) >= 0 {
 		flag, layout = layout[0], layout[1:]
@@ -95,7 +98,7 @@ func formatTime(ev *Evaluator, name string, args []Value) Value {
 	return Value{Kind: Null}
 }
 
-// append adds a date as strftime does. It ends soon after timeBytesMax.
+// append formats d with a strftime layout and appends the text to dst. It stops early once dst exceeds timeBytesMax.
 func (d *date) append(dst []byte, layout string) []byte {
 	for layout != "" && len(dst) <= timeBytesMax {
 		if layout[0] != '%' {
@@ -203,7 +206,8 @@ type timeReader struct {
 	hasDay, isYearday bool
 }
 
-// parseTime returns the Unix time of a text with a layout, or null. As in Redis, an offset from UTC has no effect.
+// parseTime implements parsetime(text, layout). It returns the Unix time, or null if the text does not match the
+// strptime layout. As in Redis, a UTC offset is ignored.
 func parseTime(ev *Evaluator, args []Value) Value {
 	r := timeReader{date: date{year: 1900, month: 1}, text: args[0].Text}
 	if !ev.take(16*len(args[1].Text)) || !r.read(string(args[1].Text)) {
@@ -304,7 +308,7 @@ func (r *timeReader) digits(count int, least, most int64) (n int64, ok bool) {
 	return n, ok && n >= least && n <= most
 }
 
-// name reads one of the names, or its first three letters.
+// name consumes one of names, or its three-letter abbreviation, ignoring case, and returns its index in names.
 func (r *timeReader) name(names []string) (position int64, ok bool) {
 	for i, name := range names {
 		for _, n := range []int{len(name), min(len(name), 3)} {

@@ -11,16 +11,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 )
 
-// Env is the row or document of an evaluation.
+// Env gives an expression access to the properties of the current row or document, and limits the bytes that it
+// processes.
 type Env interface {
-	// Property returns the value of a slot of Node.Bind. In an index, Missing stands for a value that cannot be read.
+	// Property returns the value of the property to which Node.Bind has assigned slot. In the FILTER of an index,
+	// Missing means that the value cannot be read.
 	Property(slot int) Value
-	// Take is told of the length of each operand, and of other bytes that an evaluation reads or makes. If Take
-	// returns false, the evaluation ends with ErrTooLarge.
+	// Take is called with the length of each operand, and with other bytes that the evaluation reads or produces. If
+	// Take returns false, the evaluation ends with ErrTooLarge.
 	Take(bytes int) bool
 }
 
-// ErrTooLarge is the error of an evaluation that Env.Take has ended.
+// ErrTooLarge is returned when an evaluation exceeds the byte limit that Env.Take enforces.
 var ErrTooLarge = errors.New("The expressions read and make too many bytes for one row")
 
 var errNotNumeric = errors.New("Could not convert value to a number")
@@ -112,7 +114,7 @@ func (ev *Evaluator) value(e *Node) Value {
 	return ev.fail(errNotNumeric)
 }
 
-// missingError is the name of a property that a row lacks.
+// missingError is the error for a property that the row lacks. Its value is the property's name.
 type missingError string
 
 func (name missingError) Error() string {
@@ -160,8 +162,8 @@ func calculate(op string, a, b float64) float64 {
 	return exactmath.Pow(a, b)
 }
 
-// remainder returns the same as math.Mod, which takes a step for each bit between the exponents, and so up to 500 times
-// the price of an operator.
+// remainder returns the same result as math.Mod, but faster. math.Mod iterates once per bit of difference between the
+// exponents, which can take 500 times the work that is charged for an operator.
 func remainder(a, b float64) float64 {
 	if b == 0 || math.IsInf(a, 0) || !(math.Abs(a) >= math.Abs(b)) {
 		return math.Mod(a, b)
@@ -177,8 +179,9 @@ func remainder(a, b float64) float64 {
 	return math.Copysign(math.Ldexp(float64(rest), exponentB-53), a)
 }
 
-// compare compares two strings by their bytes, and a number with a string that reads as a number. In an index, every
-// comparison with null is false.
+// compare evaluates the comparison operator op on a and b, and returns 1 or 0. Two strings are compared bytewise, and
+// a string compared with a number is parsed as a number. In the FILTER of an index, every comparison with null is
+// false.
 func (ev *Evaluator) compare(op string, a, b *Value) Value {
 	if ev.Use == InIndex && (a.Kind == Null || b.Kind == Null) {
 		return truth(false)
@@ -202,7 +205,8 @@ func (ev *Evaluator) compare(op string, a, b *Value) Value {
 	return truth(order >= 0)
 }
 
-// order returns false for values that have no order, and so are not equal.
+// order returns -1, 0 or 1 as a is less than, equal to or greater than b. ok is false if the values are not
+// comparable, in which case they count as unequal.
 func (ev *Evaluator) order(a, b *Value) (order int, ok bool) {
 	switch {
 	case a.Kind == String && b.Kind == String:
@@ -210,12 +214,12 @@ func (ev *Evaluator) order(a, b *Value) (order int, ok bool) {
 	case ev.Use == InIndex:
 	case a.Kind == Null || b.Kind == Null:
 		return cmp.Compare(a.Kind, b.Kind), true
-	case a.Kind == List && b.Kind == List: // by their first items
+	case a.Kind == List && b.Kind == List: // Lists are compared by their first items.
 		if x, y := a.Items(), b.Items(); len(x) > 0 && len(y) > 0 && ev.take(len(x[0].Text)) {
 			return ev.order(&x[0], &y[0])
 		}
 		return cmp.Compare(len(a.Items()), len(b.Items())), true
-	case a.Kind != Number && b.Kind != Number: // beside a string, a list is empty
+	case a.Kind != Number && b.Kind != Number: // Compared with a string, a list counts as the empty string.
 		return bytes.Compare(a.Text, b.Text), true
 	}
 	x, ok1 := ev.number(a)

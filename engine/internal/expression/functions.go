@@ -14,7 +14,7 @@ import (
 type callback func(ev *Evaluator, name string, args []Value) Value
 
 type function struct {
-	least, most int // arguments
+	least, most int // least and most are the minimum and maximum number of arguments.
 	call        callback
 }
 
@@ -61,7 +61,7 @@ func numeric(f func(float64) float64) *function {
 	}}
 }
 
-// log2 is exact for powers of two.
+// log2 returns the binary logarithm of x. The result is exact for powers of two.
 func log2(x float64) float64 {
 	if fraction, exponent := math.Frexp(x); fraction == 0.5 {
 		return float64(exponent - 1)
@@ -88,7 +88,7 @@ func toString(ev *Evaluator, name string, args []Value) Value {
 	return StringOf(args[0].Text)
 }
 
-// These are the tests of a type, as the errors of Redis name them.
+// These are the names of Redis' argument type checks, which appear verbatim in its error messages.
 const (
 	isString     = "VALIDATE_ARG__STRING(v, 0)"
 	isNumberType = "VALIDATE_ARG__TYPE(v, RSValueType_Number)"
@@ -100,7 +100,7 @@ func (ev *Evaluator) wrongType(name string, args []Value, i int, test string) Va
 	return ev.fail(fmt.Errorf("Invalid type (%d) for argument %d in function '%s'. %s was false.", code, i, name, test))
 }
 
-// ofStrings makes a function whose arguments are all strings.
+// ofStrings wraps f in a callback that fails with a type error unless all arguments are strings.
 func ofStrings(f func(ev *Evaluator, args []Value) Value) callback {
 	return func(ev *Evaluator, name string, args []Value) Value {
 		for i := range args {
@@ -118,7 +118,8 @@ func startsWith(_ *Evaluator, args []Value) Value {
 	return truth(bytes.HasPrefix(args[0].Text, args[1].Text))
 }
 
-// countMatches counts matches that overlap only in a query.
+// countMatches implements contains(text, substring), which returns the number of occurrences. Overlapping occurrences
+// count in an aggregation, but not in the FILTER of an index.
 func countMatches(ev *Evaluator, args []Value) Value {
 	text, wanted, count := args[0].Text, args[1].Text, 0
 	switch {
@@ -169,7 +170,7 @@ func substring(ev *Evaluator, name string, args []Value) Value {
 	return StringOf(text[:ev.offsetIn(text, args[2].Number)])
 }
 
-// offsetIn returns a position within text. A negative number counts from its end.
+// offsetIn converts n to a byte offset in [0, len(text)]. A negative n counts from the end of text.
 func (ev *Evaluator) offsetIn(text []byte, n float64) int64 {
 	if ev.Use == InQuery {
 		n = min(n, math.MaxInt32)
@@ -181,7 +182,8 @@ func (ev *Evaluator) offsetIn(text []byte, n float64) int64 {
 	return min(max(offset, 0), int64(len(text)))
 }
 
-// split returns the pieces of a text between any of the separators, trimmed, and without the empty ones.
+// split implements split(text, separators, trimmed). It splits text at any separator byte, trims each piece, and
+// returns the list of non-empty pieces.
 func split(ev *Evaluator, args []Value) Value {
 	var isSeparator, isTrimmed [256]bool
 	sets := [][]byte{nil, []byte(","), []byte(" ")}
@@ -215,7 +217,8 @@ func split(ev *Evaluator, args []Value) Value {
 	return ListOf(items)
 }
 
-// format replaces each %s by the next argument.
+// format implements the expression function format(layout, args...), which replaces each %s in layout with the next
+// argument.
 func format(ev *Evaluator, name string, args []Value) Value {
 	if args[0].Kind != String {
 		return ev.wrongType(name, args, 0, isString)
@@ -250,7 +253,8 @@ func format(ev *Evaluator, name string, args []Value) Value {
 	}
 }
 
-// appendInPieces reports the bytes to Env.Take while it copies them, so that a long copy can yield.
+// appendInPieces appends text to dst in chunks and reports each chunk to Env.Take, so that a long copy can be
+// suspended.
 func (ev *Evaluator) appendInPieces(dst, text []byte) []byte {
 	const pieceBytes = 64 << 10
 	for len(text) > 0 && ev.take(min(len(text), pieceBytes)) {
@@ -260,7 +264,8 @@ func (ev *Evaluator) appendInPieces(dst, text []byte) []byte {
 	return dst
 }
 
-// geoDistance returns the meters between two places, each "longitude,latitude" or two numbers, or else NaN.
+// geoDistance implements geodistance(), which returns the distance in meters between two points. Each point is a
+// "longitude,latitude" string or two numbers. Invalid arguments give NaN.
 func geoDistance(_ *Evaluator, _ string, args []Value) Value {
 	const earthRadius, radian = 6372797.560856, math.Pi / 180
 	var degrees []float64

@@ -15,11 +15,12 @@ type Node struct {
 	operands []*Node
 	function *function
 	constant Value
-	name     string // of a property
-	slot     int    // of a property: see Bind
+	name     string // name is the property's name, if op is "@".
+	slot     int    // slot is the number that Bind has assigned to the property.
 }
 
-// Use says where an expression stands.
+// Use says whether an expression belongs to an index definition or to an aggregation. The two have different limits
+// and semantics.
 type Use uint8
 
 const (
@@ -29,16 +30,18 @@ const (
 	InQuery
 )
 
-// limits has the bounds of each Use. The FILTER of an index runs for each write, so it is small.
+// limits holds the maximum size of an expression for each Use. The FILTER of an index runs on every write, so its
+// limits are small.
 var limits = [...]struct {
 	subject      string
 	bytes, nodes int
 }{InIndex: {"FILTER", 16 << 10, 512}, InQuery: {"An expression", 1 << 20, 16384}}
 
-// operators are those with two operands, from the weakest to the strongest. ! stands between && and the comparisons.
+// operators lists the binary operators by increasing precedence. The unary ! binds tighter than && and less tightly
+// than the comparisons.
 var operators = [][]string{{"||"}, {"&&"}, {"==", "!=", "<=", ">=", "<", ">"}, {"+", "-"}, {"*", "/", "%"}, {"^"}}
 
-const comparisons = 2 // in operators
+const comparisons = 2 // comparisons is the index of the comparison operators in the table operators.
 
 type parser struct {
 	use   Use
@@ -48,7 +51,7 @@ type parser struct {
 	err   error
 }
 
-// Parse reads an expression.
+// Parse parses text into an expression tree, with the size limits and functions that apply to use.
 func Parse(text string, use Use) (*Node, error) {
 	if most := limits[use]; len(text) > most.bytes {
 		return nil, fmt.Errorf("%s is limited to %d bytes", most.subject, most.bytes)
@@ -88,14 +91,15 @@ func (p *parser) take(token string) bool {
 	return isNext
 }
 
-// count notes one more node, and so also bounds the depth.
+// count counts one syntax tree node and fails the parse if the node limit is exceeded. That limit also bounds the
+// recursion depth.
 func (p *parser) count() {
 	if p.nodes++; p.nodes > limits[p.use].nodes {
 		p.fail("%s is limited to %d values and operators", limits[p.use].subject, limits[p.use].nodes)
 	}
 }
 
-// parse reads an expression whose operators are at least as strong as those of the level.
+// parse parses an expression whose binary operators have at least the precedence of operators[level].
 func (p *parser) parse(level int) *Node {
 	if level == len(operators) {
 		return p.parseOperand()
@@ -171,7 +175,8 @@ func isNameByte(b byte) bool {
 	return b == '_' || '0' <= b && b <= '9' || 'a' <= b|0x20 && b|0x20 <= 'z'
 }
 
-// takeWhile returns the bytes that belong to a token, without the backslashes that escape signs and spaces.
+// takeWhile consumes and returns bytes for as long as belongs accepts them. A backslash escapes punctuation or a
+// space, and is removed.
 func (p *parser) takeWhile(belongs func(byte) bool) string {
 	var token []byte
 	for ; p.at < len(p.text); p.at++ {
@@ -207,10 +212,12 @@ func (p *parser) parseCall(name string) *Node {
 	return e
 }
 
-// Shown returns a client's text as it can stand in an error: short, and in one line.
+// Shown prepares a client's text for quoting in an error message, by truncating it to 256 bytes and reducing it to one
+// line.
 func Shown(text string) string { return replytext.OneLine(text[:min(len(text), 256)]) }
 
-// Bind gives each property the number that Env.Property gets for it, from left to right.
+// Bind resolves each @property of the expression, from left to right, by calling slotOf. Evaluation later passes the
+// returned slot to Env.Property.
 func (e *Node) Bind(slotOf func(name string) (int, error)) (err error) {
 	if e.op == "@" {
 		e.slot, err = slotOf(e.name)

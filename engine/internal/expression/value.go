@@ -14,7 +14,7 @@ import (
 // Kind is the type of a Value.
 type Kind uint8
 
-// These are the types of values, in the order of Compare.
+// These are the kinds of a Value. Compare sorts values of different kinds in this order.
 const (
 	Missing Kind = iota // a row does not have the property
 	Null
@@ -31,23 +31,23 @@ type Value struct {
 	more   *more
 }
 
-// more has the parts that few values need.
+// more holds the rarely needed parts of a Value: the items of a list, and an alternative text for replies.
 type more struct {
 	items []Value
 	shown []byte
-	size  int // of items and shown
+	size  int // size is the memory of the fields items and shown, in bytes.
 }
 
 // ValueBytes is the memory of a Value without its text.
 const ValueBytes = 48
 
-// NumberOf returns a Number.
+// NumberOf returns n as a Value of the kind Number.
 func NumberOf(n float64) Value { return Value{Kind: Number, Number: n} }
 
-// StringOf returns a String, which shares the bytes.
+// StringOf returns text as a Value of the kind String, without copying the bytes.
 func StringOf(text []byte) Value { return Value{Kind: String, Text: text} }
 
-// ListOf returns a List, which shares the items.
+// ListOf returns items as a Value of the kind List, without copying the slice.
 func ListOf(items []Value) Value {
 	m := &more{items: items, size: ValueBytes}
 	for i := range items {
@@ -56,13 +56,14 @@ func ListOf(items []Value) Value {
 	return Value{Kind: List, more: m}
 }
 
-// ShownAs returns v with another text for replies. REQUIRES: v is no List.
+// ShownAs returns a value that behaves like v in expressions but appears as text in replies. REQUIRES: v is not a
+// List.
 func (v Value) ShownAs(text []byte) Value {
 	v.more = &more{shown: text, size: ValueBytes + len(text)}
 	return v
 }
 
-// Shown returns the text of ShownAs, or nil.
+// Shown returns the reply text that ShownAs has attached to v, or nil if there is none.
 func (v *Value) Shown() []byte {
 	if v.more == nil {
 		return nil
@@ -78,7 +79,7 @@ func (v *Value) Items() []Value {
 	return v.more.items
 }
 
-// Size returns the memory of a value if it shares nothing.
+// Size returns the memory of v in bytes, including text and list items that v may share with other values.
 func (v *Value) Size() int {
 	if v.more != nil {
 		return ValueBytes + len(v.Text) + v.more.size
@@ -102,7 +103,8 @@ func (v *Value) IsTrue() bool {
 	return v.Kind == Number && v.Number != 0 || v.Kind == String && len(v.Text) > 0 || len(v.Items()) > 0
 }
 
-// AsNumber returns a Number, or the number in a String. As in Redis, the empty string is 0.
+// AsNumber converts a Number or a numeric String to a float64. ok is false for other values. As in Redis, the empty
+// string is 0.
 func (v *Value) AsNumber() (n float64, ok bool) {
 	if v.Kind != String {
 		return v.Number, v.Kind == Number
@@ -133,7 +135,8 @@ func Compare(a, b *Value) int {
 	return bytes.Compare(a.Shown(), b.Shown())
 }
 
-// Canonical returns the one form of values that Compare finds equal: without -0, and with one NaN.
+// Canonical returns v with -0 replaced by 0 and any NaN by the standard NaN, so that numbers that Compare finds equal
+// have the same bits.
 func (v Value) Canonical() Value {
 	if v.Number == 0 {
 		v.Number = 0
@@ -144,11 +147,11 @@ func (v Value) Canonical() Value {
 }
 
 const (
-	isShown      = 0x80 // in the first byte of an encoded value
+	isShown      = 0x80 // isShown is the first byte of an encoded value that has a text from ShownAs.
 	listDepthMax = 1024
 )
 
-// Append adds the encoded value to dst. Read reads it.
+// Append appends the binary encoding of v to dst. The function Read decodes it.
 func (v *Value) Append(dst []byte) []byte {
 	if shown := v.Shown(); shown != nil {
 		dst = append(binary.AppendUvarint(append(dst, isShown), uint64(len(shown))), shown...)
@@ -157,7 +160,7 @@ func (v *Value) Append(dst []byte) []byte {
 	case Number:
 		n := v.Number
 		if n != n {
-			n = math.NaN() // its other bits depend on the processor
+			n = math.NaN() // The sign and payload of a NaN depend on the processor.
 		}
 		dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(n))
 	case String:
@@ -171,7 +174,7 @@ func (v *Value) Append(dst []byte) []byte {
 	return dst
 }
 
-// Read reads what Value.Append has written. The value shares the bytes of the reader.
+// Read decodes a value that Value.Append has encoded. The value aliases the reader's buffer.
 func Read(r *binread.Reader) Value { return read(r, 0) }
 
 func read(r *binread.Reader, depth int) (v Value) {
@@ -202,7 +205,8 @@ func read(r *binread.Reader, depth int) (v Value) {
 	return v
 }
 
-// AppendNumber adds a number as Redis shows it in a row: an integer in full, or 12 digits.
+// AppendNumber appends n to dst as Redis formats numbers in aggregation results: an integer in full, and other numbers
+// with 12 significant digits.
 func AppendNumber(dst []byte, n float64) []byte {
 	switch {
 	case n != n:
@@ -217,13 +221,13 @@ func AppendNumber(dst []byte, n float64) []byte {
 	return strconv.AppendFloat(dst, n, 'g', 12, 64)
 }
 
-// ParseNumber reads a double. Infinities are numbers; NaN and what is too large for a double are not.
+// ParseNumber parses text as a float64. It accepts infinities, and rejects NaN and numbers that overflow.
 func ParseNumber(text []byte) (float64, bool) {
 	if len(text) == 0 || len(text) > 5000 {
 		return 0, false
 	}
 	whole, i := 0.0, 0
-	for ; i < min(len(text), 15) && text[i]-'0' <= 9; i++ { // so many digits are exact
+	for ; i < min(len(text), 15) && text[i]-'0' <= 9; i++ { // Up to 15 digits are exact in a float64.
 		whole = float64(whole*10) + float64(text[i]-'0')
 	}
 	if i == len(text) {

@@ -4,13 +4,12 @@ package glob
 // Match reports whether s matches the glob-style pattern as Redis understands
 // it: * ? [abc] [^a-z] and \ to escape.
 //
-// A "*" only ever needs to be tried again from the last one seen, as a match
-// of what precedes it can't get better by moving an earlier one. So the work
-// is bounded by len(pattern) * len(s), however many stars there are.
+// On a mismatch, only the most recent "*" needs backtracking, because extending an earlier "*" cannot produce
+// additional matches. The work is therefore bounded by len(pattern) * len(s), however many stars there are.
 func Match(pattern, s []byte) bool { return MatchReporting(pattern, s, nil) }
 
-// MatchWithin is Match with a limit on the work, which is counted in bytes of the pattern that are tried. If the
-// returned work is above the limit, the match was abandoned, and matched is false.
+// MatchWithin reports whether s matches the glob pattern, with a limit on the work, which is counted in pattern bytes
+// compared. If the returned work exceeds limit, the match was abandoned, and matched is false.
 func MatchWithin(pattern, s []byte, limit int) (matched bool, work int) {
 	if len(pattern) > limit {
 		return false, len(pattern)
@@ -23,17 +22,18 @@ func MatchWithin(pattern, s []byte, limit int) (matched bool, work int) {
 	return matched && work <= limit, work
 }
 
-// BytesPerStep is how many bytes of a pattern are tried in the time for one element.
+// BytesPerStep is the number of compared pattern bytes that count as one step of work.
 const BytesPerStep = 16
 
-// MatchReporting is Match. If progress is not nil, a long match calls progress now and then, and fails when progress
-// returns false.
+// MatchReporting reports whether s matches the glob pattern. If progress is not nil, a long match calls it
+// periodically with the steps of work done, and gives up with false if progress returns false.
 func MatchReporting(pattern, s []byte, progress func(steps int) bool) bool {
 	matched, _ := matchCounting(pattern, s, progress)
 	return matched
 }
 
-// matchCounting is match. It also returns how many bytes it has tried since the last call of progress.
+// matchCounting reports whether s matches the glob pattern, and periodically reports its work to progress, which may
+// be nil. tried is the number of bytes compared since the last report.
 func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bool, tried int) {
 	const sliceSteps = 256
 	p, i := 0, 0
@@ -68,7 +68,8 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			return false, tried
 		}
 		from++
-		if lit := pattern[star]; !isSpecial(lit) { // each attempt that fails at its first byte counts as one
+		// Skip to the next occurrence of the literal. Each skipped byte counts as one comparison.
+		if lit := pattern[star]; !isSpecial(lit) {
 			for ; from < len(s) && s[from] != lit && tried+1 < sliceSteps*BytesPerStep; from++ {
 				tried++
 			}
@@ -81,7 +82,7 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 	return p == len(pattern), tried
 }
 
-// isSpecial reports whether a byte of a pattern stands for something else than itself.
+// isSpecial reports whether c is a glob metacharacter.
 func isSpecial(c byte) bool { return c == '*' || c == '?' || c == '[' || c == '\\' }
 
 // matchOne matches one byte against the element of the pattern at p and
@@ -100,8 +101,8 @@ func matchOne(pattern []byte, p int, c byte) (next int, ok bool) {
 	return p + 1, pattern[p] == c
 }
 
-// matchClass matches c against the class whose "[" stands before p. A class
-// that is never closed ends with the pattern.
+// matchClass matches c against the character class whose "[" is at pattern[p-1], and returns the offset after the
+// class. An unclosed class extends to the end of the pattern.
 func matchClass(pattern []byte, p int, c byte) (next int, ok bool) {
 	not := p < len(pattern) && pattern[p] == '^'
 	if not {
@@ -142,8 +143,8 @@ func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 	return pattern, true
 }
 
-// EndsWithStar reports whether the last byte of a pattern is a star that stands for anything: it is not escaped, and in
-// no class.
+// EndsWithStar reports whether pattern ends with a wildcard "*", that is, a star that is neither escaped nor inside a
+// character class.
 func EndsWithStar(pattern string) (is bool) {
 	inClass := false
 	for i := 0; i < len(pattern); i++ {

@@ -3,14 +3,14 @@ package indextimes
 
 import "sort"
 
-// Times maps log indexes to times: a key's version is an index, and OBJECT IDLETIME
-// needs a time. It is part of the state. It has at most one mark for each second, and fewer
-// for the past, so that its size is bounded.
+// Times maps Raft log indexes to approximate times. OBJECT IDLETIME needs the mapping, because a key stores only the
+// index of its last write. Times is part of the replicated state. It keeps at most one sample per second, and thins
+// out older samples to bound its size.
 type Times struct {
 	Marks []Mark // ascending in both fields
 }
 
-// Mark is the time of one entry.
+// Mark is one sample of Times: the index and timestamp of a log entry.
 type Mark struct {
 	Index  uint64
 	UnixMs int64
@@ -22,7 +22,7 @@ const (
 	markStepMs = 1000
 )
 
-// Note adds a mark for an entry, unless the last one is less than a second old.
+// Note records the timestamp of the log entry at index, unless the previous sample is less than a second older.
 func (a *Times) Note(index uint64, unixMs int64) {
 	n := len(a.Marks)
 	if n > 0 && unixMs-a.Marks[n-1].UnixMs < markStepMs {
@@ -34,7 +34,7 @@ func (a *Times) Note(index uint64, unixMs int64) {
 	a.Marks = append(a.Marks, Mark{index, unixMs})
 }
 
-// thin drops every second mark of the older three quarters.
+// thin frees space by dropping every other sample from the oldest three quarters of a.Marks.
 func (a *Times) thin() {
 	older := len(a.Marks) * 3 / 4
 	kept := a.Marks[:0]
@@ -46,8 +46,8 @@ func (a *Times) thin() {
 	a.Marks = kept
 }
 
-// TimeOf returns the time of the last mark that is not after an index; none if there is no
-// such mark.
+// TimeOf returns the approximate Unix time in milliseconds of the log entry at index, from the last sample at or
+// before that entry. Without such a sample, it returns the parameter none.
 func (a *Times) TimeOf(index uint64, none int64) int64 {
 	i := sort.Search(len(a.Marks), func(i int) bool { return a.Marks[i].Index > index })
 	if i == 0 {

@@ -1,4 +1,5 @@
-// Package keyrange visits the keys of several keyspaces in one order, as RANGE needs for the parts of database 0.
+// Package keyrange iterates over several keyspaces in merged key order. The RANGE command needs this when database 0
+// is partitioned by hash slot.
 package keyrange
 
 import (
@@ -30,7 +31,7 @@ func Each(spaces iter.Seq2[int, *keyspace.Space], z *Bounds, reverse bool, f fun
 		runs[0].space.Range(r.from, r.to, reverse, f)
 		return
 	}
-	for { // parts of database 0
+	for { // Merge the partitions of database 0.
 		var next *keyRun
 		for _, run := range runs {
 			if run.fill() && (next == nil || (bytes.Compare(run.keys[0].Key(), next.keys[0].Key()) < 0) != reverse) {
@@ -44,21 +45,21 @@ func Each(spaces iter.Seq2[int, *keyspace.Space], z *Bounds, reverse bool, f fun
 	}
 }
 
-// after returns the first key after another one.
+// after returns the smallest possible key that sorts after key.
 func after(key []byte) []byte { return append(bytes.Clone(key), 0) }
 
-// keyRun goes through the keys of one keyspace, some at a time.
+// keyRun iterates over a key range of one keyspace in batches.
 type keyRun struct {
 	space    *keyspace.Space
 	from, to []byte
 	reverse  bool
-	keys     []keyspace.Record // the next ones
-	ended    bool              // no others come after them
+	keys     []keyspace.Record // keys holds the unconsumed records of the current batch.
+	ended    bool              // ended is true if the current batch is the last one.
 }
 
 const keyRunMax = 32
 
-// fill reports whether there is another key.
+// fill loads the next batch into r.keys if the current batch is used up, and reports whether a key is available.
 func (r *keyRun) fill() bool {
 	if len(r.keys) > 0 || r.ended {
 		return len(r.keys) > 0

@@ -4,27 +4,28 @@ package keyuse
 
 import "math"
 
-// Table knows the use of keys by their hashes. Keys may share a place.
+// Table records the last access time and the access frequency of keys, in buckets indexed by key hash. Keys whose
+// hashes collide share a bucket.
 type Table struct {
-	logFactor  uint64 // the larger, the slower counts grow
-	decayTicks uint64 // the time that takes one from a count; 0: counts never fall
+	logFactor  uint64 // logFactor is lfu-log-factor. A larger value makes counters grow more slowly.
+	decayTicks uint64 // decayTicks is the idle time after which a counter drops by one. Zero disables decay.
 
-	bits   int      // of a hash, for its place
-	ticks  []uint32 // of the last use
-	counts []uint8  // logarithmic, as in Redis
-	news   []uint32 // hashes of the keys used here that the other nodes do not know of
-	state  uint64   // of the random numbers
+	bits   int      // bits is the number of leading hash bits that select a bucket.
+	ticks  []uint32 // ticks holds each bucket's last access time.
+	counts []uint8  // counts holds each bucket's logarithmic LFU counter, as in Redis.
+	news   []uint32 // news holds the hashes of locally accessed keys that the other nodes have not been told about.
+	state  uint64   // state is the state of the random generator for counter increments.
 }
 
 const (
 	bitsMin    = 12
 	bitsMax    = 26
 	newsMax    = 1 << 17
-	countFirst = 5 // of a new key
+	countFirst = 5 // countFirst is the LFU counter of a new key.
 	tickMs     = 100
 )
 
-// Tick converts unix milliseconds to the time of a Table.
+// Tick converts Unix milliseconds to the 100 ms ticks in which a Table measures time.
 func Tick(unixMs int64) uint32 { return uint32(unixMs / tickMs) }
 
 // New returns an empty table with the defaults of Redis.
@@ -40,10 +41,11 @@ func (u *Table) Tune(logFactor, decayMinutes int64) {
 	u.decayTicks = uint64(min(decayMinutes, math.MaxInt32)) * (60_000 / tickMs)
 }
 
-// place returns where a key is kept. The order is that of hashes, as in a database.
+// place returns the bucket of a key's hash. Buckets are ordered by hash, like the keys in a database.
 func (u *Table) place(hash uint32) uint32 { return hash >> (32 - u.bits) }
 
-// Note records the use of a key; here says that the other nodes do not see this use. REQUIRES: MakeRoom was called.
+// Note records an access, at the time tick, to the key with the given hash. The parameter here is true if only this
+// node sees the access, which is then queued for TakeNews. REQUIRES: MakeRoom was called.
 func (u *Table) Note(hash, tick uint32, here bool) {
 	at := u.place(hash)
 	old := u.ticks[at]
@@ -64,7 +66,8 @@ func (u *Table) Note(hash, tick uint32, here bool) {
 	}
 }
 
-// Of returns the count of a key at tick, and the tick of its last use, which is 0 if no use is known.
+// Of returns the LFU counter of the key with the given hash, decayed to the time tick, and the tick of the key's last
+// access, which is 0 if unknown.
 func (u *Table) Of(hash, tick uint32) (count uint8, used uint32) {
 	if u.bits == 0 {
 		return countFirst, 0
@@ -84,14 +87,15 @@ func (u *Table) decayed(at, tick uint32) uint8 {
 	return u.counts[at] - uint8(min(uint64(idle)/u.decayTicks, uint64(u.counts[at])))
 }
 
-// TakeNews returns the hashes of the keys that were used only here since the last call.
+// TakeNews returns and clears the hashes of the keys whose accesses only this node has seen.
 func (u *Table) TakeNews() (hashes []uint32) {
 	hashes, u.news = u.news, nil
 	return hashes
 }
 
-// MakeRoom keeps two to four times as many places as there are keys: where two keys share a place, the colder key
-// stays as well. The table is not accounted for, so it takes at most 24 MB and a tenth of memoryLimit, if that is set.
+// MakeRoom grows the table toward two to four buckets per key. Collisions should be rare, because a cold key that
+// shares a bucket with a hot key escapes eviction. The table does not count as used memory, so if memoryLimit is set,
+// its size is capped at 24 MiB plus a tenth of that limit.
 func (u *Table) MakeRoom(keys, memoryLimit int) {
 	const placeBytes = 5
 	if u.bits == 0 || keys>>(u.bits-1) > 0 && u.bits < bitsMax &&
@@ -100,7 +104,8 @@ func (u *Table) MakeRoom(keys, memoryLimit int) {
 	}
 }
 
-// grow spreads the records over more places.
+// grow resizes the table to 1<<to buckets. Each new bucket inherits the values of the old bucket that covered its
+// hashes.
 func (u *Table) grow(to int) {
 	ticks, counts := make([]uint32, 1<<to), make([]uint8, 1<<to)
 	for at := range ticks {

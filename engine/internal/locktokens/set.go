@@ -1,13 +1,13 @@
 package locktokens
 
-// Grant says under which key a token was stored. The lock is held while a string with that key is the token, in
-// whatever database: SWAPDB takes the string to another.
+// Grant records the key for which LOCK has issued a fencing token. The lock is held while a string at that key
+// contains the token. The database is not recorded, because SWAPDB can move the string to another database.
 type Grant struct {
 	Token uint64
 	Key   string
 }
 
-// Set has grants in the order of their tokens. The zero value is empty.
+// Set holds lock grants, ordered by fencing token. The zero value is empty.
 type Set struct{ grants grantTree }
 
 // Add adds a grant, or replaces the grant with the same token.

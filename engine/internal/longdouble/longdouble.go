@@ -21,11 +21,11 @@ const (
 	Bits               = 64
 	longDoubleBytesMax = 5*1024 - 1
 	longDoubleExpMax   = 16384  // every finite value is below 2^16384
-	longDoubleExpMin   = -16444 // and at least 2^-16445, or 0
+	longDoubleExpMin   = -16444 // every nonzero magnitude is at least 2^-16445
 )
 
-// Parse reads what strtold reads and Redis accepts: decimal or hexadecimal,
-// "inf"; never "nan", blanks, or anything beyond the range of the type.
+// Parse sets x to the number in b and reports whether Redis would accept that text. Decimal and hexadecimal numbers
+// and "inf" are valid, as for strtold. "nan", white space and out-of-range numbers are not.
 func (x *Float) Parse(b []byte) bool {
 	if len(b) == 0 || len(b) > longDoubleBytesMax {
 		return false
@@ -56,12 +56,12 @@ func (x *Float) Parse(b []byte) bool {
 	return exp <= longDoubleExpMax && exp >= longDoubleExpMin
 }
 
-// numberShape tells the base that big.Float must be given and refuses what it
-// takes and C does not.
+// numberShape returns the base with which big.Float must parse digits. ok is false for characters that C's strtold
+// does not accept, even if big.Float does.
 func numberShape(digits []byte) (base int, ok bool) {
 	allowed, base := "0123456789.eE+-", 10
 	if len(digits) > 2 && digits[0] == '0' && digits[1]|0x20 == 'x' {
-		allowed, base = "0123456789abcdefABCDEFpP.xX+-", 0 // 0: by the prefix
+		allowed, base = "0123456789abcdefABCDEFpP.xX+-", 0 // Base 0 makes big.Float read the prefix.
 	}
 	for _, c := range digits {
 		if strings.IndexByte(allowed, c) < 0 {
@@ -71,8 +71,8 @@ func numberShape(digits []byte) (base int, ok bool) {
 	return base, len(digits) > 0
 }
 
-// numberSize tells whether all digits are 0, and whether the exponent is one
-// that a number in range can have, so that none costs time or memory.
+// numberSize inspects a number's text before it is parsed. zero is true if the number is 0. sane is true for a nonzero
+// number whose exponent has at most six digits. A longer exponent is out of range, and would be expensive to parse.
 func numberSize(digits []byte, base int) (zero, sane bool) {
 	letters := "eE"
 	if base == 0 {
@@ -96,7 +96,7 @@ func numberSize(digits []byte, base int) (zero, sane bool) {
 	return false, len(exponent) <= exponentDigitsMax
 }
 
-// Add adds y to x; false: the sum is no finite number.
+// Add adds y to x and reports whether the sum is finite.
 func (x *Float) Add(y *Float) bool {
 	if x.Inf || y.Inf {
 		return false
@@ -118,8 +118,7 @@ func Extreme(negative bool) *Float {
 	return x
 }
 
-// AppendTo appends the digits as Redis shows them: 17 after the point at
-// most, without zeros at the end.
+// AppendTo appends x to dst as Redis formats it: with at most 17 decimal places, and without trailing zeros.
 func (x *Float) AppendTo(dst []byte) []byte {
 	start := len(dst)
 	dst, ok := extended.Append17(dst, &x.F)

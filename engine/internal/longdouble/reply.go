@@ -17,7 +17,7 @@ func ReplyDigits(r Replier, digits string) {
 	} else if r.Proto() == 2 {
 		r.BulkString(digits)
 	} else {
-		f, _ := strconv.ParseFloat(digits, 64) // only too many digits, which round
+		f, _ := strconv.ParseFloat(digits, 64) // The text is a valid number, and excess digits are rounded.
 		r.Double(f)
 	}
 }

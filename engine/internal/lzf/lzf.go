@@ -7,10 +7,11 @@ import (
 	"math/bits"
 )
 
-// Compressor has the memory for compressing one string after the other. The zero value is ready for use.
+// Compressor compresses strings with LZF, and reuses its hash table and output buffer between calls. The zero value is
+// ready for use.
 type Compressor struct {
-	// table has, for the hash of three bytes, base plus the position where they were
-	// seen last. Numbers below base are from an earlier string.
+	// table maps the hash of three bytes to the position of their last occurrence, plus base. Entries below base are
+	// left over from an earlier input.
 	table [1 << 16]uint32
 	base  uint32
 	out   []byte
@@ -19,7 +20,7 @@ type Compressor struct {
 // Only strings longer than Min and no longer than Max are compressed.
 const (
 	Min = 20      // as in Redis
-	Max = 1 << 20 // DUMP runs between the commands of others
+	Max = 1 << 20 // DUMP delays other clients' commands while it compresses.
 )
 
 // LiteralsMax is the length of the longest run of literals.
@@ -30,13 +31,13 @@ const (
 	matchMax  = 1<<8 + 1<<3
 )
 
-// Compress returns in compressed, or nil where Redis would not compress it. The
-// result is valid until the next call.
+// Compress returns the LZF encoding of its input. It returns nil if Redis would store the input uncompressed, or if
+// the input is longer than Max. The result is valid until the next call.
 func (z *Compressor) Compress(in []byte) []byte {
 	if len(in) <= Min || len(in) > Max {
 		return nil
 	}
-	end := len(in) - 4 // it must be four bytes shorter
+	end := len(in) - 4 // The output must be at least four bytes shorter than the input.
 	base, out := z.begin(len(in))
 	lit, op, ip := 0, 1, 0
 	for ip < len(in)-2 {
@@ -90,8 +91,9 @@ func (z *Compressor) Compress(in []byte) []byte {
 	return out[:op]
 }
 
-// nextMatch returns the first position from ip on whose three bytes were seen within reach, and where they were seen.
-// If there is none, ref is 0. This loop is a function of its own so that all its variables stay in registers.
+// nextMatch returns the first position at or after ip whose three bytes also occur within back-reference distance, and
+// the position ref of that earlier occurrence. ref is 0 if there is no match. The loop is a separate function so that
+// all its variables stay in registers.
 func (z *Compressor) nextMatch(in []byte, ip int, base uint32) (at, ref int) {
 	three := uint32(binary.BigEndian.Uint16(in[ip:]))
 	for ; ip < len(in)-2; ip++ {
@@ -110,10 +112,11 @@ func fourAt(in []byte, i int) uint32 { return binary.BigEndian.Uint32(in[i : i+4
 
 func eightAt(in []byte, i int) uint64 { return binary.LittleEndian.Uint64(in[i : i+8]) }
 
-// slot returns the place in the table for three bytes.
+// slot returns the hash table entry for a sequence of three bytes.
 func (z *Compressor) slot(three uint32) *uint32 { return &z.table[uint16(three>>8-three*5)] }
 
-// putLiteral adds a byte at op to a run of lit literals, and begins a new run if that one is full.
+// putLiteral writes b to out[op] as part of the current literal run, whose length is lit, and starts a new run if the
+// run is full. It returns the new output offset and run length.
 func putLiteral(out []byte, op, lit int, b byte) (newOp, newLit int) {
 	out[op] = b
 	if lit+1 < LiteralsMax {
@@ -123,8 +126,8 @@ func putLiteral(out []byte, op, lit int, b byte) (newOp, newLit int) {
 	return op + 2, 0
 }
 
-// begin returns where positions of the next input begin in the table, and room for
-// the result.
+// begin prepares for an input of size bytes. It returns the offset that is added to this input's positions in the hash
+// table, and the output buffer.
 func (z *Compressor) begin(size int) (base uint32, out []byte) {
 	if z.base > 1<<31 {
 		clear(z.table[:])
@@ -138,7 +141,8 @@ func (z *Compressor) begin(size int) (base uint32, out []byte) {
 	return base, z.out[:cap(z.out)]
 }
 
-// putReference writes a reference to n bytes at op and returns its end.
+// putReference writes a back-reference with the offset off and the length n to out[op:], and returns the next output
+// position.
 func putReference(out []byte, op, off, n int) int {
 	if n-2 < 7 {
 		out[op] = byte(off>>8 + (n-2)<<5)
@@ -151,8 +155,8 @@ func putReference(out []byte, op, off, n int) int {
 	return op + 1
 }
 
-// matchLen returns how many bytes at ref and ip are the same, at least 3. Like
-// liblzf, it does not check the bound in the first sixteen steps.
+// matchLen returns the length of the match between the input positions ref and ip, which is at least 3. To produce the
+// same output as liblzf, it ignores the length limit during the first sixteen comparisons of a long match.
 func matchLen(in []byte, ref, ip int) int {
 	most := min(len(in)-ip-2, matchMax)
 	if most > 16 {

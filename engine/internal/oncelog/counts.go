@@ -1,9 +1,10 @@
 package oncelog
 
-// counts has the number of records of each session. Records mostly come and go in runs of one session, and only the end
-// of a run changes the map.
+// counts tracks the number of records per session. Consecutive additions or removals mostly belong to one session, so
+// they are accumulated, and the map is updated only when the session changes.
 type counts struct {
-	settled        map[Session]int // without the two runs; never 0, but it may be negative
+	// settled excludes the pending changes in added and removed. An entry is never 0, but may be negative.
+	settled        map[Session]int
 	added, removed run
 }
 

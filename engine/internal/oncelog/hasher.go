@@ -6,17 +6,18 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Hasher tells commands apart. Its result is stored, so the hashed bytes must stay the same. It collects short
-// input, because hashing that in one call is much quicker than streaming it.
+// Hasher computes a fingerprint of commands, with which ONCE distinguishes a retry from a different request.
+// Fingerprints are persisted, so the hashed encoding must never change. Short input is buffered, because hashing it in
+// one call is much faster than streaming.
 type Hasher struct {
 	pending   []byte
-	streaming bool // stream has the bytes before pending
+	streaming bool // streaming is true once input has overflowed from pending into stream.
 	stream    xxh3.Hasher
 }
 
 const hashPendingMax = 4 << 10
 
-// Add adds a command that runs in a database.
+// Add adds a command's arguments and its database number to the hash.
 func (h *Hasher) Add(db int, args [][]byte) {
 	for _, a := range args {
 		p := binary.AppendUvarint(binary.AppendUvarint(h.pending, uint64(db)), uint64(len(args)))

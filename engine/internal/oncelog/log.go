@@ -14,13 +14,13 @@ import (
 	"slices"
 )
 
-// Session is the ID of a session.
+// Session is the ID of a client's ONCE session, within which calls are numbered.
 type Session [12]byte
 
-// KeyBytes is the length of a key: the session, and the number of the call with its highest byte first.
+// KeyBytes is the length of a record's key, which is the session ID followed by the big-endian call number.
 const KeyBytes = 20
 
-// Record is one stored call. Its bytes never change.
+// Record is the stored result of one ONCE call. Its bytes are immutable, and have this layout:
 //
 //	previous in the chain(8) order(8) version(8) length of the value(4) key value
 type Record []byte
@@ -32,25 +32,26 @@ const (
 
 func (r Record) previous() position { return position(binary.LittleEndian.Uint64(r)) }
 
-// Order returns the order that Put was given.
+// Order returns the order argument that was passed to Log.Put for this record. The Log does not interpret it.
 func (r Record) Order() int64 { return int64(binary.LittleEndian.Uint64(r[8:])) }
 
-// Version returns the version that Put was given.
+// Version returns the version argument that was passed to Log.Put for this record. The Log does not interpret it.
 func (r Record) Version() uint64 { return binary.LittleEndian.Uint64(r[16:]) }
 
-// Key returns the session and the number as bytes.
+// Key returns the record's key, which is the session ID followed by the big-endian call number.
 func (r Record) Key() []byte { return r[keyAt:valueAt] }
 
-// Session returns the first part of the key.
+// Session returns the ID of the session that made the call.
 func (r Record) Session() Session { return Session(r[keyAt:]) }
 
-// Number returns the second part of the key.
+// Number returns the sequence number of the call within its session.
 func (r Record) Number() uint64 { return binary.BigEndian.Uint64(r[keyAt+len(Session{}):]) }
 
-// Value returns the value.
+// Value returns the payload that was passed to Log.Put, without copying it.
 func (r Record) Value() []byte { return r[valueAt:] }
 
-// position is the number of a chunk, and an offset in its lower offsetBits. Newer records have higher positions.
+// position is the address of a record: the chunk number in the high bits, and the offset within the chunk in the low
+// offsetBits bits. Newer records have higher positions.
 type position uint64
 
 const (
@@ -59,15 +60,15 @@ const (
 	chunkMax   = 1 << offsetBits // a larger record has a chunk of its own
 
 	bucketsMin = 256
-	runLength  = 16 // so many consecutive numbers have neighbouring buckets
+	runLength  = 16 // runLength is the number of consecutive calls of a session that hash to adjacent buckets.
 )
 
 // queue holds the records, oldest first.
 type queue struct {
-	chunks   [][]byte          // the first one has front
-	front    position          // of the oldest record; never 0
-	replaced map[position]bool // records in the chunks whose key has a newer record
-	n, bytes int               // of the records that are not replaced
+	chunks   [][]byte          // chunks[0] contains the oldest record.
+	front    position          // front is the position of the oldest record, and is never 0.
+	replaced map[position]bool // replaced marks records that a newer record with the same key has superseded.
+	n, bytes int               // n and bytes are the number and size of the records that are not superseded.
 }
 
 func (q *queue) at(p position) Record {
@@ -79,7 +80,7 @@ func (q *queue) at(p position) Record {
 // Len returns the number of records.
 func (q *queue) Len() int { return q.n }
 
-// Bytes returns the total length of their keys and values.
+// Bytes returns the total length of the keys and values of all records.
 func (q *queue) Bytes() int { return q.bytes }
 
 // each calls f for the records, oldest first.
@@ -98,27 +99,28 @@ func (q *queue) each(f func(position, Record)) {
 	}
 }
 
-// table has the newest record of each bucket. It is never rehashed, which would take long: when the number of records
-// no longer suits the table, new records go into another table, and this one is dropped with its last record.
+// table is a hash table whose buckets point to the newest record of their chain. It is never rehashed, which would
+// take long. When its size no longer suits the number of records, new records go into a new table, and the old table
+// is dropped with its last record.
 type table struct {
 	heads []position
-	marks []uint16 // for each bucket, markOf all records in its chain
+	marks []uint16 // marks holds, for each bucket, the OR of markOf over the records in its chain.
 	last  position // the newest record
 }
 
-// markOf returns one bit for a hash. Most keys that are looked up are new, and their bit nearly always shows that
-// without a walk through the chain, whose records are not in the CPU cache.
+// markOf returns the bit that represents hash in a bucket's 16-bit Bloom filter. Most lookups are for new keys, and
+// the filter nearly always rejects those without walking the chain, whose records are not in the CPU cache.
 func markOf(hash uint64) uint16 { return 1 << (hash >> 60) }
 
 func (t *table) bucket(hash uint64) uint64 { return hash & uint64(len(t.heads)-1) }
 
-// Log is the queue with its index.
+// Log stores the results of ONCE calls in a FIFO queue, with a hash index by session and call number.
 type Log struct {
 	queue
 	seed     [4]uint64
 	tables   []table // oldest first
 	sessions counts
-	gone     int // memory of all records that were ever removed
+	gone     int // gone is the total memory of all records that were ever removed.
 }
 
 // New returns an empty Log. The seed must be secret, so that clients cannot choose keys of the same bucket.
@@ -138,8 +140,8 @@ func (l *Log) hash(s *Session, number uint64) uint64 {
 	return fold(h, odd) + number%runLength
 }
 
-// find returns the record of a key; nil: there is none. A chain has the newest record of a key first, so find never
-// reaches a replaced one.
+// find returns the position and record of a session's call, or a nil record if there is none. Chains are ordered
+// newest first, so find never returns a superseded record.
 func (l *Log) find(hash uint64, s *Session, number uint64) (position, Record) {
 	for i := len(l.tables) - 1; i >= 0; i-- {
 		t := &l.tables[i]
@@ -157,7 +159,7 @@ func (l *Log) find(hash uint64, s *Session, number uint64) (position, Record) {
 	return 0, nil
 }
 
-// Get returns the record of a call; nil: there is none.
+// Get returns the record of the call with the given number in session s, or nil if there is none.
 func (l *Log) Get(s Session, number uint64) Record {
 	_, r := l.find(l.hash(&s, number), &s, number)
 	return r
@@ -195,7 +197,8 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 	l.sessions.change(&l.sessions.added, s, 1)
 }
 
-// tableForNew returns the table for the next record.
+// tableForNew returns the hash table that indexes the next record. It starts a new table if the current one is too
+// full or too sparse.
 func (l *Log) tableForNew() *table {
 	size := 0
 	if len(l.tables) > 0 {
@@ -208,7 +211,7 @@ func (l *Log) tableForNew() *table {
 	return &l.tables[len(l.tables)-1]
 }
 
-// extend returns room for a record behind all others.
+// extend allocates size bytes for a new record at the end of the queue, and returns their position and the bytes.
 func (q *queue) extend(size int) (position, Record) {
 	last := len(q.chunks) - 1
 	if last < 0 || cap(q.chunks[last])-len(q.chunks[last]) < size {
@@ -225,7 +228,7 @@ func (l *Log) uncount(r Record) {
 	l.sessions.change(&l.sessions.removed, r.Session(), -1)
 }
 
-// Pop removes the oldest record, and returns it. REQUIRES: there is one.
+// Pop removes and returns the oldest record. REQUIRES: the Log is not empty.
 func (l *Log) Pop() Record {
 	for {
 		p := l.front
@@ -250,7 +253,8 @@ func (l *Log) Pop() Record {
 // Each calls f for the records, oldest first. f must not change the Log.
 func (l *Log) Each(f func(Record)) { l.each(func(_ position, r Record) { f(r) }) }
 
-// DeleteFunc removes the records for which goes returns true. If there are any, it copies all others.
+// DeleteFunc removes the records for which the predicate returns true. If any record matches, the Log is rebuilt by
+// copying all remaining records.
 func (l *Log) DeleteFunc(goes func(Record) bool) {
 	found := false
 	if l.Each(func(r Record) { found = found || goes(r) }); !found {

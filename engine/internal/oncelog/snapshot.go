@@ -11,10 +11,10 @@ import (
 type Snapshot struct {
 	queue
 	log  *Log
-	gone int // as of the Log, at that moment
+	gone int // gone is the value of Log.gone when the snapshot was taken.
 }
 
-// Snapshot returns the present content. It copies no records.
+// Snapshot returns an immutable view of the Log's current records, without copying the records.
 func (l *Log) Snapshot() *Snapshot {
 	s := &Snapshot{queue: l.queue, log: l, gone: l.gone}
 	s.chunks, s.replaced = slices.Clone(l.chunks), maps.Clone(l.replaced)

@@ -9,7 +9,7 @@ func (g Groups) Get(key string) Map {
 	return group
 }
 
-// With returns g with a value for a name in the group of a key. A nil value removes the name.
+// With returns a copy of g in which the group at key maps name to value. A nil value removes the name.
 func (g Groups) With(key, name string, value any) Groups {
 	if group := g.Get(key).With(name, value); group.Len() > 0 {
 		return Groups{g.groups.With(key, group)}
@@ -20,7 +20,8 @@ func (g Groups) With(key, name string, value any) Groups {
 // Prefixes yields the members of all groups whose key is a prefix of text. It does not allocate.
 func (g Groups) Prefixes(text []byte, yield func(name string, value any) bool) {
 	for {
-		var floor *node // each prefix of the text is also a prefix of the last key that is not above the text
+		// floor is the greatest key <= text. Every key that is a prefix of text is also a prefix of floor.
+		var floor *node
 		for n := g.groups.root; n != nil; {
 			if n.key <= string(text) {
 				floor, n = n, n.right

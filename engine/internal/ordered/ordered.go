@@ -9,7 +9,7 @@ package ordered
 
 import "hash/maphash"
 
-// seed keeps clients from choosing keys that make a tree deep.
+// seed randomizes the treap's priorities, so that clients cannot choose keys that unbalance the tree.
 var seed = maphash.MakeSeed()
 
 // Map maps strings to comparable values other than nil. The zero value is empty. Any goroutine may read a Map.
@@ -54,7 +54,7 @@ func (m Map) Get(key string) any {
 	return nil
 }
 
-// With returns the map with a value for a key. A nil value removes the key.
+// With returns a copy of m in which key maps to value. A nil value removes the key.
 func (m Map) With(key string, value any) Map {
 	switch old := m.Get(key); {
 	case old == value:
@@ -82,7 +82,7 @@ func insert(n, added *node) *node {
 	return added
 }
 
-// split returns the nodes below and above a key that the tree does not have.
+// split divides the tree n into trees with the keys less than and greater than key. n must not contain key.
 func split(n *node, key string) (below, above *node) {
 	if n == nil {
 		return nil, nil
@@ -95,7 +95,7 @@ func split(n *node, key string) (below, above *node) {
 	return below, n.over(above, n.right)
 }
 
-// remove returns a tree without a key that it has.
+// remove returns a copy of the tree n without key. n must contain key.
 func remove(n *node, key string) *node {
 	switch {
 	case key == n.key:
@@ -118,7 +118,8 @@ func join(below, above *node) *node {
 	return above.over(join(below, above.left), above.right)
 }
 
-// Ascend yields the keys from one on, in order, until yield returns false. It reports whether it has reached the end.
+// Ascend calls yield for each entry with key >= from, in key order, until yield returns false. It reports whether the
+// iteration ran to the end.
 func (m Map) Ascend(from string, yield func(key string, value any) bool) bool {
 	return ascend(m.root, from, yield)
 }

@@ -2,7 +2,7 @@
 // slice of many megabytes. A Buffer never copies its earlier content. Reserve is for data that must be one slice.
 package pieces
 
-// pieceBytes is the length from which a piece takes no further append.
+// pieceBytes is the length at which a Buffer considers its current piece full and starts a new one.
 const pieceBytes = 256 << 10
 
 // Buffer is a sequence of bytes, stored in pieces. The zero value is empty. A Buffer is not safe for concurrent use.

@@ -2,7 +2,8 @@ package pieces
 
 import "unsafe"
 
-// bytesPerStep is how many bytes Reserve copies for one step. A copy into new memory is slow because of page faults.
+// bytesPerStep is the number of bytes whose copying Reserve counts as one step of work. The number is small because
+// page faults make a copy into new memory slow.
 const bytesPerStep = 64
 
 // Reserve returns s, prepared for an append of n elements. If a large slice has no room for them, Reserve copies the
@@ -23,7 +24,7 @@ func grow[T any](s []T, n int, countSteps func(steps int)) []T {
 	if len(s)+n <= perPiece {
 		return s
 	}
-	// A quarter more, as append takes. After one long append, short ones must still fit.
+	// Grow by a quarter, as append does. After one long append, there must still be room for short ones.
 	grown := make([]T, 0, len(s)+max(n+perPiece/8, len(s)/4))
 	for len(grown) < len(s) {
 		grown = append(grown, s[len(grown):min(len(grown)+perPiece, len(s))]...)

@@ -15,12 +15,13 @@ type Key struct {
 }
 
 const (
-	insertionMax = 24   // so many keys are sorted by insertion
-	digitBitsMax = 10   // of one distribution
-	chunk        = 1024 // keys between two reports of progress
+	insertionMax = 24   // Up to insertionMax keys are sorted by insertion sort.
+	digitBitsMax = 10   // digitBitsMax limits the bits that one radix pass sorts by.
+	chunk        = 1024 // chunk is the number of keys between two progress reports.
 )
 
-// FloatBits returns a key that has the order of f. Both zeros have the same key, and NaN has the lowest.
+// FloatBits maps f to an integer sort key that preserves the order of floats. 0 and -0 have the same key, and NaN has
+// the lowest.
 func FloatBits(f float64) uint64 {
 	switch {
 	case f == 0:
@@ -32,8 +33,8 @@ func FloatBits(f float64) uint64 {
 	return b ^ (uint64(int64(b)>>63) | 1<<63)
 }
 
-// Keys returns the keys of n items in ascending order. Items with equal keys keep their order. did receives the number
-// of keys that were handled since its last call.
+// Keys returns the sort keys of n items in ascending order, where key(i) is the key of item i. The sort is stable. The
+// progress callback, did, receives the number of keys processed since its last call.
 func Keys(n int, key func(i int) uint64, did func(int)) []Key {
 	if n <= insertionMax {
 		keys := make([]Key, n)

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// TextOrder sorts items by a number, and then by a text. Texts become keys eight bytes at a time.
+// TextOrder sorts items by a number, and breaks ties by a text. Texts are radix-sorted eight bytes at a time.
 type TextOrder struct {
 	// Text returns the text of an item. nil sorts before the empty text.
 	Text func(at int) []byte
@@ -18,14 +18,15 @@ type TextOrder struct {
 }
 
 const (
-	prefixMax    = 64  // texts that share a longer prefix are compared
-	compareBytes = 256 // are compared in the time for one key
+	prefixMax    = 64  // Texts with a common prefix of prefixMax bytes fall back to a comparison sort.
+	compareBytes = 256 // Comparing compareBytes bytes counts as one step of work.
 )
 
-// Sort sorts keys whose Bits are the numbers. It overwrites Bits, and spare, which must be at least as long as keys.
+// Sort orders keys by Key.Bits, and then by their items' texts. It overwrites Key.Bits. spare is scratch memory, and
+// must be at least as long as keys.
 func (o *TextOrder) Sort(keys, spare []Key) { o.sort(keys, spare, 0) }
 
-// sort sorts by Bits, and then by the texts from an offset on.
+// sort orders keys by Key.Bits, and breaks ties by the items' texts, starting at the byte offset.
 func (o *TextOrder) sort(keys, spare []Key, offset int) {
 	for i := 0; i < len(keys) && o.Descending; i++ {
 		if keys[i].Bits = ^keys[i].Bits; i%chunk == chunk-1 {
@@ -52,7 +53,8 @@ func (o *TextOrder) sort(keys, spare []Key, offset int) {
 	}
 }
 
-// sortTexts sorts keys whose texts are equal before an offset, if short texts are padded with zeros.
+// sortTexts orders keys by their items' texts. The texts, padded with zeros, must be equal in their first offset
+// bytes.
 func (o *TextOrder) sortTexts(keys, spare []Key, offset int) {
 	if len(keys) > 2 && offset < prefixMax && o.loadBits(keys, offset) {
 		o.sort(keys, spare, offset+8)
@@ -73,7 +75,8 @@ func (o *TextOrder) sortTexts(keys, spare []Key, offset int) {
 	})
 }
 
-// loadBits sets each key to eight bytes of its text, and reports whether any text is longer than the offset.
+// loadBits sets each Key.Bits to the eight bytes at offset in the item's text, padded with zeros. It reports whether
+// any text is longer than offset.
 func (o *TextOrder) loadBits(keys []Key, offset int) (more bool) {
 	for part := range slices.Chunk(keys, chunk) {
 		for i := range part {

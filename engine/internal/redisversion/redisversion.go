@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// The versions of the RDB format, by the first Redis that reads each.
+// These are the versions of the RDB format, each named after the first Redis release that reads it.
 const (
 	Redis70  = 10
 	Redis72  = 11
@@ -26,7 +26,8 @@ var byName = map[string]uint16{
 	"8.6": Redis86, "8.8": Redis88, "8.12": Redis812,
 }
 
-// Declared returns the version that repl-redis-version names among the shared settings; 0 if it names none.
+// Declared returns the RDB version of the Redis release that the setting repl-redis-version names, or 0 if the setting
+// names no known release.
 func Declared(settings map[string]string) uint16 { return byName[settings["repl-redis-version"]] }
 
 // IsBefore88 reports whether repl-redis-version names a version before Redis 8.8.
@@ -35,7 +36,7 @@ func IsBefore88(settings map[string]string) bool {
 	return version != 0 && version < Redis88
 }
 
-// Name returns the first release of Redis that reads a version.
+// Name returns the first Redis release, such as "7.4", that reads the given RDB version.
 func Name(version uint16) string {
 	for _, name := range []string{"7.0", "7.2", "7.4", "8.6", "8.8"} {
 		if version <= byName[name] {
@@ -45,20 +46,21 @@ func Name(version uint16) string {
 	return "8.12"
 }
 
-// Needs collects what the commands of one operation need.
+// Needs accumulates the minimum Redis version that a replica needs to execute one replicated command or transaction.
 type Needs struct {
 	version uint16
 	blesses bool
 }
 
-// Note notes a command. Features of Redis 8.2 count as those of 8.6, because 8.2 has the RDB version of 7.4.
+// Note raises n to the Redis version that the given command requires. Features of Redis 8.2 count as 8.6, because 8.2
+// has the same RDB version as 7.4.
 func (n *Needs) Note(name string, args [][]byte) {
 	is := func(want string) bool { return len(name) == len(want) && strings.EqualFold(name, want) }
 	has := func(i int, words ...string) bool {
 		return i < len(args) &&
 			slices.ContainsFunc(words, func(w string) bool { return bytes.EqualFold(args[i], []byte(w)) })
 	}
-	const footer = 10 // of a payload: its version and its checksum
+	const footer = 10 // A DUMP payload ends with its RDB version and its checksum.
 	version := uint16(0)
 	switch {
 	case len(name) <= len("SET"):
@@ -85,11 +87,13 @@ func (n *Needs) Note(name string, args [][]byte) {
 	n.version = max(n.version, version)
 }
 
-// Marks has, for each version, the end of the last operation in the feed that needs that version.
+// Marks holds, for each RDB version, the replication offset at the end of the last command or transaction that
+// requires that version.
 type Marks [Redis812 + 1]int64
 
-// End marks an operation that ends at an offset, and resets n. An older replica has no use for BLESS, so skipping that
-// command is harmful only inside a transaction.
+// End records that the command or transaction ending at the replication offset requires the version in n, and resets
+// n. BLESS raises the version only inside a transaction: an older replica may safely skip BLESS, but not the
+// transaction around it.
 func (m *Marks) End(n *Needs, offset int64, isTransaction bool) {
 	if n.blesses && isTransaction {
 		n.version = Redis812
@@ -97,7 +101,7 @@ func (m *Marks) End(n *Needs, offset int64, isTransaction bool) {
 	m[n.version], *n = offset, Needs{}
 }
 
-// After returns the version that the feed needs after an offset.
+// After returns the minimum RDB version that a replica needs to execute the replication stream after offset.
 func (m *Marks) After(offset int64) uint16 {
 	version := uint16(Redis812)
 	for version > Redis70 && m[version] <= offset {

@@ -9,17 +9,17 @@ import (
 // Recorder forwards a reply to the embedded Reply, and records the reply in a form that Play repeats.
 type Recorder struct {
 	Reply
-	Protocol int // the result of Proto
-	BytesMax int // the limit of Recorded
+	Protocol int // Protocol is the RESP version that Proto returns.
+	BytesMax int // BytesMax limits the length of Recorded.
 	Recorded []byte
 	TooLong  bool // the reply has exceeded BytesMax, so Recorded is incomplete
 
-	// OnOverflow is called before the piece that does not fit is forwarded; may be nil. It may replace the whole
-	// struct.
+	// OnOverflow, if not nil, is called when the reply first exceeds BytesMax, before the element that does not fit is
+	// forwarded. The callback may overwrite the whole Recorder.
 	OnOverflow func()
 }
 
-// hasRoom reports whether so many more bytes are kept.
+// hasRoom reports whether n more bytes can be recorded. On the first overflow, it sets TooLong and calls OnOverflow.
 func (r *Recorder) hasRoom(n int) bool {
 	if !r.TooLong && len(r.Recorded)+n > r.BytesMax {
 		if r.TooLong = true; r.OnOverflow != nil {
@@ -29,7 +29,8 @@ func (r *Recorder) hasRoom(n int) bool {
 	return !r.TooLong
 }
 
-// The kinds of a kept reply's pieces. A number follows, or bytes with their length.
+// These are the type tags of the elements in a recorded reply. Each tag is followed by a varint, which is either the
+// value or the length of the bytes that follow.
 const (
 	keptOK = 1 + iota
 	keptNull
@@ -41,10 +42,10 @@ const (
 	keptMap
 	keptSet
 	keptPush
-	keptStatus // from here on with bytes
+	keptStatus // This tag and all later ones are followed by bytes.
 	keptErr
 	keptBulk
-	keptVerbatim // its format comes first
+	keptVerbatim // The bytes begin with the three-letter format.
 	keptBigNumber
 )
 
@@ -61,7 +62,7 @@ func (r *Recorder) bytes(kind byte, format string, b []byte) {
 	}
 }
 
-// IsError reports whether the reply is an error that begins with a code.
+// IsError reports whether the recorded reply is an error whose text begins with code.
 func (r *Recorder) IsError(code string) bool {
 	if len(r.Recorded) == 0 || r.Recorded[0] != keptErr {
 		return false
@@ -70,7 +71,8 @@ func (r *Recorder) IsError(code string) bool {
 	return bytes.HasPrefix(r.Recorded[1+size:], []byte(code))
 }
 
-// Proto implements Reply: it is the same on all nodes.
+// Proto implements Reply. It returns r.Protocol instead of the wrapped Reply's version, so that all nodes record the
+// same reply.
 func (r *Recorder) Proto() int { return r.Protocol }
 
 func (r *Recorder) OK()                 { r.number(keptOK, 0); r.Reply.OK() }
@@ -104,20 +106,22 @@ func (r *Recorder) Verbatim(format string, b []byte) {
 	r.Reply.Verbatim(format, b)
 }
 
-// BigNumber is as in the function of this name.
+// BigNumber records and forwards an integer of arbitrary size, given as decimal text.
 func (r *Recorder) BigNumber(decimal string) {
 	r.bytes(keptBigNumber, "", []byte(decimal))
 	BigNumber(r.Reply, decimal)
 }
 
-// CommandDone tells the other reply that a command of a transaction has ended.
+// CommandDone tells the wrapped Reply that one command of a transaction has ended, if that Reply has a CommandDone
+// method.
 func (r *Recorder) CommandDone() {
 	if counter, counts := r.Reply.(interface{ CommandDone() }); counts {
 		counter.CommandDone()
 	}
 }
 
-// CutMap returns a recorded reply without the header of the map with which it begins, if it is a map.
+// CutMap strips the map header from a recorded reply and returns the entries. A reply that is not a map is returned
+// unchanged, with isMap false.
 func CutMap(kept []byte) (rest []byte, isMap bool) {
 	if len(kept) == 0 || kept[0] != keptMap {
 		return kept, false
@@ -129,7 +133,8 @@ func CutMap(kept []byte) (rest []byte, isMap bool) {
 // Play repeats a reply that a Recorder has recorded.
 func Play(kept []byte, r Reply) { PlayPart(kept, len(kept), r) }
 
-// PlayPart is Play for the pieces that begin within the first bytes of a recorded reply. It returns the other pieces.
+// PlayPart writes the beginning of a recorded reply to r, and returns the rest of the recording. It writes whole
+// elements until the given number of recorded bytes is consumed.
 func PlayPart(kept []byte, bytes int, r Reply) (rest []byte) {
 	for left := max(0, len(kept)-bytes); len(kept) > left; {
 		kind, n, size := kept[0], int64(kept[1]>>1), 1

@@ -5,8 +5,8 @@ package replies
 // the same on every replica.
 type Error string
 
-// Reply writes a reply to a client. The elements of an aggregate follow the call with its
-// size. Bytes are copied before a method returns. Not safe for concurrent use.
+// Reply writes a reply to a client. For an aggregate, call Array, Map, Set or Push with the size, and then write the
+// elements. Bytes are copied before a method returns. A Reply is not safe for concurrent use.
 type Reply interface {
 	// Proto is the client's protocol version, 2 or 3, for the few replies that differ by
 	// more than their encoding. State must never depend on it.
@@ -29,7 +29,8 @@ type Reply interface {
 	Push(n int)
 }
 
-// BigNumber replies an integer of any size: a bulk string in RESP2, and where r knows no other form.
+// BigNumber replies with an integer of arbitrary size, given as decimal text. The reply is a bulk string in RESP2, or
+// if r has no BigNumber method.
 func BigNumber(r Reply, decimal string) {
 	if w, ok := r.(interface{ BigNumber(decimal string) }); ok {
 		w.BigNumber(decimal)
@@ -38,7 +39,7 @@ func BigNumber(r Reply, decimal string) {
 	}
 }
 
-// Discard is for replies that no client of this node waits for.
+// Discard is a Reply that drops all output. It is used for commands for which no client of this node is waiting.
 var Discard Reply = Discarder{}
 
 // Discarder is the type of Discard. A Reply that needs only a few methods can embed a Discarder.

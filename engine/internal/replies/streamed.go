@@ -1,17 +1,20 @@
 package replies
 
-// Streamer is a Reply that can send its beginning before its end exists. Only reads on a frozen view get a Streamer.
-// Most handlers need not know, because they reply element by element. A handler that would first build its whole reply
-// in memory should produce the reply twice instead, from StreamedMin bytes on: once for the length, and once to send.
+// Streamer is implemented by a Reply that can send output while the handler is still producing it. Only reads on a
+// frozen view of the data get a Streamer. Handlers that reply element by element can ignore this interface. A handler
+// that would build a string of StreamedMin bytes or more should instead generate the string twice: once to measure its
+// length, and once to send it.
 type Streamer interface {
 	// BulkInPieces replies with a string of a known size, which write passes to emit in pieces.
 	BulkInPieces(size int, write func(emit func(piece []byte)))
 }
 
-// StreamedMin is the size from which a copy of a reply costs more than producing the reply twice.
+// StreamedMin is the reply size in bytes from which buffering a reply costs more than generating it twice in order to
+// stream it.
 const StreamedMin = 4 << 20
 
-// StreamBulk replies with the string that write produces in each call. worked is told the size of each piece.
+// StreamBulk sends a bulk string without buffering it. It calls write twice, to measure and then to send the string,
+// so write must emit the same bytes both times. The callback worked receives the size of each piece.
 func StreamBulk(s Streamer, worked func(bytes int), write func(emit func(piece []byte))) {
 	size := 0
 	write(func(piece []byte) {

@@ -17,7 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// Condition says when a proposal applies. The values are in the Raft log.
+// Condition says in which cases a node's proposed requirepass value takes effect. The values are stored in the Raft
+// log.
 type Condition string
 
 // The conditions of proposals.
@@ -30,16 +31,16 @@ const (
 	Always Condition = "always"
 )
 
-// Proposal asks to make a password the only one of the user default.
+// Proposal is a node's request to make its requirepass value the only password of the ACL user "default".
 type Proposal struct {
 	Node      string // the ID of the proposing node
-	Hash      string // empty: remove the password
+	Hash      string // Hash is the password's hash, or empty to remove the password.
 	Condition Condition
-	// Since is the revision of the users when the node's previous value was proposed.
+	// Since is the revision of the ACL users at which the node proposed its previous requirepass value.
 	Since uint64
 }
 
-// Words returns the proposal as it is written to the log.
+// Words encodes p as the arguments that are written to the Raft log.
 func Words(p Proposal) []string {
 	return []string{p.Node, p.Hash, string(p.Condition), strconv.FormatUint(p.Since, 10)}
 }
@@ -62,7 +63,7 @@ const formerMax = 256
 type former struct {
 	hash    string
 	until   uint64 // the revision of the users that removed the password
-	revoked bool   // a command removed the password, and not a proposal
+	revoked bool   // revoked is true if a command, rather than a node's requirepass, removed the password.
 }
 
 // History says where the passwords of the user default came from. A copy of a History is not affected by later changes
@@ -120,7 +121,8 @@ func (h *History) Record(before, after []string, revision uint64, source string)
 // IsEmpty reports whether nothing was recorded.
 func (h *History) IsEmpty() bool { return h.Source == "" && !h.OnlyProposals && len(h.former) == 0 }
 
-// version begins the encoding of a History. The snapshot's block has the checksum.
+// version is the format version, which is the first byte of an encoded History. The enclosing snapshot block provides
+// the checksum.
 //
 //	history = version source only-proposals n (hash until revoked){n}
 const version = 1

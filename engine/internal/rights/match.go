@@ -12,8 +12,8 @@ func AllowsEverything(s *Selector) bool {
 	return s.AllCommands && len(s.rules) == 0 && s.AllKeys && s.AllChannels && !s.OnlyDBs
 }
 
-// AllowsCommand follows the last rule about the command. A rule such as "+select|0" allows calls
-// with this first argument.
+// AllowsCommand reports whether the selector permits a command with the given ACL categories. The last matching rule
+// wins. A rule such as "+select|0" permits only calls with that first argument.
 func AllowsCommand(s *Selector, command string, categories uint64, args [][]byte) bool {
 	name, sub, _ := strings.Cut(command, "|")
 	for i := len(s.rules) - 1; i >= 0; i-- {
@@ -32,7 +32,7 @@ func AllowsCommand(s *Selector, command string, categories uint64, args [][]byte
 	return s.AllCommands
 }
 
-// isWord reports whether arg is a word in any case of its ASCII letters. REQUIRES: word is in lower case.
+// isWord reports whether arg equals word, ignoring ASCII case. REQUIRES: word is in lower case.
 func isWord(arg []byte, word string) bool {
 	return slices.EqualFunc(arg, []byte(word), func(a, w byte) bool {
 		if 'A' <= a && a <= 'Z' {
@@ -42,7 +42,8 @@ func isWord(arg []byte, word string) bool {
 	})
 }
 
-// AllowsChannel allows a pattern only if it is a rule word by word.
+// AllowsChannel reports whether the selector permits a pub/sub channel. If isPattern is true, channel is a
+// subscription pattern, which must literally equal one of the selector's patterns unless all channels are allowed.
 func AllowsChannel(s *Selector, channel []byte, isPattern bool) bool {
 	return s.AllChannels || slices.ContainsFunc(s.Channels, func(p string) bool {
 		return isPattern && p == string(channel) || !isPattern && glob.Match([]byte(p), channel)
@@ -56,8 +57,8 @@ func AllowsKey(s *Selector, key []byte, read, write bool) bool {
 	})
 }
 
-// AllowsPrefix reports whether the selector allows all keys that begin with a prefix. That is so if a pattern ends with
-// a star, and the rest of it matches a beginning of the prefix.
+// AllowsPrefix reports whether the selector permits reading, and if write is true also writing, all keys that begin
+// with prefix. That holds if one of its key patterns ends with a wildcard "*" and matches prefix.
 func AllowsPrefix(s *Selector, prefix string, write bool) bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(k Key) bool {
 		return k.Read && (k.Write || !write) && glob.EndsWithStar(k.Pattern) &&
@@ -65,8 +66,8 @@ func AllowsPrefix(s *Selector, prefix string, write bool) bool {
 	})
 }
 
-// ReadsAll reports whether the selector allows to read all keys that match a pattern: it has the same one, or one that
-// ends with its only star and begins as the pattern does.
+// ReadsAll reports whether the selector's key patterns permit reading every key that matches pattern. That holds if
+// the selector has the identical pattern, or a pattern "prefix*" whose literal prefix also begins pattern.
 func ReadsAll(s *Selector, pattern []byte) bool {
 	return slices.ContainsFunc(s.Keys, func(k Key) bool {
 		prefix, isPrefix := strings.CutSuffix(k.Pattern, "*")

@@ -8,23 +8,24 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Selector is a set of rights. The first of a user is its own; what any of
-// them allows is allowed.
+// Selector is a set of ACL permissions for commands, keys, channels and databases. A user's first selector holds the
+// root permissions. A request is allowed if any of the user's selectors allows it.
 type Selector struct {
-	AllCommands          bool // where rules begin: with all commands or none
+	AllCommands          bool // AllCommands is true if commands that no rule matches are allowed (+@all).
 	rules                []commandRule
 	AllKeys, AllChannels bool
 	Keys                 []Key
 	Channels             []string
-	OnlyDBs              bool // only DBs are allowed, which may be none
+	OnlyDBs              bool // OnlyDBs restricts access to the databases in DBs, which may be empty.
 	DBs                  []int
 }
 
-// commandRule is a rule about commands, parsed once: it is compared with every command of its user.
+// commandRule is an ACL rule that allows or denies commands. It is kept in parsed form, because every command of the
+// user is checked against it.
 type commandRule struct {
 	text      string // "+get", "-@dangerous", "+config|get", "+select|0"
-	category  uint64 // 0: it names a command
-	name, sub string // "config" and "get"; sub may be a first argument, too
+	category  uint64 // category is the bit of the rule's ACL category, or 0 if the rule names a command.
+	name, sub string // name is the command, and sub is its subcommand or first argument, if any.
 }
 
 func newCommandRule(text string, table Table) commandRule {
@@ -51,7 +52,7 @@ type Table struct {
 	Known func(rule string) string
 }
 
-// Errors of rules, in Redis' words.
+// These are the errors for invalid ACL rules, with the exact texts of Redis.
 const (
 	ErrSyntax = "Syntax error"
 	errKeys   = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have " +
@@ -66,8 +67,8 @@ func Clone(s Selector) Selector {
 	return s
 }
 
-// JoinSelectors makes one rule of each selector that came in several words. If the last selector has no closing
-// parenthesis, open is that selector.
+// JoinSelectors joins the arguments of each parenthesized ACL selector into one rule, and passes other rules through.
+// If the last selector has no closing parenthesis, it is returned as open.
 func JoinSelectors(words []string) (rules []string, open string) {
 	for _, w := range words {
 		switch {
@@ -87,7 +88,8 @@ func JoinSelectors(words []string) (rules []string, open string) {
 	return rules, open
 }
 
-// Set applies one rule about commands, keys, channels or databases.
+// Set applies one ACL rule about commands, keys, channels or databases to s. It returns an error text, or "" on
+// success.
 func Set(s *Selector, rule string, table Table) (problem string) {
 	switch strings.ToLower(rule) {
 	case "allkeys", "~*":
@@ -153,7 +155,8 @@ func (s *Selector) addKey(rule string) (problem string) {
 	return ""
 }
 
-// addCommand appends a rule and drops those it makes void.
+// addCommand appends a "+" or "-" rule to s, and removes earlier rules for the same name or its subcommands, which the
+// new rule overrides. It returns an error text, or "" on success.
 func (s *Selector) addCommand(rule string, table Table) (problem string) {
 	if table.Known != nil {
 		if problem := table.Known(rule); problem != "" {
@@ -177,7 +180,8 @@ func IsAboutDBs(rule string) bool {
 	return is
 }
 
-// setDB applies a rule about databases, if it is one.
+// setDB applies rule to s if it is a database rule (alldbs, resetdbs or db=...), and reports whether it is such a
+// rule. problem is the error text for an invalid database list.
 func (s *Selector) setDB(rule string) (is bool, problem string) {
 	rule = strings.ToLower(rule)
 	list, named := strings.CutPrefix(rule, "db=")
@@ -203,7 +207,7 @@ func (s *Selector) setDB(rule string) (is bool, problem string) {
 
 const dbMax = 1<<31 - 1
 
-// DBsText is the rule about databases; "" if all are allowed.
+// DBsText returns the selector's database restriction as an ACL rule, or "" if all databases are allowed.
 func (s *Selector) DBsText() string {
 	if !s.OnlyDBs {
 		return ""
@@ -260,7 +264,7 @@ func (s *Selector) CommandsText() string {
 	return text
 }
 
-// Describe returns the rules that make the selector.
+// Describe returns the space-separated ACL rules that recreate the selector.
 func Describe(s *Selector) string {
 	var words []string
 	if keys := s.KeysText(); keys != "" {

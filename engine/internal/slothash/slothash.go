@@ -3,7 +3,8 @@ package slothash
 
 import "bytes"
 
-// Sum returns the CRC-16 of what is between the first braces of a key, or of the whole key if nothing is.
+// Sum returns the CRC-16 of the key's hash tag, which is the text between its first braces, or of the whole key if the
+// tag is missing or empty.
 func Sum(key []byte) uint16 {
 	if _, after, ok := bytes.Cut(key, []byte("{")); ok {
 		if tag, _, ok := bytes.Cut(after, []byte("}")); ok && len(tag) > 0 {
@@ -21,8 +22,8 @@ func Sum(key []byte) uint16 {
 	return crc
 }
 
-// crc16 has what a byte adds to the CRC, by how many bytes follow it: each command needs this, and eight bytes at a
-// time take a quarter of the time.
+// crc16 holds the slicing-by-8 tables: crc16[n][b] is the CRC of the byte b followed by n zero bytes. Every command
+// hashes its keys, and processing eight bytes at a time is four times as fast.
 var crc16 = func() (table [8][256]uint16) {
 	for i := range 256 {
 		crc := uint16(i) << 8

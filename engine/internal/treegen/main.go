@@ -19,7 +19,7 @@ import (
 	"text/template"
 )
 
-// wrapper is one kind of tree.
+// wrapper describes one B-tree wrapper type to generate, by its name and its item type.
 type wrapper struct{ Name, Item string }
 
 // Constructor returns the name of the function that makes an empty tree.

@@ -28,7 +28,8 @@ func isErrorRate(rate float64) bool { return rate > 0 && rate < 1 }
 func isCapacity(n int64) bool       { return n >= 1 && n <= bloom.CapacityMax }
 func isExpansion(n int64) bool      { return n >= 0 && n <= bloom.ExpansionMax }
 
-// newFilter returns a filter that fits into memory, and is not stored yet. If the result is nil, newFilter has replied.
+// newFilter creates an empty Bloom filter without storing it. If the options are invalid or the filter does not fit
+// into memory, newFilter returns nil, and the handler must return.
 func newFilter(c *core.Call, o bloom.Options) *bloom.Filter {
 	o.ErrorRate, o.NonScaling = min(o.ErrorRate, bloom.ErrorRateMax), o.NonScaling || o.Expansion == 0
 	switch f, err := bloom.New(o); {

@@ -48,7 +48,7 @@ var _ = core.Register("ft.add", -4, writesDocument|core.DenyOOM, cmdAdd,
 type addition struct {
 	replaces, isPartial, noCreate bool
 
-	// The positions of optional values among the arguments, or 0.
+	// These are the indexes in Call.Args of the score, language, payload and IF condition, or 0 if unused.
 	scoreAt, languageAt, payloadAt, conditionAt int
 
 	pairs [][]byte // fields and values

@@ -136,8 +136,7 @@ func popMany(c *core.Call, key []byte, rec core.Record, front bool, count int64)
 	}
 }
 
-// popped ends a command that removed elements from one end of a list: it sends
-// the notification and stores what remains.
+// popped completes a pop from the list l: it sends the keyspace event and stores the remaining list at key.
 func popped(c *core.Call, key []byte, l *value.List, front bool) {
 	l.Shrink()
 	c.Notify(core.NotifyList, popEvent(front), key)

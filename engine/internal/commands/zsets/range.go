@@ -175,8 +175,8 @@ func replyRange(c *core.Call, key int, z zrange, store bool) {
 	zrangeParsed(c, key, z, store, z.by == byAny)
 }
 
-// zrangeOptions reads the options after the bounds. free permits BYSCORE, BYLEX
-// and REV. If ok is false, it has replied with an error.
+// zrangeOptions parses the options of ZRANGE or one of its variants into z. The option REV is accepted only if free is
+// true, and BYSCORE or BYLEX only if z.by is byAny. If ok is false, zrangeOptions has replied with an error.
 func zrangeOptions(c *core.Call, key int, z *zrange, store, free bool) (withScores, ok bool) {
 	z.count = -1
 	for i := key + 3; i < len(c.Args); i++ {

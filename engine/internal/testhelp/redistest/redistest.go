@@ -14,14 +14,15 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 )
 
-// Start starts a server that ends with the test, or skips where there is none.
+// Start runs a redis-server until the test ends, and returns a function that connects to the server. It skips the test
+// if redis-server is not installed.
 func Start(t testing.TB) (dial func() (net.Conn, error)) {
 	t.Helper()
 	path, err := exec.LookPath("redis-server")
 	if err != nil {
 		t.Skip("no redis-server to compare with")
 	}
-	// A socket's path is short by law, so not in t.TempDir.
+	// The path of a Unix socket has a length limit that t.TempDir could exceed.
 	dir, err := os.MkdirTemp("", "oracle")
 	if err != nil {
 		t.Fatal(err)
