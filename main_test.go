@@ -258,7 +258,7 @@ func TestGoClientSurvivesNodeFailure(t *testing.T) {
 
 // COMMAND COUNT, COMMAND LIST (with subcommands as "config|get") and COMMAND
 // agree: clients build tables from them. COMMAND LIST omits only internal and unsupported commands.
-func TestCommandTableIsWhole(t *testing.T) {
+func TestCommandCountListAndTableAgree(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	ask := func(args ...string) client.Value {
@@ -288,7 +288,7 @@ func TestCommandTableIsWhole(t *testing.T) {
 	}
 }
 
-func TestVersionNamesTheLevel(t *testing.T) {
+func TestVersionMatchesFeatureLevel(t *testing.T) {
 	if want := fmt.Sprintf("0.%d.", engine.Level); !strings.HasPrefix(version, want) {
 		t.Errorf("version %s, want %s0 or a later one", version, want)
 	}

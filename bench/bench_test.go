@@ -28,7 +28,7 @@ func smallest(t *testing.T) options {
 }
 
 // One failed measurement, and real ones on a node built from this tree.
-func TestARunKeepsWhatItFound(t *testing.T) {
+func TestRunKeepsResultsWhenOneMeasurementFails(t *testing.T) {
 	if !testmain.IsLong() {
 		t.Skip("slow tier")
 	}
@@ -154,7 +154,7 @@ func TestAnInterruptedRunEndsItsServers(t *testing.T) {
 	}
 }
 
-func TestMeasurementsHaveNamesOfTheirOwn(t *testing.T) {
+func TestMeasurementsAreCompleteAndUniquelyNamed(t *testing.T) {
 	seen := map[string]bool{}
 	for _, m := range measurements {
 		if seen[m.name] || m.name == "" || m.about == "" || m.run == nil {

@@ -92,7 +92,7 @@ func readPage(t *testing.T, path string) string {
 	return string(text)
 }
 
-func TestMigrationHasBothNames(t *testing.T) {
+func TestMovingIsAnAliasForMigration(t *testing.T) {
 	for run, want := range map[string]string{
 		"^migration$": "migration", "^moving$": "migration", "movingfaults": "migrationfaults",
 	} {

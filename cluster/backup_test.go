@@ -188,7 +188,7 @@ func TestRestoreSurvivesACrash(t *testing.T) {
 
 // What a backup reads stays in the log for some time. After that, the log says what it lacks, and a snapshot that no
 // backup reads any more is closed.
-func TestBackupIsTooLate(t *testing.T) {
+func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	c := newTestCluster(t, 303, 3, func(cfg *Config) { cfg.TailEntries = 5 })
 	c.fill(20, "x")
 	d := c.node(1)
@@ -221,7 +221,7 @@ func TestBackupIsTooLate(t *testing.T) {
 }
 
 // The log of a stopped node is that of its shard.
-func TestLogOfAShard(t *testing.T) {
+func TestStoppedNodeExposesItsShardLog(t *testing.T) {
 	c := newShards(t, 91)
 	c.writeTo(1, "one", 1, 2, 3)
 	c.writeTo(2, "two", 4, 5, 6)

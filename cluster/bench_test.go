@@ -43,7 +43,7 @@ func BenchmarkTurnOfOneWrite(b *testing.B) {
 }
 
 // An entry and its data are all that a lone node allocates for a write, besides the Proposal.
-func TestAllocationsOfOneWrite(t *testing.T) {
+func TestSingleNodeWriteAllocatesOnlyEntryAndData(t *testing.T) {
 	write := writeAlone(t, &nothing{}, make([]byte, 64))
 	for range 100 {
 		write()

@@ -64,7 +64,7 @@ func TestBootstrapAttemptAfterAWithdrawalHasAHigherNumber(t *testing.T) {
 }
 
 // A cluster can begin with data. Later members get it, too, and a restart does not ask for it again.
-func TestClusterBeginsWithData(t *testing.T) {
+func TestBootstrapLoadsAndReplicatesInitialDataOnce(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		for _, wait := range []time.Duration{0, 30 * time.Millisecond} { // in Open, or in a turn
 			begun := 0
@@ -97,7 +97,7 @@ func TestClusterBeginsWithData(t *testing.T) {
 }
 
 // A crash on the way leaves nothing, and what can't be loaded stops the node.
-func TestClusterDoesNotBeginWithHalfItsData(t *testing.T) {
+func TestBootstrapWithInitialDataIsAtomic(t *testing.T) {
 	bad := errors.New("bad data")
 	fs := wal.NewMemFS()
 	cfg := Config{

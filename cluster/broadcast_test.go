@@ -22,7 +22,7 @@ func heard(to *[]*[]string) func(*Config) {
 
 // Every other node gets every broadcast of a healthy cluster once and in order,
 // long ones among short ones.
-func TestBroadcast(t *testing.T) {
+func TestBroadcastIsDeliveredOnceAndInOrder(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 1, 3, heard(&got))
 	from := c.node(2).n
@@ -72,7 +72,7 @@ func TestSendToReachesOnlyTheAddressedNode(t *testing.T) {
 
 // What a node does not get because it is away, or its link is behind, is gone;
 // what it gets is in order and never double.
-func TestBroadcastIsNotWaitedFor(t *testing.T) {
+func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 2, 3, heard(&got))
 	n := c.node(1).n
@@ -106,7 +106,7 @@ func TestBroadcastIsNotWaitedFor(t *testing.T) {
 }
 
 // An old link may still bring what was sent before a newer one was there.
-func TestBroadcastDropsWhatComesLate(t *testing.T) {
+func TestBroadcastDropsStaleMessagesFromOldLinks(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 3, 2, heard(&got))
 	n := c.node(1).n

@@ -131,7 +131,7 @@ func checkLogs(t *testing.T, c *testCluster) {
 // A follower without waiting clients hears of a commit with the
 // next entry or heartbeat, not by a message of its own; one with waiting
 // clients hears at once.
-func TestCommitsRideOnOtherMessages(t *testing.T) {
+func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	c := newTestCluster(t, 40, 3, nil)
 	l := c.leader()
 	c.run(2 * time.Second) // nobody is eager any more

@@ -113,7 +113,7 @@ func TestFollowerWithWaitingClientsIsNotDelayable(t *testing.T) {
 }
 
 // A new leader delays nothing before it knows who is quick.
-func TestDelayableFollowerOfANewLeader(t *testing.T) {
+func TestNewLeaderDelaysNoFollower(t *testing.T) {
 	c := newTestCluster(t, 145, 3, nil)
 	old := c.leader()
 	next := c.node(old.i%3 + 1)
@@ -130,7 +130,7 @@ func TestDelayableFollowerOfANewLeader(t *testing.T) {
 }
 
 // In a chain of single requests, the follower that no majority needs gets one message per delayChainMax.
-func TestChainOfRequestsSparesTheDelayableFollower(t *testing.T) {
+func TestSerialRequestsAreBatchedForDelayableFollower(t *testing.T) {
 	c := newTestCluster(t, 146, 3, nil)
 	c.net.delay = time.Millisecond
 	lead, _, delayable := delayablePeer(t, c)
@@ -157,7 +157,7 @@ func TestChainOfRequestsSparesTheDelayableFollower(t *testing.T) {
 }
 
 // A follower acknowledges each entry at once, and does not reply to the commit index that follows.
-func TestChainOfWritesTakesOneReplyEach(t *testing.T) {
+func TestFollowerSendsOneReplyPerSerialWrite(t *testing.T) {
 	c := newTestCluster(t, 147, 3, nil)
 	c.net.delay = time.Millisecond
 	_, quick, _ := delayablePeer(t, c)

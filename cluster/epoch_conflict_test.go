@@ -165,7 +165,7 @@ func TestUnknownOldMemberHearsOfTheRecovery(t *testing.T) {
 	c.until("the node gives up its files", 5*time.Second, func() bool { return late.err != nil })
 }
 
-func TestConflictInMemory(t *testing.T) {
+func TestEpochConflictIsDetectedInMemoryMode(t *testing.T) {
 	c := newTestCluster(t, 406, 3, func(cfg *Config) { cfg.Level, cfg.InMemory = conflictLevel, true })
 	d := c.node(3)
 	c.isolate(c.net.cut, 3)
@@ -187,7 +187,7 @@ func TestConflictInMemory(t *testing.T) {
 }
 
 // With several shards, the old members of a shard decline its epoch, although group 0 tells it to them too.
-func TestConflictInAShard(t *testing.T) {
+func TestOldShardMembersRejectRecoveredEpoch(t *testing.T) {
 	c := newEpochs(t, 407, 3, 3)
 	c.recoverHidden(6)
 	c.writeTo(2, "old", 4, 5)

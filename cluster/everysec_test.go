@@ -31,7 +31,7 @@ func (c *testCluster) acknowledged(d time.Duration) (at map[string]time.Duration
 }
 
 // While syncs hang, everysec acknowledges no more than a second of writes. That is all that a loss of power takes then.
-func TestEverySecLosesASecondOfWrites(t *testing.T) {
+func TestEverySecLosesAtMostOneSecondOfWrites(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		nodes, hang int

@@ -37,7 +37,7 @@ func TestLargeBatchesOfSeveralNodesTakeMemoryOneAtATime(t *testing.T) {
 	})
 }
 
-func TestLargeBatchPassesThatOfADeadNode(t *testing.T) {
+func TestDeadNodeBatchDoesNotBlockOtherLargeBatches(t *testing.T) {
 	c := newTestCluster(t, 25, 3, withRoomForOneBatch)
 	lead := c.leader()
 	origin := c.node(lead.i%3 + 1)

@@ -36,7 +36,7 @@ func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
 // The process that proposes a large batch dies in the middle of it. What the others
 // have of it is in their snapshots, and in that of a node that joins, until all drop
 // it at the same entry.
-func TestAbandonedBatch(t *testing.T) {
+func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 	c := newTestCluster(t, 22, 3, func(cfg *Config) { inFragments(cfg); cfg.StateCheck = 500 * time.Millisecond })
 	origin := c.node(1)
 	if origin == c.leader() {
@@ -80,7 +80,7 @@ func TestAbandonedBatch(t *testing.T) {
 
 // A leader's clock jumps ahead by more than abandoned fragments are kept: the batch that
 // is under way is not lost.
-func TestClockJumpsDuringLargeBatch(t *testing.T) {
+func TestLargeBatchSurvivesLeaderClockJump(t *testing.T) {
 	c := newTestCluster(t, 23, 1, inFragments)
 	d := c.node(1)
 	jump := int64(0)

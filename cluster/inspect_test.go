@@ -110,7 +110,7 @@ func TestSettingAsideSurvivesACrash(t *testing.T) {
 	}
 }
 
-func TestMissingSnapshotIsNamed(t *testing.T) {
+func TestMissingSnapshotIsReported(t *testing.T) {
 	c := newTestCluster(t, 113, 3, nil)
 	c.write("one")
 	d := c.node(2)

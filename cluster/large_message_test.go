@@ -12,7 +12,7 @@ import (
 )
 
 // A message in pieces is what came in, whatever its entries hold.
-func TestBigMessages(t *testing.T) {
+func TestFragmentedMessagesRoundTrip(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		m := &pb.Message{

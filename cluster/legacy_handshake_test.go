@@ -108,7 +108,7 @@ func TestJoiningFirstVersion(t *testing.T) {
 	c.says(logs["n2"], 3*time.Second, updateIt)
 }
 
-func TestBrokenHandshakeIsNoOtherCluster(t *testing.T) {
+func TestBrokenHandshakeIsNotReportedAsClusterMismatch(t *testing.T) {
 	c := newTestCluster(t, 334, 3, nil)
 	n := c.node(1).n
 	p := n.peers.byNumber[2]

@@ -149,7 +149,7 @@ func checkAside(t *testing.T, d *testNode) {
 
 // A leader dies with entries that nobody else has. Its disk is put back later from a copy of that moment. None of these
 // entries comes to life, and the node follows the others.
-func TestOldCopyOfADeadLeader(t *testing.T) {
+func TestRestoredLeaderDiscardsUncommittedEntries(t *testing.T) {
 	c := newTestCluster(t, 511, 3, nil)
 	l := c.leader()
 	for _, d := range c.nodes {
@@ -309,7 +309,7 @@ func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
 
 // A disk is put back from a copy that is older than all other members. The node must not go on alone, also if there is
 // no leader without it.
-func TestCopyFromBeforeTheOthersJoined(t *testing.T) {
+func TestNodeRestoredToPreJoinStateDoesNotRunAlone(t *testing.T) {
 	c := newTestCluster(t, 516, 1, nil)
 	first := c.node(1)
 	old := first.fs.Clone()

@@ -106,7 +106,7 @@ func TestRecoveryIsReportedUntilAcknowledged(t *testing.T) {
 	}
 }
 
-func TestCopyIsNoLoss(t *testing.T) {
+func TestSeparateClusterCopyReportsNoDataLoss(t *testing.T) {
 	c, _ := gappedCluster(t, 1, lossLevel)
 	c.kill(1)
 	n, _, err := OpenCopy(c.node(1).stoppedConfig())

@@ -7,7 +7,7 @@ import (
 
 // The voters change while leadership is being transferred, in vain: Raft can't end the change then. No
 // other entry follows in the group, and it ends all the same.
-func TestChangeOfVotersEnds(t *testing.T) {
+func TestVoterChangeCompletesAfterFailedLeaderTransfer(t *testing.T) {
 	c := newTestCluster(t, 7, 3, nil)
 	c.addNode()
 	c.join(4, 1)

@@ -79,7 +79,7 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 }
 
 // What began before all nodes knew level 3 ends well after that, and its numbers count as older than all later ones.
-func TestMoveOfAnOlderLevelEnds(t *testing.T) {
+func TestMoveStartedBeforeLevel3CompletesAfterUpgrade(t *testing.T) {
 	m := settled(t)
 	m.metaState, m.Level = metaState{ClusterID: "c", Groups: m.Groups}, shardLevel
 	do := func(op metaOp) {
@@ -179,7 +179,7 @@ func TestMoveContinuesAfterPromotion(t *testing.T) {
 
 // Group 0 goes on from a copy that lacks a move. The database returns to its old shard when all others have let go of
 // it, unless one has got it.
-func TestForgottenMove(t *testing.T) {
+func TestMoveLostFromMetadataIsReconciled(t *testing.T) {
 	back := metaOp{Kind: "back", DB: 3, Shard: 1, Move: 7}
 	ended := func(by uint32) metaOp { return metaOp{Kind: "moved", Move: 8, Shard: by} }
 	for _, c := range []struct {

@@ -22,7 +22,7 @@ func (d *disowning) Disown(_ bool, of func(db int, last uint64) (number uint64, 
 
 // A node is cut off while a database leaves its shard. The shard then loses its other nodes, and goes on from this one,
 // which lets go of the database: the other members know where it is.
-func TestSurvivorWasCutOffDuringAMove(t *testing.T) {
+func TestRecoveredShardReleasesDatabaseThatMovedAway(t *testing.T) {
 	c := newEpochs(t, 41, 3, 3)
 	d := c.node(1)
 	d.paused = true

@@ -48,7 +48,7 @@ func (c *testCluster) quiet(logs map[string]*bytes.Buffer, d time.Duration) {
 	}
 }
 
-func TestLogOfNodesInTrouble(t *testing.T) {
+func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 301, 3, logged(logs))
 	c.quiet(logs, 5*time.Second)

@@ -10,7 +10,7 @@ import (
 
 // Two nodes of a shard are lost for ever. The third goes on with all that it has, as the same member, and new nodes
 // join it. The other shard does not notice.
-func TestSurvivorOfAShard(t *testing.T) {
+func TestShardRecoversFromOneSurvivor(t *testing.T) {
 	for _, survivor := range []int{2, 4} {
 		c := newShards(t, uint64(survivor))
 		group, others := uint32(1+survivor/4), []int{1, 3}

@@ -104,7 +104,7 @@ func TestBetterSurvivorCanBeRecoveredAfterStaleOne(t *testing.T) {
 
 // In memory, the survivors go on without a restart: group 0 from one of the first shard, and the other shard from its
 // own.
-func TestSurvivorsOfShardsInMemory(t *testing.T) {
+func TestInMemoryShardsRecoverWithoutRestart(t *testing.T) {
 	c := newTestCluster(t, 51, 2, func(cfg *Config) {
 		cfg.Level, cfg.InMemory = epochLevel, true
 		if cfg.Announce.Host > "n2" {

@@ -102,7 +102,7 @@ func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 
 // The error of a sync in the background stops the node, even if the sync ends before the
 // turn that began it.
-func TestFailedSyncOfASlowDisk(t *testing.T) {
+func TestBackgroundSyncErrorStopsNode(t *testing.T) {
 	c := newTestCluster(t, 123, 1, nil)
 	d := c.node(1)
 	d.slowDisk(200 * time.Millisecond)

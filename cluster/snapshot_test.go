@@ -195,7 +195,7 @@ func TestSnapshotsAreReceivedOneByOne(t *testing.T) {
 
 // While a snapshot is on its way, the follower hears of a new term. Then raft refuses the
 // snapshot, and the follower must be able to get the next one.
-func TestSnapshotOfAnOldLeaderIsForgotten(t *testing.T) {
+func TestStaleTermSnapshotDoesNotBlockNextSnapshot(t *testing.T) {
 	c := newTestCluster(t, 63, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
 	g := f.n.groups.all[1]

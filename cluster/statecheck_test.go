@@ -117,7 +117,7 @@ func TestDivergedNodeIsQuarantined(t *testing.T) {
 
 // A learner follows the voters. Of two voters that differ none can be trusted:
 // the first to see it stops, and the other is no majority.
-func TestDivergenceOfTwo(t *testing.T) {
+func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 	c := checkedCluster(t, 103, 2) // one voter, one learner
 	c.checks("before")
 	for _, d := range c.nodes {

@@ -41,7 +41,7 @@ func TestProbesDoNotPileUpOnALink(t *testing.T) {
 }
 
 // Many replies to heartbeats at once each make raft send the same entries.
-func TestAppendsThatWaitAreNotRepeated(t *testing.T) {
+func TestQueuedAppendsAreDeduplicated(t *testing.T) {
 	c := newTestCluster(t, 47, 3, nil)
 	l := c.leader()
 	g := l.n.groups.all[1]

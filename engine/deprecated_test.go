@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-func TestResolveAndSortDeniedOfFirstVersion(t *testing.T) {
+func TestDeprecatedResolveAndSortDeniedStillWork(t *testing.T) {
 	for line, want := range map[string]string{
 		"GET k": "get", "object ENCODING k": "object|encoding", "": "ERR empty command",
 		"get":        "ERR wrong number of arguments for 'get' command",
@@ -29,7 +29,7 @@ func TestResolveAndSortDeniedOfFirstVersion(t *testing.T) {
 	}
 }
 
-func TestBatchOfFirstVersionAdoptsABuffer(t *testing.T) {
+func TestDeprecatedBatchAPIAdoptsBuffer(t *testing.T) {
 	const at, size = 100, 64 << 10
 	buf := bytes.Repeat([]byte("v"), at+size+10)
 	args := [][]byte{[]byte("SET"), []byte("k"), buf[at : at+size], []byte("NX")}

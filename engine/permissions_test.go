@@ -18,7 +18,7 @@ import (
 // handler to report its accesses. It runs the commands of the session scripts on two copies of the state instead, one
 // of which lacks everything that the check has not seen. The replies must be equal, and in the whole copy only keys may
 // change for which the check demands the permission to write.
-func TestCommandsTouchOnlyWhatTheCheckSees(t *testing.T) {
+func TestCommandsAccessOnlyACLCheckedKeysAndDatabases(t *testing.T) {
 	t.Parallel()
 	tried := map[string]int{}
 	for _, f := range sessiontest.Files(t, "testdata") {

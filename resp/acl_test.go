@@ -12,7 +12,7 @@ import (
 // it is installed, and what it answered where it is not. Rules are shown in the
 // order they were given, as 7.2 does; 7.0 makes up its own, so the steps have
 // none that it would turn round.
-func TestACLAsRedis(t *testing.T) {
+func TestACLRepliesMatchRedis(t *testing.T) {
 	steps := []struct {
 		line, want string
 	}{
@@ -100,7 +100,7 @@ var sizes = regexp.MustCompile(`\$\d+\r\n|flags\r\n\*\d+|sanitize-payload(?: |\r
 var denials = regexp.MustCompile(`(?:\$\d+\r\n)?(?:(?:User \S+|[Tt]his user) has no permissions|No permissions to access a (?:key|channel)|ACL failure in script: (?:User \S+ has no permissions to run the '\S+' command|No permissions to access a (?:key|channel)))(?: to access one of the (?:key|channel)s used as arguments)?|The user executing the script can't (?:run this command or subcommand|access at least one of the keys mentioned in the command arguments|publish to the channel mentioned in the command)`)
 
 // All connections of a user end with it, however many: the list of connections is swept meanwhile.
-func TestDeletedUserOfManyConnections(t *testing.T) {
+func TestDeletingUserClosesAllItsConnections(t *testing.T) {
 	h := newHarness(t)
 	admin := h.dial()
 	admin.do("ACL", "SETUSER", "u", "on", "nopass", "+@all")
@@ -122,7 +122,7 @@ func TestDeletedUserOfManyConnections(t *testing.T) {
 }
 
 // A user's connections are judged by what the user may do now, and end with it.
-func TestACLOnOthers(t *testing.T) {
+func TestACLChangesApplyToExistingConnections(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.dial(), h.dial()
 	expect := func(c *testConn, want string, words ...string) {
@@ -185,7 +185,7 @@ func TestACLOnOthers(t *testing.T) {
 }
 
 // What a script calls is judged by its user's rights, as in Redis.
-func TestACLScriptsLikeRedis(t *testing.T) {
+func TestScriptACLChecksMatchRedis(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		compareTranscript(t, startOracle(t), proto, `
 		B> SET k:1 one

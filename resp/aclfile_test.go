@@ -40,7 +40,7 @@ func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 
 // A node has missed that the default user got a password. A connection that was accepted before that change stays
 // logged in, as in Redis. A connection that was accepted afterwards must log in.
-func TestConnectionWithoutPasswordIsJudgedWhenItIsAccepted(t *testing.T) {
+func TestPasswordlessLoginIsDecidedAtAcceptTime(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce, h.withholdsProofs = false, true
 	accept := func() *testConn {
@@ -100,7 +100,7 @@ func TestACLFileIsImportedOnce(t *testing.T) {
 }
 
 // A file that can't be read keeps the server from starting.
-func TestACLFileIsJudgedAtTheStart(t *testing.T) {
+func TestInvalidACLFilePreventsStartup(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(path, []byte("user alice +nosuch\n"), 0o600); err != nil {
 		t.Fatal(err)

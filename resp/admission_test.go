@@ -8,7 +8,7 @@ import (
 )
 
 // A node that is behind admits a request by outdated users. The change of users then comes first in the log.
-func TestWriteOfALaggingNodeIsJudgedByTheChangedUsers(t *testing.T) {
+func TestWriteAtLaggingNodeIsCheckedAgainstCurrentACL(t *testing.T) {
 	large := strings.Repeat("x", 2*batchMaxDefault)
 	for name, test := range map[string]struct {
 		requests []string

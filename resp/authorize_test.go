@@ -265,7 +265,7 @@ func wordsOf(cmd *command) []string {
 // A request that is sent after a change of users gets the same reply, and has the same effect, at a node that lags as
 // at a node that received the change first. A few commands meet every combination of path, state and change. Every
 // command of the table meets one combination, and in the slow tier every path and change, with the states in rotation.
-func TestLateNodeJudgesAsANodeThatHasTheChange(t *testing.T) {
+func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 	everywhere := []string{"get", "set", "config|get"}
 	if testmain.IsLong() {
 		everywhere = append(everywhere, "blpop", "eval_ro", "subscribe", "config|set", "acl|setuser")

@@ -113,7 +113,7 @@ func battery() []attack {
 	}
 }
 
-func TestBattery(t *testing.T) {
+func TestHostileClientsDoNotStarveOthers(t *testing.T) {
 	for _, a := range battery() {
 		t.Run(a.name, func(t *testing.T) {
 			if a.heavy && !testmain.IsLong() {

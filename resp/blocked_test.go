@@ -75,7 +75,7 @@ func TestBlockedClientIsServed(t *testing.T) {
 }
 
 // The element stays, whatever way the client leaves.
-func TestClientThatLeavesTakesNothing(t *testing.T) {
+func TestDisconnectedBlockedClientPopsNothing(t *testing.T) {
 	for name, leave := range map[string]func(h *harness, a, b *testConn){
 		"end of stream": func(h *harness, a, _ *testConn) { a.sock.eof = true; h.turn(a) },
 		"reset":         func(h *harness, a, _ *testConn) { a.Closed() },
@@ -103,7 +103,7 @@ func TestClientThatLeavesTakesNothing(t *testing.T) {
 }
 
 // A client that is gone before its call is applied must not wait at all.
-func TestClientGoneBeforeItBlocks(t *testing.T) {
+func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	a, b := h.dial(), h.dial()
@@ -129,7 +129,7 @@ func TestClientGoneBeforeItBlocks(t *testing.T) {
 }
 
 // What ends the call of a client that has gone is tried until it is in the log.
-func TestEndOfACallIsRetried(t *testing.T) {
+func TestUnblockIsRetriedUntilLogged(t *testing.T) {
 	h := newHarness(t)
 	a := h.dial()
 	a.block("BLPOP", "q", "0")
@@ -246,7 +246,7 @@ func TestLeaderProposesLivenessDoubtOnce(t *testing.T) {
 }
 
 // A snapshot may come in place of the entry that ended a call.
-func TestCallThatEndedUnseen(t *testing.T) {
+func TestBlockedCallEndsWhenSnapshotSkipsItsReply(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.dial(), h.dial()
 	a.block("BLPOP", "q", "0")
@@ -276,7 +276,7 @@ func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 }
 
 // A client that waits may not use more memory than the data leaves free, and gets no element once it is not read.
-func TestBlockedClientIsReadOnlySoFar(t *testing.T) {
+func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb")
 	a := h.dial()
 	a.block("BLPOP", "q", "0")

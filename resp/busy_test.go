@@ -48,7 +48,7 @@ func TestClientsWhileAnEntryIsSuspended(t *testing.T) {
 	}
 }
 
-func TestBusyAfterAWhile(t *testing.T) {
+func TestBusyErrorStartsAfterThreshold(t *testing.T) {
 	h := newHarness(t, "--busy-reply-threshold", "300")
 	waits, late := h.dial(), h.dial()
 	h.srv.Suspend(nil, false)
@@ -99,7 +99,7 @@ func TestFunctionStatsAndKillIdentifyRunningScript(t *testing.T) {
 }
 
 // A script of a read that takes long runs again through the log, between the requests that it was between.
-func TestLongScriptsOfReads(t *testing.T) {
+func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 	const long = "if redis.call('GET', KEYS[1]) ~= 'w' then for i = 1, 1000 do end end return redis.call('GET', KEYS[1])"
 	for _, atOnce := range []bool{true, false} {
 		h := newHarness(t)

@@ -49,7 +49,7 @@ func TestClusterClientIsSentToTheLeader(t *testing.T) {
 }
 
 // The forms are those of Redis 7.0, with a master and its replicas.
-func TestClusterIsShown(t *testing.T) {
+func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
 	h := newCluster(t)
 	c := h.dial()
 	a, b, d := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("d", 40)
@@ -98,7 +98,7 @@ type fixedShards struct {
 func (s fixedShards) All() []Shard { return s.list }
 
 // Database 0 is on one shard, which has all slots. The others are masters without any.
-func TestClusterWithShards(t *testing.T) {
+func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h := newCluster(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
 	here := h.rep.status.Groups[0].Members
@@ -151,7 +151,7 @@ func TestClusterWithShards(t *testing.T) {
 }
 
 // While no leader is known, every node takes every command, and a client waits and tries again when that fails.
-func TestClusterWithoutLeader(t *testing.T) {
+func TestClusterDoesNotRedirectWithoutLeader(t *testing.T) {
 	h := newCluster(t)
 	h.rep.status.Groups[0].Leader = 0
 	h.rep.follows, h.rep.atOnce = false, false
@@ -175,7 +175,7 @@ func TestClusterWaitsForTheNextLeader(t *testing.T) {
 }
 
 // Clients take all up to the last colon for the host, and don't know brackets.
-func TestClusterMovedToIPv6(t *testing.T) {
+func TestMovedOmitsIPv6Brackets(t *testing.T) {
 	h := newCluster(t)
 	h.rep.status.Groups[0].Members[1].Host = "fd00::1"
 	h.dial().expect("-MOVED 15495 fd00::1:7000\r\n", "SET", "a", "1")

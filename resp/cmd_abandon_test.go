@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAbandon(t *testing.T) {
+func TestAbandonShardValidatesArgumentsAndRuns(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("-"+string(errShardsSyntax)+"\r\n", "FOXTAIL", "ABANDON", "SHARD", "two")

@@ -40,7 +40,7 @@ func TestDbfilenameIsProtected(t *testing.T) {
 	}
 }
 
-func TestDbfilenameNamesNoFileOfTheNode(t *testing.T) {
+func TestDbfilenameRejectsPathsAndReservedFiles(t *testing.T) {
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	writeTestFile(t, at("included"), "hz 10\n")

@@ -35,7 +35,7 @@ func expectPart(t *testing.T, reply, part string) {
 	}
 }
 
-func TestCursorAtAnyNode(t *testing.T) {
+func TestCursorIsReadableFromAnyNode(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		l := newLinked(t, 2)
 		a, b := l.nodes[0].dial(), l.nodes[1].dial()

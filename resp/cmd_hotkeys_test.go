@@ -66,7 +66,7 @@ func TestHotKeysReportsUsagePerKey(t *testing.T) {
 	c.expect("$-1\r\n", "HOTKEYS", "GET")
 }
 
-func TestHotKeysOfSomeSlots(t *testing.T) {
+func TestHotKeysFiltersBySlot(t *testing.T) {
 	h := newHarness(t)
 	h.face = Cluster
 	c := h.dial()

@@ -49,7 +49,7 @@ func TestHugeSoftLimitDurationDoesNotOverflow(t *testing.T) {
 }
 
 // A pipeline of barriers gets its replies in one write while commits are immediate, and never waits for a later one.
-func TestRepliesOfBarriersAreGathered(t *testing.T) {
+func TestPipelinedBarrierRepliesAreCoalesced(t *testing.T) {
 	const reply = "*2\r\n$1\r\nl\r\n$1\r\nx\r\n"
 	h := newHarness(t)
 	c := h.dial()

@@ -12,7 +12,7 @@ import (
 )
 
 // A program for version 0.1 compiles, and works.
-func TestClientOfFirstVersion(t *testing.T) {
+func TestDeprecatedClientAPIStillWorks(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

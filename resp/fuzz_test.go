@@ -54,8 +54,8 @@ func FuzzSession(f *testing.F) {
 	})
 }
 
-// TestConfigRewrite: CONFIG REWRITE through the session keeps the comments.
-func TestConfigRewrite(t *testing.T) {
+// TestConfigRewritePreservesComments: CONFIG REWRITE through the session keeps the comments.
+func TestConfigRewritePreservesComments(t *testing.T) {
 	path := t.TempDir() + "/f.conf"
 	if err := os.WriteFile(path, []byte("# mine\nmaxclients 100\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 )
 
 // Every pair of If-Match and If-None-Match has the outcome of RFC 9110, 13.2.2.
-func TestPreconditionsOfKeys(t *testing.T) {
+func TestKeyPreconditionsFollowRFC9110(t *testing.T) {
 	const tag, other = `"b6acb9d84a38ff74"`, `"0000000000000000"`
 	fields := []struct {
 		lines        []string
@@ -132,7 +132,7 @@ func TestListingOfBinaryKeys(t *testing.T) {
 	}
 }
 
-func TestChallengeAndDate(t *testing.T) {
+func TestHTTPSendsAuthChallengeAndDateHeaders(t *testing.T) {
 	h := newHarness(t, "--requirepass", "secret")
 	for field, offersBasic := range map[string]bool{
 		"User-Agent: curl": true, "Sec-Fetch-Site: none": true,
@@ -154,7 +154,7 @@ func TestChallengeAndDate(t *testing.T) {
 	}
 }
 
-func TestFormsOfRequests(t *testing.T) {
+func TestHTTPRequestVariantsParseAcrossReads(t *testing.T) {
 	const put, pong = "PUT /kv/k HTTP/1.1\r\nHost: x\r\n", `200 {"result":"PONG"}`
 	const chunked = put + "Transfer-Encoding: chunked\r\n\r\n"
 	const trailers = "A: b\r\nIf-None-Match-Not:\r\n\r\n"

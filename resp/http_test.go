@@ -238,7 +238,7 @@ func TestIdempotencyKeyDeduplicatesHTTPRequests(t *testing.T) {
 	c.expect(`200 {"result":["4",null]}`, "GET /mget/n/k", "")
 }
 
-func TestLoginOfEachRequest(t *testing.T) {
+func TestHTTPAuthenticatesEachRequest(t *testing.T) {
 	h := newHarness(t, "--requirepass", "secret")
 	c := h.dialHTTP()
 	const root = "Authorization: Bearer secret"
@@ -459,7 +459,7 @@ func TestShutdownDrainsHTTPConnections(t *testing.T) {
 }
 
 // An element is not popped for a client that has gone.
-func TestBlockedHTTPClientGoes(t *testing.T) {
+func TestDisconnectedHTTPClientPopsNothing(t *testing.T) {
 	h := newHarness(t)
 	for _, next := range []string{"", webRequest("GET /ping", "")} {
 		c := h.dialHTTP()

@@ -45,7 +45,7 @@ func TestRangeFollowsACL(t *testing.T) {
 }
 
 // Once database 0 is cut, RANGE has the keys of all shards in their order, and no more than it was asked for.
-func TestRangeOfCutDatabase(t *testing.T) {
+func TestRangeMergesKeysAcrossShards(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
 	c := s.here.dial()

@@ -4,7 +4,7 @@ import "testing"
 
 // A node says that its clients listen as long as one does, whatever for: else the
 // leader makes it wait for what others write.
-func TestClientsWaiting(t *testing.T) {
+func TestNodeReportsWhetherClientsAreListening(t *testing.T) {
 	for _, words := range [][]string{
 		{"BLPOP", "q", "0"}, {"SUBSCRIBE", "c"}, {"PSUBSCRIBE", "c*"}, {"SSUBSCRIBE", "c"}, {"CLIENT", "TRACKING", "ON", "BCAST"}, {"MONITOR"},
 	} {

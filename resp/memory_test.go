@@ -44,7 +44,7 @@ func TestWritesAreRefusedWhileEvictionStalls(t *testing.T) {
 }
 
 // Without maxmemory, the smallest container of all nodes limits the data.
-func TestContainersLimitData(t *testing.T) {
+func TestSmallestContainerSetsDefaultMemoryLimit(t *testing.T) {
 	h := newHarness(t)
 	members := &h.rep.status.Groups[0].Members
 	*members = append(*members, MemberStatus{Number: 2, Memory: 2 << 30}, MemberStatus{Number: 3, Memory: 40 << 10})
@@ -66,7 +66,7 @@ func TestContainersLimitData(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "a", "1")
 }
 
-func TestMaxMemoryOfAnEmptyNode(t *testing.T) {
+func TestTinyMaxmemoryRejectsFirstWrite(t *testing.T) {
 	newHarness(t, "--maxmemory", "1").dial().expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n", "SET", "a", "1")
 }
 

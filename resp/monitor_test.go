@@ -75,7 +75,7 @@ func TestMonitorShowsTransactionsAndEnds(t *testing.T) {
 	}
 }
 
-func TestSlowMonitorIsCutOff(t *testing.T) {
+func TestSlowMonitorIsDisconnected(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "pubsub 10000 0 0")
 	m, c := h.dial(), h.dial()
 	m.do("MONITOR")

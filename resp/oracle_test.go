@@ -103,9 +103,9 @@ func (o *oracle) do(words ...string) string {
 	}
 }
 
-// TestCommandLikeRedis compares COMMAND's answers about every command that both
+// TestCommandRepliesMatchRedis compares COMMAND's answers about every command that both
 // servers know, in both protocols.
-func TestCommandLikeRedis(t *testing.T) {
+func TestCommandRepliesMatchRedis(t *testing.T) {
 	redis := startOracle(t)
 	h := newHarness(t)
 	c := h.dial()

@@ -4,7 +4,7 @@ import "testing"
 
 // CLIENT PAUSE WRITE holds up whatever Redis would tell its replicas, which is
 // more than what writes; the rest goes on.
-func TestPauseOfWritesStopsWhatReplicates(t *testing.T) {
+func TestPauseWriteBlocksAllReplicatedCommands(t *testing.T) {
 	h := newHarness(t)
 	admin := h.dial()
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")

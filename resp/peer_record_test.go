@@ -37,7 +37,7 @@ func TestPeerRecordEncodingIsStable(t *testing.T) {
 	}
 }
 
-func TestRecordOfAnOlderVersion(t *testing.T) {
+func TestOlderPeerRecordIsDecoded(t *testing.T) {
 	var got databaseRecord
 	want := databaseRecord{DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5}
 	if !decodeRecord("\x011\x012\x013\x014\x015", &got) || got != want {

@@ -3,7 +3,7 @@ package resp
 import "testing"
 
 // Load balancers ask by PING whether a node is of use.
-func TestPingOfANodeThatIsCutOff(t *testing.T) {
+func TestPingFailsOnPartitionedNode(t *testing.T) {
 	h := newHarness(t)
 	c, sub := h.dial(), h.dial()
 	sub.do("SUBSCRIBE", "news")

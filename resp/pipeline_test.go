@@ -192,7 +192,7 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 }
 
 // A read that is sent again is tracked if the client had asked for that, whatever it has sent since.
-func TestCachingHoldsForARequestThatIsSentAgain(t *testing.T) {
+func TestClientCachingAppliesToRetriedRead(t *testing.T) {
 	s := newShardPair(t)
 	c, writer := s.here.dial(), s.far.dial()
 	c.do("HELLO", "3")
@@ -206,7 +206,7 @@ func TestCachingHoldsForARequestThatIsSentAgain(t *testing.T) {
 	s.expect(c, ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n")
 }
 
-func TestTimeoutsOfCenturies(t *testing.T) {
+func TestHugeTimeoutsDoNotOverflow(t *testing.T) {
 	c := newHarness(t).dial()
 	c.expect(":0\r\n", "WAIT", "0", "9000000000000000000")
 	c.expect("-ERR timeout is out of range\r\n", "WAIT", "0", "9223372036854775807")

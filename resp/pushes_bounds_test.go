@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
-func TestExpensivePatternIsCutOff(t *testing.T) {
+func TestExpensivePatternDisconnectsSubscriber(t *testing.T) {
 	h := newHarness(t)
 	costly, cheap, pub := h.dial(), h.dial(), h.dial()
 	pattern, channel := "*"+strings.Repeat("a?", 5000)+"b*", strings.Repeat("a", 100_000)

@@ -65,7 +65,7 @@ func TestBackgroundReadKeepsOrderAndBlocksNoOtherClient(t *testing.T) {
 }
 
 // A connection that is gone, or whose answer is not wanted, costs no reader.
-func TestBackgroundReadIsForgotten(t *testing.T) {
+func TestAbandonedBackgroundReadUsesNoReader(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
 	c.expect("", "CLIENT", "REPLY", "OFF")

@@ -31,7 +31,7 @@ func TestIncrexRepliesWithAllDigits(t *testing.T) {
 	c.expect("*2\r\n"+want+"+PONG\r\n", "EXEC")
 }
 
-func TestRulesMayNameWhatOnlyRedisHas(t *testing.T) {
+func TestACLAcceptsRedisOnlyCommandsAndCategories(t *testing.T) {
 	c := newHarness(t).dial()
 	c.expect("+OK\r\n", "ACL", "SETUSER", "u", "~*", "+get", "-@array", "+@timeseries", "-pfdebug", "+TS.ADD")
 	c.expect("+OK\r\n", "ACL", "DRYRUN", "u", "GET", "k")

@@ -49,7 +49,7 @@ func TestRenamedCommandsAreDescribed(t *testing.T) {
 	}
 }
 
-func TestBadNamesStopTheStart(t *testing.T) {
+func TestInvalidRenameCommandPreventsStartup(t *testing.T) {
 	for _, test := range []struct{ given, want string }{
 		{`nosuch x`, "there is no command 'nosuch'"},
 		{`get set`, "'set' is already in use"},

@@ -67,7 +67,7 @@ func TestSavePointsWriteRDBFile(t *testing.T) {
 	}
 }
 
-func TestSavePointsKeepTheFileOfOthers(t *testing.T) {
+func TestSavePointsPreserveForeignRDBFile(t *testing.T) {
 	h := newHarness(t, "--save", "1 1")
 	if err := os.WriteFile(h.cfg.RDBFile(), []byte("of Redis"), 0o600); err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestShutdownSavesAccordingToOptions(t *testing.T) {
 	}
 }
 
-func TestNoSaveOfAPartOfTheData(t *testing.T) {
+func TestLoadingNodeDoesNotSave(t *testing.T) {
 	h := newHarness(t, "--save", "1 0")
 	h.srv.SetLoading(true)
 	passTime(h, time.Hour)

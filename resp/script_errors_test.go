@@ -15,7 +15,7 @@ func failingScript(text engine.Error) string {
 
 func evalBody(script string) string { return fmt.Sprintf(`["EVAL", %q, 0]`, script) }
 
-func TestErrorOfAScriptIsNoRefusal(t *testing.T) {
+func TestScriptErrorIsNotReportedAsRejection(t *testing.T) {
 	c := newHarness(t).dialHTTP()
 	var begun struct{ Result string }
 	if got := c.do("POST /once/new", ""); json.Unmarshal([]byte(got[4:]), &begun) != nil {

@@ -93,7 +93,7 @@ func TestSearchFollowsACL(t *testing.T) {
 	c.expect("-NOPERM User none has no permissions to run the 'ft.search' command\r\n", "FT.SEARCH", "all", "*")
 }
 
-func TestCategoriesOfDocumentsAndSearch(t *testing.T) {
+func TestJSONAndSearchACLCategoriesAreEnforced(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", strings.Fields("FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC")...)

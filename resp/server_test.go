@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestBasics(t *testing.T) {
+func TestBasicCommandsReplyCorrectly(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("+PONG\r\n", "PING")

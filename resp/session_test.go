@@ -177,9 +177,9 @@ func TestHalfClosedClientStillGetsReplies(t *testing.T) {
 	}
 }
 
-// TestSlowReader: answers pile up to a bound, the socket is not polled meanwhile,
+// TestSlowReaderGetsBackpressureAndAllReplies: answers pile up to a bound, the socket is not polled meanwhile,
 // and all answers arrive once the client reads.
-func TestSlowReader(t *testing.T) {
+func TestSlowReaderGetsBackpressureAndAllReplies(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", strings.Repeat("x", 100<<10))
@@ -255,9 +255,9 @@ func TestOutputBufferLimitsCloseSlowClients(t *testing.T) {
 	}
 }
 
-// TestHold: a batch that nobody takes stops the reading of clients, without
+// TestPendingBatchPausesClientInputWithoutSpinning: a batch that nobody takes stops the reading of clients, without
 // spinning, and they go on once it is taken.
-func TestHold(t *testing.T) {
+func TestPendingBatchPausesClientInputWithoutSpinning(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	var conns []*testConn

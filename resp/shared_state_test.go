@@ -91,7 +91,7 @@ func (l *linked) settle(d time.Duration) {
 }
 
 // A change on the first shard is replied to when the others have it. A user who was removed gets in nowhere.
-func TestSharedChanges(t *testing.T) {
+func TestSharedChangeIsAcknowledgedAfterAllShardsApply(t *testing.T) {
 	l := newSharded(t, 3)
 	first, other := l.nodes[0].dial(), l.nodes[2].dial()
 	other.expect("-"+string(errLoading)+"\r\n", "GET", "x") // it has no users yet
@@ -202,7 +202,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 }
 
 // changesShared is how sessions tell which commands go to the first shard.
-func TestChangesCommon(t *testing.T) {
+func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
 	s, c := l.nodes[1].srv, l.nodes[1].dial()

@@ -35,7 +35,7 @@ func (s *shardPair) cut() {
 }
 
 // A client uses a database that is cut as if it were one, with keys of one slot in each command.
-func TestCutDatabase(t *testing.T) {
+func TestSplitDatabaseServesSingleSlotCommands(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
 	c, crossSlot := s.here.dial(), "-"+string(engine.ErrCrossSlot)+"\r\n"
@@ -126,7 +126,7 @@ func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 }
 
 // Before database 0 is cut, nodes note who needs several slots.
-func TestCrossingsAreNoted(t *testing.T) {
+func TestCrossSlotUseIsRecordedBeforeSplit(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, line := range []string{
@@ -150,7 +150,7 @@ func TestCrossingsAreNoted(t *testing.T) {
 }
 
 // Clients of Redis Cluster find each slot at the leader of its shard.
-func TestClusterWithParts(t *testing.T) {
+func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	h := newCluster(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
 	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
@@ -308,7 +308,7 @@ func TestBalanceKeepsSlotsTogether(t *testing.T) {
 }
 
 // FOXTAIL SHARDS shows how far a move is, and how fast.
-func TestProgressOfMove(t *testing.T) {
+func TestShardsCommandReportsMoveProgress(t *testing.T) {
 	from := &shardView{dbs: []engine.DBStats{{DB: 3, Keys: 100}}}
 	g := groupMoves([]balance.Move{{DB: 3, From: 1, To: 2}})[0]
 	for _, test := range []struct {

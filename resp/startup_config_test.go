@@ -60,7 +60,7 @@ func TestRequirepassDirectiveFollowsTheLog(t *testing.T) {
 }
 
 // While nothing can be proposed, the password of a start waits without asking for turns.
-func TestPasswordOfStartWaitsItsTurn(t *testing.T) {
+func TestPendingStartupPasswordDoesNotSpin(t *testing.T) {
 	h := newHarness(t, "--requirepass", "new")
 	h.srv.loading.upToDate = true
 	h.srv.SetStart("old", func(string) {})

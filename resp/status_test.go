@@ -164,7 +164,7 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 func firstOf(samples, _ []client.Value) []client.Value { return samples }
 
 // What waits for the log is timed until its entry is applied, and CLIENT PAUSE counts as well.
-func TestWaitsOfClients(t *testing.T) {
+func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c := h.dial()

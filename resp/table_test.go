@@ -38,7 +38,7 @@ func TestCommandTableFlagsAreConsistent(t *testing.T) {
 }
 
 // Whoever reaches Sentinel's port has these, so a further one is a decision.
-func TestCommandsAtSentinel(t *testing.T) {
+func TestSentinelPortExposesOnlyListedCommands(t *testing.T) {
 	var there, open []string
 	newHarness(t).srv.sentinel.table.each(func(cmd *command) {
 		if !cmd.isSub {

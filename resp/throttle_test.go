@@ -98,7 +98,7 @@ func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 }
 
 // An idle connection must not keep the value of its last write alive.
-func TestAnsweredWriteIsGarbage(t *testing.T) {
+func TestIdleConnectionDoesNotRetainLastValue(t *testing.T) {
 	for _, inTransaction := range []bool{false, true} {
 		h := newHarness(t)
 		c := h.dial()

@@ -27,7 +27,7 @@ func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
 	}
 }
 
-func TestStreamOfAClientWithoutPasswordEndsWhenTheNodeLearnsOfOne(t *testing.T) {
+func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 	n := newServingNode(t, "--close-clients-when-unavailable", "no")
 	n.rep.status.Level, n.srv.background = engine.Level, func(_, _ func()) {} // The full sync stays under way.
 	n.cutOff()
@@ -78,7 +78,7 @@ func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 }
 
 // A node that is loading or behind still reaches the other nodes, which know that a password was revoked.
-func TestOtherNodesJudgeTheQuestionsOfAnUnconfirmedSession(t *testing.T) {
+func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
 	l := newLinked(t, 2)
 	late, current, log := l.nodes[0], l.nodes[1], &shardPair{t: t}
 	for _, h := range l.nodes {
@@ -106,7 +106,7 @@ func TestOtherNodesJudgeTheQuestionsOfAnUnconfirmedSession(t *testing.T) {
 
 // A forwarded request may change this shard through another node, as FLUSHALL and FUNCTION LOAD do. The round of a
 // login is older than that change, so it cannot serve the reads behind the request.
-func TestReadBehindAForwardedRequestDoesNotUseTheRoundOfTheLogin(t *testing.T) {
+func TestReadAfterForwardedRequestNeedsNewReadRound(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
 	s.here.rep.atOnce, s.here.withholdsProofs = false, true

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCategoryOfVectorSets(t *testing.T) {
+func TestVectorSetACLCategoryIsEnforced(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", strings.Fields("ACL SETUSER u on nopass ~v* +@vectorset -@write")...)
@@ -20,7 +20,7 @@ func TestCategoryOfVectorSets(t *testing.T) {
 }
 
 // Each write reaches WATCH, client-side caching and change streams, and one that changes nothing reaches none.
-func TestChangesOfVectorSetsAreSeen(t *testing.T) {
+func TestVectorSetWritesNotifyWatchTrackingAndStreams(t *testing.T) {
 	h := newHarness(t)
 	writer, watcher, cache := h.dial(), h.dial(), h.dial()
 	writer.expect(":1\r\n", strings.Fields("VADD v FP32 "+strings.Repeat("1234", 16)+" a")...)

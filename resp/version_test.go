@@ -29,7 +29,7 @@ func TestReportedVersionFollowsTheLevel(t *testing.T) {
 }
 
 // HELLO names Redis 7.4, so what that has added is there.
-func TestFieldsOfRedis74(t *testing.T) {
+func TestRepliesIncludeRedis74Fields(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	h.dial().do("WATCH", "a", "b")

@@ -116,7 +116,7 @@ func TestInputOfAWaitingClientIsLimited(t *testing.T) {
 	}
 }
 
-func TestBlockedHTTPClientThatLeavesBehindAPipelineTakesNothing(t *testing.T) {
+func TestDisconnectedPipeliningHTTPClientPopsNothing(t *testing.T) {
 	w, c := newWaitWorld(newShardPair(t), pathHTTP), waitCases[flow.Element]
 	c.begin(w, flow.Element)
 	for range 1000 {
@@ -192,7 +192,7 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 }
 
 // The time until Silence begins when the input ends, however long the request has waited before.
-func TestLateEndOfInputLeavesTheWholeTime(t *testing.T) {
+func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
 		t.Run(wait.String(), func(t *testing.T) {
 			w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[wait]

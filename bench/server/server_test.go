@@ -29,7 +29,7 @@ func started(t *testing.T, program string, args ...string) (*Fleet, *Process) {
 	return f, p
 }
 
-func TestClocksTellABusyProcessFromAnIdleOne(t *testing.T) {
+func TestCPUTimeDistinguishesBusyAndIdleProcesses(t *testing.T) {
 	_, busy := started(t, "/bin/sh", "-c", "while :; do :; done")
 	_, idle := started(t, "/bin/sleep", "1000")
 	meter := Watch(nil)
@@ -107,7 +107,7 @@ func TestAKilledProcessIsGoneAndStartsAgain(t *testing.T) {
 	}
 }
 
-func TestAProcessThatEndsSaysWhy(t *testing.T) {
+func TestProcessExitErrorIncludesOutput(t *testing.T) {
 	_, p := started(t, "/bin/sh", "-c", "echo no disk here; exit 1")
 	err := p.waitFor(t.Context(), 10*time.Second, func(context.Context) bool { return false })
 	if err == nil || err.Error() != "sh ended: no disk here\n" {

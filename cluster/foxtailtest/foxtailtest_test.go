@@ -271,7 +271,7 @@ func TestDirectives(t *testing.T) {
 	}
 }
 
-func TestWhatTheTestIsTold(t *testing.T) {
+func TestStartupProblemsAreReportedToTheTest(t *testing.T) {
 	t.Parallel()
 	taken := t.TempDir()
 	foxtailtest.Start(t, "--appendonly", "yes", "--dir", taken)
@@ -301,7 +301,7 @@ func TestWhatTheTestIsTold(t *testing.T) {
 }
 
 // No test runs beside this one.
-func TestNothingIsLeft(t *testing.T) {
+func TestCleanupLeaksNoResources(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector would close what is forgotten

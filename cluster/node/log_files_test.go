@@ -18,7 +18,7 @@ func entry(index uint64) []wal.Update {
 		Data: make([]byte, 4000)}}}}
 }
 
-func TestFilesThatHaveLostTheirNamesAreNoticed(t *testing.T) {
+func TestUnlinkedLogFilesAreDetected(t *testing.T) {
 	for name, c := range map[string]struct {
 		do, undo func(dir string) error
 		want     string

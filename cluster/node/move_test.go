@@ -71,7 +71,7 @@ func (l *lone) leave() {
 
 // A database has left its shard, and never arrives. The shard wants it back after some time, also if it is always in
 // the middle of an entry when its leader looks.
-func TestBusyShardWantsItsDatabaseBack(t *testing.T) {
+func TestBusyShardReclaimsDatabaseAfterStalledMove(t *testing.T) {
 	l := newLone(t)
 	l.leave()
 	l.until("it is wanted back", leftMax+time.Second, func() bool {

@@ -25,7 +25,7 @@ func (o *owner) Closed()   { o.closed = true }
 
 // A node may have opened a pipe after it saw the link close, and before the other one did. It must learn that this one
 // has cut it.
-func TestCutIsTold(t *testing.T) {
+func TestPeerIsNotifiedOfClosedPipe(t *testing.T) {
 	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
 	s, o := here.add(pipeID{peer: 4, here: true, number: 7}), &owner{}
 	there.add(pipeID{peer: 1, number: 7}).owner = o

@@ -112,7 +112,7 @@ func TestPanicNamesItsEntry(t *testing.T) {
 }
 
 // The clock is read twice for each slice, however many commands it has.
-func TestApplyTime(t *testing.T) {
+func TestApplyReadsClockTwicePerSlice(t *testing.T) {
 	now := time.Duration(0)
 	read := func() time.Duration { now += time.Second; return now }
 	core := &Core{foreign: engine.NoClients, clock: loopClock{read: read}}

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-func TestMethodsOfFirstVersion(t *testing.T) {
+func TestDeprecatedMethodsStillWork(t *testing.T) {
 	fs := NewMemFS()
 	l, _, err := Open(fs, "log", Options{})
 	must(t, err)

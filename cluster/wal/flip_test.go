@@ -110,13 +110,13 @@ func (f *flips) flip(t *testing.T, m *MemFS, name string, first, end, step int64
 	}
 }
 
-// TestEveryByteOfABigLog flips the bytes of a log of 1 MiB in turn. Each is
+// TestByteFlipsInLargeLogAreDetectedOrHarmless flips the bytes of a log of 1 MiB in turn. Each is
 // named as damage or has no effect. Without a mark after the last append, a
 // flip in that append alone looks like a torn one. In a soak run, of 1,026,835 bytes
 // 1,024,755 were named and 2,080 had no effect; without a mark 1,676 bytes of the
 // last append cut it. Each byte is judged by the
 // recovery of its segment, some by that of the whole log.
-func TestEveryByteOfABigLog(t *testing.T) {
+func TestByteFlipsInLargeLogAreDetectedOrHarmless(t *testing.T) {
 	for _, mark := range []bool{true, false} {
 		m, names, used, last := bigLog(t, mark)
 		var mu sync.Mutex
@@ -167,9 +167,9 @@ func inParallel(f func(worker, workers int64)) {
 	wg.Wait()
 }
 
-// TestEveryByteOfABigSnapshot flips the bytes of a snapshot of 1 MB in turn: a
+// TestByteFlipsInLargeSnapshotAreDetected flips the bytes of a snapshot of 1 MB in turn: a
 // reader gives a prefix of what was written and then names the damage.
-func TestEveryByteOfABigSnapshot(t *testing.T) {
+func TestByteFlipsInLargeSnapshotAreDetected(t *testing.T) {
 	m := NewMemFS()
 	st, _, err := OpenSnaps(m, "s", counter())
 	must(t, err)
@@ -216,7 +216,7 @@ func readPrefix(st *SnapStore, info SnapInfo, data, buf []byte) error {
 
 // Files of the first version are read with the
 // same care.
-func TestEveryByteOfTheGoldenFiles(t *testing.T) {
+func TestByteFlipsInGoldenFilesAreDetectedOrHarmless(t *testing.T) {
 	m := NewMemFS()
 	must(t, m.MkdirAll("d"))
 	list, err := os.ReadDir(filepath.Join("testdata", "v1"))

@@ -8,7 +8,7 @@ import (
 )
 
 // A child process has copies of all descriptors until it runs its program.
-func TestLockEndsThoughItsDescriptorHasACopy(t *testing.T) {
+func TestLockIsReleasedDespiteDuplicatedDescriptor(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {
 		lock, err := OS.Lock(dir)

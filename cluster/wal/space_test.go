@@ -208,7 +208,7 @@ func TestIdleGroupDoesNotPinOldSegments(t *testing.T) {
 	}
 }
 
-func TestBigEntries(t *testing.T) {
+func TestLargeEntriesRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	opt := Options{TailBytes: 1}
 	l, _, err := Open(OS, dir, opt)
@@ -325,7 +325,7 @@ func TestMoveAcrossSegments(t *testing.T) {
 	}
 }
 
-func TestHotPathAllocates(t *testing.T) {
+func TestAppendAllocationsAreBounded(t *testing.T) {
 	for _, name := range []string{"disk", "memory"} {
 		l := OpenMemory()
 		if name == "disk" {
@@ -356,7 +356,7 @@ func TestHotPathAllocates(t *testing.T) {
 }
 
 // The same, without a rotation in between.
-func TestSpaceOfARefusedWriteComesBack(t *testing.T) {
+func TestSpaceOfRejectedWriteIsReclaimed(t *testing.T) {
 	m := NewMemFS()
 	l, _, err := Open(m, "d", Options{SegmentBytes: 1 << 20, ExtendBytes: 8 << 10, ReserveBytes: 4 << 10, Rand: counter()})
 	must(t, err)

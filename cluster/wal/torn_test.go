@@ -114,7 +114,7 @@ func TestDamagedLastAppendIsLost(t *testing.T) {
 }
 
 // Each start says what the log may lack, until the first sync: by then the node has noted it.
-func TestDamagedLastAppendIsNamedUntilTheNextSync(t *testing.T) {
+func TestCorruptLastAppendIsReportedUntilNextSync(t *testing.T) {
 	m, _, name, from, _ := lastAppend(t, 5, payloads[1])
 	must(t, m.Corrupt(name, from+100, 1))
 	if rep, err := Check(m, "d"); err != nil || !rep.TornDamaged {

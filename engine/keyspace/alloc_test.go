@@ -14,7 +14,7 @@ func fill(s *Space, n int) [][]byte {
 	return keys
 }
 
-func TestAllocs(t *testing.T) {
+func TestOperationsMeetAllocationBudgets(t *testing.T) {
 	s := New(testSeed)
 	keys := fill(s, 5000)
 	value, small, i := make([]byte, 64), make([]byte, 60), 0

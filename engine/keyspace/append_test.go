@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAppendFillsTheRoomOfASharedValue(t *testing.T) {
+func TestAppendUsesSpareCapacityOfSharedValue(t *testing.T) {
 	for _, ownsRoom := range []bool{false, true} {
 		s, key, buf := New([4]uint64{1}), []byte("k"), make([]byte, valueInlineMax+3)
 		s.Set(key, buf[:len(buf)-2], SetOptions{Version: 1, Immutable: true, OwnsRoom: ownsRoom})
@@ -25,7 +25,7 @@ func TestAppendFillsTheRoomOfASharedValue(t *testing.T) {
 }
 
 // Values that were handed to a reply or a snapshot share their memory with their successors, and must never change.
-func TestAppendLeavesEarlierValuesAlone(t *testing.T) {
+func TestAppendDoesNotMutateReturnedValues(t *testing.T) {
 	const kept = 4 // earlier values
 	type state struct{ key, value []byte }
 	type reader struct {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestClasses(t *testing.T) {
+func TestSizeClassesFitRecordsAndPages(t *testing.T) {
 	last := 0
 	for n := 1; n <= 80<<10; n++ {
 		c := classOf(n)
@@ -96,7 +96,7 @@ func TestExtendIsAmortized(t *testing.T) {
 }
 
 // The bytes given may be those of a record of the same space.
-func TestAliasedArguments(t *testing.T) {
+func TestArgumentsMayAliasStoredRecords(t *testing.T) {
 	s := New(testSeed)
 	s.Set([]byte("key"), []byte("some value"), SetOptions{Version: 1})
 	for i := range 100 {

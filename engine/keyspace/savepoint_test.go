@@ -86,7 +86,7 @@ func countValues(s *Space, value string) (n int) {
 }
 
 // A layer above releaseMax is not merged or freed by Release, but still rolled back or freed later.
-func TestReleaseOfALargeSavepoint(t *testing.T) {
+func TestLargeSavepointIsReleasedLazily(t *testing.T) {
 	const n = releaseMax + 100
 	s := New(testSeed)
 	fillNumbered(s, n, "first", 1)

@@ -143,7 +143,7 @@ func TestReleaseFreesAll(t *testing.T) {
 }
 
 // Compaction gives pages back and moves no more records in a slice than asked.
-func TestCompaction(t *testing.T) {
+func TestCompactionFreesPagesInBoundedSteps(t *testing.T) {
 	s := New(testSeed)
 	keys := fill(s, 100000)
 	rnd := rand.New(rand.NewSource(1))

@@ -96,9 +96,9 @@ func TestScriptsReturnExpectedResults(t *testing.T) {
 	}
 }
 
-// TestBudgets runs scripts that would never end, or fill the memory: each is
+// TestBudgetsStopRunawayScriptsDeterministically runs scripts that would never end, or fill the memory: each is
 // stopped, and at the same point on a machine with another history.
-func TestBudgets(t *testing.T) {
+func TestBudgetsStopRunawayScriptsDeterministically(t *testing.T) {
 	vm, used := New(), New()
 	eval(used, `return cjson.encode({1,2,{a=tostring({})}})`)
 	const steps, memory = string(abortSteps), string(abortMemory)

@@ -14,7 +14,7 @@ func manyFields(count int, kind string) string {
 	return b.String()
 }
 
-func TestCreateRefuses(t *testing.T) {
+func TestCreateRejectsInvalidDefinitions(t *testing.T) {
 	const (
 		vector = "SCHEMA v VECTOR "
 		needed = " TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
@@ -128,7 +128,7 @@ func TestAlter(t *testing.T) {
 	}
 }
 
-func TestCovers(t *testing.T) {
+func TestCoversMatchesKeyPrefixes(t *testing.T) {
 	d := create(t, "i PREFIX 4 d: ab b abc SCHEMA a TAG")
 	for key, want := range map[string]bool{"": false, "a": false, "ab": true, "abd": true, "ac": false, "bz": true,
 		"d": false, "d:1": true, "e": false} {

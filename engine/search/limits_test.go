@@ -28,7 +28,7 @@ func TestWhiteSpaceSeparatesWords(t *testing.T) {
 	}
 }
 
-func TestChinese(t *testing.T) {
+func TestChineseTextIsSearchable(t *testing.T) {
 	texts := []string{`{"t":"狐狸住在森林里面，用Redis数据库。"}`, `{"t":"林森哈好"}`, `{"t":"哈哈好 foxes"}`}
 	s := newStore(t, "i LANGUAGE chinese SCHEMA t TEXT", texts...)
 	s.expect(t, "森林", "1 a", "林森", "1 b", "森林里面", "1 a", "森里", "0",

@@ -81,7 +81,7 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-func TestBytesCoverTheHeap(t *testing.T) {
+func TestAccountedMemoryApproximatesHeap(t *testing.T) {
 	const noise = 24 << 10 // of the runtime and of package testing
 	for n, s := range shapes {
 		order := rand.New(rand.NewPCG(1, 2)).Perm(s.count)

@@ -294,7 +294,7 @@ func TestRepliesEqualAScan(t *testing.T) {
 	}
 }
 
-func TestAnIndexEqualsOneMadeAnew(t *testing.T) {
+func TestUpdatedIndexMatchesRebuiltIndex(t *testing.T) {
 	for seed := range seeds() {
 		w := newWorld(t, seed)
 		seen := map[uint64]bool{}
@@ -432,7 +432,7 @@ func TestQueriesSpanMultipleBlocks(t *testing.T) {
 }
 
 // Blocks of keys that count upwards are skipped, but not one that has got an early key since.
-func TestAnEarlyKeyInALateBlock(t *testing.T) {
+func TestBlockWithOutOfOrderKeyIsNotSkipped(t *testing.T) {
 	f := newFixture(t)
 	put := func(key string, n int) { f.n = n; f.Put([]byte(key), f) }
 	for i := range blockSize + 500 {

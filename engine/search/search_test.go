@@ -55,7 +55,7 @@ func TestNumericAndGeoQueriesFindDocumentsInRange(t *testing.T) {
 	)
 }
 
-func TestValuesOfJSON(t *testing.T) {
+func TestJSONValuesAreIndexed(t *testing.T) {
 	s := newStore(t, "i ON JSON SCHEMA t TAG INDEXMISSING n[*] AS n NUMERIC w TEXT",
 		`{"t":["x,y",null,"Z"],"n":[5,1,null],"w":["red fox","den"]}`, `{"t":true,"n":[3]}`, `{"t":null}`, `{}`)
 	s.expect(t,

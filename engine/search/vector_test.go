@@ -76,7 +76,7 @@ func TestDistancesOfAllTypes(t *testing.T) {
 	}
 }
 
-func TestOddNumbersOfVectors(t *testing.T) {
+func TestVectorsHandleFloatingPointEdgeCases(t *testing.T) {
 	const atIndex1, noFinite = "Invalid vector element at index 1", ": it is no finite "
 	for _, c := range []struct {
 		kind, metric string
@@ -222,7 +222,7 @@ func shared(a, b []string) int {
 }
 
 // A search by signs finds nearly all, also where signs say little. History does not change what it finds.
-func TestApproximateSearch(t *testing.T) {
+func TestApproximateSearchIsAccurateAndDeterministic(t *testing.T) {
 	const count, queries = 6000, 20
 	for _, c := range []struct {
 		metric         string

@@ -34,7 +34,7 @@ func TestFillMakesTheSameIndex(t *testing.T) {
 }
 
 // Tags come and go, so that their numbers are used again for other values; one of them is empty.
-func TestGuessesOfTagsAreChecked(t *testing.T) {
+func TestTagLookupHandlesReusedIDs(t *testing.T) {
 	x, r := newTagIndex(), rand.New(rand.NewPCG(1, 2))
 	values := make([]string, 2*guessesFrom)
 	for range 20 * len(values) {

@@ -53,7 +53,7 @@ func TestSplitArgs(t *testing.T) {
 }
 
 // renderings are replies as they stand on the wire and as redis-cli prints
-// them; TestRenderingIsThatOfRedisCli holds the second column to the program.
+// them; TestRenderingMatchesRedisCli holds the second column to the program.
 var renderings = []struct{ wire, want string }{
 	{"+OK\r\n", "OK\n"},
 	{"-ERR no\r\n", "(error) ERR no\n"},
@@ -101,7 +101,7 @@ func TestRendering(t *testing.T) {
 
 // redis-cli prints what the table says. It reads the replies from a server
 // that is only a table as well.
-func TestRenderingIsThatOfRedisCli(t *testing.T) {
+func TestRenderingMatchesRedisCli(t *testing.T) {
 	cli, err := exec.LookPath("redis-cli")
 	if err != nil {
 		t.Skip("redis-cli is not installed")

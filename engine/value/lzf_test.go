@@ -8,7 +8,7 @@ import (
 
 // Whatever is compressed comes back, and is shorter by the four bytes that make
 // it worth the trouble.
-func TestCompressedStringsComeBack(t *testing.T) {
+func TestCompressedStringsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 7))
 	z := lzfPool.New().(*compressor)
 	short := 0

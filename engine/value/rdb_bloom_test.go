@@ -97,7 +97,7 @@ func TestBloomEncodings(t *testing.T) {
 	}
 }
 
-func TestBloomIsPricedBeforeItsBits(t *testing.T) {
+func TestBloomSizeIsMeteredBeforeDecoding(t *testing.T) {
 	l := bloom.Layer{Capacity: 5, ErrorRate: 0.01, BitsPerItem: 9.585, Hashes: 7, Bits: 64}
 	asked := 0
 	meter := RDBMeter{Fits: func(bytes int) bool { asked = bytes; return false }}

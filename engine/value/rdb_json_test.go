@@ -36,7 +36,7 @@ func unhex(text string) string {
 	return string(p)
 }
 
-func TestDocumentsOfRedis(t *testing.T) {
+func TestRedisJSONPayloadsAreDecoded(t *testing.T) {
 	cbor := func(text string) []byte { return moduleValue(4, unhex(text)) }
 	for _, tc := range []struct {
 		value []byte

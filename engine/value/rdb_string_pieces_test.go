@@ -11,7 +11,7 @@ import (
 
 // A compressed string that is read in pieces has the same bytes as one that is expanded at once, or both readers refuse
 // it. The input is longer than the window of a streaming reader, so that runs cross the end of that window.
-func TestCompressedStringInPieces(t *testing.T) {
+func TestStreamingDecompressionMatchesOneShot(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var text []byte
 	for len(text) < lzf.Max-100 {

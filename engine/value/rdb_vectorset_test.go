@@ -64,7 +64,7 @@ func describeVectorSet(s *VectorSet, digits int) (text string) {
 	return text
 }
 
-func TestVectorSetsOfRedis(t *testing.T) {
+func TestRedisVectorSetPayloadsRoundTrip(t *testing.T) {
 	for _, test := range setsOfRedis {
 		p, _ := hex.DecodeString(test.data)
 		s := readVectorSet(p)

@@ -83,7 +83,7 @@ func TestZsetInBulkEqualsOneByOne(t *testing.T) {
 	}
 }
 
-func TestBigZsetOfEqualsOneByOne(t *testing.T) {
+func TestBulkBuiltZsetMatchesIncrementalInserts(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	w := Workspace{Config: &Config{Limits: DefaultLimits()}}
 	for round, n := range []int{128, 128, 129, 129, 3000} {

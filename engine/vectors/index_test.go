@@ -259,7 +259,7 @@ func TestLargeIndex(t *testing.T) {
 	})
 }
 
-func TestAllReplacedTwice(t *testing.T) {
+func TestReplacingAllVectorsReusesSlots(t *testing.T) {
 	const n = 1500
 	g := newGroups(5, 10, 16, 0.7)
 	x := settle(t, g.fill(t, g.index(Bytes, 8), n))

@@ -202,7 +202,7 @@ func TestSearchesEndWhenToldAndDoNotAllocate(t *testing.T) {
 // A script can store what a search finds. So all digits are the same on all processors, and in all versions.
 //
 //ci:arm
-func TestRecordedSearchesOfAStore(t *testing.T) {
+func TestStoreSearchesMatchRecordedResults(t *testing.T) {
 	const n, dim = 1000, 70
 	r, h, all := rand.New(rand.NewPCG(5, 5)), fnv.New64a(), make([][]float32, n+3)
 	p, err := NewProjection(100, dim, nil)

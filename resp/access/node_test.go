@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-func TestWhereCredentialsComeFrom(t *testing.T) {
+func TestCredentialSourcesFollowPrecedence(t *testing.T) {
 	t.Setenv("REDISCLI_AUTH", "variable")
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("file\r\nrest"), 0o600); err != nil {

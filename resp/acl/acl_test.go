@@ -100,7 +100,7 @@ func TestLogMergesEqualDenialsWithinAMinute(t *testing.T) {
 	}
 }
 
-func TestFileIsReadAsItWasWritten(t *testing.T) {
+func TestFileRoundTrips(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	want := newUsers(t, "secret", "user alice on >pw ~a* +get (+set ~b)").Describe()
 	if err := WriteFile(path, want); err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+func TestFileParserHandlesEncodingsAndLineEndings(t *testing.T) {
 	read := func(text string) (users, said string) {
 		path := filepath.Join(t.TempDir(), "users.acl")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -67,7 +67,7 @@ func check(t *testing.T, shards []Shard, dbs []Database) (moves []Move) {
 
 // Clusters of 3 to 300 machines grow, lose shards, and their loads change. Databases of at most a tenth of a shard's
 // load permit even loads.
-func TestPlanOfManySizes(t *testing.T) {
+func TestPlanBalancesClustersOfManySizes(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	for machines := 3; machines <= 300; machines += 3 * (1 + machines/20) {
 		shards := newShards(machines / 3)
@@ -183,7 +183,7 @@ func TestPlanBalancesDatabasesAcrossShards(t *testing.T) {
 // the loads even, in some milliseconds and with few moves.
 //
 //ci:quiet
-func TestPlanOfParts(t *testing.T) {
+func TestPlanBalancesSplitDatabaseWithFewMoves(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 3))
 	for _, spread := range []int64{1, 20, 60} { // by how much the parts differ, in percent
 		var dbs []Database

@@ -220,7 +220,7 @@ func TestClientPutGetDelete(t *testing.T) {
 	}
 }
 
-func TestClientMovesToAnotherNode(t *testing.T) {
+func TestClientFailsOverToAnotherNode(t *testing.T) {
 	store := newPeerStore()
 	first, second := startPeer(t, store, nil), startPeer(t, store, nil)
 	c := dialPeers(t, Options{}, first, second)
@@ -237,7 +237,7 @@ func TestClientMovesToAnotherNode(t *testing.T) {
 }
 
 // A write whose connection breaks is never sent again, applied or not.
-func TestClientDoesNotRepeatAWriteInDoubt(t *testing.T) {
+func TestClientDoesNotRetryWriteWithUnknownOutcome(t *testing.T) {
 	for _, fault := range []string{"close", "apply+close", "-UNCERTAIN the write may have been applied\r\n"} {
 		store := newPeerStore()
 		var writes atomic.Int32
@@ -261,7 +261,7 @@ func TestClientDoesNotRepeatAWriteInDoubt(t *testing.T) {
 }
 
 // With Options.Once, it is sent until there is a reply, and runs once.
-func TestClientRepeatsOnce(t *testing.T) {
+func TestClientRetriesWithOnceApplyExactlyOnce(t *testing.T) {
 	for _, fault := range []string{"close", "apply+close", "-UNCERTAIN the write may have been applied\r\n"} {
 		store := newPeerStore()
 		var writes atomic.Int32
@@ -308,7 +308,7 @@ func TestClientReportsAForgottenReply(t *testing.T) {
 	}
 }
 
-func TestClientRepeatsWhatSurelyWasNotApplied(t *testing.T) {
+func TestClientRetriesRejectedWrites(t *testing.T) {
 	for _, fault := range []string{"-LOADING\r\n", "-MASTERDOWN no leader\r\n", "-TRYAGAIN\r\n"} {
 		store := newPeerStore()
 		var n atomic.Int32
@@ -324,7 +324,7 @@ func TestClientRepeatsWhatSurelyWasNotApplied(t *testing.T) {
 	}
 }
 
-func TestClientRepeatsReads(t *testing.T) {
+func TestClientRetriesReads(t *testing.T) {
 	store := newPeerStore()
 	var n atomic.Int32
 	c := dialPeers(t, Options{}, startPeer(t, store, func(name string) string {
@@ -338,7 +338,7 @@ func TestClientRepeatsReads(t *testing.T) {
 	}
 }
 
-func TestClientEndsWithItsContext(t *testing.T) {
+func TestClientHonorsContextCancellation(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, answers nothing
 	if err != nil {
 		t.Fatal(err)
@@ -401,7 +401,7 @@ func TestClientClose(t *testing.T) {
 }
 
 // What may be sent again is what the engine calls a read, subcommands included.
-func TestReadCommandsAreThoseOfTheEngine(t *testing.T) {
+func TestRetryableCommandsMatchEngineReads(t *testing.T) {
 	reads := map[string]bool{"PING": true, "ECHO": true}
 	for _, c := range engine.Commands() {
 		name, _, _ := strings.Cut(strings.ToUpper(c.Name), "|")

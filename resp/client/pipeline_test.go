@@ -143,7 +143,7 @@ func startTLSPeer(t *testing.T, auth tls.ClientAuthType) (*peerNode, *x509.CertP
 	return p, roots
 }
 
-func TestTLSFailuresAreNamed(t *testing.T) {
+func TestTLSErrorsIncludeCause(t *testing.T) {
 	peer, roots := startTLSPeer(t, tls.RequireAnyClientCert)
 	for want, config := range map[string]*tls.Config{
 		"unknown authority":    {RootCAs: x509.NewCertPool()},

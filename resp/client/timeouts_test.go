@@ -16,7 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-func TestWaitOf(t *testing.T) {
+func TestBlockingTimeoutIsParsedFromCommand(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	for line, want := range map[string]time.Duration{
 		"BLPOP a b 1.5": 1500 * ms, "BRPOP a 0": forever, "BRPOPLPUSH a b 2": 2 * s, "BLMOVE a b LEFT LEFT 2": 2 * s,
@@ -180,7 +180,7 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 }
 
 // Without a reason to wait, Timeout ends a call.
-func TestClientGivesUpAtASilentNode(t *testing.T) {
+func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
 	t.Parallel()
 	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
 	var calls sync.WaitGroup
@@ -217,7 +217,7 @@ func TestClientWaitsForASlowRead(t *testing.T) {
 }
 
 // An attempt that got no reply may still come, and find the script then.
-func TestMissingScriptSaysNothingOfEarlierAttempts(t *testing.T) {
+func TestNoScriptOnRetryLeavesOutcomeUnknown(t *testing.T) {
 	for _, reply := range []string{"-NOSCRIPT No matching script\r\n", "-ERR Function not found\r\n"} {
 		var calls atomic.Int32
 		c := dialPeers(t, Options{Once: true}, startPeer(t, newPeerStore(), func(name string) string {

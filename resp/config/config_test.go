@@ -75,7 +75,7 @@ func TestLoadErrorsNameThePlaceAndTheReason(t *testing.T) {
 }
 
 // Kubernetes describes a service called foxtail by variables that begin like directives.
-func TestVariablesOfOthersDoNotStopTheStart(t *testing.T) {
+func TestKubernetesServiceVariablesDoNotPreventStartup(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	c, err := Load([]string{"--logfile", path}, []string{
 		"FOXTAIL_PORT=tcp://10.96.12.34:6379", "FOXTAIL_SERVICE_HOST=10.96.12.34", "FOXTAIL_SERVICE_PORT=6379", "FOXTAIL_SERVICE_PORT_REDIS=6379",
@@ -104,7 +104,7 @@ func TestVariablesOfOthersDoNotStopTheStart(t *testing.T) {
 	}
 }
 
-func TestLogFileIsOpenedAnew(t *testing.T) {
+func TestLogFileIsReopened(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	c, err := Load([]string{"--logfile", path}, nil)
 	if err != nil {

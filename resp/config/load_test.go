@@ -178,7 +178,7 @@ func TestIncludedFilesAddToRepeatedLines(t *testing.T) {
 	}
 }
 
-func TestRewriteOfAFileFromWindows(t *testing.T) {
+func TestRewritePreservesCRLF(t *testing.T) {
 	c, _, err := start{file: "\ufeffhz 1\r\nappendonly no\r\n"}.load(t)
 	if err != nil {
 		t.Fatal(err)

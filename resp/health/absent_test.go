@@ -82,7 +82,7 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 	}
 }
 
-func TestCommandsFitTheReader(t *testing.T) {
+func TestSuggestedCommandsMatchUserEnvironment(t *testing.T) {
 	const secure = up + `launch={"by":"hand","tls":true} `
 	rd := Reader{Program: "./foxtail", User: "ann", PasswordFile: "my pw", TLS: []string{"--cacert", "ca"}}
 	typing := Reader{AskPassword: true}

@@ -101,7 +101,7 @@ func TestToleratedFailuresPreserveQuorum(t *testing.T) {
 	}
 }
 
-func TestClocks(t *testing.T) {
+func TestClockSkewIsReported(t *testing.T) {
 	for fields, want := range map[string]string{
 		"clocks_wrong_ms=3:7200000":   but + "the clock of fox3 is 2 hours ahead",
 		"clocks_wrong_ms=2:-90000":    but + "the clock of fox2 is 2 minutes behind",

@@ -220,7 +220,7 @@ func TestFindingsReportTheirDuration(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
+func TestNodeAddressesAreAbbreviated(t *testing.T) {
 	for addresses, want := range map[string]string{
 		"10.0.0.1:6379 10.0.0.2:6379":                     "10.0.0.1, 10.0.0.2",
 		"10.0.0.1:6379 10.0.0.2:7000":                     "10.0.0.1, 10.0.0.2:7000",
@@ -255,7 +255,7 @@ func TestReadRefusesOtherReplies(t *testing.T) {
 	}
 }
 
-func TestWhatIsSaidOfMissingNodes(t *testing.T) {
+func TestMissingNodeAdviceExplainsDataRisk(t *testing.T) {
 	for want, lines := range map[string][]string{
 		"the only copies of acknowledged writes":  {leaderless, down, down},
 		"no remaining node has received are lost": {leaderless + "aof_enabled=0", down, down},

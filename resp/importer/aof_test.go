@@ -19,7 +19,7 @@ func commands(lines ...string) string {
 }
 
 // Directories as Redis, crashes and people leave them.
-func TestFilesAsTheyAreLeft(t *testing.T) {
+func TestImportHandlesRealWorldAOFDirectories(t *testing.T) {
 	type files = map[string]string
 	const manifest, base = "appendonlydir/appendonly.aof.manifest", "appendonlydir/base"
 	const temp = "appendonlydir/temp-appendonly.aof.manifest"

@@ -8,8 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// TestLoadTrims: Redis writes the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from clients.
-func TestLoadTrims(t *testing.T) {
+// TestLoadAcceptsRewrittenXtrim: Redis writes the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from
+// clients.
+func TestLoadAcceptsRewrittenXtrim(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "appendonly.aof")
 	log := client.AppendCommand(nil, "XADD", "s", "1-0", "f", "v")
 	log = client.AppendCommand(log, "XTRIM", "s", "MAXLEN", "=", "0", "LIMIT", "5")

@@ -37,7 +37,7 @@ func dump(t *testing.T, commands ...[]string) []byte {
 }
 
 // The same value may have another form, and a large one may differ in a byte.
-func TestCompare(t *testing.T) {
+func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 	large := func(last string) []string {
 		return []string{"SET", "k", string(bytes.Repeat([]byte("x"), 1<<20)) + last}
 	}
@@ -64,7 +64,7 @@ func TestCompare(t *testing.T) {
 }
 
 // A stream of Redis 5.0 is the same as one that has counted what was added and read.
-func TestCompareOldStream(t *testing.T) {
+func TestCompareIgnoresCountersMissingInRedis5Streams(t *testing.T) {
 	old := []byte("\x0f\x01\x10\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x1d\x1d\x00\x00\x00\n\x00\x01\x01\x00\x01\x01\x01\x81f\x02\x00\x01\x02\x01\x00\x01\x00\x01\x81v\x02\x04\x01\xff\x01\x01\x01\x01\x01g\x00\x00\x00\x00\t\x00\x1ck\xffud(\x86\xc8")
 	group := []string{"XGROUP", "CREATE", "x", "g", "0"}
 	c := comparer{}

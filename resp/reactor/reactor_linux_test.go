@@ -36,7 +36,7 @@ func openFiles(t testing.TB) int {
 
 // When the process may open no more files, waiting connections are refused
 // rather than reported for ever, and service goes on when files are closed.
-func TestOutOfFiles(t *testing.T) {
+func TestDescriptorExhaustionRejectsThenRecovers(t *testing.T) {
 	r, err := New()
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func isReset(err error) bool {
 }
 
 // Even without a spare file the loop does not spin, and tries again.
-func TestOutOfFilesWithoutSpare(t *testing.T) {
+func TestDescriptorExhaustionWithoutSpareDoesNotSpin(t *testing.T) {
 	r, err := New()
 	if err != nil {
 		t.Fatal(err)

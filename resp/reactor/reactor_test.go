@@ -224,7 +224,7 @@ func TestLevelTriggered(t *testing.T) {
 
 // A peer that does not read stops our writing, not the loop, and costs a bounded
 // buffer.
-func TestSlowReader(t *testing.T) {
+func TestSlowReaderDoesNotBlockLoop(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		nc := dial(t, listen(t, r, "tcp", "127.0.0.1:0"))
 		c := accept(t, r)
@@ -271,7 +271,7 @@ func TestSlowReader(t *testing.T) {
 }
 
 // Closing takes back events already returned (R3).
-func TestCloseInsideLoop(t *testing.T) {
+func TestCloseCancelsPendingEvents(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		const n = 20
@@ -529,7 +529,7 @@ func TestTLSCarriesDataDespiteStalledHandshake(t *testing.T) {
 }
 
 // TLS and the like come as connections of their own kind, on any reactor.
-func TestAdopt(t *testing.T) {
+func TestAdoptedConnectionsWorkOnEveryReactor(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		near, far := net.Pipe()
 		defer far.Close()

@@ -81,7 +81,7 @@ func TestTLSGoesToEpoll(t *testing.T) {
 }
 
 // A connection for which there is no file to go to epoll is served all the same.
-func TestTLSOutOfFiles(t *testing.T) {
+func TestTLSIsServedDespiteDescriptorExhaustion(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		peer := tls.Client(dial(t, l), &tls.Config{InsecureSkipVerify: true})
 		c := accept(t, r)
@@ -259,7 +259,7 @@ func TestTLSKeyUpdate(t *testing.T) {
 }
 
 // Records with little or no data get a bounded share of each turn, however often the owner reads.
-func TestTLSFloodOfRecords(t *testing.T) {
+func TestTLSRecordFloodTakesBoundedWorkPerTurn(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p, s := connectSealer(t, r, l)
 		const records = 200

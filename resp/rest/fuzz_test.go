@@ -167,7 +167,7 @@ func FuzzCommand(f *testing.F) { fuzz(f, someCommands, checkCommand) }
 func FuzzResult(f *testing.F)  { fuzz(f, someCommands, checkResult) }
 
 // The same checks, with what becomes of the seeds when pieces are cut out, doubled, or taken from another.
-func TestChangedInputs(t *testing.T) {
+func TestMutatedSeedsPassFuzzChecks(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	change := func(seeds []string) []byte {
 		in := []byte(seeds[random.IntN(len(seeds))])

@@ -72,8 +72,8 @@ func dial(t *testing.T, addr, id string, offset int64) (*Link, error) {
 	return l, err
 }
 
-// TestCopyAndStream: both forms of a copy, and the offsets of the commands after it.
-func TestCopyAndStream(t *testing.T) {
+// TestFullSyncIsFollowedByCorrectStreamOffsets: both forms of a copy, and the offsets of the commands after it.
+func TestFullSyncIsFollowedByCorrectStreamOffsets(t *testing.T) {
 	const stream = "*1\r\n$4\r\nPING\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n"
 	mark := strings.Repeat("m", 40)
 	file := strings.Repeat("REDIS0011 "+mark[:39]+"x", 20000) // longer than a buffer, with what looks like the mark
@@ -115,8 +115,9 @@ func TestCopyAndStream(t *testing.T) {
 	}
 }
 
-// TestContinue: a partial resynchronisation begins with the next byte, and may name the stream anew.
-func TestContinue(t *testing.T) {
+// TestPartialResyncResumesAtNextByte: a partial resynchronisation begins with the next byte, and may name the stream
+// anew.
+func TestPartialResyncResumesAtNextByte(t *testing.T) {
 	for reply, id := range map[string]string{"+CONTINUE\r\n": "old", "+CONTINUE new\r\n": "new"} {
 		addr, sent := fakeSource(t, map[string]string{"PSYNC": reply, "INFO": bulk("# Server\r\nvalkey_version:9.1.2\r\n# Cluster\r\ncluster_enabled:0\r\n")})
 		l, err := dial(t, addr, "old", 41)
@@ -156,8 +157,9 @@ func TestRefusedSources(t *testing.T) {
 	}
 }
 
-// TestSpool: what comes while nothing is read is kept, up to a limit, and is all there when the source has gone.
-func TestSpool(t *testing.T) {
+// TestSpoolBuffersUnreadStreamUpToLimit: what comes while nothing is read is kept, up to a limit, and is all there when
+// the source has gone.
+func TestSpoolBuffersUnreadStreamUpToLimit(t *testing.T) {
 	var stream []byte
 	const commands = 50_000
 	for i := range commands {

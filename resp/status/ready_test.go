@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestReadyAsksThePageOfTheEnvironment(t *testing.T) {
+func TestReadyQueriesEndpointFromEnvironment(t *testing.T) {
 	for _, serve := range []func(http.Handler) *httptest.Server{httptest.NewServer, httptest.NewTLSServer} {
 		for status, want := range map[int]int{http.StatusOK: exitWell, http.StatusServiceUnavailable: exitFailure} {
 			s := serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

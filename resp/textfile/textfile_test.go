@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestLines(t *testing.T) {
+func TestLinesHandlesAllLineEndings(t *testing.T) {
 	for name, text := range map[string]string{
 		"Unix":             "a ä\n\nb\n",
 		"no last line end": "a ä\n\nb",

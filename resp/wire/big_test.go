@@ -10,7 +10,7 @@ import (
 
 // A big argument arrives whole, wherever reads cut the stream and however buffers
 // grow, and stays where it is; what follows it is not lost.
-func TestBigArgument(t *testing.T) {
+func TestLargeArgumentSurvivesSplitReads(t *testing.T) {
 	const seed = 3
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 1))

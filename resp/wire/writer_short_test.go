@@ -7,7 +7,7 @@ import (
 )
 
 // Short strings have a quicker way into the buffer, which gives the same bytes at every size and amount of room.
-func TestBulkOfEverySize(t *testing.T) {
+func TestBulkFastPathIsCorrectAtEverySize(t *testing.T) {
 	for _, sizes := range []int{12, 1100} {
 		w, want := NewWriter(nil, 2), []byte(nil)
 		for i := range 1100 {

@@ -91,7 +91,7 @@ func TestStatusDetectsHungProcess(t *testing.T) {
 	says(t, c.Leader(), healthy)
 }
 
-func TestStatusNamesAWrongClock(t *testing.T) {
+func TestStatusReportsClockSkew(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--enable-debug-command", "yes")

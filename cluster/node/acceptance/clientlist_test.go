@@ -40,7 +40,7 @@ func workers(t *testing.T, n *harness.Node) (names []string) {
 // from that for long.
 //
 //ci:quiet
-func TestClientsOfAllNodes(t *testing.T) {
+func TestClientCommandsReachAllNodes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

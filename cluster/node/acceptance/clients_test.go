@@ -198,7 +198,7 @@ func testRueidis(t *testing.T, c *harness.Cluster) {
 
 // Clients of Redis Cluster and Sentinel find the leader, and the next one after its death. What was acknowledged is
 // there.
-func TestClusterAndSentinelClients(t *testing.T) {
+func TestClusterAndSentinelClientsFollowFailover(t *testing.T) {
 	t.Parallel()
 	c, addr := harness.Start(t, 0), ""
 	var sentinels []string
@@ -257,7 +257,7 @@ func TestClusterAndSentinelClients(t *testing.T) {
 }
 
 // A client of Redis Cluster that knows nodes of another shard only finds the one with database 0.
-func TestClusterClientWithShards(t *testing.T) {
+func TestClusterClientDiscoversShardOfDatabase0(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)
 	var addrs []string

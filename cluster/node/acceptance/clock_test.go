@@ -13,7 +13,7 @@ const tenYearsMs = "315360000000"
 
 // A leader's clock is ten years ahead, and its next write would make each key with a deadline
 // vanish. Of three nodes, the others know better.
-func TestWrongClockOfALeader(t *testing.T) {
+func TestLeaderClockSkewDoesNotExpireKeys(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--enable-debug-command", "yes")

@@ -103,7 +103,7 @@ func (b *tab) until(expression string) {
 }
 
 // The console in a real browser: it says what is wrong, its buttons work, and what clients choose is no markup.
-func TestConsole(t *testing.T) {
+func TestConsoleWorksInBrowser(t *testing.T) {
 	t.Parallel()
 	b := newTab(t)
 	port := harness.FreePort(t)

@@ -18,7 +18,7 @@ var evictingPolicies = strings.Fields(`allkeys-lru allkeys-lfu allkeys-lrm allke
 
 // A cache stays within its memory and refuses nothing, with each policy, beside all that eviction must leave. The
 // engine's tests have each of these kinds on its own.
-func TestCacheBesideSparedKeys(t *testing.T) {
+func TestCacheRespectsMaxmemoryWithUnevictableKeys(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {

@@ -131,7 +131,7 @@ func TestShutdownWaitsUntilRestartedPeerIsVoter(t *testing.T) {
 }
 
 // Nodes that all stop do not wait for each other, nor for a majority to end the calls of blocked clients.
-func TestAllStopAtOnce(t *testing.T) {
+func TestSimultaneousShutdownDoesNotWaitForPeers(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 3, "--shutdown-timeout", "600")
 	launch(t, c)
@@ -150,7 +150,7 @@ func TestAllStopAtOnce(t *testing.T) {
 
 // If no member in memory is left, the data are gone. The cluster goes on without them, and
 // says so.
-func TestAllInMemoryRestarted(t *testing.T) {
+func TestFullInMemoryRestartReportsDataLoss(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for _, everyone := range []bool{true, false} {
@@ -208,7 +208,7 @@ func TestWipedFirstNodeDoesNotStartSecondCluster(t *testing.T) {
 }
 
 // Members find each other again if all have new addresses, by --join.
-func TestAllAddressesChange(t *testing.T) {
+func TestMembersReconnectAfterAllAddressesChange(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {

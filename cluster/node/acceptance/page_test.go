@@ -14,7 +14,7 @@ import (
 )
 
 // The Go program in docs/develop/retries.md runs unchanged, except for the address. bench/smoke runs the others.
-func TestProgramOfTheRetriesPage(t *testing.T) {
+func TestRetriesPageExampleRuns(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	root, err := harness.ModuleRoot()
@@ -42,7 +42,7 @@ func TestProgramOfTheRetriesPage(t *testing.T) {
 }
 
 // The Go code in docs/develop/clients.md compiles, and does not lose the error of a write.
-func TestProgramOfTheClientsPage(t *testing.T) {
+func TestClientsPageExampleReportsWriteErrors(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	root, err := harness.ModuleRoot()

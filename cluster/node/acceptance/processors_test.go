@@ -15,7 +15,7 @@ import (
 // that differs stops.
 //
 //ci:norace
-func TestMixedProcessors(t *testing.T) {
+func TestMixedArchitecturesReachSameState(t *testing.T) {
 	tier.Slow(t)
 	const emulator = "qemu-aarch64"
 	if _, err := exec.LookPath(emulator); err != nil {

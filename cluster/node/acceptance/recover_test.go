@@ -112,7 +112,7 @@ func TestSurvivorInMemoryIsRecovered(t *testing.T) {
 	}
 }
 
-func TestRecoverRefusesWhatIsNoSurvivor(t *testing.T) {
+func TestRecoverRejectsInvalidDirectoriesAndFlags(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single")
 	for _, args := range [][]string{{}, {"--nosuch", n.Dir}, {n.Dir, n.Dir}} {

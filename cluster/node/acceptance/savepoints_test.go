@@ -12,7 +12,7 @@ import (
 )
 
 // The redis.conf of a package keeps the data, and the RDB file never takes the place of the newer log.
-func TestFileOfRedisKeepsTheData(t *testing.T) {
+func TestPackagedRedisConfigPersistsData(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	n := harness.NewNode(t, "node")

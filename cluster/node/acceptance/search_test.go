@@ -77,7 +77,7 @@ func (c talk) want(line, part string) {
 }
 
 // Database 0 is cut while it has an index, and half of it moves. All nodes reply as before, meanwhile and afterwards.
-func TestSearchOnTwoShards(t *testing.T) {
+func TestSearchResultsSurviveSplitAndMove(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 0)

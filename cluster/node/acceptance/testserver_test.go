@@ -14,7 +14,7 @@ import (
 )
 
 // foxtail testserver ends in each way that it promises, and leaves no files.
-func TestTestserver(t *testing.T) {
+func TestTestserverExitsAndRemovesItsFiles(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		script string // of the shell that starts it

@@ -231,7 +231,7 @@ func TestTLSCertificateIsReplaced(t *testing.T) {
 
 // SIGHUP takes certificates from files that were replaced, and goes on with the log in a new file. It ends
 // no node.
-func TestHangupOpensFilesAnew(t *testing.T) {
+func TestSIGHUPReloadsCertificatesAndReopensLog(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
 	cert, key := ca.issue("old")
@@ -257,7 +257,7 @@ func TestHangupOpensFilesAnew(t *testing.T) {
 }
 
 // A node whose certificate has expired: the others say so in their logs.
-func TestExpiredCertificateIsNamed(t *testing.T) {
+func TestPeersLogExpiredCertificate(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)

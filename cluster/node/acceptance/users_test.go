@@ -64,7 +64,7 @@ func TestSingleNodeFollowsItsRequirepass(t *testing.T) {
 }
 
 // The cluster forms without the user default, and the operator gets that user back without knowing any password.
-func TestClusterWithDefaultOff(t *testing.T) {
+func TestClusterFormsWithDefaultUserDisabled(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users.acl")

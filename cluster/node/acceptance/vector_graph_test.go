@@ -88,7 +88,7 @@ func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (grap
 // also the one that starts again, and one that is restored from the log of a backup.
 //
 //ci:quiet The large size, which runs without the race detector, keeps all cores busy.
-func TestLinksSurviveTheLeader(t *testing.T) {
+func TestVectorGraphSurvivesLeaderFailure(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--vector-set-links-from", "100")

@@ -15,7 +15,7 @@ import (
 
 // At the plain port, the node logs the directive that a cluster-mode client needs, Sentinel clients report the
 // directive that they need, and a client that detects the mode works.
-func TestClientsAtTheWrongPort(t *testing.T) {
+func TestWrongPortErrorsSuggestDirective(t *testing.T) {
 	t.Parallel()
 	nodes := harness.Start(t, 1)
 	addrs, ctx := nodes.Addrs(), t.Context()

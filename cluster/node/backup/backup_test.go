@@ -63,7 +63,7 @@ func copyAll(t *testing.T, c *copier) *history {
 	return h
 }
 
-func TestBackups(t *testing.T) {
+func TestBackupsAreIncrementalAndRestorable(t *testing.T) {
 	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
 	d.write("SET", "b", strings.Repeat("v", 5000))
@@ -105,7 +105,7 @@ func TestBackups(t *testing.T) {
 }
 
 // Backups of several shards have one place, and each goes on where it was.
-func TestBackupOfShards(t *testing.T) {
+func TestShardBackupsResumeIndependently(t *testing.T) {
 	first, second, to := newTestNode(t, 1, nil), newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	if second.shard = 12; first.n.ClusterID != second.n.ClusterID {
 		t.Fatal("these are two clusters")
@@ -139,7 +139,7 @@ func TestBackupOfShards(t *testing.T) {
 }
 
 // The node has dropped entries that the backup lacks: that time can't be restored, and is named.
-func TestGap(t *testing.T) {
+func TestRestoreInsideLogGapIsRefused(t *testing.T) {
 	d, to := newTestNode(t, 2, func(cfg *cluster.Config) { cfg.TailEntries = 1 }), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
 	copyAll(t, &copier{node: d, to: to})
@@ -176,7 +176,7 @@ func TestKeepAsksForAnotherSnapshot(t *testing.T) {
 }
 
 // Whatever breaks, no file has a part only, no older state can be restored, and the next attempt completes the backup.
-func TestBrokenTransfer(t *testing.T) {
+func TestInterruptedBackupCompletesOnRetry(t *testing.T) {
 	for k := 1; ; k++ {
 		d, to := newTestNode(t, 4, func(cfg *cluster.Config) { cfg.TailEntries = 1 }), dirStore{t.TempDir()}
 		for i := range 10 {
@@ -207,7 +207,7 @@ func TestBrokenTransfer(t *testing.T) {
 }
 
 // Each byte of a backup matters.
-func TestDamage(t *testing.T) {
+func TestCorruptionOfAnyByteIsDetected(t *testing.T) {
 	d, to := newTestNode(t, 5, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
 	copyAll(t, &copier{node: withoutBase{d}, to: to})
@@ -250,7 +250,7 @@ func TestDamage(t *testing.T) {
 }
 
 // What no moment since a time needs goes, and all moments since then stay.
-func TestThinOut(t *testing.T) {
+func TestPruningKeepsRetentionPeriodRestorable(t *testing.T) {
 	d, to := newTestNode(t, 7, nil), dirStore{t.TempDir()}
 	var times []int64
 	for i := range 6 {
@@ -352,7 +352,7 @@ func TestLogHasLargeBatches(t *testing.T) {
 }
 
 // A restored cluster does not follow the server that the old one followed: it would get the data of that one.
-func TestRestoredDataFollowNothing(t *testing.T) {
+func TestRestoreClearsReplicationSource(t *testing.T) {
 	for _, fault := range []string{"", "the source is too new"} {
 		d, to, dir := newTestNode(t, 10, nil), dirStore{t.TempDir()}, t.TempDir()
 		d.write("SET", "a", "1")
@@ -383,7 +383,7 @@ func TestRestoredDataFollowNothing(t *testing.T) {
 }
 
 // A restored cluster has one shard, and its database 0 is whole again, with the parts that the shard had.
-func TestRestoreOfCutDatabase(t *testing.T) {
+func TestRestoreMergesSplitDatabase(t *testing.T) {
 	d, to, dir := newTestNode(t, 1, nil), dirStore{t.TempDir()}, t.TempDir()
 	for _, key := range []string{"a", "b", "c", "d"} {
 		d.write("SET", key, "1")
@@ -410,7 +410,7 @@ func TestRestoreOfCutDatabase(t *testing.T) {
 }
 
 // What a killed process has left is no file of the backup, and goes after a day.
-func TestUnfinishedFiles(t *testing.T) {
+func TestPartialFilesAreIgnoredAndRemovedAfterADay(t *testing.T) {
 	to := dirStore{t.TempDir()}
 	for name, age := range map[string]time.Duration{"old": 25 * time.Hour, "new": time.Minute} {
 		path := filepath.Join(to.dir, name+unfinishedSuffix)
@@ -433,7 +433,7 @@ func TestUnfinishedFiles(t *testing.T) {
 	}
 }
 
-func TestForeignFiles(t *testing.T) {
+func TestDirectoryWithUnrelatedFilesIsRejected(t *testing.T) {
 	d, to := newTestNode(t, 6, nil), dirStore{t.TempDir()}
 	if err := os.WriteFile(to.dir+"/letter.txt", nil, 0o600); err != nil {
 		t.Fatal(err)

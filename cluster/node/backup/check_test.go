@@ -30,7 +30,7 @@ func markAt(t *testing.T, d *testNode, to Store, at time.Time) *history {
 	return h
 }
 
-func TestCheck(t *testing.T) {
+func TestCheckDetectsMissingFiles(t *testing.T) {
 	d, to := newTestNode(t, 9, nil), dirStore{t.TempDir()}
 	if _, err := (CheckOptions{}).check(t.Context(), to, &strings.Builder{}); !errors.Is(err, errNoBackup) {
 		t.Errorf("an empty directory: %v", err)
@@ -66,7 +66,7 @@ func TestCheck(t *testing.T) {
 }
 
 // The age is that of the last backup, not that of the last write.
-func TestMaxAge(t *testing.T) {
+func TestMaxAgeUsesLastBackupTime(t *testing.T) {
 	d, to, o := newTestNode(t, 9, nil), dirStore{t.TempDir()}, CheckOptions{MaxAge: 26 * time.Hour}
 	d.now.UnixMs = time.Now().Add(-10 * day).UnixMilli()
 	d.write("SET", "a", "1")

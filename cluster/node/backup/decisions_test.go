@@ -12,7 +12,7 @@ import (
 )
 
 // A restore honours the first decision on a long script, although that comes after the restored entry.
-func TestRestoreOfALongScript(t *testing.T) {
+func TestRestoreHonorsLaterScriptVerdict(t *testing.T) {
 	const script = "redis.call('SET', 'a', 1) for _ = 1, 11e6 do end redis.call('SET', 'b', 1)"
 	for _, c := range []struct {
 		verdicts []engine.Verdict

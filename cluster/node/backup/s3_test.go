@@ -78,7 +78,7 @@ func TestBackupInS3(t *testing.T) {
 }
 
 // What breaks off leaves no object.
-func TestBrokenWriteToS3(t *testing.T) {
+func TestInterruptedS3UploadLeavesNoObject(t *testing.T) {
 	startS3(t)
 	to, err := openStore("s3://bucket")
 	if err != nil {

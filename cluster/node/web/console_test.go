@@ -142,7 +142,7 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 	b.expect(400, "since", "GET", "/console.json?since=x", nil)
 }
 
-func TestConsoleOfNodeThatDoesNotServe(t *testing.T) {
+func TestConsoleExplainsUnavailableNode(t *testing.T) {
 	n := healthy()
 	n.replies["RAFT STATUS"] = "-LOADING wait\r\n"
 	n.ready = errors.New("a majority is needed")
@@ -199,7 +199,7 @@ func TestConsoleLogin(t *testing.T) {
 }
 
 // The page works without the rest of the world, and its policy lets nothing else run.
-func TestConsolePageIsWhole(t *testing.T) {
+func TestConsolePageIsSelfContained(t *testing.T) {
 	w := get(healthy(), "/", nil)
 	policy, text := w.Header().Get("Content-Security-Policy"), w.Body.String()
 	if w.Code != 200 || !strings.Contains(policy, "default-src 'none'") || strings.Count(policy, "sha256-") != 2 {

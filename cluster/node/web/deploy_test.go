@@ -8,7 +8,7 @@ import (
 )
 
 // The alerts and the dashboard that go with a node must not ask for metrics that it lacks.
-func TestAlertsAndDashboardKnowTheMetrics(t *testing.T) {
+func TestAlertsAndDashboardUseOnlyExistingMetrics(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)
 		if err != nil {

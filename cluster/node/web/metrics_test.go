@@ -207,7 +207,7 @@ func get(n Node, path string, change func(*http.Request)) *httptest.ResponseReco
 	return w
 }
 
-func TestMetricsOfReplies(t *testing.T) {
+func TestRepliesAreConvertedToMetrics(t *testing.T) {
 	text := get(&fakeNode{}, "/metrics", nil).Body.String()
 	var got []string
 	for line := range strings.Lines(text) {
@@ -232,7 +232,7 @@ func TestMetricsOfReplies(t *testing.T) {
 }
 
 // Each reply may be an error, or what no version has sent yet.
-func TestMetricsOfOddReplies(t *testing.T) {
+func TestMetricsTolerateUnexpectedReplies(t *testing.T) {
 	for _, odd := range []client.Value{
 		{}, {Kind: client.ErrorKind, Str: "NOPERM no"}, {Kind: client.Integer, Int: 1}, {Elems: []client.Value{{}}}, {Elems: make([]client.Value, 2)},
 		{Str: "cmdstat_\xff:calls\r\nerrorstat_:\nerrorstat_\xfe:count=x\ndb0:\nlatency_percentiles_usec_\xff:p=1,px=2,p5=\nraft_peer0:\n:\n"},
@@ -249,7 +249,7 @@ func TestMetricsOfOddReplies(t *testing.T) {
 	}
 }
 
-func TestStatusOfPages(t *testing.T) {
+func TestEndpointsReturnExpectedHTTPStatus(t *testing.T) {
 	login := func(r *http.Request) { r.SetBasicAuth("", "secret") }
 	for _, c := range []struct {
 		path    string

@@ -43,7 +43,7 @@ func TestSumIsRoundedOnce(t *testing.T) {
 	}
 }
 
-func TestDeviationOfCloseNumbers(t *testing.T) {
+func TestStandardDeviationIsNumericallyStable(t *testing.T) {
 	if sum, squares := sumsOf(1e15+1, 1e15+3, 1e15+5); deviation(3, sum, squares) != 2 {
 		t.Errorf("got %v, want 2", deviation(3, sum, squares))
 	}

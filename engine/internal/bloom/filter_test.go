@@ -31,7 +31,7 @@ func filled(t testing.TB, o Options, n int) *Filter {
 func encoded(f *Filter) []byte { return f.Encode(nil, func(b []byte) []byte { return b }) }
 
 // The counts fall short of the items by the false positives, so they depend on every bit position.
-func TestLayersAreThoseOfRedis(t *testing.T) {
+func TestLayersMatchRedis(t *testing.T) {
 	for _, test := range []struct {
 		options Options
 		items   int
@@ -194,7 +194,7 @@ func TestInvalidLayersAreRejected(t *testing.T) {
 }
 
 // Every change of one byte gives either no filter, or a filter that works and encodes to the same bytes.
-func TestCorruptedEncodings(t *testing.T) {
+func TestCorruptEncodingsAreRejectedOrRoundTrip(t *testing.T) {
 	good := encoded(filled(t, Options{ErrorRate: 0.01, Capacity: 4, Expansion: 2}, 12))
 	accepted := 0
 	for i := range good {

@@ -41,7 +41,7 @@ func (s *errorSink) Err(e Error)          { s.err = string(e) }
 
 // The rights are those at the entry's place in the log, and a user that is gone
 // has none.
-func TestScriptsOfUsersThatChange(t *testing.T) {
+func TestScriptsUsePermissionsAtTheirLogPosition(t *testing.T) {
 	e := New(DefaultOptions())
 	set := func(rules ...string) {
 		t.Helper()
@@ -79,7 +79,7 @@ func TestScriptsOfUsersThatChange(t *testing.T) {
 }
 
 // Sessions and scripts check by the same rules: the last one about a command counts.
-func TestCheckCommandRules(t *testing.T) {
+func TestLastMatchingCommandRuleWins(t *testing.T) {
 	configGet, configSet := Command{Name: "config|get"}, Command{Name: "config|set"}
 	get, del, sel := Lookup([]byte("get")), Lookup([]byte("del")), &Command{Name: "select"}
 	for _, test := range []struct {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestChanges(t *testing.T) {
+func TestChangesDescribesBatchWrites(t *testing.T) {
 	var b BatchWriter
 	b.Decide(LongScript{Entry: 5, N: 1}, Keep)
 	b.Command(3, [][]byte{[]byte("SET"), []byte("a"), []byte("1")})

@@ -58,7 +58,7 @@ func TestSharedValuesGiveTheSameState(t *testing.T) {
 }
 
 // A string may grow into the rest of the buffer in which it arrived, but never over the bytes of its entry.
-func TestAppendLeavesTheEntryAlone(t *testing.T) {
+func TestAppendDoesNotOverwriteLogEntry(t *testing.T) {
 	for _, options := range []string{"", "EX 99"} {
 		const from, to = 100, 100 + largeArgMin
 		e, buf := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}}), bytes.Repeat([]byte("v"), to+100)

@@ -112,7 +112,7 @@ func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 	}
 }
 
-func TestANewTermKeepsTheCallsOfTheLiving(t *testing.T) {
+func TestNewTermKeepsBlockedCallsOfLiveNodes(t *testing.T) {
 	c := newCrowd(t)
 	a, b, lost := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0"), c.block(3, "BLPOP q 0")
 	c.term++
@@ -184,7 +184,7 @@ func TestTimeoutIsExact(t *testing.T) {
 
 // The keys are served in the order in which they were filled, also one that a
 // call has emptied in between.
-func TestServedInTheOrderOfTheKeys(t *testing.T) {
+func TestBlockedCallsAreServedInKeyReadyOrder(t *testing.T) {
 	c := newCrowd(t)
 	fromB, fromD, last := c.block(1, "BRPOPLPUSH b d 0"), c.block(1, "BLMOVE d a LEFT RIGHT 0"),
 		c.block(1, "BRPOP a b d 0")
@@ -441,7 +441,7 @@ func reopened(t testing.TB, e *Engine) *Engine {
 
 // A snapshot is not changed by what comes after it, and holds more waiters than
 // one block.
-func TestSnapshotOfBlockedCalls(t *testing.T) {
+func TestBlockedCallSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 	c := newCrowd(t)
 	long := strings.Repeat("k", 300)
 	for i := range 1000 {

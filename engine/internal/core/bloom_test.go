@@ -144,7 +144,7 @@ func TestFilterThatIsFullOnlyHereStopsReplication(t *testing.T) {
 }
 
 // Each of these items allocates 4 MB of pages, so the script must become long, and can then be killed.
-func TestScriptPaysForThePagesOfABloomFilter(t *testing.T) {
+func TestBloomPageAllocationIsMeteredInScripts(t *testing.T) {
 	for _, adds := range []string{
 		"redis.call('BF.INSERT', 'k', 'CAPACITY', 200000, 'ERROR', '1e-300', 'ITEMS', 'a')",
 		"redis.call('BF.RESERVE', 'k', '1e-300', 200000) redis.call('BF.ADD', 'k', 'a')",

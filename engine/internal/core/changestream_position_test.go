@@ -55,7 +55,7 @@ func (n *node) other(line string) string {
 // Whoever has read what is gone hears of it, wherever the clock stands after the loss: also if new changes come at the
 // same time as those that are gone, and also if nobody knows of the loss. If an entry speaks of it, all hear of it, as
 // they may have read keys that are changed back.
-func TestPlacesOfAHistoryThatIsGone(t *testing.T) {
+func TestChangeStreamPositionsInLostHistoryReportLoss(t *testing.T) {
 	for _, clock := range []int64{0, 3, 1000, 1_000_000} {
 		for _, known := range []bool{false, true} {
 			n := newNode(t)

@@ -90,7 +90,7 @@ func (f *consumer) check(t *testing.T, after string) (entries []string) {
 
 // Whoever reads the changes has what the database has after each operation, whatever commands clients send. So it is
 // with an engine that was restored on the way.
-func TestConsumerHasAllChanges(t *testing.T) {
+func TestChangeStreamConsumerMirrorsDatabase(t *testing.T) {
 	rnd := testRand(t)
 	var writes []*Command
 	for _, c := range Commands() {
@@ -123,7 +123,7 @@ func TestConsumerHasAllChanges(t *testing.T) {
 }
 
 // Whatever clients do with a change stream, its key has a stream, or the recording is over (C4).
-func TestChangeStreamsUnderFire(t *testing.T) {
+func TestRecordingEndsUnlessKeyHoldsChangeStream(t *testing.T) {
 	rnd := testRand(t)
 	var writes []*Command
 	for _, c := range Commands() {
@@ -262,7 +262,7 @@ func TestChangeStreamIsBounded(t *testing.T) {
 }
 
 // A user gets into a stream only what the user may read.
-func TestRightsToChanges(t *testing.T) {
+func TestChangeStreamRequiresReadPermission(t *testing.T) {
 	for _, c := range []struct {
 		rules, pattern string
 		want           Denial
@@ -285,7 +285,7 @@ func TestRightsToChanges(t *testing.T) {
 }
 
 // Database 0 is cut or recorded, not both.
-func TestChangesOfCutDatabase(t *testing.T) {
+func TestChangeStreamAndSplitAreMutuallyExclusive(t *testing.T) {
 	n := newNode(t)
 	n.consumer(t)
 	n.batch.Cut()
@@ -302,7 +302,7 @@ func TestChangesOfCutDatabase(t *testing.T) {
 }
 
 // A replica records what its source changes, and begins to do so at any time.
-func TestChangesOfASource(t *testing.T) {
+func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "SET k1 mine")
 	f := n.consumer(t)

@@ -24,7 +24,7 @@ func (n *node) take(c Shared) string {
 }
 
 // Another shard has the users, settings, functions and loaded scripts of the first one, and changes none itself.
-func TestCommon(t *testing.T) {
+func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	first, other := newNode(t), newNode(t)
 	if c := first.e.Shared(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
 		other.e.SharedVersion(false) != 1 {
@@ -83,7 +83,7 @@ func TestCommon(t *testing.T) {
 }
 
 // An older version changes nothing, and so does what can't be read.
-func TestCommonNewestWins(t *testing.T) {
+func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	first, other := newNode(t), newNode(t)
 	first.do(library1("f", "one"))
 	old := first.e.Shared()

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-func TestBlessComesAtLevel4(t *testing.T) {
+func TestBlessRequiresLevel4(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("BLESS GET k"))
 	n.batch.SetLevel(3)
@@ -74,7 +74,7 @@ func TestChangeStreamKeepsItsBlessing(t *testing.T) {
 }
 
 // A walk finds each blessed key while database 0 is divided, and afterwards.
-func TestBlessScanOfCutDatabase(t *testing.T) {
+func TestBlessScanFindsAllKeysDuringSplit(t *testing.T) {
 	n := newNode(t)
 	for i := range 300 {
 		if n.do(args(fmt.Sprintf("SET k%d v", i))); i%10 == 0 {

@@ -484,7 +484,7 @@ func TestRestoreBoundsMemoryForSmallPayloads(t *testing.T) {
 }
 
 // A payload has the very bytes of redis-server's.
-func TestCompressedAsRedis(t *testing.T) {
+func TestCompressedDumpMatchesRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	n := newNode(t)
 	r := testRand(t)

@@ -130,7 +130,7 @@ func (l *jsonEvents) Event(ev Event) {
 }
 
 // A command that changes a document has an event, and gives the key a new version for WATCH. Others do neither.
-func TestJSONChangesShow(t *testing.T) {
+func TestJSONWritesTriggerEventsAndWatch(t *testing.T) {
 	for _, size := range []int{1 << 10, 1 << 16} {
 		n := jsonNode(t, jsonOfSize(size))
 		for line, want := range map[string]string{

@@ -23,7 +23,7 @@ func TestCopyOfALargeStringIsIndependent(t *testing.T) {
 }
 
 // Whole seconds are converted without extended precision, with the same result.
-func TestTimeoutOfWholeSeconds(t *testing.T) {
+func TestIntegerTimeoutMatchesExtendedPrecision(t *testing.T) {
 	for _, seconds := range []string{"0", "1", "86400", "9223372036854", "9223372036854775", "9223372036854776", "-1"} {
 		var deadlines [2]int64
 		var valid [2]bool

@@ -52,7 +52,7 @@ func TestLockIsFair(t *testing.T) {
 }
 
 // The calls of a process that may be dead are passed over, and keep their places.
-func TestLockPassesOverTheDead(t *testing.T) {
+func TestLockSkipsWaitersOfAbsentNodes(t *testing.T) {
 	c := newCrowd(t)
 	c.do(1, "LOCK l 1000")
 	dead, alive := c.block(2, "LOCK l 1000 BLOCK 0"), c.block(1, "LOCK l 1000 BLOCK 0")
@@ -112,7 +112,7 @@ func TestEvictionSparesLocks(t *testing.T) {
 }
 
 // Long names of locks that are over do not pile up while many others are held.
-func TestLongNamesOfLocksAreForgotten(t *testing.T) {
+func TestLongNamesOfEndedLocksAreReclaimed(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL l", ":0")
 	for i := range 2000 {
@@ -132,7 +132,7 @@ func TestLongNamesOfLocksAreForgotten(t *testing.T) {
 }
 
 // What is known of locks that were released does not pile up.
-func TestReleasedLocksAreForgotten(t *testing.T) {
+func TestReleasedLockStateIsReclaimed(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL l", ":0")
 	for i := range 50 {

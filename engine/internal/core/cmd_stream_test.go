@@ -8,7 +8,7 @@ import (
 
 // A snapshot of streams and groups, written by another goroutine while
 // commands change them, is the state of its moment.
-func TestSnapshotOfStreamsDuringWrites(t *testing.T) {
+func TestStreamSnapshotIsConsistentDuringWrites(t *testing.T) {
 	n := newNode(t)
 	n.do(args("XGROUP CREATE s g 0 MKSTREAM"))
 	change := func() {
@@ -46,7 +46,7 @@ func TestSnapshotOfStreamsDuringWrites(t *testing.T) {
 }
 
 // XTRIM with ~ removes whole nodes, whose size is a setting.
-func TestSizeOfStreamNodes(t *testing.T) {
+func TestApproximateXtrimUsesConfiguredNodeSize(t *testing.T) {
 	n := newNode(t)
 	for _, test := range []struct {
 		settings map[string]string

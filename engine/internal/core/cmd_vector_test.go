@@ -184,7 +184,7 @@ func TestVectorSearchTieOrderSurvivesRestore(t *testing.T) {
 	}
 }
 
-func TestRandomElementsAreDifferentAndEven(t *testing.T) {
+func TestRandomElementsAreDistinctAndUniform(t *testing.T) {
 	const size, rounds = 32, 200
 	n := vectorNode(t, size, 2)
 	for _, count := range []int{4, 16} {

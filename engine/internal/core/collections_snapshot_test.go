@@ -8,7 +8,7 @@ import (
 
 // A snapshot of big collections, written by another goroutine while commands
 // change them, is the state of its moment.
-func TestSnapshotOfCollectionsDuringWrites(t *testing.T) {
+func TestCollectionSnapshotIsConsistentDuringWrites(t *testing.T) {
 	n := newNode(t)
 	change := func(round int) {
 		for i := range 400 {

@@ -29,7 +29,7 @@ func TestLookupFindsCommandsWithoutAllocating(t *testing.T) {
 	}
 }
 
-func TestArrange(t *testing.T) {
+func TestArrangeOrdersCommandsAndRejectsDuplicates(t *testing.T) {
 	row := func(name string) *Command { return NewCommand(name, 1, 0) }
 	if _, err := Arrange([]*Command{row("get"), row("set"), row("get")}); err == nil {
 		t.Error("a second row for GET was taken")

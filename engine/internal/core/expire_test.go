@@ -115,9 +115,9 @@ func TestCommandsEmitKeyspaceEvents(t *testing.T) {
 	}
 }
 
-// TestAgesFollowTheClock checks OBJECT IDLETIME: seconds since the last change,
+// TestObjectIdletimeTracksLastWrite checks OBJECT IDLETIME: seconds since the last change,
 // by marks that thin out with age.
-func TestAgesFollowTheClock(t *testing.T) {
+func TestObjectIdletimeTracksLastWrite(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET old 1"))
 	for i := range 3 * indextimes.MarksMax {

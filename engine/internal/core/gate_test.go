@@ -131,7 +131,7 @@ func TestWriteIsAuthorizedAtApply(t *testing.T) {
 }
 
 // A node that has seen neither the new level nor the change of users proposes a batch of level 5.
-func TestBatchOfLevel5IsJudgedAtLevel6(t *testing.T) {
+func TestLevel5BatchIsACLCheckedAtLevel6(t *testing.T) {
 	n := newGateNode(t, 5)
 	p := n.permit("app")
 	n.level = 6

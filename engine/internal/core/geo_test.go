@@ -7,7 +7,7 @@ import (
 )
 
 // The work for a polygon grows with places times vertices: it moves to the background, and has an end.
-func TestPolygonOfManyVertices(t *testing.T) {
+func TestLargePolygonSearchIsBoundedBackgroundWork(t *testing.T) {
 	n := newNode(t)
 	var add strings.Builder
 	for i := range 50_000 {

@@ -188,7 +188,7 @@ func TestLoadedScriptsCountAsMemory(t *testing.T) {
 	}
 }
 
-func TestCreatingAnIndexNeedsItsKeys(t *testing.T) {
+func TestIndexCreationRequiresKeyPermissions(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	n.entry(func(b *BatchWriter) {

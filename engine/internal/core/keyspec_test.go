@@ -86,7 +86,7 @@ func fillFor(n *node, cmd *Command, key string, names []string) {
 
 // Rights, shards and the caches of clients rely on the keys that a row finds. Here each word of a command is a key.
 // Those that the row does not find are past their deadlines, so that even a look at one of them is an event.
-func TestCommandsTouchOnlyTheKeysOfTheirRows(t *testing.T) {
+func TestCommandsAccessOnlyKeysInTheirKeySpecs(t *testing.T) {
 	r := testRand(t)
 	for _, cmd := range Commands() {
 		if len(cmd.Keys) == 0 || cmd.Do == nil || cmd.Flags&CatScripting != 0 {
@@ -142,7 +142,7 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 	return true
 }
 
-func TestKeysOfOptionsThatComeTwiceOrAsNames(t *testing.T) {
+func TestKeySpecsHandleRepeatedAndAmbiguousOptions(t *testing.T) {
 	for _, test := range []struct{ line, now, before4 string }{
 		{"GEORADIUS a 1 1 1 m STORE b STORE c", "a c", "a b"},
 		{"GEORADIUS a 1 1 1 m STOREDIST b COUNT 1 store c", "a c", "a c b"},

@@ -23,7 +23,7 @@ func (n *node) atLevel(level int, words ...string) string {
 }
 
 // Options that have come with level 4 are errors in older logs.
-func TestOptionsOfLevel4Wait(t *testing.T) {
+func TestLevel4OptionsAreRejectedAtLowerLevels(t *testing.T) {
 	for line, old := range map[string]string{
 		"SISMEMBER s a XX":            "-ERR wrong number of arguments for 'sismember' command",
 		"MOVE z 1 REPLACE":            "-ERR wrong number of arguments for 'move' command",
@@ -47,7 +47,7 @@ func TestOptionsOfLevel4Wait(t *testing.T) {
 }
 
 // A script of an older log gets the same error for an option as for any argument that is too many.
-func TestArityInOlderScripts(t *testing.T) {
+func TestNewOptionsGiveArityErrorsInOlderScripts(t *testing.T) {
 	n := newNode(t)
 	for _, script := range []string{"return redis.call(unpack(ARGV))", "return redis.pcall(unpack(ARGV)).err"} {
 		got := n.atLevel(3, "EVAL", script, "0", "SISMEMBER", "s", "a", "XX")

@@ -264,7 +264,7 @@ func TestSetMemberDeadlinesNeedNewerRDBFormat(t *testing.T) {
 }
 
 // A log of level 3 can't restore a set with deadlines.
-func TestRestoreOfMembersWaits(t *testing.T) {
+func TestRestoreRejectsMemberTTLsAtLevel3(t *testing.T) {
 	i := slices.IndexFunc(oldForms(), func(f oldForm) bool { return f.name == "set with deadlines" })
 	got := newNode(t).atLevel(3, "RESTORE", "k", "0", string(oldForms()[i].payload))
 	if got != "-ERR Bad data format: there are no sets whose members expire here\r\n" {

@@ -43,7 +43,7 @@ func chargedShapes() (list []shape) {
 }
 
 // The memory that maxmemory counts is within 15 % of the heap, and is the same after a restart.
-func TestChargeIsCloseToTheLiveHeap(t *testing.T) {
+func TestAccountedMemoryApproximatesLiveHeap(t *testing.T) {
 	for _, s := range chargedShapes() {
 		if !s.isQuick && tier.Size(0, 1, 1) == 0 {
 			continue

@@ -101,7 +101,7 @@ func TestScriptCannotAllocatePastTheCeiling(t *testing.T) {
 	}
 }
 
-func TestWriteOfOnceThatDoesNotFitRunsAgain(t *testing.T) {
+func TestOnceWriteIsRetryableAfterOOM(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 0, always(Keep))
 	once := "ONCE " + n.newSession() + "2 1 SETRANGE a 40000000 x"
@@ -115,7 +115,7 @@ func TestWriteOfOnceThatDoesNotFitRunsAgain(t *testing.T) {
 }
 
 // Memory that is not in the data set counts too: copies for a savepoint, for arguments and for change streams.
-func TestCopiesCannotPassTheCeiling(t *testing.T) {
+func TestTemporaryCopiesCountTowardMemoryCeiling(t *testing.T) {
 	t.Parallel()
 	limit := MemoryLimit{Bytes: 1 << 20, Evicts: true}
 	const noRoom, aborted = "-" + string(errNoRoom), "-" + string(errDiscarded+errNoRoom)

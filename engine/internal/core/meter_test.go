@@ -161,7 +161,7 @@ func TestEntriesOfLevel4NeedNoVerdictOnCommands(t *testing.T) {
 }
 
 // A reply that is too long to be held back waits for the verdict, and is then complete.
-func TestLongReplyOfALongCommand(t *testing.T) {
+func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
 	t.Parallel()
 	for verdict, want := range map[Verdict]int{Keep: 3000, Kill: 0} {
 		n := newJudged(t, 1<<30, always(verdict))
@@ -198,7 +198,7 @@ func TestHeldReplyYields(t *testing.T) {
 	}
 }
 
-func TestKilledCommandOfOnceRunsAgain(t *testing.T) {
+func TestOnceCommandIsRetryableAfterKill(t *testing.T) {
 	t.Parallel()
 	verdict := Kill
 	n := newJudged(t, 0, func(LongScript) Verdict { return verdict })

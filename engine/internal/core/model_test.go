@@ -120,9 +120,9 @@ func (m *model) do(a []string) string {
 	panic(a[0])
 }
 
-// TestAgainstMap runs random commands on the engine, stored and restored on
+// TestRandomCommandsMatchMapModel runs random commands on the engine, stored and restored on
 // the way, and on a map. It needs no server to compare with.
-func TestAgainstMap(t *testing.T) {
+func TestRandomCommandsMatchMapModel(t *testing.T) {
 	r := testRand(t)
 	n := newNode(t)
 	m := &model{keys: map[string]modelKey{}}

@@ -206,7 +206,7 @@ func TestOnceDoesNotRecordRefusedOrUndoneCalls(t *testing.T) {
 }
 
 // From level 4 on, so does a script that does not begin, or that may not write.
-func TestOnceKeepsNoRefusalOfAScript(t *testing.T) {
+func TestOnceDoesNotCacheScriptRejection(t *testing.T) {
 	const body = "return(redis.call('INCR','a'))"
 	const library = "#!lua name=lib\nredis.register_function('f', function() return redis.call('INCR', 'a') end)"
 	for name, tt := range map[string]struct {
@@ -262,7 +262,7 @@ func TestOnceKeepsNoRefusalOfAScript(t *testing.T) {
 }
 
 // A script that fails by itself has run.
-func TestOnceKeepsTheErrorOfAScript(t *testing.T) {
+func TestOnceCachesScriptRuntimeError(t *testing.T) {
 	n := newNode(t)
 	s := n.newSession()
 	for range 2 {

@@ -43,7 +43,7 @@ func (n *node) leavesPart(key string) (part int) {
 
 // Commands with keys of one slot do the same in a cut database as in a whole one, whether their keys are in their parts
 // or not.
-func TestCutDoesTheSame(t *testing.T) {
+func TestSplitDatabaseBehavesLikeUnsplitDatabase(t *testing.T) {
 	rnd, key := testRand(t), regexp.MustCompile(`^k\d$`)
 	var all []*Command
 	for _, c := range Commands() {

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-func TestPayloadInPiecesIsThatOfDump(t *testing.T) {
+func TestChunkedPayloadMatchesDump(t *testing.T) {
 	n := newNode(t)
 	long := strings.Repeat("long", 100_000)
 	lines := []string{"SET short 1", "SET long " + long, `JSON.SET json $ {"a":[1,2]}`, "RPUSH list " + long,

@@ -10,7 +10,7 @@ import (
 
 // Commands are decoded and looked ahead of in runs; whatever else stands
 // between them, each runs in its place and for its own user.
-func TestRunsOfCommandsKeepTheirPlaces(t *testing.T) {
+func TestPrefetchPreservesCommandOrderAndUser(t *testing.T) {
 	var b BatchWriter
 	for i := range 3*PrefetchMax + 5 {
 		switch {
@@ -47,7 +47,7 @@ func TestRunsOfCommandsKeepTheirPlaces(t *testing.T) {
 }
 
 // Where a command can't be decoded, those before it have run, as ever.
-func TestBrokenCommandInARun(t *testing.T) {
+func TestCommandsBeforeUndecodableCommandAreApplied(t *testing.T) {
 	var b BatchWriter
 	for range 5 {
 		b.Command(0, args("APPEND s x"))

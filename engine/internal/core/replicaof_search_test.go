@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestIndexCommandsOfRedis(t *testing.T) {
+func TestInternalRedisIndexCommandsAreTranslated(t *testing.T) {
 	for line, want := range map[string]string{
 		"FT._CREATEIFNX i SCHEMA a TAG":        "FT.CREATE i SCHEMA a TAG",
 		"_FT._ALTERIFNX i SCHEMA ADD b TAG":    "FT.ALTER i SCHEMA ADD b TAG",

@@ -252,8 +252,8 @@ func TestReplicatedPublishReachesSubscribers(t *testing.T) {
 	}
 }
 
-// TestChangesOfSource: the log of a cluster that follows a source can be read.
-func TestChangesOfSource(t *testing.T) {
+// TestChangesDescribesReplicatedWrites: the log of a cluster that follows a source can be read.
+func TestChangesDescribesReplicatedWrites(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
 	n.source(1000, 1100, "INCR a")
@@ -285,7 +285,7 @@ func TestDetachedReplicaAcceptsWrites(t *testing.T) {
 }
 
 // A power cut takes back no change of the source, and no step of a move, whatever appendfsync says.
-func TestStepsThatArePutOnDiskAtOnce(t *testing.T) {
+func TestSourceChangesAndMoveStepsForceFsync(t *testing.T) {
 	for name, c := range map[string]struct {
 		fill func(b *BatchWriter)
 		must bool

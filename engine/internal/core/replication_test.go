@@ -113,7 +113,7 @@ func TestFeedRemovesExpiredMembersBeforeWrites(t *testing.T) {
 
 // Entries may be lost for ever, with everysec or when most nodes are gone. A replica that has them does not go on with
 // what came instead, and one that has not does. Nor does either at a cluster that was made of a backup.
-func TestReplicaOfLostHistory(t *testing.T) {
+func TestReplicaWithLostEntriesCannotResume(t *testing.T) {
 	at := uint64(0)
 	apply := func(e *engine.Engine, term uint64, fill func(*engine.BatchWriter)) (id string, end int64) {
 		t.Helper()

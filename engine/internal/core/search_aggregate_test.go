@@ -29,7 +29,7 @@ func (s *searching) aggregation() string {
 }
 
 // The shards have the documents in another order than an engine with all keys, and parts move between the hops.
-func TestAggregationsReplyAsOneShard(t *testing.T) {
+func TestShardedAggregationsMatchSingleShard(t *testing.T) {
 	const vector = " VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 	for range core.Repeats(1, 20) {
 		s, answered := newSearching(t), 0

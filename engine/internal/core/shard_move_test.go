@@ -406,9 +406,9 @@ func TestMoveSurvivesRestoreAfterEachStep(t *testing.T) {
 	}
 }
 
-// TestCancelledMove: what has arrived goes, and the move can't begin again. Before level 3, nothing stops the move once
-// the other shard may have left the database.
-func TestCancelledMove(t *testing.T) {
+// TestCancelledMoveDiscardsDataAndCannotRestart: what has arrived goes, and the move can't begin again. Before level 3,
+// nothing stops the move once the other shard may have left the database.
+func TestCancelledMoveDiscardsDataAndCannotRestart(t *testing.T) {
 	m := newMove(t)
 	m.level = 2
 	cancel := func() engine.Error {
@@ -499,7 +499,7 @@ func TestOnceRepliesMoveWithTheirDatabase(t *testing.T) {
 }
 
 // A change stream goes with its database, and misses nothing on the way: neither changes, nor what was trimmed away.
-func TestMoveOfAChangeStream(t *testing.T) {
+func TestChangeStreamMovesWithItsDatabase(t *testing.T) {
 	m := newMove(t)
 	written := 0
 	write := func(e *engine.Engine) {

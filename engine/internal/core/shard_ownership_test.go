@@ -111,7 +111,7 @@ func TestCommandsOnUnownedDatabaseHaveNoEffect(t *testing.T) {
 }
 
 // A database leaves once, and what comes late has no effect.
-func TestStepsOfAMoveRepeated(t *testing.T) {
+func TestMoveStepsAreIdempotent(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(3, "SET a 3", "+OK")
 	forget := func(number uint64) string {
@@ -140,7 +140,7 @@ func TestStepsOfAMoveRepeated(t *testing.T) {
 }
 
 // Blocked calls end, so that their clients can go on at the other shard. Those in other databases stay.
-func TestBlockedCallsOfADatabaseThatLeaves(t *testing.T) {
+func TestMoveEndsBlockedCallsOnlyInMovedDatabase(t *testing.T) {
 	n := newNode(t)
 	for _, db := range []int{3, 0, 3} {
 		n.batch.Command(db, args("BLPOP l 0"))

@@ -208,7 +208,7 @@ func checkRestoresInPieces(t *testing.T, n *node, k largeKey) {
 	runtime.KeepAlive(n)
 }
 
-func TestLongBlocksOfScriptsAndLocks(t *testing.T) {
+func TestLargeScriptAndLockSnapshotsUseBoundedMemory(t *testing.T) {
 	n := newNode(t)
 	for i := range 400 {
 		n.batch.Command(0, argsOf("LOCK", noise(i, 5000), "100000"))

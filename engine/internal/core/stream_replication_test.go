@@ -10,7 +10,7 @@ import (
 )
 
 // A primary decides which entries are duplicates, whatever the replica remembers.
-func TestIdempotentEntriesOfAPrimary(t *testing.T) {
+func TestPrimaryDecidesStreamEntryDeduplication(t *testing.T) {
 	s, e := &shards{t: t, nowMs: 1000}, engine.New(engine.DefaultOptions())
 	core.ActAsReplica(e, true)
 	for _, line := range []string{

@@ -79,7 +79,7 @@ func TestLoadWithoutDefaultKeepsThatUser(t *testing.T) {
 }
 
 // Rules about databases are errors until all nodes know them.
-func TestDatabasesOfOldNodes(t *testing.T) {
+func TestDatabaseACLRulesRequireAllNodesUpgraded(t *testing.T) {
 	for _, test := range []struct {
 		rules []string
 		isNew bool

@@ -101,7 +101,7 @@ func TestEditsApplyToTheirOwnSet(t *testing.T) {
 }
 
 // The second edits of a leader must not follow the first ones of another leader.
-func TestEditsOfTwoLeaders(t *testing.T) {
+func TestGraphEditsOfDifferentLeadersDoNotMix(t *testing.T) {
 	n := newLinkNode(t)
 	former := n.e.Links.NextJob()
 	n.run("VREM v e1; VREM v e2")

@@ -101,7 +101,7 @@ func TestIndexFilterResultsAreStable(t *testing.T) {
 	}
 }
 
-func TestCalendarIsThatOfGo(t *testing.T) {
+func TestCalendarMatchesGoTimePackage(t *testing.T) {
 	for unix := int64(-30e9); unix < 100e9; unix += 43_210_987 {
 		at := time.Unix(unix, 0).UTC()
 		year, week := at.ISOWeek()

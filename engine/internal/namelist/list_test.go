@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNames(t *testing.T) {
+func TestListReturnsAllAddedNames(t *testing.T) {
 	var s List
 	var want []string
 	for i := range 20_000 {

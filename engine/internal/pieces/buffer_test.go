@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestBufferAgainstOneSlice(t *testing.T) {
+func TestBufferMatchesSliceModel(t *testing.T) {
 	const keptMax = 64 << 10
 	r := rand.New(rand.NewPCG(1, 2))
 	var b Buffer

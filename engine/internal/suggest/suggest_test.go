@@ -77,7 +77,7 @@ func TestFuzzySearchSkipsMostSuggestions(t *testing.T) {
 	}
 }
 
-func TestBytesAreNearTheHeap(t *testing.T) {
+func TestAccountedMemoryApproximatesHeap(t *testing.T) {
 	heapBytes := func() float64 {
 		var stats runtime.MemStats
 		runtime.GC()

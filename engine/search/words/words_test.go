@@ -239,7 +239,7 @@ func FuzzStem(f *testing.F) {
 }
 
 // The limit of level 4 counts the words that exist now, in the fields of the query, in all parts and shards together.
-func TestLimitOfExpansions(t *testing.T) {
+func TestExpansionLimitCountsLiveTermsAcrossShards(t *testing.T) {
 	parts := []*Index{New(), New()}
 	for i := range uint32(query.MaxExpansions + 1) {
 		parts[i%2].Put(i, schema, 0, texts(fmt.Sprintf("w%dx ww%d", i, i)))

@@ -193,7 +193,7 @@ func randomExpression(r *rand.Rand, depth int) string {
 }
 
 // Columns after many writes, and their clones, must answer as their texts do, and be like columns made at once.
-func TestColumnsFollowTheirTexts(t *testing.T) {
+func TestColumnsMatchAttributesAfterWrites(t *testing.T) {
 	type state struct {
 		columns Columns
 		texts   []string
@@ -248,7 +248,7 @@ func film(r *rand.Rand, i int) string {
 		i, 1950+r.IntN(75), 10*r.Float64(), r.IntN(12), r.IntN(20), r.IntN(20))
 }
 
-func TestBytesAreNearTheTruth(t *testing.T) {
+func TestAccountedMemoryApproximatesHeap(t *testing.T) {
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()

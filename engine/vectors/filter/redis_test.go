@@ -18,7 +18,7 @@ import (
 var onPurpose = regexp.MustCompile(`(!|not) *(!|not)|null[-+*%/!()<>=|&]|\\`)
 
 //ci:redis8
-func TestBesideRedis(t *testing.T) {
+func TestFiltersMatchRedis(t *testing.T) {
 	tier.Slow(t)
 	conn, err := redistest.Start(t)()
 	if err != nil {

@@ -140,7 +140,7 @@ func TestKnownLinksSpareSearches(t *testing.T) {
 	}
 }
 
-func TestBuildEnds(t *testing.T) {
+func TestBuildCanBeCancelled(t *testing.T) {
 	s, calls := source(t, 100, 16, 0.5), 0
 	s.Compared = func(int) bool { calls++; return calls < 5 }
 	if g := Build(s); g != nil || calls != 5 {

@@ -172,7 +172,7 @@ func TestBackupUnderLoad(t *testing.T) {
 }
 
 // A cluster whose data are in memory is backed up as any other, and restored to disks.
-func TestBackupOfMemory(t *testing.T) {
+func TestInMemoryClusterBackupRestoresToDisk(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		c, dest := harness.Start(t, size, "--appendonly", "no"), filepath.Join(t.TempDir(), "backup")
@@ -191,7 +191,7 @@ func TestBackupOfMemory(t *testing.T) {
 }
 
 // The user that the deploy guide makes has all rights that a backup of several pieces needs.
-func TestBackupByItsUser(t *testing.T) {
+func TestDocumentedBackupUserHasSufficientPermissions(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1).Nodes[0]
@@ -267,7 +267,7 @@ func TestKeysAreRestored(t *testing.T) {
 }
 
 // The leader archives, and dies. The next one goes on, so that each moment can be restored.
-func TestArchiveSurvivesItsNode(t *testing.T) {
+func TestArchivingContinuesAfterFailover(t *testing.T) {
 	t.Parallel()
 	dest := filepath.Join(t.TempDir(), "archive")
 	c := harness.Start(t, 3, "--archive", dest, "--archive-keep", "7d")

@@ -11,7 +11,7 @@ import (
 )
 
 // REPLICAOF NO ONE replies OK when the cluster has the data of its source, or when nothing is there to have.
-func TestCutOverBeforeTheCopy(t *testing.T) {
+func TestCutoverRequiresCompletedFullSync(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	from, _ := redisServer(t, "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "1")

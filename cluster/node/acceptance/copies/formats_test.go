@@ -44,7 +44,7 @@ func short(listing []string) (lines []string) {
 }
 
 // Files of other servers hold what these have said.
-func TestFilesOfOthers(t *testing.T) {
+func TestFilesFromOtherServersMatchRecordedContents(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	want := keptListing(t)

@@ -141,7 +141,7 @@ func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 }
 
 // A cluster that begins where Redis ran has its data from the start, and only then.
-func TestClusterBeginsWithDataOfRedis(t *testing.T) {
+func TestRedisDataIsImportedOnlyAtFirstStart(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	from, dir := redisServer(t, "--appendfsync", "always") // else it may write later than it replies

@@ -16,7 +16,7 @@ import (
 
 // Random moments are restored as a client saw them, while others wrote, and the nodes were killed: most often the
 // leader, which archives.
-func TestMomentsUnderLoad(t *testing.T) {
+func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	moments := tier.Size(1, 3, 20)

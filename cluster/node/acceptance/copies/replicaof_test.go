@@ -271,7 +271,7 @@ func words(args [][]byte) (out []string) {
 
 // A full copy goes on when its entries fail, as there was no leader for some seconds, and the next one knows nothing of
 // it.
-func TestCopySurvivesPause(t *testing.T) {
+func TestFullSyncSurvivesLeaderlessPeriod(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	keys := amount(100_000, 200_000)

@@ -193,7 +193,7 @@ func TestBackupWhileDatabaseMoves(t *testing.T) {
 }
 
 // foxtail check takes nothing for good that has no data, and leaves it as it is.
-func TestCheckOfNothing(t *testing.T) {
+func TestCheckRejectsLocationsWithoutData(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"", "LOCK", "letter.txt", "snapshot-1.unfinished"} {
 		dir, want := t.TempDir(), 0
@@ -210,7 +210,7 @@ func TestCheckOfNothing(t *testing.T) {
 }
 
 // A cluster that is restored, and then recovered, goes on in the old place without an option. A stranger is kept apart.
-func TestClustersInOnePlace(t *testing.T) {
+func TestBackupLocationSeparatesUnrelatedClusters(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	dest, first := filepath.Join(t.TempDir(), "backup"), harness.Start(t, 1).Nodes[0]

@@ -120,7 +120,7 @@ func redis8(t *testing.T, args ...string) (addr, dir string) {
 // Redis searches along the links that it gets in a full copy and by RESTORE, and goes on with the stream.
 //
 //ci:redis8
-func TestVectorSetsGoToRedis(t *testing.T) {
+func TestVectorSetsReplicateToRedis(t *testing.T) {
 	t.Parallel()
 	addr, _ := redis8(t)
 	n := startOne(t)

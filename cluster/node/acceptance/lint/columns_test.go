@@ -77,7 +77,7 @@ func git(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-func TestWhichLinesAreWide(t *testing.T) {
+func TestWidthCheckReportsOnlyChangedLines(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip(err)
 	}

@@ -44,7 +44,7 @@ var importRules = []struct {
 // utilities are the packages that any layer may import. They import nothing else of the module.
 var utilities = []string{"cluster/fsync", "engine/binread"}
 
-func TestImportsPointOneWay(t *testing.T) {
+func TestImportsFollowLayeringRules(t *testing.T) {
 	goFiles(t) // go test keeps a result until a file changes that the test itself has read
 	const form = `{{.ImportPath}}|{{join .Imports " "}}|{{join .Deps " "}}`
 	out, err := exec.Command("go", "list", "-f", form, "./...").Output()

@@ -73,7 +73,7 @@ func receive(t *testing.T, w wire) []byte {
 }
 
 // A marker sent after other packets comes after what came of them.
-func TestCutIsOneWay(t *testing.T) {
+func TestPartitionIsUnidirectional(t *testing.T) {
 	n, w := wires(t, 3)
 	n.Set(0, 1, Condition{Cut: true})
 	w[0].in <- packet(0, 1, flagACK, "lost")
@@ -93,7 +93,7 @@ func TestCutIsOneWay(t *testing.T) {
 }
 
 // Of many packets about as many meet their fate as its chance says.
-func TestChances(t *testing.T) {
+func TestPacketFaultRatesMatchProbabilities(t *testing.T) {
 	const sent = 400
 	for _, c := range []struct {
 		name     string
@@ -177,7 +177,7 @@ func TestRateLimitPacesAndDropsPackets(t *testing.T) {
 }
 
 // Each connection is reset once, by a packet with a good checksum; a new one is not.
-func TestBreak(t *testing.T) {
+func TestBreakResetsExistingConnectionsOnce(t *testing.T) {
 	n, w := wires(t, 2)
 	send := func(flags byte) []byte {
 		w[0].in <- packet(0, 1, flags, "data")

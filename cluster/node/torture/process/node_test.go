@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestLogEndShowsWhatAProcessDiedOf(t *testing.T) {
+func TestLogTailIncludesCrashCause(t *testing.T) {
 	lines := strings.Repeat("time=... level=INFO msg=...\n", 1000)
 	trace := strings.Repeat("goroutine 7 [select]:\n", 1000)
 	for _, c := range []struct{ name, log, want string }{

@@ -1,5 +1,5 @@
 // Package objects has the footprints of the values that are kept as Go objects. The constants were fitted to the live
-// heap, and TestChargeIsCloseToTheLiveHeap in package core checks them.
+// heap, and TestAccountedMemoryApproximatesLiveHeap in package core checks them.
 package objects
 
 import (

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestArrayIsAMapAndCopiesStay(t *testing.T) {
+func TestArrayMatchesMapAndCopiesAreIndependent(t *testing.T) {
 	const size = 3 * groupSize
 	check := func(a *Array[int], want map[uint32]int) {
 		t.Helper()
