@@ -85,7 +85,7 @@ type checkpoint struct {
 	until     uint64 // from this tick on, the checkpoint is kept only while an entry is still executing
 }
 
-// Release implements Snapshot.
+// Release implements Snapshot by dropping one reference. The last reference releases the underlying snapshot.
 func (k *checkpoint) Release() {
 	if k.users--; k.users == 0 {
 		k.Measured.Release()

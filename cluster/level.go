@@ -166,8 +166,8 @@ func (m *meta) raiseLevel() {
 // raise applies an entry that raises the level of group 0.
 func (m *meta) raise(to int) { m.Raised = max(m.Raised, min(to, m.Known)) }
 
-// LogLevel implements Leveled.
+// LogLevel implements Leveled by returning the feature level recorded in the cluster metadata.
 func (m *meta) LogLevel() int { return m.Level }
 
-// LevelEntry implements Leveled.
+// LevelEntry implements Leveled by encoding the metadata entry that raises the feature level.
 func (m *meta) LevelEntry(level int) []byte { return encodeMetaOp(metaOp{Kind: "level", Level: level}) }

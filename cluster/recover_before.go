@@ -71,7 +71,7 @@ type divertedMachine struct {
 	to func(run []Entry)
 }
 
-// Apply implements StateMachine.
+// Apply implements StateMachine by passing the entries to the callback d.to instead of applying them.
 func (d divertedMachine) Apply(run []Entry) error {
 	d.to(run)
 	return nil

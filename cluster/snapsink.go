@@ -68,7 +68,7 @@ type decodingSink struct {
 
 var errTransferAborted = errors.New("the transfer was aborted")
 
-// Write implements io.Writer.
+// Write implements io.Writer by passing p to the snapshot decoder, a coroutine that the first call starts.
 func (s *decodingSink) Write(p []byte) (int, error) {
 	if s.resume == nil {
 		s.resume, s.stop = iter.Pull(func(yield func(struct{}) bool) {

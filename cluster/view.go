@@ -58,10 +58,10 @@ func (g *group) openView(batches []partialBatch) (*view, error) {
 	return v, nil
 }
 
-// WriteTo implements Snapshot.
+// WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
 func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, v}) }
 
-// Release implements Snapshot.
+// Release implements Snapshot by releasing the underlying snapshot and unregistering the view.
 func (v *view) Release() {
 	v.Snapshot.Release()
 	v.forget()

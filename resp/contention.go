@@ -86,22 +86,24 @@ var watchHashes = crc64.MakeTable(crc64.ECMA)
 
 func watchHash(db int, key []byte) uint64 { return crc64.Update(uint64(db), watchHashes, key) }
 
-// WatchesHeld implements engine.WatchSink.
+// WatchesHeld implements engine.WatchSink by recording that a local client's transaction found its watched keys
+// unchanged.
 func (b *Batch) WatchesHeld(origin uint64, watches []engine.Watch) {
 	b.srv.contention.noteCommits(contenderOf(origin, b.ops[b.current-1].conn), watches)
 }
 
-// WatchFailed implements engine.WatchSink.
+// WatchFailed implements engine.WatchSink by recording which changed key aborted a local client's transaction.
 func (b *Batch) WatchFailed(origin uint64, changed engine.Watch) {
 	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contenderOf(origin, b.ops[b.current-1].conn))
 }
 
-// WatchesHeld implements engine.WatchSink.
+// WatchesHeld implements engine.WatchSink by recording that a transaction without a local client found its watched
+// keys unchanged.
 func (f foreignSink) WatchesHeld(origin uint64, watches []engine.Watch) {
 	f.srv.contention.noteCommits(contender{origin: origin}, watches)
 }
 
-// WatchFailed implements engine.WatchSink.
+// WatchFailed implements engine.WatchSink by recording which changed key aborted a transaction without a local client.
 func (f foreignSink) WatchFailed(origin uint64, changed engine.Watch) {
 	f.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contender{origin: origin})
 }

@@ -79,12 +79,12 @@ func (a archiveSource) leads(ctx context.Context) bool {
 	return leads && err == nil
 }
 
-// Applied implements backup.Node.
+// Applied implements backup.Node by returning the index of the last applied entry.
 func (a archiveSource) Applied(ctx context.Context) (uint64, error) {
 	return onLoop(ctx, a.db, func(op operator, done func(uint64, error)) { done(op.State().Applied(), nil) })
 }
 
-// Log implements backup.Node.
+// Log implements backup.Node by returning log entries that follow the given position.
 func (a archiveSource) Log(ctx context.Context, cluster string, after wal.End) (backup.Piece, error) {
 	ents, err := onLoop(ctx, a.db, func(op operator, done func([]*pb.Entry, error)) { done(op.entriesAfter(cluster, after)) })
 	return backup.Piece{Entries: ents}, err
@@ -96,7 +96,7 @@ func (a archiveSource) CPU(context.Context) (time.Duration, error) {
 	return time.Duration((user + sys) * float64(time.Second)), nil
 }
 
-// OpenSnapshot implements backup.Node.
+// OpenSnapshot implements backup.Node by opening a snapshot of this node for ReadSnapshot.
 func (a archiveSource) OpenSnapshot(ctx context.Context) (backup.Snapshot, error) {
 	return a.open(ctx, operator.OpenSnapshot)
 }
@@ -115,7 +115,8 @@ func (a archiveSource) open(
 	return backup.Snapshot{Cluster: s.Cluster, Last: last, UnixMs: s.UnixMs, Bytes: s.Bytes}, err
 }
 
-// ReadSnapshot implements backup.Node.
+// ReadSnapshot implements backup.Node by returning the chunk at offset of the snapshot that ends at the log position
+// last.
 func (a archiveSource) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (string, error) {
 	piece, err := onLoop(ctx, a.db, func(op operator, done func([]byte, error)) {
 		op.ReadSnapshot(last.Term, last.Index, offset, done)

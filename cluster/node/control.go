@@ -90,7 +90,7 @@ func (db *Node) awaitLoop(begin func(done func(error))) error {
 	}
 }
 
-// callOnLoop calls f on the loop, and returns its result.
+// callOnLoop runs f on the event loop, waits for it, and returns its error.
 func (db *Node) callOnLoop(f func() error) error {
 	return db.awaitLoop(func(done func(error)) { done(f()) })
 }

@@ -56,7 +56,8 @@ func (db *Node) runRepair() {
 	}
 }
 
-// beginRefill serves foxtail control refill.
+// beginRefill handles "foxtail control refill". It restarts a node that has found corrupted files, so that the node
+// sets them aside and fetches the data from the other nodes.
 func (db *Node) beginRefill(out io.Writer) (*repair, error) {
 	if !db.awaitsRefill.Load() {
 		return nil, errors.New("the node has not found corrupted files, and does not wait for a refill")

@@ -30,7 +30,8 @@ func (db *Node) awaitRestore(cfg *cluster.Config) {
 	}
 }
 
-// mayRestore runs on the loop, and returns an error unless the node waits for a backup.
+// mayRestore returns an error unless the node was started with await-restore and belongs to no cluster yet. It must
+// run on the event loop.
 func (db *Node) mayRestore() error {
 	switch {
 	case db.node == nil:

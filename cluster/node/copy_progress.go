@@ -51,8 +51,9 @@ const (
 	// stallAge old. An ordinary election stays below these thresholds.
 	stallFailures = 2
 	stallAge      = 3 * time.Second
-	// An attempt that has streamed for stallRecovered is no longer reported. The failures are forgotten only after
-	// stallForgotten, because an attempt may fail at a large key that takes long to arrive.
+	// A database move or REPLICAOF is no longer reported as stuck once it has streamed data for stallRecovered. Its
+	// earlier failures are forgotten only after stallForgotten, because an attempt may fail at a large key that takes
+	// long to arrive.
 	stallRecovered = 5 * time.Second
 	stallForgotten = time.Minute
 	// stallSilence is how long an attempt may receive and apply no data before it is reported as stuck.

@@ -45,9 +45,9 @@ The node renames its files to *.damaged, and is resynchronized from the other me
 The command refuses to run if the files are intact.
 `
 
-// Check is foxtail check [DIR]: it verifies everything in a backup, or in a stopped node's
-// directory, prints what it found, and returns the exit code: 0 if a node can
-// start from it, 1 if it is damaged, 2 if that could not be found out.
+// Check runs "foxtail check [DIR]", which verifies a backup or a stopped node's directory and prints a report. It
+// returns the exit code: 0 if a node can start from the data, 1 if the data is damaged, and 2 if the check could not
+// be completed.
 func Check(args []string) int {
 	flags := flag.NewFlagSet("foxtail check", flag.ContinueOnError)
 	var opt backup.CheckOptions

@@ -23,13 +23,13 @@ type openFile struct {
 	of *openFiles
 }
 
-// Open implements wal.FS.
+// Open implements wal.FS by opening the file and adding it to the set of open files.
 func (d *openFiles) Open(name string) (wal.File, error) { return d.note(d.FS.Open(name)) }
 
-// OpenRead implements wal.FS.
+// OpenRead implements wal.FS by opening the file read-only and adding it to the set of open files.
 func (d *openFiles) OpenRead(name string) (wal.File, error) { return d.note(d.FS.OpenRead(name)) }
 
-// Create implements wal.FS.
+// Create implements wal.FS by creating the file and adding it to the set of open files.
 func (d *openFiles) Create(name string) (wal.File, error) { return d.note(d.FS.Create(name)) }
 
 func (d *openFiles) note(file wal.File, err error) (wal.File, error) {
@@ -43,7 +43,7 @@ func (d *openFiles) note(file wal.File, err error) (wal.File, error) {
 	return f, nil
 }
 
-// Close implements wal.File.
+// Close implements wal.File by removing the file from the set of open files and closing it.
 func (f *openFile) Close() error {
 	f.of.mu.Lock()
 	delete(f.of.open, f)
@@ -51,7 +51,7 @@ func (f *openFile) Close() error {
 	return f.File.Close()
 }
 
-// Allocate implements wal.Allocator.
+// Allocate implements wal.Allocator by preallocating the byte range in the wrapped file.
 func (f *openFile) Allocate(from, to int64) error { return wal.Allocate(f.File, from, to) }
 
 // close closes the files that are still open.

@@ -144,7 +144,7 @@ type logMark struct {
 	err                   error // the reason why the last proposal failed
 }
 
-// Failed implements cluster.Proposer.
+// Failed implements cluster.Proposer by recording the error and that the proposal is no longer in flight.
 func (m *logMark) Failed(err error) { m.isProposed, m.err = false, err }
 
 func (m *logMark) applied(uint64) { m.isApplied = true }

@@ -46,7 +46,7 @@ func (f timedFile) Sync() error {
 	return err
 }
 
-// Allocate implements wal.Allocator.
+// Allocate implements wal.Allocator by preallocating the byte range in the wrapped file.
 func (f timedFile) Allocate(from, to int64) error { return wal.Allocate(f.File, from, to) }
 
 // timeSyncs measures the log's syncs, for LATENCY and INFO.

@@ -71,7 +71,7 @@ func (s *security) mayScrape(r *http.Request) bool {
 // for the reply.
 type loopClient struct{ db *Node }
 
-// Ready implements web.Node.
+// Ready implements web.Node by running the node's readiness check on the event loop.
 func (l loopClient) Ready(ctx context.Context) error {
 	reply := make(chan error, 1)
 	l.db.reactor.Post(func() { reply <- l.db.ready() })
@@ -101,7 +101,7 @@ func (db *Node) ready() error {
 	return db.Core.Readiness()
 }
 
-// Ask implements web.Node.
+// Ask implements web.Node by running the commands on a temporary in-process connection and returning their replies.
 func (l loopClient) Ask(ctx context.Context, from string, commands ...[]string) ([]client.Value, error) {
 	s := &session{db: l.db, from: from, done: make(chan struct{})}
 	for _, c := range commands {
@@ -168,7 +168,7 @@ func (s *session) abandon() {
 	}
 }
 
-// Read implements resp.Socket.
+// Read implements resp.Socket by handing the encoded requests to the server. It returns io.EOF with the last bytes.
 func (s *session) Read(p []byte) (n int, err error) {
 	n = copy(p, s.requests)
 	if s.requests = s.requests[n:]; len(s.requests) == 0 {
@@ -177,16 +177,16 @@ func (s *session) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// Write implements resp.Socket.
+// Write implements resp.Socket by collecting the server's replies in memory.
 func (s *session) Write(p []byte) (n int, err error) {
 	s.replies = append(s.replies, p...)
 	return len(p), nil
 }
 
-// CloseWrite implements resp.Socket.
+// CloseWrite implements resp.Socket by closing the whole session.
 func (s *session) CloseWrite() error { return s.Close() }
 
-// Close implements resp.Socket.
+// Close implements resp.Socket by waking the goroutine that waits for the replies.
 func (s *session) Close() error {
 	if !s.closed {
 		s.closed = true
@@ -195,7 +195,7 @@ func (s *session) Close() error {
 	return nil
 }
 
-// The rest of resp.Socket.
+// The remaining methods of resp.Socket report addresses or do nothing, because the session has no network socket.
 
 func (s *session) Cork(bool)              {}
 func (s *session) WantRead(bool)          {}

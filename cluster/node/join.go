@@ -49,8 +49,9 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 	}
 }
 
-// explainHangUp adds the usual causes to the error of an address that accepts a connection and then does not speak
-// the client protocol. Only the first question, Who, gets the hint: the others go to nodes that have answered it.
+// explainHangUp adds likely causes to the error from an address that accepts a connection but does not speak the
+// client protocol. Only the initial identity request (Who) gets this hint, because later requests go to nodes that
+// have already answered.
 func explainHangUp(q cluster.Question, err error) error {
 	if q != cluster.Who ||
 		!errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, client.ErrReply) {

@@ -58,7 +58,8 @@ func (n *logFileWatch) note(name string) {
 // Creating a log file therefore fails as on a full disk, and is retried. Removing a missing log file succeeds. Writing
 // a snapshot recreates the directory, because a backup needs a snapshot.
 
-// Create implements wal.FS.
+// Create implements wal.FS by creating the file. It recreates a missing parent directory, unless the file belongs to
+// the log.
 func (f *timedFS) Create(name string) (wal.File, error) {
 	file, err := f.FS.Create(name)
 	if errors.Is(err, fs.ErrNotExist) && !isLogFile(name) && f.FS.MkdirAll(filepath.Dir(name)) == nil {
@@ -67,7 +68,7 @@ func (f *timedFS) Create(name string) (wal.File, error) {
 	return f.timed(name)(file, missing(name, err))
 }
 
-// Rename implements wal.FS.
+// Rename implements wal.FS by renaming the file. A watched log file remains watched under its new name.
 func (f *timedFS) Rename(from, to string) error {
 	f.logFileWatch.mu.Lock()
 	defer f.logFileWatch.mu.Unlock()
@@ -79,7 +80,8 @@ func (f *timedFS) Rename(from, to string) error {
 	return missing(to, err)
 }
 
-// Remove implements wal.FS.
+// Remove implements wal.FS by deleting the file and no longer watching it. A log file that is already missing is not
+// an error.
 func (f *timedFS) Remove(name string) error {
 	f.logFileWatch.mu.Lock()
 	defer f.logFileWatch.mu.Unlock()
@@ -90,7 +92,7 @@ func (f *timedFS) Remove(name string) error {
 	return nil
 }
 
-// SyncDir implements wal.FS.
+// SyncDir implements wal.FS by syncing the directory. A missing directory is not an error.
 func (f *timedFS) SyncDir(dir string) error {
 	if err := f.FS.SyncDir(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -107,7 +109,8 @@ func missing(name string, err error) error {
 	return err
 }
 
-// Trouble implements wal.Named.
+// Trouble implements wal.Named by returning the problem that the last check of the log files found, or "". If another
+// check is due, Trouble starts it in the background.
 func (f *timedFS) Trouble() string {
 	n := &f.logFileWatch
 	if now := int64(time.Since(namesEpoch)); now >= n.lookAt.Load() && !n.looking.Swap(true) {

@@ -264,7 +264,7 @@ func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time
 // and arranges a retry. A duplicate is harmless, because only the first decision in the log counts.
 type judge func()
 
-// Failed implements cluster.Proposer.
+// Failed implements cluster.Proposer by calling j and ignoring the error.
 func (j judge) Failed(error) { j() }
 
 // KillScript implements resp.Replica. It requests that the running script or long-running command be stopped and

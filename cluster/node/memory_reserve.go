@@ -18,7 +18,8 @@ const (
 	unlimitedReserve = 512 << 20
 )
 
-// memoryBudget implements cluster.Config.Spare.
+// memoryBudget implements cluster.Config.Spare by computing how much memory the node may use in addition to its data.
+// The budget depends on maxmemory and on the size of the data.
 func (m *machine) memoryBudget() cluster.MemoryBudget {
 	limit, used := m.core.cfg.Int("maxmemory"), int64(m.engine.MemoryUsed())
 	if limit <= 0 {
@@ -46,7 +47,7 @@ type frozenState struct {
 	retained   int // the last result of Retained
 }
 
-// Snapshot implements cluster.StateMachine.
+// Snapshot implements cluster.StateMachine by returning a point-in-time view of the engine's state.
 func (m *machine) Snapshot() (cluster.Snapshot, error) { return m.Checkpoint(), nil }
 
 // Checkpoint returns a copy-on-write snapshot of the state. It must be called between two entries.
@@ -55,7 +56,9 @@ func (m *machine) Checkpoint() cluster.Measured {
 	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used, 0}
 }
 
-// KeepView implements resp.ViewKeeper.
+// KeepView implements resp.ViewKeeper by registering an open engine snapshot with the node, which calls giveUp if the
+// snapshot must be abandoned. The caller reports its progress by writing to progress, and calls end when it has
+// finished.
 func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (progress io.Writer, end func()) {
 	if r.node == nil {
 		return io.Discard, func() {}
@@ -72,7 +75,7 @@ func (s *frozenState) Release() {
 	collector.MakeRoom(s.retained)
 }
 
-// Size implements cluster.Measured.
+// Size implements cluster.Measured by returning the estimated number of bytes that will be written from the snapshot.
 func (s *frozenState) Size() int64 { return int64(s.size) }
 
 // Retained implements cluster.Measured: it estimates the bytes that only this snapshot keeps alive. The engine cannot

@@ -14,10 +14,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// operator implements resp.Operator.
+// operator implements resp.Operator by carrying out administrative commands, such as membership changes and snapshots,
+// on this node.
 type operator struct{ *Core }
 
-// Operator implements resp.Replica.
+// Operator implements resp.Replica by returning the handler of administrative commands, or nil if the Raft log is not
+// open yet.
 func (r replica) Operator() resp.Operator {
 	if r.node == nil {
 		return nil
@@ -25,10 +27,10 @@ func (r replica) Operator() resp.Operator {
 	return operator(r)
 }
 
-// Shutdown implements resp.Replica.
+// Shutdown implements resp.Replica by beginning to stop the node for the SHUTDOWN command.
 func (r replica) Shutdown(now bool) { r.shutdown.stop("SHUTDOWN", now) }
 
-// AbortShutdown implements resp.Replica.
+// AbortShutdown implements resp.Replica by cancelling a pending shutdown.
 func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 
 // forSession wraps the callback done so that it receives resp.ErrUncertain in place of cluster.ErrUncertain.
@@ -41,14 +43,15 @@ func forSession(done func(error)) func(error) {
 	}
 }
 
-// Answer implements resp.Operator.
+// Answer implements resp.Operator by passing a request of the kind named by question to cluster.Node.Answer, and the
+// reply to done.
 func (o operator) Answer(question string, body []byte, done func(reply []byte, err error)) {
 	o.node.Answer(cluster.Question(question), body, func(reply []byte, err error) {
 		forSession(func(err error) { done(reply, err) })(err)
 	})
 }
 
-// AddMember implements resp.Operator.
+// AddMember implements resp.Operator by admitting the node at addr to the cluster, as a voter or a non-voter.
 func (o operator) AddMember(id, addr string, voter bool, done func(error)) {
 	at, err := cluster.ParseAddr(addr)
 	if err != nil {
@@ -58,12 +61,12 @@ func (o operator) AddMember(id, addr string, voter bool, done func(error)) {
 	o.node.Admit(cluster.JoinRequest{NodeID: id, Addr: at, NonVoter: !voter}, func(_ cluster.JoinTicket, err error) { forSession(done)(err) })
 }
 
-// RemoveMember implements resp.Operator.
+// RemoveMember implements resp.Operator by removing the node with the given ID from the cluster.
 func (o operator) RemoveMember(id string, done func(error)) {
 	o.node.RemoveMember(id, forSession(done))
 }
 
-// SetVoter implements resp.Operator.
+// SetVoter implements resp.Operator by promoting the member to a voter or demoting it to a non-voter.
 func (o operator) SetVoter(id string, voter bool, done func(error)) {
 	if voter {
 		o.node.Promote(id, forSession(done))
@@ -72,12 +75,14 @@ func (o operator) SetVoter(id string, voter bool, done func(error)) {
 	}
 }
 
-// TransferLeadership implements resp.Operator.
+// TransferLeadership implements resp.Operator by asking that the given member become the leader of this node's data
+// group.
 func (o operator) TransferLeadership(id string, done func(error)) {
 	o.node.Transfer(o.node.DataGroup(), id, forSession(done))
 }
 
-// RecoverCluster implements resp.Operator.
+// RecoverCluster implements resp.Operator by recovering, from this node's memory, the Raft groups that lost quorum. It
+// passes a report for the user to done.
 func (o operator) RecoverCluster(done func(said []byte, err error)) {
 	o.node.RecoverInMemory(func(r cluster.SurvivorState, err error) {
 		if err != nil {
@@ -100,18 +105,18 @@ func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) 
 	})
 }
 
-// AcknowledgeLosses serves RAFT ACKNOWLEDGE.
+// AcknowledgeLosses handles RAFT ACKNOWLEDGE, which removes the known data loss events from the status of all nodes.
 func (o operator) AcknowledgeLosses(done func(error)) { o.node.AcknowledgeLosses(forSession(done)) }
 
-// ResetTime implements resp.Operator.
+// ResetTime implements resp.Operator by resetting the log time of this node's data group to the leader's clock.
 func (o operator) ResetTime(done func(error)) { o.node.SetTime(o.node.DataGroup(), forSession(done)) }
 
-// TakeSnapshot implements resp.Operator.
+// TakeSnapshot implements resp.Operator by taking a snapshot of this node's data group.
 func (o operator) TakeSnapshot(done func(error)) {
 	o.node.Snapshot(o.node.DataGroup(), forSession(done))
 }
 
-// Snapshots implements resp.Operator.
+// Snapshots implements resp.Operator by listing this node's snapshots of its data group.
 func (o operator) Snapshots() (list []resp.SnapshotInfo) {
 	for _, s := range o.node.Snapshots(o.node.DataGroup()) {
 		list = append(list, resp.SnapshotInfo{Index: s.Index, Term: s.Term, Bytes: s.FileBytes})
@@ -119,20 +124,20 @@ func (o operator) Snapshots() (list []resp.SnapshotInfo) {
 	return list
 }
 
-// OpenSnapshot implements resp.Operator.
+// OpenSnapshot implements resp.Operator by opening a snapshot of the data group for ReadSnapshot.
 func (o operator) OpenSnapshot(done func(resp.OpenSnapshot, error)) {
 	o.node.OpenSnapshot(o.node.DataGroup(), func(s wal.SnapInfo, unixMs int64, err error) {
 		done(o.opened(s, unixMs), err)
 	})
 }
 
-// OpenBase serves RAFT BACKUP BASE.
+// OpenBase handles RAFT BACKUP BASE by opening the snapshot at which this node's retained log begins.
 func (o operator) OpenBase() (resp.OpenSnapshot, error) {
 	s, unixMs, err := o.node.OpenBase(o.node.DataGroup())
 	return o.opened(s, unixMs), forBackup(err)
 }
 
-// BackedUp serves RAFT BACKUP DONE.
+// BackedUp handles RAFT BACKUP DONE, with which a backup client reports a completed backup.
 func (o operator) BackedUp(agoMs int64) {
 	o.node.ArchiveTracker().BackedUp(o.clock.unixMs-agoMs, o.clock.unixMs)
 }
@@ -142,7 +147,8 @@ func (o operator) opened(s wal.SnapInfo, unixMs int64) resp.OpenSnapshot {
 	return resp.OpenSnapshot{SnapshotInfo: info, Cluster: o.dataID(), UnixMs: unixMs}
 }
 
-// ReadSnapshot implements resp.Operator.
+// ReadSnapshot implements resp.Operator by reading up to backup.PieceBytes at offset from the snapshot with the given
+// term and index.
 func (o operator) ReadSnapshot(term, index uint64, offset int64, done func([]byte, error)) {
 	o.node.ReadSnapshot(o.node.DataGroup(), wal.End{Term: term, Index: index}, offset, backup.PieceBytes, func(piece []byte, err error) { done(piece, forBackup(err)) })
 }
@@ -178,10 +184,11 @@ func forBackup(err error) error {
 	return err
 }
 
-// Reload implements resp.Operator.
+// Reload implements resp.Operator by serializing the engine's state and loading it again.
 func (o operator) Reload() error { return o.machine.reload() }
 
-// SetClockOffset implements resp.Operator.
+// SetClockOffset implements resp.Operator by shifting this node's wall clock by ms milliseconds, at most 100 years in
+// either direction.
 func (o operator) SetClockOffset(ms int64) error {
 	const maxMs = 100 * 365 * 24 * 3600 * 1000
 	if max(ms, -ms) > maxMs {

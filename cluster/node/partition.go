@@ -73,7 +73,7 @@ func (d *partitioner) applied(uint64) {
 	d.ended(d.pauseAfter(d.clock.now() - d.began))
 }
 
-// Failed implements cluster.Proposer.
+// Failed implements cluster.Proposer by ending the current attempt, so that the next one can start after againPause.
 func (d *partitioner) Failed(error) { d.ended(againPause) }
 
 func (d *partitioner) ended(pause time.Duration) {

@@ -89,7 +89,7 @@ type pipe struct {
 	closed              bool
 }
 
-// open opens a pipe to a node of a shard.
+// open creates a pipe, a byte stream that carries a forwarded client session to a node of the given shard.
 func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.SocketOwner) *pipe {
 	t.last++
 	s := t.add(pipeID{peer, true, t.last})
@@ -152,7 +152,7 @@ func (t *pipes) loop(o *sending) {
 	t.receive(o.peer, data)
 }
 
-// roomFor returns how many more bytes of pipe data the link to peer accepts before the next flush.
+// roomFor returns how many more bytes of forwarded session data can be queued for peer before the next flush.
 func (t *pipes) roomFor(peer uint64) int {
 	if peer == t.node.Number {
 		return pipeWindow
@@ -311,7 +311,8 @@ func (s *pipe) waitForLink() {
 	}
 }
 
-// Read implements resp.Socket.
+// Read implements resp.Socket by returning buffered bytes from the peer, without blocking. It grants the peer more
+// flow-control credit as the bytes are consumed.
 func (s *pipe) Read(p []byte) (n int, err error) {
 	if s.closed {
 		return 0, errCut
@@ -332,7 +333,8 @@ func (s *pipe) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Write implements resp.Socket.
+// Write implements resp.Socket by sending as many bytes as flow control and the connection to the peer allow, without
+// blocking.
 func (s *pipe) Write(p []byte) (n int, err error) {
 	if s.closed || s.ended {
 		return 0, errCut
@@ -348,23 +350,25 @@ func (s *pipe) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Interrupt implements resp.ForwardSocket.
+// Interrupt implements resp.ForwardSocket by asking the peer to unblock the forwarded command.
 func (s *pipe) Interrupt(mode engine.UnblockMode) { s.of.put(s, pipeInterrupt, int(mode), nil) }
 
-// IsSuperseded reports whether a new pipe to the same shard would lead to another node (resp/forward_follow.go).
+// IsSuperseded reports whether new sessions for this pipe's shard would now be forwarded to a different node than the
+// pipe's peer. See resp/forward_follow.go.
 func (s *pipe) IsSuperseded() bool {
 	best := s.of.node.NodeOf(s.shard)
 	return s.peer != s.of.node.Number && best != 0 && best != s.peer
 }
 
-// WantRead implements resp.Socket.
+// WantRead implements resp.Socket by turning read notifications on or off. If input is already waiting, turning them
+// on wakes the owner.
 func (s *pipe) WantRead(on bool) {
 	if s.wantRead = on; on && s.hasNews() {
 		s.wake()
 	}
 }
 
-// WantWrite implements resp.Socket.
+// WantWrite implements resp.Socket by turning write notifications on or off.
 func (s *pipe) WantWrite(on bool) { s.wantWrite = on }
 
 // Cork implements resp.Socket. It does nothing, because all writes in one iteration of the event loop are sent
@@ -377,7 +381,8 @@ func (s *pipe) CloseWrite() error {
 	return nil
 }
 
-// Close implements resp.Socket.
+// Close implements resp.Socket by unregistering the pipe and notifying the peer, unless the peer has already ended the
+// pipe.
 func (s *pipe) Close() error {
 	if !s.closed {
 		s.closed = true
@@ -389,10 +394,10 @@ func (s *pipe) Close() error {
 	return nil
 }
 
-// RemoteAddr implements resp.Socket.
+// RemoteAddr implements resp.Socket by returning "", because a pipe has no network address.
 func (s *pipe) RemoteAddr() string { return "" }
 
-// LocalAddr implements resp.Socket.
+// LocalAddr implements resp.Socket by returning "", because a pipe has no network address.
 func (s *pipe) LocalAddr() string { return "" }
 
 // SetKeepAlive implements resp.Socket. It does nothing, because the underlying peer link detects dead peers itself.

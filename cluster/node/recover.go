@@ -203,7 +203,8 @@ type stopped struct{ machine }
 // decisions in advance, because each one comes after its script in the log.
 func (m *stopped) Foresee(data []byte) { m.note(data) }
 
-// Apply implements cluster.StateMachine.
+// Apply implements cluster.StateMachine by applying the entries to the engine and discarding the replies. If a command
+// panics, Apply records the command and panics again.
 func (m *stopped) Apply(run []cluster.Entry) error {
 	m.engine.OnLong(m.budget, m.known.Final)
 	defer func() {

@@ -14,7 +14,8 @@ import (
 // Before a stopped node is recovered, it probes which other members are running. "foxtail recover" reads no
 // configuration, and therefore has no TLS certificate for these probes.
 
-// askFunc is the type of cluster.Config.Ask.
+// askFunc sends a request to the node at an address, and passes the reply to a callback. It is the type of
+// cluster.Config.Ask.
 type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
 
 // askBefore asks the nodes at addrs for their identity in parallel, and returns an askFunc that answers from the

@@ -109,7 +109,8 @@ func (l *sourceLink) into(db int) int {
 	return db
 }
 
-// close ends the link. Any goroutine may call it.
+// close closes the connection to the replication source, and records the given error as the cause. Any goroutine may
+// call it.
 func (l *sourceLink) close(why error) {
 	l.cancel(why)
 	l.mu.Lock()
@@ -123,7 +124,8 @@ func (l *sourceLink) close(why error) {
 	l.changed.Broadcast()
 }
 
-// dials registers a connection that is still in its handshake, so that closing the link also closes that connection.
+// dials registers a connection to the replication source that is still in its handshake, so that l.close can interrupt
+// the handshake.
 func (l *sourceLink) dials(c io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,8 +137,8 @@ func (l *sourceLink) dials(c io.Closer) {
 // dialMax is how long REPLICAOF NO ONE waits for a source that does not reply.
 const dialMax = time.Second
 
-// finish handles REPLICAOF NO ONE: it tells the link to stop after receiving all that the source has written so far. A
-// later call closes the link if it has not connected within dialMax.
+// finish handles REPLICAOF NO ONE: replication stops after everything that the source has written so far is received.
+// A later call gives up if the connection was not established within dialMax.
 func (l *sourceLink) finish(now time.Duration) {
 	if !l.isFinishing() {
 		l.finishAt = now
@@ -181,7 +183,7 @@ func (l *sourceLink) count() {
 	}
 }
 
-// serve runs the link until it ends. It runs on a goroutine of its own.
+// serve replicates from the source until the connection ends, and returns the cause. It runs on its own goroutine.
 func (l *sourceLink) serve() error {
 	err := l.follow()
 	if cause := context.Cause(l.ctx); cause != nil {
@@ -338,7 +340,8 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 	return nil
 }
 
-// waitApplied blocks until at most the given number of received bytes remain unapplied, or until the link closes.
+// waitApplied blocks until at most the given number of bytes from the replication source remain unapplied, or until
+// the connection closes.
 func (l *sourceLink) waitApplied(but int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -367,8 +370,9 @@ func (l *sourceLink) canPropose() bool {
 		(l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
 }
 
-// isBraked reports whether the link has to wait like any client, because the cluster slows down writes. The end of a
-// move does not wait: little is left to apply then, and the clients of the database are blocked until it has arrived.
+// isBraked reports whether data from the replication source must wait because the cluster is throttling writes. The
+// final phase of a database move is exempt, because little data remains and the database's clients are blocked until
+// the move completes.
 func (l *sourceLink) isBraked() bool {
 	node := l.f.node
 	return !l.mayLeave.Load() && node.InFlight(node.DataGroup()) == cluster.WritesHeld
@@ -450,8 +454,8 @@ func (l *sourceLink) acknowledge(c SourceConn) {
 // writes.
 const finishPause = 5 * time.Second
 
-// findEnd asks the source for its current offset after REPLICAOF NO ONE, and makes the link stop at that offset. If
-// the source does not report it, the link stops after 100 ms without data.
+// findEnd asks the source for its current offset after REPLICAOF NO ONE, and makes replication stop at that offset. If
+// the source reports no offset, replication stops after 100 ms without data.
 func (l *sourceLink) findEnd(c SourceConn) {
 	if l.state.Load() != "connected" {
 		l.close(errors.New("replication was stopped before the full synchronization was complete"))

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// settingsTimeMax is how long a primary may take to report its settings when a link begins.
+// settingsTimeMax is the timeout for fetching the primary's settings at the start of a replication connection.
 const settingsTimeMax = 5 * time.Second
 
 // askSettings fetches the primary's settings that affect the results of replicated commands. A failure is only
@@ -25,8 +25,8 @@ func (l *sourceLink) askSettings(limit time.Duration) map[string]string {
 	return reported
 }
 
-// noteSettings publishes the cluster's current replicated settings to the link's goroutine. It runs on the event loop.
-// Sharing the map is safe, because the map is never modified.
+// noteSettings makes the current cluster-wide settings available to the goroutine that reads from the replication
+// source. It runs on the event loop. Sharing the map is safe, because the map is never modified.
 func (l *sourceLink) noteSettings() {
 	settings, _ := l.f.machine.engine.Settings()
 	l.settings.Store(settings)

@@ -24,7 +24,8 @@ func (f *replicator) shardSource(l *sourceLink) shardSource {
 	return s
 }
 
-// Dial implements Source.
+// Dial implements Source by connecting to the source shard and requesting the replication stream of the database that
+// is being moved.
 func (s shardSource) Dial(_ context.Context, id string, offset int64) (SourceConn, error) {
 	conn := s.link.f.dialShard(s.shard)
 	s.link.dials(conn)
@@ -48,7 +49,7 @@ type movingConn struct {
 	source shardSource
 }
 
-// Close implements SourceConn.
+// Close implements SourceConn by closing the replication connection to the source shard.
 func (c movingConn) Close() { c.Link.Close() }
 
 // HeardAt implements SourceConn: it returns when data last arrived, in Unix milliseconds. It uses the event loop's

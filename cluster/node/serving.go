@@ -13,7 +13,7 @@ var (
 	_ resp.Leadership = replica{}
 )
 
-// ProbeRead implements resp.Observer.
+// ProbeRead implements resp.Observer by starting a linearizable read that tests whether this node can serve reads.
 func (r replica) ProbeRead() (ticket uint64, now bool) {
 	if r.node == nil {
 		return 0, false
@@ -21,7 +21,8 @@ func (r replica) ProbeRead() (ticket uint64, now bool) {
 	return r.node.Serving().ProbeRead()
 }
 
-// Progress implements resp.Observer.
+// Progress implements resp.Observer by returning the node's replication and disk status, which is zero until the Raft
+// log is open.
 func (r replica) Progress() resp.Progress {
 	if r.node == nil {
 		return resp.Progress{}
@@ -35,21 +36,23 @@ func (r replica) Progress() resp.Progress {
 	}
 }
 
-// Announce implements resp.Observer.
+// Announce implements resp.Observer by telling the other nodes whether this node is serving clients.
 func (r replica) Announce(state resp.ServingState) {
 	if r.node != nil && r.node.Serving().Announce(cluster.ServingState(state)) {
 		r.Core.unsent = true
 	}
 }
 
-// GiveUp implements resp.Observer.
+// GiveUp implements resp.Observer by failing all of this node's pending proposals to the data group, as if they had
+// timed out.
 func (r replica) GiveUp() {
 	if r.node != nil {
 		r.node.Serving().GiveUp()
 	}
 }
 
-// LeadsAndIsLevel implements resp.Leadership.
+// LeadsAndIsLevel implements resp.Leadership by reporting whether this node believes that it is the leader and has
+// applied all committed entries.
 func (r replica) LeadsAndIsLevel() bool { return r.node != nil && r.node.Serving().LeadsAndIsLevel() }
 
 // RoundTrip implements resp.Leadership. It returns how long recent ReadIndex rounds have taken, or 0 if the node is
@@ -61,7 +64,7 @@ func (r replica) RoundTrip() time.Duration {
 	return r.node.Serving().RoundTrip()
 }
 
-// IsCutOff implements resp.Replica.
+// IsCutOff implements resp.Replica by reporting whether the server's readiness check fails. The duration is ignored.
 func (r replica) IsCutOff(time.Duration) bool { return r.server.Ready() != nil }
 
 // Readiness returns nil if the node can serve clients, or else the reason why they should use another node. The result

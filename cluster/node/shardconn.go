@@ -46,7 +46,8 @@ func (f *replicator) dialShard(shard uint32) net.Conn {
 	return s
 }
 
-// Readable implements resp.SocketOwner.
+// Readable implements resp.SocketOwner by buffering the socket's input for Read. It pauses reading once shardConnMax
+// bytes are buffered.
 func (s *shardConn) Readable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +70,7 @@ func (s *shardConn) Readable() {
 	s.changed.Broadcast()
 }
 
-// Writable implements resp.SocketOwner.
+// Writable implements resp.SocketOwner by flushing buffered output to the socket and waking blocked writers.
 func (s *shardConn) Writable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +87,7 @@ func (s *shardConn) Writable() {
 	s.changed.Broadcast()
 }
 
-// Closed implements resp.SocketOwner.
+// Closed implements resp.SocketOwner by ending the connection with io.ErrUnexpectedEOF.
 func (s *shardConn) Closed() { s.end(io.ErrUnexpectedEOF) }
 
 func (s *shardConn) end(err error) {
@@ -112,7 +113,8 @@ func (s *shardConn) wait(ready func() bool) error {
 	return nil
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn by waiting for buffered input. It resumes a paused socket once the buffer is less than half
+// full.
 func (s *shardConn) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,7 +129,7 @@ func (s *shardConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn by buffering p for the event loop to send. It blocks while the buffer is full.
 func (s *shardConn) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +144,7 @@ func (s *shardConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn by failing blocked calls with net.ErrClosed and closing the socket on the event loop.
 func (s *shardConn) Close() error {
 	s.end(net.ErrClosed)
 	s.sources.Post(func() {
@@ -153,7 +155,7 @@ func (s *shardConn) Close() error {
 	return nil
 }
 
-// SetDeadline implements net.Conn.
+// SetDeadline implements net.Conn by setting the time at which blocked reads and writes fail.
 func (s *shardConn) SetDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,13 +176,13 @@ func (s *shardConn) SetDeadline(t time.Time) error {
 // SetReadDeadline implements net.Conn. It also sets the write deadline, because reads and writes share one deadline.
 func (s *shardConn) SetReadDeadline(t time.Time) error { return s.SetDeadline(t) }
 
-// SetWriteDeadline implements net.Conn.
+// SetWriteDeadline implements net.Conn by setting the single deadline that reads and writes share.
 func (s *shardConn) SetWriteDeadline(t time.Time) error { return s.SetDeadline(t) }
 
-// LocalAddr implements net.Conn.
+// LocalAddr implements net.Conn by returning a placeholder address.
 func (s *shardConn) LocalAddr() net.Addr { return shardAddr{} }
 
-// RemoteAddr implements net.Conn.
+// RemoteAddr implements net.Conn by returning a placeholder address.
 func (s *shardConn) RemoteAddr() net.Addr { return shardAddr{} }
 
 type shardAddr struct{}

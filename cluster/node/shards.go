@@ -8,10 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// shards implements resp.Shards.
+// shards implements resp.Shards by giving commands access to the cluster's shards and to the moves of databases
+// between them.
 type shards struct{ *Core }
 
-// All implements resp.Shards.
+// All implements resp.Shards by listing every shard with its members.
 func (s shards) All() (list []resp.Shard) {
 	if s.node == nil {
 		return nil
@@ -56,12 +57,12 @@ func (s shards) Moves() (list []balance.Move) {
 	return list
 }
 
-// Move implements resp.Shards.
+// Move implements resp.Shards by requesting that database db be moved to the given shard.
 func (s shards) Move(db int, to uint32, done func(error)) {
 	s.node.Places().WantMove(db, to, func(_ cluster.Move, err error) { forSession(done)(err) })
 }
 
-// Cut implements resp.Shards.
+// Cut implements resp.Shards by requesting that database 0 be partitioned by hash slot.
 func (s shards) Cut(done func(error)) { s.node.Places().WantCut(forSession(done)) }
 
 // member converts a member's status from the type of package cluster to the type of package resp.
@@ -74,7 +75,7 @@ func member(m *cluster.MemberStatus) resp.MemberStatus {
 	}
 }
 
-// Lost implements resp.Shards.
+// Lost implements resp.Shards by returning the numbers of the shards that have lost their data.
 func (s shards) Lost() []uint32 {
 	if s.node == nil {
 		return nil

@@ -44,7 +44,8 @@ func (m *machine) options(noDatabases bool) engine.Options {
 	return opt
 }
 
-// Apply implements cluster.StateMachine.
+// Apply implements cluster.StateMachine by applying committed entries to the engine in order. If earlier work is
+// unfinished, the remaining entries are queued for later.
 func (m *machine) Apply(run []cluster.Entry) error {
 	m.beginSlice()
 	defer m.countSlice(m.core.clock.now())
@@ -76,12 +77,13 @@ func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
 // and whether that is likely. Package cluster uses the result to decide whether to take a checkpoint first.
 func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) { return m.engine.Forecast(data) }
 
-// ExtendTimeout lets the server lengthen the election timeout by extra, until a time.
+// ExtendTimeout lengthens this node's Raft election timeout by extra until the given time.
 func (r replica) ExtendTimeout(extra, until time.Duration) {
 	r.machine.extraTimeout, r.machine.extraUntil = extra, until
 }
 
-// ExtraTimeout tells package cluster by how much the election timeout is longer at present (cluster/patience.go).
+// ExtraTimeout returns the temporary extension of the election timeout that ExtendTimeout has set (see
+// cluster/patience.go).
 func (m *machine) ExtraTimeout(now time.Duration) time.Duration {
 	if now >= m.extraUntil {
 		return 0
@@ -137,7 +139,8 @@ func engineEntry(e *cluster.Entry) engine.Entry {
 	}
 }
 
-// Restore implements cluster.StateMachine.
+// Restore implements cluster.StateMachine by decoding a snapshot into a new engine. The new engine replaces the
+// current one only when commit is called.
 func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	e, err := engine.Restore(m.options(false), r)
 	if err != nil {
@@ -225,13 +228,13 @@ func (m *machine) bytes() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// GapEntry implements cluster.Gapped.
+// GapEntry implements cluster.Gapped by encoding the entry that records that earlier log entries may have been lost.
 func (m *machine) GapEntry() []byte { return engine.GapBatch() }
 
-// LogLevel implements cluster.Leveled.
+// LogLevel implements cluster.Leveled by returning the feature level that the applied log has reached.
 func (m *machine) LogLevel() int { return m.engine.Level() }
 
-// LevelEntry implements cluster.Leveled.
+// LevelEntry implements cluster.Leveled by encoding the entry that raises the engine's feature level.
 func (m *machine) LevelEntry(level int) []byte { return engine.LevelBatch(level) }
 
 // Disown gives up ownership of the databases that, according to the callback, may have moved to other shards. Package

@@ -178,11 +178,12 @@ func (w *watchdog) describe() []any {
 	return attrs
 }
 
-// commandsOf is the data of an entry as an attribute. The logger decodes the data, after the goroutine has released mu,
-// because the loop must not wait for a pass over millions of arguments.
+// commandsOf wraps the data of a Raft entry as a slog value that lists the entry's commands. The data is decoded only
+// during logging, after watchdog.mu is released, so that the event loop never waits for a pass over millions of
+// arguments.
 type commandsOf []byte
 
-// LogValue implements slog.LogValuer.
+// LogValue implements slog.LogValuer by listing the names of the commands in the entry.
 func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(entrynames.In(data)) }
 
 // lastResort returns instructions for the operator on getting past the entry at index, if that entry keeps hanging or

@@ -50,7 +50,8 @@
 //	B2  The name of a log file has the term and the index of the entry before its first one. Two files follow each
 //	    other only if these match, so entries that a cluster has lost are never mixed with those that replaced
 //	    them. Files may overlap, because two backups may run at the same time.
-//	B3  Names begin with the cluster's ID. A restored or recovered cluster has a new ID. No cluster removes the
-//	    files of another cluster, unless it has replaced that cluster.
+//	B3  Names begin with the cluster's ID. A restored cluster has a new ID. A recovered cluster keeps its ID, but
+//	    uses a new ID for its backups if it has only one shard. No cluster removes the files of another cluster,
+//	    unless it has replaced that cluster.
 //	B4  Only a process that writes a backup changes a store.
 package backup

@@ -70,9 +70,9 @@ func MayRepeat(c *Call, price int) bool {
 	return true
 }
 
-// IsUnpriced reports whether the call is a plain read, whose cost estimates (prices) only decide whether it may finish
-// on the event loop. No result depends on such estimates, so they may reflect the node's real work and differ between
-// nodes.
+// IsUnpriced reports whether the call is a read that runs outside the log, scripts and the work meter. Cost estimates
+// for such a read only decide whether it runs on the event loop or in the background. They affect no result, so they
+// may differ between nodes.
 func IsUnpriced(c *Call) bool { return !c.applying && !c.inScript && !c.metered }
 
 // Tally charges work to the meter incrementally, for handlers that cannot compute the amount in advance. The steps
@@ -84,7 +84,7 @@ type Tally struct {
 	Stopped bool // Affords has returned false, so the handler must return without a reply
 }
 
-// NewTally returns an empty tally for a call.
+// NewTally returns a Tally with which the handler of c can count its work incrementally against the work budget.
 func NewTally(c *Call) Tally { return Tally{c: c} }
 
 // Add charges work steps, and reports whether the handler may continue. REQUIRES: the handler has neither replied nor
@@ -130,7 +130,8 @@ func NewResultSize(c *Call) ResultSize { return ResultSize{c: c} }
 // nothing.
 func (g *ResultSize) IsPriced() bool { return g.c != nil }
 
-// growthStep is how many bytes a result may grow between two checks.
+// growthStep is the number of bytes by which a command's result may grow before ResultSize checks the memory limit
+// again.
 const growthStep = 256 << 10
 
 // Add counts bytes that the result is about to take, and reports whether the handler may continue.
@@ -154,9 +155,9 @@ func (g *ResultSize) Fits() bool {
 // estimate of its cost.
 func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.active }
 
-// MemoryLeft returns the bytes between the accounted memory of the keys and the ceiling of the memory limit.
-// isLimited is false if there is no limit. Indexes are left out, because counting them could suspend the entry.
-// A read on a ReadView goes by the limit of its node.
+// MemoryLeft returns how many bytes remain before the keys reach the hard memory limit (MemoryLimit.Ceiling).
+// isLimited is false if there is no limit. Search indexes are not counted, because measuring them could suspend the
+// entry. A background read on a ReadView uses its own node's limit.
 func MemoryLeft(c *Call) (bytes int, isLimited bool) {
 	if room := c.e.memory.viewRoom; room > 0 {
 		return room, true

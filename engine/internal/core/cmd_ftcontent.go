@@ -63,7 +63,8 @@ func (s *searchRun) documentWork(steps int) {
 // bytes per byte of text. Further paths are parsed again for each hit.
 const parsedPathsMax = 256 << 10
 
-// keptHitsMax is how many hits a streamed reply keeps loaded.
+// keptHitsMax is the maximum number of search results whose content stays in memory while a reply is streamed. Later
+// results are loaded again when they are sent.
 const keptHitsMax = 32 << 10
 
 // load returns the hits with their content. If the reply is streamed, only the first hits are returned. The others are
@@ -193,7 +194,7 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 	l.hit.content = slices.Clone(l.items)
 }
 
-// mark changes the values of a hit as HIGHLIGHT and SUMMARIZE ask.
+// mark applies the HIGHLIGHT and SUMMARIZE options to the field values of the current search result.
 func (l *contentLoader) mark() {
 	for i := 1; i < len(l.items) && l.err == nil; i += 2 {
 		plain := l.items[i]

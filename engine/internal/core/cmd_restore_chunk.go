@@ -16,7 +16,7 @@ const (
 	PiecesLevel = 5
 	// PiecesFrom is the size in bytes from which senders should split a RESTORE payload into chunks.
 	PiecesFrom = 4 << 20
-	// PieceBytes is the size of the pieces that EachPiece makes.
+	// PieceBytes is the size of the chunks into which EachPiece splits a large RESTORE payload.
 	PieceBytes = 1 << 20
 
 	pieceBytesMax    = 16 << 20

@@ -155,8 +155,8 @@ type Command struct {
 	// results. If ready is nil, any key of the expected type can serve the call.
 	ready readyFunc
 
-	// Spread is set for a command that covers a whole database, such as DBSIZE. DBs is set for a command that has
-	// database numbers among its arguments.
+	// Spread says how to merge the shards' replies to a whole-database command, such as DBSIZE. DBs says which
+	// arguments are database numbers. Each is nil if it does not apply to the command.
 	Spread *Spread
 	DBs    *DBSpec
 

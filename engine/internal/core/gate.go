@@ -23,8 +23,8 @@ import (
 // checked again when an entry is applied.
 const gateLevel = 6
 
-// Gate issues the permits of ACL users. It checks the permissions of writes and blocked calls again if the users have
-// changed since a node admitted the request.
+// Gate enforces ACL permissions in the engine. It hands out Permits, which are snapshots of a user's permissions. If
+// the users have changed since a node accepted a write or a blocked call, Gate checks that request again.
 type Gate struct {
 	// These describe the current operation of the entry that is being applied.
 	admitted admission
@@ -46,8 +46,8 @@ type Gate struct {
 	reads   *reads
 }
 
-// Permit returns what an identity may do by the current users. The user "default" may do everything while it is not
-// among the users, because a node's configuration gives that user nothing but a password.
+// Permit returns a snapshot of the current ACL permissions of the user id. If the user "default" is not among the
+// replicated users, it has all permissions, because a node's configuration sets only that user's password.
 func (g *Gate) Permit(id Identity) *Permit {
 	u := g.users.named(id.User)
 	if p := g.permits[id.User]; p != nil && p.user == u && p.Born == id.Born && p.Revision == g.users.changed {

@@ -19,7 +19,8 @@ const (
 	noteAdmitted = 1
 	noteRequest  = 2
 
-	// noteArgumentMax bounds the argument in a request. The argument matters only to a rule such as +select|1.
+	// noteArgumentMax limits the length of the command argument that BatchWriter.Request records for the ACL check.
+	// The argument matters only to a rule such as +select|1.
 	noteArgumentMax = 256
 )
 
@@ -130,5 +131,6 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	}
 }
 
-// endEntry deactivates the batch's permit, so that the permit does not apply to the next entry.
+// endEntry forgets the user whose permissions applied to the finished log entry, so that the next entry is not checked
+// against them.
 func (g *Gate) endEntry() { g.admitted.holds, g.renewed = false, nil }

@@ -10,7 +10,8 @@ import (
 // survives a restore or recovery, and differs between unrelated clusters. It is zero before the first entry.
 type Lineage [sha256.Size]byte
 
-// ReadLineage reads as much of a snapshot as it takes to tell its Lineage.
+// ReadLineage reads only the header of a snapshot, and returns the identifier of the cluster history to which the
+// snapshot belongs.
 func ReadLineage(r io.Reader) (Lineage, error) {
 	e, b := New(DefaultOptions()), &blockReader{r: r}
 	b.magic()

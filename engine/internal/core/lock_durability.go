@@ -48,7 +48,7 @@ func (c *Call) promise() {
 	}
 }
 
-// SyncIfLock holds the reply back until the entry is on disk, if key was a lock with this token.
+// SyncIfLock delays the reply until the log entry is on disk, if LOCK issued the given fencing token for key.
 func (c *Call) SyncIfLock(key, token []byte) {
 	if isGiven(&c.e.locks.given, key, token) {
 		c.promise()
@@ -79,12 +79,14 @@ func (c *Command) ConcernsLockIf(of func(given *locktokens.Set, args [][]byte) b
 
 func locksAlways(*locktokens.Set, [][]byte) bool { return true }
 
-// LocksLast is the argument of ConcernsLockIf for a command whose last argument may be a lock's token.
+// LocksLast reports whether a command's last argument is a fencing token that LOCK issued for the key args[1]. It is a
+// predicate for ConcernsLockIf.
 func LocksLast(given *locktokens.Set, args [][]byte) bool {
 	return isGiven(given, args[1], args[len(args)-1])
 }
 
-// LocksIfEqual is the argument of ConcernsLockIf for a command with the condition IFEQ.
+// LocksIfEqual reports whether the value of a command's IFEQ option is a fencing token that LOCK issued for the key
+// args[1]. It is a predicate for ConcernsLockIf.
 func LocksIfEqual(given *locktokens.Set, args [][]byte) bool {
 	for i := 2; i+1 < len(args); i++ {
 		if EqualFold(args[i], "ifeq") && isGiven(given, args[1], args[i+1]) {

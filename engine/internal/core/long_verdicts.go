@@ -13,11 +13,12 @@ type LongScript struct {
 // s.
 func (s LongScript) Whole() LongScript { return LongScript{Entry: s.Entry, N: s.N} }
 
-// RestOf returns the identifier that stands for all remaining long work of an entry. The verdict KillRest is proposed
-// under this identifier.
+// RestOf returns an identifier that covers all remaining long-running scripts and commands of a log entry. A node uses
+// it to propose killing all of them at once (KillRest).
 func RestOf(entry uint64) LongScript { return LongScript{Entry: entry, N: longWorkMax} }
 
-// longWorkMax is above the number of commands that an entry can have.
+// longWorkMax exceeds the number of commands in any log entry, so RestOf can use it as a reserved value of
+// LongScript.N.
 const longWorkMax = 1 << 30
 
 // Verdict is the decision, replicated through the log, to keep or undo a script or command that has exceeded its work
@@ -37,8 +38,8 @@ const (
 // the caller must pass committed entries to Note ahead of applying them. The zero value is empty.
 type Verdicts struct{ known map[LongScript]Verdict }
 
-// Note takes the verdict in the data of a committed entry, if there is one. Entries must come in the order of the log,
-// because the first verdict counts.
+// Note records the decision to keep or undo a long script or command, if the committed entry's data holds one. Entries
+// must be passed in log order, because only the first decision about the same work counts.
 func (vs *Verdicts) Note(data []byte) {
 	s, v, ok := ReadDecision(data)
 	if !ok || vs.Of(s) != Undecided {
@@ -50,7 +51,8 @@ func (vs *Verdicts) Note(data []byte) {
 	vs.known[s] = v
 }
 
-// Of returns the verdict on some work. Work without a verdict of its own shares that of its script, or of its entry.
+// Of returns the recorded decision to keep or undo the script, command or query s, or Undecided. If s has no decision
+// of its own, the decision about its enclosing script applies, or else the decision about the rest of its log entry.
 func (vs *Verdicts) Of(s LongScript) Verdict {
 	if v := vs.known[s]; v != Undecided || len(vs.known) == 0 {
 		return v
@@ -61,8 +63,8 @@ func (vs *Verdicts) Of(s LongScript) Verdict {
 	return vs.known[RestOf(s.Entry)]
 }
 
-// Final is an Engine.OnLong callback for replaying a complete log, when no leader can add verdicts. It returns the
-// recorded verdict, or Keep for finished work that has none.
+// Final returns the recorded decision to keep or undo s, or Keep if s has finished without a decision. It is the
+// Engine.OnLong callback for replaying a complete log, when no leader can add decisions.
 func (vs *Verdicts) Final(s LongScript, ended bool) Verdict {
 	if v := vs.Of(s); v != Undecided || !ended {
 		return v
@@ -90,8 +92,8 @@ func ReadDecision(data []byte) (s LongScript, v Verdict, ok bool) {
 	return s, v, r.err == nil
 }
 
-// decision decodes the operands of opDecide, which are three varints: the entry index, LongScript.N, and query<<8 |
-// verdict.
+// decision decodes opDecide, the log operation that keeps or undoes a long script or command. The operands are three
+// varints: the entry index, LongScript.N, and LongScript.Query<<8 | Verdict.
 func (r *batchReader) decision() (s LongScript, v Verdict) {
 	s.Entry, s.N = r.uint(), int(min(r.uint(), longWorkMax))
 	both := r.uint()

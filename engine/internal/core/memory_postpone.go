@@ -101,8 +101,9 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	p.attempt, e.entry.sender = attempt{}, sender{}
 }
 
-// report hands the operation that r has just read to the node. The copy names the permit that has admitted the
-// operation, so that the gate notices a change of users during the wait (G1).
+// report passes the postponed operation that r has just read to the node, which proposes it again after eviction. The
+// copy keeps the user and ACL revision of the original permission check, so that an ACL change during the wait is
+// detected (G1 in gate.go).
 func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
 	p.e.Gate.onPostponed(sink, op, p.retryAt, func(b *BatchWriter) {
 		if a := &p.e.Gate.admitted; a.holds {
@@ -138,7 +139,8 @@ func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (read int, wri
 	return read, written
 }
 
-// taken returns the memory that the operation has taken so far.
+// taken returns the bytes by which the current operation has increased memory use, including old values that a
+// savepoint keeps alive.
 func (p *postponer) taken() int {
 	return max(p.e.data.memoryUsed()-p.usedBefore+p.e.memory.retained, 0)
 }

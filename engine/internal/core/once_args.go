@@ -16,7 +16,8 @@ const (
 	sessionLength = sessionDigits + 8
 )
 
-// appendSession appends the ID of a session as a user gets it.
+// appendSession appends the text of a ONCE session ID as the client sees it: hexadecimal digits, followed by a
+// checksum that binds the ID to the user.
 func appendSession(dst []byte, id sessionID, user string) []byte {
 	var room [64]byte
 	text := hex.AppendEncode(room[:0], id[1:])

@@ -20,17 +20,18 @@ type Permit struct {
 	Identity
 	// Revision is the value of Engine.UsersChanged for which the permit holds.
 	Revision uint64
-	// Limits is the user, if the user has any restriction. It is nil if Check allows every request.
+	// Limits holds the ACL rules against which requests are checked. It is nil if the user has no restrictions.
 	Limits *ACLUser
 	// Deleted reports that the user does not exist any more. Check then allows only commands that need no login.
 	Deleted bool
 
-	// These are set if the Gate has made the permit.
+	// The following fields are set only in permits that Gate.Permit has created.
 	user *ACLUser
 	note []byte // note is the permit's encoding in a batch.
 }
 
-// noRevision is the Revision of a permit that is never current.
+// noRevision is a Permit.Revision that matches no revision of the ACL users, and so forces Apply to check the
+// permissions again.
 const noRevision = math.MaxUint64
 
 // NewPermit returns the permit of a user that is not in the log, such as a user from a node's ACL file. Its revision
@@ -61,8 +62,9 @@ type Refusal struct {
 	Err    Error  // the reply to the request
 }
 
-// Check is the permission check of all requests. db is the selected database, or AnyDB inside MULTI. If the command
-// carries another command, as ONCE does, Check judges that command too.
+// Check tests whether the user's ACL rules allow a command, and returns the zero Refusal if so. All requests go
+// through Check. db is the selected database, or AnyDB inside MULTI. If the command wraps another command, as ONCE
+// does, both are checked.
 func (p *Permit) Check(db int, cmd *Command, args [][]byte) Refusal {
 	if p == nil || p.Limits == nil {
 		return Refusal{}

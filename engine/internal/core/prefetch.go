@@ -5,7 +5,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// PrefetchMax is the most keys that Prefetch takes.
+// PrefetchMax is the maximum number of keys that one call of Prefetch loads into the CPU cache.
 const PrefetchMax = keyspace.PrefetchMax
 
 // prefetched decodes an entry's commands ahead of running them, and loads their data into the CPU cache. The field
@@ -46,7 +46,7 @@ func (p *prefetched) popped() {
 	}
 }
 
-// drop forgets the commands that have not run.
+// drop discards the commands that were decoded ahead and have not run.
 func (p *prefetched) drop() {
 	p.next = len(p.commands)
 	p.popped()
@@ -111,7 +111,8 @@ func (p *prefetched) decode(r *batchReader, most int) {
 	}
 }
 
-// loadDecoded loads the keys of the commands that are for the same database as the first.
+// loadDecoded loads the keys of the decoded commands into the CPU cache. It skips commands that use a different
+// database from the first command.
 func (p *prefetched) loadDecoded() {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for _, x := range p.commands {
@@ -155,7 +156,8 @@ func (p *prefetched) noteCommand(args [][]byte) bool {
 	return len(args) < 2 || IsOnce(args) || p.note(args[1], arg2, arg3)
 }
 
-// loadQueued loads the keys of the next commands of a transaction, and returns for how many commands it has done so.
+// loadQueued loads the keys of a transaction's next commands into the CPU cache, and returns the number of commands
+// covered.
 func (p *prefetched) loadQueued(queued []Queued) (n int) {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for n < len(queued) && queued[n].DB == queued[0].DB && p.noteCommand(queued[n].Args) {
@@ -166,9 +168,9 @@ func (p *prefetched) loadQueued(queued []Queued) (n int) {
 	return n
 }
 
-// loadTransactions loads the keys of a short transaction together with those of the transactions behind it, because one
-// alone has too few keys for their cache misses to overlap. It returns how many transactions it has loaded in full.
-// REQUIRES: r has read the kind of the first.
+// loadTransactions loads the keys of several consecutive transactions into the CPU cache, because one short
+// transaction has too few keys for the cache misses to overlap. It returns the number of transactions fully covered.
+// REQUIRES: r has read the first transaction's opcode.
 func (p *prefetched) loadTransactions(r batchReader) (n int) {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	db := r.db()

@@ -21,17 +21,17 @@ const (
 	feedBytesMin   = 1 << 20
 )
 
-// Last returns the offset of the last byte.
+// Last returns the replication offset of the newest byte in the backlog.
 func (l *FeedLog) Last() int64 { return l.last }
 
-// Kept returns the offset of the first byte that the log has, and how many there are.
+// Kept returns the replication offset of the oldest byte in the backlog, and the backlog's length in bytes.
 func (l *FeedLog) Kept() (first, length int64) { return l.first + 1, l.last - l.first }
 
 // Keep makes the backlog retain at least size bytes, and also every byte beyond the given offset. With an offset of
 // -1, only size applies.
 func (l *FeedLog) Keep(size, after int64) { l.size, l.needed = size, after+1 }
 
-// Has reports whether the log has all bytes after an offset.
+// Has reports whether the backlog still holds the whole replication stream after the given offset.
 func (l *FeedLog) Has(after int64) bool { return after >= l.first && after <= l.last }
 
 // After returns the next contiguous chunk of the backlog after offset, or nil at the end. REQUIRES: l.Has(offset).

@@ -12,7 +12,8 @@ const (
 	// shortNamesMax is the combined length of a key, group and consumer name up to which the replication stream may
 	// repeat these names for any number of elements.
 	shortNamesMax = 1 << 10
-	// repeatedMax is how many bytes of longer names one command may repeat. Beyond that, replicas get the whole value.
+	// repeatedMax limits the bytes of long key, group and consumer names that one command may repeat in the
+	// replication stream. Beyond this limit, replicas get the key's whole value instead.
 	repeatedMax = 1 << 20
 )
 
@@ -23,9 +24,9 @@ type repetition struct {
 	keys  [][]byte // keys lists the keys whose whole values are replicated after the command.
 }
 
-// ReplicatesElement reports whether the handler should replicate its change of one more element of key. The commands
-// for that change repeat nameBytes bytes of names. If the result is false, the feed is off or gets the whole value
-// instead.
+// ReplicatesElement reports whether the handler should send replicas the commands for one more changed element of key.
+// nameBytes is the length of the key, group and consumer names that those commands repeat. The result is false if the
+// replication stream is off, or if so many bytes were repeated that replicas get the whole value instead.
 func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
 	f := &c.e.feed
 	if !f.on || nameBytes <= shortNamesMax || c.e.entry.level < 5 {

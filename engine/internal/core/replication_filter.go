@@ -15,7 +15,8 @@ type FeedOf struct {
 	Lost bool
 }
 
-// CanResume reports whether the log ends at an offset, or has a complete command or transaction there.
+// CanResume reports whether a replica can resume at offset, which must be the end of the replication backlog or the
+// start of a complete command or transaction.
 func (f FeedOf) CanResume(log *FeedLog, offset int64) bool {
 	f.Next(log, offset, 1)
 	return !f.Lost
@@ -90,7 +91,8 @@ type feedReader struct {
 	}
 }
 
-// argument returns one of the first words of the last command.
+// argument returns word i of the most recently parsed command in full. Only the command's first few words are
+// available.
 func (r *feedReader) argument(i int) []byte {
 	return (&feedReader{log: r.log, at: r.arg[i].at}).bytes(r.arg[i].size)
 }
@@ -173,7 +175,7 @@ func (r *feedReader) expect(c byte) {
 	}
 }
 
-// bytes reads n bytes. REQUIRES: the log has them.
+// bytes consumes and returns the next n bytes of the replication backlog. REQUIRES: at least n bytes remain.
 func (r *feedReader) bytes(n int) (b []byte) {
 	for len(b) < n {
 		p := r.log.After(r.at)

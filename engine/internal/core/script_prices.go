@@ -54,7 +54,7 @@ func (h *Pricer) SizeOfKeys(cmd *Command, args [][]byte) (n int) {
 	return n
 }
 
-// StepsTimes returns n times a number of steps, but at most math.MaxInt32, so that a price cannot overflow.
+// StepsTimes multiplies two factors of a work estimate. The product is capped at math.MaxInt32 to prevent overflow.
 func StepsTimes(n, times int) int {
 	if n > math.MaxInt32/max(times, 1) {
 		return math.MaxInt32
@@ -62,8 +62,8 @@ func StepsTimes(n, times int) int {
 	return n * times
 }
 
-// storedSize is the size of the first key, if the command may make it larger. The script
-// pays for the growth after the call.
+// storedSize returns the size in elements of the command's first key, or 0 if the command cannot grow a key. After the
+// command, the growth is charged to the script's step budget.
 func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 	if cmd.Flags&DenyOOM == 0 || len(args) < 2 {
 		return 0
@@ -87,5 +87,5 @@ func (h *Pricer) SizeOf(key []byte) int {
 	return value.Len(rec)
 }
 
-// Level returns the cluster feature level of the log, on which a price may depend.
+// Level returns the current feature level, for cost estimates that differ between levels.
 func (h *Pricer) Level() int { return h.caller.Level() }

@@ -81,7 +81,7 @@ func (s *scriptStore) body(sha string) (string, bool) {
 	return el.Value.(*storedScript).body, true
 }
 
-// used moves a script of EVAL to the front, so that others are dropped first.
+// used marks a script that EVAL has cached as the most recently used, so that it is evicted last.
 func (s *scriptStore) used(sha string) {
 	if el := s.bySHA[sha]; el != nil && !el.Value.(*storedScript).loaded && el != s.evals.Front() {
 		s.beforeChange(sha)

@@ -88,7 +88,7 @@ func (d *payload) confirmed(size int) int {
 	return size
 }
 
-// takeLong returns the next n bytes in memory of their own.
+// takeLong reads the next n bytes of the snapshot block into a newly allocated buffer.
 func (d *payload) takeLong(n int) []byte {
 	p := make([]byte, n)
 	if _, err := io.ReadFull(d, p); err != nil {

@@ -13,7 +13,8 @@ const (
 	blockRequirepass = 30            // a block of a snapshot with the requirepass.History, unless that is empty
 )
 
-// ProposePassword adds the proposal of a node's requirepass. REQUIRES: the log has reached level 6.
+// ProposePassword adds an operation that offers a node's requirepass as the default user's password. REQUIRES: the log
+// has reached level 6.
 func (b *BatchWriter) ProposePassword(p requirepass.Proposal) {
 	b.admin(adminRequirepass, "", nil, requirepass.Words(p))
 }
