@@ -22,8 +22,8 @@ const (
 	archiveGoal       = 100 // MB/s, unless the disk is slower
 )
 
-// measureArchive measures how fast the snapshot of a leader gets into a directory on the same disk, while clients write
-// as fast as they can: by the directive archive, and by foxtail backup.
+// measureArchive measures how fast a leader's snapshot is copied to a directory on the same disk while clients write
+// at full speed. It measures both foxtail backup and the archive directive.
 func measureArchive(ctx context.Context, b *bench) (err error) {
 	keys := 2 * b.keys
 	dir, err := b.fleet.Dir()
@@ -69,8 +69,9 @@ func measureArchive(ctx context.Context, b *bench) (err error) {
 	return b.snapshotUnderLoad(ctx, "--archive", goal, node, archive, func(context.Context) error { return nil })
 }
 
-// snapshotUnderLoad keeps a node busy while a snapshot gets into a directory, and some time after that. It runs begin
-// meanwhile, which may start the copy.
+// snapshotUnderLoad sends writes to node while its snapshot is copied to dir, and for some time afterwards. It reports
+// the speed of the copy and its effect on write throughput. The callback begin runs concurrently, and may start the
+// copy.
 func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.Goal, node *server.Server, dir string,
 	begin func(context.Context) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
@@ -123,7 +124,8 @@ func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.
 	return err
 }
 
-// waitForSnapshot returns the size of the first snapshot in a directory when it is complete, or when it is begun.
+// waitForSnapshot waits until dir contains a complete snapshot, and returns the snapshot's size. If begunWillDo is
+// true, it returns 0 as soon as any snapshot file appears.
 func waitForSnapshot(ctx context.Context, dir string, begunWillDo bool) (int64, error) {
 	for tick := time.Tick(5 * time.Millisecond); ; {
 		entries, err := os.ReadDir(dir)
@@ -149,7 +151,8 @@ func waitForSnapshot(ctx context.Context, dir string, begunWillDo bool) (int64, 
 	}
 }
 
-// diskSpeed returns the MB a second with which a new file is written, if it is synced as often as a backup is.
+// diskSpeed writes a temporary file at path and returns the write speed in MB/s. It calls fsync after every 8 MB, as a
+// backup does.
 func diskSpeed(path string, size int) (speed float64, err error) {
 	f, err := os.Create(path)
 	if err != nil {

@@ -13,19 +13,19 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// bench is one run: what every measurement uses.
+// bench holds the state that all measurements of one run share: the options, the servers and the results.
 type bench struct {
 	options
 	fleet *server.Fleet
 	book  *report.Book
-	group string // the measurement under way
+	group string // name of the current measurement
 	redis bool   // redis-server is installed
 
-	failed error // of measurements that make the run exit with an error
+	failed error // failed collects the measurement errors that make the program exit with an error.
 }
 
-// measure runs the chosen measurements. One that fails, or is interrupted, is a
-// row of the table; what others found is kept.
+// measure runs the chosen measurements and writes the report. A failed or interrupted measurement gets an error row in
+// the table, and the results of the other measurements are kept.
 func measure(ctx context.Context, opt options, chosen []measurement) (err error) {
 	b := &bench{options: opt, book: &report.Book{Title: "Measurements"}}
 	if err := b.prepare(ctx); err != nil {
@@ -57,18 +57,19 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 	return errors.Join(ctx.Err(), b.failed)
 }
 
-// limited runs a measurement; what hangs ends at the limit.
+// limited runs a measurement, and cancels it when the time limit b.limit expires.
 func (b *bench) limited(ctx context.Context, m measurement) error {
 	ctx, cancel := context.WithTimeout(ctx, b.limit)
 	defer cancel()
 	err := m.run(ctx, b)
 	if ctx.Err() != nil {
-		return ctx.Err() // what it broke elsewhere is no news
+		return ctx.Err() // any other error is a consequence of the cancellation
 	}
 	return err
 }
 
-// prepare fills in what the command line left open, and builds Foxtail.
+// prepare applies defaults to the unset options, builds Foxtail unless a binary was given, and records the conditions
+// of the run for the report.
 func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.rounds == 0 {
 		b.rounds = b.size(2, 5)
@@ -115,7 +116,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// size is a quantity of the quick run, or of the full one.
+// size chooses a workload parameter: it returns the argument full if the -full flag is set, and quick otherwise.
 func (b *bench) size(quick, full int) int {
 	if b.full {
 		return full
@@ -126,14 +127,14 @@ func (b *bench) size(quick, full int) int {
 // say reports progress.
 func (b *bench) say(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
-// row adds a row of the measurement under way and shows it.
+// row adds a result row of the current measurement to the report, and prints the row.
 func (b *bench) row(r report.Row) {
 	r.Group = b.group
 	b.book.Row(r)
 	b.say("    %s", r.Line())
 }
 
-// write writes what there is so far.
+// write saves the results so far in the output directory, and in the README file if the options name one.
 func (b *bench) write() error {
 	if err := b.book.Write(b.out); err != nil || b.readme == "" {
 		return err
@@ -141,16 +142,18 @@ func (b *bench) write() error {
 	return b.book.Splice(b.readme, b.out)
 }
 
-// atLeast and atMost are goals; stretch 0: none.
+// atLeast returns a goal that sets a lower bound on a result. The argument stretch is a second, harder bound, or 0 for
+// none.
 func atLeast(goal, stretch float64) report.Goal { return report.Goal{Goal: goal, Stretch: stretch} }
 func atMost(goal, stretch float64) report.Goal {
 	return report.Goal{AtMost: true, Goal: goal, Stretch: stretch}
 }
 
-// either is a goal for wall or CPU: a server can't be faster than the clients beside it.
+// either returns a lower bound that may be met in wall-clock time or in CPU time. CPU time is accepted because the
+// clients on the same machine can limit the server's throughput.
 func either(goal float64) report.Goal { return report.Goal{Goal: goal, OrCPU: true} }
 
-// both is a goal for wall and CPU.
+// both returns a lower bound that must be met in both wall-clock time and CPU time.
 func both(goal, stretch float64) report.Goal {
 	return report.Goal{Goal: goal, Stretch: stretch, CPUToo: true}
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/laurocaetano/foxtail/bench/report"
 )
 
-// settleTime is how long servers get to return free memory to the system. Read at
-// once, memory is several times too high.
+// settleTime is how long the benchmark waits for servers to return free memory to the operating system. Directly after
+// loading, resident memory is several times higher.
 const settleTime = 5 * time.Second
 
-// measureBytes measures the resident memory for each key, the whole process included, of
-// a node whose log is on disk, and of redis-server without persistence. With fewer than
-// some million keys, the process itself would be most of it.
+// measureBytes compares the resident memory per key of a durable node and of redis-server without persistence. The
+// figure includes the whole process, so millions of keys are loaded to keep the fixed overhead from dominating.
 func measureBytes(ctx context.Context, b *bench) error {
 	keys := b.size(2_000_000, 5_000_000)
 	count := report.Count(float64(keys))
@@ -24,7 +23,7 @@ func measureBytes(ctx context.Context, b *bench) error {
 	shapes := []struct {
 		name  string
 		load  func(ctx context.Context, addr string, keys int) error
-		fresh bool // else it goes on with the keys that the shape before has left
+		fresh bool // start new servers; if false, reuse the keys of the previous shape
 	}{
 		{"in order", func(ctx context.Context, addr string, keys int) error {
 			return load.FillInOrder(ctx, addr, keys, 64, func(i int) int { return i })
@@ -54,7 +53,8 @@ func measureBytes(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// weigh fills both servers and makes a row of their memory for each of n things.
+// weigh loads n items into both servers by calling fill, and reports the resident bytes per item as a table row and as
+// bars in chart.
 func (b *bench) weigh(ctx context.Context, chart *report.Chart, name, row string, goal report.Goal, n int,
 	fill func(addr string) error, ours, baseline contender) error {
 	all := []contender{ours, baseline}
@@ -75,7 +75,7 @@ func (b *bench) weigh(ctx context.Context, chart *report.Chart, name, row string
 	return nil
 }
 
-// resident fills all servers and returns what each has resident then.
+// resident calls fill for each server, waits for settleTime, and returns each server's resident memory in bytes.
 func resident(ctx context.Context, fill func(addr string) error, all []contender) ([]float64, error) {
 	for _, who := range all {
 		if who.addr != "" {
@@ -102,15 +102,15 @@ func resident(ctx context.Context, fill func(addr string) error, all []contender
 	return bytes, nil
 }
 
-// measureLoading has 50 clients load a million keys as fast as they can, and compares the
-// highest resident memory with what is resident when the garbage is gone.
+// measureLoading loads a million keys from 50 clients at full speed, and compares the peak resident memory with the
+// resident memory after garbage collection.
 func measureLoading(ctx context.Context, b *bench) error {
 	node, err := b.fleet.StartFoxtail(ctx)
 	if err != nil {
 		return err
 	}
 	c := b.cell("set", 64)
-	c.Keys, c.Requests = 1_000_000, 5_000_000 // of keys drawn at random, after which 99 % are there
+	c.Keys, c.Requests = 1_000_000, 5_000_000 // this many random writes create 99 % of the keys
 	end, err := resident(ctx, func(addr string) error {
 		c.Addr = addr
 		_, err := c.Run(ctx)
@@ -146,8 +146,7 @@ func churn(ctx context.Context, addr string, keys int) error {
 	})
 }
 
-// deadlines gives three of ten keys a day to live, beginning with those that churn
-// left where they were.
+// deadlines sets a TTL of one day on 30 % of the keys. It chooses keys that the function churn has not deleted.
 func deadlines(ctx context.Context, addr string, keys int) error {
 	order, third := load.Shuffled(keys), keys/3
 	expire := load.NewRequest("EXPIRE", load.Key, "86400")

@@ -11,10 +11,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// measureCache has three nodes and a redis-server evict keys, by the same policies and within the same
-// memory, while clients read keys by Zipf's law and store what is missing. Each node uses what it knows of
-// reads at the others. The nodes compare their states all the time; one that differs ends. Locks and change
-// streams are among their keys, and must stay.
+// measureCache compares the cache hit rate of a three-node cluster and of redis-server, with the same eviction policy
+// and maxmemory. Clients read keys in a Zipf distribution, and store each key that misses. Eviction in the cluster
+// also takes reads at the other nodes into account.
+//
+// The nodes compare their states continuously, and a node that diverges exits. The measurement also checks that locks
+// and change streams are not evicted.
 func measureCache(ctx context.Context, b *bench) error {
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
 		err := b.cache(ctx, policy)
@@ -48,7 +50,7 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 	use := load.Cache{Clients: 50, Pipeline: 16, Keys: keys, Size: valueSize}
 	rate := func(who string, addrs ...string) (float64, error) {
 		use.Addrs, use.Requests = addrs, 3*keys
-		if _, err := use.Run(ctx); err != nil { // until it is full and knows what is used
+		if _, err := use.Run(ctx); err != nil { // warm-up: fills the cache and its access statistics
 			return 0, fmt.Errorf("%s: %w", who, err)
 		}
 		use.Requests = keys
@@ -92,8 +94,9 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 	return nil
 }
 
-// addSpared adds what eviction must leave: locks, beside as many that are over, a change stream that stays empty, and
-// one with the last changes of all keys. It returns the keys that must stay.
+// addSpared creates keys that eviction must not remove, and returns their names: held locks, an empty change stream,
+// and a change stream that records all keys. It also creates locks that expire after a second, which it does not
+// return.
 func addSpared(ctx context.Context, node *server.Server, changes int) (keys []string, err error) {
 	const locks = 500
 	keys = []string{"changes:none", "changes:all"}

@@ -69,7 +69,8 @@ func measureCollections(ctx context.Context, b *bench) error {
 		os.WriteFile(filepath.Join(b.out, collectionsFile), []byte(text), 0o644))
 }
 
-// weighRow returns the bytes per key in fresh processes of Foxtail and of the others; 0 for an absent one.
+// weighRow loads the row's data into new processes of Foxtail, Redis and Valkey, and returns their resident bytes per
+// key in that order. The result is 0 for a server whose binary path in others is empty.
 func (b *bench) weighRow(ctx context.Context, row sizes.Row, others [2]string) (perKey [3]float64, err error) {
 	var servers [3]*server.Server
 	servers[0], err = b.fleet.StartFoxtail(ctx, "--appendonly", "no")

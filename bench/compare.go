@@ -12,20 +12,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// contender is what is measured: where requests go, and whose CPU they cost. The
-// zero contender stands for a server that is not installed; it is passed over.
+// contender is a server or cluster under measurement: the address that receives requests, and the processes whose CPU
+// time is counted. The zero value stands for a server that is not installed, which measurements skip.
 type contender struct {
 	name, addr string
 	processes  []*server.Process
-	second     string // where half of the clients use database 1; empty: nowhere
-	once       bool   // each request is inside ONCE
+	second     string // if set, half of the clients use database 1 at this address
+	once       bool   // wrap each request in the ONCE command
 
-	secure *tls.Config // for its clients; nil: they don't speak TLS
+	secure *tls.Config // TLS configuration of the clients; nil for plain TCP
 
-	settle func() error // waits for work that follows the replies, whose CPU time counts; may be nil
+	// settle, if not nil, waits for work that continues after the replies, such as replication, so that its CPU time
+	// is counted.
+	settle func() error
 }
 
-// at makes a contender of the first server; the CPU is that of all of them.
+// at returns a contender (a benchmark target) that receives requests at the first server and counts the CPU time of
+// all the servers.
 func at(name string, servers ...*server.Server) contender {
 	c := contender{name: name, addr: servers[0].Addr}
 	for _, s := range servers {
@@ -62,7 +65,7 @@ func (b *bench) baseline(ctx context.Context, directives ...string) (contender, 
 	return at(redis, s), nil
 }
 
-// durable starts one node, three nodes and a baseline, all of which sync every write.
+// durable starts a single node, a three-node cluster and, if installed, a redis-server. All of them fsync every write.
 func (b *bench) durable(ctx context.Context) (one contender, three []*server.Server, baseline contender, err error) {
 	node, err := b.fleet.StartFoxtail(ctx)
 	if err == nil {
@@ -77,7 +80,7 @@ func (b *bench) durable(ctx context.Context) (one contender, three []*server.Ser
 	return at("one node", node), three, baseline, nil
 }
 
-// fill sets all keys of the usual loads at each contender.
+// fill writes the keys of the standard workloads, with 64-byte values, to each of the given servers.
 func (b *bench) fill(ctx context.Context, all ...contender) error {
 	for _, who := range all {
 		if who.addr == "" {
@@ -90,21 +93,22 @@ func (b *bench) fill(ctx context.Context, all ...contender) error {
 	return nil
 }
 
-// metric is one figure of a reading.
+// metric is one named value that a benchmark round measured, such as the throughput.
 type metric struct {
 	name, unit string
 	value      float64
 }
 
-// readings are what alternating rounds found.
+// readings holds the metrics of all rounds of a comparison between servers.
 type readings struct {
-	values map[string][]float64 // by contender and metric, in the order of rounds
+	values map[string][]float64 // keyed by server name and metric name; one value per round
 	noise  string
 }
 
 func (r readings) of(who contender, metric string) []float64 { return r.values[who.name+" "+metric] }
 
-// alternate lets all contenders take turns: A B A B. cell names what read measures.
+// alternate calls read for each server in turn (A B A B) for b.rounds rounds, and collects the metrics. The argument
+// cell is the workload's name in the recorded samples.
 func (b *bench) alternate(ctx context.Context, cell string, all []contender, read func(who contender) ([]metric, error)) (readings, error) {
 	out := readings{values: map[string][]float64{}}
 	var processes []*server.Process
@@ -136,12 +140,12 @@ func (b *bench) alternate(ctx context.Context, cell string, all []contender, rea
 	return out, err
 }
 
-// cell is a closed loop, the same for all contenders. Without Requests there are as
-// many as fit into a reading.
+// cell is a named closed-loop workload that runs against every compared server. If Requests is 0, the number of
+// requests is chosen so that one round lasts the configured time.
 type cell struct {
 	name string
 	load.Closed
-	empty bool // each reading begins with an empty database
+	empty bool // run FLUSHALL before each round
 }
 
 func (b *bench) cell(test string, pipeline int) cell {
@@ -152,15 +156,15 @@ func (b *bench) cell(test string, pipeline int) cell {
 const (
 	throughput = "throughput"
 	serverCPU  = "server CPU"
-	serverBusy = "server busy" // of the busiest process; 1: it never had to wait for work
-	clientBusy = "client busy" // of the load generator
+	serverBusy = "server busy" // utilization of the busiest server process, from 0 to 1
+	clientBusy = "client busy" // utilization of the load generator
 )
 
-// saturated is how busy a process is, at least, that has no time for more requests.
+// saturated is the utilization at or above which a process counts as a bottleneck.
 const saturated = 0.8
 
-// limit says who kept the requests a second from being more. In a closed loop, those that
-// the client has no work with wait for the server, its disk, or the other nodes.
+// limit names the throughput bottleneck: "client", "server" or "both". If the load generator of a closed loop is not
+// saturated, it is waiting for the server, its disk or its peers, so the result is "server".
 func (r readings) limit(who contender) string {
 	server, client := report.Median(r.of(who, serverBusy)) >= saturated, report.Median(r.of(who, clientBusy)) >= saturated
 	switch {
@@ -172,7 +176,8 @@ func (r readings) limit(who contender) string {
 	return "client"
 }
 
-// closedRow is ratioRow for closed loops: with CPU, and who the limit was.
+// closedRow returns a report row that compares two servers under a closed-loop workload. The row has the throughput
+// ratio, the CPU time ratio and the bottleneck.
 func (r readings) closedRow(name string, goal report.Goal, us, them contender) report.Row {
 	cpu, theirCPU := r.of(us, serverCPU), r.of(them, serverCPU)
 	row := ratioRow(name, goal, "/s", us, r.of(us, throughput), them, r.of(them, throughput))
@@ -186,7 +191,7 @@ func (r readings) closedRow(name string, goal report.Goal, us, them contender) r
 	return row
 }
 
-// race measures a closed loop at all contenders, in alternating rounds.
+// race warms up the given servers, and then measures the workload c on each of them in alternating rounds.
 func (b *bench) race(ctx context.Context, c cell, all ...contender) (readings, error) {
 	requests := map[string]int{}
 	for _, who := range all {
@@ -210,7 +215,8 @@ func (b *bench) race(ctx context.Context, c cell, all ...contender) (readings, e
 	})
 }
 
-// read takes one reading of a closed loop: throughput, then the other metrics.
+// read runs the workload c once against a server. It returns, in this order, the throughput, the server's CPU time per
+// request, and the utilization of the server and of the client.
 func (b *bench) read(ctx context.Context, c cell, who contender) ([]metric, error) {
 	if c.empty {
 		if _, err := client.Ask(ctx, who.addr, nil, []string{"FLUSHALL"}); err != nil {
@@ -239,7 +245,8 @@ func (b *bench) read(ctx context.Context, c cell, who contender) ([]metric, erro
 	}, nil
 }
 
-// load runs a closed loop.
+// load runs the closed-loop workload c against a server, with the load generator that suits the server and the
+// options.
 func (b *bench) load(ctx context.Context, c load.Closed, who contender) (load.Result, error) {
 	c.Addr, c.TLS = who.addr, who.secure
 	if who.once {
@@ -260,15 +267,16 @@ func (b *bench) load(ctx context.Context, c load.Closed, who contender) (load.Re
 	return c.Run(ctx)
 }
 
-// entry is a contender and its row in a comparison.
+// entry is a server in a comparison, with the label and the goal of its report row.
 type entry struct {
 	contender
-	row  string // before the cell's name
+	row  string // prefix of the row's name, which the workload's name follows
 	goal report.Goal
 }
 
-// compare races the entries and the baseline. Each entry gets a row and bars in the
-// chart. Without a baseline rows are absolute. A cell that fails is a row, too.
+// compare measures the workload c on each entry and on the baseline server, and adds a report row and chart bars for
+// each entry. Without a baseline, the rows show absolute values. A failed workload is reported in the rows, not as an
+// error.
 func (b *bench) compare(ctx context.Context, c cell, chart *report.Chart, baseline contender, entries ...entry) error {
 	var all []contender
 	for _, e := range entries {
@@ -301,11 +309,11 @@ func cpuText(ns []float64) string {
 	if median := report.Median(ns); median > 0 {
 		return ", " + report.Figure(median/1000) + " µs CPU"
 	}
-	return "" // of a server that runs already
+	return "" // the CPU time of an externally started server is unknown
 }
 
-// ratioRow compares two series of readings pair by pair. Without any of theirs the
-// row has the absolute figure, and no goal.
+// ratioRow returns a report row with the median of the ratios ours[i]/theirs[i]. If the slice theirs is empty, the row
+// shows the absolute median and has no goal.
 func ratioRow(name string, goal report.Goal, unit string, us contender, ours []float64, them contender, theirs []float64) report.Row {
 	r := report.Row{Name: name, Value: report.Median(ours), Unit: unit, Ours: report.Amount(report.Median(ours), unit)}
 	if len(theirs) > 0 {
@@ -316,7 +324,7 @@ func ratioRow(name string, goal report.Goal, unit string, us contender, ours []f
 	return r
 }
 
-// ratio divides pair by pair; a pair with nothing below the line is left out.
+// ratio returns a[i]/b[i] for each i, and omits the pairs whose divisor is not positive.
 func ratio(a, b []float64) (out []float64) {
 	for i := range min(len(a), len(b)) {
 		if b[i] > 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// measureDocuments measures JSON documents at one node in memory: their size, and a change of one field.
+// measureDocuments measures the memory use of JSON documents and the cost of updating one field, on a single in-memory
+// node.
 func measureDocuments(ctx context.Context, b *bench) error {
 	for _, kind := range []struct {
 		name string
@@ -41,7 +42,8 @@ func message(i int) string {
 
 func documentKey(i int) string { return "doc:" + strconv.Itoa(i) }
 
-// weighDocuments compares the memory of documents, with their keys, with their texts, and with these as strings.
+// weighDocuments reports the memory per JSON document, including its key. It compares that memory with the length of
+// the JSON text, and with the memory of the same text stored by SET.
 func (b *bench) weighDocuments(ctx context.Context, name string, text func(i int) string) error {
 	var weights [2]float64
 	for kind, words := range [][]string{{"JSON.SET", "", "$"}, {"SET", ""}} {
@@ -88,7 +90,7 @@ func usedMemory(ctx context.Context, node *server.Server) (float64, error) {
 	return strconv.ParseFloat(figure, 64)
 }
 
-// changeFields compares JSON.SET of a random field in a document of 1 MB with that in one of 1 KB.
+// changeFields compares the CPU time of JSON.SET on a random field of a 1 MB document and of a 1 KB document.
 func (b *bench) changeFields(ctx context.Context) error {
 	node, err := b.fleet.StartFoxtail(ctx, "--appendonly", "no")
 	if err != nil {
@@ -115,7 +117,7 @@ func (b *bench) changeFields(ctx context.Context) error {
 	return err
 }
 
-// costs measures the processor time of as many requests as there are keys, in one long pipeline.
+// costs measures each server's CPU time per request, by sending b.keys requests in one long pipeline.
 func (b *bench) costs(ctx context.Context, cell string, all []contender,
 	request func(who contender, buf []byte, i int) []byte) (readings, error) {
 	return b.alternate(ctx, cell, all, func(who contender) ([]metric, error) {

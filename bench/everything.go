@@ -24,7 +24,8 @@ type everythingOptions struct {
 	reading         time.Duration
 }
 
-// measureEverything prints the table of every data command, and writes it to a file of its own.
+// measureEverything measures the CPU time of every data command, prints the results, and writes them to
+// everythingFile.
 func measureEverything(ctx context.Context, b *bench) (err error) {
 	defer func() { b.failed = errors.Join(b.failed, err) }()
 	opt := everything.Options{

@@ -49,7 +49,7 @@ func measureFailover(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	noise.Others = 0 // the nodes come and go
+	noise.Others = 0 // restarted nodes would be counted as other programs
 	for i := range outages {
 		chart.Point("longest wait of a client", report.Point{X: float64(i + 1), Y: report.Quantile(outages, float64(i+1)/float64(kills))})
 	}
@@ -60,7 +60,8 @@ func measureFailover(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// killLeader returns the outage in milliseconds, with the node back.
+// killLeader kills the leader and returns the longest write outage of any writer, in milliseconds. Before returning,
+// it restarts the killed node and waits for the node to rejoin.
 func killLeader(ctx context.Context, nodes []*server.Server, writers []*writer) (float64, error) {
 	leader, err := leaderOf(ctx, nodes)
 	if err != nil {
@@ -86,7 +87,7 @@ func killLeader(ctx context.Context, nodes []*server.Server, writers []*writer) 
 			return 0, err
 		}
 	}
-	select { // a voter that has just started is in no election for a while
+	select { // a restarted voter does not take part in elections for a while
 	case <-ctx.Done():
 	case <-time.After(betweenKills):
 	}
@@ -111,7 +112,8 @@ func leaderOf(ctx context.Context, nodes []*server.Server) (*server.Server, erro
 	}
 }
 
-// writer is a client that retries.
+// writer is a client that sends SET continuously, records the time of each acknowledgement, and moves to the next node
+// after a failure.
 type writer struct {
 	nodes []*server.Server
 	at    int
@@ -122,8 +124,8 @@ type writer struct {
 
 const (
 	replyTimeout = 5 * time.Second
-	betweenKills = time.Second            // with three voters again
-	settle       = 100 * time.Millisecond // of steady replies, before an outage is called over
+	betweenKills = time.Second            // pause after the killed node has rejoined
+	settle       = 100 * time.Millisecond // an outage is over after replies have arrived for this long
 )
 
 func (w *writer) run(ctx context.Context) {
@@ -133,7 +135,7 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
-// session writes through one node until that fails.
+// session sends writes over one connection to the current node until an error occurs or ctx ends.
 func (w *writer) session(ctx context.Context) {
 	c, err := net.DialTimeout("tcp", w.nodes[w.at].Addr, replyTimeout)
 	if err != nil {
@@ -162,8 +164,8 @@ func (w *writer) session(ctx context.Context) {
 	}
 }
 
-// recovered waits until writes have been acknowledged again for a while, and
-// returns the longest time since killed without one.
+// recovered waits until writes are steadily acknowledged again. It returns the longest interval without an
+// acknowledgement since the leader was killed.
 func (w *writer) recovered(ctx context.Context, killed time.Time) (gap time.Duration, err error) {
 	poll := time.NewTicker(5 * time.Millisecond)
 	defer poll.Stop()
@@ -185,7 +187,8 @@ func (w *writer) recovered(ctx context.Context, killed time.Time) (gap time.Dura
 				last = acks[i]
 			}
 		}
-		// A follower may reply for a moment to what was committed before the kill.
+		// A follower may briefly keep acknowledging writes that were committed before the kill, so the first replies
+		// do not prove recovery.
 		if gap > 0 && last.Sub(gapEnd) > settle && time.Since(killed) > 2*settle {
 			return gap, nil
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// attack is what a hostile client does to the others, until ctx ends and its
-// connection is closed.
+// attack is an abusive workload that one client runs while another client's latency is measured. The function do runs
+// until ctx ends and the connection is closed.
 type attack struct {
 	name string
 	do   func(ctx context.Context, c net.Conn, keys int) error
@@ -74,7 +74,8 @@ func repeat(c net.Conn, request []byte, replies int) error {
 	}
 }
 
-// measureHostile measures one client's GET at a fixed rate during each attack.
+// measureHostile measures the latency of one client's GET requests, sent at a fixed rate, while another client runs
+// each abusive workload in attacks.
 func measureHostile(ctx context.Context, b *bench) error {
 	keys := b.size(200_000, 1_000_000)
 	ours, baseline, err := b.pair(ctx, "--appendonly", "no")
@@ -116,10 +117,11 @@ func extremes(r load.Result) string {
 	return fmt.Sprintf("p50 %s, max %s ms", report.Figure(millis(r.P(50))), report.Figure(millis(r.P(100))))
 }
 
-// victimRate is that of GET per second: a thousandth of a reading must be many.
+// victimRate is the number of GET requests per second of the measured client. It must be high enough to yield many
+// samples above the 99.9th percentile.
 const victimRate = 4000
 
-// during measures GET while an attack is under way.
+// during measures GET latency at addr while a second connection runs the abusive workload a.
 func (b *bench) during(ctx context.Context, a attack, addr string, keys int) (load.Result, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -130,6 +132,6 @@ func (b *bench) during(ctx context.Context, a attack, addr string, keys int) (lo
 	defer c.Close()
 	attacking, stop := context.WithCancel(ctx)
 	defer stop()
-	wg.Go(func() { a.do(attacking, c, keys) }) // its error is its connection's end
+	wg.Go(func() { a.do(attacking, c, keys) }) // an error only means that the connection was closed
 	return load.Open{Addr: addr, Clients: 1, Rate: victimRate, Command: load.Get(keys), For: max(time.Second, 5*b.reading), Skip: b.reading / 5}.Run(ctx)
 }

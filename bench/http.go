@@ -38,7 +38,8 @@ func (b *bench) startREST(ctx context.Context) (restNode, error) {
 	return n, err
 }
 
-// dial opens connections for a request of either protocol.
+// dial opens one connection per client: to the Redis port if request is encoded in RESP, and otherwise to the HTTP
+// port.
 func (n restNode) dial(ctx context.Context, clients int, request []byte) ([]load.Exchange, func(), error) {
 	if request[0] == '*' {
 		return load.DialExchanges(ctx, clients, n.Addr)
@@ -46,7 +47,7 @@ func (n restNode) dial(ctx context.Context, clients int, request []byte) ([]load
 	return load.DialExchanges(ctx, clients, n.rest)
 }
 
-// measureHTTP compares requests at rest-port with those by the Redis protocol, at the same node by turns.
+// measureHTTP compares HTTP requests with the equivalent RESP requests, in alternating rounds on the same node.
 func measureHTTP(ctx context.Context, b *bench) error {
 	node, err := b.startREST(ctx)
 	if err != nil {
@@ -90,7 +91,7 @@ func measureHTTP(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// costOf returns the node's processor time for a request of one of 50 clients, in µs.
+// costOf sends request repeatedly from 50 clients, and returns the node's CPU time per request in µs.
 func costOf(ctx context.Context, b *bench, node restNode, request []byte) (float64, error) {
 	conns, end, err := node.dial(ctx, 50, request)
 	defer end()
@@ -103,7 +104,8 @@ func costOf(ctx context.Context, b *bench, node restNode, request []byte) (float
 	return micros(after-before) / float64(r.Ops), errors.Join(err, errAfter)
 }
 
-// waitBeside returns the longest wait of a client while another one sends a request, in ms: the median of nine times.
+// waitBeside returns the worst GET latency of one client, in ms, while another client sends request. The result is the
+// median of nine trials.
 func waitBeside(ctx context.Context, _ *bench, node restNode, request []byte) (float64, error) {
 	get := client.AppendCommand(nil, "GET", "key")
 	sender, end, err := node.dial(ctx, 1, request)

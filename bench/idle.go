@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// measureIdle measures nodes without clients.
+// measureIdle measures the startup time, memory and CPU use of nodes that have no clients.
 func measureIdle(ctx context.Context, b *bench) error {
 	var starts []float64
 	var last *server.Server

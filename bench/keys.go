@@ -16,8 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// measureKeys runs the same load on nodes and redis-servers that hold more and more
-// keys, and measures what a garbage collection costs with the most.
+// measureKeys measures how the throughput of Foxtail and redis-server depends on the number of keys. It also measures
+// the cost of garbage collection on the largest node.
 func measureKeys(ctx context.Context, b *bench) error {
 	counts := []int{10_000, b.size(100_000, 1_000_000), b.size(300_000, 10_000_000)}
 	ports, err := b.fleet.Ports(1)
@@ -77,9 +77,10 @@ func measureKeys(ctx context.Context, b *bench) error {
 	return b.collector(ctx, profiles, biggest, counts[len(counts)-1])
 }
 
-// collector reads the garbage collector's figures through pprof-bind.
+// collector reports the CPU cost of a node's garbage collector. The argument profiles is the address of the node's
+// pprof endpoint.
 func (b *bench) collector(ctx context.Context, profiles string, node *server.Server, keys int) error {
-	// Without gc=1 the page costs the profile alone, which is taken off.
+	// Subtract the cost of a profile without gc=1, so that only the cost of the forced collection remains.
 	plain, _, err := heapPage(ctx, profiles, "debug=1", node)
 	if err != nil {
 		return err
@@ -118,8 +119,8 @@ func (b *bench) collector(ctx context.Context, profiles string, node *server.Ser
 
 var gcFields = regexp.MustCompile(`# (GCCPUFraction|LastGC) = (\S+)`)
 
-// heapPage reads the heap profile's page: the CPU that this cost, and what the
-// collector has used since the process began, in CPU seconds.
+// heapPage fetches a node's heap profile. It returns the CPU time that the node spent on the request, and the CPU
+// seconds that the garbage collector has used since the process started.
 func heapPage(ctx context.Context, addr, query string, node *server.Server) (cost time.Duration, gcSeconds float64, err error) {
 	before, err := node.CPU()
 	if err != nil {
@@ -151,7 +152,7 @@ func heapPage(ctx context.Context, addr, query string, node *server.Server) (cos
 	if len(fields) != 2 {
 		return 0, 0, fmt.Errorf("the heap profile's page lacks the collector's figures: %.200q", text)
 	}
-	// The fraction is of all cores' time until the last collection.
+	// GCCPUFraction is relative to the time of all cores from the process start to the last collection.
 	age := time.Unix(0, int64(fields["LastGC"])).Sub(node.Began).Seconds()
 	return after - before, fields["GCCPUFraction"] * age * float64(runtime.NumCPU()), nil
 }

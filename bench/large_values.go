@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// largeValue is a size of values, with the goal for its row.
+// largeValue is a value size to benchmark, with the minimum performance ratio to redis-server that is expected at that
+// size.
 type largeValue struct {
 	name string
 	size int
@@ -30,7 +31,8 @@ func measureLargeValues(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// largeCell transfers about so many bytes in one reading, to or from keys that hold 100 MB together.
+// largeCell returns a workload of large values that transfers roughly the given number of bytes per round. Its keys
+// hold 100 MB in total.
 func largeCell(b *bench, where, test string, v largeValue, bytes int) cell {
 	c := b.cell(test, 1)
 	c.name = fmt.Sprintf("%s of %s, %s", display(test), v.name, where)

@@ -41,7 +41,7 @@ func measureOne(ctx context.Context, b *bench) error {
 	return b.one(ctx, "SET on disk, three nodes", set, atMost(2.0, 1.3), at("three nodes", three...), baseline)
 }
 
-// one compares the median latency of a single client.
+// one reports the median latency of cmd from a single client, as a ratio of Foxtail to the baseline server.
 func (b *bench) one(ctx context.Context, name string, cmd load.Command, goal report.Goal, ours, baseline contender) error {
 	out, err := b.alternate(ctx, name, []contender{ours, baseline}, func(who contender) ([]metric, error) {
 		r, err := load.One(ctx, who.addr, cmd, b.reading)
@@ -59,13 +59,13 @@ func (b *bench) one(ctx context.Context, name string, cmd load.Command, goal rep
 	return nil
 }
 
-// percentiles of the charts; X of a chart is how rare they are.
+// percentiles lists the percentiles that latency charts show. Percentile p is plotted at X = 100/(100-p).
 var percentiles = []struct {
 	name string
 	p    float64
 }{{"50 %", 50}, {"90 %", 90}, {"99 %", 99}, {"99.9 %", 99.9}, {"99.99 %", 99.99}}
 
-// latencyChart has percentiles on X.
+// latencyChart returns an empty log-log chart with percentiles on the X axis and milliseconds on the Y axis.
 func latencyChart(file, title string) report.Chart {
 	c := report.Chart{File: file, Title: title, X: "requests that waited no longer", Y: "ms", LogX: true, LogY: true}
 	for _, p := range percentiles {
@@ -83,7 +83,8 @@ func curve(c *report.Chart, name string, r load.Result) {
 	}
 }
 
-// open runs open loops in alternating rounds and returns them joined, by contender.
+// open calls run, an open-loop (fixed-rate) workload, for each server in alternating rounds. It returns the merged
+// results by server name, and the metrics of each round.
 func (b *bench) open(ctx context.Context, cell string, all []contender, run func(who contender) (load.Result, error)) (map[string]load.Result, readings, error) {
 	results := map[string]load.Result{}
 	out, err := b.alternate(ctx, cell, all, func(who contender) (metrics []metric, err error) {
@@ -101,7 +102,7 @@ func (b *bench) open(ctx context.Context, cell string, all []contender, run func
 	return results, out, err
 }
 
-// measureLatency loads each server at half of what redis-server can do.
+// measureLatency measures each server's latency percentiles at half of redis-server's maximum throughput.
 func measureLatency(ctx context.Context, b *bench) error {
 	ours, baseline, err := b.pair(ctx, "--appendonly", "no")
 	if err == nil {
@@ -127,8 +128,8 @@ func measureLatency(ctx context.Context, b *bench) error {
 	return b.atHalfLoad(ctx, "set", load.Set(b.keys, 64), chart, one, at("three nodes", three...), baseline)
 }
 
-// atHalfLoad runs an open loop at each contender, the last being the baseline, and
-// makes rows of p99.9 and a chart.
+// atHalfLoad sends cmd to each server at half of the baseline's maximum throughput, and reports the p99.9 latencies
+// and a chart. The baseline is the last server, or the first if the last is not installed.
 func (b *bench) atHalfLoad(ctx context.Context, test string, cmd load.Command, chart report.Chart, all ...contender) error {
 	fastest := all[len(all)-1]
 	if fastest.addr == "" {

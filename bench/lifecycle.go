@@ -27,18 +27,20 @@ type lifecycle struct {
 	mode    string
 	durable bool
 	data    *dataset
-	limit   int64 // of the resident memory of each process
+	limit   int64 // maximum resident bytes allowed for each process
 	backups string
 
 	fail        func(error) // ends the current step
 	stopWriters func()
-	exceeded    error // the peaks above the limit so far
+	exceeded    error // one error for each memory peak above limit so far
 }
 
-// lifecycleStep returns the members that have received or loaded the data, which are then verified.
+// lifecycleStep runs one step of the lifecycle benchmark, such as a join or a restore. It returns the nodes that
+// received or loaded data, which the caller then verifies.
 type lifecycleStep func(ctx context.Context) ([]*member, error)
 
-// measureLifecycle fails the whole run if a step fails, data is lost or a peak exceeds the documented limit.
+// measureLifecycle runs joins, failover, backup, restore and restarts on a nearly full cluster. The whole run fails if
+// a step fails, data is lost or peak memory exceeds the documented limit.
 func measureLifecycle(ctx context.Context, b *bench) error {
 	size := b.size(200e6, 2e9)
 	err := errors.Join(runLifecycle(ctx, b, "durable", size, true), runLifecycle(ctx, b, "in memory", size, false))
@@ -234,7 +236,7 @@ func (l *lifecycle) compactLogs(ctx context.Context, members ...*member) error {
 	return nil
 }
 
-// awaitSnapshots waits until a member has begun to receive that many snapshots since its first start.
+// awaitSnapshots waits until m has begun to receive at least count snapshots since its first start.
 func (l *lifecycle) awaitSnapshots(ctx context.Context, m *member, count int) error {
 	var errLog error
 	err := l.await(ctx, fmt.Sprintf("%s to receive snapshot %d", m.name, count), func() bool {

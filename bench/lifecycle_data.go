@@ -33,17 +33,18 @@ type dataset struct {
 
 	blobs       *part
 	filler      *part   // grows until the node holds the wanted amount of data
-	overwritten []*part // in each round of a writer, in this order
+	overwritten []*part // the parts that a writer updates in each round, in order
 	rounds      [datasetWriters]int64
 	written     atomic.Int64 // bytes of acknowledged overwrites
 }
 
-// part is a number of items of one type and size. An item is a key, or an element of a collection.
+// part is a group of items in the data set that have the same type and size. An item is a key or a collection element.
 type part struct {
 	size     int
 	versions []int // how often each item was overwritten
 	write    func(i int, value string) []string
-	read     func(i int, value string) []string // the reply ends with the value, or is 1
+	// read returns the command that checks item i. A correct reply ends with the value, or is the integer 1.
+	read func(i int, value string) []string
 }
 
 func stringPart(prefix string, bytes, size int) *part {
@@ -95,7 +96,8 @@ func (d *dataset) value(p *part, i int) string {
 	return d.pool[offset : offset+p.size]
 }
 
-// load writes all parts, and then more strings until the node counts the size of the data set against maxmemory.
+// load writes the data set to node, and then adds filler strings until the memory that counts against maxmemory is
+// close to d.bytes.
 func (d *dataset) load(ctx context.Context, node *server.Server) error {
 	send := func(p *part, from int) error {
 		return load.Each(ctx, node.Addr, len(p.versions)-from, func(buf []byte, i int) []byte {
@@ -150,8 +152,8 @@ func (d *dataset) startWriters(ctx context.Context, addrs []string, fail func(er
 
 func counterKey(writer int) string { return "rounds:" + strconv.Itoa(writer) }
 
-// writeRound overwrites items that belong to one writer. The counter reveals a lost part of the log even if later
-// rounds overwrite the same items.
+// writeRound overwrites some items that belong to one writer, and increments the writer's counter key. The counter
+// reveals lost log entries even if later rounds overwrite the same items.
 func (d *dataset) writeRound(ctx context.Context, c *client.Client, writer int) error {
 	for _, p := range d.overwritten {
 		i := rand.IntN(len(p.versions)/datasetWriters)*datasetWriters + writer

@@ -26,7 +26,9 @@ type member struct {
 
 func (m *member) dataDir() string { return filepath.Join(m.dir, "data") }
 
-var snapshotReceived = regexp.MustCompile(`receiving a snapshot.*bytes\W+(\d{8,})`) // the metadata's is smaller
+// snapshotReceived matches the log line of an incoming data snapshot. It requires a size of at least eight digits, to
+// exclude the smaller metadata snapshots.
+var snapshotReceived = regexp.MustCompile(`receiving a snapshot.*bytes\W+(\d{8,})`)
 
 // snapshots returns the sizes of the snapshots of the data that the node has begun to receive.
 func (m *member) snapshots() (sizes []float64, err error) {
@@ -41,7 +43,7 @@ func (m *member) snapshots() (sizes []float64, err error) {
 	return sizes, err
 }
 
-// testCluster starts and stops the members, and has their peaks recorded.
+// testCluster starts and stops the nodes of the lifecycle benchmark, and records their peak memory and disk use.
 type testCluster struct {
 	fleet      *server.Fleet
 	peaks      *peaks

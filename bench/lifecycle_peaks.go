@@ -24,12 +24,12 @@ type peaks struct {
 
 type watchedProcess struct {
 	pid int
-	dir string // empty: none
+	dir string // directory whose disk use is sampled; may be empty
 }
 
 const peakInterval = 25 * time.Millisecond
 
-// startPeaks samples until stop is called.
+// startPeaks starts a goroutine that samples the memory and disk use of watched processes until stop is called.
 func startPeaks() (p *peaks, stop func()) {
 	p = &peaks{watched: map[string]watchedProcess{}, memory: map[string]int64{}, disk: map[string]int64{}}
 	quit, done := make(chan struct{}), make(chan struct{})
@@ -57,7 +57,7 @@ func (p *peaks) watch(name string, pid int, dir string) {
 	p.locked(func() { p.watched[name] = watchedProcess{pid, dir} })
 }
 
-// forget takes a last sample of a process.
+// forget takes a final sample of the named process, and stops watching the process.
 func (p *peaks) forget(name string) {
 	p.locked(func() { p.sample(); delete(p.watched, name) })
 }

@@ -61,7 +61,8 @@ func (l *lifecycle) snapshot(ctx context.Context) ([]*member, error) {
 	})
 }
 
-// compareWrites reports the throughput of the running writers during some work, relative to that before and after.
+// compareWrites calls work, and reports the write throughput during the call relative to the mean throughput before
+// and after the call.
 func (l *lifecycle) compareWrites(ctx context.Context, name string, work func() error) error {
 	const window, leastShare = time.Second, 0.7
 	idle := func() error {

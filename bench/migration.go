@@ -17,13 +17,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// measureMigration moves a redis-server to three nodes and back, while clients write to whichever is in charge.
+// measureMigration migrates data from redis-server to a three-node cluster and back, while clients keep writing to the
+// current primary.
 func measureMigration(ctx context.Context, b *bench) error { return migrate(ctx, b, false) }
 
-// measureMigrationFaults does the same, but the leader is killed and the source restarted on the way.
+// measureMigrationFaults measures a live migration from redis-server and back, during which the cluster's leader is
+// killed and redis-server is restarted.
 func measureMigrationFaults(ctx context.Context, b *bench) error { return migrate(ctx, b, true) }
 
-// migration is one move, with what it needs in all steps.
+// migration holds the servers and the writing clients of one run of the migration benchmark.
 type migration struct {
 	*bench
 	redis *server.Server
@@ -62,8 +64,8 @@ func migrate(ctx context.Context, b *bench, faults bool) error {
 	return nil
 }
 
-// migratedKey makes one of the keys that there are from the beginning: of each ten, six strings and one of each other
-// type.
+// migratedKey appends the command that creates key i of the initial data set. Every ten keys include six strings, a
+// hash, a list, a set and a sorted set.
 func migratedKey(buf []byte, i int) []byte {
 	key, n := strconv.Itoa(i), strconv.Itoa(i%100)
 	switch i % 10 {
@@ -81,12 +83,12 @@ func migratedKey(buf []byte, i int) []byte {
 	return client.AppendCommand(buf, "SET", "s"+key, strings.Repeat("x", 64))
 }
 
-// took adds a row with the time since a moment.
+// took reports the seconds elapsed since the given time, in a row with the given name.
 func (m *migration) took(what string, since time.Time) {
 	m.row(report.Row{Name: what, Value: time.Since(since).Seconds(), Unit: "s"})
 }
 
-// waitInfo polls INFO replication of a server until it is as wanted.
+// waitInfo polls INFO replication on s until done returns true. The argument of done looks up a field of the reply.
 func waitInfo(ctx context.Context, s *server.Server, done func(field func(name string) string) bool) error {
 	poll := time.NewTicker(5 * time.Millisecond)
 	defer poll.Stop()
@@ -152,7 +154,7 @@ func (m *migration) killLeader(ctx context.Context) error {
 func (m *migration) restartSource(ctx context.Context) error {
 	began := time.Now()
 	if _, err := m.redis.Ask(ctx, "SHUTDOWN", "SAVE"); err != nil && ctx.Err() != nil {
-		return err // else it has closed the connection
+		return err // other errors are expected, because SHUTDOWN closes the connection
 	}
 	select {
 	case <-m.redis.Done():
@@ -172,7 +174,7 @@ func (m *migration) restartSource(ctx context.Context) error {
 	return err
 }
 
-// arrives writes to redis-server, and waits until a node has it.
+// arrives writes a random marker to redis-server, and waits until the marker has replicated to node n.
 func (m *migration) arrives(ctx context.Context, n *server.Server) error {
 	mark := strconv.FormatUint(rand.Uint64(), 10)
 	if _, err := m.redis.Ask(ctx, "SET", "mark", mark); err != nil {
@@ -187,7 +189,7 @@ func (m *migration) arrives(ctx context.Context, n *server.Server) error {
 	}
 }
 
-// lag measures how long after redis-server a node has a write.
+// lag reports the replication delay from redis-server to a Foxtail node.
 func (m *migration) lag(ctx context.Context) error {
 	var ms []float64
 	for range m.size(100, 200) {
@@ -225,7 +227,7 @@ func (m *migration) compare(ctx context.Context) error {
 	return nil
 }
 
-// level waits until the replica has all that its source has. REQUIRES: no client writes.
+// level waits until the replica has reached the replication offset of its source. REQUIRES: no client writes.
 func (m *migration) level(ctx context.Context) error {
 	source, replica := m.redis, m.nodes[1]
 	if m.load.atCluster() {
@@ -270,7 +272,7 @@ func (m *migration) followCluster(ctx context.Context) error {
 	return err
 }
 
-// giveBack moves the clients back.
+// giveBack promotes redis-server to primary again, switches the clients to it, and reports the write outage.
 func (m *migration) giveBack(ctx context.Context) error {
 	m.load.begin()
 	resume := m.load.pause()
@@ -292,7 +294,7 @@ func (m *migration) outage(ctx context.Context, what string, err error) error {
 	return err
 }
 
-// checkWrites finds out whether all acknowledged writes are where the clients are now.
+// checkWrites reports how many acknowledged writes are missing from the server that the clients currently use.
 func (m *migration) checkWrites(ctx context.Context) error {
 	defer m.load.pause()()
 	written, lost, err := m.load.check(ctx)

@@ -15,11 +15,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// migrationLoad is clients that write 10,000 times a second, each after its last reply. A write that fails is sent
-// again, to the same server or to the one that is in charge by then.
+// migrationLoad is a group of clients that together send 10,000 writes per second, without pipelining. A failed write
+// is retried at the current primary.
 type migrationLoad struct {
 	servers atomic.Pointer[[]string]
-	paused  sync.RWMutex // a client has it while it writes
+	paused  sync.RWMutex // each client holds a read lock during a write; pause takes the write lock
 	writers []*migrationWriter
 	stop    func()
 }
@@ -29,16 +29,16 @@ type migrationWriter struct {
 	id   int
 
 	mu      sync.Mutex
-	last    time.Time // acknowledged write
+	last    time.Time // time of the latest acknowledged write
 	longest time.Duration
-	values  map[string]string // what was acknowledged last of each key that only this client writes
+	values  map[string]string // last acknowledged value of each key that only this client writes
 	written int
 }
 
 const (
 	migrationWriters = 20
-	migrationPace    = 2 * time.Millisecond // of each client
-	migrationKeys    = 5000                 // that a client writes alone
+	migrationPace    = 2 * time.Millisecond // interval between the writes of one client
+	migrationKeys    = 5000                 // number of private keys per client
 )
 
 func startMigrationLoad(ctx context.Context, addr string) *migrationLoad {
@@ -57,7 +57,7 @@ func startMigrationLoad(ctx context.Context, addr string) *migrationLoad {
 	return l
 }
 
-// use makes the clients write to others.
+// use directs the clients' future writes to the given servers.
 func (l *migrationLoad) use(servers ...*server.Server) {
 	var addrs []string
 	for _, s := range servers {
@@ -74,7 +74,7 @@ func (l *migrationLoad) pause() (resume func()) {
 	return l.paused.Unlock
 }
 
-// begin forgets how long clients have waited.
+// begin starts a new outage measurement by resetting each client's longest wait.
 func (l *migrationLoad) begin() {
 	for _, w := range l.writers {
 		w.mu.Lock()
@@ -83,8 +83,8 @@ func (l *migrationLoad) begin() {
 	}
 }
 
-// longest returns the longest time since begin that a client went without an acknowledged write, once all have one
-// again.
+// longest waits until every client has had another write acknowledged. It returns the longest interval without an
+// acknowledgement that any client has seen since the call of begin.
 func (l *migrationLoad) longest(ctx context.Context) (longest time.Duration, err error) {
 	now := time.Now()
 	for _, w := range l.writers {
@@ -149,7 +149,8 @@ func (w *migrationWriter) run(ctx context.Context) {
 	}
 }
 
-// write sends a request, and notes its reply.
+// write sends a request and reports whether it was acknowledged. On success it records the time, and the key's
+// expected value unless key is empty.
 func (w *migrationWriter) write(conn net.Conn, replies load.Reader, request []byte, key, value string) bool {
 	if conn.SetDeadline(time.Now().Add(replyTimeout)) != nil {
 		return false
@@ -168,7 +169,7 @@ func (w *migrationWriter) write(conn net.Conn, replies load.Reader, request []by
 	return true
 }
 
-// sharedWrite changes one of the keys that there were from the beginning, or that other clients have made.
+// sharedWrite returns a random encoded write to one of the keys that all clients share.
 func sharedWrite(rnd *rand.Rand, value string) []byte {
 	n := rnd.IntN(100_000)
 	key := strconv.Itoa(n / 10 * 10)
@@ -183,7 +184,8 @@ func sharedWrite(rnd *rand.Rand, value string) []byte {
 	return client.AppendCommand(nil, command...)
 }
 
-// check reads all keys that one client has written alone, where the clients write now. REQUIRES: they are paused.
+// check reads every client's private keys from the current primary. It returns the number of acknowledged writes, and
+// the number of keys that lack their last acknowledged value. REQUIRES: the clients are paused.
 func (l *migrationLoad) check(ctx context.Context) (written, lost int, err error) {
 	addr := (*l.servers.Load())[0]
 	for _, w := range l.writers {

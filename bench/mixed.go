@@ -14,11 +14,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// mixedPairs is how often a pipeline has a SET and what follows it.
+// mixedPairs is the number of times that one pipeline repeats the pair of a SET and another command.
 const mixedPairs = 300
 
-// measureMixed measures what libraries send that put a whole process on one connection: a pipeline in which each SET is
-// followed by something else, compared with one of SETs alone. Every write goes to the disk.
+// measureMixed compares pipelines that alternate SET and other commands with pipelines of only SET, on durable nodes.
+// Client libraries that multiplex a whole process over one connection send such mixed pipelines.
 func measureMixed(ctx context.Context, b *bench) error {
 	one, three, _, err := b.durable(ctx)
 	if err != nil {
@@ -47,7 +47,8 @@ func measureMixed(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// compareMixed sends both pipelines by turns. Each takes a millisecond or so, which is why there are many rounds.
+// compareMixed alternately times a pipeline that mixes SET with the given commands and a pipeline of only SET, and
+// stores the ratio in row. It runs many rounds because each takes only about a millisecond.
 func (b *bench) compareMixed(ctx context.Context, addr, commands string, row *report.Row) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// measurePromises measures what retries that run once and a stream of changes cost, at nodes in memory: nothing else
-// hides it there.
+// measurePromises measures the overhead that ONCE (exactly-once retries) and change streams add to SET. It uses
+// in-memory nodes, so that disk time does not hide the overhead.
 func measurePromises(ctx context.Context, b *bench) error {
 	var nodes []contender
 	for range 2 {

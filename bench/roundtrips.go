@@ -22,8 +22,8 @@ const (
 	farRoundTrip = 20 * time.Millisecond // long enough for counting round trips by time
 	otherReaders = 4
 
-	// quickShare is the quantile of the times by which round trips are counted. A busy machine adds time to many
-	// requests, but no round trip.
+	// quickShare is the latency quantile from which the number of network round trips is estimated. It is low because
+	// a busy machine delays many requests without adding round trips.
 	quickShare = 0.1
 )
 
@@ -32,7 +32,7 @@ type chain struct {
 	name       string
 	send       func(*loneClient) error
 	hasReaders bool       // other clients read at the same node, and the figure is the mean instead of the median
-	goals      [2]float64 // round trips at the leader and at a follower; 0: none
+	goals      [2]float64 // most round trips allowed at the leader and at a follower; 0 for no goal
 }
 
 var chains = []chain{
@@ -42,15 +42,15 @@ var chains = []chain{
 	{"WATCH, GET, EXEC", (*loneClient).transact, false, [2]float64{2, 4}},
 }
 
-// roundTrips is one run of the measurement.
+// roundTrips holds the state of the benchmark that counts the network round trips of requests in a three-node cluster.
 type roundTrips struct {
 	*bench
 	nodes   []*server.Server // the leader first
 	term    int
 	cell    time.Duration      // how long each figure is measured
 	between time.Duration      // the present round-trip time between nodes
-	link    float64            // the same as measured, in ms
-	nearby  map[string]float64 // the figures without delay, by name, in ms
+	link    float64            // measured round-trip time between nodes, in ms
+	nearby  map[string]float64 // latencies without added delay, by name, in ms
 }
 
 // measureRoundTrips measures chains of single requests with 0, 1 and 20 ms of round-trip time between three nodes.
@@ -88,7 +88,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// add adds a row for the present round-trip time.
+// add reports row, with the current round-trip time between the nodes as a prefix of its name.
 func (r *roundTrips) add(ctx context.Context, row report.Row) {
 	row.Name = fmt.Sprintf("%d ms: %s", r.between.Milliseconds(), row.Name)
 	if r.nodes[0].Term(ctx) != r.term {
@@ -100,8 +100,9 @@ func (r *roundTrips) add(ctx context.Context, row report.Row) {
 	r.row(row)
 }
 
-// measureChain measures one client at the leader (node 0) or at a follower (node 1). Its round trips are the time that
-// the chain gains with the delay, divided by the time that the link gains, so CPU and disk time do not count.
+// measureChain measures the request sequence c at the leader (node 0) or at a follower (node 1). It estimates the
+// number of round trips as the increase in latency divided by the increase in the link's round-trip time, so that CPU
+// and disk time cancel out.
 func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error {
 	name := c.name + [...]string{" at the leader", " at a follower"}[node]
 	processes := []*server.Process{r.nodes[0].Process, r.nodes[1].Process, r.nodes[2].Process}
@@ -173,8 +174,9 @@ func (r *roundTrips) measureContention(ctx context.Context) error {
 	return nil
 }
 
-// runClients repeats send with one client at each of some nodes, and returns the times of all calls in ms. Several
-// clients pause for a random part of a round trip between calls, because clients in step would share their rounds.
+// runClients calls send repeatedly for the duration d, with one client per listed node, and returns the duration of
+// every call in ms. Multiple clients pause for a random part of a round trip between calls, because requests in
+// lockstep would be batched into the same round trips.
 func (r *roundTrips) runClients(ctx context.Context, at []*server.Server, d time.Duration,
 	send func(i int, lone *loneClient) error) ([]float64, error) {
 	var pauseMax time.Duration

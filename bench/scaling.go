@@ -25,14 +25,14 @@ func measureValues(ctx context.Context, b *bench) error {
 	})
 }
 
-// scale measures GET and SET in memory at each x, and draws them. There are no goals:
-// the charts are the result, and the table has their ratios.
+// scale measures in-memory GET and SET throughput for each parameter value in xs, and reports a chart and rows without
+// goals. The callback set applies a parameter value to the workload.
 func (b *bench) scale(ctx context.Context, file, title, axis string, xs []int, set func(c *cell, x int)) error {
 	ours, baseline, err := b.pair(ctx, "--appendonly", "no")
 	if err != nil {
 		return err
 	}
-	short := *b // these are many cells, and no goal hangs on them
+	short := *b // use fewer and shorter rounds: there are many workloads, and none has a goal
 	short.rounds, short.reading = max(1, b.rounds*3/5), b.reading/2
 	chart := report.Chart{File: file, Title: "In memory " + title, X: axis, Y: "requests per second", LogX: true, LogY: true, Ticks: floats(xs)}
 	for _, test := range []string{"set", "get"} {

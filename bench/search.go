@@ -19,14 +19,15 @@ import (
 // articleSchema has three tags and two numbers, of the fields that appendArticle sets.
 const articleSchema = " SCHEMA brand TAG shelf TAG colour TAG price NUMERIC stock NUMERIC"
 
-// appendArticle appends the HSET of number i. One in a hundred has the same brand.
+// appendArticle appends an HSET that gives document i random field values. The brand is one of 100.
 func appendArticle(buf []byte, i int) []byte {
 	return client.AppendCommand(buf, "HSET", documentKey(i), "brand", "b"+strconv.Itoa(rand.IntN(100)),
 		"shelf", "s"+strconv.Itoa(rand.IntN(20)), "colour", "c"+strconv.Itoa(rand.IntN(8)),
 		"price", strconv.Itoa(rand.IntN(10000)), "stock", strconv.Itoa(rand.IntN(100)))
 }
 
-// articles starts a node with so many hashes. It makes an index over those with a prefix first, unless that is empty.
+// articles starts a node and loads n hashes. Unless prefix is empty, it first creates a search index over the keys
+// with that prefix.
 func (b *bench) articles(ctx context.Context, n int, prefix string, directives ...string) (*server.Server, error) {
 	node, err := b.fleet.StartFoxtail(ctx, directives...)
 	if err == nil && prefix != "" {
@@ -38,8 +39,8 @@ func (b *bench) articles(ctx context.Context, n int, prefix string, directives .
 	return node, err
 }
 
-// measureSearch measures an index over hashes at one node in memory: what it adds to a write, queries, and what long
-// ones cost other clients.
+// measureSearch measures a search index over hashes on one in-memory node: the overhead per write, the query latency,
+// and the delay that long queries cause for other clients.
 func measureSearch(ctx context.Context, b *bench) error {
 	var all []contender
 	for _, who := range [][2]string{{"with an index", "doc:"}, {"with one of other keys", "other:"}, {"without", ""}} {
@@ -61,7 +62,8 @@ func measureSearch(ctx context.Context, b *bench) error {
 	return errors.Join(b.shortQueries(ctx, all[0]), b.longQueries(ctx, all[0]))
 }
 
-// shortQueries has one client ask for the first ten of a brand and a tenth of the prices.
+// shortQueries measures one client's latency for FT.SEARCH queries that filter by one brand and a tenth of the price
+// range, and return ten results.
 func (b *bench) shortQueries(ctx context.Context, node contender) error {
 	for _, order := range []string{"", " SORTBY price"} {
 		r, err := load.One(ctx, node.addr, func(buf []byte, rnd *rand.Rand) []byte {
@@ -81,7 +83,8 @@ func (b *bench) shortQueries(ctx context.Context, node contender) error {
 	return nil
 }
 
-// longQueries compares GET beside queries that look at all documents with GET beside KEYS.
+// longQueries compares GET latency while another client runs searches over all documents with GET latency while that
+// client runs KEYS.
 func (b *bench) longQueries(ctx context.Context, node contender) error {
 	if err := b.fill(ctx, node); err != nil {
 		return err
@@ -106,8 +109,8 @@ func (b *bench) longQueries(ctx context.Context, node contender) error {
 	return nil
 }
 
-// measureSearchStart measures the time from the start of a node to the reply to its first query, which needs the whole
-// index, beside the time to the first read of a node with the same keys and no index.
+// measureSearchStart measures the time from a node's restart to its first FT.SEARCH reply, which needs the complete
+// index. The baseline is the time to the first read on a node with the same keys and no index.
 func measureSearchStart(ctx context.Context, b *bench) error {
 	n, seconds := b.size(b.keys, 10_000_000), [2]float64{}
 	for i, prefix := range []string{"doc:", ""} {

@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// measureShards compares a database of another shard with one that the node has, two shards with one node, and the time
-// of a move with others.
+// measureShards measures the costs of sharding: requests forwarded to another shard, two shards compared with one
+// node, a database move under load, and a database split by hash slots.
 func measureShards(ctx context.Context, b *bench) error {
 	nodes, err := b.fleet.StartShards(ctx, "--appendonly", "no")
 	if err != nil {
@@ -51,7 +51,8 @@ func measureShards(ctx context.Context, b *bench) error {
 	return b.cutDatabase(ctx, nodes[0], alone)
 }
 
-// cutDatabase compares database 0 of a node that has all its parts with a whole one.
+// cutDatabase splits database 0 by hash slots, moves all parts to node, and compares its throughput with a server
+// whose database is not split.
 func (b *bench) cutDatabase(ctx context.Context, node *server.Server, whole contender) error {
 	for _, words := range [][]string{{"BALANCE", "CUT"}, {"DRAIN", "SHARD", "2"}} {
 		if err := node.Foxtail(ctx, words...); err != nil {
@@ -82,8 +83,8 @@ func (b *bench) halves(ctx context.Context, c load.Closed, who contender) (load.
 	return sum, errors.Join(errs[:]...)
 }
 
-// moveUnderLoad moves database 1 to and fro, and compares the clients of both databases with those of the same time
-// without a move.
+// moveUnderLoad moves database 1 back and forth between two shards. It compares the performance of clients of
+// databases 0 and 1 during each move with an equally long period without a move.
 func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error {
 	keys := b.size(100_000, 1_000_000)
 	if err := load.Each(ctx, nodes[1].Addr, keys+1, keysOfDatabase1(keys)); err != nil {
@@ -122,7 +123,8 @@ func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error
 	return nil
 }
 
-// keysOfDatabase1 makes the requests that fill it.
+// keysOfDatabase1 returns a request generator that selects database 1 in request 0, and sets one key in each later
+// request.
 func keysOfDatabase1(keys int) func(buf []byte, i int) []byte {
 	choose, set := load.NewRequest("SELECT", "1"), load.NewRequest("SET", load.Key, strings.Repeat("x", 64))
 	return func(buf []byte, i int) []byte {
@@ -133,8 +135,8 @@ func keysOfDatabase1(keys int) func(buf []byte, i int) []byte {
 	}
 }
 
-// useBoth has 50 clients set as many keys of database 0 as they can, and ten 2000 a second of database 1, until during
-// is done.
+// useBoth runs two SET workloads until the context named during ends: 50 clients at full speed on database 0, and 10
+// clients at a total of 2000 requests per second on database 1. It returns their results in that order.
 func (b *bench) useBoth(ctx, during context.Context, nodes []*server.Server, keys int) (others, moved load.Result, err error) {
 	errs := [2]error{}
 	var wg sync.WaitGroup

@@ -65,8 +65,8 @@ func (b *bench) snapshot(ctx context.Context, mode, file string, keys int, direc
 	return nil
 }
 
-// reads runs GET at the rate. At the same time it runs SET at a tenth of that rate, and
-// one snapshot after the other, if they are wanted.
+// reads measures GET latency at the given rate. If overwrite is true, SET runs concurrently at a tenth of that rate.
+// If snapshot is true, the node takes snapshots continuously.
 func (b *bench) reads(ctx context.Context, addr string, keys int, rate float64, overwrite, snapshot bool) (load.Result, error) {
 	d := 3 * b.reading
 	var wg sync.WaitGroup

@@ -15,14 +15,14 @@ import (
 
 var pipelines = []int{1, 16, 64}
 
-// display is a test's name in rows.
+// display returns a test's name as the report shows it, in upper case.
 func display(test string) string { return strings.ToUpper(test) }
 
-// entries are a contender's rows at all pipelines.
+// entries is a server that is compared at every pipeline depth, with the label and goals of its report rows.
 type entries struct {
 	contender
-	row   string        // before the cell's name
-	goals []report.Goal // at each pipeline; nil: none
+	row   string        // prefix of each row's name
+	goals []report.Goal // one goal per depth in pipelines, or nil
 }
 
 // byPipeline compares the entries at each depth of the pipeline.
@@ -68,7 +68,7 @@ func (b *bench) newKeys(ctx context.Context, baseline, ours contender, goals ...
 	for i, depth := range pipelines[1:] {
 		c := b.cell("set", depth)
 		c.name = fmt.Sprintf("SET of new keys P%d", depth)
-		c.Keys = math.MaxInt32 // one drawn at random is new
+		c.Keys = math.MaxInt32 // so that a random key is almost always new
 		c.Requests, c.empty = b.keys, true
 		if err := b.compare(ctx, c, new(report.Chart), baseline, entry{ours, "", goals[i]}); err != nil {
 			return err
@@ -77,7 +77,8 @@ func (b *bench) newKeys(ctx context.Context, baseline, ours contender, goals ...
 	return nil
 }
 
-// inMemory compares SET and GET of keys that are there.
+// inMemory fills the servers, and compares their SET and GET throughput on existing keys with the baseline at each
+// pipeline depth.
 func (b *bench) inMemory(ctx context.Context, chart *report.Chart, baseline contender, all ...entries) error {
 	err := b.fill(ctx, baseline)
 	for _, e := range all {
@@ -185,9 +186,9 @@ func measureReads(ctx context.Context, b *bench) error {
 		entries{follower, "at a follower: ", []report.Goal{atLeast(1.2, 0), atLeast(1.2, 0), atLeast(1.2, 0)}})
 }
 
-// commands are redis-benchmark's default list but GET and SET, and which part of
-// the usual number of requests each gets: pops must not empty what was pushed,
-// and a range is a hundred elements.
+// commands lists redis-benchmark's default tests other than GET and SET, each with a factor for its number of
+// requests. Pops get fewer requests so that they do not empty the collection, and LRANGE because it returns 100
+// elements.
 var commands = []struct {
 	test  string
 	share float64
@@ -227,7 +228,7 @@ func measureCommands(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// etcd is the contender that speaks etcd's protocol.
+// etcd is the server name for which the benchmark sends etcd's gRPC requests instead of RESP.
 const etcd = "etcd"
 
 func measureEtcd(ctx context.Context, b *bench) error {

@@ -21,8 +21,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// measureTLS compares requests by TLS with plain ones at the same node, and with those by TLS at valkey-server and
-// redis-server, where these are installed and have it. A reading includes the handshakes of its clients.
+// measureTLS compares a node's TLS throughput with its plain TCP throughput, and with the TLS throughput of
+// valkey-server and redis-server where available. The measured time includes the clients' handshakes.
 func measureTLS(ctx context.Context, b *bench) error {
 	if b.generator == "redis-benchmark" {
 		return errors.New("TLS is measured with -generator bench/load only")
@@ -90,10 +90,10 @@ func (b *bench) othersWithTLS(ctx context.Context, cert certificate) (all []cont
 	return all, nil
 }
 
-// certificate is one for 127.0.0.1 that has signed itself.
+// certificate is a self-signed certificate for 127.0.0.1.
 type certificate struct {
-	file   string      // has the key, too
-	client *tls.Config // trusts it
+	file   string      // path of a PEM file with the certificate and its private key
+	client *tls.Config // client configuration that trusts the certificate
 }
 
 func (b *bench) newCertificate() (certificate, error) {
@@ -117,7 +117,8 @@ func (b *bench) newCertificate() (certificate, error) {
 	return c, os.WriteFile(c.file, text, 0o600)
 }
 
-// directives have a server listen for TLS at a free port, whose address is addr.
+// directives returns the server arguments that enable TLS with this certificate on a free port, and the address of
+// that port.
 func (c certificate) directives(fleet *server.Fleet) (directives []string, addr string, err error) {
 	ports, err := fleet.Ports(1)
 	if err != nil {

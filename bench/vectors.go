@@ -19,7 +19,7 @@ import (
 const (
 	vectorDimensions = 128
 	vectorGroups     = 500
-	vectorsPipelined = 16 // VADD in one request of the client that adds: more than the leader can link
+	vectorsPipelined = 16 // VADD commands per pipeline, enough to outpace the leader's graph building
 )
 
 // vectorMaker makes up vectors that lie around the centers of some groups, as embeddings do.
@@ -35,7 +35,7 @@ func newVectorMaker() *vectorMaker {
 	return m
 }
 
-// blob returns a new vector as FP32 has it.
+// blob returns a new random vector in the FP32 format: little-endian float32 values.
 func (m *vectorMaker) blob() string {
 	b := make([]byte, 0, 4*vectorDimensions)
 	for _, x := range &m[rand.IntN(vectorGroups)] {
@@ -48,8 +48,9 @@ func (m *vectorMaker) appendAdd(buf []byte, i int) []byte {
 	return client.AppendCommand(buf, "VADD", "vectors", "FP32", m.blob(), strconv.Itoa(i))
 }
 
-// measureVectors compares GET beside clients that replace and search vectors at full speed, while the node chooses
-// their links, with GET beside KEYS. Each has a node of its own, as links are still chosen when the clients have gone.
+// measureVectors measures GET latency while other clients replace and search vectors at full speed and the node
+// updates its HNSW graph. The baseline is GET latency during KEYS. Each case has its own node, because graph building
+// continues after the clients stop.
 func measureVectors(ctx context.Context, b *bench) error {
 	var all []contender
 	for _, name := range []string{"beside vectors", "beside KEYS"} {
@@ -92,9 +93,10 @@ func measureVectors(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// besideVectors measures GET while one client replaces vectors and another one searches, by links and exactly.
+// besideVectors measures GET latency while one client replaces vectors and another runs approximate and exact vector
+// searches.
 func (b *bench) besideVectors(ctx context.Context, addr string, m *vectorMaker, n int) (load.Result, error) {
-	const different = 256 // requests of each client, which are made before
+	const different = 256 // number of distinct requests prepared for each client
 	var adds, searches [][]byte
 	for i := range different {
 		var add []byte
@@ -127,7 +129,7 @@ func (b *bench) besideVectors(ctx context.Context, addr string, m *vectorMaker, 
 	return r, err
 }
 
-// inTurn sends one request after the other, again and again, until there is an error. Each has so many replies.
+// inTurn cycles through requests until an error occurs, and reads the given number of replies after each request.
 func inTurn(c net.Conn, requests [][]byte, replies int) error {
 	for i, in := 0, load.NewReader(c); ; i++ {
 		if _, err := c.Write(requests[i%len(requests)]); err != nil {
@@ -141,7 +143,7 @@ func inTurn(c net.Conn, requests [][]byte, replies int) error {
 	}
 }
 
-// awaitLinks waits until no vector waits for links.
+// awaitLinks waits until the server has inserted every vector of the benchmark's set into the HNSW graph.
 func awaitLinks(ctx context.Context, addr string) error {
 	for {
 		info, err := client.Ask(ctx, addr, nil, []string{"VINFO", "vectors"})

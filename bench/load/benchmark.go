@@ -14,15 +14,15 @@ import (
 	"time"
 )
 
-// RedisBenchmark runs the loop by redis-benchmark, which is C on one thread. There
-// is no histogram, and Elapsed is what its throughput says.
+// RedisBenchmark runs the workload with the external redis-benchmark program. The result has no latency histogram, and
+// its Elapsed is calculated from the reported throughput.
 func (l Closed) RedisBenchmark(ctx context.Context) (r Result, err error) {
 	host, port, err := net.SplitHostPort(l.Addr)
 	if err != nil {
 		return r, err
 	}
 	what := arguments(l.Test, l.Size)
-	if l.Test == "set" || l.Test == "get" { // its own, which make values however big themselves
+	if l.Test == "set" || l.Test == "get" { // the built-in tests generate values of any size
 		what = []string{"-t", l.Test, "-d", strconv.Itoa(l.Size)}
 	}
 	args := []string{"-h", host, "-p", port, "-c", strconv.Itoa(l.Clients), "-P", strconv.Itoa(l.Pipeline), "-r", strconv.Itoa(l.Keys), "-n", strconv.Itoa(l.Requests), "--dbnum", strconv.Itoa(l.DB), "--csv", "-e"}

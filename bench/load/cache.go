@@ -10,18 +10,18 @@ import (
 // Cache is a closed loop that uses a server as a cache: clients read keys, some of them far more often
 // than others, and store those that are not there.
 type Cache struct {
-	Addrs    []string // each client uses one
+	Addrs    []string // server addresses, assigned to the clients round-robin
 	Clients  int
 	Pipeline int
 	Keys     int
-	Size     int // of values, bytes
-	Requests int // reads, at least
+	Size     int // value size in bytes
+	Requests int // minimum total number of reads
 }
 
 // popularity is the exponent of Zipf's law: the n-th key is read in proportion to 1/n^popularity.
 const popularity = 1.01
 
-// Run runs it and returns the share of reads that found their key.
+// Run runs the cache workload and returns the fraction of reads that found their key.
 func (l Cache) Run(ctx context.Context) (hits float64, err error) {
 	conns, err := dial(ctx, l.Clients, l.Addrs...)
 	if err != nil {

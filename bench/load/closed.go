@@ -19,26 +19,26 @@ import (
 type Closed struct {
 	Addr     string
 	DB       int
-	Test     string // as redis-benchmark calls it
+	Test     string // name of the test in redis-benchmark, such as "set"
 	Clients  int
 	Pipeline int
 	Keys     int
-	Size     int    // of values, bytes
-	Requests int    // at least
-	Threads  int    // that serve the clients; at least one does
-	Once     string // a session: each request is inside ONCE, with a number of its own
+	Size     int    // value size in bytes
+	Requests int    // minimum total number of requests
+	Threads  int    // number of goroutines that drive the clients; 0 means 1
+	Once     string // if set, each request is wrapped in ONCE with this session ID and a unique number
 
-	TLS *tls.Config // only Run heeds it; nil: plain connections
+	TLS *tls.Config // nil for plain TCP; only the method Run uses this field
 }
 
-// rounds is how many pipelines make the requests.
+// rounds returns a new counter, set to the number of pipelines needed to send l.Requests requests.
 func (l Closed) rounds() *atomic.Int64 {
 	n := new(atomic.Int64)
 	n.Store(int64((l.Requests + l.Pipeline - 1) / l.Pipeline))
 	return n
 }
 
-// Run runs it. Latency is that of a whole pipeline.
+// Run runs the workload with the built-in load generator. Each latency sample covers a whole pipeline.
 func (l Closed) Run(ctx context.Context) (sum Result, err error) {
 	conns, err := l.dial(ctx)
 	if err != nil {
@@ -65,9 +65,8 @@ func (l Closed) Run(ctx context.Context) (sum Result, err error) {
 	return sum, errors.Join(errs...)
 }
 
-// perClient is a closed loop with a goroutine for each client, which exchanges
-// pipelines until there are enough requests. client returns what client i does for
-// one of them.
+// perClient runs the workload with one goroutine per client until l.Requests requests are done. The call client(i)
+// must return a function that sends one pipeline for client i and reads the replies.
 func (l Closed) perClient(client func(i int) func() error) (sum Result, err error) {
 	results, errs := make([]Result, l.Clients), make([]error, l.Clients)
 	var wg sync.WaitGroup
@@ -126,7 +125,7 @@ func (l Closed) dial(ctx context.Context) ([]net.Conn, error) {
 	return selectDB(conns, l.DB)
 }
 
-// dialDB opens n connections that use a database.
+// dialDB opens n connections to addr and selects database db on each.
 func dialDB(ctx context.Context, n, db int, addr string) ([]net.Conn, error) {
 	conns, err := dial(ctx, n, addr)
 	if err != nil {
@@ -135,7 +134,7 @@ func dialDB(ctx context.Context, n, db int, addr string) ([]net.Conn, error) {
 	return selectDB(conns, db)
 }
 
-// selectDB has the connections use a database. After an error they are closed.
+// selectDB selects database db on each connection. On an error it closes all the connections.
 func selectDB(conns []net.Conn, db int) (_ []net.Conn, err error) {
 	if db == 0 {
 		return conns, nil

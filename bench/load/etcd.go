@@ -26,8 +26,8 @@ func (l Closed) Etcd(ctx context.Context) (Result, error) {
 	})
 }
 
-// etcdMessage is a PutRequest or RangeRequest, whose fields 1 and 2 are key and
-// value, after the five bytes that begin a gRPC message.
+// etcdMessage encodes a PutRequest or RangeRequest for a random key, including the five-byte gRPC header. Protobuf
+// field 1 is the key, and field 2 of a PutRequest is the value.
 func (l Closed) etcdMessage(rnd *rand.Rand) []byte {
 	m := make([]byte, 5, 64+l.Size)
 	m = fmt.Appendf(append(m, 1<<3|2, 16), "key:%012d", rnd.IntN(l.Keys))

@@ -48,7 +48,7 @@ func Fill(ctx context.Context, addr string, keys, size int) error {
 	return FillInOrder(ctx, addr, keys, size, Shuffled(keys))
 }
 
-// FillInOrder is Fill in the order that is given.
+// FillInOrder sets the given number of keys to values of size bytes. Request i writes key number order(i).
 func FillInOrder(ctx context.Context, addr string, keys, size int, order func(i int) int) error {
 	set := NewRequest("SET", Key, strings.Repeat("x", size))
 	return Each(ctx, addr, keys, func(buf []byte, i int) []byte {
@@ -56,9 +56,8 @@ func FillInOrder(ctx context.Context, addr string, keys, size int, order func(i 
 	})
 }
 
-// Shuffled is a permutation of 0 to n-1. It takes no memory: it encrypts the place
-// with a Feistel network over the next power of four, and again while the result is
-// out of range.
+// Shuffled returns a fixed pseudo-random permutation of 0 to n-1. The permutation needs no table: it encrypts the
+// index with a Feistel network over the next power of four, and repeats until the result is below n.
 func Shuffled(n int) func(i int) int {
 	half := uint(1)
 	for 1<<(2*half) < n {

@@ -21,7 +21,7 @@ func HTTPRequest(line, token string, body []byte) []byte {
 		line, fields, token, len(body), body)
 }
 
-// Exchange is a connection that sends requests of either protocol, and passes over what it gets for them.
+// Exchange is a connection that sends RESP or HTTP requests and discards the responses.
 type Exchange struct {
 	net.Conn
 	in *bufio.Reader
@@ -37,7 +37,8 @@ func DialExchanges(ctx context.Context, n int, addr string) (all []Exchange, clo
 	return all, func() { stop(); closeAll(conns) }, err
 }
 
-// Do sends a request, and waits for a good reply, or for a good response up to the end of a body of known length.
+// Do sends an encoded RESP or HTTP request, and reads and discards the response. A RESP error or an HTTP status other
+// than 2xx is returned as an error. An HTTP body is read only if it has a Content-Length.
 func (e Exchange) Do(request []byte) error {
 	if _, err := e.Write(request); err != nil {
 		return err
@@ -64,7 +65,8 @@ func (e Exchange) Do(request []byte) error {
 	}
 }
 
-// Repeat has each connection send a request again and again, until there are enough.
+// Repeat sends request repeatedly on every connection, without pipelining, until l.Requests requests are done in
+// total.
 func (l Closed) Repeat(conns []Exchange, request []byte) (Result, error) {
 	l.Clients, l.Pipeline = len(conns), 1
 	return l.perClient(func(i int) func() error { return func() error { return conns[i].Do(request) } })

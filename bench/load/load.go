@@ -19,7 +19,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Result is what a run saw. A run ends with an error at the first error reply.
+// Result holds the request count, duration and latencies of a workload run. A run fails at the first error reply.
 type Result struct {
 	Ops     int64
 	Elapsed time.Duration
@@ -34,7 +34,7 @@ func (r Result) P(percentile float64) time.Duration {
 	return time.Duration(r.Latency.ValueAtQuantile(percentile))
 }
 
-// newHistogram counts from a nanosecond to a minute, at three digits.
+// newHistogram returns a latency histogram that covers a nanosecond to a minute, with three significant digits.
 func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, time.Minute.Nanoseconds(), 3)
 }
@@ -46,7 +46,8 @@ func (r *Result) record(d time.Duration) {
 	r.Latency.RecordValue(min(max(d.Nanoseconds(), 1), r.Latency.HighestTrackableValue())) // in range: no error
 }
 
-// Add joins the results of clients that ran side by side, or of several rounds.
+// Add merges the request count and latencies of o into r, to combine concurrent clients or several rounds. Elapsed is
+// unchanged.
 func (r *Result) Add(o Result) {
 	if r.Ops += o.Ops; r.Latency == nil {
 		r.Latency = newHistogram()

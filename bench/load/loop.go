@@ -12,8 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/reactor"
 )
 
-// loop is many clients of a closed loop on one goroutine, which is to cost less than
-// the server: nothing is allocated for a request, and replies are only counted.
+// loop is an event loop that drives many benchmark clients on one goroutine. To use less CPU than the server, it
+// allocates nothing per request and only counts the replies.
 type loop struct {
 	command  Command
 	pipeline int
@@ -22,29 +22,29 @@ type loop struct {
 
 	rnd    *rand.Rand
 	out    []byte // the pipeline being sent
-	in     []byte // what one connection has received
+	in     []byte // read buffer, shared by the loop's connections
 	active int    // clients that wait for replies
 
 	stopped bool // the context is done
 }
 
-// caller is one client of a loop.
+// caller is the connection and the pipeline state of one benchmark client in an event loop.
 type caller struct {
 	*reactor.Conn
 	began   time.Time // when the pipeline was sent
-	unsent  []byte    // what did not fit into the socket
+	unsent  []byte    // request bytes that did not fit into the socket buffer
 	pending int       // replies to come
 	reply   scan
 }
 
-// run lets the clients exchange pipelines until there are enough. It closes conns.
+// run sends pipelines on conns and reads the replies until the shared counter l.rounds is used up. It closes conns.
 func (l *loop) run(ctx context.Context, conns []net.Conn) error {
 	r, err := reactor.New()
 	if err != nil {
 		closeAll(conns)
 		return err
 	}
-	_ = r.UseRing() // without it, each request has system calls of its own
+	_ = r.UseRing() // io_uring is optional; it only saves system calls
 	l.Latency, l.rnd, l.in = newHistogram(), newRand(), make([]byte, 64<<10)
 	for _, c := range conns {
 		conn, e := r.Adopt(c)
@@ -64,7 +64,7 @@ func (l *loop) run(ctx context.Context, conns []net.Conn) error {
 	return errors.Join(err, r.Close())
 }
 
-// turn serves the connections that are ready.
+// turn runs one iteration of the event loop: it waits for ready connections, and writes to or reads from each.
 func (l *loop) turn(r *reactor.Reactor) error {
 	events, err := r.Wait(time.Time{})
 	for i := range events {
@@ -72,7 +72,7 @@ func (l *loop) turn(r *reactor.Reactor) error {
 		if err == nil && events[i].Writable {
 			err = who.send(who.unsent)
 		}
-		if err == nil && (events[i].Readable || events[i].Closed) { // an error is read, too
+		if err == nil && (events[i].Readable || events[i].Closed) { // Read reports the closed connection
 			err = l.receive(who)
 		}
 	}
@@ -93,7 +93,7 @@ func (l *loop) next(who *caller, now time.Time) error {
 	return who.send(l.out)
 }
 
-// send writes p, or keeps what does not fit until there is room.
+// send writes as much of p as the socket accepts, and buffers the rest until the socket is writable again.
 func (c *caller) send(p []byte) error {
 	n, err := c.Write(p)
 	c.unsent = append(c.unsent[:0], p[n:]...)
@@ -101,7 +101,8 @@ func (c *caller) send(p []byte) error {
 	return err
 }
 
-// receive counts replies, and goes on to the next pipeline after the last.
+// receive reads from a client's connection and counts the replies. After the last reply of a pipeline, it records the
+// latency and sends the next pipeline.
 func (l *loop) receive(who *caller) error {
 	n, err := who.Read(l.in)
 	if err != nil {

@@ -10,15 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// One is one client that sends a request and waits for the reply. It has a thread
-// and a blocking socket of its own, so that Go's scheduler does not show in the
-// latency.
+// One measures the latency of a single client that sends one request at a time for the duration d. It uses a dedicated
+// thread and a blocking socket, so that Go's scheduler adds no latency.
 func One(ctx context.Context, addr string, cmd Command, d time.Duration) (r Result, err error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return r, err
 	}
-	f, err := conn.(*net.TCPConn).File() // a copy of the socket, which Fd makes a blocking one
+	f, err := conn.(*net.TCPConn).File() // duplicates the socket; Fd below switches it to blocking mode
 	err = errors.Join(err, conn.Close())
 	if err != nil {
 		return r, err

@@ -20,20 +20,21 @@ type Open struct {
 	Addr    string
 	DB      int
 	Clients int
-	Rate    float64 // per second
+	Rate    float64 // total requests per second
 	Command Command
 	For     time.Duration
-	Skip    time.Duration // at the beginning, not recorded
+	Skip    time.Duration // initial warm-up period, whose latencies are not recorded
 }
 
 const (
 	// replyTimeout is how long replies are waited for after the last request.
 	replyTimeout = 10 * time.Second
-	// pendingMax requests may be under way on one connection before the sender waits.
+	// pendingMax is the number of unanswered requests on one connection at which the sender blocks.
 	pendingMax = 1 << 16
 )
 
-// Run runs it. Elapsed is the time of the schedule.
+// Run sends requests at the fixed rate and returns their latencies. The result's Elapsed is the scheduled duration,
+// l.For.
 func (l Open) Run(ctx context.Context) (Result, error) {
 	sum := Result{Elapsed: l.For}
 	conns, err := dialDB(ctx, l.Clients, l.DB, l.Addr)
@@ -65,8 +66,8 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 	return sum, err
 }
 
-// send keeps the schedule, on a thread of its own: Go's timers may be late by a
-// millisecond, nanosleep by some ten microseconds.
+// send writes each request at its scheduled time. It uses nanosleep on a dedicated thread, which is accurate to tens
+// of microseconds, because Go's timers may be a millisecond late.
 func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -101,13 +102,13 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 // line is one connection of an open loop.
 type line struct {
 	net.Conn
-	due chan time.Duration // when each request under way should have been sent
+	due chan time.Duration // scheduled send time of each unanswered request
 	err error
 	Result
 }
 
-// receive counts replies. After an error it only empties due, so that the sender
-// does not wait.
+// receive reads the connection's replies and records their latencies. After an error it keeps draining l.due, so that
+// the sender does not block.
 func (l *line) receive(began time.Time, skip time.Duration) {
 	replies := NewReader(l)
 	for due := range l.due {

@@ -24,24 +24,24 @@ func (r Reader) Skip() error {
 		if _, err := r.Peek(1); err != nil {
 			return err
 		}
-		p, _ := r.Peek(r.Buffered()) // it is there
+		p, _ := r.Peek(r.Buffered()) // cannot fail for buffered bytes
 		n, whole, err := s.next(p)
-		r.Discard(n) // likewise
+		r.Discard(n) // cannot fail for buffered bytes
 		if whole || err != nil {
 			return err
 		}
 	}
 }
 
-// scan finds the end of replies in the pieces in which they arrive.
+// scan is an incremental RESP2 parser that only finds where each reply ends. A reply may span several reads.
 type scan struct {
-	line []byte // the beginning of a line that goes on in the next piece
+	line []byte // incomplete line from the previous read
 	skip int    // bytes of a string that are still to come
 	more int    // values of an array that are still to come
 }
 
-// next reads p up to the end of a reply, and returns how much that is. Without such an
-// end it reads all. An error reply is returned as a client.ReplyError.
+// next consumes p up to the end of the current reply, or all of p if the reply is incomplete. It returns the number of
+// bytes consumed and whether the reply is complete. An error reply is returned as a client.ReplyError.
 func (s *scan) next(p []byte) (n int, whole bool, err error) {
 	for n < len(p) {
 		if s.skip == 0 {
@@ -73,7 +73,7 @@ func (s *scan) next(p []byte) (n int, whole bool, err error) {
 	return n, false, nil
 }
 
-// head reads the line that a value begins with.
+// head parses the first line of a RESP value, and records how many bytes or elements follow.
 func (s *scan) head(line []byte) error {
 	if len(line) < 3 {
 		return fmt.Errorf("a reply begins with %q", line)

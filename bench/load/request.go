@@ -13,17 +13,17 @@ import (
 // A Command appends one request. It is called from one goroutine, which owns rnd.
 type Command func(buf []byte, rnd *rand.Rand) []byte
 
-// Key is an argument of a Request: "key:" and a number. Keys are those of
-// redis-benchmark.
+// Key is a placeholder argument for NewRequest. It expands to "key:" and a twelve-digit number, which is the key
+// format of redis-benchmark.
 const Key = "key:" + number
 
 // number stands for a number of twelve digits, as in redis-benchmark.
 const number = "__rand_int__"
 
-// Request is a command that is the same each time but for its numbers.
+// Request is a pre-encoded command with twelve-digit number placeholders, which Append fills in for each use.
 type Request struct {
 	text    []byte
-	numbers []int // where they end
+	numbers []int // offset in text of the end of each placeholder
 }
 
 // NewRequest makes a request of a command's arguments.
@@ -39,7 +39,7 @@ func NewRequest(args ...string) Request {
 	}
 }
 
-// Append appends the request; next gives each of its numbers.
+// Append appends the encoded request to buf, and calls next for the value of each number placeholder.
 func (r Request) Append(buf []byte, next func() int) []byte {
 	start := len(buf)
 	buf = append(buf, r.text...)
@@ -51,7 +51,7 @@ func (r Request) Append(buf []byte, next func() int) []byte {
 	return buf
 }
 
-// Random makes requests with random numbers below limit.
+// Random returns a Command that encodes args, with each number placeholder replaced by a random number below limit.
 func Random(limit int, args ...string) Command {
 	r := NewRequest(args...)
 	return func(buf []byte, rnd *rand.Rand) []byte {
@@ -65,7 +65,7 @@ func Set(keys, size int) Command { return Random(keys, "SET", Key, strings.Repea
 // Get reads a random key.
 func Get(keys int) Command { return Random(keys, "GET", Key) }
 
-// tests are those of redis-benchmark, by its names.
+// tests maps the names of redis-benchmark's tests to their command templates.
 var tests = map[string]string{
 	"set": "SET key:__rand_int__ VALUE", "get": "GET key:__rand_int__", "incr": "INCR counter:__rand_int__",
 	"lpush": "LPUSH mylist VALUE", "rpush": "RPUSH mylist VALUE", "lpop": "LPOP mylist", "rpop": "RPOP mylist", "lrange_100": "LRANGE mylist 0 99",
@@ -74,7 +74,7 @@ var tests = map[string]string{
 	"mset": "MSET" + strings.Repeat(" key:__rand_int__ VALUE", 10),
 }
 
-// arguments are those of a test, with values of size bytes.
+// arguments returns the command line of the named redis-benchmark test, with values of size bytes.
 func arguments(test string, size int) []string {
 	return strings.Fields(strings.ReplaceAll(tests[test], "VALUE", strings.Repeat("x", size)))
 }
@@ -82,7 +82,8 @@ func arguments(test string, size int) []string {
 // Test makes the requests of a test of redis-benchmark.
 func Test(name string, keys, size int) Command { return Random(keys, arguments(name, size)...) }
 
-// once puts requests of up to nine words inside ONCE.
+// once prefixes each request of command with "ONCE session number". A request may have at most six words without that
+// prefix, because the array length is patched as a single digit.
 func once(session string, numbers *atomic.Int64, command Command) Command {
 	head := client.AppendCommand(nil, "ONCE", session, "0")
 	head = head[:bytes.LastIndexByte(head, '$')]
@@ -92,7 +93,8 @@ func once(session string, numbers *atomic.Int64, command Command) Command {
 		var digits [20]byte
 		number := strconv.AppendInt(digits[:0], numbers.Add(1), 10)
 		buf = append(append(strconv.AppendInt(append(buf, '$'), int64(len(number)), 10), '\r', '\n'), number...)
-		at := len(buf) // the line with the number of words is no longer needed there: its end is that of the word before
+		// The inner request starts here. Its "*N" is removed below, and the CRLF that remains terminates the number.
+		at := len(buf)
 		buf = command(buf, rnd)
 		buf[start+1] = buf[at+1] + 3
 		return append(buf[:at], buf[at+2:]...)

@@ -18,7 +18,7 @@ import (
 	"strings"
 )
 
-// Sample is one reading.
+// Sample is the value of one metric for one server in one benchmark round. It becomes a line of the CSV file.
 type Sample struct {
 	Group, Cell, Who string
 	Round            int
@@ -26,14 +26,14 @@ type Sample struct {
 	Value            float64
 }
 
-// Goal is what a row's value is held against. The zero Goal judges nothing.
+// Goal is the target that a row's value must meet. The zero Goal means that the row has no target.
 type Goal struct {
 	None    bool // the value must be zero
-	AtMost  bool // else at least
+	AtMost  bool // the goal is an upper bound; if false, a lower bound
 	Goal    float64
 	Stretch float64
-	CPUToo  bool // the row's CPU ratio must reach it as well
-	OrCPU   bool // it is enough if that reaches it
+	CPUToo  bool // Row.CPU must meet the goal as well as Row.Value
+	OrCPU   bool // either Row.CPU or Row.Value may meet the goal
 }
 
 // Row is one line of the table.
@@ -43,14 +43,14 @@ type Row struct {
 	Value        float64
 	Unit         string  // "x" for a ratio
 	CPU          float64 // ratio of operations per server CPU second; 0: none
-	Low, High    float64 // the extreme pairs; 0: a single reading
-	Ours, Theirs string  // absolute figures
-	Limit        string  // who kept the throughput from being higher
-	Noise        string  // why not to trust it
-	Err          error   // it could not be measured
+	Low, High    float64 // lowest and highest ratio among the rounds; 0 for a single reading
+	Ours, Theirs string  // formatted absolute results of Foxtail and of the baseline
+	Limit        string  // the throughput bottleneck, such as "client" or "server"
+	Noise        string  // interference that makes the result unreliable; empty if none
+	Err          error   // why the measurement failed, or nil
 }
 
-// Book is what a run has measured. Its methods belong to one goroutine.
+// Book collects the table rows, samples and charts of a benchmark run. It is not safe for concurrent use.
 type Book struct {
 	Title   string
 	Facts   []string // about the machine and the versions
@@ -59,10 +59,10 @@ type Book struct {
 	charts  []Chart
 }
 
-// Row adds a line.
+// Row appends r to the results table.
 func (b *Book) Row(r Row) { b.rows = append(b.rows, r) }
 
-// Sample adds a reading.
+// Sample records a raw measurement for the CSV file.
 func (b *Book) Sample(s Sample) { b.samples = append(b.samples, s) }
 
 // Chart adds a chart, unless it is empty.
@@ -78,7 +78,7 @@ const (
 	SamplesFile = "samples.csv"
 )
 
-// Write writes all there is so far into dir, replacing what an earlier call wrote.
+// Write saves the table, samples and charts collected so far in dir, and replaces the files of an earlier call.
 func (b *Book) Write(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (b *Book) writeSamples(path string) error {
 	return errors.Join(w.Error(), f.Close())
 }
 
-// Median is the middle of values, 0 of none.
+// Median returns the median of values, or 0 if the slice is empty.
 func Median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -151,7 +151,7 @@ func Median(values []float64) float64 {
 	return v[len(v)/2]
 }
 
-// Quantile is the value that a share q of values don't exceed.
+// Quantile returns the q-quantile of values (0 ≤ q ≤ 1) by the nearest-rank method, or 0 if the slice is empty.
 func Quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -160,7 +160,7 @@ func Quantile(values []float64, q float64) float64 {
 	return v[min(len(v)-1, max(0, int(math.Ceil(q*float64(len(v))))-1))]
 }
 
-// At is the point of several readings at x: their median and extremes.
+// At returns a chart point at x with the median, minimum and maximum of values.
 func At(x float64, values []float64) Point {
 	return Point{x, Median(values), Quantile(values, 0), Quantile(values, 1)}
 }
@@ -173,7 +173,7 @@ func Amount(v float64, unit string) string {
 	return strings.TrimSpace(Figure(v) + " " + unit)
 }
 
-// Figure is a number at three digits, with k, M or G.
+// Figure formats v with about three significant digits. Values from 10,000 up get the suffix k, M or G.
 func Figure(v float64) string {
 	suffix := ""
 	for _, s := range []string{"k", "M", "G"} {
@@ -185,7 +185,7 @@ func Figure(v float64) string {
 	return digits(v) + suffix
 }
 
-// Count is a round number as it is spoken: 500, 10k, 5M.
+// Count formats a round number compactly, such as 500, 10k or 5M.
 func Count(v float64) string {
 	suffix := ""
 	switch {

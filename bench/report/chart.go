@@ -16,27 +16,27 @@ import (
 	"gonum.org/v1/plot/vg/vgsvg"
 )
 
-// Chart is one picture: bars if it has Names, else lines.
+// Chart describes a bar chart if Names is set, and a line chart otherwise.
 type Chart struct {
 	File, Title string
 	X, Y        string   // axis labels, with units
-	Names       []string // of groups of bars: X of a point is its group's number
+	Names       []string // labels of the groups of bars; a point's X is an index into Names
 	Series      []Series
 	LogX, LogY  bool
-	Line        float64 // a dashed horizontal line, labelled; 0: none
+	Line        float64 // Y value of a dashed reference line; 0 for none
 	LineName    string
-	Ticks       []float64 // of X; nil: chosen
+	Ticks       []float64 // tick positions on the X axis; nil for automatic ticks
 	TickNames   []string
 }
 
-// Series is one colour of a chart.
+// Series is a named set of points that a chart draws in one colour.
 type Series struct {
 	Name   string
 	Points []Point
 }
 
-// Point is one reading; Low and High are the extremes of its rounds, 0 if there
-// was one.
+// Point is a data point of a chart. Low and High are the lowest and highest Y among the benchmark rounds, or 0 for a
+// single reading.
 type Point struct{ X, Y, Low, High float64 }
 
 // Bar adds a bar of a series to the group called name.
@@ -60,7 +60,7 @@ func (c *Chart) Point(series string, p Point) {
 	c.Series = append(c.Series, Series{series, []Point{p}})
 }
 
-// Len and XY are what plotter asks of points.
+// Len returns the number of points. Len and XY implement plotter.XYer.
 func (s Series) Len() int                { return len(s.Points) }
 func (s Series) XY(i int) (x, y float64) { return s.Points[i].X, s.Points[i].Y }
 
@@ -72,8 +72,8 @@ var grey = color.RGBA{0xdd, 0xdd, 0xdd, 0xff}
 const (
 	chartHeight  = 9.5 * vg.Centimeter
 	chartWidth   = 18 * vg.Centimeter
-	widthAName   = 1.8 * vg.Centimeter // of a group of bars, at least
-	barsOfAGroup = 0.75                // of the width that a group has
+	widthAName   = 1.8 * vg.Centimeter // minimum width of a group of bars
+	barsOfAGroup = 0.75                // fraction of a group's width that the bars fill
 )
 
 func (c Chart) write(path string) error {
@@ -120,8 +120,8 @@ func (c Chart) scaleY(p *plot.Plot) {
 	p.Y.Tick.Marker = figures{}
 }
 
-// save writes the picture. Readers may lack the font by which it was laid out:
-// others of its measures are named.
+// save writes the plot as an SVG file. It adds fallback fonts with the same metrics, because viewers may lack the font
+// that was used for the layout.
 func save(p *plot.Plot, width vg.Length, path string) error {
 	canvas := vgsvg.New(width, chartHeight)
 	margin := vg.Points(8)
@@ -134,7 +134,7 @@ func save(p *plot.Plot, width vg.Length, path string) error {
 	return os.WriteFile(path, bytes.ReplaceAll(svg.Bytes(), family, append(family, ",Arial,Helvetica,sans-serif"...)), 0o644)
 }
 
-// reference draws the dashed line.
+// reference draws the dashed horizontal reference line at c.Line, unless c.Line is 0.
 func (c Chart) reference(p *plot.Plot) {
 	if c.Line == 0 {
 		return
@@ -195,7 +195,7 @@ func (e extremes) Plot(c draw.Canvas, p *plot.Plot) {
 	}
 }
 
-// DataRange makes room for the lines.
+// DataRange implements plot.DataRanger. It extends the Y range to include the error bars.
 func (e extremes) DataRange() (xmin, xmax, ymin, ymax float64) {
 	xmin, xmax, ymin, ymax = plotter.XYRange(e)
 	for _, pt := range e.Points {
@@ -240,7 +240,7 @@ func (c Chart) lines(p *plot.Plot) error {
 	return nil
 }
 
-// figures has about five ticks at round numbers, written as the table does.
+// figures is a plot.Ticker for linear axes, which places about five ticks at round numbers.
 type figures struct{}
 
 func (figures) Ticks(lo, hi float64) (ticks []plot.Tick) {
@@ -257,7 +257,7 @@ func (figures) Ticks(lo, hi float64) (ticks []plot.Tick) {
 	return ticks
 }
 
-// decades has ticks at 1, 2 and 5 times the powers of ten.
+// decades is a plot.Ticker for logarithmic axes, which places ticks at 1, 2 and 5 times each power of ten.
 type decades struct{}
 
 func (decades) Ticks(lo, hi float64) (ticks []plot.Tick) {

@@ -12,7 +12,7 @@ const (
 	Beyond  = "stretch"
 	Failed  = "failed"
 	NoGoal  = ""
-	spreadX = 1.5 // pairs further apart than this make a row doubtful
+	spreadX = 1.5 // a row is flagged if its highest and lowest ratios differ by more than this factor
 )
 
 // Verdict says whether a row reached its goal.
@@ -45,14 +45,14 @@ func (r Row) reaches(limit float64) bool {
 	return round2(r.Value) >= limit && (!r.Goal.CPUToo || round2(r.CPU) >= limit)
 }
 
-// round2 is v as the table shows it: two ratios that read alike are judged alike.
+// round2 rounds v to the precision of the table, so that values that are displayed the same get the same verdict.
 func round2(v float64) float64 {
 	var out float64
-	fmt.Sscan(digits(v), &out) // its own output
+	fmt.Sscan(digits(v), &out) // the output of digits always parses
 	return out
 }
 
-// doubts joins what speaks against a row.
+// doubts returns the reasons why the row may be unreliable, separated by commas.
 func (r Row) doubts() string {
 	var parts []string
 	if r.Noise != "" {
@@ -90,7 +90,7 @@ func (r Row) stretch() string {
 	return r.goal(r.Goal.Stretch)
 }
 
-// Line is the row as progress shows it.
+// Line formats the row as one line of progress output.
 func (r Row) Line() string {
 	if r.Err != nil {
 		return fmt.Sprintf("%-52s failed: %v", r.Name, r.Err)
@@ -116,7 +116,7 @@ func (r Row) Line() string {
 	return line
 }
 
-// Markdown is the whole report but the charts.
+// Markdown returns the report in Markdown, without the charts.
 func (b *Book) Markdown() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "# %s\n\n", b.Title)
@@ -149,7 +149,7 @@ func (b *Book) line(s *strings.Builder, r Row) {
 	fmt.Fprintf(s, "| %s |\n", strings.Join([]string{r.Name, r.goal(r.Goal.Goal), r.stretch(), measured, cpu, r.Verdict(), r.Ours, r.Theirs, pairs, r.Limit, doubts}, " | "))
 }
 
-// summary counts verdicts and names what fell short.
+// summary returns a paragraph that counts the met and missed goals, and names the rows that missed a goal or failed.
 func (b *Book) summary() string {
 	count, short := map[string]int{}, []string{}
 	for _, r := range b.rows {

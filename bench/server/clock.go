@@ -15,8 +15,9 @@ func (p *Process) CPU() (time.Duration, error) {
 	return ran, err
 }
 
-// SettledCPU is CPU after all threads have gone to sleep, or after 100 ms. The wait includes background work, such as
-// garbage collection, and makes the result exact: the kernel updates the clock of a running thread only at its ticks.
+// SettledCPU waits up to 100 ms for all threads of the process to sleep, and then returns its CPU time. Waiting
+// includes background work such as garbage collection. It also makes the result exact, because the kernel updates a
+// running thread's clock only at scheduler ticks.
 func (p *Process) SettledCPU() (time.Duration, error) {
 	for end := time.Now().Add(100 * time.Millisecond); p.isRunning() && time.Now().Before(end); {
 		time.Sleep(100 * time.Microsecond)
@@ -60,7 +61,7 @@ func threads(pid int) (ran, waited time.Duration, err error) {
 	return ran, waited, nil
 }
 
-// CPU is that of several processes.
+// CPU returns the total CPU time of the given processes.
 func CPU(processes []*Process) (sum time.Duration, err error) {
 	for _, p := range processes {
 		t, err := p.CPU()

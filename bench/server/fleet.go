@@ -1,6 +1,6 @@
-// Package server starts what is measured, Foxtail, redis-server and etcd, and
-// reads from the system what it costs: CPU, memory, and whether the machine was
-// quiet. It knows nothing of load or results. Linux only.
+// Package server starts the servers under measurement (Foxtail, redis-server and etcd), reads their CPU and memory use
+// from the system, and detects interference from other programs. It does not generate load or report results. It works
+// only on Linux.
 //
 //	fleet.go    processes, ports, the end of all of them
 //	kinds.go    how each database is started, and when it is ready
@@ -23,9 +23,9 @@ import (
 	"time"
 )
 
-// Fleet is all processes of a run. Its methods may be called by many goroutines.
+// Fleet manages the server processes, ports and data directories of a benchmark run. It is safe for concurrent use.
 type Fleet struct {
-	Foxtail string // the binary
+	Foxtail string // path of the foxtail binary
 	dir     string
 
 	mu       sync.Mutex
@@ -33,8 +33,8 @@ type Fleet struct {
 	children map[*Process]bool
 }
 
-// NewFleet keeps data in a new directory below dir (empty: the system's for
-// temporary files), and takes ports from port upwards.
+// NewFleet returns a Fleet that keeps data in a new subdirectory of dir, and allocates ports starting at port. An
+// empty dir selects the system's temporary directory.
 func NewFleet(dir string, port int) (*Fleet, error) {
 	tmp, err := os.MkdirTemp(dir, "foxtail-bench-")
 	if err != nil {
@@ -52,7 +52,8 @@ func (f *Fleet) Build(ctx context.Context) error {
 	return nil
 }
 
-// Stop kills what still runs and removes its data.
+// Stop kills the fleet's remaining processes and removes their data directories. The fleet can still be used
+// afterwards.
 func (f *Fleet) Stop() error {
 	f.mu.Lock()
 	var running []*Process
@@ -67,7 +68,7 @@ func (f *Fleet) Stop() error {
 	return errors.Join(errs...)
 }
 
-// Close is Stop for good.
+// Close kills the remaining processes and removes the fleet's whole directory. The fleet cannot be used afterwards.
 func (f *Fleet) Close() error { return errors.Join(f.Stop(), os.RemoveAll(f.dir)) }
 
 // Ports returns n ports that are free now.
@@ -95,7 +96,7 @@ func Local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(
 // Dir makes a directory for the data of one process.
 func (f *Fleet) Dir() (string, error) { return os.MkdirTemp(f.dir, "") }
 
-// Process is one child.
+// Process is a child process that a Fleet started. It can be killed and restarted.
 type Process struct {
 	Began time.Time // when it was started last
 	fleet *Fleet
@@ -121,7 +122,8 @@ func (p *Process) Start() error {
 	defer out.Close()
 	p.cmd, p.done = exec.Command(p.path, p.args...), make(chan struct{})
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir = out, out, filepath.Dir(p.log)
-	// A process group of its own: Ctrl-C is for the program that measures, which ends its children.
+	// A separate process group keeps Ctrl-C from reaching the child. The benchmark handles the signal and stops its
+	// children.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	p.Began = time.Now()
 	if err := p.cmd.Start(); err != nil {
@@ -158,15 +160,15 @@ func (p *Process) Kill() error {
 	return nil
 }
 
-// waitFor polls ready until it says yes. The error of a process that ended, or
-// of a time that is over, has the end of its output.
+// waitFor polls until ready returns true. If the process exits or the time limit expires first, it returns an error
+// that includes the end of the process's output.
 func (p *Process) waitFor(ctx context.Context, limit time.Duration, ready func(context.Context) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for began := time.Now(); !ready(ctx); {
 		why := ""
 		select {
-		case <-time.After(max(500*time.Microsecond, time.Since(began)/50)): // a question takes time from what is measured
+		case <-time.After(max(500*time.Microsecond, time.Since(began)/50)): // polls cost the server time
 			continue
 		case <-p.done:
 			why = "ended"

@@ -35,8 +35,8 @@ func (s *Server) Ready(ctx context.Context) error {
 	})
 }
 
-// start starts a program of the Redis protocol at a free port and waits until it is
-// ready. In its arguments, PORT, BUS and DIR stand for two ports and a directory.
+// start starts a Redis-protocol server and waits until it answers PING. In arguments, it replaces PORT and BUS with
+// free ports, and DIR with a new directory.
 func (f *Fleet) start(ctx context.Context, program, arguments string, more []string) (*Server, error) {
 	ports, err := f.Ports(2)
 	if err != nil {
@@ -66,14 +66,15 @@ func (f *Fleet) StartRedis(ctx context.Context, directives ...string) (*Server, 
 	return f.StartRedisBinary(ctx, "redis-server", directives...)
 }
 
-// StartRedisBinary is StartRedis for a given binary.
+// StartRedisBinary starts the given redis-server binary and waits until it is ready. Persistence is off unless the
+// directives enable it.
 func (f *Fleet) StartRedisBinary(ctx context.Context, binary string, directives ...string) (*Server, error) {
 	return f.start(ctx, binary, redisArguments, append([]string{"--save", ""}, directives...))
 }
 
 const redisArguments = "--bind 127.0.0.1 --port PORT --dir DIR"
 
-// StartValkey is StartRedis for valkey-server.
+// StartValkey starts valkey-server and waits until it is ready. Persistence is off unless the directives enable it.
 func (f *Fleet) StartValkey(ctx context.Context, directives ...string) (*Server, error) {
 	return f.start(ctx, "valkey-server", redisArguments, append([]string{"--save", ""}, directives...))
 }
@@ -106,7 +107,7 @@ func (f *Fleet) StartThree(ctx context.Context, directives ...string) ([]*Server
 	return nodes, fmt.Errorf("none of %d nodes leads", len(nodes))
 }
 
-// StartShards starts two shards of a node each, and returns these.
+// StartShards starts a cluster of two single-node shards, and returns the two nodes.
 func (f *Fleet) StartShards(ctx context.Context, directives ...string) ([]*Server, error) {
 	first, err := f.StartFoxtail(ctx, directives...)
 	if err != nil {
@@ -124,7 +125,7 @@ func (s *Server) MoveDatabase(ctx context.Context, db, shard int) error {
 	return s.Foxtail(ctx, "MOVE", "DB", strconv.Itoa(db), "TO", strconv.Itoa(shard))
 }
 
-// Foxtail runs a command that moves databases, and waits until they are where they should be.
+// Foxtail sends a FOXTAIL subcommand that moves databases between shards, and waits until no move is in progress.
 func (s *Server) Foxtail(ctx context.Context, words ...string) error {
 	v, err := client.Ask(ctx, s.Addr, nil, append([]string{"FOXTAIL"}, words...))
 	if err == nil && v.IsError() {
@@ -141,8 +142,8 @@ func (s *Server) Foxtail(ctx context.Context, words ...string) error {
 	})
 }
 
-// Raft is INFO raft of a node, by field without "raft_". It is empty if the node does
-// not reply.
+// Raft returns the fields of the node's INFO raft, without the prefix "raft_" in their names. The map is empty if the
+// node does not reply.
 func (s *Server) Raft(ctx context.Context) map[string]string {
 	m := map[string]string{}
 	text, err := s.Ask(ctx, "INFO", "raft")
@@ -166,8 +167,8 @@ func (s *Server) Term(ctx context.Context) int {
 	return term
 }
 
-// Joined waits until the node knows a leader and that many voters, and has
-// applied what it knows to be committed.
+// Joined waits until the node knows a leader, sees the given number of voters, and has applied the log up to its
+// commit index.
 func (s *Server) Joined(ctx context.Context, voters int) error {
 	return s.waitFor(ctx, startTimeout, func(ctx context.Context) bool {
 		r := s.Raft(ctx)

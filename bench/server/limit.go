@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Use is what servers and the load generator have used until a moment.
+// Use is a snapshot of the cumulative CPU use of the servers and the load generator.
 type Use struct {
 	at      time.Time
 	servers []work
@@ -17,7 +17,7 @@ type Use struct {
 // work is how long threads ran, and how long they waited for a core.
 type work struct{ ran, waited time.Duration }
 
-// Used reads the clocks of processes, and of this one.
+// Used returns the CPU use so far of the given server processes and of the calling process, which generates the load.
 func Used(processes []*Process) (u Use, err error) {
 	for _, p := range processes {
 		var w work
@@ -41,8 +41,8 @@ func rusage(who int) (time.Duration, error) {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), err
 }
 
-// Since returns the servers' CPU since an earlier moment, how busy the busiest of them was, and
-// how busy the client was, which has so many threads.
+// Since returns, for the interval from start to u, the servers' total CPU time, the utilization of the busiest server,
+// and the utilization of the load generator averaged over clientThreads threads.
 func (u Use) Since(start Use, clientThreads int) (cpu time.Duration, busiest, client float64) {
 	elapsed := u.at.Sub(start.at)
 	for i, w := range u.servers {
@@ -52,8 +52,8 @@ func (u Use) Since(start Use, clientThreads int) (cpu time.Duration, busiest, cl
 	return cpu, busiest, u.client.busy(start.client, elapsed*time.Duration(clientThreads))
 }
 
-// busy is the part of the time in which threads ran, but for that in which others had the
-// core: 1 if they never had to wait for work.
+// busy returns the fraction of the elapsed time in which the threads ran, not counting time spent waiting for a core.
+// The result is 1 if they were never idle.
 func (w work) busy(start work, elapsed time.Duration) float64 {
 	ran, waited := w.ran-start.ran, w.waited-start.waited
 	return ran.Seconds() / (ran + max(0, elapsed-ran-waited)).Seconds()

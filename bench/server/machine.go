@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Noise is what others did to the machine meanwhile, as shares of all its cores.
+// Noise is the CPU time lost to outside activity during a measurement, as fractions of the time of all cores.
 type Noise struct {
 	Steal  float64 // taken by the host of a virtual machine
 	Others float64 // used by processes that are no part of the measurement
@@ -34,7 +34,7 @@ func (n Noise) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// Meter watches the machine from Watch to Stop.
+// Meter measures CPU interference from other programs and the hypervisor between the calls of Watch and Stop.
 type Meter struct {
 	ours  []*Process
 	began time.Time
@@ -44,8 +44,8 @@ type Meter struct {
 
 type times struct{ busy, steal, ours time.Duration }
 
-// Watch begins; ours are the processes whose CPU is no noise, as that of this
-// one and of the children it has waited for.
+// Watch starts measuring CPU interference. The given processes, the calling process and its reaped children do not
+// count as interference.
 func Watch(ours []*Process) *Meter {
 	m := &Meter{ours: ours, began: time.Now()}
 	m.start, m.err = m.read()

@@ -11,8 +11,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// StartReplicatedRedis starts a redis-server with so many replicas, and returns them, the primary first. The primary
-// never disconnects a replica that falls behind, because a full resynchronization would skip the replicas' work.
+// StartReplicatedRedis starts a redis-server with the given number of replicas, and returns all servers, the primary
+// first. The primary never disconnects a lagging replica, because a full resynchronization would skip work that is to
+// be measured.
 func (f *Fleet) StartReplicatedRedis(ctx context.Context, replicas int) ([]*Server, error) {
 	primary, err := f.StartRedis(ctx, "--client-output-buffer-limit", "replica 0 0 0",
 		"--repl-diskless-sync-delay", "0")
@@ -37,7 +38,7 @@ func (f *Fleet) StartReplicatedRedis(ctx context.Context, replicas int) ([]*Serv
 	})
 }
 
-// Replicated waits until so many replicas have applied all writes so far.
+// Replicated waits until the given number of replicas have applied all earlier writes to s.
 func (s *Server) Replicated(ctx context.Context, replicas int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // longer than the WAIT, unlike the client's default
 	defer cancel()

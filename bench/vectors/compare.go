@@ -12,23 +12,24 @@ const tableHead = `| set | | queries/s at 0.95 (EF) | at 0.99 | µs to insert | 
 |---|---|---|---|---|---|
 `
 
-// contender has all vectors of a set, and finds the wanted nearest for all queries.
+// contender is a vector search implementation under comparison, loaded with a data set. Its search function runs all
+// queries and returns their nearest neighbours.
 type contender struct {
 	name   string
 	cost   cost
 	search func(ef int) (found []int, took time.Duration, err error)
 
-	efforts [len(recalls)]int // the least EF for each recall; 0: none
+	efforts [len(recalls)]int // lowest EF found to reach each target in recalls; 0 if not reached
 	best    float64           // the highest recall that was seen
 }
 
-// cost is what all vectors take.
+// cost is the CPU time and memory needed to index a whole data set.
 type cost struct {
-	Insert            time.Duration // of all processors
-	Resident, Counted int64         // bytes by the system; by MEMORY USAGE
+	Insert            time.Duration // CPU time of all threads
+	Resident, Counted int64         // bytes according to the operating system and to MEMORY USAGE
 }
 
-// recallOf returns how much of the truth was found.
+// recallOf returns the fraction of the true nearest neighbours that the queries found.
 func recallOf(found, truth []int) float64 {
 	hits := 0
 	for i, n := range truth {
@@ -39,7 +40,8 @@ func recallOf(found, truth []int) float64 {
 	return float64(hits) / float64(len(truth))
 }
 
-// findEfforts raises EF by an eighth at a time. It gives up when twice the EF has found hardly more.
+// findEfforts finds the search effort (EF) that reaches each target recall, by raising EF in steps of an eighth. It
+// gives up when doubling EF has barely improved the recall.
 func (who *contender) findEfforts(d *data) error {
 	const stepsToDouble = 6
 	var seen []float64

@@ -17,15 +17,15 @@ import (
 
 const (
 	queries = 1000
-	wanted  = 10 // of each query
+	wanted  = 10 // nearest neighbours per query
 )
 
-// data is a set of vectors of length 1, and its queries, in a file.
+// data is a benchmark data set of unit vectors followed by query vectors, in a memory-mapped file.
 type data struct {
 	name, path string // path begins the names of all files of the set
 	count, dim int
 	floats     []byte
-	truth      []int // for each query, the wanted nearest
+	truth      []int // exact nearest neighbours of each query, concatenated
 }
 
 func openData(dir, name string) (*data, error) {
@@ -53,8 +53,9 @@ func (d *data) vector(i int) []float32 {
 	return unsafe.Slice((*float32)(unsafe.Pointer(&d.blob(i)[0])), d.dim)
 }
 
-// write makes vectors in 500 groups of different size, which spread in 32 or 48 directions, with some noise in all.
-// If they share a direction, two of them have a cosine of 0.7 on average, as with many models.
+// write generates the data set's file. The vectors form 500 clusters of different sizes in a subspace of 32 or 48
+// dimensions, with some noise in all dimensions. If isShared is true, a common component gives them a mean cosine
+// similarity of 0.7, as in many embedding models.
 func (d *data) write(isShared bool) error {
 	r := rand.New(rand.NewPCG(7, uint64(d.dim)))
 	normal := func(v []float32, scale float64) []float32 {
@@ -111,7 +112,8 @@ func unit(v []float32) []float32 {
 	return v
 }
 
-// kept returns what a file has, after it has filled a missing one by work.
+// kept returns the result that is cached in the JSON file at path. If the file is missing, it calls work and caches
+// the result.
 func kept[T any](path string, work func() (T, error)) (result T, err error) {
 	text, err := os.ReadFile(path)
 	if err == nil {

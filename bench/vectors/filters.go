@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// byNearness returns the numbers below n, by how near these vectors are to the first query.
+// byNearness ranks the n vectors that start at index first by their similarity to the first query. It returns their
+// offsets from that index, nearest first.
 func byNearness(d *data, first, n int) []int {
 	order, cosines := make([]int, n), make([]float32, n)
 	for i := range order {
@@ -24,8 +25,9 @@ func byNearness(d *data, first, n int) []int {
 	return order
 }
 
-// measureFilters prints Foxtail's least recall with the default EF, against the same search with TRUTH. The filters
-// leave from a half to a thousandth of the vectors: any of them, those nearest to the queries, or the farthest.
+// measureFilters prints Foxtail's lowest recall for filtered searches at the default EF, relative to an exact search
+// (TRUTH). The filters match from a half to a thousandth of the vectors, chosen arbitrarily, nearest to the queries,
+// or farthest from them.
 func measureFilters(ctx context.Context, s *server.Server, d *data) error {
 	order, asked := byNearness(d, 0, d.count), byNearness(d, d.count, queries)[:50]
 	err := load.Each(ctx, s.Addr, d.count, func(buf []byte, rank int) []byte {

@@ -17,7 +17,7 @@ import (
 //go:embed hnswlib.cc.txt
 var hnswlibSource string
 
-// library is a process with hnswlib.
+// library holds the pipes to the child process that runs hnswlib.
 type library struct {
 	in  io.WriteCloser
 	out *bufio.Reader
@@ -74,7 +74,8 @@ func (l *library) fill(d *data) (c cost, err error) {
 	return c, err
 }
 
-// ask returns the numbers of an answer, and the processor time that it took.
+// ask sends a command to the hnswlib process, and returns the integers in the reply and the CPU time that the command
+// took.
 func (l *library) ask(verb, argument string) (numbers []int, took time.Duration, err error) {
 	if _, err := fmt.Fprintln(l.in, verb, argument); err != nil {
 		return nil, 0, err

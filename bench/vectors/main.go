@@ -2,8 +2,8 @@
 //
 //	go run ./bench/vectors -redis redis-server 100000x128 100000x768s
 //
-// A set is so many vectors of so many dimensions; with "s", they share a direction. It needs g++ and hnswlib's headers.
-// docs/reference/benchmarks.md explains the figures.
+// Each argument names a data set as COUNTxDIMENSIONS. With the suffix "s", the vectors share a common component. The
+// program needs g++ and hnswlib's headers. docs/reference/benchmarks.md explains the figures.
 //
 //	data.go         the vectors
 //	hnswlib.go      the library, in a process of its own
@@ -77,7 +77,7 @@ func run(ctx context.Context, opt options, names []string) (err error) {
 	return nil
 }
 
-// measure prints the rows of one set.
+// measure benchmarks all vector search implementations on the named data set, and prints their table rows.
 func measure(ctx context.Context, opt options, fleet *server.Fleet, name string) (err error) {
 	d, err := openData(opt.keep, name)
 	if err != nil {

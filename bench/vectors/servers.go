@@ -62,7 +62,8 @@ func ask(ctx context.Context, s *server.Server, args ...string) (client.Value, e
 	return client.Ask(ctx, s.Addr, nil, args)
 }
 
-// fill adds all vectors, and waits until they have their links.
+// fill adds the data set's vectors to s, waits until the HNSW graph is complete, and returns the CPU time and memory
+// used.
 func fill(ctx context.Context, s *server.Server, d *data, form string) (c cost, err error) {
 	empty, errRSS := s.RSS()
 	began, errCPU := s.CPU()
@@ -86,7 +87,8 @@ func fill(ctx context.Context, s *server.Server, d *data, form string) (c cost, 
 	return cost{Insert: ended - began, Resident: full - empty, Counted: counted.Int}, errors.Join(errCPU, errRSS, err)
 }
 
-// awaitLinks waits until VINFO shows no vector that waits for links. Redis has no such field.
+// awaitLinks waits until VINFO shows that every vector is in the HNSW graph. It returns at once for Redis, which has
+// no links-pending field.
 func awaitLinks(ctx context.Context, s *server.Server) error {
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -113,7 +115,8 @@ func serverContender(ctx context.Context, name string, s *server.Server, d *data
 	}}
 }
 
-// similar returns the wanted nearest of each of some queries; -1 for each that is missing.
+// similar runs VSIM for the listed queries, and returns the concatenated indexes of their nearest neighbours. A short
+// reply is padded with -1.
 func similar(ctx context.Context, s *server.Server, d *data, which []int, options ...string) (found []int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

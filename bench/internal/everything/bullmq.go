@@ -17,9 +17,9 @@ import (
 //go:embed bullmq.js
 var bullProgram string
 
-const bullJobs = 1000 // in one reading
+const bullJobs = 1000 // jobs per measured round
 
-// bullRow is a phase of BullMQ's job cycle with jobs of a size.
+// bullRow is a BullMQ benchmark case: the measured phase ("add" or "process") and the job size in bytes.
 type bullRow struct {
 	name, phase string
 	bytes       int

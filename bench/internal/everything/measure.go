@@ -23,7 +23,7 @@ type Options struct {
 	Progress  func(line string)
 }
 
-// runner has the servers of a run.
+// runner holds the options, the two compared servers and the results of one call of Run.
 type runner struct {
 	Options
 	ours, theirs *server.Server // theirs is nil without a reference
@@ -76,7 +76,8 @@ func (r *runner) startTheirs(ctx context.Context, directives ...string) (*server
 	return r.Fleet.StartRedisBinary(ctx, r.Reference, directives...)
 }
 
-// compare measures one workload.
+// compare measures the CPU time per operation of a workload on Foxtail and on its baseline, and stores both times in
+// result.
 func (r *runner) compare(ctx context.Context, w workload, result *Result) error {
 	ours := &session{workload: w, server: r.ours}
 	defer ours.close()
@@ -115,7 +116,8 @@ func (r *runner) compare(ctx context.Context, w workload, result *Result) error 
 	return err
 }
 
-// start opens the session and tries a few operations. If value is not nil, it replaces the server's own.
+// start opens the session and runs a few trial operations. It returns the text that replaces %v in the request
+// templates: *value, or the server's reply to the row's value command if value is nil.
 func (s *session) start(ctx context.Context, clients int, value *string) (string, error) {
 	if err := s.open(ctx, clients); err != nil {
 		return "", err
@@ -140,7 +142,8 @@ func (r *runner) lacks(err error) bool {
 	return errors.As(err, &reply) && (!r.table.isExpected() || strings.Contains(string(reply), "unknown command"))
 }
 
-// calibrate warms up the servers, and returns the number of operations in a reading.
+// calibrate warms up the servers, and returns the number of operations that costs the slower server about r.Reading of
+// CPU time.
 func (r *runner) calibrate(sessions []*session) (int, error) {
 	depth := pipeline
 	if sessions[0].plain != "" {
@@ -165,8 +168,8 @@ func (r *runner) calibrate(sessions []*session) (int, error) {
 	return count, nil
 }
 
-// alternate takes the readings of Foxtail (side 0) and its baseline, if there are two sides. The side that is first
-// changes with each round.
+// alternate calls read in each round for Foxtail (side 0) and, if sides is 2, for the baseline (side 1). It stores the
+// medians in result. The sides take turns at going first.
 func (r *runner) alternate(sides int, result *Result, read func(side int) (seconds float64, err error)) error {
 	readings := make([][]float64, sides)
 	for round := range r.Rounds {

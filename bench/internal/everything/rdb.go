@@ -62,7 +62,7 @@ func (r *runner) loadRDB(ctx context.Context, file rdbFile, result *Result) erro
 	})
 }
 
-// save lets a server write the file, and returns its path.
+// save fills a server with the data that file describes, runs SAVE, and returns the path of the RDB file.
 func save(ctx context.Context, writer *server.Server, file rdbFile) (string, error) {
 	s := &session{workload: workload{row{setup: file.fill}, file.size}, server: writer}
 	defer s.close()

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// family is a list of rows that work on the same data. Each row is measured at each size.
+// family is a group of benchmark cases (rows) that use the same data. Each case is measured at each of the sizes.
 type family struct {
-	fill  string // creates the key k%k
-	other string // creates the key o%k, for the rows that name it
+	fill  string // command template that creates the main key, k%k
+	other string // command template that creates a second key, o%k, for the rows that use it
 	sizes []size
 	rows  []row
 }
@@ -19,10 +19,11 @@ type size struct {
 	label string
 	n     int    // %N: elements or bytes per key
 	keys  int    // 1, or a multiple of the number of connections, so that one connection sends all requests of a key
-	text  string // %T
+	text  string // replaces %T in command templates
 }
 
-// row is one operation. Its strings are templates, except for name. Only send and waiter are measured.
+// row is the benchmark case of one operation. All string fields except name are command templates (see template). Only
+// the commands in send and waiter are measured.
 type row struct {
 	name string // default: the first word of send
 	send string
@@ -31,21 +32,22 @@ type row struct {
 	value   string // runs once; Foxtail's reply is %v for both servers
 	connect string // runs once on each connection
 
-	// before and after keep the data in a steady state: they run for each operation of a pass, before and after the
-	// pass. If the row uses %j or %n, a pass has many operations per key; otherwise it has one.
+	// before and after are unmeasured commands that keep the data in a steady state. They run once per operation,
+	// before and after each batch of measured operations (a pass). If the row uses %j or %n, a pass has many
+	// operations per key; otherwise it has one.
 	before, after string
 
-	waiter string // a blocking command on another connection, which send serves
+	waiter string // a blocking command on another connection, which the command in send unblocks
 	listen string // the command of %N subscribers, each of which gets one message per operation
 	plain  string // the baseline is this request to Foxtail, instead of send to the reference server
 
 	zero bool // a reply may be nil, empty, zero or negative, which otherwise means that the operation found no data
 }
 
-// refill, as a row's before, recreates the key with the family's fill.
+// refill is a special value of row.before that deletes the key and recreates it with the commands in family.fill.
 const refill = "refill"
 
-// workload is a row at one size.
+// workload is a benchmark case combined with one data size.
 type workload struct {
 	row
 	size
@@ -78,7 +80,8 @@ func workloads() (all []workload) {
 	return all
 }
 
-// passLimit is the highest number of operations between before and after.
+// passLimit returns the maximum number of measured operations in one batch, between the preparing commands (w.before)
+// and the cleanup commands (w.after).
 func (w workload) passLimit() int {
 	switch all := w.before + w.send + w.after; {
 	case all == w.send:
@@ -89,7 +92,8 @@ func (w workload) passLimit() int {
 	return w.keys
 }
 
-// elements are the usual sizes of a collection: one in the packed encoding and one beyond it.
+// elements returns the two standard collection sizes: 10 elements, which fit the packed encoding, and 1000, which do
+// not.
 func elements(kind string) []size {
 	return []size{{label: kind + " of 10", n: 10, keys: 2000}, {label: kind + " of 1000", n: 1000, keys: 20}}
 }

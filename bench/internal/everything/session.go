@@ -15,7 +15,7 @@ import (
 const (
 	connections  = 20
 	pipeline     = 10
-	deepPipeline = 64   // of a comparison with a plain request, which is about throughput
+	deepPipeline = 64   // pipeline depth for rows that compare throughput with row.plain
 	heavyBytes   = 4096 // an operation whose requests and replies are longer is not pipelined
 	patience     = 2 * time.Minute
 )
@@ -26,7 +26,7 @@ type session struct {
 	server *server.Server
 	depth  int // operations in a pipeline
 	serial int // operations so far
-	bytes  int // of the requests and replies of the last operations
+	bytes  int // size of the requests and replies of the latest operations
 
 	sends, befores, afters, waits template
 
@@ -65,7 +65,7 @@ func (s *session) open(ctx context.Context, clients int) (err error) {
 	return s.exchange(compile(s.setup, s.size, ""), s.keys, pipeline, true)
 }
 
-// askValue runs the row's value command.
+// askValue sends the command in s.value, if any, and returns the reply, which replaces %v in the request templates.
 func (s *session) askValue() (string, error) {
 	if s.value == "" {
 		return "", nil
@@ -117,7 +117,8 @@ func (s *session) once(c *conn, text string) error {
 	return s.receive(c, t, 1, true)
 }
 
-// run does count operations, in as many passes as the steady state needs.
+// run executes count operations and returns their cost. It splits them into batches of at most passLimit operations,
+// and runs the preparing and cleanup commands around each batch.
 func (s *session) run(count int) (sum cost, err error) {
 	for ; count > 0; count -= s.passLimit() {
 		n := min(count, s.passLimit())
@@ -146,7 +147,7 @@ func (s *session) run(count int) (sum cost, err error) {
 	return sum, nil
 }
 
-// measured sends the measured requests of n operations, and receives all that they cause.
+// measured sends the measured requests of n operations, and reads all resulting replies and pub/sub messages.
 func (s *session) measured(n int) error {
 	s.bytes = 0
 	if s.waiter != "" {
@@ -169,8 +170,8 @@ func (s *session) measured(n int) error {
 	return err
 }
 
-// exchange sends a template for n operations. Operation j uses connection j modulo their number, and each connection
-// gets its next pipeline as soon as the replies to the previous one are read.
+// exchange sends the commands of t for n operations, distributed round-robin over the connections, and checks the
+// replies. Each connection sends its next pipeline as soon as the replies to the previous pipeline are read.
 func (s *session) exchange(t template, n, depth int, zero bool) error {
 	if len(t.commands) == 0 {
 		return nil
@@ -191,7 +192,8 @@ func (s *session) exchange(t template, n, depth int, zero bool) error {
 	return nil
 }
 
-// serveWaiters lets every waiter block, and then sends the requests that serve them.
+// serveWaiters runs n blocking operations. It sends the blocking command on each waiter connection, and then sends the
+// requests that unblock those connections.
 func (s *session) serveWaiters(n int) error {
 	for first := 0; first < n; first += len(s.senders) {
 		count := min(len(s.senders), n-first)
@@ -233,7 +235,8 @@ func (s *session) transmit(c *conn, t template, first, end int) (count int, err 
 	return count, err
 }
 
-// firstSerial is the first value of %n. It is above every %i, so it can continue the IDs of a stream.
+// firstSerial is the first operation number (%n in templates). It exceeds every index used to create the data (%i), so
+// operation numbers are valid as new stream IDs.
 const firstSerial = 1_000_000
 
 // receive reads and checks the replies to count operations.

@@ -25,7 +25,7 @@ type Result struct {
 
 // Table is the outcome of a run.
 type Table struct {
-	Reference string // its version; empty: none
+	Reference string // version of the reference server; empty if there is none
 	Results   []Result
 }
 

@@ -22,21 +22,23 @@ import (
 //	%j %n        the number of the operation: in its pass, and among all operations of the workload
 type template struct {
 	pieces   []piece
-	commands []string // their names
+	commands []string // name of each command, in order
 }
 
-// piece is encoded text, followed by a word that differs between operations unless it is empty.
+// piece is a segment of a request template: fixed RESP bytes, followed by an optional argument whose placeholders are
+// filled in for each operation.
 type piece struct {
 	fixed []byte
 	word  string
 }
 
-// operation has the numbers that differ between the operations of a workload.
+// operation holds one operation's values for the template placeholders %k, %e, %j and %n.
 type operation struct{ key, element, inPass, serial int }
 
 var tokenPattern = regexp.MustCompile(`(?s)'[^']*'|;|[^\s;]+`)
 
-// compile translates the notation. It panics at a malformed template, which is a mistake in a table of this package.
+// compile parses text, which uses the notation described at the type template. It panics if text is malformed, because
+// all templates come from this package's own tables.
 func compile(text string, s size, value string) template {
 	sized := strings.NewReplacer("%N", strconv.Itoa(s.n), "%M", strconv.Itoa(s.n/2), "%L", strconv.Itoa(s.n-1))
 	tokens := tokenPattern.FindAllString(text, -1)
@@ -88,7 +90,7 @@ func (t *template) add(words []string, text, value string, random *rand.Rand) {
 	}
 }
 
-// repeat expands the repetitions.
+// repeat replaces each group "N*( ... )" in tokens with N copies of the group's contents.
 func repeat(tokens []string, random *rand.Rand) (out []string) {
 	for at := 0; at < len(tokens); at++ {
 		count, ok := strings.CutSuffix(tokens[at], "*(")
@@ -113,7 +115,8 @@ func repeat(tokens []string, random *rand.Rand) (out []string) {
 	return out
 }
 
-// indexed fills in the last placeholder of a word, if that depends on repetition i of n.
+// indexed returns word with its last placeholder filled in for repetition i of n. A placeholder that does not depend
+// on the repetition is left unchanged.
 func indexed(word string, i, n int, random *rand.Rand) string {
 	at := strings.LastIndexByte(word, '%')
 	if at < 0 || word[0] == '\'' {

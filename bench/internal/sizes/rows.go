@@ -9,16 +9,16 @@ import (
 // Row is one kind of data at one size.
 type Row struct {
 	Name     string
-	Elements int // of each key
+	Elements int // number of elements per key
 
 	// command and element are the words of a request and of each element in it. KEY stands for a key of 16 bytes, COUNT
 	// for the number of elements in the request, NUMBER for a scattered integer, and <n> for a unique text of n bytes.
 	command, element string
 	perRequest       int
-	bytes            int // of an element, roughly, to choose the number of keys
+	bytes            int // approximate size of an element, used to choose the number of keys
 }
 
-// Rows returns everything that is measured.
+// Rows returns every combination of data type and size whose memory is measured.
 func Rows() (rows []Row) {
 	add := func(name, command, element string, perRequest, bytes int, sizes ...int) {
 		for _, n := range sizes {
@@ -45,7 +45,8 @@ func Rows() (rows []Row) {
 	return rows
 }
 
-// requests returns a function that appends request number i of those that fill the keys from firstKey on.
+// requests returns a generator of the requests that create the row's keys, starting at key number firstKey. The
+// generator appends request i to buf.
 func (r Row) requests(firstKey int) func(buf []byte, i int) []byte {
 	command, element := strings.Fields(r.command), strings.Fields(r.element)
 	padding, perKey := strings.Repeat("x", 1<<13), r.Elements/r.perRequest

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Measure loads about so many bytes into an empty server, and returns the resident bytes per key. The figure is the
-// growth during the last three quarters of the keys, so that buffers of a fixed size do not count as data.
+// Measure loads roughly the given number of bytes into an empty server, and returns the resident bytes per key. It
+// counts only the growth during the last three quarters of the keys, to exclude fixed-size buffers.
 func (r Row) Measure(ctx context.Context, s *server.Server, bytes int) (perKey float64, err error) {
 	const keyBytes = 100
 	quarter := max(1, bytes/(keyBytes+r.Elements*r.bytes)/4)

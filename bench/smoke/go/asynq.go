@@ -10,8 +10,8 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// asynqJobs runs plain, delayed, unique and failing jobs. Each is done, a failing one
-// after its retries. With long, jobs are added all the time.
+// asynqJobs tests the asynq library with plain, delayed, unique and failing jobs, and checks that jobs complete, after
+// retries if necessary. It keeps adding jobs for the duration t.long.
 func asynqJobs(t task) error {
 	c, err := t.connect(2)
 	if err != nil {
@@ -67,8 +67,7 @@ type doneJobs struct {
 	runs  map[string]int
 }
 
-// add enqueues a job under an ID, so that it may be added again where it is not
-// known whether it was.
+// add enqueues a job with its name as the task ID, so that the request can be retried when its outcome is unknown.
 func (j *doneJobs) add(t task, client *asynq.Client, name string, opts ...asynq.Option) error {
 	for {
 		_, err := client.EnqueueContext(t.ctx, asynq.NewTask(name, nil), append(opts, asynq.TaskID(name))...)

@@ -27,7 +27,7 @@ func documents(t task) error {
 	return nil
 }
 
-// replied compares the reply to a command, as fmt prints it.
+// replied returns an error unless cmd succeeded and its result, formatted by fmt.Sprint, equals want.
 func replied[T any](cmd interface {
 	Result() (T, error)
 	Name() string
@@ -87,7 +87,8 @@ func searchHelpers(t task, c *redis.Client) error {
 		replied(c.FTDropIndex(t.ctx, "items"), "OK"))
 }
 
-// findEach adds documents, and each search counts all that were acknowledged.
+// findEach adds documents for the duration t.long, and checks after each write that a search counts every acknowledged
+// document.
 func findEach(t task, c *redis.Client) error {
 	err := c.FTCreate(t.ctx, "log", &redis.FTCreateOptions{OnJSON: true, Prefix: []any{"log:"}},
 		&redis.FieldSchema{FieldName: "$.n", As: "n", FieldType: redis.SearchFieldTypeNumeric}).Err()

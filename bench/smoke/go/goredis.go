@@ -92,8 +92,8 @@ func pubsub(t task, c *redis.Client) error {
 	return nil
 }
 
-// streamGroup has two consumers share what is added: one claims what the other left
-// undone.
+// streamGroup tests a consumer group with two consumers, one of which claims the entries that the other has not
+// acknowledged.
 func streamGroup(t task, c *redis.Client) error {
 	const entries = 50
 	if err := c.XGroupCreateMkStream(t.ctx, "jobs", "team", "0").Err(); err != nil {
@@ -132,7 +132,7 @@ func streamGroup(t task, c *redis.Client) error {
 	return errors.Join(err, equal("claimed", int64(len(claimed)), pending.Count), equal("of", len(pending.Consumers), 1))
 }
 
-// replies of the shapes that differ between the protocols.
+// replies checks the reply types that differ between RESP2 and RESP3, such as maps, doubles and nulls.
 func replies(t task, c *redis.Client) error {
 	p := c.Pipeline()
 	p.HSet(t.ctx, "h", "a", 1, "b", 2)
@@ -147,8 +147,8 @@ func replies(t task, c *redis.Client) error {
 		equal("missing", missing.Err(), error(redis.Nil)), equal("members", len(members.Val()), 0), equal("info", len(info.Val()) > 0, true))
 }
 
-// count increments for long: the counter ends between what was acknowledged and
-// what was sent.
+// count sends INCR for the duration t.long. It checks that the final counter lies between the numbers of acknowledged
+// and of sent increments.
 func count(t task) error {
 	c := redis.NewClient(&redis.Options{Addr: t.addr, MaxRetries: -1}) // a retried INCR would count twice
 	defer c.Close()

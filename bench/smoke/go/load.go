@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// load sends 500 requests a second, whether or not replies come: a SET and a GET of what the one before has
-// set. It prints what load.js and load.py print as well, with the latencies after the first second:
+// load sends 500 requests per second without waiting for replies, alternating between a SET and a GET of the same key.
+// It prints a summary in the format of load.js and load.py, whose latencies exclude the first second:
 //
 //	NAME requests N errors N lost N p50 MS p99.9 MS
 func load(t task) error {

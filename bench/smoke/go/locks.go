@@ -20,16 +20,17 @@ const (
 // lockers are clients that take one lock with redislock, and a fencing token from a counter while they hold it.
 type lockers struct {
 	mu     sync.Mutex
-	told   int64          // the highest token
-	tokens map[int64]bool // all of them
-	until  time.Time      // for how long the last holder has the lock, unless it releases that before
+	told   int64          // highest fencing token issued so far
+	tokens map[int64]bool // every fencing token issued so far
+	until  time.Time      // earliest expiry of the current holder's lock; zero after a release
 	holder int
 
 	given, fallen, twice, together, stale int
 	stored                                int64 // the highest token that the guarded store has seen
 }
 
-// locks runs lockers for so many seconds. They find the master by Sentinel.
+// locks lets clients compete for one lock for the given number of seconds, and checks mutual exclusion and fencing
+// tokens. The clients find the master through Sentinel.
 func locks(seconds string, sentinels []string) error {
 	n, err := strconv.Atoi(seconds)
 	if err != nil {
@@ -80,9 +81,9 @@ func (l *lockers) once(c *redis.Client, id int) {
 	if err == nil {
 		l.got(token, before)
 		switch rand.IntN(50) {
-		case 0: // it dies
+		case 0: // simulate a crash of the holder
 			return
-		case 1: // it is paused, and does not know
+		case 1: // simulate a pause that outlasts the lock
 			time.Sleep(2 * lockTime)
 		}
 		l.write(token)
@@ -91,7 +92,7 @@ func (l *lockers) once(c *redis.Client, id int) {
 	lock.Release(ctx) // an error means that its time is over
 }
 
-// obtain tries until it has the lock. asked is when the request was sent that got it.
+// obtain retries until it acquires the lock, and also returns the time at which the successful request was sent.
 func obtain(ctx context.Context, c *redis.Client) (lock *redislock.Lock, asked time.Time, err error) {
 	for {
 		asked = time.Now()
@@ -103,7 +104,8 @@ func obtain(ctx context.Context, c *redis.Client) (lock *redislock.Lock, asked t
 	}
 }
 
-// has notes a holder. The last one has the lock for a time that it knows, or has begun to release it.
+// has records that client id acquired the lock. It counts a violation if the previous holder's lock has not expired
+// and that holder has not begun to release it.
 func (l *lockers) has(id int, asked time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +141,8 @@ func (l *lockers) got(token, before int64) {
 	l.told = max(l.told, token)
 }
 
-// write is one to the store that the lock guards.
+// write simulates a write to the store that the lock guards, and counts the write as stale if the store has seen a
+// higher fencing token.
 func (l *lockers) write(token int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

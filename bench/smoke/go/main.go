@@ -4,9 +4,8 @@
 //	smoke go-redis|rueidis|asynq|redsync|{documents,vectors}-go-redis PORT [SECONDS]
 //	smoke locks SECONDS SENTINEL...
 //
-// FLUSHDB is the first thing each does. With SECONDS those that can go on
-// working for so long, while the caller kills nodes; what they add then is what
-// must not be lost.
+// Each test starts with FLUSHDB. With SECONDS, the tests that support it keep writing for that long while the caller
+// kills nodes, and check that no acknowledged write is lost.
 package main
 
 import (
@@ -21,11 +20,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// task is one program.
+// task holds the parameters of one client library's smoke test.
 type task struct {
 	ctx  context.Context
 	addr string
-	long time.Duration // how long to go on; 0: not at all
+	long time.Duration // duration of the sustained workload; 0 skips it
 }
 
 var tasks = map[string]func(task) error{
@@ -57,7 +56,7 @@ func main() {
 		seconds, _ = strconv.Atoi(os.Args[3])
 	}
 	long := time.Duration(seconds) * time.Second
-	// asynq gives up to 90 s later to another worker what one took whose connection was lost.
+	// asynq takes up to 90 s to reassign the job of a worker that lost its connection.
 	ctx, cancel := context.WithTimeout(context.Background(), long+100*time.Second)
 	defer cancel()
 	if err := tasks[os.Args[1]](task{ctx, "127.0.0.1:" + os.Args[2], long}); err != nil {
@@ -102,7 +101,7 @@ func equal[T comparable](what string, got, want T) error {
 
 var errTimeout = errors.New("waited too long")
 
-// until polls for a state.
+// until polls the condition until it holds, ctx ends, or it returns an error that is not expected during a failover.
 func until(ctx context.Context, is func() (bool, error)) error {
 	for {
 		ok, err := is()

@@ -62,8 +62,8 @@ func dialReady(addr string) (net.Conn, error) {
 	return node, err
 }
 
-// pass copies one direction. An end that came with the last bytes leaves with them, as if there were no program in
-// between.
+// pass copies one direction of a proxied connection. If the FIN arrives together with the last bytes, both are
+// forwarded together, as on a direct connection.
 func pass(to, from net.Conn) {
 	out, in := to.(*net.TCPConn), from.(*net.TCPConn)
 	buf := make([]byte, 64<<10)

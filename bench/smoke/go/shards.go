@@ -10,7 +10,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// store is what a library does in the test of shards.
+// store adapts a client library's SET and GET for the sharding test.
 type store struct {
 	set func(ctx context.Context, key string) error
 	get func(ctx context.Context, key string) (string, error)
@@ -35,7 +35,8 @@ func rueidisStore(t task, alone bool) (store, error) {
 	}, err
 }
 
-// shards does what shards.js does, by the library of that name.
+// shards returns a test that writes keys through the named client library and checks that no acknowledged write is
+// lost. It is the Go counterpart of shards.js.
 func shards(library string) func(task) error {
 	return func(t task) (err error) {
 		var s store

@@ -109,7 +109,8 @@ func setHelpers(t task, c *redis.Client) error {
 	return errors.Join(err, infoErr, equal("VINFO", fmt.Sprint(info["quant-type"], " ", info["size"]), "f32 2"))
 }
 
-// findEachVector adds vectors to an index and a set. Each is the nearest to itself as soon as it is acknowledged.
+// findEachVector adds vectors to a search index and a vector set. After each acknowledged write, it checks that both
+// return the new vector as its own nearest neighbour.
 func findEachVector(t task, c *redis.Client) error {
 	numbers := make([]float32, 32)
 	err := createVectorIndex(t, c, "log",
