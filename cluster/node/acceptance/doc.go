@@ -1,6 +1,5 @@
-// Package acceptance tests the built binary from outside: real processes, real
-// files, real faults. It has no code of its own. Histories of what clients saw
-// are proven linearizable, and a ledger of what was acknowledged is read back.
+// Package acceptance tests the built binary from outside, with real processes, files and faults. It contains only
+// tests. They check that client histories are linearizable, and that every acknowledged write can be read back.
 //
 //	go test ./cluster/node/acceptance                   the basic faults, once or twice each
 //	TEST_LONG=1 go test ./cluster/node/acceptance       all tests, with a few rounds of each; needs a quiet machine

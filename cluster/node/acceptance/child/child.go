@@ -7,12 +7,12 @@
 // reads from a pipe of the test binary. When the binary ends, the kernel closes the pipe, and the shell kills the
 // group. Unlike Linux' signal at a parent's death, this reaches grandchildren, and works on each Unix.
 //
-// A test still ends what it has started, so that the next tests have the machine.
+// A test should still stop its own processes, so that they do not slow down later tests.
 package child
 
 import "os/exec"
 
-// Command is exec.Command for a process that ends with this one at the latest.
+// Command is like exec.Command, but the child process is killed when the calling process exits.
 func Command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	Tie(cmd)

@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// Tie makes a command that has not started end with this process at the latest. If it can't, Start says why.
+// Tie arranges for cmd to be killed when the calling process exits. Call it before cmd.Start, which returns the error
+// if Tie failed.
 func Tie(cmd *exec.Cmd) {
 	shell, err := watcher()
 	if err != nil {
@@ -22,11 +23,12 @@ func Tie(cmd *exec.Cmd) {
 	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pgid = true, shell.Process.Pid
 }
 
-// watch kills its own group at the end of its input. It ignores the SIGHUP that a group with a paused member gets
-// when it loses its parent, and prints a line once it does.
+// watch is a shell script that kills its process group when its standard input closes. It ignores SIGHUP, which the
+// kernel sends to an orphaned group that has a stopped member, and then prints a line to signal that it is ready.
 const watch = `trap '' HUP; echo; read nothing; kill -s KILL 0`
 
-// watcher returns the running shell. The Cmd holds its input open.
+// watcher starts, once, the shell that kills the child processes when the test binary exits. The returned Cmd keeps
+// the shell's standard input open.
 var watcher = sync.OnceValues(func() (*exec.Cmd, error) {
 	shell := exec.Command("/bin/sh", "-c", watch)
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

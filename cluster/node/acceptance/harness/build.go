@@ -64,8 +64,8 @@ func buildBinary() error {
 			return err
 		}
 	}
-	// go run keeps programs in its cache, so that one package links for all. Only from the second time on, it names the
-	// file there.
+	// go run caches the executable, so all test packages share one link step. The first run may print a temporary
+	// path; only later runs print the path in the cache.
 	for range 2 {
 		var complaints bytes.Buffer
 		cmd := exec.Command("go", append(args, ".")...)
@@ -95,7 +95,7 @@ func ModuleRoot() (string, error) {
 	return filepath.Dir(mod), nil
 }
 
-// FreePort returns an unused port of 127.0.0.1, each only once.
+// FreePort returns an unused port of 127.0.0.1. It never returns the same port twice.
 func FreePort(t testing.TB) int {
 	t.Helper()
 	p, err := process.FreePort()

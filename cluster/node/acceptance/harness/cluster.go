@@ -15,23 +15,23 @@ type Conn = process.Conn
 // Dial connects to an address.
 func Dial(addr string) (*Conn, error) { return process.Dial(addr) }
 
-// Ask connects, sends one command and reads its reply. It waits long enough for a busy machine, and so that a wait
-// for a state can still ask again.
+// Ask connects to addr, sends one command and returns the reply. Its timeout is a third of WaitMax: long enough for a
+// busy machine, but short enough that a polling loop can retry.
 var Ask = func(addr string, args ...string) (client.Value, error) {
 	return process.AskWithin(WaitMax/3, addr, args...)
 }
 
-// WaitMax bounds every wait for a state.
+// WaitMax is the timeout of every wait for a node or cluster to reach an expected state.
 const WaitMax = process.WaitMax
 
-// Cluster is the nodes of one cluster.
+// Cluster is a group of node processes that a test runs. Errors in its methods fail that test.
 type Cluster struct {
 	Nodes []*Node
 	t     testing.TB
 }
 
-// Start starts a cluster of n nodes and waits until all serve reads, and all vote (but
-// one, if n is even).
+// Start starts a cluster of n nodes, and waits until all of them serve reads and are voters. If n is even, one node
+// remains a non-voter.
 func Start(t testing.TB, n int, args ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -44,11 +44,11 @@ func Start(t testing.TB, n int, args ...string) *Cluster {
 	return c
 }
 
-// Add starts one more node, which joins the first one, and waits until it serves
-// reads. Whether it has a vote by then is open.
+// Add starts another node, which joins through the first node, and waits until the new node serves reads. The node may
+// not be a voter yet when Add returns.
 func (c *Cluster) Add(args ...string) *Node {
 	c.t.Helper()
-	if len(c.Nodes)%2 == 1 { // both ways to serve sockets are tried
+	if len(c.Nodes)%2 == 1 { // cover the network code both with and without io_uring
 		args = append(slices.Clone(args), "--io-uring", "no")
 	}
 	n := NewNode(c.t, fmt.Sprintf("node %d", len(c.Nodes)+1), args...)
@@ -61,7 +61,7 @@ func (c *Cluster) Add(args ...string) *Node {
 	return n
 }
 
-// WaitReady waits for all running nodes.
+// WaitReady waits until every running node serves a linearizable read.
 func (c *Cluster) WaitReady() {
 	c.t.Helper()
 	for _, n := range c.Nodes {
@@ -86,7 +86,8 @@ func (c *Cluster) WaitVoters(want int) {
 	}
 }
 
-// Run empties the cluster and lends it to a subtest, which leaves all nodes running. Failures are the subtest's.
+// Run deletes all keys and then runs test as a subtest on this cluster. Errors in the cluster's methods fail the
+// subtest. The subtest must leave all nodes running.
 func (c *Cluster) Run(t *testing.T, name string, test func(*testing.T, *Cluster)) {
 	t.Run(name, func(t *testing.T) {
 		lent := &Cluster{t: t}

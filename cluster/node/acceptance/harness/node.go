@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Node is a process whose failures fail the test.
+// Node is a Foxtail process that a test runs. It wraps process.Node so that errors fail the test.
 type Node struct {
 	*process.Node
 	t testing.TB
@@ -103,7 +103,7 @@ func (n *Node) cleanup() {
 	}
 }
 
-// Within fails the test if a condition does not come about in time.
+// Within polls ask until it returns nil, and fails the test if that takes longer than limit.
 func Within(t testing.TB, limit time.Duration, what string, ask func() error) {
 	t.Helper()
 	for begin := time.Now(); ; time.Sleep(process.PollInterval(time.Since(begin))) {
@@ -117,8 +117,8 @@ func Within(t testing.TB, limit time.Duration, what string, ask func() error) {
 	}
 }
 
-// Do runs a command that must succeed, however busy the machine is. There an election may come at any time, and
-// take longer than requests wait for it: a command that was refused for that is sent again.
+// Do runs a command on n and returns the reply's text, or fails the test. It retries after MASTERDOWN, because on a
+// busy machine an election can start at any time and outlast the node's wait for a leader.
 func Do(t testing.TB, n *Node, args ...string) string {
 	t.Helper()
 	conn, err := Dial(n.Addr())

@@ -28,8 +28,8 @@ func Run(m *testing.M) int {
 	return m.Run()
 }
 
-// RunWaiting is Run for tests that spend most of their time waiting for processes or timers. At least parallelMin of
-// them run in parallel, unless -parallel sets another number than the number of cores.
+// RunWaiting runs the tests like Run, but raises their parallelism to at least parallelMin, for tests that mostly wait
+// for processes or timers. A -parallel value that differs from GOMAXPROCS is left unchanged.
 func RunWaiting(m *testing.M, parallelMin int) int {
 	flag.Parse()
 	cores, parallel := runtime.GOMAXPROCS(0), flag.Lookup("test.parallel").Value

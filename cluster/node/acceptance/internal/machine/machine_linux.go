@@ -19,7 +19,7 @@ import (
 //go:embed boot.sh
 var bootScript string
 
-// Options describe how a machine differs from the smallest one.
+// Options customize the network and the files of a test machine. The zero value gives a minimal machine.
 type Options struct {
 	// HasOwnNetwork gives the machine an empty network namespace. Otherwise the machine shares the test's network.
 	HasOwnNetwork bool
@@ -95,7 +95,8 @@ func (m *Machine) Command(script string) *exec.Cmd {
 	return cmd
 }
 
-// newCgroup returns an empty control group below that of this process, which is all that systemd may manage.
+// newCgroup creates and opens an empty cgroup below this process's cgroup. The test machine's systemd is confined to
+// the new cgroup.
 func newCgroup(t *testing.T) *os.File {
 	all := t.TempDir()
 	if err := syscall.Mount("cgroup2", all, "cgroup2", 0, ""); err != nil {
