@@ -5,8 +5,8 @@ package lua
 type localVar struct {
 	name     string
 	slot     int
-	captured bool // a closure uses it, so it is in a cell
-	numeric  bool // it is always a number, so it is in a register
+	captured bool // a closure uses the variable, so it is stored in a cell
+	numeric  bool // the variable is always a number, so it is stored in frame.registers
 	register int
 }
 
@@ -23,12 +23,13 @@ type proto struct {
 	line     int
 	params   []*localVar
 	vararg   bool
-	argTable *localVar // "arg" of a function with ...
-	// It gets its table if the function uses arg and never uses ... itself.
+	argTable *localVar // the implicit local "arg" of a vararg function
+	// argUsed and dotsUsed record whether the function uses "arg" and "...". The "arg" table is built only if the
+	// function uses "arg" but not "...".
 	argUsed, dotsUsed bool
 	upvals            []upvalDesc
 	slots             int
-	depth             int // how deep the tree is, and so the stack that a call may take
+	depth             int // depth of the syntax tree, which bounds the Go stack that a call uses
 	body              block
 
 	run   execFn

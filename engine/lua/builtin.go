@@ -4,11 +4,11 @@ import "sync"
 
 // The globals and the library tables are read-only, so a VM looks up a name such as type or redis.call only once.
 
-// builtinPath is a global, or a field of a global.
+// builtinPath names a built-in Lua value: a global such as "type", or a library field such as "redis.call".
 type builtinPath struct{ global, field string }
 
-// builtinNumbers numbers the paths that have a value at the highest level. A path without a number is looked up each
-// time.
+// builtinNumbers returns the index in the cache VM.builtins of each built-in name that exists at the highest feature
+// level. Names without an index are looked up on every use.
 var builtinNumbers func() map[builtinPath]uint8
 
 func init() { builtinNumbers = sync.OnceValue(numberBuiltins) } // a declaration would be an initialization cycle
@@ -32,7 +32,8 @@ func numberBuiltins() map[builtinPath]uint8 {
 	return numbers
 }
 
-// builtinNumber returns the number of an expression that is a builtinPath.
+// builtinNumber returns the index in the cache VM.builtins for an expression that names a built-in, such as
+// redis.call. For other expressions, ok is false.
 func builtinNumber(e expr) (number uint8, ok bool) {
 	var path builtinPath
 	if x, isIndex := e.(*eIndex); isIndex {
@@ -48,7 +49,8 @@ func builtinNumber(e expr) (number uint8, ok bool) {
 	return number, ok
 }
 
-// builtin wraps the closure that looks up an expression, if the expression is a builtinPath.
+// builtin adds a per-VM cache to lookUp if e names a built-in, such as redis.call. Otherwise it returns lookUp
+// unchanged.
 func builtin(e expr, lookUp evalFn) evalFn {
 	number, ok := builtinNumber(e)
 	if !ok {
@@ -56,7 +58,7 @@ func builtin(e expr, lookUp evalFn) evalFn {
 	}
 	return func(f *frame) Value {
 		vm := f.vm
-		if vm.script.loading { // with other globals
+		if vm.script.loading { // a function library sees different globals while it loads
 			return lookUp(f)
 		}
 		if v := vm.builtins[number]; v != nil {
@@ -64,7 +66,7 @@ func builtin(e expr, lookUp evalFn) evalFn {
 		}
 		before := vm.stepsTaken()
 		v := lookUp(f)
-		if vm.stepsTaken() == before { // else the lookup has a price, which it must have each time
+		if vm.stepsTaken() == before { // cache only free lookups, so that caching never changes the step count
 			vm.builtins[number] = v
 		}
 		return v

@@ -8,7 +8,7 @@ type thread struct {
 	// setting top back. A list that does not fit is on the heap.
 	stack []Value
 	top   int
-	high  int // the highest top that was asked for
+	high  int // highest stack position requested, even if it did not fit
 
 	frame   *frame     // of the innermost Lua function; the outermost frame is a placeholder
 	calls   int        // active functions, including those of the libraries
@@ -22,7 +22,7 @@ type frame struct {
 	slots []Value // locals; a captured one as a *cell
 	line  int
 	fn    *Function
-	site  *callSite // of the last call that the function has made, for error messages
+	site  *callSite // the function's latest call, for error messages
 	va    []Value
 	ret   []Value
 	tail  *Function // to be called in place of this function (a tail call), with ret as its arguments
@@ -30,7 +30,7 @@ type frame struct {
 	at     int // how many functions were active before this one
 	tails  int // how many tail calls led to this one
 	caller *frame
-	callee *frame // kept for the next call
+	callee *frame // frame that the next call from this function reuses
 
 	registers [registerCount]float64 // locals that are always numbers
 }
@@ -38,12 +38,13 @@ type frame struct {
 const (
 	stackLengthMin = 512
 	stackLengthMax = 32 << 10
-	framesKept     = 64 // for the next run
+	framesKept     = 64 // number of frames kept for reuse by the next script
 )
 
 func newThread(vm *VM, co *Coroutine) thread { return thread{frame: &frame{vm: vm, at: -1}, co: co} }
 
-// push returns a list of n values, which the caller must set.
+// push reserves n values on the stack, or on the heap if the stack is full, and returns them. The caller must
+// initialize the values.
 func (th *thread) push(n int) []Value {
 	from, to := th.top, th.top+n
 	th.high = max(th.high, to)
@@ -54,14 +55,14 @@ func (th *thread) push(n int) []Value {
 	return th.stack[from:to:to]
 }
 
-// list returns a copy of values on the stack.
+// list copies values onto the thread's stack and returns the copy.
 func (th *thread) list(values ...Value) []Value {
 	list := th.push(len(values))
 	copy(list, values)
 	return list
 }
 
-// prepend returns a list of first and rest.
+// prepend pushes and returns a new list that holds the value first, followed by the values in rest.
 func (th *thread) prepend(first Value, rest []Value) []Value {
 	list := th.push(1 + len(rest))
 	list[0] = first
@@ -69,7 +70,8 @@ func (th *thread) prepend(first Value, rest []Value) []Value {
 	return list
 }
 
-// dropUnused drops the references that functions have left behind when they returned.
+// dropUnused clears the stack slots and frames of functions that have returned, so that their values can be garbage
+// collected.
 func (th *thread) dropUnused() {
 	clear(th.stack[th.top:min(th.high, len(th.stack))])
 	th.frame.callee = nil
@@ -92,8 +94,8 @@ func (th *thread) reset() {
 	th.top, th.high, th.calls, th.goCalls = 0, 0, 0, 0
 }
 
-// where returns the position of the function at a level, for the beginning of an error message; empty for
-// a library function.
+// where returns the "chunk:line: " prefix of an error message for the function at the given call stack level (0 is the
+// running function). The prefix is empty for a library function.
 func (vm *VM) where(level int) string {
 	f := vm.frame
 	for at := vm.calls - 1; at >= 0 && level >= 0; at-- {
@@ -120,7 +122,8 @@ func (vm *VM) goSite() *callSite {
 	return f.site
 }
 
-// call calls a value. It panics for errors. The callee may overwrite args.
+// call calls a Lua function or a value with a __call metamethod, and returns the results. Lua errors propagate as
+// panics. The callee may overwrite args.
 func (vm *VM) call(fn Value, args []Value) []Value {
 	f, ok := fn.(*Function)
 	if !ok {
@@ -136,7 +139,8 @@ func (vm *VM) call(fn Value, args []Value) []Value {
 	return vm.callLua(f, args)
 }
 
-// callInner is call for library functions and metamethods.
+// callInner calls fn from a library function or as a metamethod. It charges extra steps, and limits the nesting of
+// such calls to goCallsMax.
 func (vm *VM) callInner(fn Value, args []Value) []Value {
 	if vm.goCalls >= goCallsMax {
 		vm.throw("C stack overflow")
@@ -148,7 +152,8 @@ func (vm *VM) callInner(fn Value, args []Value) []Value {
 	return r
 }
 
-// callForOne is callInner for the first result.
+// callForOne calls fn from a library function or as a metamethod, and returns only the first result, or nil if there
+// is none.
 func (vm *VM) callForOne(fn Value, args ...Value) Value {
 	top := vm.top
 	v := first(vm.callInner(fn, vm.list(args...)))
@@ -158,7 +163,7 @@ func (vm *VM) callForOne(fn Value, args ...Value) Value {
 
 func goCallSteps(args int) int { return 2 + args>>3 }
 
-// enterGo begins the call of a library function.
+// enterGo accounts for a call of a library function: it charges the steps, and checks and increments the call depth.
 func (vm *VM) enterGo(args int) {
 	vm.step(goCallSteps(args))
 	if vm.calls >= callsMax {
@@ -241,7 +246,8 @@ func (f *frame) bind(args []Value) {
 	}
 }
 
-// declare begins the life of a local.
+// declare initializes the local variable v with val: in a new cell if a closure captures v, and otherwise in its
+// register or stack slot.
 func (f *frame) declare(v *localVar, val Value) {
 	switch {
 	case v.captured:

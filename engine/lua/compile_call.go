@@ -4,7 +4,7 @@ package lua
 type exprList struct {
 	single []operand
 	rest   multiFn // the last expression, if it may have any number of values
-	lead   int     // how many values the caller sets in front of the list
+	lead   int     // number of leading slots that the caller fills, such as a method's self
 }
 
 func (c *compiler) list(exprs []expr) *exprList {
@@ -65,13 +65,14 @@ func (c *compiler) multi(e expr) multiFn {
 // callSite is a compiled call.
 type callSite struct {
 	callee  operand    // the function, or the object of a method
-	upvalue int        // the callee, if it is an upvalue; else -1
-	method  *stringKey // nil: the call is no method call
+	upvalue int        // index of the upvalue that holds the callee, or -1
+	method  *stringKey // method name in obj:method(); nil for a plain call
 	args    *exprList
 	line    int
 	isTail  bool
 
-	// What error messages call the callee, the function in short, and the function.
+	// These names appear in error messages: calleeName describes a method's receiver, short is the function's bare
+	// name, and name includes its kind, as in "global 'f'".
 	calleeName, short, name string
 }
 
@@ -96,7 +97,8 @@ func upvalueIndex(e expr) int {
 	return -1
 }
 
-// call pushes the results. A tail call of a Lua function sets f.tail and pushes the arguments instead.
+// call evaluates the callee and the arguments, makes the call, and returns the results. For a tail call of a Lua
+// function, it only sets f.tail and returns the arguments.
 func (s *callSite) call(f *frame) []Value {
 	vm := f.vm
 	var callee, self Value

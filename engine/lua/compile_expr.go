@@ -22,7 +22,7 @@ func (o operand) value(f *frame) Value {
 	return o.eval(f)
 }
 
-// describe returns what error messages call the value of an expression.
+// describe returns the name of an expression for error messages, such as "local 'x'", or "" if it has no name.
 func describe(e expr) string {
 	switch e := e.(type) {
 	case *eLocal:

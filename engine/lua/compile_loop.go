@@ -1,6 +1,7 @@
 package lua
 
-// afterLoop returns how a loop ends whose body has ended with a break or a return.
+// afterLoop converts the control result of a loop's body to that of the whole loop: a break continues after the loop,
+// and a return propagates.
 func afterLoop(ctl control) control {
 	if ctl == broken {
 		return goOn
@@ -115,7 +116,7 @@ func (c *compiler) genFor(s *sGenFor) execFn {
 	}
 }
 
-// generate runs the loop with any generator.
+// generate runs a generic for loop by calling the iterator function next until it returns nil.
 func (l *iteration) generate(f *frame, next, state, key Value) control {
 	vm := f.vm
 	for top := vm.top; ; {
@@ -137,7 +138,8 @@ func (l *iteration) generate(f *frame, next, state, key Value) control {
 	}
 }
 
-// pairs is generate for the generator next. It pays for the calls that it saves.
+// pairs is the fast path of a for loop over pairs(t). It walks the table directly, but charges the same steps as calls
+// of Lua's next would.
 func (l *iteration) pairs(f *frame, t *Table, key Value) control {
 	vm := f.vm
 	for c := (cursor{t: t, key: key, hash: hashOf(key)}); ; {
@@ -156,7 +158,8 @@ func (l *iteration) pairs(f *frame, t *Table, key Value) control {
 	}
 }
 
-// ipairs is generate for the generator of ipairs. It pays for the calls that it saves.
+// ipairs is the fast path of a for loop over ipairs(t). It indexes the table directly, but charges the same steps as
+// calls of the iterator would.
 func (l *iteration) ipairs(f *frame, t *Table) control {
 	vm := f.vm
 	for i := 1; ; i++ {

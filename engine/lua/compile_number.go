@@ -7,7 +7,8 @@ type (
 	condFn   func(f *frame) bool
 )
 
-// termKind says which field of a term has its value. The first three kinds are the expressions of isNumeric.
+// termKind says how a compiled operand (a term) is evaluated, and so which of its fields is used. The first three
+// kinds always yield a number.
 type termKind uint8
 
 const (
@@ -72,7 +73,7 @@ func (c *compiler) term(e expr) term {
 	return term{kind: evaluatedTerm, eval: c.expr(e)}
 }
 
-// asNumber returns the closure of a numeric term.
+// asNumber returns a closure that evaluates t as a float64. The term must be known to be numeric.
 func (t term) asNumber() numberFn {
 	switch n, register := t.constant, t.index; t.kind {
 	case constantTerm:
@@ -162,8 +163,8 @@ func (c *compiler) binaryOp(e *eBin) *binaryOp {
 	return &binaryOp{l: c.term(e.l), r: c.term(e.r), op: e.op, line: e.line, nameL: describe(e.l), nameR: describe(e.r)}
 }
 
-// asValue returns the closure of an arithmetic operator. Go loads and saves much around a call, so the common kinds of
-// operands have closures that do without the call of operands.
+// asValue returns a closure that evaluates the arithmetic operation. Common operand kinds get specialized closures,
+// which avoid the overhead of calling the method b.operands.
 func (b *binaryOp) asValue() evalFn {
 	general := func(f *frame) Value {
 		x, y, l, r, ok := b.operands(f)
@@ -243,7 +244,8 @@ func (b *binaryOp) operands(f *frame) (x, y float64, l, r Value, areNumbers bool
 	return 0, 0, l, r, false
 }
 
-// calculate returns the result of an arithmetic operator: as n if it is a number, else as other.
+// calculate evaluates the arithmetic operation. A numeric result is returned in n with isNumber set; any other result
+// is returned as a Value.
 func (b *binaryOp) calculate(f *frame) (n float64, other Value, isNumber bool) {
 	x, y, l, r, ok := b.operands(f)
 	if ok && b.op != '^' {
@@ -254,7 +256,8 @@ func (b *binaryOp) calculate(f *frame) (n float64, other Value, isNumber bool) {
 	return n, other, isNumber
 }
 
-// convert is the slow path of arithmetic on the results of operands: powers, strings, metamethods and errors.
+// convert is the slow path of arithmetic, for powers, string coercion, metamethods and type errors. The operands are x
+// and y if areNumbers is true, and l and r otherwise.
 func (b *binaryOp) convert(f *frame, x, y float64, l, r Value, areNumbers bool) Value {
 	if areNumbers {
 		return f.vm.num(calculate(b.op, x, y))
@@ -263,7 +266,7 @@ func (b *binaryOp) convert(f *frame, x, y float64, l, r Value, areNumbers bool) 
 	return f.vm.arith(b.op, l, r, b.nameL, b.nameR)
 }
 
-// cond compiles an expression of which only the truth counts.
+// cond compiles e as a condition: the returned closure reports whether the value is neither nil nor false.
 func (c *compiler) cond(e expr) condFn {
 	switch e := e.(type) {
 	case *eParen:

@@ -4,12 +4,12 @@ package lua
 type stringKey struct {
 	text  string
 	hash  uint32
-	value Value // text
+	value Value // text, already converted to a Value
 }
 
 func newStringKey(s string) *stringKey { return &stringKey{s, stringHash(s), s} }
 
-// key returns one stringKey for equal strings, so that most lookups compare only addresses.
+// key interns the string constant s within the chunk, so that most table lookups compare only addresses.
 func (c *compiler) key(s string) *stringKey {
 	if c.keys[s] == nil {
 		c.keys[s] = newStringKey(s)
@@ -24,7 +24,7 @@ func constantText(e expr) (s string, ok bool) {
 	return s, ok
 }
 
-// constantKey returns nil unless an expression is a constant string.
+// constantKey returns the interned table key for e if e is a string constant, and nil otherwise.
 func (c *compiler) constantKey(e expr) *stringKey {
 	if s, ok := constantText(e); ok {
 		return c.key(s)
@@ -38,19 +38,20 @@ func (c *compiler) global(e *eGlobal) evalFn {
 		if v := f.vm.globals.getKey(key); v != nil {
 			return v
 		}
-		if f.vm.script.level >= 2 { // else it has the line of the statement
+		if f.vm.script.level >= 2 { // below feature level 2, errors report the statement's line
 			f.line = line
 		}
 		return f.vm.index(f.vm.globals, key.value, "")
 	}
 }
 
-// element is a table and a key in the source. Closures capture it as one pointer, which is quicker.
+// element is a compiled index expression, obj[key]. Closures capture one pointer to this struct, which is faster than
+// capturing each field.
 type element struct {
 	obj, key operand
 	field    *stringKey // the key, if it is a constant string
 	number   numberFn   // the key, if it is numeric
-	name     string     // of obj
+	name     string     // description of obj for error messages
 	line     int
 }
 
@@ -151,8 +152,8 @@ func (c *compiler) setElement(e *eIndex, value operand, cost, line int) execFn {
 	}
 }
 
-// byteSize rounds a size as the bytecode of Lua does, in a mantissa of three
-// bits (luaO_int2fb): a constructor's table starts with such a size.
+// byteSize returns the initial size of a table whose constructor has n items. Like Lua's bytecode (luaO_int2fb), it
+// rounds n up to a number with a three-bit mantissa.
 func byteSize(n int) int {
 	if n < 8 {
 		return n
@@ -165,11 +166,12 @@ func byteSize(n int) int {
 	return n << e
 }
 
-// itemsPerFlush is LFIELDS_PER_FLUSH of Lua: a constructor adds the items without a key in groups, after
-// those with a key that stand between them. So an item wins over the same number as a key.
+// itemsPerFlush is the batch size in which a table constructor stores positional items (Lua's LFIELDS_PER_FLUSH).
+// Keyed items are stored at once, so a positional item overwrites an item of the same batch that has its index as an
+// explicit key.
 const itemsPerFlush = 50
 
-// addItems adds items after the first n, and returns their new number.
+// addItems stores items at the indexes n+1, n+2 and so on, and returns n + len(items).
 func (t *Table) addItems(n int, items []Value) int {
 	for _, v := range items {
 		n++

@@ -18,18 +18,19 @@ type Coroutine struct {
 	fn     *Function
 	th     thread
 	status string  // suspended, running, normal, dead
-	in     []Value // on the stack of the resumer, so the coroutine copies them to its own
+	in     []Value // arguments of resume; the coroutine copies them from the resumer's stack
 	next   func() ([]Value, bool)
 	stop   func()
-	err    any // what ended it: *luaError, or a panic to pass on
+	err    any // the *luaError that ended the coroutine, or another panic to re-raise
 	yield  func([]Value) bool
-	base   int // goCalls of its thread when it was resumed
+	base   int // th.goCalls at the latest resume; a yield from a deeper call is an error
 }
 
-// coroutineStackLength is small because a script may have many coroutines.
+// coroutineStackLength is the number of values in a coroutine's stack. It is small because a script may have many
+// coroutines.
 const coroutineStackLength = 48
 
-// killed is the panic that unwinds a coroutine of endCoroutines.
+// killed is the panic value that unwinds a coroutine that is still suspended when its script ends.
 type killed struct{}
 
 func (vm *VM) newCoroutine(fn *Function) *Coroutine {
@@ -56,7 +57,8 @@ func (vm *VM) newCoroutine(fn *Function) *Coroutine {
 	return co
 }
 
-// resume continues a coroutine. ok false: ret is the error value.
+// resume runs co until it yields or ends, and returns the yielded or returned values. On failure, ok is false and ret
+// holds the error value.
 func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 	if co.status != "suspended" {
 		return []Value{"cannot resume " + adjective(co.status) + " coroutine"}, false

@@ -2,14 +2,15 @@ package lua
 
 import "slices"
 
-// Each FCALL sees the variables of its library as the library's code leaves them, and pays for running that code. The
-// code cannot see keys, arguments or the host, so it does the same each time. A VM therefore runs it once, keeps the
-// result as an image, and undoes after each call what the call has changed in the image.
+// Each FCALL behaves, and is charged, as if it first ran its library's top-level code. That code cannot see keys,
+// arguments or the host, so its result is always the same. A VM therefore runs the code once, caches the resulting
+// state as an image, and undoes each call's changes to the image.
 
-// image is the state of a VM after the code of a library.
+// image is the cached result of running a function library's top-level code: the registered functions, the log output
+// and the budget consumed.
 type image struct {
 	before, after meters
-	callbacks     map[string]*Function // nil: the library has state that cannot be restored
+	callbacks     map[string]*Function // registered functions; nil if the library cannot be cached
 	logged        []logLine
 	bytes         int
 }
@@ -19,7 +20,7 @@ type logLine struct {
 	text  string
 }
 
-// meters are all counters that the code of a library depends on or changes.
+// meters is a snapshot of the VM's budget and ID counters, which loading a function library depends on or changes.
 type meters struct {
 	steps, later, slice, bytes, unpaused, level int
 	ids                                         uint32
@@ -30,13 +31,14 @@ func (vm *VM) meters() meters {
 }
 
 const (
-	imageBytesMax  = scratchBytesMax // as scripts pay them
+	imageBytesMax  = scratchBytesMax // largest cached library, in metered bytes
 	imagesBytesMax = 2 * imageBytesMax
 	imageOverhead  = 1 << 10
 	entryOverhead  = 64 // of a registered function or a log line
 )
 
-// libraryCache has the images of a VM, and the journal of the current run.
+// libraryCache holds a VM's loaded function libraries, and an undo log of the current script's changes to their tables
+// and upvalues.
 type libraryCache struct {
 	images   map[*Program]*image
 	bytes    int
@@ -46,7 +48,8 @@ type libraryCache struct {
 	cells  []saved[cell]
 }
 
-// saved is an object of an image, and the contents that it gets back after the run.
+// saved is an undo log entry: an object of a cached function library, and the original contents to restore when the
+// script ends.
 type saved[T any] struct {
 	object   *T
 	contents T
@@ -80,7 +83,8 @@ func (vm *VM) callback(p *Program, name string) *Function {
 	return nil
 }
 
-// buildImage is load that keeps the result.
+// buildImage runs the top-level code of the function library p, caches the resulting state if possible, and returns
+// the registered functions.
 func (vm *VM) buildImage(p *Program) []FunctionInfo {
 	cache, im, memory := &vm.libraries, &image{before: vm.meters()}, vm.scratch
 	cache.building, vm.scratch = im, scratch{} // the image outlives the run
@@ -104,7 +108,8 @@ func (vm *VM) buildImage(p *Program) []FunctionInfo {
 	return functions
 }
 
-// noteLog keeps a line of redis.log for the image that is being built, if there is one.
+// noteLog records a redis.log line while a function library is being cached, so that later calls can replay the line.
+// At other times it does nothing.
 func (c *libraryCache) noteLog(level int, text string) {
 	if im := c.building; im != nil {
 		if im.bytes += len(text) + entryOverhead; im.bytes <= imageBytesMax {
@@ -148,7 +153,9 @@ func (vm *VM) share(functions []FunctionInfo) bool {
 	return true
 }
 
-// beforeWrite must precede each change that a script makes to a table that is not writable.
+// beforeWrite must be called before a script changes a table whose access is not writable. It raises an error for a
+// read-only table. For a table of a cached function library, it saves the contents in the undo log and makes the table
+// writable.
 func (vm *VM) beforeWrite(t *Table) {
 	if t.access == readOnly {
 		vm.throw("Attempt to modify a readonly table")
@@ -164,13 +171,14 @@ func (vm *VM) beforeWrite(t *Table) {
 	}
 }
 
-// saveCell must precede each change of a shared cell.
+// saveCell records an upvalue of a cached function library in the undo log. It must be called before a script changes
+// a cell that is marked as shared.
 func (c *libraryCache) saveCell(up *cell) {
 	c.cells = append(c.cells, saved[cell]{up, *up})
 	up.shared = false
 }
 
-// restore undoes the changes that the run has made to an image.
+// restore undoes the script's changes to the tables and upvalues of a cached function library.
 func (c *libraryCache) restore() { c.tables, c.cells = undo(c.tables), undo(c.cells) }
 
 // undo restores the objects of a journal, and returns an empty journal.

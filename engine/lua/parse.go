@@ -81,7 +81,7 @@ func (p *parser) expect(t token) {
 	p.next()
 }
 
-// match expects the token that closes open, which was at a line.
+// match consumes the expected closing token, or raises a syntax error that names the opening token and its line.
 func (p *parser) match(what, open token, line int) {
 	if p.accept(what) {
 		return

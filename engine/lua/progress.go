@@ -1,15 +1,18 @@
 package lua
 
-// Most work pays steps before it starts, and the host gets its turn after each slice of steps. The functions here are
-// for the rest: one operation on a long string, and work that is free below level 5.
+// Most operations charge steps before they start, and the VM calls Host.Pause after a fixed number of steps. The
+// functions in this file cover the remaining work: single operations on long strings, and work that is free below
+// feature level 5.
 
-// pricedLevel is the first level of the engine at which surcharges count against the budget of a script.
+// pricedLevel is the first feature level at which extra work, such as scanning long strings, counts against a script's
+// step budget.
 const pricedLevel = 5
 
 // bytesPerProgress is how many bytes a loop handles between two calls of progress.
 const bytesPerProgress = 32 << 10
 
-// progress counts work that has no price, or that is paid already. The host gets its turn after a slice of such work.
+// progress counts work without charging the script's budget, and calls Host.Pause after every sliceSteps steps of such
+// work. It is for work that is free or already charged.
 func (vm *VM) progress(steps int) {
 	if vm.unpaused += steps; vm.unpaused < sliceSteps || vm.quiet {
 		return
@@ -20,15 +23,16 @@ func (vm *VM) progress(steps int) {
 	}
 }
 
-// atIndex is progress for a loop over a long string or table, at index i.
+// atIndex lets a long loop yield to the host. The loop passes its index i, and atIndex records progress once every
+// bytesPerProgress iterations.
 func (vm *VM) atIndex(i int) {
 	if i%bytesPerProgress == bytesPerProgress-1 {
 		vm.progress(bytesPerProgress / 8)
 	}
 }
 
-// surcharge pays for work that was free below pricedLevel. Scripts in older logs must end at the same step as they did
-// then, so they only count the work as progress.
+// surcharge charges steps for work that is free below the feature level pricedLevel. At lower levels it only records
+// progress, because scripts replayed from older logs must stop at the same step as they originally did.
 func (vm *VM) surcharge(steps int) {
 	if vm.level >= pricedLevel {
 		vm.step(steps)
@@ -37,24 +41,24 @@ func (vm *VM) surcharge(steps int) {
 	}
 }
 
-// longText is the length from which reading a string costs a surcharge.
+// longText is the string length in bytes from which scanning or comparing a string costs extra steps.
 const longText = 256
 
-// compared pays for comparing a string with another one.
+// compared charges the script's step budget for a comparison with s. Short strings are free.
 func (vm *VM) compared(s string) {
 	if len(s) >= longText {
 		vm.surcharge(len(s) / longText)
 	}
 }
 
-// scanned pays for reading so many bytes one by one.
+// scanned charges the script's step budget for scanning the given number of bytes. Short scans are free.
 func (vm *VM) scanned(bytes int) {
 	if bytes >= longText {
 		vm.surcharge(bytes / 16)
 	}
 }
 
-// parsed pays for converting a value to a number, if the value is a long string.
+// parsed charges the script's step budget for converting v to a number, if v is a long string.
 func (vm *VM) parsed(v Value) {
 	if s, ok := v.(string); ok && len(s) <= numeralMax {
 		vm.scanned(len(s))

@@ -9,13 +9,15 @@ const (
 	inferencePasses = 8
 )
 
-// assignment gives a local a value. A nil value is unknown.
+// assignment records an expression that is assigned to a local variable, for type inference. The field value is nil if
+// the expression is unknown.
 type assignment struct {
 	v     *localVar
 	value expr
 }
 
-// inference has the assignments to the locals that begin as numbers.
+// inference finds the local variables that always hold numbers. It collects every assignment to a local that is
+// initialized with a number.
 type inference struct{ assignments []assignment }
 
 // assignRegisters finds the numeric locals of a function.
@@ -38,7 +40,7 @@ func assignRegisters(body block) {
 	}
 }
 
-// isNumeric reports whether an expression is a number unless it raises an error.
+// isNumeric reports whether e is known at compile time to yield a number whenever its evaluation succeeds.
 func isNumeric(e expr) bool {
 	switch e := e.(type) {
 	case *eConst:

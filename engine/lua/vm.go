@@ -5,7 +5,8 @@ import (
 	"math"
 )
 
-// Limits of one run. They are never times, so that a script is stopped at the same point on every node.
+// These limits apply to one script execution. None is based on time, so that a script stops at the same point on every
+// node.
 const (
 	// stepsMax is about the number of operations that a script may execute. Calls of the database and
 	// work in the libraries cost steps, too. A script reaches it in well under a second.
@@ -13,11 +14,12 @@ const (
 	// bytesMax is how many bytes a script may allocate in all. Garbage counts, too: when it is
 	// collected differs between nodes.
 	bytesMax = 256 << 20
-	// bytesWithRoom takes the place of bytesMax in a run with a Room.
+	// bytesWithRoom replaces bytesMax as the allocation budget when the server has a memory limit (Run.Room) and the
+	// script may exceed its budget.
 	bytesWithRoom = 16 << 20
-	// textMax is the longest string of a run without bounds, and then some.
+	// textMax is the approximate limit, in bytes, on one string of a script that may exceed its budget.
 	textMax = 512 << 20
-	// sliceSteps is after how many steps the host may go on with other work for a while.
+	// sliceSteps is the number of steps between calls of Host.Pause, in which the host can do other work.
 	sliceSteps = 20_000
 
 	callsMax   = 20_000  // depth of Lua calls (LUAI_MAXCALLS)
@@ -40,23 +42,23 @@ type luaError struct{ value Value }
 
 // VM executes scripts, one at a time.
 type VM struct {
-	thread // that is running
+	thread // the running thread: the main program or a coroutine
 
-	refill   int // the budget of bytes, which a long run gets again whenever it is spent
-	allocMax int // how far one allocation may exceed that budget
+	refill   int // allocation budget in bytes, which is renewed if the script may exceed it
+	allocMax int // most bytes by which one allocation may exceed the allocation budget
 
 	globals    *Table
 	stringMeta *Table
-	level      int // of the libraries
+	level      int // feature level for which the libraries were built
 
-	steps, bytes int  // what is left: of the present slice, and of the budget
-	later        int  // steps of the budget after this slice
-	granted      int  // steps that were spent, and those that are left
-	allocated    int  // bytes of budgets that are spent
-	slice        int  // steps in one
-	unpaused     int  // steps that progress has counted since the host's last turn
-	unbounded    bool // the run goes on when its budget is spent
-	long         bool // it has done so
+	steps, bytes int  // steps left until the next Host.Pause, and bytes left in the budget
+	later        int  // steps left in the budget in addition to the field steps
+	granted      int  // total step budget, both spent and remaining
+	allocated    int  // bytes allocated before the latest renewal of the budget
+	slice        int  // steps between calls of Host.Pause
+	unpaused     int  // uncharged steps since the method progress last called Host.Pause
+	unbounded    bool // the script may continue beyond its budget
+	long         bool // the script has exceeded its budget and continued
 	ids, baseIDs uint32
 	depth        int
 	running      []*Coroutine // must be ended after the run
@@ -74,14 +76,15 @@ type VM struct {
 	builtins  [256]Value // by builtinNumber; nil: not looked up yet
 }
 
-// step pays for work.
+// step charges n steps to the script's budget. It may yield to the host, or abort the script if the budget is
+// exhausted.
 func (vm *VM) step(n int) {
 	if vm.steps -= n; vm.steps < 0 {
 		vm.exhausted(abortSteps)
 	}
 }
 
-// alloc pays for memory, and for the time to fill it.
+// alloc charges n bytes to the script's memory budget, and one step per 64 bytes for the time to fill them.
 func (vm *VM) alloc(n int) {
 	vm.steps -= n >> 6
 	if vm.bytes -= n; vm.bytes < 0 {
@@ -89,7 +92,8 @@ func (vm *VM) alloc(n int) {
 	}
 }
 
-// exhausted is called when the slice or the budget is used up.
+// exhausted runs when the step or byte counter falls below zero. It aborts a script that has exceeded a binding
+// budget, and otherwise refills the counters and calls Host.Pause. It does nothing during a database command.
 func (vm *VM) exhausted(why abort) {
 	if vm.quiet {
 		return
@@ -109,7 +113,8 @@ func (vm *VM) exhausted(why abort) {
 	}
 }
 
-// goBeyond lets a run go on that has spent its budget.
+// goBeyond lets a script continue beyond its budget: it lifts the step limit, renews a spent memory budget, and calls
+// Host.Long the first time. An oversized allocation still raises an error.
 func (vm *VM) goBeyond() {
 	tooLarge := vm.bytes < -vm.allocMax
 	vm.granted, vm.steps, vm.later = vm.stepsTaken()+math.MaxInt/2, 0, math.MaxInt/2
@@ -126,7 +131,7 @@ func (vm *VM) goBeyond() {
 	}
 }
 
-// beginSlice takes the next steps from the budget.
+// beginSlice refills vm.steps from the remaining budget with the steps that may run before the next Host.Pause.
 func (vm *VM) beginSlice() {
 	n := min(vm.later, vm.slice-vm.steps)
 	vm.steps, vm.later = vm.steps+n, vm.later-n
@@ -137,13 +142,13 @@ func (vm *VM) stepsTaken() int { return vm.granted - vm.steps - vm.later }
 
 func (vm *VM) overBudget() bool { return vm.steps+vm.later < 0 || vm.bytes < 0 }
 
-// spent reports whether the run ends as soon as it can.
+// spent reports whether the script has exhausted its budget and may not continue beyond it.
 func (vm *VM) spent() bool { return !vm.unbounded && vm.overBudget() }
 
 // allocatedBytes is how much the run has allocated.
 func (vm *VM) allocatedBytes() int { return vm.allocated + vm.refill - vm.bytes }
 
-// text pays for a new string.
+// text charges the script's memory budget for the new string s, and returns s.
 func (vm *VM) text(s string) string {
 	vm.alloc(len(s) + 16)
 	return s

@@ -1,10 +1,10 @@
 package lua
 
-// weight is the price of an expression in steps, and how much the expression counts towards depthMax. Both decide
-// where a script ends, so they follow from the syntax alone, whatever the compiler makes of it, and must never change.
+// weight is the step cost and the nesting depth of an expression. Both determine where a script hits its limits, so
+// they depend only on the syntax, not on compiler optimizations, and must never change.
 type weight struct{ steps, depth int }
 
-// and is the weight of two expressions side by side.
+// and combines the weights of two sibling expressions: the sum of their steps, and the greater of their depths.
 func (w weight) and(other weight) weight {
 	return weight{w.steps + other.steps, max(w.depth, other.depth)}
 }
@@ -46,7 +46,7 @@ func weigh(e expr) weight {
 	return weight{1 + inner.steps, 1 + inner.depth}
 }
 
-// weighList weighs expressions of which the last may have any number of values.
+// weighList returns the step cost and depth of an expression list, whose last expression may yield multiple values.
 func weighList(list []expr) (w weight) {
 	for i, e := range list {
 		if i == len(list)-1 && isMulti(e) {
@@ -57,7 +57,7 @@ func weighList(list []expr) (w weight) {
 	return w
 }
 
-// weighMulti weighs a call or "..." of which all values are used.
+// weighMulti returns the step cost and depth of a call or "..." in a position where all of its values are used.
 func weighMulti(e expr) weight {
 	if _, ok := e.(eVararg); ok {
 		return weight{1, 1}
@@ -66,7 +66,7 @@ func weighMulti(e expr) weight {
 	return weight{w.steps, 1 + w.depth}
 }
 
-// weighCall weighs the function and the arguments of a call.
+// weighCall returns the step cost and depth of a call, including its function expression and arguments.
 func weighCall(e expr) weight {
 	call := weight{steps: 2}
 	if m, ok := e.(*eMethod); ok {
@@ -75,7 +75,7 @@ func weighCall(e expr) weight {
 	return call.and(weigh(e.(*eCall).fn)).and(weighList(e.(*eCall).args))
 }
 
-// weighTargets weighs the left side of an assignment.
+// weighTargets returns the step cost and depth of the left side of an assignment. Only table elements have a cost.
 func weighTargets(targets []expr) (w weight) {
 	for _, t := range targets {
 		if x, ok := t.(*eIndex); ok {
