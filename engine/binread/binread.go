@@ -15,11 +15,11 @@ import (
 // Reader returns are valid until the next call of Advance.
 type Reader struct {
 	Rest   []byte // the bytes that have not been read
-	more   *input // nil: Rest is all that is left
+	more   *input // input not yet in memory; nil if Rest holds all remaining bytes
 	Failed bool
 }
 
-// input is what a Reader has not read into memory yet.
+// input is the source of a streaming Reader, with the number of bytes left in the source and a reusable read buffer.
 type input struct {
 	r      io.Reader
 	left   int
@@ -61,14 +61,14 @@ func (r *Reader) Advance() {
 	}
 }
 
-// refill makes buf the next part of the input.
+// refill fills buf with the unread bytes of Rest followed by more input, and makes buf the new Rest.
 func (r *Reader) refill(buf []byte) {
 	if buf = buf[:min(len(buf), r.Left())]; r.ReadInto(buf) {
 		r.Rest = buf
 	}
 }
 
-// ReadInto fills p with the next bytes, and reports whether there are so many.
+// ReadInto fills p with the next len(p) bytes, and reports success. If the input is too short, it sets Failed.
 func (r *Reader) ReadInto(p []byte) bool {
 	if len(p) > r.Left() {
 		r.Fail()
@@ -84,7 +84,8 @@ func (r *Reader) ReadInto(p []byte) bool {
 	return !r.Failed
 }
 
-// load brings n bytes into Rest, which has fewer, and fails if the input ends before.
+// load extends Rest to at least n bytes from the streamed input. If the input is too short, it sets Failed and returns
+// false. The caller has checked that Rest is shorter than n.
 func (r *Reader) load(n uint64) bool {
 	const spare = 256 // for the numbers that follow a long string
 	if n > uint64(r.Left()) {
@@ -152,10 +153,10 @@ func (r *Reader) Take(n uint64) []byte {
 	return p
 }
 
-// OwnBytes is like Bytes, and returns a copy, or nil if the length is 0.
+// OwnBytes reads a uvarint length and returns a copy of that many bytes, or nil if the length is 0.
 func (r *Reader) OwnBytes() []byte { return r.Own(r.Count(1)) }
 
-// Own is like Take, and returns a copy, or nil if n is 0.
+// Own returns a copy of the next n bytes, or nil if n is 0.
 func (r *Reader) Own(n int) []byte {
 	if n == 0 {
 		return nil
@@ -165,7 +166,8 @@ func (r *Reader) Own(n int) []byte {
 	return b
 }
 
-// Text is like Bytes, and returns a string. Even a long string is copied only once. Text may call Advance.
+// Text reads a uvarint length and returns that many bytes as a string, with a single copy. It may call Advance, which
+// invalidates the slices that a streaming Reader returned earlier.
 func (r *Reader) Text() string {
 	n := r.Count(1)
 	if n <= len(r.Rest) {
@@ -179,8 +181,8 @@ func (r *Reader) Text() string {
 	return s.String()
 }
 
-// Count reads, as a uvarint, a number of items that take at least size bytes each. It fails for
-// more than the input can hold, so that callers may allocate for that many.
+// Count reads a uvarint count of items that each take at least size bytes. If the remaining input cannot hold that
+// many items, it sets Failed and returns 0, so callers can safely allocate by the result.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if n > uint64(r.Left()/size) {

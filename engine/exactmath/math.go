@@ -2,8 +2,8 @@ package exactmath
 
 import "math"
 
-// Int64 truncates as a C cast to a 64-bit integer does on x86-64. What no such integer holds becomes the lowest;
-// Go leaves that to the processor.
+// Int64 truncates f as a C cast to int64 does on x86-64: NaN and out-of-range values become math.MinInt64. Go's own
+// conversion of such values depends on the processor.
 func Int64(f float64) int64 {
 	if f >= -(1<<63) && f < 1<<63 {
 		return int64(f)
@@ -93,7 +93,8 @@ func Pow(x, y float64) float64 {
 	return sign * p.ldexp(k)
 }
 
-// power multiplies, so that a result halfway between two numbers is one, and is rounded to even.
+// power returns x^n by repeated squaring. Unlike exp and log, multiplication keeps a result that lies exactly halfway
+// between two floats exact, so that the result rounds to even.
 func power(x float64, n int) float64 {
 	m, k := math.Frexp(x)
 	p, square, exponent := one, pair{m, 0}, k*n
@@ -161,7 +162,7 @@ func Acos(x float64) float64 {
 	return angle(leg(x), pair{x, 0}).hi
 }
 
-// leg returns the other leg of a right triangle with hypotenuse 1.
+// leg returns sqrt(1 - x^2), the second leg of a right triangle with hypotenuse 1 and first leg x.
 func leg(x float64) pair { return sum(1, x).mul(sum(1, -x)).sqrt() }
 
 // Atan2 returns the angle, between -pi and pi, between the x axis and the point (x, y).
@@ -169,7 +170,7 @@ func Atan2(y, x float64) float64 {
 	if math.IsNaN(x) || math.IsNaN(y) {
 		return math.NaN()
 	}
-	if math.IsInf(x, 0) || math.IsInf(y, 0) { // beside an infinity, a finite number is nothing
+	if math.IsInf(x, 0) || math.IsInf(y, 0) { // a finite coordinate counts as zero next to an infinite one
 		x, y = infinityToOne(x), infinityToOne(y)
 	}
 	if y == 0 {
@@ -198,7 +199,7 @@ func infinityToOne(x float64) float64 {
 	return math.Copysign(0, x)
 }
 
-// hyperbolic returns e^x and e^-x times 2^-k.
+// hyperbolic returns e^x and e^-x, both multiplied by 2^-k, and the exponent k.
 func hyperbolic(x float64) (grows, shrinks pair, k int) {
 	p, k := exp(pair{x, 0})
 	return p, one.div(p).scale(math.Ldexp(1, max(-2*k, -300))), k

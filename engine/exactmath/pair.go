@@ -2,7 +2,8 @@ package exactmath
 
 import "math"
 
-// pair is the number hi + lo, where hi is the float nearest to the sum: 106 bits.
+// pair is a double-double number with about 106 bits of precision. Its value is hi + lo, and hi is the float64 nearest
+// to that value.
 type pair struct{ hi, lo float64 }
 
 // sum returns a + b exactly.
@@ -12,7 +13,7 @@ func sum(a, b float64) pair {
 	return pair{s, (a - (s - t)) + (b - t)}
 }
 
-// sumOrdered is sum for |a| >= |b| or a = 0.
+// sumOrdered returns a + b exactly, with fewer operations than sum. It requires |a| >= |b| or a = 0.
 func sumOrdered(a, b float64) pair {
 	s := a + b
 	return pair{s, b - (s - a)}
@@ -60,7 +61,8 @@ func (a pair) ldexp(exp int) float64 {
 	const lowest = -1074                                   // exponent of the smallest number
 	unit := math.Ldexp(1, min(max(lowest-exp, -900), 900)) // becomes the smallest number
 	if least := float64(unit * (1 << 52)); math.Abs(a.hi) < least {
-		// The result is subnormal. The last bit of least is worth a unit: a is rounded there by adding it.
+		// The result is subnormal. The last bit of the variable least has the value unit, so adding and subtracting it
+		// rounds the number to subnormal precision.
 		least = math.Copysign(least, a.hi)
 		s := sum(least, a.hi)
 		a.hi = math.Copysign((s.hi+(s.lo+a.lo))-least, a.hi)

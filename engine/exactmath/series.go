@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// Constants as pairs: the second term is what the nearest float lacks.
+// These constants have double-double precision: the second term is the rounding error of the first.
 var (
 	pi     = pair{math.Pi, math.Pi - 0x1.921fb54442d18p+1}
 	ln2    = pair{math.Ln2, math.Ln2 - 0x1.62e42fefa39efp-1}
@@ -112,13 +112,14 @@ var inverseCircle = [...]uint64{
 	0xcf41ce7de294a4ba, 0x9afed7ec47e35742, 0x1580cc11bf1edaea, 0xfc33ef0826bd0d87,
 }
 
-// arc returns the step i of sinTable next to x, and how far x is from it: |d| < 0.0123.
+// arc reduces the angle x to the index i of the nearest angle in sinTable and a remainder d in radians, with |d| <
+// 0.0123.
 func arc(x float64) (i int, d pair) {
 	if math.Abs(x) < math.Pi/arcs {
 		return 0, pair{x, 0}
 	}
-	// x = m * 2^k. Of the digits of 1/(2 pi), those that give whole circles are left out, and 192 count
-	// (Payne and Hanek's method).
+	// This is Payne-Hanek reduction. With x = m * 2^k, skip the bits of 1/(2 pi) that contribute only whole turns, and
+	// multiply m by the next 192 bits.
 	b := math.Float64bits(x)
 	m := b&(1<<52-1) | 1<<52
 	from := int(b>>52&0x7FF) - 1075 + 64
@@ -150,7 +151,7 @@ func arc(x float64) (i int, d pair) {
 	return i & (arcs - 1), d
 }
 
-// sine returns the sine of i steps of sinTable and d. The cosine is that of a quarter of a circle more.
+// sine returns sin(i*2*pi/arcs + d) for a small d. Add arcs/4 to i to get the cosine.
 func sine(i int, d pair) pair {
 	s, c := sinTable[i&(arcs-1)], sinTable[(i+arcs/4)&(arcs-1)]
 	z := d.mul(d)
@@ -165,7 +166,7 @@ func sine(i int, d pair) pair {
 
 // angle returns the angle between the x axis and the point (x, y), with y >= 0: between 0 and pi.
 func angle(y, x pair) pair {
-	// The step next to it is guessed from the ratio of the sides.
+	// Estimate the nearest angle in sinTable from the ratio of the coordinates.
 	a, b := y.hi, math.Abs(x.hi)
 	q := min(a, b) / max(a, b)
 	i := int(float64(arcs/(2*math.Pi)*float64(q*(math.Pi/4+0.273-float64(0.273*q)))) + 0.5)
@@ -175,7 +176,7 @@ func angle(y, x pair) pair {
 	if x.hi < 0 {
 		i = arcs/2 - i
 	}
-	// The point is turned back by so many steps.
+	// Rotate the point back by that angle, which leaves an angle small enough for the series.
 	s, c := sinTable[i], sinTable[(i+arcs/4)&(arcs-1)]
 	d := y.mul(c).add(x.mul(s).neg()).div(x.mul(c).add(y.mul(s)))
 	return pi.mul(pair{float64(i) * 2 / arcs, 0}).add(arctan(d, -1))

@@ -54,8 +54,9 @@ func AppendPlain(b []byte, f float64) []byte {
 	return strconv.AppendFloat(b, f, 'f', -1, 64)
 }
 
-// appendShort is AppendPlain for a number of at most 15 digits, of which at most six follow the point. No two such
-// numbers read back as the same double, so digits that read back as f are the shortest ones.
+// appendShort is a fast path that appends the shortest decimal form of f. It handles only numbers with at most 15
+// digits, up to six of them after the point, and reports whether it succeeded. No two such decimals parse to the same
+// float64, so digits that round-trip are the shortest.
 func appendShort(b []byte, f float64) (_ []byte, ok bool) {
 	size, scale := math.Abs(f), 1e6
 	if size >= 1e9 {
