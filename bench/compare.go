@@ -152,7 +152,7 @@ func (b *bench) cell(test string, pipeline int) cell {
 	return cell{name: fmt.Sprintf("%s P%d", display(test), pipeline), Closed: load.Closed{Test: test, Clients: 50, Pipeline: pipeline, Keys: b.keys, Size: 64, Threads: max(1, runtime.NumCPU()-1)}}
 }
 
-// Metrics of a closed loop.
+// These are the names of the metrics that a throughput benchmark records in each round.
 const (
 	throughput = "throughput"
 	serverCPU  = "server CPU"
@@ -334,7 +334,7 @@ func ratio(a, b []float64) (out []float64) {
 	return out
 }
 
-// ratioChart is a chart of ratios to redis-server.
+// ratioChart returns an empty chart for results relative to redis-server, with a reference line at 1.
 func ratioChart(file, title string) report.Chart {
 	return report.Chart{File: file, Title: title, Y: "ratio, redis-server = 1", Line: 1, LineName: "redis-server"}
 }

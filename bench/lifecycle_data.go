@@ -169,7 +169,7 @@ func (d *dataset) writeRound(ctx context.Context, c *client.Client, writer int) 
 	return err
 }
 
-// overwrite gives an item its next value.
+// overwrite writes the next version of item i of p, and updates the item's expected value.
 func (d *dataset) overwrite(ctx context.Context, c *client.Client, p *part, i int) error {
 	p.versions[i]++
 	var args []any

@@ -248,7 +248,8 @@ func (m *migration) level(ctx context.Context) error {
 	})
 }
 
-// takeOver moves the clients to the cluster.
+// takeOver stops writes at redis-server, promotes the Foxtail cluster to primary, switches the clients to it, and
+// reports the write outage.
 func (m *migration) takeOver(ctx context.Context) error {
 	m.load.begin()
 	_, err := m.redis.Ask(ctx, "CONFIG", "SET", "min-replicas-to-write", "9")

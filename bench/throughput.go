@@ -25,7 +25,7 @@ type entries struct {
 	goals []report.Goal // one goal per depth in pipelines, or nil
 }
 
-// byPipeline compares the entries at each depth of the pipeline.
+// byPipeline runs the named test at each depth in pipelines, and compares every given server with the baseline.
 func (b *bench) byPipeline(ctx context.Context, test string, chart *report.Chart, baseline contender, all ...entries) error {
 	for i, depth := range pipelines {
 		var rows []entry
@@ -63,7 +63,8 @@ func measureMemory(ctx context.Context, b *bench) error {
 	return b.newKeys(ctx, baseline, ours, both(1.5, 0), both(1.8, 0))
 }
 
-// newKeys compares the loading of an empty database, with a goal for each depth of the pipeline above 1.
+// newKeys compares the throughput of SET on new keys, starting from an empty database. It takes one goal for each
+// pipeline depth above 1.
 func (b *bench) newKeys(ctx context.Context, baseline, ours contender, goals ...report.Goal) error {
 	for i, depth := range pipelines[1:] {
 		c := b.cell("set", depth)

@@ -99,7 +99,7 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 	}
 }
 
-// line is one connection of an open loop.
+// line is one connection of a fixed-rate workload, with its unanswered requests and its results.
 type line struct {
 	net.Conn
 	due chan time.Duration // scheduled send time of each unanswered request

@@ -79,7 +79,7 @@ func arguments(test string, size int) []string {
 	return strings.Fields(strings.ReplaceAll(tests[test], "VALUE", strings.Repeat("x", size)))
 }
 
-// Test makes the requests of a test of redis-benchmark.
+// Test returns a Command that generates the requests of the named redis-benchmark test.
 func Test(name string, keys, size int) Command { return Random(keys, arguments(name, size)...) }
 
 // once prefixes each request of command with "ONCE session number". A request may have at most six words without that

@@ -179,7 +179,7 @@ func (c Chart) bars(p *plot.Plot, width vg.Length) error {
 	return nil
 }
 
-// extremes draws a thin line from the lowest to the highest round of each point.
+// extremes is a plotter that draws an error bar from Low to High for each point of a series.
 type extremes struct {
 	Series
 	offset vg.Length

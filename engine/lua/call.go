@@ -110,7 +110,7 @@ func (vm *VM) where(level int) string {
 	return ""
 }
 
-// goSite returns the call by which a Lua function has called the current library function; nil if none has.
+// goSite returns the Lua call site of the running library function, or nil if its caller is not a Lua function.
 func (vm *VM) goSite() *callSite {
 	f := vm.frame
 	if f.at == vm.calls-1 && f.caller != nil {

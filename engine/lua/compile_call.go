@@ -19,7 +19,7 @@ func (c *compiler) list(exprs []expr) *exprList {
 	return l
 }
 
-// values pushes the values of the list.
+// values evaluates the expressions and returns their values on the stack, after l.lead slots that the caller fills.
 func (l *exprList) values(f *frame) []Value {
 	vm := f.vm
 	top := vm.top

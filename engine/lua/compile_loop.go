@@ -73,7 +73,7 @@ func (c *compiler) numFor(s *sNumFor) execFn {
 	}
 }
 
-// countUp runs the most common kind of numeric loop.
+// countUp is the fast path for a numeric for loop with a positive step whose variable is in a register.
 //
 //go:noinline
 func (f *frame) countUp(register *float64, i, end, by float64, body execFn) control {
@@ -87,7 +87,7 @@ func (f *frame) countUp(register *float64, i, end, by float64, body execFn) cont
 	return goOn
 }
 
-// iteration is a generic for loop.
+// iteration is a compiled generic for loop ("for k, v in ...").
 type iteration struct {
 	vars []*localVar
 	line int

@@ -109,7 +109,7 @@ func (c *compiler) getElement(e *eIndex) evalFn {
 	}
 }
 
-// setElement compiles an assignment to an element.
+// setElement compiles the assignment obj[key] = value, which charges cost steps.
 func (c *compiler) setElement(e *eIndex, value operand, cost, line int) execFn {
 	x := c.element(e, line)
 	switch {
@@ -180,7 +180,7 @@ func (t *Table) addItems(n int, items []Value) int {
 	return n
 }
 
-// tableField is a field of a constructor.
+// tableField is one compiled item of a table constructor. A positional item has neither name nor key.
 type tableField struct {
 	name  *stringKey // the key, if it is a constant string
 	key   evalFn     // any other key

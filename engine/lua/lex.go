@@ -82,7 +82,7 @@ type lexer struct {
 	str   string
 	num   float64
 	start int // of the current token, for messages
-	// partial is the part of a string before an error in it.
+	// partial holds the text of a string literal up to a syntax error, for use in the error message.
 	partial string
 
 	ahead      token
@@ -259,8 +259,8 @@ func (x *lexer) comment() {
 	}
 }
 
-// longOpen returns the level of the long bracket that begins here; -1 for a plain bracket, -2 for a
-// malformed one.
+// longOpen returns the number of equals signs in the long bracket, such as "[==[", at the current position. It returns
+// -1 for a plain "[", and -2 for a malformed long bracket.
 func (x *lexer) longOpen() int {
 	n := 0
 	for x.at(1+n) == '=' {

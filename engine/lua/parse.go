@@ -111,7 +111,7 @@ func (p *parser) limit(n, most int, what string) {
 
 func (p *parser) newLocal(name string) *localVar { return &localVar{name: name} }
 
-// activate begins the scope of locals.
+// activate brings the given local variables into scope and assigns their stack slots.
 func (p *parser) activate(vars ...*localVar) {
 	fs := p.fs
 	for _, v := range vars {

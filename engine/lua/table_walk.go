@@ -40,7 +40,7 @@ func (t *Table) length() int {
 	return i
 }
 
-// cursor traverses a table in the order of next.
+// cursor iterates over a table in the same order as Lua's next function.
 type cursor struct {
 	t        *Table
 	key, val Value  // key is nil before the first element and after the last
@@ -80,7 +80,8 @@ func (c *cursor) advance() bool {
 	return true
 }
 
-// more advances in a table that does not change, and reports whether there was another element.
+// more moves the cursor to the next element and reports whether one exists. The table must not change during the
+// iteration.
 func (c *cursor) more() bool { return c.advance() && c.key != nil }
 
 // next returns the key and value that follow a key; the first ones for nil, and nil after the last. ok

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// rdbFile describes the data of an RDB file.
+// rdbFile describes the keys to generate for a benchmark of loading an RDB file.
 type rdbFile struct {
 	name, fill string
 	size

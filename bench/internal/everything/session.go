@@ -39,7 +39,7 @@ type conn struct {
 	buffer  []byte
 }
 
-// cost is the time that some operations took.
+// cost is the server CPU time and the wall-clock time of a batch of operations.
 type cost struct {
 	cpu, wall time.Duration // of the measured requests
 	total     time.Duration // CPU time including before and after
@@ -219,7 +219,8 @@ func (s *session) serveWaiters(n int) error {
 	return nil
 }
 
-// transmit writes a connection's share of the operations from first to below end, and returns their number.
+// transmit sends the requests of those operations in the range [first, end) that are assigned to connection c, and
+// returns the number of operations sent.
 func (s *session) transmit(c *conn, t template, first, end int) (count int, err error) {
 	c.buffer = c.buffer[:0]
 	for j := first; j < end; j += len(s.senders) {

@@ -61,7 +61,8 @@ func compile(text string, s size, value string) template {
 	return t
 }
 
-// add appends a command.
+// add encodes the command in words and appends it to the template. The arguments text and value replace the
+// placeholders %T and %v.
 func (t *template) add(words []string, text, value string, random *rand.Rand) {
 	t.commands = append(t.commands, words[0])
 	last := &t.pieces[len(t.pieces)-1]

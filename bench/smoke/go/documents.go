@@ -9,7 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// documents tests go-redis' helpers for JSON and search over both protocols, then adds documents for a long time.
+// documents tests go-redis' JSON and search helpers over RESP2 and RESP3, and then adds and searches documents for the
+// duration t.long.
 func documents(t task) error {
 	for _, protocol := range []int{2, 3} {
 		c, err := t.connect(protocol)

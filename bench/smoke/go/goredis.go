@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// goRedis tests transactions, scripts, pub/sub and a consumer group over both protocols,
-// then increments a counter for a long time.
+// goRedis tests transactions, scripts, pub/sub and a consumer group over RESP2 and RESP3, and then increments a
+// counter for the duration t.long.
 func goRedis(t task) error {
 	for _, protocol := range []int{2, 3} {
 		c, err := t.connect(protocol)

@@ -82,7 +82,8 @@ func shards(library string) func(task) error {
 	}
 }
 
-// use writes keys and reads them again.
+// use writes new keys for the duration t.long and reads each back. It returns the acknowledged keys and the number of
+// errors that a failover may cause.
 func (s store) use(t task, prefix string) (written []string, failed int, err error) {
 	for i, end := 0, time.Now().Add(t.long); time.Now().Before(end); i++ {
 		key := fmt.Sprintf("%s:%d", prefix, i)

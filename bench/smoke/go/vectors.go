@@ -12,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// vectors tests go-redis' helpers for vector fields and vector sets over both protocols, then adds vectors for a long
-// time.
+// vectors tests go-redis' helpers for vector fields and vector sets over RESP2 and RESP3, and then adds and searches
+// vectors for the duration t.long.
 func vectors(t task) error {
 	for _, protocol := range []int{2, 3} {
 		c, err := t.connect(protocol)
@@ -44,7 +44,8 @@ func createVectorIndex(t task, c *redis.Client, name string, args redis.FTVector
 		&redis.FieldSchema{FieldName: "n", FieldType: redis.SearchFieldTypeNumeric}).Err()
 }
 
-// nearest returns the total, and the keys with their distances, which the query must name d.
+// nearest runs a vector query and returns, as text, the number of matches followed by each key and its distance. The
+// query must name the distance field "d".
 func nearest(t task, c *redis.Client, index, query string, vector []byte) (string, error) {
 	found, err := c.FTSearchWithArgs(t.ctx, index, query, &redis.FTSearchOptions{
 		Params: map[string]any{"b": vector}, Return: []redis.FTSearchReturn{{FieldName: "d"}},
