@@ -124,8 +124,8 @@ func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, b
 		if rank.priority = ls.earnedPriority(g, c, v, rank.handicaps < own.handicaps); rank.compare(own) <= 0 {
 			continue
 		}
-		if best == 0 || cmp.Or(cmp.Compare(ls.justFailedAt(c, best), ls.justFailedAt(c, v)), rank.compare(bestRank),
-			cmp.Compare(pr.Match, progress[best].Match)) >= 0 {
+		if best == 0 || cmp.Or(cmp.Compare(ls.justFailedAt(c, best, own), ls.justFailedAt(c, v, own)),
+			rank.compare(bestRank), cmp.Compare(pr.Match, progress[best].Match)) >= 0 {
 			best, bestRank = v, rank
 		}
 	}
@@ -224,11 +224,16 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 }
 
 // justFailedAt returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed
-// recently. A failure stays recent for longer than the pause between two transfers, because the leader would otherwise
-// choose the same node again and again.
-func (ls *leadership) justFailedAt(c *contest, number uint64) uint64 {
+// recently. A failure stays recent for longer than the pause between two handovers, or the leader would choose the same
+// node again and again. A leader with an urgent handicap makes no such pause, and must not prefer an unfit voter
+// because of an old failure.
+func (ls *leadership) justFailedAt(c *contest, number uint64, own fitness) uint64 {
+	recent := ls.timeouts(3 * stableTimeouts)
+	if own.handicaps.isUrgent() {
+		recent = ls.timeouts(2)
+	}
 	for _, b := range c.backoffs {
-		if b.number == number && ls.proc.ticks-b.at <= ls.timeouts(3*stableTimeouts) {
+		if b.number == number && ls.proc.ticks-b.at <= recent {
 			return b.at
 		}
 	}
