@@ -18,6 +18,10 @@ type compaction struct {
 // compactMin is the minimum number of unused arena bytes for which a compaction pass starts.
 const compactMin = 1 << 20
 
+// creditPerCallMax is the number of deletions that can pay for the moves of one call of Maintain. The limit keeps the
+// call short even after millions of keys were deleted at once.
+const creditPerCallMax = 2048
+
 // Maintain does incremental housekeeping and reports whether work remains. It frees the records that only released
 // snapshots needed, then compacts the arena, then inserts unsorted keys into the ordered tree. budget is the
 // approximate number of records to process. The logical state does not change, so replicas may call Maintain at
@@ -49,7 +53,7 @@ func (s *Space) reclaim(budget int) bool {
 	}
 	// A busy cache frees slots faster than a fixed budget reclaims them, so deletions pay for moves.
 	// Each call spends an eighth of that credit, so that a burst of deletions does not make one call long.
-	spent := s.compact.deleted / 8
+	spent := min(s.compact.deleted/8, creditPerCallMax)
 	budget, s.compact.deleted = budget+3*spent, s.compact.deleted-spent
 	for budget > 0 {
 		used, more := s.compactSlice(budget)
