@@ -194,7 +194,8 @@ func TestLocksMoveWithTheirDatabase(t *testing.T) {
 
 func TestEveryChangeOfALocksDeadlineWaitsForAnFsync(t *testing.T) {
 	for command, want := range map[string]int{
-		"PEXPIRE l 9000": 1, "PEXPIRE l 0": 1, "PERSIST l": 1, "GETEX l PX 9000": 1, "PERSIST other": 0,
+		"PEXPIRE l 9000": 1, "PEXPIRE l 0": 1, "PERSIST l": 1, "GETEX l PX 9000": 1, "GETEX l PXAT 1": 1,
+		"PERSIST other": 0,
 	} {
 		c := newCrowd(t)
 		tokenOf(t, c.do(1, "LOCK l 1000"))

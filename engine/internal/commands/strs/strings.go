@@ -289,6 +289,7 @@ func cmdGetex(c *core.Call) {
 	c.CountSteps(len(rec.Value()) / core.BytesPerStep)
 	switch {
 	case o.expire != core.ExpireNone && unixMs <= c.DueMs():
+		c.SyncIfLock(key, rec.Value())
 		c.Delete(key)
 		c.Notify(core.NotifyGeneric, "del", key)
 	case o.expire != core.ExpireNone:
