@@ -303,6 +303,6 @@ func (m *migration) checkWrites(ctx context.Context) error {
 		return err
 	}
 	m.row(report.Row{Name: fmt.Sprintf("acknowledged writes that are lost, of %s", report.Count(float64(written))),
-		Value: float64(lost), Goal: atMost(0, 0)})
+		Value: float64(lost), Goal: report.Goal{None: true}})
 	return nil
 }

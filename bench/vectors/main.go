@@ -57,7 +57,9 @@ func run(ctx context.Context, opt options, names []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, fleet.Close()) }()
-	if fleet.Foxtail = opt.foxtail; opt.foxtail == "" && !opt.prepare {
+	if opt.foxtail != "" {
+		fleet.Foxtail = opt.foxtail
+	} else if !opt.prepare {
 		if err := fleet.Build(ctx); err != nil {
 			return err
 		}
