@@ -110,9 +110,11 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 	}
 }
 
-// SIGTERM hands the leadership over: clients hardly notice.
+// SIGTERM hands the leadership over: clients hardly notice. With the race detector on a shared machine, a restarted
+// node replays its log hardly faster than the clients write, so each round would take longer than the one before.
 //
 //ci:quiet
+//ci:norace
 func TestSigtermTransfersLeadership(t *testing.T) {
 	tier.Slow(t)
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the

@@ -14,7 +14,7 @@ var inCluster = []Mistake{
 	{"read-without-quorum", true, "is not linearizable", []change{
 		{"cluster", "group.answerRead", `!g.isQuorumWith(m.GetFrom())`, `g.isDirect`},
 	}},
-	{"read-confirms-later-rounds", true, "not linearizable|acknowledged the value .* and then|outdated users", []change{
+	{"read-confirms-later-rounds", true, staleRead, []change{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
 	}},
 
@@ -160,3 +160,6 @@ var inCluster = []Mistake{
 		{"cluster", "group.dateTerm", `now > g.term+1`, `now == 0`},
 	}},
 }
+
+// staleRead matches the reports of all checks that can see a stale read. A login is a read too.
+const staleRead = "not linearizable|acknowledged the value .* and then|outdated users|by a revoked password"
