@@ -228,12 +228,9 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 // node again and again. A leader with an urgent handicap makes no such pause, and must not prefer an unfit voter
 // because of an old failure.
 func (ls *leadership) justFailedAt(c *contest, number uint64, own fitness) uint64 {
-	recent := ls.timeouts(3 * stableTimeouts)
-	if own.handicaps.isUrgent() {
-		recent = ls.timeouts(2)
-	}
 	for _, b := range c.backoffs {
-		if b.number == number && ls.proc.ticks-b.at <= recent {
+		age, pauses := ls.proc.ticks-b.at, !own.handicaps.isUrgent()
+		if b.number == number && (age <= ls.timeouts(2) || pauses && age <= ls.timeouts(3*stableTimeouts)) {
 			return b.at
 		}
 	}
