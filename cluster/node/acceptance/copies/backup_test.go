@@ -68,8 +68,16 @@ func startWriters(t *testing.T, nodes []*harness.Node) *observed {
 	return l
 }
 
-// repeat has n clients write side by side until stop is called, or the test ends.
+// repeat has n clients write side by side until stop is called, or the test ends. The clients are paced, because
+// a node with the race detector replays a log hardly faster than clients can extend that log. Each backup and restore
+// would otherwise take longer than the one before.
 func repeat(t *testing.T, n int, write func(client int, r *rand.Rand) error) (stop func()) {
+	period := time.Microsecond
+	if os.Getenv("TEST_RACE") != "" {
+		period = 10 * time.Millisecond
+	}
+	turns := time.NewTicker(period)
+	t.Cleanup(turns.Stop)
 	done, wg := make(chan struct{}), sync.WaitGroup{}
 	for i := range n {
 		wg.Go(func() {
@@ -77,7 +85,7 @@ func repeat(t *testing.T, n int, write func(client int, r *rand.Rand) error) (st
 				select {
 				case <-done:
 					return
-				default:
+				case <-turns.C:
 				}
 				if err := write(i, r); err != nil {
 					t.Error(err)
