@@ -197,7 +197,17 @@ func TestLongPayloadsOfAFile(t *testing.T) {
 			return nil
 		})
 	})
-	if err != nil || commands < 6 || evicted < file.Len() || n.digest() != from.digest() {
+	if err != nil || commands < 6 || evicted < file.Len() {
 		t.Errorf("%d commands, %d of %d bytes evicted: %v", commands, evicted, file.Len(), err)
+	}
+	// DEBUG DIGEST cannot compare the keys, because it includes the division of a large hash into segments, which
+	// depends on the way in which the hash was built.
+	n.want("DBSIZE", ":2")
+	for _, key := range []string{"k", "s"} {
+		got, want := n.record(key), from.record(key)
+		if !bytes.Equal(value.AppendRDBValue(nil, got), value.AppendRDBValue(nil, want)) ||
+			got.Blessed() != want.Blessed() || DeadlineOf(got) != DeadlineOf(want) {
+			t.Errorf("the copy of the key %s has another value, blessing or deadline", key)
+		}
 	}
 }

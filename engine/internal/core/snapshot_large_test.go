@@ -114,6 +114,7 @@ func hasRaceDetector() bool {
 func collectedHeap() int {
 	var m runtime.MemStats
 	runtime.GC()
+	runtime.GC() // The garbage in a sync.Pool survives one collection.
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
