@@ -6,7 +6,9 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/slowfs"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
@@ -17,13 +19,16 @@ const logGrace = 4 << 20
 
 // openDisk returns the file system for the data directory. It wraps the operating system's file system as the
 // directives require: dir-quota limits the space, kill-loses-unsynced makes a kill lose unsynced writes, and
-// stall-fsync-file delays fsyncs.
+// stall-fsync-file and debug-sync-delay delay fsyncs.
 func openDisk(cfg *config.Config) (disk wal.FS, err error) {
 	if disk = wal.OS; cfg.Bool("kill-loses-unsynced") {
 		disk = wal.NewUnsynced(disk)
 	}
 	if path := cfg.Str("stall-fsync-file"); path != "" {
-		disk = stallingFS{disk, path}
+		disk = slowfs.Stalled(disk, path)
+	}
+	if usec := cfg.Int("debug-sync-delay"); usec > 0 {
+		disk = slowfs.Delayed(disk, time.Duration(usec)*time.Microsecond)
 	}
 	const directive = "dir-quota"
 	bytes := cfg.Int(directive)
