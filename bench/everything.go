@@ -20,7 +20,7 @@ const everythingFile = "everything.txt"
 // everythingOptions are the flags of the measurement of every data command. Zero values stand for the defaults.
 type everythingOptions struct {
 	reference, rows string
-	rounds          int
+	rounds, keys    int
 	reading         time.Duration
 }
 

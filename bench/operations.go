@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/internal/drive"
+	"github.com/laurocaetano/foxtail/bench/load"
+	"github.com/laurocaetano/foxtail/bench/report"
+)
+
+// side is a contender with the operation that its clients repeat. Compared servers may need different operations for
+// the same effect.
+type side struct {
+	contender
+	prepare   func(*drive.Client) // runs once for each client; may be nil
+	operation func(*drive.Client)
+
+	// run generates load for about the given time. It is set instead of operation if the server does not speak RESP.
+	run func(time.Duration) (load.Result, error)
+}
+
+// repeat connects the clients, warms up each side, and measures the sides in alternating rounds. The metrics are the
+// throughput, the servers' CPU time per operation, and the latencies p50 and p99.
+func (b *bench) repeat(ctx context.Context, cell string, clients int, sides ...side) (readings, error) {
+	var all []contender
+	runs := map[string]func(time.Duration) (load.Result, error){}
+	for _, s := range sides {
+		if s.run == nil {
+			pool, err := drive.Open(ctx, s.addr, s.secure, clients)
+			if err == nil {
+				defer pool.Close()
+				if s.prepare != nil {
+					err = pool.Each(ctx, s.prepare)
+				}
+			}
+			if err != nil {
+				return readings{}, fmt.Errorf("%s: %w", s.name, err)
+			}
+			s.run = func(d time.Duration) (load.Result, error) { return pool.Repeat(ctx, d, s.operation) }
+		}
+		if _, err := s.run(b.reading / 3); err != nil {
+			return readings{}, fmt.Errorf("%s: %w", s.name, err)
+		}
+		all, runs[s.name] = append(all, s.contender), s.run
+	}
+	return b.alternate(ctx, cell, all, func(who contender) ([]metric, error) {
+		before, err := who.settledCPU()
+		if err != nil {
+			return nil, err
+		}
+		r, err := runs[who.name](b.reading)
+		if err != nil {
+			return nil, err
+		}
+		after, err := who.settledCPU()
+		return []metric{
+			{throughput, "1/s", r.PerSecond()}, {serverCPU, "ns/op", float64(after-before) / float64(r.Ops)},
+			{"p50", "ms", millis(r.P(50))}, {"p99", "ms", millis(r.P(99))},
+		}, err
+	})
+}
+
+// describe summarizes the results that repeat has measured for one contender.
+func (r readings) describe(who contender) string {
+	median := func(metric string) string { return report.Figure(report.Median(r.of(who, metric))) }
+	return fmt.Sprintf("%s/s%s, p50 %s, p99 %s ms", median(throughput), cpuText(r.of(who, serverCPU)), median("p50"),
+		median("p99"))
+}
+
+// cpuRow returns a row with the second side's CPU time per operation divided by the first side's. With only one side,
+// the row has that side's CPU time.
+func (r readings) cpuRow(name string, goal report.Goal, sides ...side) report.Row {
+	ours := r.of(sides[0].contender, serverCPU)
+	row := report.Row{
+		Name: name, Value: report.Median(ours) / 1000, Unit: "µs", Ours: r.describe(sides[0].contender), Noise: r.noise,
+	}
+	if len(sides) > 1 {
+		p := report.At(0, ratio(r.of(sides[1].contender, serverCPU), ours))
+		row.Value, row.Low, row.High, row.Unit, row.Goal = p.Y, p.Low, p.High, "x", goal
+		row.Theirs = sides[1].name + " " + r.describe(sides[1].contender)
+	}
+	return row
+}

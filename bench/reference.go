@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/server"
+)
+
+// hasReference reports whether the run compares Foxtail with a Redis server.
+func (b *bench) hasReference() bool { return !b.alone && (b.redis || b.everything.reference != "") }
+
+// startReference starts the Redis server that -reference names, or else the one on the PATH.
+func (b *bench) startReference(ctx context.Context, directives ...string) (*server.Server, error) {
+	path, err := exec.LookPath(cmp.Or(b.everything.reference, "redis-server"))
+	if err == nil {
+		path, err = filepath.Abs(path) // servers start in their own directories
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.fleet.StartRedisBinary(ctx, path, directives...)
+}
+
+// singles starts one in-memory node and one reference server without persistence. The second contender is absent if
+// the run has no reference server.
+func (b *bench) singles(ctx context.Context, directives ...string) ([]contender, error) {
+	node, err := b.fleet.StartFoxtail(ctx, append([]string{"--appendonly", "no"}, directives...)...)
+	if err != nil {
+		return nil, err
+	}
+	if !b.hasReference() {
+		return []contender{at(foxtail, node)}, nil
+	}
+	other, err := b.startReference(ctx, directives...)
+	if err != nil {
+		return nil, err
+	}
+	return []contender{at(foxtail, node), at(redis, other)}, nil
+}
+
+// triples starts three durable nodes, and a reference server with two replicas, all of which sync every write. The
+// second contender is absent if the run has no reference server.
+func (b *bench) triples(ctx context.Context, directives ...string) ([]contender, error) {
+	nodes, err := b.fleet.StartThree(ctx, directives...)
+	if err != nil {
+		return nil, err
+	}
+	if !b.hasReference() {
+		return []contender{at(foxtail, nodes...)}, nil
+	}
+	// An AOF rewrite or a full resynchronization would run in a child process, whose CPU time is not counted, and would
+	// continue during the samples of other servers.
+	directives = slices.Concat(directives, []string{
+		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0",
+		"--client-output-buffer-limit", "replica 0 0 0", "--repl-diskless-sync-delay", "0",
+	})
+	var servers []*server.Server
+	for i := range 3 {
+		s, err := b.startReference(ctx, directives...)
+		if err != nil {
+			return nil, err
+		}
+		if servers = append(servers, s); i == 0 {
+			host, port, _ := net.SplitHostPort(s.Addr) // the fleet's addresses are well-formed
+			directives = append(directives, "--replicaof", host, port)
+		}
+	}
+	theirs := at(redis, servers...)
+	theirs.settle = func() error { return servers[0].Replicated(ctx, 2) }
+	return []contender{at(foxtail, nodes...), theirs}, theirs.settle()
+}
+
+// settledCPU waits for the work that follows the replies, such as replication and garbage collection, and returns the
+// total CPU time of the contender's processes.
+func (c contender) settledCPU() (sum time.Duration, err error) {
+	if c.settle != nil {
+		if err := c.settle(); err != nil {
+			return 0, err
+		}
+	}
+	for _, p := range c.processes {
+		used, err := p.SettledCPU()
+		if err != nil {
+			return 0, err
+		}
+		sum += used
+	}
+	return sum, nil
+}
+
+// inParallel calls f for all contenders at once. It shortens steps that are not measured, such as loading data.
+func inParallel(all []contender, f func(contender) error) error {
+	errs := make([]error, len(all))
+	var running sync.WaitGroup
+	for i, who := range all {
+		running.Go(func() {
+			if err := f(who); err != nil {
+				errs[i] = fmt.Errorf("%s: %w", who.name, err)
+			}
+		})
+	}
+	running.Wait()
+	return errors.Join(errs...)
+}
