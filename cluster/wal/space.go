@@ -32,6 +32,10 @@ func Allocate(f File, from, to int64) error {
 const (
 	// zerosPayBelow is the mean append size below which the log zero-fills preallocated space, to make syncs cheaper.
 	zerosPayBelow = 32 << 10
+	// zerosPieceBytes is the size of the writes that zero-fill preallocated space. Linux caches a file in units
+	// (folios) as large as the write that created them. Each later append and sync walks all blocks of its folio, and
+	// the kernel accounts the whole folio as written.
+	zerosPieceBytes = 16 << 10
 	// leastRoom is the remaining space below which a full log counts as exhausted. It fits a few entries without data.
 	leastRoom = 4 << 10
 )
@@ -171,8 +175,12 @@ func (l *Log) fillAhead(s *segment, size, end int64) error {
 	if end <= s.filled || l.meanBatch >= zerosPayBelow || l.cannotAllocate {
 		return nil
 	}
-	from := max(s.filled, s.used)
-	n, err := s.file.WriteAt(l.zeros[:min(int64(len(l.zeros)), s.size-from)], from)
-	s.filled = from + int64(n)
-	return err
+	s.filled = max(s.filled, s.used)
+	for to := min(s.filled+int64(len(l.zeros)), s.size); s.filled < to; {
+		n, err := s.file.WriteAt(l.zeros[:min(zerosPieceBytes-s.filled%zerosPieceBytes, to-s.filled)], s.filled)
+		if s.filled += int64(n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
