@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 )
 
 // These constants limit how a node delays and merges Raft messages that no client is waiting for.
@@ -60,7 +62,7 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	continuesChain := may && (size > 0 || m.GetType() == pb.MsgHeartbeat) &&
 		!slices.ContainsFunc(d.messages, groupMessage.isAwaited)
 	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
-	if i := slices.IndexFunc(d.messages, same); i >= 0 && join(d.messages[i].m, m) {
+	if i := slices.IndexFunc(d.messages, same); i >= 0 && raftwire.Join(d.messages[i].m, m) {
 		d.messages = slices.Delete(d.messages, i, i+1)
 	} else if i >= 0 {
 		o.release(p)
@@ -102,22 +104,6 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 		return !m.GetReject() && p.link.acks[g.id] == ack{m.GetTerm(), m.GetIndex()}
 	}
 	return false
-}
-
-// join merges the delayed Raft message old into the newer message m of the same type. It reports whether m now makes
-// old unnecessary.
-func join(old, m *pb.Message) bool {
-	if m.GetType() == pb.MsgHeartbeat {
-		return len(m.GetContext()) > 0 // the reply to m also confirms all earlier reads
-	}
-	if m.GetType() == pb.MsgAppResp {
-		return !m.GetReject() && m.GetTerm() == old.GetTerm() && m.GetIndex() >= old.GetIndex()
-	}
-	if old.GetTerm() != m.GetTerm() || old.GetIndex()+uint64(len(old.GetEntries())) != m.GetIndex() {
-		return false
-	}
-	m.Index, m.LogTerm, m.Entries = old.Index, old.LogTerm, slices.Concat(old.GetEntries(), m.GetEntries())
-	return true
 }
 
 // release sends all Raft messages that were being held back for p.

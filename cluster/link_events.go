@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
@@ -192,6 +192,8 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		return g.backpressure.received(p, f)
 	case fDisk:
 		return n.receivedSyncLatency(p, f)
+	case fReaders:
+		n.writer.mode.NotePeerRead(n.proc.ticks)
 	case fRoundTrips:
 		return p.network.read(f)
 	case fState:
@@ -212,12 +214,12 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 
 // receivedRaft decodes and validates a Raft message from a peer, and passes it to group g.
 func (n *Node) receivedRaft(p *peer, g *group, f binread.Reader) error {
-	m := &pb.Message{}
-	if err := unmarshalRaft(f.Rest, m, &n.transport.offer); err != nil {
+	m, err := unmarshalRaft(f.Rest, &n.transport.offer)
+	if err != nil {
 		return fmt.Errorf("%w: raft message: %v", errFrame, err)
 	}
-	if err := checkMessage(m, p.number, n.Number); err != nil {
-		return err
+	if !raftwire.IsValid(m, p.number, n.Number) {
+		return fmt.Errorf("%w: raft message %v from %d to %d", errFrame, m.GetType(), m.GetFrom(), m.GetTo())
 	}
 	if m.GetType() == pb.MsgReadIndex {
 		if isForClients(m) {
@@ -227,32 +229,5 @@ func (n *Node) receivedRaft(p *peer, g *group, f binread.Reader) error {
 		return nil
 	}
 	g.step(m)
-	return nil
-}
-
-// checkMessage returns an error for a message that no correct peer sends to this node.
-// Raft could panic on it.
-func checkMessage(m *pb.Message, from, to uint64) error {
-	bad := m.GetTo() != to || m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader || raft.IsLocalMsg(m.GetType())
-	switch m.GetType() {
-	case pb.MsgProp, pb.MsgSnap, pb.MsgStorageAppend, pb.MsgStorageApply, pb.MsgStorageAppendResp,
-		pb.MsgStorageApplyResp, pb.MsgForgetLeader, pb.MsgHup, pb.MsgBeat, pb.MsgUnreachable, pb.MsgSnapStatus,
-		pb.MsgCheckQuorum:
-		bad = true
-	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
-		bad = bad || len(m.GetContext()) != 0 && len(m.GetContext()) != 8
-	case pb.MsgReadIndex, pb.MsgReadIndexResp:
-		bad = bad || len(m.GetEntries()) != 1
-	case pb.MsgApp:
-		for i, e := range m.GetEntries() {
-			bad = bad || e.GetIndex() != m.GetIndex()+1+uint64(i) || e.GetTerm() == 0
-		}
-	}
-	if m.GetType() != pb.MsgReadIndex && m.GetTerm() == 0 {
-		bad = true
-	}
-	if bad {
-		return fmt.Errorf("%w: raft message %v from %d to %d", errFrame, m.GetType(), m.GetFrom(), m.GetTo())
-	}
 	return nil
 }

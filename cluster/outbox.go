@@ -110,6 +110,15 @@ func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 	}
 }
 
+// announceReaders tells the peers that this node's clients are reading. Older versions ignore the message.
+func (o *outbox) announceReaders() {
+	for _, number := range o.peers.order {
+		if p := o.peers.byNumber[number]; p.up() {
+			p.link.put(fReaders, make([]byte, 4))
+		}
+	}
+}
+
 func appendProposalID(b []byte, group uint32, term, incarnation, seq uint64) []byte {
 	b = binary.LittleEndian.AppendUint32(b, group)
 	b = binary.LittleEndian.AppendUint64(b, term)

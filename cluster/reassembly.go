@@ -95,19 +95,19 @@ func (o *offer) take(size int) (buf []byte) {
 	return buf
 }
 
-// unmarshalRaft decodes the Raft message b into m. If the message consists mostly of one large entry, the entry takes
+// unmarshalRaft decodes the Raft message b. If the message consists mostly of one large entry, the entry takes
 // over the receive buffer o instead of copying its data.
-func unmarshalRaft(b []byte, m *pb.Message, o *offer) error {
+func unmarshalRaft(b []byte, o *offer) (*pb.Message, error) {
 	if len(b) < sharedMin {
-		return proto.Unmarshal(b, m)
+		return raftwire.Decode(b)
 	}
 	head, entry := raftwire.LastField(b, raftwire.MessageEntries)
 	entryHead, data := raftwire.LastField(entry, raftwire.EntryData)
 	if o.take(len(data)) == nil {
-		return proto.Unmarshal(b, m)
+		return raftwire.Decode(b)
 	}
-	e := &pb.Entry{}
+	m, e := &pb.Message{}, &pb.Entry{}
 	err := errors.Join(proto.Unmarshal(head, m), proto.Unmarshal(entryHead, e))
 	e.Data, m.Entries = data, []*pb.Entry{e}
-	return err
+	return m, err
 }

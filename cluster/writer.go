@@ -7,16 +7,19 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/syncmode"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // writer appends the updates of all Raft groups to the write-ahead log, and syncs the log. It runs one wal.Write at a
 // time. The event loop waits for the Write while the disk is fast, and continues without it if the disk is slow or
-// stalls (slowdisk.go). With appendfsync everysec, the sync comes later (everysec.go).
+// stalls (slowdisk.go), or if reads would have to wait (internal/syncmode). With appendfsync everysec, the sync
+// comes later (everysec.go).
 type writer struct {
 	updates     []wal.Update // the updates of the current append; the slice is reused
 	loggedBytes uint64       // the total bytes written to the log, as of the last tick
 	latency     latency
+	mode        syncmode.Chooser
 	diskSpace
 
 	writing   bool       // a Write is under way, and nothing else is written meanwhile
@@ -26,6 +29,8 @@ type writer struct {
 	unwritten []func()   // callbacks to run when the current Write has ended
 	syncing   bool       // a background fsync for appendfsync everysec is running
 	removing  bool       // log segments are being removed in the background
+
+	isBesideReads bool // the current Write runs in the background only so that reads need not wait
 
 	// run and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
 	run, ended func()
@@ -96,6 +101,10 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
 		w.cfg.Background(w.run, w.ended)
 		return false, nil
+	case write.Syncs() && w.mode.WouldDelayReads(w.proc.ticks):
+		w.isBesideReads = true
+		w.cfg.Background(w.run, w.ended)
+		return false, nil
 	case w.cfg.Inline == nil:
 		w.runWrite()
 	case !w.cfg.Inline(w.run, w.ended):
@@ -115,9 +124,10 @@ func (w *writer) endedLater() {
 
 func (w *writer) endWrite() error {
 	took := w.cfg.Clock() - w.latency.began
-	w.writing, w.latency.began = false, 0
+	w.writing, w.isBesideReads, w.latency.began = false, false, 0
 	if w.tookWrite(took); w.write.Syncs() {
 		w.tookSync(took)
+		w.mode.TookSync(took)
 	}
 	if err := w.finish(); err != nil {
 		return err

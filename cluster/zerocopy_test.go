@@ -95,8 +95,9 @@ func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 		}
 		message := bytes.Join(spans, nil)
 		buf := append(make([]byte, 0, len(message)+test.spare), message...)
-		o, got := offer(buf), &pb.Message{}
-		if err := unmarshalRaft(buf[4:], got, &o); err != nil || !proto.Equal(got, sent) {
+		o := offer(buf)
+		got, err := unmarshalRaft(buf[4:], &o)
+		if err != nil || !proto.Equal(got, sent) {
 			t.Fatalf("%+v: another message was decoded: %v", test, err)
 		}
 		clear(buf)

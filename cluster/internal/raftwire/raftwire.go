@@ -1,11 +1,11 @@
-// Package raftwire encodes and takes apart raft's messages without copying the data of large entries.
+// Package raftwire encodes and decodes raft's messages with few allocations, and without copying the data of large
+// entries. It also validates received messages, and merges delayed ones.
 package raftwire
 
 import (
 	"encoding/binary"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -24,28 +24,15 @@ const (
 func Spans(group uint32, m *pb.Message) ([][]byte, error) {
 	entries := m.Entries
 	m.Entries = nil
-	b, err := proto.MarshalOptions{}.MarshalAppend(binary.LittleEndian.AppendUint32(nil, group), m)
+	b, err := Append(binary.LittleEndian.AppendUint32(nil, group), m)
 	m.Entries = entries
 	if err != nil {
 		return nil, err
 	}
 	var spans [][]byte
-	var header []byte
 	for _, e := range entries {
-		// e itself may be read by another goroutine, which writes it to the log.
-		header, err = proto.MarshalOptions{}.MarshalAppend(header[:0],
-			&pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type})
-		if err != nil {
-			return nil, err
-		}
+		b = appendEntryHead(b, e)
 		data := e.GetData()
-		if data != nil {
-			header = protowire.AppendTag(header, EntryData, protowire.BytesType)
-			header = protowire.AppendVarint(header, uint64(len(data)))
-		}
-		b = protowire.AppendTag(b, MessageEntries, protowire.BytesType)
-		b = protowire.AppendVarint(b, uint64(len(header)+len(data)))
-		b = append(b, header...)
 		if len(data) < LentMin {
 			b = append(b, data...)
 			continue

@@ -34,10 +34,11 @@ type Options struct {
 }
 
 // setups lists the durability configurations from which the seed chooses. Only appendfsync always is combined with a
-// simulated power loss, because the checks cannot allow for the writes that everysec and no may lose.
+// simulated power loss, because the checks cannot allow for the writes that everysec and no may lose. With
+// the delay of a network disk, fsyncs run in the background while clients read.
 var setups = []setup{
 	{sim.Always, []string{"--kill-loses-unsynced", "yes"}},
-	{sim.Always, []string{"--kill-loses-unsynced", "yes"}},
+	{sim.Always, []string{"--kill-loses-unsynced", "yes", "--debug-sync-delay", "2000"}},
 	{sim.Always, nil},
 	{sim.EverySec, []string{"--appendfsync", "everysec"}},
 	{sim.No, []string{"--appendfsync", "no"}},

@@ -1,0 +1,48 @@
+package raftwire
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// IsValid reports whether a correct peer with the number from can send m to the node with the number to. Raft could
+// panic on any other message.
+func IsValid(m *pb.Message, from, to uint64) bool {
+	bad := m.GetTo() != to || m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader || raft.IsLocalMsg(m.GetType())
+	switch m.GetType() {
+	case pb.MsgProp, pb.MsgSnap, pb.MsgStorageAppend, pb.MsgStorageApply, pb.MsgStorageAppendResp,
+		pb.MsgStorageApplyResp, pb.MsgForgetLeader, pb.MsgHup, pb.MsgBeat, pb.MsgUnreachable, pb.MsgSnapStatus,
+		pb.MsgCheckQuorum:
+		bad = true
+	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
+		bad = bad || len(m.GetContext()) != 0 && len(m.GetContext()) != 8
+	case pb.MsgReadIndex, pb.MsgReadIndexResp:
+		bad = bad || len(m.GetEntries()) != 1
+	case pb.MsgApp:
+		for i, e := range m.GetEntries() {
+			bad = bad || e.GetIndex() != m.GetIndex()+1+uint64(i) || e.GetTerm() == 0
+		}
+	}
+	if m.GetType() != pb.MsgReadIndex && m.GetTerm() == 0 {
+		bad = true
+	}
+	return !bad
+}
+
+// Join merges the delayed Raft message old into the newer message m of the same type. It reports whether m now makes
+// old unnecessary.
+func Join(old, m *pb.Message) bool {
+	if m.GetType() == pb.MsgHeartbeat {
+		return len(m.GetContext()) > 0 // the reply to m also confirms all earlier reads
+	}
+	if m.GetType() == pb.MsgAppResp {
+		return !m.GetReject() && m.GetTerm() == old.GetTerm() && m.GetIndex() >= old.GetIndex()
+	}
+	if old.GetTerm() != m.GetTerm() || old.GetIndex()+uint64(len(old.GetEntries())) != m.GetIndex() {
+		return false
+	}
+	m.Index, m.LogTerm, m.Entries = old.Index, old.LogTerm, slices.Concat(old.GetEntries(), m.GetEntries())
+	return true
+}

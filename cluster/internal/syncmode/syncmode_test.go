@@ -1,0 +1,34 @@
+package syncmode
+
+import (
+	"testing"
+	"time"
+)
+
+func TestFastDiskWithHiccupsSyncsOnTheLoop(t *testing.T) {
+	var c Chooser
+	for tick := range uint64(100) {
+		c.NoteRead(tick)
+		for _, d := range []time.Duration{100 * time.Microsecond, 20 * time.Millisecond, time.Millisecond} {
+			if c.TookSync(d); c.WouldDelayReads(tick) {
+				t.Fatalf("tick %d: fsyncs left the loop after one of %v", tick, d)
+			}
+		}
+	}
+}
+
+func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
+	var own, peer Chooser
+	const firstRead, lastRead, ticksPerSecond = 100, 200, 20
+	for tick := range uint64(300) {
+		if tick >= firstRead && tick <= lastRead && tick%ticksPerSecond == 0 && own.NoteRead(tick) {
+			peer.NotePeerRead(tick)
+		}
+		want := tick >= firstRead && tick < lastRead+readerTicks
+		for _, c := range []*Chooser{&own, &peer} {
+			if c.TookSync(2 * time.Millisecond); c.WouldDelayReads(tick) != want {
+				t.Fatalf("tick %d: %+v, want background fsyncs: %v", tick, *c, want)
+			}
+		}
+	}
+}
