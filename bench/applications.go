@@ -74,7 +74,9 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 			var err error
 			all, err = d.start(ctx, copies[0].Directives...)
 			if err == nil {
-				err = inParallel(all, func(who contender) error { return copies[0].Load(ctx, who.addr) })
+				err = inParallel(all, func(who contender) error {
+					return errors.Join(copies[0].Load(ctx, who.addr), quiesce(ctx, who))
+				})
 			}
 			if err != nil {
 				return nil, fmt.Errorf("preparing %s: %w", name, err)

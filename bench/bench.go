@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -18,8 +19,9 @@ type bench struct {
 	options
 	fleet *server.Fleet
 	book  *report.Book
-	group string // name of the current measurement
-	redis bool   // redis-server is installed
+	group string       // name of the current measurement
+	rows  []report.Row // rows of the current measurement
+	redis bool         // redis-server is installed
 
 	failed error // failed collects the measurement errors that make the program exit with an error.
 }
@@ -37,31 +39,37 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 		if ctx.Err() != nil {
 			break
 		}
-		b.group = m.name
+		b.group, b.rows = m.name, nil
 		b.say("\n[%d/%d] %s: %s", i+1, len(chosen), m.name, m.about)
 		start := time.Now()
 		failed := b.limited(ctx, m)
 		if failed != nil {
 			b.row(report.Row{Name: "the rest of " + m.name, Err: failed})
 		}
-		if err := b.fleet.Stop(); err != nil {
-			return err
+		// A failure to clean up or to save is reported at the end, so that the remaining measurements still run.
+		b.failed = errors.Join(b.failed, b.fleet.Stop(), b.write())
+		if b.afterEach != nil {
+			b.failed = errors.Join(b.failed, b.afterEach(b))
 		}
 		b.say("    %s", time.Since(start).Round(time.Second))
-		if err := b.write(); err != nil {
-			return err
-		}
 	}
-	b.say("\n%s in all. The table is in %s; docs/reference/benchmarks.md explains the figures",
-		time.Since(began).Round(time.Second), filepath.Join(b.out, report.TableFile))
+	b.say("\n%s in all. The results are in %s; docs/reference/benchmarks.md explains the figures",
+		time.Since(began).Round(time.Second), b.out)
 	return errors.Join(ctx.Err(), b.failed)
 }
 
-// limited runs a measurement, and cancels it when the time limit b.limit expires.
-func (b *bench) limited(ctx context.Context, m measurement) error {
+// limited runs a measurement, and cancels it when the time limit b.limit expires. A panic of the measurement is
+// returned as an error, so that a long run continues.
+func (b *bench) limited(ctx context.Context, m measurement) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+			b.failed = errors.Join(b.failed, err)
+		}
+	}()
 	ctx, cancel := context.WithTimeout(ctx, b.limit)
 	defer cancel()
-	err := m.run(ctx, b)
+	err = m.run(ctx, b)
 	if ctx.Err() != nil {
 		return ctx.Err() // any other error is a consequence of the cancellation
 	}
@@ -99,11 +107,19 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, b.fleet.Close())
 	}
+	if version, ok := server.Installed(b.everything.reference); ok && !b.alone {
+		redis += "; -reference: " + version
+	}
+	pairs := fmt.Sprintf("%d pairs of readings of %s", b.rounds, b.reading)
+	if b.publish {
+		pairs = "the pairs of readings that run.json lists"
+	}
 	b.book.Facts = []string{
 		time.Now().UTC().Format("2006-01-02 15:04 UTC") + ", `go run ./bench " + strings.Join(os.Args[1:], " ") + "`",
 		server.Describe() + ": clients and all servers share the cores, so three nodes show what one machine can do, not three",
 		redis,
-		fmt.Sprintf("a figure without a unit is a ratio, Foxtail's to redis-server's: 2.00 is twice the requests a second, or twice the time or memory. It is the median of %d pairs of readings of %s", b.rounds, b.reading),
+		"a figure without a unit is a ratio, Foxtail's to redis-server's: 2.00 is twice the requests a second, " +
+			"or twice the time or memory. It is the median of " + pairs,
 		fmt.Sprintf("P16: 16 requests in a pipeline. Unless said, 50 clients of %s, 16-byte keys and 64-byte values", b.generator),
 		"CPU: the same ratio for the requests per second of server CPU, all processes of a cluster together; pairs: the lowest and highest ratio",
 		"limit: who kept the throughput from being higher: the client, if it was always busy, else the server with its disk; both, if both were",
@@ -131,7 +147,17 @@ func (b *bench) say(format string, args ...any) { fmt.Fprintf(os.Stderr, format+
 func (b *bench) row(r report.Row) {
 	r.Group = b.group
 	b.book.Row(r)
+	b.rows = append(b.rows, r)
 	b.say("    %s", r.Line())
+}
+
+// sample records the metrics of a measurement that has only one round.
+func (b *bench) sample(cell, who string, metrics ...metric) {
+	for _, m := range metrics {
+		b.book.Sample(report.Sample{
+			Group: b.group, Cell: cell, Who: who, Round: 1, Metric: m.name, Unit: m.unit, Value: m.value,
+		})
+	}
 }
 
 // write saves the results so far in the output directory, and in the README file if the options name one.

@@ -53,6 +53,11 @@ func measureCollections(ctx context.Context, b *bench) error {
 			continue
 		}
 		text += collectionLine(row, perKey)
+		for i, who := range []string{foxtail, redis, "valkey"} {
+			if perKey[i] > 0 {
+				b.sample(name, who, metric{"resident", "bytes", perKey[i]})
+			}
+		}
 		var theirs []float64
 		if others[0] != "" {
 			theirs, logSum, count = perKey[1:2], logSum+math.Log(perKey[0]/perKey[1]), count+1

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"runtime"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/bench/load"
 	"github.com/laurocaetano/foxtail/bench/report"
@@ -17,6 +18,7 @@ import (
 type contender struct {
 	name, addr string
 	processes  []*server.Process
+	servers    []*server.Server
 	second     string // if set, half of the clients use database 1 at this address
 	once       bool   // wrap each request in the ONCE command
 
@@ -30,7 +32,7 @@ type contender struct {
 // at returns a contender (a benchmark target) that receives requests at the first server and counts the CPU time of
 // all the servers.
 func at(name string, servers ...*server.Server) contender {
-	c := contender{name: name, addr: servers[0].Addr}
+	c := contender{name: name, addr: servers[0].Addr, servers: servers}
 	for _, s := range servers {
 		c.processes = append(c.processes, s.Process)
 	}
@@ -113,7 +115,11 @@ func (b *bench) alternate(ctx context.Context, cell string, all []contender, rea
 	out := readings{values: map[string][]float64{}}
 	var processes []*server.Process
 	for _, who := range all {
-		processes = append(processes, who.processes...)
+		for _, p := range who.processes {
+			if !slices.Contains(processes, p) { // contenders may share processes, and counting twice would hide noise
+				processes = append(processes, p)
+			}
+		}
 	}
 	meter := server.Watch(processes)
 	for round := range b.rounds {

@@ -52,6 +52,15 @@ func measureEverything(ctx context.Context, b *bench) (err error) {
 	text := fmt.Sprintf("%s; %s\nMedians of %d pairs of readings of %s\n%s", time.Now().UTC().Format(time.DateOnly),
 		server.Describe(), opt.Rounds, opt.Reading, table)
 	fmt.Print(text)
+	for _, r := range table.Results {
+		baseline := redis
+		if r.Plain {
+			baseline = "plain request"
+		}
+		if r.Err == nil && r.Ratio > 0 {
+			b.sample(r.Name, baseline, metric{"ratio", "", r.Ratio})
+		}
+	}
 	if mean, worst, count := table.Summary(); count > 0 {
 		b.row(report.Row{Name: fmt.Sprintf("geometric mean of %d rows", count), Value: mean, Unit: "x",
 			Goal: atLeast(1.15, 0)})

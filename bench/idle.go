@@ -31,6 +31,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+	b.sample("empty", foxtail, metric{"resident", "MB", float64(rss) / (1 << 20)})
 	b.row(report.Row{Name: "resident memory, empty", Value: float64(rss) / (1 << 20), Unit: "MB", Goal: atMost(25, 15)})
 	three, err := b.fleet.StartThree(ctx)
 	if err != nil {
@@ -66,10 +67,8 @@ func idleShare(ctx context.Context, who contender, d time.Duration) (float64, er
 		return 0, err
 	}
 	began := time.Now()
-	select {
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	case <-time.After(d):
+	if err := pause(ctx, d); err != nil {
+		return 0, err
 	}
 	after, err := server.CPU(who.processes)
 	return 100 * (after - before).Seconds() / time.Since(began).Seconds(), err

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/bench/internal/drive"
@@ -82,4 +83,32 @@ func (r readings) cpuRow(name string, goal report.Goal, sides ...side) report.Ro
 		row.Theirs = sides[1].name + " " + r.describe(sides[1].contender)
 	}
 	return row
+}
+
+// smallKeys is a data set of that many 16-byte keys with 64-byte values.
+type smallKeys int
+
+// firstKey makes every key number twelve digits long.
+const firstKey = 100_000_000_000
+
+var smallValue = strings.Repeat("x", 64)
+
+func (n smallKeys) load(ctx context.Context, who contender) error {
+	order := load.Shuffled(int(n))
+	err := load.FillInOrder(ctx, who.addr, int(n), len(smallValue), func(i int) int { return firstKey + order(i) })
+	if err != nil {
+		return err
+	}
+	return quiesce(ctx, who)
+}
+
+func (n smallKeys) get(c *drive.Client) { c.Find("GET key:?", firstKey+c.Rand.IntN(int(n))) }
+
+func (n smallKeys) queueSet(c *drive.Client) {
+	c.Send("SET key:? ?", firstKey+c.Rand.IntN(int(n)), smallValue)
+}
+
+func (n smallKeys) set(c *drive.Client) {
+	n.queueSet(c)
+	c.Wait()
 }

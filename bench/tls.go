@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -97,14 +98,21 @@ type certificate struct {
 }
 
 func (b *bench) newCertificate() (certificate, error) {
-	dir, errDir := b.fleet.Dir()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err = errors.Join(err, errDir); err != nil {
+	if err != nil {
+		return certificate{}, err
+	}
+	return b.certificateFor(key)
+}
+
+func (b *bench) certificateFor(key crypto.Signer) (certificate, error) {
+	dir, err := b.fleet.Dir()
+	if err != nil {
 		return certificate{}, err
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(1, 0, 0),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	keyDER, errKey := x509.MarshalPKCS8PrivateKey(key)
 	if err = errors.Join(err, errKey); err != nil {
 		return certificate{}, err

@@ -67,9 +67,10 @@ func Open(ctx context.Context, addr string, secure *tls.Config, clients int) (*P
 func (p *Pool) Close() error { return p.reactor.Close() }
 
 // Repeat lets every client repeat the operation for the duration d, and at least once. Each latency sample covers a
-// whole operation.
+// whole operation. The throughput counts the operations that started within d. The wait for the last replies does not
+// count as elapsed time, because one late reply would then weigh as if it had delayed all clients.
 func (p *Pool) Repeat(ctx context.Context, d time.Duration, operation func(*Client)) (load.Result, error) {
-	r := load.Result{Latency: hdrhistogram.New(1, time.Minute.Nanoseconds(), 3)}
+	r := load.Result{Elapsed: d, Latency: hdrhistogram.New(1, time.Minute.Nanoseconds(), 3)}
 	began := time.Now()
 	err := p.Each(ctx, func(c *Client) {
 		for isDue := true; isDue && p.err == nil; r.Ops++ {
@@ -82,7 +83,6 @@ func (p *Pool) Repeat(ctx context.Context, d time.Duration, operation func(*Clie
 			}
 		}
 	})
-	r.Elapsed = time.Since(began)
 	return r, err
 }
 

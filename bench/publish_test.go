@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+)
+
+func TestPublishedBenchmarksExist(t *testing.T) {
+	for _, s := range published {
+		if !slices.ContainsFunc(measurements, func(m measurement) bool { return m.name == s.name }) {
+			t.Errorf("there is no benchmark %s", s.name)
+		}
+	}
+}
+
+func TestRunContinuesAfterAPanicAndAFailureToSave(t *testing.T) {
+	var saved []string
+	errFull := errors.New("the disk is full")
+	opt := options{alone: true, out: t.TempDir(), tmp: t.TempDir(), foxtail: "unused", limit: time.Minute}
+	opt.afterEach = func(b *bench) error {
+		saved = append(saved, b.group)
+		return errFull
+	}
+	err := measure(t.Context(), opt, []measurement{
+		{name: "first", run: func(context.Context, *bench) error { panic("broken") }},
+		{name: "second", run: func(context.Context, *bench) error { return nil }},
+	})
+	if !errors.Is(err, errFull) || !strings.Contains(err.Error(), "panic: broken") || len(saved) != 2 {
+		t.Errorf("saved %v, and got %v", saved, err)
+	}
+}
+
+func TestWorkloadsRunWithoutErrors(t *testing.T) {
+	if !testmain.IsLong() {
+		t.Skip("slow tier")
+	}
+	rows := map[string]int{
+		"applications": 46, "replicated": 10, "slow-disk": 3, "floor": 2, "exporter": 4, "handshakes": 2,
+	}
+	opt := smallest(t)
+	opt.everything.keys = opt.keys
+	opt.afterEach = func(b *bench) error {
+		if len(b.rows) != rows[b.group] {
+			t.Errorf("%s has %d rows, want %d", b.group, len(b.rows), rows[b.group])
+		}
+		for _, row := range b.rows {
+			if row.Err != nil {
+				t.Error(row.Line())
+			}
+		}
+		return nil
+	}
+	chosen := slices.DeleteFunc(slices.Clone(measurements), func(m measurement) bool { return rows[m.name] == 0 })
+	if err := measure(t.Context(), opt, chosen); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/internal/drive"
+	"github.com/laurocaetano/foxtail/bench/load"
+	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/bench/server"
+)
+
+// etcdKeysMax keeps etcd's data set small, because loading a million keys would take minutes.
+const etcdKeysMax = 1000
+
+// replicatedLoad is a workload of the comparison between replicated systems.
+type replicatedLoad struct {
+	name, test        string
+	clients, pipeline int
+}
+
+var replicatedLoads = []replicatedLoad{
+	{"SET, 50 clients", "set", 50, 1}, {"GET, 50 clients", "get", 50, 1},
+	{"SET, 1 client", "set", 1, 1}, {"GET, 1 client", "get", 1, 1},
+	{"pipelines of 16 SETs, 50 clients", "set", 50, 16},
+}
+
+// measureReplicated compares three durable nodes with Redis with two replicas, with and without WAITAOF, and with three
+// members of etcd if etcd is installed.
+func measureReplicated(ctx context.Context, b *bench) (failures error) {
+	keys := smallKeys(b.keys)
+	all, err := b.triples(ctx)
+	if err == nil {
+		err = inParallel(all, func(who contender) error { return keys.load(ctx, who) })
+	}
+	if err != nil {
+		return err
+	}
+	var members []*server.Server
+	if _, ok := server.Installed(etcd); ok && !b.alone {
+		members, failures = b.startLoadedEtcd(ctx)
+	}
+	for _, l := range replicatedLoads {
+		leader, err := leaderOf(ctx, all[0].servers)
+		if err != nil {
+			return err
+		}
+		var sides []side
+		for _, who := range append(roles(all[0], leader), all[1:]...) {
+			sides = append(sides, side{contender: who, operation: l.operation(keys, false)})
+			if who.name == redis && l.test == "set" {
+				who.name = "redis with WAITAOF"
+				sides = append(sides, side{contender: who, operation: l.operation(keys, true)})
+			}
+		}
+		if members != nil && l.pipeline == 1 {
+			sides = append(sides, b.etcdSide(ctx, at(etcd, members...), l))
+		}
+		out, err := b.repeat(ctx, l.name, l.clients, sides...)
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", l.name, err))
+			continue
+		}
+		for _, s := range sides {
+			b.row(report.Row{Name: l.name + ": " + s.name, Value: report.Median(out.of(s.contender, throughput)),
+				Unit: "/s", Ours: out.describe(s.contender), Noise: out.noise})
+		}
+		chart := report.Chart{File: fmt.Sprintf("replicated-%s-c%d-p%d", l.test, l.clients, l.pipeline),
+			Title: "Three durable copies: " + l.name, Y: "pipelines per second"}
+		for _, s := range sides {
+			chart.Bar(throughput, s.name, report.At(0, out.of(s.contender, throughput)))
+		}
+		b.book.Chart(chart)
+	}
+	return failures
+}
+
+// roles returns two contenders for one cluster, which receive requests at the leader and at a follower.
+func roles(cluster contender, leader *server.Server) []contender {
+	follower := cluster
+	cluster.addr, follower.name = leader.Addr, "Foxtail follower"
+	for _, node := range cluster.servers {
+		if node != leader {
+			follower.addr = node.Addr
+		}
+	}
+	return []contender{cluster, follower}
+}
+
+// operation returns one pipeline of the workload. With waitsForAOF, the writes are followed by a WAITAOF for the
+// primary and one replica, which are a majority.
+func (l replicatedLoad) operation(keys smallKeys, waitsForAOF bool) func(*drive.Client) {
+	if l.test == "get" {
+		return keys.get
+	}
+	return func(c *drive.Client) {
+		for range l.pipeline {
+			keys.queueSet(c)
+		}
+		c.Wait()
+		// WAITAOF has its own round trip. In the pipeline of the writes, Redis 8.8 stalls much more often for
+		// up to a second, which would make the comparison unfair.
+		if waitsForAOF {
+			c.Do("WAITAOF 1 1 0")
+		}
+	}
+}
+
+// startLoadedEtcd starts three members of etcd, writes their keys, and returns the members with the leader first.
+func (b *bench) startLoadedEtcd(ctx context.Context) ([]*server.Server, error) {
+	members, err := b.fleet.StartEtcd(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = await(ctx, func() error {
+		for i, member := range members {
+			metrics, err := download(ctx, "http://"+member.Addr+"/metrics")
+			if err != nil || bytes.Contains(metrics, []byte("\netcd_server_is_leader 1")) {
+				members[0], members[i] = members[i], members[0]
+				return err
+			}
+		}
+		return errors.New("etcd has no leader")
+	})
+	if err == nil {
+		fill := b.etcdLoad(members[0].Addr, "set", 50)
+		fill.Requests = 10 * fill.Keys // random writes then miss one key in 22,000
+		_, err = fill.Etcd(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return members, nil
+}
+
+func (b *bench) etcdLoad(addr, test string, clients int) load.Closed {
+	return load.Closed{
+		Addr: addr, Test: test, Clients: clients, Pipeline: 1, Keys: min(b.keys, etcdKeysMax), Size: len(smallValue),
+	}
+}
+
+// etcdSide adapts the generator for etcd, which sends a fixed number of requests, to samples of a fixed length. The
+// rate of each sample decides the size of the next one.
+func (b *bench) etcdSide(ctx context.Context, who contender, l replicatedLoad) side {
+	closed, rate := b.etcdLoad(who.addr, l.test, l.clients), 2000.0
+	return side{contender: who, run: func(d time.Duration) (load.Result, error) {
+		closed.Requests = max(l.clients, int(rate*d.Seconds()))
+		r, err := closed.Etcd(ctx)
+		rate = r.PerSecond()
+		return r, err
+	}}
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/load"
+	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// upkeep measures the latency of GET while a server with many keys removes keys.
+type upkeep struct {
+	*bench
+	total  int           // the number of keys
+	window time.Duration // how long the latency is measured
+}
+
+// unreachedLimit is a maxmemory that evicts nothing, but makes the servers track the use of keys from the start.
+const unreachedLimit = "100gb"
+
+var upkeepDirectives = []string{"--maxmemory", unreachedLimit, "--maxmemory-policy", "allkeys-lru"}
+
+func newUpkeep(b *bench) upkeep { return upkeep{b, 10 * b.keys, max(time.Second, 5*b.reading)} }
+
+// measureUpkeep measures the p99.9 of GET under eviction and under mass expiry, with ten times the usual number of
+// keys, on one in-memory node and on Redis.
+func measureUpkeep(ctx context.Context, b *bench) error {
+	all, err := b.singles(ctx, upkeepDirectives...)
+	if err != nil {
+		return err
+	}
+	return newUpkeep(b).compare(ctx, all)
+}
+
+// measureClusterUpkeep is measureUpkeep for three durable nodes, without Redis.
+func measureClusterUpkeep(ctx context.Context, b *bench) error {
+	nodes, err := b.fleet.StartThree(ctx, upkeepDirectives...)
+	if err != nil {
+		return err
+	}
+	return newUpkeep(b).compare(ctx, []contender{at("three nodes", nodes...)})
+}
+
+// compare loads the servers and runs both situations. The first server is Foxtail, and the second, if any, is Redis.
+func (u upkeep) compare(ctx context.Context, all []contender) error {
+	err := inParallel(all, func(who contender) error { return u.loadKeys(ctx, who) })
+	if err != nil {
+		return err
+	}
+	for _, situation := range []struct {
+		name, counter string
+		run           func(context.Context, string) (load.Result, error)
+	}{{"eviction", "evicted_keys", u.duringEviction}, {"mass expiry", "expired_keys", u.duringExpiry}} {
+		row := report.Row{Name: fmt.Sprintf("%s: p99.9 of GET at %s keys under %s", all[0].name,
+			report.Count(float64(u.total)), situation.name), Unit: "ms", Goal: atMost(10, 0)}
+		for _, who := range all {
+			var r load.Result
+			removed, err := growth(ctx, situation.counter, []string{who.addr}, func() (err error) {
+				if err = quiesce(ctx, all[0]); err == nil {
+					r, err = situation.run(ctx, who.addr)
+				}
+				return err
+			})
+			if err == nil && removed == 0 {
+				err = errors.New("no key was removed")
+			}
+			if err != nil {
+				row.Err = errors.Join(row.Err, fmt.Errorf("%s: %w", who.name, err))
+				continue
+			}
+			tail := millis(r.P(99.9))
+			u.sample(situation.name, who.name, metric{"p50", "ms", millis(r.P(50))}, metric{"p99.9", "ms", tail},
+				metric{"max", "ms", millis(r.P(100))}, metric{"removed", "keys", removed})
+			text := fmt.Sprintf("p99.9 %s, %s, %.0f keys removed", report.Figure(tail), extremes(r), removed)
+			if who.name == redis {
+				row.Theirs, row.Goal.Goal = redis+" "+text, max(row.Goal.Goal, 2*tail)
+			} else {
+				row.Value, row.Ours = tail, text
+			}
+		}
+		u.row(row)
+	}
+	return nil
+}
+
+func (u upkeep) loadKeys(ctx context.Context, who contender) error {
+	if err := load.Fill(ctx, who.addr, u.total, 64); err != nil || who.name != redis {
+		return err
+	}
+	// Redis grows its table by a step with each lookup. If the growth ended during the sample, the memory of the old
+	// table would become free, and Redis would evict nothing.
+	exists := load.NewRequest("EXISTS", load.Key, load.Key, load.Key, load.Key)
+	return load.Each(ctx, who.addr, u.total/10, func(buf []byte, i int) []byte {
+		return exists.Append(buf, func() int { return i })
+	})
+}
+
+func (u upkeep) readLatency(ctx context.Context, addr string) (load.Result, error) {
+	return load.Open{Addr: addr, Clients: 4, Rate: victimRate, Command: load.Get(u.total), For: u.window}.Run(ctx)
+}
+
+// duringEviction lowers maxmemory to the memory in use, and measures while 20,000 new keys arrive per second.
+func (u upkeep) duringEviction(ctx context.Context, addr string) (load.Result, error) {
+	setLimit := func(limit string) error {
+		_, err := client.Ask(ctx, addr, nil, []string{"CONFIG", "SET", "maxmemory", limit})
+		return err
+	}
+	used, err := infoSum(ctx, "used_memory", addr)
+	if err == nil {
+		err = setLimit(strconv.Itoa(int(used)))
+	}
+	if err != nil {
+		return load.Result{}, err
+	}
+	written := make(chan error)
+	go func() {
+		tenNewKeys := load.Test("mset", 1e12, 64)
+		_, err := load.Open{Addr: addr, Clients: 4, Rate: 2000, Command: tenNewKeys, For: u.window}.Run(ctx)
+		written <- err
+	}()
+	r, err := u.readLatency(ctx, addr)
+	return r, errors.Join(err, <-written, setLimit(unreachedLimit))
+}
+
+// duringExpiry lets a tenth of the keys expire in the same millisecond, and measures from just before that time.
+func (u upkeep) duringExpiry(ctx context.Context, addr string) (load.Result, error) {
+	expireAt := func(due time.Time) error {
+		set := load.NewRequest("SET", load.Key, smallValue, "PXAT", strconv.FormatInt(due.UnixMilli(), 10))
+		return load.Each(ctx, addr, u.total/10, func(buf []byte, i int) []byte {
+			return set.Append(buf, func() int { return 10 * i })
+		})
+	}
+	// The deadline must lie after the last request that sets the deadline. A first pass shows how long a pass takes.
+	began := time.Now()
+	if err := expireAt(began.Add(time.Hour)); err != nil {
+		return load.Result{}, err
+	}
+	start := time.Now().Add(2*time.Since(began) + 2*time.Second)
+	if err := expireAt(start.Add(100 * time.Millisecond)); err != nil {
+		return load.Result{}, err
+	}
+	if time.Now().After(start) {
+		return load.Result{}, errors.New("the deadline passed before all keys had it")
+	}
+	if err := pause(ctx, time.Until(start)); err != nil {
+		return load.Result{}, err
+	}
+	return u.readLatency(ctx, addr)
+}
