@@ -75,7 +75,7 @@ func dataLost(v *view) []finding {
 	}
 	return []finding{{
 		Kind: "data-lost", Headline: lossKinds[worst].headline, Detail: strings.TrimSpace(detail),
-		Steps: []Step{step(AcknowledgeLoss, "Restore what is missing from a backup or from its source, and then "+
+		Steps: []Step{step(acknowledgeLoss, "Restore what is missing from a backup or from its source, and then "+
 			"acknowledge the loss", cli(by.Address, "RAFT ACKNOWLEDGE"), by)},
 	}}
 }

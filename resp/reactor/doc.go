@@ -40,7 +40,8 @@
 //
 // R7. Without events, posts and a timer, no CPU time is used.
 //
-// R8. After Conn.Gather, written data may be buffered until the next Wait sends it.
+// R8. After Conn.Gather, written data may be buffered until the next Wait sends it or hands it to the sender. The
+// data leaves in order, and before the effect of a later Cork, CloseWrite or Close.
 //
 // # Ways to wait
 //
@@ -67,8 +68,22 @@
 // reads a bounded chunk and waits until the loop has consumed it, so that back-pressure
 // reaches the peer; one writes a bounded buffer. NewPortable makes a reactor that has only these.
 //
+// # The sender
+//
+// After UseSender, the loop hands batches of short writes to one goroutine (sender_linux.go). Owners of connections
+// notice no difference, for these reasons:
+//
+//   - A connection has at most one write of gatherWriteMax bytes in a batch. The loop finishes that batch before the
+//     connection writes again or closes. Output therefore keeps its order, never reaches a reused descriptor, and
+//     accumulates at the owner if the peer is slow.
+//   - The sender sees only descriptors and copied bytes, which TLS has already encrypted. It offers each write to the
+//     socket once, and the loop deals with remainders and errors.
+//   - Either goroutine may send a queued batch. The loop does so if it needs the result or if the sender gets no
+//     processor, and waits only for a batch whose non-blocking system calls have begun.
+//
 // # Goroutines
 //
+// The sender runs from UseSender until Close.
 // One per Dial until it ends (name lookup and connect). For portable connections: one per
 // listener, one reader per connection, and one writer per connection that was
 // written to; they end when it is closed, or goes to epoll. An epoll connection that is closed

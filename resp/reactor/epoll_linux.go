@@ -48,7 +48,7 @@ func newPoller() (poller, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("epoll_create1", err)
 	}
-	p := &epoll{fd: fd, reserveFd: openReserve()}
+	p := &epoll{fd: fd, reserveFd: openReserve(), gather: gatherer{filling: new(batch)}}
 	if p.wakeFd, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC); err != nil {
 		unix.Close(fd)
 		return nil, os.NewSyscallError("eventfd", err)
@@ -137,7 +137,7 @@ func (p *epoll) block(timeout time.Duration) (int, error) {
 
 func (p *epoll) wait(r *Reactor, timeout time.Duration) error {
 	p.resume(&timeout)
-	p.gather.send()
+	timeout = p.gather.flush(timeout)
 	if p.gather.reportUnread(r); len(r.events) > 0 {
 		timeout = 0
 	}
@@ -208,6 +208,9 @@ func (p *epoll) rest(l *epollListener) {
 
 func (p *epoll) close() error {
 	errs := []error{unix.Close(p.fd), unix.Close(p.wakeFd)}
+	if p.gather.sender != nil {
+		errs = append(errs, p.gather.sender.close())
+	}
 	if p.gather.ring != nil {
 		errs = append(errs, p.gather.ring.close())
 	}

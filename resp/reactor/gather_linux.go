@@ -19,15 +19,9 @@ type gatherer struct {
 	input   []byte       // the read buffer, with gatherReadMax bytes for each connection
 	reads   []*epollConn // the connections that were read in the last batch
 	unread  []*epollConn // the connections whose owners have not consumed all buffered input
-	output  []byte
-	written []written
+	filling *batch       // the batch to which Write adds
+	sender  *sender      // nil if the event loop sends all batches
 	leaving atomic.Int32 // the number of closed connections that are still sending buffered data
-}
-
-// written is the range of gatherer.output that one connection has written and that is not yet sent.
-type written struct {
-	conn     *epollConn
-	from, to int
 }
 
 const (
@@ -47,13 +41,13 @@ const (
 // has not accepted yet.
 type gathering struct {
 	reads    bool // the connection takes part in batched reads
-	on       bool // reads and writes go through io_uring
+	on       bool // the connection takes part in batched writes
 	input    []byte
 	inputErr error // the error to return after the buffered input
 	isBulk   bool
 	isLast   bool // the peer has sent EOF, so the owner may close soon and writes are no longer deferred
 
-	isWritten bool   // the connection has output in gatherer.written
+	batch     *batch // holds output of the connection and is not settled yet; unsent is empty meanwhile
 	unsent    []byte // data that Write has accepted but the socket has not
 	unsentErr error
 	ends      bool // CloseWrite was called and takes effect once unsent is empty
@@ -78,7 +72,10 @@ func (p *epoll) api() string {
 	return "epoll"
 }
 
-func (c *epollConn) gather() { c.gathers.reads, c.gathers.on = true, c.p.gather.ring != nil }
+func (c *epollConn) gather() {
+	g := &c.p.gather
+	c.gathers.reads, c.gathers.on = true, g.ring != nil || g.sender != nil
+}
 
 // read reads ahead from all ready connections that take part in batched reads, and buffers their input for Conn.Read.
 func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
@@ -170,43 +167,56 @@ func (c *epollConn) writeLater(p []byte) (int, error) {
 	case len(p) > gatherWriteMax || h.isLast:
 		return c.writeNow(p)
 	}
-	from := len(g.output)
-	g.output = append(g.output, p...)
-	g.written = append(g.written, written{c, from, len(g.output)})
-	h.isWritten = true
-	if len(g.written) == ringSize {
-		g.send()
+	g.filling.add(c, p)
+	if n := len(g.filling.writes); n == ringSize || g.sender != nil && n >= senderBatchSize {
+		g.submit()
 	}
 	return len(p), nil
 }
 
-// send writes the buffered output of all connections to their sockets in one system call.
-func (g *gatherer) send() {
-	if len(g.written) == 1 {
-		w := &g.written[0]
-		n, err := w.conn.writeNow(g.output)
-		w.conn.sent(g.output[n:], err)
-	} else if len(g.written) > 1 {
-		for _, w := range g.written {
-			g.ring.add(ringSend, w.conn.fd, g.output[w.from:w.to])
-		}
-		for i, n := range g.ring.run() {
-			w, err := &g.written[i], error(nil)
-			if n < 0 && n != -int32(unix.EAGAIN) {
-				err = os.NewSyscallError("write", syscall.Errno(-n))
-			}
-			w.conn.sent(g.output[w.from+int(max(n, 0)):w.to], err)
-		}
+// flush starts to send all buffered output before the event loop waits. It returns the timeout for that wait, which is
+// at most the given one.
+func (g *gatherer) flush(timeout time.Duration) time.Duration {
+	if len(g.filling.writes) > 0 {
+		g.submit()
 	}
-	clear(g.written)
-	g.written, g.output = g.written[:0], g.output[:0]
+	if g.sender == nil {
+		return timeout
+	}
+	g.sender.collect(g.ring)
+	return g.sender.limit(timeout)
 }
 
-// sendAll sends the pending write batch if it contains output of this connection. Callers use it before an operation
-// that must not overtake that output.
+// submit hands the current batch to the sender if that pays, and otherwise sends the batch.
+func (g *gatherer) submit() {
+	if s := g.sender; s != nil {
+		if len(s.away) == senderBatchesMax {
+			s.collect(g.ring)
+		}
+		if s.accepts(g.filling) {
+			g.filling = s.exchange(g.filling)
+			return
+		}
+	}
+	g.send()
+}
+
+// send sends the current batch on the event loop.
+func (g *gatherer) send() {
+	g.filling.send(g.ring)
+	g.filling.settle()
+}
+
+// sendAll returns when the connection has no output in a batch: the output is then in the socket or in unsent. Callers
+// use it before an operation that must not overtake that output, and before they close the descriptor, whose number
+// the kernel may give to another client.
 func (c *epollConn) sendAll() {
-	if c.gathers.isWritten {
-		c.p.gather.send()
+	switch g, b := &c.p.gather, c.gathers.batch; b {
+	case nil:
+	case g.filling:
+		g.send()
+	default:
+		g.sender.finish(b, g.ring)
 	}
 }
 
@@ -214,7 +224,7 @@ func (c *epollConn) sendAll() {
 // becomes writable.
 func (c *epollConn) sent(rest []byte, err error) {
 	h := &c.gathers
-	h.isWritten, h.unsentErr = false, err
+	h.unsentErr = err
 	if len(rest) > 0 && err == nil {
 		h.unsent = bytes.Clone(rest)
 		c.watch()

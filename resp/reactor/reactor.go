@@ -65,6 +65,7 @@ type poller interface {
 	prepareTLS(nc net.Conn) polledTLS
 	// useRing enables io_uring for the connections that call Gather.
 	useRing() error
+	useSender(writesMin int) error
 	api() string
 	close() error
 }
@@ -137,8 +138,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 }
 
 // Gather makes the reactor batch this connection's reads with those of other connections, and also its writes if
-// UseRing succeeded. Written data is then sent only by the next Wait, so do not use Gather if long work may come
-// between Write and Wait.
+// UseRing or UseSender succeeded. Written data is then sent only by the next Wait, so do not use Gather if long work
+// may come between Write and Wait.
 func (c *Conn) Gather() {
 	if !c.closed {
 		c.s.gather()
@@ -223,6 +224,19 @@ func (r *Reactor) UseRing() error {
 	return r.poll.useRing()
 }
 
+// UseSender starts a goroutine that sends the short writes of connections that call Gather afterwards. The goroutine is
+// woken when writesMin connections have written since the last Wait, and uses io_uring if UseRing has succeeded before.
+// UseSender has no effect on a portable reactor, where goroutines send all output anyway.
+func (r *Reactor) UseSender(writesMin int) error {
+	switch {
+	case r.closed:
+		return ErrClosed
+	case r.poll == nil:
+		return nil
+	}
+	return r.poll.useSender(writesMin)
+}
+
 // API returns the name of the I/O mechanism in use: "go" for goroutines, "epoll", or "io_uring" for epoll with
 // io_uring.
 func (r *Reactor) API() string {
@@ -277,6 +291,7 @@ func (r *Reactor) wake() {
 
 // Wait runs the posted functions and returns the events of ready sockets. It blocks until a socket is ready, a
 // function is posted or the deadline passes. A zero until means no deadline. The next call reuses the returned slice.
+// Wait may also return early, without events, while written data is still being sent.
 func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	if r.closed {
 		return nil, ErrClosed

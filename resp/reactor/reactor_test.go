@@ -21,7 +21,10 @@ import (
 
 // each runs a test on every kind of reactor this system has.
 func each(t *testing.T, f func(t *testing.T, r *Reactor)) {
-	for name, make := range map[string]func() (*Reactor, error){"system": New, "portable": NewPortable, "ring": newWithRing} {
+	for name, make := range map[string]func() (*Reactor, error){
+		"system": New, "portable": NewPortable, "ring": newWithRing,
+		"sender": withSender(New), "ring and sender": withSender(newWithRing),
+	} {
 		t.Run(name, func(t *testing.T) {
 			r, err := make()
 			if errors.Is(err, errNoRingHere) {
@@ -36,6 +39,17 @@ func each(t *testing.T, f func(t *testing.T, r *Reactor)) {
 			})
 			f(t, r)
 		})
+	}
+}
+
+// withSender adds a sender that takes even single writes, so that tests with one connection use it too.
+func withSender(create func() (*Reactor, error)) func() (*Reactor, error) {
+	return func() (*Reactor, error) {
+		r, err := create()
+		if err != nil {
+			return nil, err
+		}
+		return r, r.UseSender(1)
 	}
 }
 
@@ -80,7 +94,7 @@ func turn(t testing.TB, r *Reactor, handle func(ev *Event), done func() bool) {
 		}
 		for i := range events {
 			if events[i].Conn != nil {
-				events[i].Conn.Gather() // which changes nothing without a ring
+				events[i].Conn.Gather()
 				handle(&events[i])
 			}
 		}

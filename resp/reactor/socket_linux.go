@@ -76,6 +76,7 @@ func (c *epollConn) dispatch(r *Reactor, mask uint32) {
 		Writable: mask&unix.EPOLLOUT != 0 && c.mask&unix.EPOLLOUT != 0,
 	}
 	if mask&(unix.EPOLLHUP|unix.EPOLLERR) != 0 && !ev.Readable && !ev.Writable {
+		c.sendAll() // Settling a short write later would watch the socket again, and repeat Closed (R5).
 		// The kernel would report this for ever, whatever the interest.
 		ev.Closed = true
 		c.parted = true
@@ -111,7 +112,7 @@ func (c *epollConn) read(p []byte) (int, error) {
 }
 
 // receive reads from the socket without blocking, and returns the byte count or a negative errno. It uses recvfrom, as
-// writeNow uses sendto, to avoid the kernel's file layer that read and write pass through.
+// transmit uses sendto, to avoid the kernel's file layer that read and write pass through.
 func (c *epollConn) receive(p []byte) int32 {
 	for {
 		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])),
@@ -132,22 +133,24 @@ func (c *epollConn) write(p []byte) (int, error) {
 }
 
 func (c *epollConn) writeNow(p []byte) (int, error) {
-	sent := 0
-	for sent < len(p) {
-		n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(&p[sent])),
-			uintptr(len(p)-sent), unix.MSG_NOSIGNAL, 0, 0)
-		switch {
-		case errno == 0:
-			sent += int(n)
-			// A short write means that the socket is full, so another call would only return EAGAIN.
-			return sent, nil
-		case errno == unix.EAGAIN:
-			return sent, nil
-		case errno != unix.EINTR:
-			return sent, os.NewSyscallError("write", errno)
+	if len(p) == 0 {
+		return 0, nil
+	}
+	return writeResult(transmit(c.fd, p))
+}
+
+// transmit writes to a socket without blocking, and returns the byte count, which Linux keeps below 2 GB, or a negative
+// errno. A short count means that the socket is full. REQUIRES: p is not empty.
+func transmit(fd int, p []byte) int32 {
+	for {
+		n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&p[0])),
+			uintptr(len(p)), unix.MSG_NOSIGNAL, 0, 0)
+		if errno == 0 {
+			return int32(n)
+		} else if errno != unix.EINTR {
+			return -int32(errno)
 		}
 	}
-	return sent, nil
 }
 
 // writeParts is Conn.WriteParts in one system call. ok is false if the parts must be written one by one.

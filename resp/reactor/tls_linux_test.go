@@ -73,7 +73,8 @@ func TestTLSGoesToEpoll(t *testing.T) {
 			t.Errorf("%d files for %d connections", more, 2*pairs)
 		}
 		for _, c := range conns {
-			if c.s.(*tlsConn).gathers.on != (r.API() == "io_uring") || addrs[c] != c.LocalAddr()+c.RemoteAddr() {
+			batches := r.API() == "io_uring" || r.poll.(*epoll).gather.sender != nil
+			if c.s.(*tlsConn).gathers.on != batches || addrs[c] != c.LocalAddr()+c.RemoteAddr() {
 				t.Errorf("%s has become %+v", addrs[c], c.s)
 			}
 		}

@@ -166,6 +166,9 @@ func (r *run) start() error {
 		args = append(args, "--enable-debug-command", "yes", "--protected-mode", "no") // the clients have another address
 	}
 	args = append(args, "--auto-aof-rewrite-min-size", []string{"256kb", "1mb", "64mb"}[r.opt.Seed%3])
+	// Five seeds in a row cover all ways to send replies, on any number of cores.
+	args = append(args, "--reply-thread", []string{"yes", "yes", "yes", "no", "no"}[r.opt.Seed%5])
+	args = append(args, "--io-uring", []string{"yes", "yes", "no", "yes", "no"}[r.opt.Seed%5])
 	args = append(args, r.setup.args...)
 	r.say("starting with %s", strings.Join(args, " "))
 	for i := range r.opt.Nodes {

@@ -51,6 +51,9 @@ func (c *Cluster) Add(args ...string) *Node {
 	if len(c.Nodes)%2 == 1 { // cover the network code both with and without io_uring
 		args = append(slices.Clone(args), "--io-uring", "no")
 	}
+	if len(c.Nodes) < 2 { // cover the reply thread with both, on any number of cores, unless args say otherwise
+		args = append([]string{"--reply-thread", "yes"}, args...)
+	}
 	n := NewNode(c.t, fmt.Sprintf("node %d", len(c.Nodes)+1), args...)
 	if len(c.Nodes) > 0 {
 		n.Join = c.Nodes[0].Addr()
