@@ -24,7 +24,7 @@ type module struct {
 
 // modules returns the modules whose commands can be used.
 func (e *env) modules() []module {
-	switch level := e.replica.Status().Level; {
+	switch level := e.featureLevel(); {
 	case level < modulesLevel:
 		return nil
 	case level == modulesLevel:

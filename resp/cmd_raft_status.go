@@ -106,9 +106,6 @@ func (s *Server) NodeStatus() (texts []string) {
 		infoServer, infoClients, infoMemory, infoPersistence, infoStats, infoReplication, infoRaft,
 	} {
 		for _, f := range section(source) {
-			if size, ok := f.value.(humanBytes); ok {
-				f.value = uint64(size)
-			}
 			if strings.HasPrefix(f.name, peerPrefix) && f.name != "raft_peers" {
 				peers = append(peers, f.name, f.text())
 			} else if strings.HasPrefix(f.name, "serving_") {

@@ -74,4 +74,13 @@ func (e *env) inBackground(work, done func()) {
 
 // sharesSettings reports whether all nodes support cluster-wide settings that are replicated through the log (feature
 // level 2).
-func (e *env) sharesSettings() bool { return e.replica.Status().Level >= 2 }
+func (e *env) sharesSettings() bool { return e.featureLevel() >= 2 }
+
+// featureLevel returns Status().Level. Every HELLO needs the level, so a replica may offer it without collecting its
+// whole status. The method is optional because the interface Replica was released without it.
+func (e *env) featureLevel() int {
+	if r, ok := e.replica.(interface{ FeatureLevel() int }); ok {
+		return r.FeatureLevel()
+	}
+	return e.replica.Status().Level
+}

@@ -287,7 +287,7 @@ func (l *epollListener) close() error {
 // immediately closes them, because the kernel would otherwise keep reporting them.
 func (l *epollListener) accept(r *Reactor) {
 	for range acceptsMax {
-		fd, sa, err := unix.Accept4(l.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		fd, sa, err := syscall.Accept4(l.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		switch err {
 		case nil:
 			l.accepted(r, fd, sa)
@@ -313,7 +313,7 @@ func (l *epollListener) refuse() bool {
 		return p.reserveFd >= 0
 	}
 	unix.Close(p.reserveFd)
-	fd, _, err := unix.Accept4(l.fd, unix.SOCK_CLOEXEC)
+	fd, _, err := syscall.Accept4(l.fd, unix.SOCK_CLOEXEC)
 	if err == nil {
 		unix.Close(fd)
 	}
@@ -321,7 +321,7 @@ func (l *epollListener) refuse() bool {
 	return err == nil && p.reserveFd >= 0
 }
 
-func (l *epollListener) accepted(r *Reactor, fd int, sa unix.Sockaddr) {
+func (l *epollListener) accepted(r *Reactor, fd int, sa syscall.Sockaddr) {
 	c, err := l.p.conn(r, fd)
 	if err != nil {
 		unix.Close(fd)

@@ -398,7 +398,8 @@ func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener
 	if network == "unix" {
 		removeStale(addr)
 	}
-	ln, err := net.Listen(network, addr)
+	// Owners choose the keepalive of their connections, so Go's default would only cost four system calls for each.
+	ln, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), network, addr)
 	if err != nil {
 		return nil, err
 	}

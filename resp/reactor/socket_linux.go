@@ -18,10 +18,10 @@ type epollConn struct {
 	Conn
 	p      *epoll
 	fd     int
-	mask   uint32        // interest: EPOLLIN, EPOLLOUT
-	parted bool          // taken out of the epoll set after Closed was reported
-	remote unix.Sockaddr // nil until asked for
-	local  unix.Sockaddr
+	mask   uint32           // interest: EPOLLIN, EPOLLOUT
+	parted bool             // taken out of the epoll set after Closed was reported
+	remote syscall.Sockaddr // nil until asked for
+	local  syscall.Sockaddr
 	unix   string // path of the Unix socket, else ""
 
 	gathers gathering
@@ -243,24 +243,23 @@ func (c *epollConn) close() error {
 }
 
 // name caches the socket's local and remote addresses, so that they stay available after the connection ends.
+// Addresses come from package syscall, because package unix makes an extra system call to decode each one.
 // REQUIRES: fd is open.
 func (c *epollConn) name() {
 	if c.remote == nil {
-		c.remote, _ = unix.Getpeername(c.fd)
+		c.remote, _ = syscall.Getpeername(c.fd)
 	}
 	if c.local == nil {
-		c.local, _ = unix.Getsockname(c.fd)
+		c.local, _ = syscall.Getsockname(c.fd)
 	}
 }
 
 func (c *epollConn) setKeepAlive(seconds int) error {
-	return setKeepAlive(c.fd, seconds)
-}
-
-func setKeepAlive(fd, seconds int) error {
-	if domain, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN); err != nil || domain == unix.AF_UNIX {
-		return os.NewSyscallError("getsockopt", err)
+	c.name()
+	if _, isUnix := c.local.(*syscall.SockaddrUnix); isUnix {
+		return nil
 	}
+	fd := c.fd
 	if seconds <= 0 {
 		return os.NewSyscallError("setsockopt", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 0))
 	}
@@ -288,17 +287,17 @@ func (c *epollConn) localAddr() string {
 
 // addrString prints an address as Redis does; one end of a Unix socket has no
 // name, so both are shown as the path.
-func addrString(sa unix.Sockaddr, path string) string {
+func addrString(sa syscall.Sockaddr, path string) string {
 	switch sa := sa.(type) {
-	case *unix.SockaddrInet4:
+	case *syscall.SockaddrInet4:
 		return netip.AddrPortFrom(netip.AddrFrom4(sa.Addr), uint16(sa.Port)).String()
-	case *unix.SockaddrInet6:
+	case *syscall.SockaddrInet6:
 		addr := netip.AddrFrom16(sa.Addr).Unmap()
 		if sa.ZoneId != 0 && addr.Is6() {
 			addr = addr.WithZone(strconv.FormatUint(uint64(sa.ZoneId), 10))
 		}
 		return netip.AddrPortFrom(addr, uint16(sa.Port)).String()
-	case *unix.SockaddrUnix:
+	case *syscall.SockaddrUnix:
 		if sa.Name != "" {
 			path = sa.Name
 		}
