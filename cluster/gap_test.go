@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -138,7 +139,22 @@ func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 }
 
 // A node that lost its power in an earlier term, and was not there since, lacks what came later.
-func TestGapOfAnEarlierTerm(t *testing.T) {
+func TestGapOfAnEarlierTerm(t *testing.T) { checkGapOfAnEarlierTerm(t, func(*testCluster) {}) }
+
+// The returning node applies entries of a term after its loss before the new leader can propose anything. Its loss
+// has allowed the election, so the loss must still count.
+func TestGapIsLoggedAlthoughTheReturningNodeCatchesUpFirst(t *testing.T) {
+	checkGapOfAnEarlierTerm(t, func(c *testCluster) {
+		c.run(time.Second)
+		c.node(2).openSnapshot() // the entries so far stay committed after the power loss
+		for range 6 {            // the leader's first entry arrives several messages later
+			c.insist(strings.Repeat("x", appendBytesMax/2))
+		}
+	})
+}
+
+// checkGapOfAnEarlierTerm cuts the power of node 1 and, in a later term, of node 2. The two then continue alone.
+func checkGapOfAnEarlierTerm(t *testing.T, beforeSecondLoss func(*testCluster)) {
 	c, boots := everySecCluster(t, 2800, 3)
 	c.insist("kept")
 	c.run(time.Second)
@@ -153,6 +169,7 @@ func TestGapOfAnEarlierTerm(t *testing.T) {
 	c.until("a later term", 5*time.Second,
 		func() bool { return c.leader() != nil && c.leader().n.groups.byID(1).term > term })
 	c.insist("in a later term")
+	beforeSecondLoss(c)
 	c.run(2 * time.Second)
 	lose(2)
 	c.restart(2)
@@ -164,7 +181,7 @@ func TestGapOfAnEarlierTerm(t *testing.T) {
 	c.restart(1)
 	c.insist("new")
 	if after := c.leader().sm.entries; after[len(after)-2] != gapText {
-		t.Errorf("the log has %q, and does not speak of a gap", after)
+		t.Errorf("the log has %.30q, and does not speak of a gap", after)
 	}
 }
 
@@ -194,7 +211,7 @@ func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 	c.restart(2)
 	c.insist("new")
 	if after := c.leader().sm.entries; after[len(after)-2] != gapText {
-		t.Errorf("the log has %q, and does not speak of a gap", after)
+		t.Errorf("the log has %.30q, and does not speak of a gap", after)
 	}
 }
 
