@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/sweep"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/turn"
@@ -23,7 +24,8 @@ type machine struct {
 	sizes       engine.Options // the engine's tuning options, taken from CoreOptions
 	verdictBell *turn.Bell     // wakes verdictTurn; nil until the log is open
 	watch       *watchdog      // nil in the simulator
-	applyTime   time.Duration  // the total time spent applying entries
+	sweeps      sweep.Pacer
+	applyTime   time.Duration // the total time spent applying entries
 
 	beforeEntry func(*cluster.Entry) // called before each entry is applied; may be nil
 
@@ -109,10 +111,11 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
 		sink = m.core.orphan
 	}
-	ticks := len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
-	var began time.Time
+	isSweep := e.Own != nil && e.Own.Proposer == &m.sweeps
+	ticks := isSweep || len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
+	var began time.Duration
 	if ticks {
-		began = time.Now()
+		began = m.core.clock.now()
 	}
 	if err := m.engine.Apply(engineEntry(e), sink); err != nil {
 		return err
@@ -123,7 +126,10 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 		}
 	}
 	if ticks {
-		m.core.server.RecordLatency("expire-cycle", time.Since(began))
+		took := m.core.clock.now() - began
+		if m.core.server.RecordLatency("expire-cycle", took); isSweep {
+			m.sweeps.Applied(took)
+		}
 	}
 	return nil
 }
@@ -163,13 +169,25 @@ func (m *machine) use(e *engine.Engine) {
 	}
 }
 
-// Deadline implements cluster.StateMachine: it returns the time of the next expiry or timeout. It reports none while
+// Deadline implements cluster.StateMachine: it returns when expiries or timeouts need an entry. It reports none while
 // the engine still has entries to finish.
 func (m *machine) Deadline() (unixMs int64, ok bool) {
 	if m.isBehind() {
 		return 0, false
 	}
-	return m.engine.Deadline()
+	return m.engine.Expiry.NextEntry()
+}
+
+// sweep proposes an entry that removes expired keys, if ordinary entries have left a backlog of them, and reports
+// whether it did. The leader calls sweep once in each turn, so that no turn applies several such entries.
+func (m *machine) sweep(now time.Duration) bool {
+	expiring, hasBacklog := m.engine.Expiry.Backlog()
+	if !m.sweeps.IsDue(now, hasBacklog) {
+		return false
+	}
+	data := m.engine.Expiry.SweepEntry(m.sweeps.Begin(now, expiring))
+	m.core.propose(&cluster.Proposal{Data: data, Proposer: &m.sweeps})
+	return true
 }
 
 // maintain does a bounded amount of the engine's housekeeping between entries, such as reclaiming memory and building

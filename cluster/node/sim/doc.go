@@ -142,6 +142,9 @@
 //	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
 //	    two members have one name, no wanted member is removed, and the members match the pods
 //	    (pods_test.go).
+//	C30 Deadlines share entries, but not during an upgrade. No read and no client-side cache shows an expired key for
+//	    longer than a commit takes, whatever the node's clock says. A timeout or lease is late by at most a tenth of
+//	    its length, and by 100 ms (scenario_timers_test.go).
 //
 // # What catches what
 //
@@ -249,7 +252,7 @@
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
 //
-// Each mistake against liveness is caught by a scenario, which scenario_planted_test.go names.
+// Each mistake against liveness or C30 is caught by a scenario, which scenario_planted_test.go names.
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -22,6 +22,10 @@ var scenarioOf = map[string]string{
 	"stall-state-released-despite-room":   "TestSurvivorOfAnUnfinished",
 	"stall-session-stays-at-slow-node":    "TestForwardedSessionFollows",
 	"stall-session-stays-at-full-node":    "TestForwardedSessionLeaves",
+	"stall-read-sees-held-expiry":         "TestTimersHideExpired",
+	"stall-cache-keeps-held-expiry":       "TestTimersInvalidate",
+	"stall-short-timeout-is-held":         "TestTimersAreLate",
+	"stall-expiry-held-in-upgrade":        "TestTimersAreNotHeld",
 }
 
 // catchStall is the part of TestPlanted that plays the scenario of such a mistake.

@@ -47,7 +47,12 @@ func newScenarioWorld(l layout) *world {
 // play forms a cluster and runs a script. The faults of the script last until the script calls faults.release.
 func play(t *testing.T, l layout, script func(s scenario)) {
 	t.Helper()
-	w := newScenarioWorld(l)
+	playIn(t, newScenarioWorld(l), script)
+}
+
+// playIn is like play, for machines that the caller has adjusted.
+func playIn(t *testing.T, w *world, script func(s scenario)) {
+	t.Helper()
 	r := w.perform(func() {
 		w.form()
 		w.placeAuditDatabase()

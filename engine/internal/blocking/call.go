@@ -12,7 +12,9 @@ type Call struct {
 	Born uint64
 	DB   int
 	// Kind is the type of key that can wake the call. TypeNone means that the call waits for the key to be absent.
-	Kind       value.Type
+	Kind value.Type
+	// SlackMs is how late the leader may propose the timeout. It is not replicated, and is 0 after a restore.
+	SlackMs    uint8
 	DeadlineMs int64 // DeadlineMs is the Unix time at which the call times out, or 0 for no timeout.
 	// AgainMs is the Unix time at which the call must be checked again even if no key changes, as for XREADGROUP
 	// CLAIM. It is core.Never if no such check is scheduled now, and 0 if the call never depends on time.

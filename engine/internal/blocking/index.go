@@ -12,6 +12,7 @@ type Index struct {
 	byKey      keyTree
 	byDeadline callTree // byDeadline holds the calls with a nonzero DeadlineMs.
 	byAgain    callTree // byAgain holds the calls with a nonzero AgainMs.
+	lockers    keyTree  // lockers holds the items of byKey whose calls wait until the key is absent.
 }
 
 type callOnKey struct {
@@ -56,7 +57,7 @@ func (x *Index) Bytes() int { return x.bytes }
 // Add adds a call. REQUIRES: its ID is new.
 func (x *Index) Add(call *Call) {
 	if !x.byID.Exists() {
-		x.byID, x.byKey = newCallTree(lessID), newKeyTree(lessKey)
+		x.byID, x.byKey, x.lockers = newCallTree(lessID), newKeyTree(lessKey), newKeyTree(lessKey)
 		x.byDeadline, x.byAgain = newCallTree(lessDeadline), newCallTree(lessAgain)
 	}
 	x.count++
@@ -64,6 +65,9 @@ func (x *Index) Add(call *Call) {
 	x.byID.Set(call)
 	for _, key := range call.Keys {
 		x.byKey.Set(callOnKey{call.DB, key, call.Turn(), call})
+		if call.Turn() >= UntilAbsent {
+			x.lockers.Set(callOnKey{db: call.DB, key: key, turn: call.Turn()})
+		}
 	}
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Set(call)
@@ -80,6 +84,9 @@ func (x *Index) Remove(call *Call) {
 	x.byID.Delete(call)
 	for _, key := range call.Keys {
 		x.byKey.Delete(callOnKey{call.DB, key, call.Turn(), call})
+		if call.Turn() >= UntilAbsent {
+			x.lockers.Delete(callOnKey{db: call.DB, key: key, turn: call.Turn()})
+		}
 	}
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Delete(call)
@@ -132,6 +139,29 @@ func (x *Index) EachKey(db int, visit func(key []byte)) {
 			visit(k.key)
 		}
 		return k.db == db
+	})
+}
+
+// Lockers returns the number of calls that wait until a key is absent.
+func (x *Index) Lockers() int {
+	if x.count == 0 {
+		return 0
+	}
+	return x.lockers.Len()
+}
+
+// EachLock calls visit, in order, for each key for whose absence a call waits.
+func (x *Index) EachLock(visit func(db int, key []byte)) {
+	if x.count == 0 {
+		return
+	}
+	last := callOnKey{db: -1}
+	x.lockers.Scan(func(k callOnKey) bool {
+		if k.db != last.db || !bytes.Equal(k.key, last.key) {
+			visit(k.db, k.key)
+		}
+		last = k
+		return true
 	})
 }
 

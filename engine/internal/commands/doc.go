@@ -49,6 +49,7 @@ import (
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/streams"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/strs"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/suggestions"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/ttls"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/vectorsets"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/zsets"
 )

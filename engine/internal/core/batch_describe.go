@@ -93,6 +93,8 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 		return []Change{{DB: shown(db), Args: [][]byte{key, edits}, Links: true, Set: id}}
 	case opIndex:
 		r.indexDecisions()
+	case opSweep:
+		r.uint()
 	case opGap:
 	default:
 		r.fail(fmt.Sprintf("operation kind %d", kind))

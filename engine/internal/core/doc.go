@@ -23,7 +23,7 @@
 //	currentEntry     entry.go             index, time, level and randomness of the entry that is being applied
 //	dataset          dataset.go           the keys, and which databases and slot ranges are on this shard
 //	events           event.go             delivers key changes to the listener, replicas, change streams and indexes
-//	expiry           expire.go            removes expired keys and elements
+//	expiry           expire*.go           removes expired keys and elements, and schedules the entries for that
 //	evictor          evict*.go            evicts keys when memory is full
 //	blockedCalls     blocked*.go          commands that wait for data, such as BLPOP
 //	changeStreams    changestream*.go     change data capture: appends key changes to streams

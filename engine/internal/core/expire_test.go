@@ -16,7 +16,7 @@ func (l *eventLog) Event(ev Event) { *l = append(*l, fmt.Sprintf("%d %s %s", ev.
 // remove it.
 func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
-	const keys = dueMax + 500
+	const keys = dueStep + 500
 	for i := range keys {
 		n.batch.Command(i%2, args(fmt.Sprintf("SET key:%d v PX 1000", i)))
 	}
@@ -29,8 +29,8 @@ func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	n.nowMs = at
 	n.apply()
 	left := n.e.data.dbs[0].len() + n.e.data.dbs[1].len()
-	if left != keys-dueMax {
-		t.Errorf("%d keys left after one entry, want %d", left, keys-dueMax)
+	if left != keys-dueStep {
+		t.Errorf("%d keys left after one entry, want %d", left, keys-dueStep)
 	}
 	for i := 1; i < keys; i += 2 {
 		key := fmt.Appendf(nil, "key:%d", i)

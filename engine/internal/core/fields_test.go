@@ -162,7 +162,7 @@ func TestHashFieldExpiryMatchesModel(t *testing.T) {
 // rest, and a write does not find them.
 func TestExpiredHashFieldsAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
-	const fields = 2*dueMax + 500
+	const fields = 3 * dueStep
 	for i := range fields {
 		n.batch.Command(0, args(fmt.Sprintf("HSET h f%d 1", i)))
 		n.batch.Command(0, args(fmt.Sprintf("HPEXPIRE h 1000 FIELDS 1 f%d", i)))

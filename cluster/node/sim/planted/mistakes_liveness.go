@@ -36,4 +36,16 @@ var inLiveness = []Mistake{
 	{"stall-session-stays-at-full-node", true, "to GET", []change{
 		{"resp", "serving.sample", `|| v.progress.OthersHaveRoom`, `|| false`},
 	}},
+	{"stall-read-sees-held-expiry", true, "C30: ", []change{
+		{"resp", "expiryGuard.meets", `return meets ||`, `return meets && false ||`},
+	}},
+	{"stall-cache-keeps-held-expiry", true, "C30: ", []change{
+		{"resp", "expiryGuard.IsCached", `return `, `return false && `},
+	}},
+	{"stall-short-timeout-is-held", true, "C30: ", []change{
+		{core, "Call.Block", `want.DeadlineMs-c.nowMs`, `want.DeadlineMs`},
+	}},
+	{"stall-expiry-held-in-upgrade", true, "C30: ", []change{
+		{core, "expiry.mayHold", `x.isPaced() && `, ``},
+	}},
 }

@@ -38,7 +38,7 @@ func ArgFieldDeadline(c *core.Call, i int, unit core.ExpireUnit) (unixMs int64, 
 }
 
 // DecideExpiry returns the function that decides whether a field or a member gets the expiry time unixMs.
-func DecideExpiry(c *core.Call, unixMs int64, o core.ExpireConditions) func(deadline int64) int64 {
+func DecideExpiry(c *core.Call, unixMs int64, o ExpireConditions) func(deadline int64) int64 {
 	return func(deadline int64) int64 {
 		switch {
 		case deadline == FieldAbsent:
@@ -92,8 +92,8 @@ func ReplyFieldTimes(c *core.Call, fields [][]byte, unit core.ExpireUnit, deadli
 }
 
 // ArgCondition returns the condition NX, XX, GT or LT at argument i, or no condition for any other word.
-func ArgCondition(c *core.Call, i int) core.ExpireConditions {
-	return core.ExpireConditions{NX: c.ArgIs(i, "nx"), XX: c.ArgIs(i, "xx"), GT: c.ArgIs(i, "gt"), LT: c.ArgIs(i, "lt")}
+func ArgCondition(c *core.Call, i int) ExpireConditions {
+	return ExpireConditions{NX: c.ArgIs(i, "nx"), XX: c.ArgIs(i, "xx"), GT: c.ArgIs(i, "gt"), LT: c.ArgIs(i, "lt")}
 }
 
 // NewDeadline is the expiry option of HSETEX or SADDEX, which applies to the fields or members that the command
@@ -128,4 +128,21 @@ func ArgNewDeadline(c *core.Call, i int, d *NewDeadline) int {
 // UnknownArgumentError returns the reply to an option that the command does not have.
 func UnknownArgumentError(arg []byte) core.Error {
 	return core.Error(core.OneLine("ERR unknown argument: " + string(core.Truncate(arg, len(arg)))))
+}
+
+// ExpireConditions are the options NX, XX, GT and LT of the commands that set expiry times.
+type ExpireConditions struct{ NX, XX, GT, LT bool }
+
+// Allow reports whether the conditions permit changing an expiry time from old to new. If old is 0, the key does not
+// expire, which compares as later than any time.
+func (o ExpireConditions) Allow(old, new int64) bool {
+	switch {
+	case o.NX && old != 0, o.XX && old == 0:
+		return false
+	case o.GT && (old == 0 || new <= old):
+		return false
+	case o.LT && old != 0 && new >= old:
+		return false
+	}
+	return true
 }

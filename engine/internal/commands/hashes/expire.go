@@ -91,7 +91,7 @@ func hexpire(c *core.Call, unit core.ExpireUnit) {
 	putFieldsLast(c, 3, 1)
 	o := elements.ArgCondition(c, 3)
 	at := 3
-	if o != (core.ExpireConditions{}) {
+	if o != (elements.ExpireConditions{}) {
 		at++
 	}
 	fields, ok := argFields(c, at, errFewFields)
@@ -232,7 +232,8 @@ func cmdHgetex(c *core.Call) {
 		if !ok {
 			return
 		}
-		do.UnixMs, do.Event, do.Decide = unixMs, "hexpire", elements.DecideExpiry(c, unixMs, core.ExpireConditions{})
+		do.UnixMs, do.Event = unixMs, "hexpire"
+		do.Decide = elements.DecideExpiry(c, unixMs, elements.ExpireConditions{})
 		at = 4
 	} else if c.ArgIs(2, "persist") {
 		do.Event, do.Decide = "hpersist", elements.DecidePersist

@@ -1,0 +1,53 @@
+package sweep
+
+import "time"
+
+const (
+	// target is the intended duration of a sweep. Compaction of the freed memory follows in the same turn.
+	target = time.Millisecond
+	// These are the sizes of sweeps, in keys.
+	sizeMin, sizeFirst, sizeMax = 16, 256, 20_000
+	// retryPause is the pause after a failed proposal.
+	retryPause = 100 * time.Millisecond
+)
+
+// Pacer decides when to propose a sweep, and how many keys the sweep removes. It is the sweep's cluster.Proposer.
+type Pacer struct {
+	size     int // the number of keys that take the target time; 0 while there is no backlog
+	fewest   int // the lowest number of expiring keys since the backlog arose
+	inFlight int // the size of the proposed sweep, or 0
+
+	proposedAt, retryAt time.Duration
+}
+
+// IsDue reports whether a sweep should be proposed now.
+func (p *Pacer) IsDue(now time.Duration, hasBacklog bool) bool {
+	if !hasBacklog {
+		p.size = 0 // the keys of the next backlog may cost more
+	}
+	return hasBacklog && p.inFlight == 0 && now >= p.retryAt
+}
+
+// Begin returns the size of the sweep that the caller is about to propose. expiring is the number of keys that have
+// deadlines. If clients add such keys faster than sweeps remove them, sweeps grow beyond the target time, because the
+// expired keys would otherwise fill the memory.
+func (p *Pacer) Begin(now time.Duration, expiring int) int {
+	if p.size == 0 {
+		p.size, p.fewest = sizeFirst, expiring
+	}
+	p.fewest = min(p.fewest, expiring)
+	p.inFlight, p.proposedAt = min(p.size+expiring-p.fewest, sizeMax), now
+	return p.inFlight
+}
+
+// Applied records how long the proposed sweep took. The duration is 0 if the node has no clock.
+func (p *Pacer) Applied(took time.Duration) {
+	if took > 0 && p.size > 0 {
+		fits := int(time.Duration(p.inFlight) * target / took)
+		p.size = max(min(fits, p.size+p.size/2, sizeMax), sizeMin)
+	}
+	p.inFlight = 0
+}
+
+// Failed implements cluster.Proposer. The backlog remains whatever the error is, so the sweep is tried again later.
+func (p *Pacer) Failed(error) { p.inFlight, p.retryAt = 0, p.proposedAt+retryPause }

@@ -1,0 +1,44 @@
+package sweep
+
+import (
+	"testing"
+	"time"
+)
+
+func TestSweepsApproachTheTargetTime(t *testing.T) {
+	for perKey, want := range map[time.Duration]int{10: sizeMax, 500: 2000, 20_000: 50, time.Second: sizeMin} {
+		var p Pacer
+		n := 0
+		for left := 1 << 30; left > 1<<30-20*want-sizeFirst; left -= n {
+			n = p.Begin(0, left)
+			p.Applied(time.Duration(n) * perKey)
+		}
+		if n != want {
+			t.Errorf("at %v per key, a sweep has %d keys, want %d", perKey, n, want)
+		}
+	}
+}
+
+func TestSweepsKeepUpWithNewKeys(t *testing.T) {
+	const first, added = 100_000, 5000
+	var p Pacer
+	expiring := first
+	for range 100 {
+		n := p.Begin(0, expiring)
+		p.Applied(time.Duration(n) * 2 * time.Microsecond)
+		expiring += added - n
+	}
+	if expiring > first+added {
+		t.Errorf("the keys have grown from %d to %d", first, expiring)
+	}
+}
+
+func TestOneSweepIsInFlightAndAFailurePauses(t *testing.T) {
+	var p Pacer
+	if p.Begin(0, 1); p.IsDue(time.Hour, true) {
+		t.Error("a second sweep is due")
+	}
+	if p.Failed(nil); p.IsDue(retryPause-1, true) || !p.IsDue(retryPause, true) {
+		t.Error("the next sweep is not due exactly after the pause")
+	}
+}

@@ -1,0 +1,103 @@
+package timers
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+const (
+	// HoldMs is the longest delay of a deadline. It leaves 10 ms of the promised 100 ms for the commit.
+	HoldMs = 90
+	// holdPercent is the longest delay of a timeout, relative to the timeout's length.
+	holdPercent = 9
+	// scanMax limits how many timers one call examines. So many timers are worth an entry of their own.
+	scanMax = 256
+	// Never is later than all deadlines.
+	Never = math.MaxInt64
+)
+
+// Keys summarizes the deadlines of keys and of their elements, relative to the time of the state.
+type Keys struct {
+	NextMs     int64 // the first deadline after the time of the state, or Never
+	HasBacklog bool  // some keys or elements have expired, but are not removed yet
+	Count      int   // the number of keys that have a deadline, plus those with an element that has a deadline
+}
+
+// Add includes a keyspace in the summary. stateMs is the time of the state.
+func (k *Keys) Add(space *keyspace.Space, stateMs int64) {
+	k.Count += space.Expires() + space.WithExpiringElements(uint8(value.TypeHash)) +
+		space.WithExpiringElements(uint8(value.TypeSet))
+	next, has := space.NextDeadline()
+	if _, ms, hasElement := space.NextElement(); hasElement && (!has || ms < next) {
+		next, has = ms, true
+	}
+	if has && next <= stateMs {
+		k.HasBacklog = true
+		next, has = space.NextDeadlineAfter(stateMs)
+	}
+	if has {
+		k.NextMs = min(k.NextMs, next)
+	}
+}
+
+// EntryAt returns the time at which the deadlines of keys and the timeouts of calls need an entry, or Never. firedMs is
+// the time of the last entry that has fired a timer.
+func EntryAt(keys Keys, calls *blocking.Index, stateMs, firedMs int64) int64 {
+	heldUntil, at := min(firedMs, stateMs)+HoldMs, keys.NextMs
+	// The length of a lease is not stored, so no key may expire late while a call waits for a lock.
+	if calls.Lockers() == 0 {
+		at = max(at, heldUntil)
+	}
+	// The leader removes a backlog with entries of another kind. If those are refused, these entries make progress.
+	if keys.HasBacklog {
+		at = min(at, stateMs+HoldMs)
+	}
+	if seen := 0; calls.Len() > 0 {
+		calls.ScanDeadlines(func(call *blocking.Call) bool {
+			delay := min(int64(call.SlackMs), max(heldUntil-call.DeadlineMs, 0))
+			if seen++; seen == scanMax {
+				delay = 0
+			}
+			at = min(at, call.DeadlineMs+delay)
+			return call.DeadlineMs < at
+		})
+	}
+	return at
+}
+
+// SlackMs returns by how much a timeout of the given length may be delayed.
+func SlackMs(lengthMs int64) uint8 {
+	return uint8(min(max(lengthMs, 0), HoldMs*100/holdPercent) * holdPercent / 100)
+}
+
+// Expires reports whether a key is visible at stateMs, and expires or loses an element by upToMs. space may be nil.
+func Expires(space *keyspace.Space, key []byte, stateMs, upToMs int64) bool {
+	if space == nil {
+		return false
+	}
+	rec, found := space.Get(key)
+	if !found {
+		return false
+	}
+	if ms, has := rec.DeadlineMs(); has && ms <= upToMs {
+		return ms > stateMs
+	}
+	return value.HasDue(rec, upToMs)
+}
+
+// AnyDue reports whether a key that matches expires or loses an element by upToMs. It also returns true if too many
+// keys are due to examine them all.
+func AnyDue(space *keyspace.Space, upToMs int64, matches func(key []byte) bool) (found bool) {
+	seen := 0
+	visit := func(rec keyspace.Record) bool {
+		seen++
+		found = found || seen >= scanMax || matches(rec.Key())
+		return !found
+	}
+	space.EachDueKey(new(keyspace.DueCursor), upToMs, visit)
+	space.EachDueElement(new(keyspace.DueCursor), upToMs, visit)
+	return found
+}
