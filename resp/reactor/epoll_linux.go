@@ -128,7 +128,11 @@ func (p *epoll) block(timeout time.Duration) (int, error) {
 			// Rounded up: a timer that fires early would only spin.
 			ms = int(min((slice+time.Millisecond-1)/time.Millisecond, 1<<30))
 		}
-		n, err := unix.EpollWait(p.fd, p.ready[:], ms)
+		wait := epollSleep
+		if p.pace.isSteady(now) {
+			wait = unix.EpollWait
+		}
+		n, err := wait(p.fd, p.ready[:], ms)
 		if err != unix.EINTR && (n != 0 || slice == rest) {
 			return n, os.NewSyscallError("epoll_wait", err)
 		}

@@ -8,7 +8,8 @@ import "time"
 // has not passed through the scheduler for 10 ms. It then polls every 20 µs, about 60 times in a row. A loop that only
 // ever waits in system calls causes that all the time, which costs up to a quarter of the CPU time of single requests.
 // So a steadily used loop yields to the scheduler, and cuts long waits into short ones. A loop with occasional events,
-// such as heartbeats, does neither, because there the extra wake-ups would only add to the cost.
+// such as heartbeats, does neither, because there the extra wake-ups would only add to the cost. That loop releases
+// its processor before each wait instead (epollSleep).
 type pace struct {
 	steadyFrom time.Time // the first wait after a pause
 	lastWait   time.Time // when the latest wait began
@@ -31,10 +32,15 @@ func (p *pace) begin(now time.Time) {
 	p.lastWait = now
 }
 
+// isSteady reports whether the loop is in steady use.
+func (p *pace) isSteady(now time.Time) bool {
+	return now.Sub(p.lastWait) <= pacePause && p.lastWait.Sub(p.steadyFrom) >= paceSteady
+}
+
 // next returns the timeout for the next blocking system call, and whether to yield to the scheduler first. rest is the
 // remaining wait time, and is negative for no limit.
 func (p *pace) next(now time.Time, rest time.Duration) (slice time.Duration, yields bool) {
-	if now.Sub(p.lastWait) > pacePause || p.lastWait.Sub(p.steadyFrom) < paceSteady {
+	if !p.isSteady(now) {
 		return rest, false
 	}
 	if yields = now.Sub(p.yieldedAt) >= paceYieldMin; yields {
