@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/logtime"
 )
 
@@ -14,11 +15,20 @@ type expiryGuard struct {
 	srv *Server
 }
 
+// timers is the part of engine.Timers that concerns reads (engine/internal/core/expire_schedule.go).
+type timers interface {
+	Held() (firstMs, lastMs int64)
+	Meets(db int, cmd *engine.Command, args [][]byte, upToMs int64) (meets, mayMeet bool)
+	AnyDue(upToMs int64, matches func(key []byte) bool) bool
+}
+
+func timersOf(e *engine.Engine) timers { return engine.Timers(e).(timers) }
+
 // dueMs returns the time up to which keys have expired although the state still shows them, or 0 if there are none.
 func (g *expiryGuard) dueMs() int64 {
 	e := g.srv.engine()
 	g.Observe(e.ClockMs(), g.srv.now.UnixMs)
-	firstMs, lastMs := e.Expiry.Held()
+	firstMs, lastMs := timersOf(e).Held()
 	if upToMs := min(g.LeaderMs(g.srv.now.UnixMs), lastMs); firstMs <= upToMs {
 		return upToMs
 	}
@@ -30,7 +40,7 @@ func (g *expiryGuard) meets(cmd *command, db int, args [][]byte, upToMs int64) b
 	if cmd == watchCommand {
 		cmd = g.srv.table.find(args[0])
 	}
-	meets, mayMeet := g.srv.engine().Expiry.Meets(db, cmd.row, args, upToMs)
+	meets, mayMeet := timersOf(g.srv.engine()).Meets(db, cmd.row, args, upToMs)
 	return meets || mayMeet && !g.AdmitsUnknownKeys()
 }
 
@@ -56,11 +66,11 @@ func (g *expiryGuard) Now() (time.Duration, int64) { return g.srv.now.Mono, g.sr
 func (g *expiryGuard) StateMs() int64 { return g.srv.engine().ClockMs() }
 
 // Held implements logtime.Node.
-func (g *expiryGuard) Held() (firstMs, lastMs int64) { return g.srv.engine().Expiry.Held() }
+func (g *expiryGuard) Held() (firstMs, lastMs int64) { return timersOf(g.srv.engine()).Held() }
 
 // IsCached implements logtime.Node.
 func (g *expiryGuard) IsCached(upToMs int64) bool {
-	return g.srv.engine().Expiry.AnyDue(upToMs, g.srv.pushes.tracking.Concerns)
+	return timersOf(g.srv.engine()).AnyDue(upToMs, g.srv.pushes.tracking.Concerns)
 }
 
 // Propose implements logtime.Node. The tick overtakes waiting writes, so that a read is not throttled with them.

@@ -175,17 +175,19 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 	if m.isBehind() {
 		return 0, false
 	}
-	return m.engine.Expiry.NextEntry()
+	return m.timers().NextEntry()
 }
+
+func (m *machine) timers() sweep.Timers { return engine.Timers(m.engine).(sweep.Timers) }
 
 // sweep proposes an entry that removes expired keys, if ordinary entries have left a backlog of them, and reports
 // whether it did. The leader calls sweep once in each turn, so that no turn applies several such entries.
 func (m *machine) sweep(now time.Duration) bool {
-	expiring, hasBacklog := m.engine.Expiry.Backlog()
+	expiring, hasBacklog := m.timers().Backlog()
 	if !m.sweeps.IsDue(now, hasBacklog) {
 		return false
 	}
-	data := m.engine.Expiry.SweepEntry(m.sweeps.Begin(now, expiring))
+	data := m.timers().SweepEntry(m.sweeps.Begin(now, expiring))
 	m.core.propose(&cluster.Proposal{Data: data, Proposer: &m.sweeps})
 	return true
 }

@@ -56,8 +56,3 @@ func (d *deadlines) firstDue(c DueCursor, nowMs int64) (rank int, isDue bool) {
 	ms, found := d.msAt(rank)
 	return rank, found && ms <= nowMs
 }
-
-// CountDue returns the number of keys whose deadline is not after nowMs.
-func (s *Space) CountDue(nowMs int64) int {
-	return s.deadlines.tree.rankAfter(deadlineItem{nowMs, math.MaxUint32, math.MaxUint32})
-}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/history"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/sweep"
 	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
@@ -197,7 +198,7 @@ func TestTimersRemoveMassExpiryInSteps(t *testing.T) {
 		c.expect("0", "DBSIZE")
 		var left []int
 		s.until("C30: all keys are removed", 200*time.Millisecond, func() bool {
-			n, _ := s.state().Expiry.Backlog()
+			n, _ := engine.Timers(s.state()).(sweep.Timers).Backlog()
 			left = append(left, n)
 			return n == 0
 		})

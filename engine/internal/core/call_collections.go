@@ -43,7 +43,7 @@ func (c *Call) findFields(key []byte, t value.Type) (rec Record, found, ok bool)
 func (c *Call) withoutDue(key []byte, t value.Type) (Record, bool) {
 	f := &c.e.feed
 	touched := len(f.touched)
-	c.e.Expiry.expireFields(c.db, key, t, math.MaxInt)
+	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
 	// The command may still fail, so the expiry alone must not cause the command to be sent to replicas.
 	if t == value.TypeSet {
 		f.touched = f.touched[:touched]

@@ -9,6 +9,9 @@ import (
 // The methods in this file tell the node when deadlines need a log entry, and which reads must wait for one. Package
 // timers has the rules.
 
+// Timers returns the component that has the methods of this file.
+func Timers(e *Engine) any { return &e.expiry }
+
 // schedule caches the results of package timers between two entries. It is not replicated.
 type schedule struct {
 	firedMs int64  // the time of the last entry that has removed an expired key or timed out a call

@@ -17,12 +17,12 @@ func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {
 		n.batch.SetLevel(tt.level)
 		n.apply()
 		if n.nowMs += 10; tt.sweep > 0 {
-			n.batch.data = n.e.Expiry.SweepEntry(tt.sweep)
+			n.batch.data = n.e.expiry.SweepEntry(tt.sweep)
 		}
 		n.apply()
 		view := n.e.ReadView(0)
 		stored := n.e.data.lenOf(0)
-		live, frozen := stored-n.e.Expiry.unremoved(0), stored-view.e.Expiry.unremoved(0)
+		live, frozen := stored-n.e.expiry.unremoved(0), stored-view.e.expiry.unremoved(0)
 		if view.Release(); keys-stored != tt.removed || live != tt.shown || frozen != tt.shown {
 			t.Errorf("%+v: %d keys were removed; DBSIZE is %d, and %d on a view", tt, keys-stored, live, frozen)
 		}

@@ -62,7 +62,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v.e.opt.Overdue = e.opt.Overdue.forView(&e.data, dbs, e.entry.clockMs)
 	v.e.indexes.frozen, v.e.settings.values = true, e.settings.values
 	for _, of := range dbs {
-		v.e.data.dbs[of].catalog, v.e.data.dbs[of].unremoved = e.data.dbs[of].catalog, e.Expiry.unremoved(of)
+		v.e.data.dbs[of].catalog, v.e.data.dbs[of].unremoved = e.data.dbs[of].catalog, e.expiry.unremoved(of)
 		for db, space := range e.data.spaces(of) {
 			if v.e.data.dbs[db].space == nil {
 				view := v.owner.Take(space)

@@ -2,6 +2,7 @@ package timers
 
 import (
 	"math"
+	"sort"
 
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
@@ -100,4 +101,16 @@ func AnyDue(space *keyspace.Space, upToMs int64, matches func(key []byte) bool) 
 	space.EachDueKey(new(keyspace.DueCursor), upToMs, visit)
 	space.EachDueElement(new(keyspace.DueCursor), upToMs, visit)
 	return found
+}
+
+// CountDue returns the number of keys whose deadline is not after nowMs.
+func CountDue(space *keyspace.Space, nowMs int64) int {
+	if first, has := space.NextDeadline(); !has || first > nowMs {
+		return 0
+	}
+	return sort.Search(space.Expires(), func(rank int) bool {
+		ref, _ := space.RandomExpiring(uint64(rank)) // a number below Expires is a rank in the order of deadlines
+		ms, _ := space.At(ref).DeadlineMs()
+		return ms > nowMs
+	})
 }

@@ -51,3 +51,10 @@ func (p *Pacer) Applied(took time.Duration) {
 
 // Failed implements cluster.Proposer. The backlog remains whatever the error is, so the sweep is tried again later.
 func (p *Pacer) Failed(error) { p.inFlight, p.retryAt = 0, p.proposedAt+retryPause }
+
+// Timers is the part of engine.Timers that a leader needs (engine/internal/core/expire_schedule.go).
+type Timers interface {
+	NextEntry() (unixMs int64, ok bool)
+	Backlog() (expiring int, exists bool)
+	SweepEntry(n int) []byte
+}
