@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/tls"
 	"errors"
 
 	"github.com/laurocaetano/foxtail/bench/internal/drive"
@@ -42,6 +43,8 @@ func measureHandshakes(ctx context.Context, b *bench) error {
 }
 
 func (b *bench) compareHandshakes(ctx context.Context, name string, cert certificate) error {
+	// The servers prefer different key exchanges, whose costs differ more than the servers do.
+	cert.client.CurvePreferences = []tls.CurveID{tls.X25519}
 	starts := []func(context.Context, ...string) (*server.Server, error){b.fleet.StartFoxtail}
 	if b.hasReference() {
 		starts = append(starts, b.startReference)
