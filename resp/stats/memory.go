@@ -11,14 +11,20 @@ type Memory struct {
 
 	// IsSimulated keeps all figures at 0, because the replies of a simulated node must depend only on the seed.
 	IsSimulated bool
+
+	system uint64 // the result of System, once it is known
 }
 
-// System returns the memory of the machine in bytes, or 0 if that is not known.
+// System returns the memory of the machine in bytes, or 0 if that is not known. As in Redis, the size is determined
+// only once.
 func (m *Memory) System() uint64 {
 	if m.IsSimulated {
 		return 0
 	}
-	return SystemMemory()
+	if m.system == 0 {
+		m.system = SystemMemory()
+	}
+	return m.system
 }
 
 // Read updates the figures.
