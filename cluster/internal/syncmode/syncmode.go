@@ -14,10 +14,9 @@ const (
 	// longSyncsMin is the number of consecutive long fsyncs that show a network disk. A mean would also rise after a
 	// single hiccup of a fast disk.
 	longSyncsMin = 8
-	// readerTicks is how long a read counts. The time is long enough to cover a client that reads once per second.
-	readerTicks = 40
-	// announceTicks is the minimum interval between two announcements of readers to the peers.
-	announceTicks = readerTicks / 4
+	// readerTicks is how long a read counts. The time covers ten reads per second. With a longer time, each login or
+	// occasional read would make hundreds of fsyncs more expensive.
+	readerTicks = 3
 )
 
 // Chooser observes the fsyncs and the reads of one node. The zero value is ready for use.
@@ -39,7 +38,7 @@ func (c *Chooser) NoteRead(tick uint64) (mustAnnounce bool) {
 	if tick < c.announceAt {
 		return false
 	}
-	c.announceAt, c.readsUntil = tick+announceTicks, tick+readerTicks
+	c.announceAt, c.readsUntil = tick+1, tick+readerTicks
 	return true
 }
 

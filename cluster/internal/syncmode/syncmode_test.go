@@ -19,9 +19,9 @@ func TestFastDiskWithHiccupsSyncsOnTheLoop(t *testing.T) {
 
 func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 	var own, peer Chooser
-	const firstRead, lastRead, ticksPerSecond = 100, 200, 20
+	const firstRead, lastRead, ticksPerRead = 100, 200, 2
 	for tick := range uint64(300) {
-		if tick >= firstRead && tick <= lastRead && tick%ticksPerSecond == 0 && own.NoteRead(tick) {
+		if tick >= firstRead && tick <= lastRead && tick%ticksPerRead == 0 && own.NoteRead(tick) {
 			peer.NotePeerRead(tick)
 		}
 		want := tick >= firstRead && tick < lastRead+readerTicks
