@@ -30,7 +30,9 @@ type writer struct {
 	syncing   bool       // a background fsync for appendfsync everysec is running
 	removing  bool       // log segments are being removed in the background
 
-	isBesideReads bool // the current Write runs in the background only so that reads need not wait
+	isBesideReads bool   // the current Write runs in the background only so that reads need not wait
+	repliesTurn   uint64 // the last turn that applied a proposal of this node, and so has replies for clients
+	postponedTurn uint64 // the turn that has left its sync to the next turn; 0: no sync is postponed
 
 	// run and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
 	run, ended func()
@@ -57,7 +59,11 @@ const overlapBytes = 512 << 10
 // persist writes the updates of all groups with one append and one sync. It reports whether a Write has ended that may
 // have left more work.
 func (w *writer) persist() (wrote bool, err error) {
-	switch {
+	if w.postponedTurn == w.proc.turn {
+		return false, nil
+	}
+	mayPostpone := w.postponedTurn == 0 // a sync is postponed only once, so that replies cannot starve the log
+	switch w.postponedTurn = 0; {
 	case w.writing:
 		return false, nil
 	case len(w.chores) > 0:
@@ -71,6 +77,12 @@ func (w *writer) persist() (wrote bool, err error) {
 	}
 	if w.cfg.InMemory {
 		return true, w.appended(w.store.log.Append(w.updates), sync)
+	}
+	// Replies leave at the end of a turn. If they leave before the event loop waits for the disk, their clients send
+	// the next requests during the sync. Each write then takes two syncs instead of three, and batches are larger.
+	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.WouldDelayReads(w.proc.ticks) {
+		w.postponedTurn = w.proc.turn
+		return false, nil
 	}
 	return w.perform(w.store.log.StartWrite(w.updates, sync))
 }
