@@ -38,6 +38,8 @@ type Page struct {
 	Scan func(run *Run) error
 	// Emit takes a row, which is valid during the call. If Emit returns false, the next page begins with that row.
 	Emit func(row Output) (fits bool)
+	// Remotes are the other shards with documents. They must be empty unless the pipeline keeps references.
+	Remotes []Remote
 }
 
 // windowGrowth limits a cursor's read-ahead: a refill buffers up to this many times the rows read so far.
@@ -54,10 +56,14 @@ func (c *Cursor) Total() int { return c.total - c.dropped }
 // Bytes returns the memory that the Cursor holds.
 func (c *Cursor) Bytes() int { return c.bytes }
 
+// KeepsReferences reports whether each row is computed from one document, so that a Cursor loads rows one by one.
+func (p *Pipeline) KeepsReferences() bool {
+	return len(p.stages) == 2 && !p.isGrouped && !p.stages[1].normalizes && !p.onlyCounts
+}
+
 // Read emits the rows of a page. After an error, the Cursor cannot be used.
 func (c *Cursor) Read(page Page) error {
-	p := page.Pipeline
-	if len(p.stages) == 2 && !p.isGrouped && !p.stages[1].normalizes && !p.onlyCounts {
+	if page.Pipeline.KeepsReferences() {
 		if err := c.countDropped(page); err != nil {
 			return err
 		}
@@ -67,29 +73,44 @@ func (c *Cursor) Read(page Page) error {
 }
 
 // countDropped visits all rows before the first page if the last stage has a FILTER, because the first page reports the
-// total. The visit keeps only one window of references at a time.
+// total.
 func (c *Cursor) countDropped(page Page) error {
 	stages := page.Pipeline.stages
 	if c.isStarted || !slices.ContainsFunc(stages[1].expressions, func(e evaluation) bool { return e.slot < 0 }) {
 		return nil
 	}
+	all, err := page.readAll(func(Output) {})
+	c.dropped = all.dropped
+	return err
+}
+
+// Each passes all rows to visit, and returns their Cursor.Total. Each keeps only one window of references at a time,
+// and ignores Count, Room and Emit. REQUIRES: the pipeline keeps references.
+func (page Page) Each(visit func(row Output)) (total int, err error) {
+	page.Room = heldLimit(page.Source.MemoryLeft()) / 2
+	all, err := page.readAll(visit)
+	return all.Total(), err
+}
+
+// readAll passes all rows to visit, and returns the exhausted Cursor.
+func (page Page) readAll(visit func(row Output)) (all Cursor, err error) {
 	const rowsPerRead = 1 << 20
-	all, passed := Cursor{}, 0
-	page.Count, page.Emit = rowsPerRead, func(Output) bool {
+	passed := 0
+	page.Count, page.Emit = rowsPerRead, func(row Output) bool {
+		visit(row)
 		passed++
 		return true
 	}
-	for !all.IsExhausted() {
-		if err := all.readReferences(page); err != nil {
-			return err
-		}
+	for err == nil && !all.IsExhausted() {
+		err = all.readReferences(page)
 	}
-	c.dropped = max(all.end-stages[0].sorting.offset, 0) - passed
-	return nil
+	all.dropped = max(all.end-page.Pipeline.stages[0].sorting.offset, 0) - passed
+	return all, err
 }
 
 func (c *Cursor) readReferences(page Page) error {
 	run, offset := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting.offset
+	rows := resolver{run: run, remotes: page.Remotes, loaded: make([]reader, len(page.Remotes))}
 	for page.Count > 0 && !c.IsExhausted() && run.spend(unitsPerStep) {
 		if len(c.references) == 0 {
 			if err := c.findReferences(page); err != nil {
@@ -98,7 +119,7 @@ func (c *Cursor) readReferences(page Page) error {
 			continue
 		}
 		if c.at >= offset {
-			switch out, passes, err := run.resolve(c.references[0]); {
+			switch out, passes, err := rows.next(c.references, page.Count); {
 			case err != nil:
 				return err
 			case !passes:
@@ -124,7 +145,11 @@ func (c *Cursor) findReferences(page Page) error {
 	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
 	w := newWindow(run, c.previous, max(min(wanted, order.offset+order.count-c.at), 1), page.Room)
 	c.references, run.collector = nil, w
-	if err := page.Scan(run); err != nil || run.failure != nil {
+	err := page.Scan(run)
+	for i := 0; i < len(page.Remotes) && err == nil; i++ {
+		err = run.mergeWindow(w, page.Remotes[i], uint8(1+i))
+	}
+	if err != nil || run.failure != nil {
 		return cmp.Or(err, run.failure)
 	}
 	c.references = w.rows()

@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -25,13 +26,15 @@ func heldLimit(room int) int {
 	return min(max(room/2, heldBytesMin), heldBytesMax)
 }
 
+// ErrMemory is wrapped by the error of a run whose rows do not fit into memory together.
+var ErrMemory = errors.New("The aggregation needs more")
+
 func tooLarge(limit int) error {
 	var reason string
 	if limit < heldBytesMax {
 		reason = ", its share of what 'maxmemory' leaves"
 	}
-	return fmt.Errorf("The aggregation needs more than %d MiB%s: ask for less with a filter, LOAD or LIMIT",
-		limit>>20, reason)
+	return fmt.Errorf("%w than %d MiB%s: ask for less with a filter, LOAD or LIMIT", ErrMemory, limit>>20, reason)
 }
 
 // meter counts the work and memory of one aggregation and enforces their limits. Once err is set, loops stop early and

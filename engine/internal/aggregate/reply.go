@@ -6,7 +6,6 @@ import "github.com/laurocaetano/foxtail/engine/internal/expression"
 type Result struct {
 	Total int64 // Total counts the documents or groups that passed every FILTER, before LIMIT.
 	Rows  []Output
-	form  Form
 }
 
 // Output is a row of a result.
@@ -77,32 +76,30 @@ type Writer interface {
 
 // StreamedTotal returns the total that Redis replies without WITHCOUNT. If no step sorts or groups, Redis counts only
 // the rows that it has read when it writes the total: before the second row in RESP2, after the last row in RESP3.
-func (p *Pipeline) StreamedTotal(r *Result, proto int) int64 {
+func (p *Pipeline) StreamedTotal(total int64, rows, proto int) int64 {
 	skipped := 0
 	for _, s := range p.stages {
 		if s.grouping != nil || s.normalizes || s.sorting != nil && s.sorting.keys != nil {
-			return r.Total
+			return total
 		} else if s.sorting != nil {
 			skipped += s.sorting.offset
 		}
 	}
 	switch {
-	case len(r.Rows) == 0:
-		return r.Total
+	case rows == 0:
+		return total
 	case proto == 2:
 		return int64(skipped + 1)
 	}
-	return int64(skipped + len(r.Rows))
+	return int64(skipped + rows)
 }
 
-// Write sends the result to w in the reply format of FT.AGGREGATE.
-func (r *Result) Write(w Writer) {
+// WriteResult sends a reply of FT.AGGREGATE to w. writeRows must call Form.Write for the given number of rows.
+func (f Form) WriteResult(w Writer, total int64, rows int, writeRows func()) {
 	if w.Proto() == 2 {
-		w.Array(1 + len(r.Rows)*r.form.Elements(2))
-		w.Int(r.Total)
-		for _, row := range r.Rows {
-			r.form.Write(w, row)
-		}
+		w.Array(1 + rows*f.Elements(2))
+		w.Int(total)
+		writeRows()
 		return
 	}
 	w.Map(5)
@@ -111,12 +108,10 @@ func (r *Result) Write(w Writer) {
 	w.Status("format")
 	w.Status("STRING")
 	w.Status("results")
-	w.Array(len(r.Rows))
-	for _, row := range r.Rows {
-		r.form.Write(w, row)
-	}
+	w.Array(rows)
+	writeRows()
 	w.Status("total_results")
-	w.Int(r.Total)
+	w.Int(total)
 	w.Status("warning")
 	w.Array(0)
 }

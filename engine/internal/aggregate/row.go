@@ -17,7 +17,8 @@ type Row struct {
 	Values []expression.Value // Values holds the row's properties, indexed by slot.
 
 	part      int
-	isPartial bool // isPartial is true until the fields that only later stages need have been loaded.
+	shard     uint8 // shard is 0, or 1 plus the index of the Remote that has the document of a reference.
+	isPartial bool  // isPartial is true until the fields that only later stages need have been loaded.
 }
 
 const rowOverhead = 72

@@ -199,13 +199,23 @@ func (r *Run) Append(dst []byte) ([]byte, error) {
 		return nil, err
 	}
 	dst = appendInt(appendInt(append(dst, stateVersion), r.passed), r.held)
+	dst = r.collector.append(r.appendFailure(dst))
+	return dst, r.err
+}
+
+func (r *Run) appendFailure(dst []byte) []byte {
 	var failure string
 	if r.failure != nil {
 		failure = r.failure.Error()
 	}
-	dst = AppendRow(append(appendInt(dst, len(failure)), failure...), &r.failedRow)
-	dst = r.collector.append(dst)
-	return dst, r.err
+	return AppendRow(append(appendInt(dst, len(failure)), failure...), &r.failedRow)
+}
+
+// readFailure notes the failed row, if any, that appendFailure has encoded on another shard.
+func (r *Run) readFailure(in *reader) {
+	if failure, row := in.Bytes(), readRow(in, 0); len(failure) > 0 {
+		r.noteFailure(&row, errors.New(string(failure)))
+	}
 }
 
 // Restore loads the state that Run.Append has encoded on the previous shard. The run aliases state, so the caller must
@@ -214,10 +224,7 @@ func (r *Run) Restore(state []byte) error {
 	in := &reader{Rest: state}
 	version := in.Byte()
 	r.passed, r.held = readInt(in), readInt(in)
-	if failure := in.Bytes(); len(failure) > 0 {
-		r.failure = errors.New(string(failure))
-	}
-	r.failedRow = readRow(in, 0)
+	r.readFailure(in)
 	if r.collector.read(in); r.err == nil && (version != stateVersion || in.Failed || in.Left() > 0) {
 		return errors.New("The state of the aggregation from another shard is damaged or of an unknown version")
 	}
@@ -282,7 +289,7 @@ func normalize(rows []*Row, slot int) {
 // resultOf converts the final rows into a Result. It skips nil entries, which stand for rows that a FILTER has
 // dropped.
 func (r *Run) resultOf(rows []*Row, total int) *Result {
-	result := &Result{Total: int64(total), form: r.p.input.Form}
+	result := &Result{Total: int64(total)}
 	for i := 0; i < len(rows) && !r.p.onlyCounts && r.spend(unitsPerStep*len(r.p.output)); i++ {
 		if rows[i] != nil {
 			result.Rows, rows[i] = append(result.Rows, r.outputOf(rows[i])), nil

@@ -1,6 +1,9 @@
 package aggregate
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // window collects the next batch of rows for a Cursor, in place of the pipeline's first sorter. It keeps the first
 // rows after the cursor's position, up to a row count and a byte limit. To save memory, each row is reduced to a
@@ -30,6 +33,10 @@ func (w *window) add(row *Row) {
 	for _, slot := range w.slots {
 		ref.Values = append(ref.Values, row.Values[slot])
 	}
+	w.addReference(ref)
+}
+
+func (w *window) addReference(ref *Row) {
 	if w.last != nil && w.compare(ref, w.last) > 0 || w.after != nil && w.compare(ref, w.after) <= 0 {
 		return
 	}
@@ -50,6 +57,20 @@ func (w *window) shrink(room int) {
 		// The window must have no gap, so no row behind a dropped row may enter it later.
 		w.kept, w.last = w.kept[:n], w.kept[n-1]
 	}
+}
+
+// endAt excludes all rows behind last from the window.
+func (w *window) endAt(last *Row) {
+	if w.last != nil && w.compare(w.last, last) <= 0 {
+		return
+	}
+	w.last, w.kept = last, slices.DeleteFunc(w.kept, func(ref *Row) bool {
+		isBehind := w.compare(ref, last) > 0
+		if isBehind {
+			w.bytes -= ref.size()
+		}
+		return isBehind
+	})
 }
 
 func (w *window) rows() []*Row {

@@ -2,11 +2,13 @@ package cursors
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/share"
+	"github.com/laurocaetano/foxtail/resp/turn"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -27,16 +29,23 @@ type Waiter struct {
 	KeepAlive func()
 }
 
-// fetch is the loading of a page from the view of a cursor.
+// fetch is a run of the command on a view, which loads a page or answers a question for a pinned view. The run is a
+// coroutine that is suspended while it waits for another shard.
 type fetch struct {
-	Waiter
-	job     share.Job
-	cursor  *cursor
-	request Request
+	cursor    *cursor
+	question  []byte
+	keepAlive func() // Waiter.KeepAlive
+	// finish gets the result on the event loop. If the fetch was stopped, the cursor has no view by then.
+	finish func(p *Page, now time.Duration)
+
+	job    share.Job
+	page   *Page // nil until the fetch starts
+	resume func() (view uint64, asks bool)
 }
 
 const (
-	// fetchesMax bounds the pages that are loaded at once, and so the memory that they need meanwhile.
+	// fetchesMax bounds the pages that are loaded at once, and so the memory that they need meanwhile. Pinned
+	// views have as many places of their own, because the pages of two nodes could otherwise wait for each other.
 	fetchesMax      = 4
 	windowBytesMin  = 256 << 10
 	keepAlivePeriod = time.Second
@@ -44,20 +53,33 @@ const (
 	reasonRetains = "the data has changed too much since the cursor was opened"
 )
 
-// FirstPage returns the reply for an FT.AGGREGATE that is about to run on a frozen view. REQUIRES: out is empty.
+// FirstPage returns the reply for an FT.AGGREGATE, or for its hop to this shard, that is about to run on a frozen view.
+// REQUIRES: out is empty.
 func (s *Store) FirstPage(args [][]byte, from Client, out *wire.Writer) *Page {
-	c := &cursor{options: optionsOf(args), owner: from, fixedBytes: viewBytes}
+	c := &cursor{options: optionsOf(unwrap(args)), owner: from, fixedBytes: viewBytes}
 	for _, arg := range args {
 		c.fixedBytes += argumentBytes + len(arg)
 	}
-	return &Page{Writer: out, count: c.Count, room: s.windowRoom(c), opens: c}
+	return &Page{Writer: out, count: c.Count, room: s.windowRoom(c), opens: c, pinID: s.newPinID()}
+}
+
+// adopt gives the cursor of a first page its view.
+func (s *Store) adopt(p *Page, view View) *cursor {
+	c := p.opens
+	release := view.Keep(func() { s.abort(c, reasonRetains) })
+	c.run, c.release = view.Run, func() {
+		release()
+		s.tellPinned(c, verbDrop)
+	}
+	return c
 }
 
 // OpenView writes a first page, and takes over its view. REQUIRES: p.IsAnswered().
 func (s *Store) OpenView(p *Page, view View, now time.Duration, w Writer) {
-	c := p.opens
-	c.run, c.release = view.Run, view.Keep(func() { s.abort(c, reasonRetains) })
-	if c.take(p); p.fault != "" {
+	c := s.adopt(p, view)
+	if p.isPinned && p.fault == "" {
+		s.pin(c, p, now, w)
+	} else if c.take(p); p.fault != "" {
 		w.Err(p.fault)
 	} else {
 		s.open(c, p.total, now, w)
@@ -71,7 +93,7 @@ func (c *cursor) take(p *Page) {
 	}
 }
 
-// dropView releases the view. If a page is being loaded, that work stops first, and finishFetch releases the view.
+// dropView releases the view. If a page is being loaded, that work stops first, and Store.step releases the view.
 func (c *cursor) dropView() {
 	if c.fetch != nil {
 		c.fetch.job.Stop()
@@ -87,47 +109,96 @@ func (s *Store) windowRoom(c *cursor) int {
 	return max(free/(fetchesMax+1), windowBytesMin)
 }
 
-// startFetches starts the oldest waiting fetches.
-func (s *Store) startFetches() {
-	for s.running < min(len(s.fetches), fetchesMax) {
-		f := s.fetches[s.running]
-		s.running++
-		c, out := f.cursor, wire.NewWriter(nil, f.request.Proto)
-		p, run := &Page{Writer: &out, count: c.Count, room: s.windowRoom(c), position: c.position}, c.run
-		s.Background(func() {
-			s.CPUs.Run(func() { run(p, func() bool { return f.job.Yield(s.CPUs) }) })
-		}, func() { s.finishFetch(f, p) })
+// load schedules a fetch. Its cursor does not expire meanwhile.
+func (s *Store) load(f *fetch, now time.Duration) {
+	if len(s.fetches) == 0 {
+		s.keepAliveAt = now + keepAlivePeriod
+		s.bell.Ring()
+	}
+	f.cursor.fetch, f.cursor.until = f, turn.Never
+	s.fetches = append(s.fetches, f)
+	s.startNext(f.question != nil)
+}
+
+// startNext starts the oldest waiting fetch of one kind, if that kind has a free place.
+func (s *Store) startNext(ofPinned bool) {
+	running := 0
+	for _, f := range s.fetches {
+		switch {
+		case running == fetchesMax:
+			return
+		case (f.question != nil) != ofPinned:
+		case f.page != nil:
+			running++
+		default:
+			s.start(f)
+			return
+		}
 	}
 }
 
-func (s *Store) finishFetch(f *fetch, p *Page) {
-	s.running--
-	s.fetches = slices.DeleteFunc(s.fetches, func(other *fetch) bool { return other == f })
-	c, fault := f.cursor, p.fault
-	now, _ := s.Now()
-	if c.fetch = nil; f.job.Stopped() || !p.isComplete {
-		fault = cmp.Or(fault, f.request.NotFound(c.endReason))
-	} else {
+func (s *Store) start(f *fetch) {
+	c, run := f.cursor, f.cursor.run
+	out := wire.NewWriter(nil, c.owner.Proto)
+	f.page = &Page{Writer: &out, count: c.Count, room: s.windowRoom(c), position: c.position, message: f.question}
+	f.resume = func() (uint64, bool) {
+		// A coroutine that was created on the event loop would be bound to the loop's thread if that is locked.
+		f.resume, _ = iter.Pull(func(suspend func(uint64) bool) {
+			f.page.suspend = suspend
+			run(f.page, func() bool { return f.job.Yield(s.CPUs) })
+		})
+		return f.resume()
+	}
+	s.step(f)
+}
+
+// step runs a fetch in the background until the fetch ends or has a question for another shard.
+func (s *Store) step(f *fetch) {
+	var view uint64
+	var asks bool
+	s.Background(func() { s.CPUs.Run(func() { view, asks = f.resume() }) }, func() {
+		if asks {
+			s.askPinned(f, view)
+			return
+		}
+		s.fetches = slices.DeleteFunc(s.fetches, func(other *fetch) bool { return other == f })
+		if f.cursor.fetch = nil; f.job.Stopped() {
+			f.cursor.dropView()
+		}
+		now, _ := s.Now()
+		f.finish(f.page, now)
+		s.startNext(f.question != nil)
+	})
+}
+
+// finishRead replies to an FT.CURSOR READ whose page has been loaded.
+func (s *Store) finishRead(c *cursor, r *Request, p *Page, now time.Duration, waiter Waiter) {
+	var fault engine.Error
+	switch {
+	case c.run == nil || c.endReason != "":
+		fault = r.NotFound(c.endReason)
+	case !p.isComplete:
+		fault = cmp.Or(p.fault, r.NotFound(""))
+	default:
 		c.take(p)
 		s.restartIdleTime(c, now)
 		fault = s.charge(c)
 	}
 	if fault != "" {
 		s.remove(c)
-		f.Finish(func(w Writer) { w.Err(fault) })
+		waiter.Finish(func(w Writer) { w.Err(fault) })
 	} else {
 		// The cursor advances even if the client is gone, so that the cursor does not keep the rows.
-		f.Finish(s.advance(c, &f.request, now))
+		waiter.Finish(s.advance(c, r, now))
 	}
-	s.startFetches()
 }
 
 // keepAlive tells the senders of all fetches that their replies are still to come.
 func (s *Store) keepAlive(now time.Duration) {
 	s.keepAliveAt = now + keepAlivePeriod
 	for _, f := range s.fetches {
-		if f.KeepAlive != nil {
-			f.KeepAlive()
+		if f.keepAlive != nil {
+			f.keepAlive()
 		}
 	}
 }

@@ -19,7 +19,7 @@ func (s *Store) AddCounts(reply []byte, db int, index []byte, w Writer) {
 	now, _ := s.Now()
 	var idle, total, ofIndex int
 	for id, c := range s.byID {
-		if id != c.next || c.endReason != "" || now >= c.until {
+		if id != c.next || c.isPinned() || c.endReason != "" || now >= c.until {
 			continue
 		}
 		if total++; c.fetch == nil {

@@ -55,12 +55,12 @@ func (s *Store) markRead(c *cursor) {
 
 // abort ends a cursor, but keeps its IDs, so that the next read learns the reason.
 func (s *Store) abort(c *cursor, reason string) {
-	if s.byID[c.next] != c { // The cursor was removed, and its view only waits for a fetch to stop.
+	c.endReason = reason
+	if c.dropView(); s.byID[c.next] != c { // The cursor is removed or not yet open, and only waits for its fetch.
 		return
 	}
-	c.dropView()
 	s.markRead(c)
 	s.bytes += cursorBytes - c.bytes
-	c.endReason, c.rows, c.bytes = reason, rows{}, cursorBytes
+	c.rows, c.bytes = rows{}, cursorBytes
 	s.markUnread(c)
 }

@@ -38,6 +38,10 @@ func IsQuestion(words [][]byte) bool { return string(words[0]) == "ft.cursor" }
 // Answer runs another node's Question, and calls send once, now or later. The answer is nil if Answer cannot read the
 // question. keepAlive is Waiter.KeepAlive.
 func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive func()) {
+	if len(words) == 5 && string(words[1]) == viewVersion {
+		s.answerPinned(words[2:], send, keepAlive)
+		return
+	}
 	if len(words) < questionHead+3 || string(words[1]) != questionVersion {
 		send(nil)
 		return
@@ -65,8 +69,9 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 }
 
 // answerOf takes the reply out of a writer.
-func answerOf(w *wire.Writer) []string {
-	reply := string(Collect(w, bytesMax))
+func answerOf(w *wire.Writer) []string { return splitAnswer(string(Collect(w, bytesMax))) }
+
+func splitAnswer(reply string) []string {
 	answer := []string{strconv.Itoa(len(reply))}
 	for len(reply) > 0 {
 		n := min(len(reply), pieceBytes)
@@ -75,13 +80,19 @@ func answerOf(w *wire.Writer) []string {
 	return answer
 }
 
+// joinAnswer undoes splitAnswer.
+func joinAnswer(answer []string) (reply string, isComplete bool) {
+	if len(answer) < 2 {
+		return "", false
+	}
+	reply = strings.Join(answer[1:], "")
+	return reply, answer[0] == strconv.Itoa(len(reply))
+}
+
 // Relay writes another node's Answer. It returns false, and writes nothing, if the answer is not complete.
 func Relay(answer []string, w Writer) (isComplete bool) {
-	if len(answer) < 2 {
-		return false
-	}
-	reply := strings.Join(answer[1:], "")
-	if answer[0] != strconv.Itoa(len(reply)) {
+	reply, isComplete := joinAnswer(answer)
+	if !isComplete {
 		return false
 	}
 	if reply[0] == '-' {

@@ -19,9 +19,20 @@ type options struct {
 
 func isWithCursor(arg []byte) bool { return engine.EqualFold(arg, "withcursor") }
 
-// IsWanted reports whether the arguments of FT.AGGREGATE may ask for a cursor. The word could also be a value, so only
-// the form of the reply decides.
-func IsWanted(args [][]byte) bool { return slices.ContainsFunc(args[min(3, len(args)):], isWithCursor) }
+// IsWanted reports whether a command is an FT.AGGREGATE that may ask for a cursor, or a hop of such a command. The word
+// could also be a value, so only the form of the reply decides.
+func IsWanted(args [][]byte) bool {
+	args = unwrap(args)
+	return engine.EqualFold(args[0], "ft.aggregate") && slices.ContainsFunc(args[min(3, len(args)):], isWithCursor)
+}
+
+// unwrap returns the client's command if args carries that command from shard to shard, and otherwise args.
+func unwrap(args [][]byte) [][]byte {
+	if engine.EqualFold(args[0], "ft._relay") {
+		args, _ = engine.Relayed(args)
+	}
+	return args
+}
 
 // optionsOf returns the options in the arguments of FT.AGGREGATE, which the engine has validated. The engine's parser
 // reaches WITHCURSOR only by parsing every pipeline step, so the session scans for the options instead.

@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -39,6 +40,9 @@ type Env struct {
 	// Background runs work on another goroutine, and then done on the event loop. The work takes turns on CPUs.
 	Background func(work, done func())
 	CPUs       share.CPUs
+	// Ask passes words to Store.Answer of the node whose IDs end with the given digits, and calls done once, now or
+	// later. The answer is incomplete if that node cannot be reached.
+	Ask func(digits uint64, words [][]byte, done func(answer []string))
 }
 
 // Store has the cursors of one node.
@@ -54,7 +58,6 @@ type Store struct {
 	unreadBytes int
 
 	fetches     []*fetch // the oldest first
-	running     int      // the number of the first fetches that have started
 	keepAliveAt time.Duration
 }
 
@@ -68,7 +71,8 @@ type cursor struct {
 	run      func(engine.Reply, func() bool) // View.Run; nil if there is no view
 	release  func()
 	position any
-	fetch    *fetch // nil if no page is being loaded
+	pinned   []uint64 // the IDs of the views of other shards
+	fetch    *fetch   // nil if no page is being loaded
 
 	fixedBytes, heldBytes int // see charge
 	bytes                 int // its part of Store.bytes
@@ -161,7 +165,7 @@ func (s *Store) Run(r *Request, now time.Duration, w Writer, wait func() Waiter)
 	switch c := s.byID[r.id]; {
 	case r.action == actionCollect:
 		w.Int(int64(s.sweep(now)))
-	case c == nil || now >= c.until || c.owner.User != r.User || c.Index != r.index:
+	case c == nil || c.isPinned() || now >= c.until || c.owner.User != r.User || c.Index != r.index:
 		w.Err(r.NotFound(""))
 	case r.action == actionDelete:
 		s.remove(c)
@@ -188,13 +192,11 @@ func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer, wait fu
 		s.advance(c, r, now)(w)
 		return
 	}
-	if len(s.fetches) == 0 {
-		s.keepAliveAt = now + keepAlivePeriod
-		s.bell.Ring()
-	}
-	c.fetch, c.until = &fetch{Waiter: wait(), cursor: c, request: *r}, turn.Never
-	s.fetches = append(s.fetches, c.fetch)
-	s.startFetches()
+	s.tellPinned(c, verbRenew)
+	waiter, request := wait(), *r
+	s.load(&fetch{cursor: c, keepAlive: waiter.KeepAlive, finish: func(p *Page, now time.Duration) {
+		s.finishRead(c, &request, p, now, waiter)
+	}}, now)
 }
 
 // advance takes a page from the rows that the cursor has, and returns the function that writes the reply.
@@ -220,12 +222,19 @@ func (s *Store) advance(c *cursor, r *Request, now time.Duration) (reply func(w 
 // sweep removes the cursors that have been idle for too long, and returns their number.
 func (s *Store) sweep(now time.Duration) (removed int) {
 	s.due = turn.Never
-	for _, c := range s.byID {
+	var expired []uint64
+	for id, c := range s.byID {
 		if now >= c.until {
-			s.remove(c)
-			removed++
+			expired = append(expired, id)
 		} else {
 			s.due = min(s.due, max(c.until, now+sweepPause))
+		}
+	}
+	slices.Sort(expired) // Removal sends messages, whose order must be reproducible in a simulation.
+	for _, id := range expired {
+		if c := s.byID[id]; c != nil {
+			s.remove(c)
+			removed++
 		}
 	}
 	return removed

@@ -21,7 +21,7 @@ var everyFamilyImports = []string{"internal/core", "internal/commands/elements",
 // familyImports are the other packages below engine that a family may import: its data structure, and algorithms
 // without state. Code that two families share belongs in package elements, so only geo may import another family.
 var familyImports = map[string][]string{
-	"aggregation": {"internal/aggregate", "internal/expression", "search", "search/words"},
+	"aggregation": {"internal/aggregate", "internal/expression", "internal/replies", "search", "search/words"},
 	"bitmaps":     {"internal/bytekernel"},
 	"blooms":      {"internal/bloom"},
 	"documents":   {"internal/replies", "jsondoc"},

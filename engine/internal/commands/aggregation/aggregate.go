@@ -7,6 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
@@ -19,7 +20,6 @@ var _ = core.RegisterQuery("ft.aggregate", -3, errBelowLevel, cmdAggregate)
 const compiledBytesPerStep = 4
 
 func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
-	page, wantsPage := c.Reply.(pageReply)
 	var o options
 	if v.Failed(o.parse(c)) {
 		return false
@@ -39,33 +39,88 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	if v.Failed(err) {
 		return false
 	}
-	if wantsPage && o.withCursor {
-		v.Failed(o.fill(page, c, q, request, pipeline))
-		return false
-	}
-	var state progress
+	a := aggregation{options: &o, q: q, request: request, pipeline: pipeline}
+	state := &a.state
 	if v.Failed(state.read(v.Found)) {
 		return false
 	}
-	if isAlone := v.IsLast && len(v.Found) == 0; request.WithScores && !isAlone && !state.isCounted {
+	isAlone := v.IsLast && len(v.Found) == 0
+	if request.WithScores && !isAlone && !state.isCounted {
 		counts, err := q.Count(request)
 		state.counts.Add(counts)
 		state.isCounted, v.Again = v.IsLast, v.IsLast
-		v.Found = state.appendCounts(nil)
+		v.Found = state.appendHead(nil)
 		return !v.Failed(err)
 	}
-	run := pipeline.Start(q)
-	if c.IsApplying() && v.Failed(charge(q, request, pipeline)) || v.Failed(state.scan(q, request, run)) {
-		return false
+	page, wantsPage := c.Reply.(pageReply)
+	switch {
+	case wantsPage && o.withCursor && a.usesPages(c, v):
+		err = a.visitPage(page, c, v)
+	case len(state.views) > 0: // The documents of the previous shards must never be left out silently.
+		err = errors.New("This shard cannot continue the cursor of another shard")
+	default:
+		err = a.visit(c, v)
+		_, isStreamed := c.Reply.(replies.Streamer)
+		if errors.Is(err, aggregate.ErrMemory) && isStreamed && isAlone && pipeline.KeepsReferences() {
+			err = a.stream(c, v)
+		}
+	}
+	return !v.Failed(err) && !v.IsLast && !a.hasAnswered
+}
+
+// aggregation is a compiled FT.AGGREGATE on one shard.
+type aggregation struct {
+	*options
+	q        core.Query
+	request  *search.Request
+	pipeline *aggregate.Pipeline
+	state    progress
+	// hasAnswered is true if the command has run only to answer a question from the cursor of another shard.
+	hasAnswered bool
+}
+
+// visit adds this shard's documents to the state of the previous shards. The last shard replies with all rows.
+func (a *aggregation) visit(c *core.Call, v *core.Visit) (err error) {
+	run := a.pipeline.Start(a.q)
+	if c.IsApplying() {
+		if err := charge(a.q, a.request, a.pipeline); err != nil {
+			return err
+		}
+	}
+	if err := a.scan(run); err != nil {
+		return err
 	}
 	if !v.IsLast {
-		v.Found, err = run.Append(state.appendCounts(nil))
-		return !v.Failed(err)
+		v.Found, err = run.Append(a.state.appendHead(nil))
+		return err
 	}
-	if result, err := run.Finish(); !v.Failed(err) {
-		o.reply(c, pipeline, result)
+	result, err := run.Finish()
+	if err == nil {
+		a.reply(c, result.Total, len(result.Rows), func() {
+			for _, row := range result.Rows {
+				a.form.Write(c, row)
+			}
+		})
 	}
-	return false
+	return err
+}
+
+// scan restores the pipeline state of the previous shards into run, and then adds this shard's matching documents.
+func (a *aggregation) scan(run *aggregate.Run) error {
+	if len(a.state.run) > 0 {
+		if err := run.Restore(a.state.run); err != nil {
+			return err
+		}
+	}
+	if a.state.isCounted {
+		return a.q.Scan(a.request, &a.state.counts, run.OpensDocuments(), run.AddHit)
+	}
+	return a.q.Scan(a.request, nil, run.OpensDocuments(), run.AddHit)
+}
+
+// source returns the documents and the pipeline in the form that an aggregate.Cursor reads.
+func (a *aggregation) source() aggregate.Page {
+	return aggregate.Page{Pipeline: a.pipeline, Source: a.q, Scan: a.scan}
 }
 
 // charge computes the price (the metered work) of an aggregation from the number and size of the matching documents,
@@ -86,17 +141,16 @@ func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline)
 	return err
 }
 
-func (o *options) reply(c *core.Call, pipeline *aggregate.Pipeline, result *aggregate.Result) {
-	if !o.withCursor {
-		if !o.withCount {
-			result.Total = pipeline.StreamedTotal(result, c.Proto())
-		}
-		result.Write(c)
-		return
+// reply sends a whole result. writeRows must write the given number of rows.
+func (a *aggregation) reply(c *core.Call, total int64, rows int, writeRows func()) {
+	if a.withCursor {
+		c.Array(2)
+	} else if !a.withCount {
+		total = a.pipeline.StreamedTotal(total, rows, c.Proto())
 	}
-	c.Array(2)
-	result.Write(c)
-	c.Int(0)
+	if a.form.WriteResult(c, total, rows, writeRows); a.withCursor {
+		c.Int(0)
+	}
 }
 
 // progress is the partial result of FT.AGGREGATE that each shard passes to the next shard. The code that relays the
@@ -106,16 +160,22 @@ type progress struct {
 	counts    search.Counts
 	// run is the pipeline state as encoded by aggregate.Run.Append, or empty if no shard has run the pipeline yet.
 	run []byte
+	// views has the IDs of the frozen views that the previous shards keep for a cursor instead of running the pipeline.
+	views []uint64
 }
 
-// appendCounts appends the encoding of p.counts and p.isCounted to dst. The caller appends the pipeline state, if any.
-func (p *progress) appendCounts(dst []byte) []byte {
-	counts := p.counts.Append(nil)
-	dst = append(binary.AppendUvarint(dst, uint64(len(counts))), counts...)
+// appendHead appends the encoding of all fields but p.run to dst. The caller appends the pipeline state, if any. The
+// number of views shares an integer with p.isCounted, so that a state without views is the same as at feature level 5.
+func (p *progress) appendHead(dst []byte) []byte {
+	counts, packed := p.counts.Append(nil), uint64(len(p.views))<<1
 	if p.isCounted {
-		return append(dst, 1)
+		packed |= 1
 	}
-	return append(dst, 0)
+	dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, uint64(len(counts))), counts...), packed)
+	for _, id := range p.views {
+		dst = binary.AppendUvarint(dst, id)
+	}
+	return dst
 }
 
 func (p *progress) read(found []byte) (err error) {
@@ -124,22 +184,13 @@ func (p *progress) read(found []byte) (err error) {
 	}
 	in := binread.Reader{Rest: found}
 	p.counts, err = words.ParseCounts(in.Bytes())
-	p.isCounted = in.Byte() != 0
+	packed := in.Uvarint()
+	p.isCounted = packed&1 != 0
+	for n := packed >> 1; n > 0 && !in.Failed; n-- {
+		p.views = append(p.views, in.Uvarint())
+	}
 	if p.run = in.Rest; in.Failed {
 		return errors.New("The state of the aggregation from another shard is incomplete")
 	}
 	return err
-}
-
-// scan restores the pipeline state of the previous shards into run, and then adds this shard's matching documents.
-func (p *progress) scan(q core.Query, request *search.Request, run *aggregate.Run) error {
-	if len(p.run) > 0 {
-		if err := run.Restore(p.run); err != nil {
-			return err
-		}
-	}
-	if p.isCounted {
-		return q.Scan(request, &p.counts, run.OpensDocuments(), run.AddHit)
-	}
-	return q.Scan(request, nil, run.OpensDocuments(), run.AddHit)
 }

@@ -5,4 +5,5 @@
 // makes two passes, and the first pass collects the term statistics that scoring needs.
 //
 // WITHCURSOR replies with all rows and the cursor 0, unless the session asks for one page of a frozen view (page.go).
+// A result that does not fit into memory is streamed (stream.go).
 package aggregation

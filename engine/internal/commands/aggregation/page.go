@@ -3,7 +3,6 @@ package aggregation
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
-	"github.com/laurocaetano/foxtail/engine/search"
 )
 
 // pageReply is a core.Reply that collects one page of an FT.AGGREGATE cursor. The session runs the same command on the
@@ -19,6 +18,16 @@ type pageReply interface {
 	// EndPage completes the page. position is the state from which the next page resumes, or nil if no row is left,
 	// and bytes is the memory that position occupies.
 	EndPage(total int, position any, bytes int)
+
+	// Pin makes the session keep the ReadView for the cursor of a later shard, and returns the ID of the view. The
+	// session runs the command again for each question of that cursor. Pin then returns the question too, and the
+	// command passes its result to Answer.
+	Pin() (view uint64, question []byte)
+	Answer(answer []byte)
+	// Join tells the session which pinned views the cursor needs. If Join returns false, the command returns without
+	// a reply, and the session runs the command again on a goroutine that can wait in Ask.
+	Join(views []uint64) (canAsk bool)
+	Ask(view uint64, question []byte) (answer []byte, err error)
 }
 
 // rowWriter writes result rows to a cursor page, and counts the work of writing toward the running command.
@@ -30,22 +39,56 @@ type rowWriter struct {
 // CountSteps implements aggregate.Writer by counting the steps toward the running command.
 func (w *rowWriter) CountSteps(steps int) { w.c.CountSteps(steps) }
 
-// fill writes the next rows of a cursor to a page. REQUIRES: this shard has all documents of the index.
-func (o *options) fill(page pageReply, c *core.Call, q core.Query, r *search.Request, p *aggregate.Pipeline) error {
+// usesPages reports whether this shard keeps its frozen view for a cursor. If the cursor keeps references, all shards
+// do so from feature level 6 on. The first shard decides, because the shards reach a level at different times. Any
+// other cursor needs only the last shard, whose arguments have the collected state of the previous shards.
+func (a *aggregation) usesPages(c *core.Call, v *core.Visit) bool {
+	if !a.pipeline.KeepsReferences() {
+		return v.IsLast
+	}
+	return len(a.state.run) == 0 && (v.IsLast || len(a.state.views) > 0 || c.Level() >= 6)
+}
+
+// visitPage does this shard's part of the work for a cursor.
+func (a *aggregation) visitPage(page pageReply, c *core.Call, v *core.Visit) error {
+	if v.IsLast {
+		if len(a.state.views) > 0 && !page.Join(a.state.views) {
+			return nil
+		}
+		return a.fill(page, c)
+	}
+	view, question := page.Pin()
+	if question == nil {
+		a.state.views = append(a.state.views, view)
+		v.Found = a.state.appendHead(nil)
+		return nil
+	}
+	source := a.source()
+	_, _, _, source.Room = page.BeginPage()
+	answer, err := source.Answer(question)
+	if a.hasAnswered = true; err == nil {
+		page.Answer(answer)
+	}
+	return err
+}
+
+// fill writes the next rows of a cursor to a page.
+func (a *aggregation) fill(page pageReply, c *core.Call) error {
 	rows, position, count, room := page.BeginPage()
 	cursor, ok := position.(*aggregate.Cursor)
 	if !ok {
 		cursor = new(aggregate.Cursor)
 	}
-	w := &rowWriter{rows, c}
-	err := cursor.Read(aggregate.Page{
-		Pipeline: p, Source: q, Count: count, Room: room,
-		Scan: func(run *aggregate.Run) error { return q.Scan(r, nil, run.OpensDocuments(), run.AddHit) },
-		Emit: func(row aggregate.Output) bool {
-			o.form.Write(w, row)
-			return page.EndRow(o.form.Elements(w.Proto()))
-		},
-	})
+	w, source := &rowWriter{rows, c}, a.source()
+	source.Count, source.Room, source.Emit = count, room, func(row aggregate.Output) bool {
+		a.form.Write(w, row)
+		return page.EndRow(a.form.Elements(w.Proto()))
+	}
+	for _, view := range a.state.views {
+		remote := func(question []byte) ([]byte, error) { return page.Ask(view, question) }
+		source.Remotes = append(source.Remotes, remote)
+	}
+	err := cursor.Read(source)
 	switch {
 	case err != nil:
 		return err

@@ -1,0 +1,166 @@
+package aggregate
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
+)
+
+// A Cursor can read documents that are on other shards. The Cursor asks each shard for a window of references, merges
+// the windows, and later asks for the rows of the references that a page needs. The other shards keep no position, so
+// a question has the same answer whenever it is asked. The link between the nodes adds the checksum.
+//
+//	question = version askWindow count room [reference]    answer = passed failure row reference* end isCut
+//	question = version askRows reference*                  answer = (passes [output])*
+
+// Remote passes a question to Page.Answer on another shard, and waits for the answer.
+type Remote func(question []byte) (answer []byte, err error)
+
+const (
+	remoteVersion      = 1
+	askWindow, askRows = 'w', 'r'
+
+	// A message ends after the row with which the message reaches its size, so that the link is not congested.
+	questionBytes     = 64 << 10
+	windowAnswerBytes = 4 << 20
+	rowsAnswerBytes   = 1 << 20
+)
+
+var errRemote = errors.New("The message of a cursor from another shard is damaged or of an unknown version")
+
+// Answer replies to a question that the Cursor of another shard has passed to a Remote.
+func (page Page) Answer(question []byte) (answer []byte, err error) {
+	in, run := &reader{Rest: question}, page.Pipeline.Start(page.Source)
+	switch version, kind := in.Byte(), in.Byte(); {
+	case version == remoteVersion && kind == askWindow:
+		return page.answerWindow(run, in)
+	case version == remoteVersion && kind == askRows:
+		return run.answerRows(in)
+	}
+	return nil, errRemote
+}
+
+func appendReference(dst []byte, ref *Row) []byte { return AppendRow(appendInt(dst, ref.part), ref) }
+
+func (p *Pipeline) readReference(in *reader) *Row {
+	part := readInt(in)
+	ref := readRow(in, len(p.input.Given)+len(p.stages[0].sorting.keys))
+	ref.Key, ref.part = bytes.Clone(ref.Key), part // A window must not keep the whole message alive.
+	return &ref
+}
+
+func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
+	w := newWindow(run, nil, readInt(in), min(readInt(in), page.Room))
+	if in.Left() > 0 {
+		w.after = run.p.readReference(in)
+	}
+	if run.collector = w; in.Failed {
+		return nil, errRemote
+	}
+	if err := page.Scan(run); err != nil {
+		return nil, err
+	}
+	answer, rows := run.appendFailure(appendInt(nil, run.passed)), w.rows()
+	for limit := len(answer) + windowAnswerBytes; len(rows) > 0 && len(answer) < limit; rows = rows[1:] {
+		answer = appendReference(append(answer, 1), rows[0])
+	}
+	if len(rows) > 0 || w.last != nil {
+		return append(answer, 0, 1), run.err
+	}
+	return append(answer, 0, 0), run.err
+}
+
+// mergeWindow adds the window of another shard to w. shard becomes Row.shard of the references.
+func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
+	question := appendInt(appendInt([]byte{remoteVersion, askWindow}, w.count), w.room)
+	if w.after != nil {
+		question = appendReference(question, w.after)
+	}
+	answer, err := remote(question)
+	if err != nil {
+		return err
+	}
+	in := &reader{Rest: answer}
+	r.passed += readInt(in)
+	r.readFailure(in)
+	var ref *Row
+	for in.Byte() != 0 && r.spend(unitsPerStep) {
+		ref = r.p.readReference(in)
+		ref.shard = shard
+		w.addReference(ref)
+	}
+	if isCut := in.Byte() != 0; in.Failed {
+		return errRemote
+	} else if isCut && ref != nil { // The rows that the shard has left out may precede any row behind its last one.
+		w.endAt(ref)
+	}
+	return r.err
+}
+
+func (r *Run) answerRows(in *reader) (answer []byte, err error) {
+	for in.Left() > 0 && len(answer) < rowsAnswerBytes {
+		ref := r.p.readReference(in)
+		if in.Failed {
+			return nil, errRemote
+		}
+		switch out, passes, err := r.resolve(ref); {
+		case err != nil && len(answer) > 0: // The error belongs to the page that reaches this row.
+			return answer, r.err
+		case err != nil:
+			return nil, err
+		case passes:
+			answer = out.append(append(answer, 1))
+		default:
+			answer = append(answer, 0)
+		}
+	}
+	return answer, nil
+}
+
+func (out *Output) append(dst []byte) []byte {
+	dst = appendInt(appendFloat(dst, out.Score), len(out.Pairs))
+	for _, pair := range out.Pairs {
+		dst = pair.Value.Append(append(appendInt(dst, len(pair.Name)), pair.Name...))
+	}
+	return dst
+}
+
+// resolver turns the consecutive references of one page into rows, on whichever shard their documents are.
+type resolver struct {
+	run      *Run
+	remotes  []Remote
+	loaded   []reader // loaded[i] has the rows of the next references that belong to remotes[i].
+	resolved int
+}
+
+// next is Run.resolve for refs[0]. The other references follow in later calls, and about wanted of them are needed.
+func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err error) {
+	shard := refs[0].shard
+	if s.resolved++; shard == 0 {
+		return s.run.resolve(refs[0])
+	}
+	in := &s.loaded[shard-1]
+	if in.Left() == 0 {
+		// The batches grow, so that a FILTER that drops most rows does not cause a round trip for each few rows.
+		question := []byte{remoteVersion, askRows}
+		for i := 0; i < min(len(refs), max(wanted, s.resolved)) && len(question) < questionBytes; i++ {
+			if s.run.spend(1); refs[i].shard == shard {
+				question = appendReference(question, refs[i])
+			}
+		}
+		if in.Rest, err = s.remotes[shard-1](question); err != nil {
+			return out, false, err
+		}
+	}
+	if passes = in.Byte() != 0; passes {
+		out = Output{Score: readFloat(in), Pairs: make([]Pair, in.Count(2))}
+		for i := range out.Pairs {
+			out.Pairs[i] = Pair{string(in.Bytes()), expression.Read(in)}
+		}
+	}
+	if in.Failed {
+		return out, false, errRemote
+	}
+	return out, passes, nil
+}

@@ -1,0 +1,33 @@
+package aggregation
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+)
+
+// stream replies with a result whose rows do not fit into memory together. A first pass counts the rows and finds any
+// error, because the reply begins with the count and cannot be taken back. A second pass loads and sends each row.
+//
+// REQUIRES: the command runs on a frozen view that has all documents, and the pipeline keeps references.
+func (a *aggregation) stream(c *core.Call, v *core.Visit) error {
+	rows := 0
+	total, err := a.source().Each(func(aggregate.Output) { rows++ })
+	if err != nil {
+		return err
+	}
+	// The second pass runs at the client's speed, so TIMEOUT does not apply.
+	if a.q = v.Begin(0); a.q == nil {
+		return nil
+	}
+	a.reply(c, int64(total), rows, func() {
+		_, err := a.source().Each(func(row aggregate.Output) {
+			a.form.Write(c, row)
+			rows--
+		})
+		// The same work has succeeded once. If it fails nevertheless, errors complete the announced array.
+		for range rows * a.form.Elements(c.Proto()) {
+			v.Failed(err)
+		}
+	})
+	return nil
+}
