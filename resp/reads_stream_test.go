@@ -59,7 +59,7 @@ func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
 		{"PING", "XADD k 1-%d f %s", []string{"MULTI;XRANGE k - +;EXEC", "DUMP k"}},
 		{"PING", "SET %d%s v", []string{"KEYS *x"}},
 		{"JSON.SET k $ []", `JSON.ARRAPPEND k $ {"%d":"%s"}`, []string{"JSON.GET k", "JSON.GET k $[*]",
-			"JSON.MGET k none k $"}},
+			"JSON.MGET k none k $", "JSON.GET k INDENT _ NEWLINE | SPACE ~ $ $[0] $.none", "JSON.GET k . [1]"}},
 		{"FT.CREATE i SCHEMA n NUMERIC", "HSET %d n 1 v %s", []string{"FT.SEARCH i * LIMIT 0 100"}},
 	} {
 		h := newHarness(t)

@@ -207,8 +207,11 @@ func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 		n.wantIn(0, "MGET a {a}2", "*2 $1 1 $1 3")
 		n.wantIn(3, "MGET a b", "*2 $1 3 $1 3")
 		n.wantIn(0, "SWAPDB 0 3", "-"+string(errSwapCut))
-		n.wantIn(0, "SORT a BY w*",
-			"-ERR BY option of SORT denied in cluster mode when keys formed by the pattern may be in different slots.")
+		n.wantIn(0, "SORT {a}none BY {a}*", "*0")
+		for _, pattern := range []string{"w*", "*{a}", "w*->{a}"} {
+			n.wantIn(0, "SORT a BY "+pattern, "-ERR BY option of SORT denied in cluster mode when keys formed by "+
+				"the pattern may be in different slots.")
+		}
 		for _, test := range [][2]string{
 			{n.exec(nil, queue("GET a", "GET b")...), crossSlot},
 			{n.exec(watched, queue("GET b")...), crossSlot},

@@ -48,6 +48,7 @@ type jsonCall struct {
 	found   jsondoc.Finder
 	editor  jsondoc.Editor
 	printer jsondoc.Printer
+	flush   func([]byte) []byte // flush takes the text of printer while JSON.GET is streamed, and is otherwise nil.
 
 	key []byte
 	doc jsondoc.Value // doc is the document stored at key.

@@ -38,23 +38,29 @@ func cmdJSONGet(j *jsonCall) error {
 		paths = append(paths, core.JsonDefaultPath)
 	}
 	isLegacy := !slices.ContainsFunc(paths, func(path []byte) bool { return !jsondoc.IsLegacy(path) })
-	switch {
-	case format != jsonAsText && j.Proto() == 3:
+	if format != jsonAsText && j.Proto() == 3 {
 		return j.getExpanded(paths, format)
-	case len(paths) > 1:
-		err = j.printPaths(paths, isLegacy)
-	default:
-		if err = j.evaluate(paths[0]); err == nil {
-			if j.streamMatches(isLegacy) {
-				return nil
-			}
-			err = j.printMatches(isLegacy)
+	}
+	if j.doc.Size() >= replies.StreamedMin && j.formatBytes() <= streamedFormatMax {
+		if s, isStreamed := j.Reply.(replies.Streamer); isStreamed {
+			return j.streamGet(s, slices.Clone(paths), isLegacy)
 		}
 	}
-	if err == nil {
+	if err = j.printGet(paths, isLegacy); err == nil {
 		j.Bulk(j.printer.Text)
 	}
 	return err
+}
+
+// printGet writes the text that JSON.GET replies to j.printer.
+func (j *jsonCall) printGet(paths [][]byte, onlyFirst bool) error {
+	if len(paths) > 1 {
+		return j.printPaths(paths, onlyFirst)
+	}
+	if err := j.evaluate(paths[0]); err != nil {
+		return err
+	}
+	return j.printMatches(onlyFirst)
 }
 
 // nullUnless replies null if err is nil, and returns err.
@@ -105,51 +111,16 @@ func (j *jsonCall) printMatches(onlyFirst bool) error {
 		if len(j.found.Matches) == 0 {
 			return errJSONNoPath
 		}
-		p.Value(j.found.Matches[0].Value)
+		j.printValue(j.found.Matches[0].Value)
 		return p.Err
 	}
 	p.Open('[')
 	for i := 0; i < len(j.found.Matches) && p.Err == nil; i++ {
 		p.Element()
-		p.Value(j.found.Matches[i].Value)
+		j.printValue(j.found.Matches[i].Value)
 	}
 	p.Close(']')
 	return p.Err
-}
-
-// streamMatches sends a large JSON.GET reply in pieces, without holding the whole text in memory, and reports whether
-// it has replied. It declines text that indentation or repeated matches multiply, because only j.printer has a budget
-// that bounds such text.
-func (j *jsonCall) streamMatches(onlyFirst bool) bool {
-	s, isStreamed := j.Reply.(replies.Streamer)
-	if p := &j.printer; !isStreamed || len(p.Indent)+len(p.Newline)+len(p.Space) > 0 {
-		return false
-	}
-	matches, opener, closer, size := j.found.Matches, "[", "]", 0
-	if onlyFirst && !j.path.Computes() {
-		matches, opener, closer = matches[:min(len(matches), 1)], "", ""
-	}
-	for i := range matches {
-		size += matches[i].Value.Size()
-	}
-	if size < replies.StreamedMin || size > j.doc.Size() {
-		return false
-	}
-	replies.StreamBulk(s, func(bytes int) { j.CountSteps(1 + bytes/core.ElementBytes) }, func(emit func([]byte)) {
-		flush := func(piece []byte) []byte {
-			emit(piece)
-			return piece[:0]
-		}
-		text := []byte(opener)
-		for i := range matches {
-			if i > 0 {
-				text = append(text, ',')
-			}
-			text = flush(matches[i].Value.AppendTextPieces(text, flush))
-		}
-		emit([]byte(closer))
-	})
-	return true
 }
 
 // printPaths writes a JSON object to j.printer that maps each path to its matches. Invalid paths are omitted, as in

@@ -88,12 +88,22 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 	if !ok {
 		return
 	}
-	all := c.Workspace().Elements()
+	// The reply begins with its length. Members that do not fit into memory are only counted, and then found again.
+	const memberBytes, checkPeriod = 128, 1024 // The size includes the old copies of the growing slice.
+	all, n := c.Workspace().Elements(), 0
 	eachInResult(op, c, sets, func(m value.Element) bool {
-		all = value.Collect(all, &m)
+		if n++; n == len(all)+1 && (n%checkPeriod != 0 || !elements.ExceedsRoom(c, n*memberBytes)) {
+			all = value.Collect(all, &m)
+		}
 		return true
 	})
-	c.Set(len(all))
+	if c.Set(n); n > len(all) {
+		eachInResult(op, c, sets, func(m value.Element) bool {
+			c.ReplyElement(m)
+			return true
+		})
+		return
+	}
 	for _, m := range all {
 		c.ReplyElement(m)
 		c.CountSteps(1)

@@ -12,6 +12,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
+const (
+	itemBytes = 80 // Each element takes this much memory in sortItems.
+
+	errWeight core.Error = "ERR One or more scores can't be converted into double"
+)
+
 // sortOptions holds the parsed options of SORT and SORT_RO.
 type sortOptions struct {
 	by, store     []byte // by and store are the arguments of BY and STORE, or nil if absent.
@@ -77,8 +83,18 @@ func sort(c *core.Call, mayStore bool) {
 	if !ok {
 		return
 	}
-	if !o.affords(c, mayStore) {
-		return
+	if rec, found := c.Peek(c.Args[1]); found && isSortable(rec) {
+		if !o.affords(c, rec, mayStore) {
+			return
+		}
+		bytes := value.Len(rec) * itemBytes
+		if o.by != nil || o.gets != nil { // sortInput copies the elements.
+			bytes += rec.Size()
+		}
+		if elements.ExceedsRoom(c, bytes) {
+			sortInPasses(c, &o, rec)
+			return
+		}
 	}
 	items := sortItems{elements: c.Workspace().Elements()}
 	defer func() { c.Workspace().KeepElements(items.elements) }()
@@ -97,12 +113,7 @@ func sort(c *core.Call, mayStore bool) {
 		}
 		order.Sort(items.order, items.spare)
 	}
-	n := int64(len(items.order))
-	start := min(max(o.offset, 0), n)
-	end := n
-	if o.count >= 0 {
-		end = min(start+min(o.count, n), n)
-	}
+	start, end := o.limits(len(items.order))
 	items.order = items.order[start:end]
 	if o.store != nil {
 		sortStore(c, &o, &items)
@@ -110,24 +121,35 @@ func sort(c *core.Call, mayStore bool) {
 	}
 	c.Array(len(items.order) * max(len(o.gets), 1))
 	sortOutput(c, &o, &items, func(val []byte, found bool) bool {
-		if found {
-			c.Bulk(val)
-		} else {
-			c.Null()
-		}
+		replyValue(c, val, found)
 		return true
 	})
 }
 
+func replyValue(c *core.Call, val []byte, found bool) {
+	if found {
+		c.Bulk(val)
+	} else {
+		c.Null()
+	}
+}
+
+func isSortable(rec core.Record) bool {
+	t := value.TypeOf(rec)
+	return t == value.TypeList || t == value.TypeSet || t == value.TypeZset
+}
+
+// limits returns the range of ranks that LIMIT selects from n elements.
+func (o *sortOptions) limits(n int) (start, end int) {
+	if start = int(min(max(o.offset, 0), int64(n))); o.count < 0 {
+		return start, n
+	}
+	return start, start + int(min(o.count, int64(n-start)))
+}
+
 // affords reports whether the work and memory limits allow sorting the key at argument 1, including one key lookup per
 // element and BY or GET pattern. If it returns false, the handler must return.
-func (o *sortOptions) affords(c *core.Call, mayStore bool) bool {
-	const itemBytes = 80 // Each element takes this much memory in sortItems.
-	rec, found := c.Peek(c.Args[1])
-	if !found || value.TypeOf(rec) != value.TypeList && value.TypeOf(rec) != value.TypeSet &&
-		value.TypeOf(rec) != value.TypeZset {
-		return true
-	}
+func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool {
 	n, patternBytes := value.Len(rec), len(o.by)
 	for _, get := range o.gets {
 		patternBytes += len(get)
@@ -176,7 +198,7 @@ func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
 			c.Err(core.ErrSyntax)
 			return o, false
 		}
-		if core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get")) && !staysInSlot(c.Args[i], c.Args[1]) {
+		if core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get")) && !staysInSlot(c, c.Args[i]) {
 			c.Err(core.Error("ERR " + strings.ToUpper(string(c.Args[i-1])) +
 				" option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."))
 			return o, false
@@ -185,14 +207,20 @@ func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
 	return o, true
 }
 
-// staysInSlot reports whether every key name that a BY or GET pattern can produce is in the same hash slot as key.
-func staysInSlot(pattern, key []byte) bool {
-	if bytes.IndexByte(pattern, '*') < 0 { // A pattern without "*" looks up no keys.
+// staysInSlot reports whether every key name that a BY or GET pattern can produce is in the slot of the sorted key.
+func staysInSlot(c *core.Call, pattern []byte) bool {
+	head, _, hasStar := bytes.Cut(pattern, []byte("*"))
+	if !hasStar { // A pattern without "*" looks up no keys.
 		return true
+	}
+	// A hash tag behind the "*" does not decide the slot: an element can have a tag of its own, and the text behind
+	// "->" is no part of the key name.
+	if c.Level() >= 6 {
+		pattern = head
 	}
 	_, tag, _ := bytes.Cut(pattern, []byte("{"))
 	tag, _, closed := bytes.Cut(tag, []byte("}"))
-	return closed && len(tag) > 0 && bytes.IndexByte(tag, '*') < 0 && core.SlotOf(pattern) == core.SlotOf(key)
+	return closed && len(tag) > 0 && bytes.IndexByte(tag, '*') < 0 && core.SlotOf(pattern) == core.SlotOf(c.Args[1])
 }
 
 // sortInput collects the elements of a list, set or sorted set. If it returns false, it has replied.
@@ -203,10 +231,12 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	}
 	// A BY or GET lookup may delete an expired key, which can move the elements in memory, so they are copied.
 	looksUp := o.by != nil || o.gets != nil
-	if t := value.TypeOf(rec); t == value.TypeList || t == value.TypeSet || t == value.TypeZset {
-		items.elements = slices.Grow(items.elements, value.Len(rec))
-		items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
+	if !isSortable(rec) {
+		c.Err(core.ErrWrongType)
+		return false
 	}
+	items.elements = slices.Grow(items.elements, value.Len(rec))
+	items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
 	add := func(e value.Element) bool {
 		if c.CountSteps(core.StepsFor(len(e.Str))); looksUp {
 			e.Str, e.IsInt = items.texts.Copy(e), false
@@ -215,30 +245,14 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 		items.elements = value.Collect(items.elements, &e)
 		return true
 	}
-	switch value.TypeOf(rec) {
-	case value.TypeList:
-		c.ListOf(rec).Each(add)
-		if o.unsorted && o.desc {
-			slices.Reverse(items.order)
-		}
-	case value.TypeSet:
-		s := c.SetOf(c.Args[1], rec)
-		s.Each(add)
-		if o.unsorted && (o.store != nil || c.InScript() && c.Level() >= 2) {
-			// A stored result and a script's behaviour must not depend on the internal order of a set.
-			o.unsorted, o.alpha, o.by = false, true, nil
-		}
-	case value.TypeZset:
-		z := value.ReadZset(rec, true)
-		each := func(m value.ZsetEntry) bool { return add(m.Member) }
-		if o.unsorted && o.desc {
-			z.Descend(z.Len()-1, each)
-		} else {
-			z.Ascend(0, each)
-		}
-	default:
-		c.Err(core.ErrWrongType)
-		return false
+	eachElement(c, rec, add)
+	switch isSet := value.TypeOf(rec) == value.TypeSet; {
+	case !o.unsorted:
+	case isSet && (o.store != nil || c.InScript() && c.Level() >= 2):
+		// A stored result and a script's behaviour must not depend on the internal order of a set.
+		o.unsorted, o.alpha, o.by = false, true, nil
+	case !isSet && o.desc:
+		slices.Reverse(items.order)
 	}
 	return true
 }
@@ -268,7 +282,7 @@ func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
 			items.weights[i] = items.texts.Copy(weight)
 		default:
 			if number, found = sortNumber(weight); !found {
-				c.Err("ERR One or more scores can't be converted into double")
+				c.Err(errWeight)
 				return false
 			}
 		}
@@ -322,22 +336,32 @@ func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byt
 		}
 		return
 	}
-	gets := make([]sortPattern, len(o.gets))
-	for i, get := range o.gets {
-		gets[i] = parseSortPattern(get)
-		c.CountSteps(core.StepsFor(len(get)))
-	}
+	gets := o.parseGets(c)
 	for _, key := range items.order {
 		for i := range gets {
-			val, found := items.elements[key.At], true
-			if string(o.gets[i]) != "#" {
-				val, found = byPattern(c, &gets[i], val.Str, &items.names)
-			}
-			if c.CountSteps(core.StepsFor(len(val.Str))); !f(work.Text(&val), found) {
+			if !f(gets[i].get(c, items.elements[key.At], &items.names)) {
 				return
 			}
 		}
 	}
+}
+
+func (o *sortOptions) parseGets(c *core.Call) (gets []sortPattern) {
+	gets = slices.Grow(gets, len(o.gets))
+	for _, get := range o.gets {
+		gets = append(gets, parseSortPattern(get))
+		c.CountSteps(core.StepsFor(len(get)))
+	}
+	return gets
+}
+
+// get returns the value of a GET pattern for an element, which is valid until the next call. REQUIRES: !e.IsInt.
+func (p *sortPattern) get(c *core.Call, e value.Element, names *value.Texts) (val []byte, found bool) {
+	if found = !p.hasStar && string(p.head) == "#"; !found {
+		e, found = byPattern(c, p, e.Str, names)
+	}
+	c.CountSteps(core.StepsFor(len(e.Str)))
+	return c.Workspace().Text(&e), found
 }
 
 func sortStore(c *core.Call, o *sortOptions, items *sortItems) {

@@ -204,16 +204,15 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 
 // zsetOp implements the union, intersection or difference of sorted sets.
 type zsetOp struct {
-	// members computes the members of the result, in any order.
-	members func(*core.Call, *zopOptions) []value.Scored
+	kind elements.SetOperation
 	// price adds input i to the estimated work (see elements.SetOperation.Price).
 	price func(before, steps, i, n int) int
 }
 
 var (
-	zunion = zsetOp{zunionMembers, func(before, steps, _, _ int) int { return before + steps }}
-	zinter = zsetOp{zinterMembers, elements.Intersection.Price}
-	zdiff  = zsetOp{zdiffMembers, elements.Difference.Price}
+	zunion = zsetOp{elements.Union, func(before, steps, _, _ int) int { return before + steps }}
+	zinter = zsetOp{elements.Intersection, elements.Intersection.Price}
+	zdiff  = zsetOp{elements.Difference, elements.Difference.Price}
 )
 
 // affords reports whether the command's work budget allows the operation on sources. If not, the handler must return.
@@ -266,23 +265,36 @@ func zop(c *core.Call, op zsetOp, diff bool) {
 	if !ok || !op.affords(c, o.sources) {
 		return
 	}
+	if countMax, bytes := op.estimate(o.sources); elements.ExceedsRoom(c, bytes) &&
+		(op.kind != elements.Union || len(o.sources) <= probedSourcesMax) {
+		op.replyInPasses(c, &o, countMax)
+		return
+	}
 	members := op.members(c, &o)
 	value.SortMembers(members, c.CountSteps)
-	nested := o.withScores && c.Proto() == 3
-	if o.withScores && !nested {
-		c.Array(2 * len(members))
-	} else {
-		c.Array(len(members))
-	}
+	nested := o.beginReply(c, len(members))
 	for _, m := range members {
-		if nested {
-			c.Array(2)
-		}
-		c.BulkString(m.Member)
-		c.CountSteps(core.StepsFor(len(m.Member)))
-		if o.withScores {
-			c.Double(m.Score)
-		}
+		o.replyMember(c, m.Member, m.Score, nested)
+	}
+}
+
+// beginReply announces n members, and reports whether each member is nested in an array with its score.
+func (o *zopOptions) beginReply(c *core.Call, n int) (nested bool) {
+	if nested = o.withScores && c.Proto() == 3; o.withScores && !nested {
+		n *= 2
+	}
+	c.Array(n)
+	return nested
+}
+
+func (o *zopOptions) replyMember(c *core.Call, member string, score float64, nested bool) {
+	if nested {
+		c.Array(2)
+	}
+	c.BulkString(member)
+	c.CountSteps(core.StepsFor(len(member)))
+	if o.withScores {
+		c.Double(score)
 	}
 }
 
@@ -335,15 +347,34 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	return union.Members
 }
 
-// roomForFirst returns an empty, preallocated slice for an intersection or difference, which is a subset of the first
-// input.
-func (o *zopOptions) roomForFirst() []value.Scored {
-	return make([]value.Scored, 0, min(o.sources[0].len(), 1024))
+// members returns the members of the result, in any order.
+func (op zsetOp) members(c *core.Call, o *zopOptions) []value.Scored {
+	if op.kind == elements.Union { // A hash table is faster than the lookups of eachInUnion.
+		return zunionMembers(c, o)
+	}
+	countMax, _ := op.estimate(o.sources)
+	members := make([]value.Scored, 0, min(countMax, 1024))
+	op.each(c, o, func(m value.Scored) bool {
+		members = append(members, m)
+		return o.size.Add(ScoredBytes(len(m.Member)))
+	})
+	return members
 }
 
-func zinterMembers(c *core.Call, o *zopOptions) []value.Scored {
+// each visits the members of the result, in any order, until f returns false.
+func (op zsetOp) each(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
+	switch op.kind {
+	case elements.Union:
+		eachInUnion(c, o, f)
+	case elements.Intersection:
+		eachInIntersection(c, o, f)
+	default:
+		eachInDifference(c, o, f)
+	}
+}
+
+func eachInIntersection(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
 	o.bySize(c)
-	members := o.roomForFirst()
 	o.sources[0].each(func(m value.Scored) bool {
 		c.CountSteps(core.StepsFor(len(m.Member)))
 		for i := range o.sources[1:] {
@@ -354,14 +385,11 @@ func zinterMembers(c *core.Call, o *zopOptions) []value.Scored {
 			}
 			m.Score = o.aggregate.of(m.Score, other)
 		}
-		members = append(members, m)
-		return o.size.Add(ScoredBytes(len(m.Member)))
+		return f(m)
 	})
-	return members
 }
 
-func zdiffMembers(c *core.Call, o *zopOptions) []value.Scored {
-	members := o.roomForFirst()
+func eachInDifference(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
 	o.sources[0].each(func(m value.Scored) bool {
 		c.CountSteps(core.StepsFor(len(m.Member)))
 		for i := range o.sources[1:] {
@@ -370,10 +398,8 @@ func zdiffMembers(c *core.Call, o *zopOptions) []value.Scored {
 				return true
 			}
 		}
-		members = append(members, m)
-		return o.size.Add(ScoredBytes(len(m.Member)))
+		return f(m)
 	})
-	return members
 }
 
 var _ = core.Register("zintercard", -3, core.ReadOnly|core.CatSortedSet, cmdZintercard,

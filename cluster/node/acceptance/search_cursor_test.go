@@ -1,0 +1,92 @@
+package acceptance
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+func (c talk) value(line string) client.Value {
+	c.t.Helper()
+	v, err := c.conn.Do(strings.Split(line, " ")...) // A tab does not end an argument.
+	if err != nil {
+		c.t.Fatalf("%s: %v", line, err)
+	}
+	return v
+}
+
+// The pages of a cursor over three shards add up to the result from the time of the first page.
+func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	c := harness.Start(t, 0)
+	var at []talk
+	for i := range 3 {
+		c.Add("--shard", strconv.Itoa(1+i))
+		at = append(at, talkTo(t, c.Nodes[i].Addr()))
+	}
+	at[0].want("FT.CREATE i SCHEMA n NUMERIC t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2", "OK")
+	for i := range 600 {
+		at[0].want(fmt.Sprintf("HSET d:%d n %d t %sden v %d", i, i*7%100, strings.Repeat("fox,", i%5), 10+i%90), "3")
+	}
+	at[0].value("FOXTAIL BALANCE CUT")
+	c.Nodes[0].WaitFor("the parts have moved", func() error {
+		for _, shard := range at[0].value("FOXTAIL SHARDS").Elems {
+			if len(shard.Field("moves").Elems) > 0 || shard.Field("keys").Int == 0 {
+				return errors.New("not yet")
+			}
+		}
+		return nil
+	})
+	queries := []string{
+		"* LOAD *",
+		"* LOAD 1 __key SORTBY 4 @t DESC @n ASC LIMIT 0 5000",
+		"* LOAD 1 __key SORTBY 2 @n DESC LIMIT 450 33",
+		"* LOAD 2 __key n APPLY @n*2 AS m FILTER @m>50",
+		"* LOAD 2 __key t SORTBY 1 @n MAX 500 FILTER @n>40 APPLY upper(@t) AS u",
+		"* GROUPBY 1 @n REDUCE COUNT 0 AS c",
+		"fox WITHSCORES ADDSCORES LOAD 1 __key SORTBY 1 @__score MAX 900",
+		"fox ADDSCORES SCORER BM25STD.NORM LOAD 1 __key",
+		"*=>[KNN\t90\t@v\t$q] LOAD 1 __key PARAMS 2 q 55 DIALECT 2",
+		// These sort values are so long that a message has only a part of a shard's window.
+		"* LOAD 1 n APPLY format('%s" + strings.Repeat("x", 50_000) + "',@n) AS s SORTBY 1 @s MAX 600 " +
+			"APPLY 1 AS s LOAD 1 __key",
+		"* LIMIT 0 0",
+		"owl",
+	}
+	var wholes, firsts []client.Value
+	for i, query := range queries {
+		wholes = append(wholes, at[0].value("FT.AGGREGATE i "+query+" WITHCOUNT"))
+		firsts = append(firsts, at[i%3].value("FT.AGGREGATE i "+query+" WITHCURSOR COUNT 3"))
+	}
+	const failing = "FT.AGGREGATE i * LOAD 1 t APPLY @t*2 AS m"
+	at[0].want(failing+" WITHCURSOR", at[0].say(failing))
+	orphan := at[0].value("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 3").Elems[1].Int
+	for i := range 600 {
+		at[0].want(fmt.Sprint("DEL d:", i), "1")
+	}
+	for i, page := range firsts {
+		got := page.Elems[0].Elems
+		for n := 0; page.Elems[1].Int != 0; n++ {
+			page = at[n%3].value(fmt.Sprintf("FT.CURSOR READ i %d COUNT 70", page.Elems[1].Int))
+			got = append(got, page.Elems[0].Elems[1:]...)
+		}
+		isSame := func(a, b client.Value) bool { return history.ReplyText(a) == history.ReplyText(b) }
+		if !slices.EqualFunc(got, wholes[i].Elems, isSame) {
+			t.Errorf("%.80s: %d elements differ from %d", queries[i], len(got), len(wholes[i].Elems))
+		}
+	}
+
+	// The cursor has stored no rows, so the loss of another shard's view is an error, and never a shorter result.
+	owner := slices.IndexFunc(at, func(c talk) bool { return strings.Contains(c.say("FT.INFO i"), "global_total 1") })
+	c.Nodes[(owner+1)%3].Kill()
+	at[owner].want(fmt.Sprint("FT.CURSOR READ i ", orphan), "another shard cannot be reached")
+}

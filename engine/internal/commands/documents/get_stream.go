@@ -1,0 +1,104 @@
+package documents
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+)
+
+const (
+	// streamedFormatMax bounds the formatting strings of a streamed text, because a line's indentation is never split.
+	streamedFormatMax = 1 << 10
+	textPieceBytes    = 16 << 10
+	textBytesPerStep  = 16
+)
+
+func (j *jsonCall) formatBytes() int {
+	return len(j.printer.Indent) + len(j.printer.Newline) + len(j.printer.Space)
+}
+
+// streamGet replies to JSON.GET without holding a long text in memory. The first pass measures the text and finds any
+// error. If the text was too long to be kept, a second pass sends the text in pieces.
+func (j *jsonCall) streamGet(s replies.Streamer, paths [][]byte, onlyFirst bool) error {
+	// The printer can charge only for a text that it keeps, so printInPieces charges for the pieces instead.
+	j.printer.Budget = nil
+	budget, size := j.budget, 0
+	var kept []byte
+	err := j.printInPieces(paths, onlyFirst, func(piece []byte) {
+		if size += len(piece); size < replies.StreamedMin {
+			kept = append(kept, piece...)
+		} else if size > jsondoc.TextMax {
+			j.printer.Err = jsondoc.ErrLongText
+		}
+	})
+	switch {
+	case err != nil:
+	case size == len(kept):
+		j.Bulk(kept)
+	default:
+		s.BulkInPieces(size, func(emit func([]byte)) {
+			// The same work on the same frozen document has succeeded with this budget, so no error can occur.
+			j.budget, j.settled = budget, true
+			err = j.printInPieces(paths, onlyFirst, emit)
+		})
+	}
+	return err
+}
+
+// printInPieces is printGet for a text that emit takes piece by piece.
+func (j *jsonCall) printInPieces(paths [][]byte, onlyFirst bool, emit func(piece []byte)) error {
+	p := &j.printer
+	j.flush = func(piece []byte) []byte {
+		if emit(piece); !j.budget.Spend(len(piece) / textBytesPerStep) {
+			p.Err = jsondoc.ErrSteps
+		}
+		return piece[:0]
+	}
+	defer func() { j.flush = nil }()
+	if err := j.printGet(paths, onlyFirst); err != nil {
+		return err
+	}
+	p.Text = j.flush(p.Text)
+	return p.Err
+}
+
+// printValue writes v to j.printer, and passes the text on to j.flush if that is set.
+func (j *jsonCall) printValue(v jsondoc.Value) {
+	p := &j.printer
+	switch {
+	case j.flush == nil:
+		p.Value(v)
+		return
+	case p.Err != nil:
+	case j.formatBytes() > 0 && (v.Kind() == jsondoc.Array || v.Kind() == jsondoc.Object):
+		j.printContainer(v)
+	default:
+		p.Text = v.AppendTextPieces(p.Text, j.flush)
+	}
+	if len(p.Text) >= textPieceBytes {
+		p.Text = j.flush(p.Text)
+	}
+}
+
+// printContainer writes a formatted array or object child by child, so that its text can leave in pieces.
+func (j *jsonCall) printContainer(v jsondoc.Value) {
+	p := &j.printer
+	if v.Kind() == jsondoc.Array {
+		p.Open('[')
+		for element := range v.Elements() {
+			p.Element()
+			if j.printValue(element); p.Err != nil {
+				return
+			}
+		}
+		p.Close(']')
+		return
+	}
+	p.Open('{')
+	for name, member := range v.Members() {
+		p.Member(name)
+		if j.printValue(member); p.Err != nil {
+			return
+		}
+	}
+	p.Close('}')
+}

@@ -1,0 +1,144 @@
+package elements
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/radix"
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// ExceedsRoom reports whether a read should visit its input several times instead of taking the given working memory.
+// Only a read on a frozen view does so, because its work is not metered and its reply is streamed.
+func ExceedsRoom(c *core.Call, bytes int) bool {
+	if bytes < replies.StreamedMin {
+		return false
+	}
+	_, isStreamed := c.Reply.(replies.Streamer)
+	room, isLimited := core.MemoryLeft(c)
+	return isStreamed && isLimited && bytes > room
+}
+
+// Ranked is an item of a PassSorter. Items have the order of radix.TextOrder: by Number, then by Text, where a nil
+// string comes first, and then by their position in the input.
+type Ranked struct {
+	Number      float64
+	Text, Value value.Element
+}
+
+// PassSorter sorts more items than fit into memory. A sample divides the order into ranges of about the same size, and
+// each pass over the input collects and sorts the items of one range.
+type PassSorter struct {
+	// Input visits all items, in the same order on each call, and counts its work. visit does not keep the pointer,
+	// but the strings must stay valid.
+	Input      func(visit func(*Ranked))
+	Descending bool
+
+	c         *core.Call
+	rangeSize int
+	bounds    []bound // bounds has the last item of each range but the last.
+	digits    [20]byte
+}
+
+// bound is the sort key of an item in the sample.
+type bound struct {
+	bits uint64
+	text []byte
+	at   int
+}
+
+const (
+	rankedBytes = 160 // An item takes this much memory with its sort keys and its text.
+	// samplesPerRange makes the standard deviation of the size of a range about 3 %.
+	samplesPerRange = 1024
+	// passesMax bounds the work. Very many tiny items therefore get more than their share of memory.
+	passesMax = 64
+)
+
+// Plan visits the input once, and returns the number of items, which must be at most countMax.
+func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
+	room, _ := core.MemoryLeft(c)
+	s.c, s.rangeSize = c, max(room/2/rankedBytes, countMax/passesMax, samplesPerRange)
+	var sample []bound
+	stride, next, random := uint64(s.rangeSize/samplesPerRange), 0, uint64(1)
+	s.Input(func(item *Ranked) {
+		if count == next {
+			text := item.Text.Str
+			if item.Text.IsInt {
+				text = item.Text.Append(nil)
+			}
+			sample = append(sample, bound{radix.FloatBits(item.Number), text, count})
+			// The gaps follow a linear congruential sequence, so that a periodic input does not bias the sample.
+			random = random*6364136223846793005 + 1442695040888963407
+			next += 1 + int(random>>32%(2*stride-1))
+		}
+		count++
+	})
+	slices.SortFunc(sample, func(a, b bound) int {
+		c.CountSteps(core.StepsFor(min(len(a.text), len(b.text))))
+		return s.compare(a.bits, &value.Element{Str: a.text}, a.at, &b)
+	})
+	for i := samplesPerRange; i < len(sample); i += samplesPerRange {
+		s.bounds = append(s.bounds, sample[i])
+	}
+	return count
+}
+
+// compare orders the item with the given sort key and a bound.
+func (s *PassSorter) compare(bits uint64, e *value.Element, at int, b *bound) int {
+	order := cmp.Compare(bits, b.bits)
+	if text := e.Str; order == 0 {
+		if e.IsInt {
+			text = e.Append(s.digits[:0])
+		}
+		switch order = bytes.Compare(text, b.text); {
+		case text == nil && b.text != nil:
+			order = -1
+		case text != nil && b.text == nil:
+			order = 1
+		case order == 0:
+			return at - b.at
+		}
+	}
+	if s.Descending {
+		return -order
+	}
+	return order
+}
+
+// Each calls emit in order for the items with the ranks from start up to but excluding end. REQUIRES: Plan was called.
+func (s *PassSorter) Each(start, end int, emit func(*Ranked)) {
+	size := s.rangeSize + s.rangeSize/8
+	items, keys, spare := make([]Ranked, 0, size), make([]radix.Key, 0, size), make([]radix.Key, 0, size)
+	var texts value.Texts
+	order := radix.TextOrder{Descending: s.Descending, CountSteps: s.c.CountSteps, Text: func(at int) []byte {
+		e := &items[at].Text
+		if e.IsInt {
+			*e = value.Element{Str: texts.Copy(*e)}
+		}
+		return e.Str
+	}}
+	for i, rank := 0, 0; i <= len(s.bounds) && max(rank, start) < end; i, rank = i+1, rank+len(items) {
+		items, keys = items[:0], keys[:0]
+		at := 0
+		s.Input(func(item *Ranked) {
+			bits := radix.FloatBits(item.Number)
+			if (i == 0 || s.compare(bits, &item.Text, at, &s.bounds[i-1]) > 0) &&
+				(i == len(s.bounds) || s.compare(bits, &item.Text, at, &s.bounds[i]) <= 0) {
+				items, keys = append(items, *item), append(keys, radix.Key{Bits: bits, At: len(keys)})
+			}
+			at++
+		})
+		if rank+len(keys) <= start {
+			continue
+		}
+		spare = slices.Grow(spare, len(keys))
+		order.Sort(keys, spare[:len(keys)])
+		for _, key := range keys[max(start-rank, 0):min(end-rank, len(keys))] {
+			emit(&items[key.At])
+		}
+	}
+}

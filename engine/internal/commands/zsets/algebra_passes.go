@@ -1,0 +1,70 @@
+package zsets
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// ZUNION, ZINTER and ZDIFF with results that do not fit into memory.
+
+// probedSourcesMax is the most inputs of a union that is computed in passes, because every pass looks up each member in
+// all other inputs.
+const probedSourcesMax = 8
+
+// estimate returns upper bounds on the members of the result, and on the memory in which they are built and sorted.
+func (op zsetOp) estimate(sources []zsource) (countMax, bytes int) {
+	const memberBytes = 96
+	countMax = sources[0].len()
+	for i := 1; i < len(sources); i++ {
+		switch op.kind {
+		case elements.Union:
+			countMax += sources[i].len()
+		case elements.Intersection:
+			countMax = min(countMax, sources[i].len())
+		}
+	}
+	return countMax, countMax * memberBytes
+}
+
+func (op zsetOp) replyInPasses(c *core.Call, o *zopOptions, countMax int) {
+	var item elements.Ranked
+	sorter := elements.PassSorter{Input: func(visit func(*elements.Ranked)) {
+		op.each(c, o, func(m value.Scored) bool {
+			item.Number, item.Text.Str = m.Score, m.Bytes()
+			visit(&item)
+			return true
+		})
+	}}
+	n := sorter.Plan(c, countMax)
+	nested := o.beginReply(c, n)
+	sorter.Each(0, n, func(m *elements.Ranked) { o.replyMember(c, string(m.Text.Str), m.Number, nested) })
+}
+
+// eachInUnion visits each member with the first input that has the member. The scores are combined in the same order
+// as by zunionMembers, so they are rounded in the same way.
+func eachInUnion(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
+	o.bySize(c)
+	for i, continues := 0, true; i < len(o.sources) && continues; i++ {
+		o.sources[i].each(func(m value.Scored) bool {
+			for j := range o.sources {
+				if c.CountSteps(core.StepsFor(len(m.Member))); j == i {
+					continue
+				}
+				switch score, has := o.sources[j].find(m.Bytes()); {
+				case !has:
+				case j < i:
+					return true
+				case math.IsNaN(score):
+					m.Score = o.aggregate.of(m.Score, 0)
+				default:
+					m.Score = o.aggregate.of(m.Score, score)
+				}
+			}
+			continues = f(m)
+			return continues
+		})
+	}
+}

@@ -1,0 +1,48 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+)
+
+// On a full node, these reads visit their input several times instead of building their results.
+func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
+	for _, kind := range []struct {
+		fill  string
+		reads []string
+	}{
+		{`for b = 0, 109999, 1000 do local t = {} for i = 1, 1000 do t[i] = (b + i) * 7919 % 50021 end
+			redis.call('RPUSH', 'l', unpack(t)) end
+			redis.call('MSET', 'w1', 5, 'w2', -1, 'w3', '', 'bad7', 'x')`, []string{
+			"SORT_RO l", "SORT_RO l ALPHA DESC LIMIT 25000 30000", "SORT_RO l BY w* ALPHA DESC LIMIT 0 99 GET w* GET #",
+			"SORT_RO l BY w* LIMIT 0 99", "SORT_RO l BY nosort DESC LIMIT 109990 99", "SORT_RO l BY bad*",
+		}},
+		{`for b = 0, 89999, 1000 do local t = {} for i = 1, 1000 do t[i] = b + i end
+			redis.call('SADD', 's', unpack(t)) end
+			redis.call('ZADD', 'z', 'inf', 5, 0.1, 6, -3, 'x')`, []string{
+			"SUNION s none", "ZUNION 3 s z z WEIGHTS 0.7 3 0 WITHSCORES", "ZINTER 2 s s", "ZDIFF 2 s z",
+		}},
+		{`redis.call('FT.CREATE', 'i', 'SCHEMA', 'n', 'NUMERIC')
+			for i = 1, 300 do redis.call('HSET', i, 'n', i % 7, 'v', ('x'):rep(60000)) end`, []string{
+			"FT.AGGREGATE i * LOAD *", "FT.AGGREGATE i * LOAD * SORTBY 2 @n DESC LIMIT 2 295 FILTER @n>4",
+		}},
+	} {
+		h := newHarness(t)
+		c, jobs := h.dial(), &backgrounds{}
+		c.expect("$-1\r\n", "EVAL", kind.fill, "0")
+		for c.do("SETRANGE", "ballast", "30000000", "x"); h.srv.engine().Maintain(16); {
+		}
+		h.srv.background = func(work, done func()) { *jobs = append(*jobs, func() { work(); done() }) }
+		for _, read := range kind.reads {
+			var replies []string
+			for _, limit := range []string{"0", "1mb"} {
+				c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", limit)
+				reply, _ := exchange(jobs, c, read)
+				replies = append(replies, reply)
+			}
+			if got, want := replies[1], replies[0]; got != want || (got[0] == '-') != strings.Contains(read, "bad") {
+				t.Errorf("%s: got %d bytes, %.80q, want %d, %.80q", read, len(got), got, len(want), want)
+			}
+		}
+	}
+}
