@@ -38,9 +38,9 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 		at[0].want(fmt.Sprintf("HSET d:%d n %d t %sden v %d", i, i*7%100, strings.Repeat("fox,", i%5), 10+i%90), "3")
 	}
 	at[0].value("FOXTAIL BALANCE CUT")
-	c.Nodes[0].WaitFor("the parts have moved", func() error {
+	c.Nodes[0].WaitFor("every shard has documents", func() error { // Further slots move while the cursors are read.
 		for _, shard := range at[0].value("FOXTAIL SHARDS").Elems {
-			if len(shard.Field("moves").Elems) > 0 || shard.Field("keys").Int == 0 {
+			if shard.Field("keys").Int < 50 {
 				return errors.New("not yet")
 			}
 		}
@@ -52,6 +52,7 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 		"* LOAD 1 __key SORTBY 2 @n DESC LIMIT 450 33",
 		"* LOAD 2 __key n APPLY @n*2 AS m FILTER @m>50",
 		"* LOAD 2 __key t SORTBY 1 @n MAX 500 FILTER @n>40 APPLY upper(@t) AS u",
+		"* LOAD 2 __key t SORTBY 1 @n MAX 600 FILTER @t=='den'",
 		"* GROUPBY 1 @n REDUCE COUNT 0 AS c",
 		"fox WITHSCORES ADDSCORES LOAD 1 __key SORTBY 1 @__score MAX 900",
 		"fox ADDSCORES SCORER BM25STD.NORM LOAD 1 __key",

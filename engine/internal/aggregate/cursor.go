@@ -72,12 +72,18 @@ func (c *Cursor) Read(page Page) error {
 	return c.readFinished(page)
 }
 
-// countDropped visits all rows before the first page if the last stage has a FILTER, because the first page reports the
-// total.
+// countDropped evaluates all rows before the first page if the last stage has a FILTER, because the first page reports
+// the total. If every document reaches that stage, the order does not matter, and the first scan counts the rows.
 func (c *Cursor) countDropped(page Page) error {
 	stages := page.Pipeline.stages
 	if c.isStarted || !slices.ContainsFunc(stages[1].expressions, func(e evaluation) bool { return e.slot < 0 }) {
 		return nil
+	}
+	if order := stages[0].sorting; order.offset == 0 {
+		w, err := c.findReferences(page, order.count)
+		if c.dropped = w.dropped; err != nil || w.run.passed == c.end && w.passed+w.dropped == c.end {
+			return err
+		}
 	}
 	all, err := page.readAll(func(Output) {})
 	c.dropped = all.dropped
@@ -113,7 +119,7 @@ func (c *Cursor) readReferences(page Page) error {
 	rows := resolver{run: run, remotes: page.Remotes, loaded: make([]reader, len(page.Remotes))}
 	for page.Count > 0 && !c.IsExhausted() && run.spend(unitsPerStep) {
 		if len(c.references) == 0 {
-			if err := c.findReferences(page); err != nil {
+			if _, err := c.findReferences(page, 0); err != nil {
 				return err
 			}
 			continue
@@ -139,18 +145,18 @@ func (c *Cursor) readReferences(page Page) error {
 }
 
 // findReferences scans all documents and buffers, in c.references, the keys and sort values of the rows that follow
-// c.previous.
-func (c *Cursor) findReferences(page Page) error {
+// c.previous. trials is window.trials for each shard.
+func (c *Cursor) findReferences(page Page, trials int) (*window, error) {
 	run, order := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting
 	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
 	w := newWindow(run, c.previous, max(min(wanted, order.offset+order.count-c.at), 1), page.Room)
-	c.references, run.collector = nil, w
+	c.references, run.collector, w.trials = nil, w, trials
 	err := page.Scan(run)
 	for i := 0; i < len(page.Remotes) && err == nil; i++ {
-		err = run.mergeWindow(w, page.Remotes[i], uint8(1+i))
+		err = run.mergeWindow(w, page.Remotes[i], uint8(1+i), trials)
 	}
 	if err != nil || run.failure != nil {
-		return cmp.Or(err, run.failure)
+		return w, cmp.Or(err, run.failure)
 	}
 	c.references = w.rows()
 	if c.bytes = w.bytes; !c.isStarted {
@@ -160,9 +166,9 @@ func (c *Cursor) findReferences(page Page) error {
 		}
 	}
 	if run.err == nil && len(c.references) == 0 && !c.IsExhausted() { // Rows must never be left out silently.
-		return errRowsGone
+		return w, errRowsGone
 	}
-	return run.err
+	return w, run.err
 }
 
 func (c *Cursor) readFinished(page Page) error {

@@ -31,6 +31,7 @@ type Pipeline struct {
 	input      Input
 	stages     []*stage // Every stage except the last ends by sorting or grouping its rows.
 	fields     []*field // fields lists the columns that are loaded from documents.
+	lateInputs []*field // lateInputs lists the late fields that steps read, as opposed to the reply alone.
 	output     []column
 	all        *field // all is the column for LOAD *, or nil if the output has none.
 	shown      map[string]bool
@@ -130,6 +131,11 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	}
 	if len(c.stages) == 1 {
 		c.endWith(&sorting{count: allRows})
+	}
+	for _, f := range c.fields {
+		if f.need == late {
+			c.lateInputs = append(c.lateInputs, f)
+		}
 	}
 	c.chooseOutput()
 	c.opensDocuments = slices.ContainsFunc(c.fields, func(f *field) bool {

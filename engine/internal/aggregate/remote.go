@@ -11,8 +11,11 @@ import (
 // the windows, and later asks for the rows of the references that a page needs. The other shards keep no position, so
 // a question has the same answer whenever it is asked. The link between the nodes adds the checksum.
 //
-//	question = version askWindow count room [reference]    answer = passed failure row reference* end isCut
-//	question = version askRows reference*                  answer = (passes [output])*
+//	question = version askWindow count room trials [reference]
+//	answer   = Run.passed window.passed window.dropped failure row (1 reference)* 0 isCut
+//
+//	question = version askRows reference*
+//	answer   = (passes [output])*
 
 // Remote passes a question to Page.Answer on another shard, and waits for the answer.
 type Remote func(question []byte) (answer []byte, err error)
@@ -52,7 +55,7 @@ func (p *Pipeline) readReference(in *reader) *Row {
 
 func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	w := newWindow(run, nil, readInt(in), min(readInt(in), page.Room))
-	if in.Left() > 0 {
+	if w.trials = readInt(in); in.Left() > 0 {
 		w.after = run.p.readReference(in)
 	}
 	if run.collector = w; in.Failed {
@@ -61,7 +64,7 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	if err := page.Scan(run); err != nil {
 		return nil, err
 	}
-	answer, rows := run.appendFailure(appendInt(nil, run.passed)), w.rows()
+	answer, rows := run.appendFailure(appendInt(appendInt(appendInt(nil, run.passed), w.passed), w.dropped)), w.rows()
 	for limit := len(answer) + windowAnswerBytes; len(rows) > 0 && len(answer) < limit; rows = rows[1:] {
 		answer = appendReference(append(answer, 1), rows[0])
 	}
@@ -72,8 +75,8 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 }
 
 // mergeWindow adds the window of another shard to w. shard becomes Row.shard of the references.
-func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
-	question := appendInt(appendInt([]byte{remoteVersion, askWindow}, w.count), w.room)
+func (r *Run) mergeWindow(w *window, remote Remote, shard uint8, trials int) error {
+	question := appendInt(appendInt(appendInt([]byte{remoteVersion, askWindow}, w.count), w.room), trials)
 	if w.after != nil {
 		question = appendReference(question, w.after)
 	}
@@ -82,7 +85,7 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
 		return err
 	}
 	in := &reader{Rest: answer}
-	r.passed += readInt(in)
+	r.passed, w.passed, w.dropped = r.passed+readInt(in), w.passed+readInt(in), w.dropped+readInt(in)
 	r.readFailure(in)
 	var ref *Row
 	for in.Byte() != 0 && r.spend(unitsPerStep) {

@@ -14,10 +14,14 @@ type window struct {
 	after       *Row  // after is the last row before the window, or nil if the window begins with the first row.
 	bytes, room int
 	scratch     Row
+
+	// The window tries the last stage on up to trials rows, and counts those that pass and that a FILTER drops.
+	run                     *Run
+	trials, passed, dropped int
 }
 
 func newWindow(r *Run, after *Row, count, room int) *window {
-	w := &window{sorter: sorter{sorting: &sorting{count: count}, meter: &r.meter}, after: after, room: room}
+	w := &window{sorter: sorter{sorting: &sorting{count: count}, meter: &r.meter}, after: after, room: room, run: r}
 	for slot := range r.p.input.Given {
 		w.slots = append(w.slots, slot)
 	}
@@ -33,7 +37,27 @@ func (w *window) add(row *Row) {
 	for _, slot := range w.slots {
 		ref.Values = append(ref.Values, row.Values[slot])
 	}
-	w.addReference(ref)
+	if w.addReference(ref); w.trials > 0 {
+		w.trials--
+		w.tryLastStage(row)
+	}
+}
+
+// tryLastStage counts a row as passed or dropped. A row with an error is not counted, so that Cursor.countDropped
+// visits the rows in order, and reports the first error.
+func (w *window) tryLastStage(row *Row) {
+	r := w.run
+	if len(r.p.lateInputs) > 0 {
+		row = row.clone() // The loader is about to reuse the memory of the early fields.
+		if r.loader.load(r.p.lateInputs, late, row, nil) != nil {
+			return
+		}
+	}
+	if passes, err := r.evaluate(r.p.stages[1], row); passes {
+		w.passed++
+	} else if err == nil {
+		w.dropped++
+	}
 }
 
 func (w *window) addReference(ref *Row) {
