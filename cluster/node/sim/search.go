@@ -153,7 +153,7 @@ func (c *searcher) received(v respclient.Value) {
 		if r.Refused(); c.isLast {
 			c.lastAnswered++
 		}
-	case isRefusal("-" + v.Str):
+	case isRefusal("-" + v.Str), strings.HasPrefix(v.Str, "TRYAGAIN The cursor was not opened"): // a shard was lost
 		r.Refused()
 	default:
 		c.w.failf("node %d replies %q to %q", c.p.i, v.Str, r.Commands[0])
