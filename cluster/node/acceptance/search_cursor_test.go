@@ -18,7 +18,7 @@ func (c talk) value(line string) client.Value {
 	c.t.Helper()
 	v, err := c.conn.Do(strings.Split(line, " ")...) // A tab does not end an argument.
 	if err != nil {
-		c.t.Fatalf("%s: %v", line, err)
+		c.t.Fatalf("%.100s: %v", line, err)
 	}
 	return v
 }
@@ -37,15 +37,6 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 	for i := range 600 {
 		at[0].want(fmt.Sprintf("HSET d:%d n %d t %sden v %d", i, i*7%100, strings.Repeat("fox,", i%5), 10+i%90), "3")
 	}
-	at[0].value("FOXTAIL BALANCE CUT")
-	c.Nodes[0].WaitFor("every shard has documents", func() error { // Further slots move while the cursors are read.
-		for _, shard := range at[0].value("FOXTAIL SHARDS").Elems {
-			if shard.Field("keys").Int < 50 {
-				return errors.New("not yet")
-			}
-		}
-		return nil
-	})
 	queries := []string{
 		"* LOAD *",
 		"* LOAD 1 __key SORTBY 4 @t DESC @n ASC LIMIT 0 5000",
@@ -64,8 +55,19 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 		"owl",
 	}
 	var wholes, firsts []client.Value
-	for i, query := range queries {
+	for _, query := range queries {
 		wholes = append(wholes, at[0].value("FT.AGGREGATE i "+query+" WITHCOUNT"))
+	}
+	at[0].value("FOXTAIL BALANCE CUT")
+	c.Nodes[0].WaitFor("every shard has documents", func() error { // Further slots move while the cursors are read.
+		for _, shard := range at[0].value("FOXTAIL SHARDS").Elems {
+			if shard.Field("keys").Int < 50 {
+				return errors.New("not yet")
+			}
+		}
+		return nil
+	})
+	for i, query := range queries {
 		firsts = append(firsts, at[i%3].value("FT.AGGREGATE i "+query+" WITHCURSOR COUNT 3"))
 	}
 	const failing = "FT.AGGREGATE i * LOAD 1 t APPLY @t*2 AS m"
