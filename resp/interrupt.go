@@ -131,6 +131,12 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 		case ending == flow.Keep:
 		case ending == flow.Recall:
 			recalls = true
+		case r.Is(flow.Logged):
+			if !c.queue.isDropped && e != flow.Close {
+				c.queue.isDropped = true
+				c.life.Advance(flow.Closing)
+				c.queueFlush()
+			}
 		case r.Is(flow.Held):
 			x.endHeld(c, r, e)
 		case r.Is(flow.Queued):

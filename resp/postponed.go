@@ -8,37 +8,49 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 	"github.com/laurocaetano/foxtail/resp/turn"
-	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // The engine postpones a write for which a full cache must evict first, together with the writes that its connection
 // has pipelined behind it (engine/internal/core/memory_postpone.go). These operations move to a batch of their own,
-// which is proposed when there is room. Their requests keep waiting for an entry, like those of any unproposed batch.
+// which is proposed when there is room. The write that lacks room has the wait flow.Eviction, and the others keep
+// waiting for an entry. A connection has one such batch for each batch that it had in flight.
 
 // postponedBatch holds the writes of one connection that the engine has postponed until eviction frees enough memory.
 // The batch is then proposed again.
 type postponedBatch struct {
 	*Batch
-	wait memory.Wait
+	wait *memory.Wait // UsedMax is 0 if the writes were postponed only to keep their order.
 }
 
 // markSender tags the next operation in the batch with the connection's id, which allows the engine to postpone the
 // operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
 // that follows a tagged one. It reports whether it added the tag.
 func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
-	if q.mayBePostponed && q.Has(flow.Entry) {
-		row = nil
+	if q.markedSince != 0 && q.Has(flow.Entry) {
+		since := q.markedSince
+		if last := q.LastWrite(); last != nil && last.Op.batch == b { // The engine itself sees that write's outcome.
+			since = 0
+		}
+		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
 	}
-	q.mayBePostponed = (row == nil || b.srv.memory.mayLackRoom) && b.enc.MayPostpone(id, b.srv.lim.eviction, row)
-	return q.mayBePostponed
+	if q.markedSince = 0; b.srv.memory.mayLackRoom && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
+		q.markedSince = b.srv.engine().Applied() + 1
+	}
+	return q.markedSince != 0
 }
 
-// mayOvertake reports whether a new write of size bytes might be applied before an earlier write of the same
-// connection that the engine postpones for lack of memory. The engine preserves their order only within one batch.
-func (w *writes) mayOvertake(q *queue, size int) bool {
-	return q.mayBePostponed && q.LastWrite() != nil &&
-		(q.LastWrite().Op.batch != w.batch || size >= wire.BlobMin || w.batch.Size()+size > w.max)
+// markedEntriesMax is the number of log entries after which a series of marked writes is ended.
+const markedEntriesMax = 1024
+
+// mustEndMarking reports whether a new write must wait for the connection's earlier writes, so that a long series of
+// marked writes ends. Marked writes cost the engine more, and a connection that always has a write in flight would
+// otherwise pay for one script for ever.
+func (w *writes) mustEndMarking(q *queue) bool {
+	return q.markedSince != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.markedSince+markedEntriesMax
 }
+
+// endsAtFront reports whether the oldest request is a postponed write that was dropped. REQUIRES: q is not empty.
+func (q *queue) endsAtFront() bool { return q.isDropped && q.Front().Wait() == flow.Eviction }
 
 // postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
 // node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.
@@ -50,9 +62,11 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.
 	o := b.ops[i]
 	at := slices.IndexFunc(b.postponed, func(p postponedBatch) bool { return p.ops[0].conn == o.conn })
 	if at < 0 {
-		at, b.waits, b.timing = len(b.postponed), true, false
+		if at = len(b.postponed); b.current == i+1 { // A skipped operation has not begun.
+			b.waits, b.timing = true, false
+		}
 		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
-		b.postponed = append(b.postponed, postponedBatch{again, memory.Wait{UsedMax: usedMax}})
+		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax}})
 	}
 	again := b.postponed[at].Batch
 	if again.limitMemory(); o.argsAt >= 0 {
@@ -74,9 +88,18 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.
 // requests if a snapshot interrupts the entry.
 func (w *writes) takePostponed(b *Batch) {
 	for _, p := range b.postponed {
-		for all, i := p.ops[0].conn.queue.All(), 0; i < len(all); i++ {
-			if all[i].Op.batch == b {
-				all[i].Op.batch = p.Batch
+		q, isFirst := &p.ops[0].conn.queue, true
+		for all, i := q.All(), 0; i < len(all); i++ {
+			r := &all[i]
+			if r.Op.batch != b {
+				continue
+			}
+			if r.Op.batch = p.Batch; isFirst && r.Is(flow.Logged) {
+				isFirst = false
+				q.Bar(r) // New writes must not overtake this one.
+				if p.wait.UsedMax != 0 {
+					q.Move(r, flow.Eviction)
+				}
 			}
 		}
 		w.postponed = append(w.postponed, p)
@@ -84,19 +107,40 @@ func (w *writes) takePostponed(b *Batch) {
 	}
 }
 
-// retryPostponed proposes the oldest postponed batch again once eviction has freed enough memory. Only one such batch
-// is in flight at a time, because each batch consumes the freed memory.
+// retryPostponed proposes the postponed batches whose earlier requests have their replies, and forgets the batches of
+// closed connections. The batches that lack room are proposed one at a time, the oldest first, because each of them
+// consumes the freed memory.
 func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	if len(w.postponed) == 0 {
 		return turn.Idle()
 	}
-	if w.isRetrying || w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) ||
-		!w.postponed[0].wait.IsOver(w.engine().MemoryUsed(), now) {
-		return turn.Each(now + retryPause)
+	isRoomTaken, due := w.isRetrying, []*Batch(nil)
+	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
+		c := p.ops[0].conn
+		if c.life.Is(flow.Closed) {
+			return true
+		}
+		r := c.queue.Front()
+		if r.Op.batch != p.Batch || !r.Is(flow.Logged) || c.queue.endsAtFront() ||
+			w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
+			return false
+		}
+		if r.Wait() == flow.Eviction {
+			hasRoom := !isRoomTaken && p.wait.IsOver(w.engine().MemoryUsed(), now)
+			if isRoomTaken = true; !hasRoom {
+				return false
+			}
+			c.queue.Move(r, flow.Entry)
+			w.isRetrying, p.whenDone = true, append(p.whenDone, func(bool) { w.isRetrying = false })
+		}
+		due = append(due, p.Batch)
+		return true
+	})
+	for _, b := range due {
+		w.submit(b)
 	}
-	b := w.postponed[0].Batch
-	w.postponed, w.isRetrying = slices.Delete(w.postponed, 0, 1), true
-	b.whenDone = append(b.whenDone, func(bool) { w.isRetrying = false })
-	w.submit(b)
-	return turn.At(now)
+	if len(due) > 0 {
+		return turn.At(now)
+	}
+	return turn.Each(now + retryPause)
 }

@@ -163,20 +163,52 @@ func TestSourceOfAPostponedCopyIsNotEvicted(t *testing.T) {
 	}
 }
 
-func TestMessagesOfAGoneClientWaitForItsPostponedWrite(t *testing.T) {
-	h, c := fullCache(t, "allkeys-lru", 0)
-	subscriber := h.dial()
-	subscriber.do("SUBSCRIBE", "news")
+func TestRequestsBehindAPostponedWriteEndWithTheirClient(t *testing.T) {
+	for name, leave := range map[string]func(h *harness, c *testConn){
+		"reset in flight": func(_ *harness, c *testConn) { c.kill() },
+		"reset":           func(h *harness, c *testConn) { h.commitAll(c); c.kill() },
+		"EOF":             func(h *harness, c *testConn) { h.commitAll(c); c.sock.eof = true; c.Readable() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h, c := fullCache(t, "volatile-lru", 63)
+			subscriber, other := h.dial(), h.dial()
+			subscriber.do("SUBSCRIBE", "news")
+			other.expect(":1\r\n", "RPUSH", "jobs", "job")
+			h.rep.atOnce = false
+			c.sendAll(growLarge + "|PUBLISH news written|BLPOP jobs 0")
+			h.rest(c)
+			leave(h, c)
+			h.commitAll(subscriber)
+			h.rep.atOnce = true
+			if got := h.lead(subscriber); got != "" || !c.sock.closed || len(h.srv.writes.postponed) > 0 {
+				t.Errorf("the subscriber got %q, the socket is closed: %v, and %d batches wait", got, c.sock.closed,
+					len(h.srv.writes.postponed))
+			}
+			other.expect(":0\r\n", "EXISTS", "big")
+			other.expect(":1\r\n", "LLEN", "jobs")
+		})
+	}
+}
+
+// A second batch is in flight when the first is postponed. Only the client whose write lacks room waits for eviction.
+func TestBatchesInFlightKeepTheirOrderBehindAPostponedWrite(t *testing.T) {
+	h, c := fullCache(t, "volatile-lru", 63)
+	other := h.dial()
 	h.rep.atOnce = false
-	c.sendAll(growLarge + "|PUBLISH news written")
-	h.rest(c)
-	c.kill()
-	h.commitAll(subscriber)
-	if got := subscriber.got(); got != "" || len(h.srv.writes.postponed) != 1 {
-		t.Fatalf("got %q before the write, with %d postponed batches", got, len(h.srv.writes.postponed))
+	for _, requests := range [][2]string{{growLarge, "SETRANGE k 0 a"}, {"DEL big|EXISTS big", "APPEND k b|STRLEN k"}} {
+		c.sendAll(requests[0])
+		other.sendAll(requests[1])
+		h.rest(c, other)
+	}
+	if len(h.rep.queue) != 2 {
+		t.Fatalf("%d batches are in flight, want 2", len(h.rep.queue))
+	}
+	h.commitAll(c, other)
+	if got := other.got() + c.got(); got != ":1\r\n:2\r\n:2\r\n" {
+		t.Errorf("got %q before eviction", got)
 	}
 	h.rep.atOnce = true
-	if got := h.lead(subscriber); got != "*3 $7 message $4 news $7 written " {
-		t.Errorf("got %q after the write", got)
+	if got := h.lead(c); got != largeReply+":1 :0 " {
+		t.Errorf("got %q", got)
 	}
 }

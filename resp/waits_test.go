@@ -79,6 +79,9 @@ var waitCases = map[flow.Wait]waitCase{
 		early: refusedWithoutKeys},
 	flow.Entry: {stall: stallLog, lines: []string{"INCR n"}, reply: "1",
 		early: ends{flow.Close: "closed", flow.Outage: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
+	flow.Eviction: {stall: fillCache, lines: []string{"BF.RESERVE n 0.01 36000000"}, reply: "OK",
+		release: func(w *waitWorld) { w.write(w.here, "DEL", "filler") },
+		early:   merged(refusedWithoutKeys, ends{flow.EOF: "dropped", flow.Silence: "dropped"})},
 	flow.Element: {lines: []string{"BLPOP jobs 0"},
 		release: func(w *waitWorld) { w.write(w.here, "RPUSH", "jobs", "j") },
 		reply:   "array", early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped",
@@ -125,6 +128,12 @@ func fillBatch(w *waitWorld) {
 	w.memory.isHeld = true
 	w.here.srv.writes.batch.enc.Command(0, [][]byte{[]byte("SET"), []byte("filler"), []byte(largeValue[:900<<10])})
 	w.here.srv.writes.own(nil)
+}
+
+// fillCache makes the node a full cache that evicts nothing.
+func fillCache(w *waitWorld) {
+	w.write(w.here, "BF.RESERVE", "filler", "0.01", "47000000")
+	w.operate("CONFIG SET maxmemory 64mb maxmemory-policy allkeys-random")
 }
 
 func addLargeSet(w *waitWorld) {

@@ -203,7 +203,7 @@ func leftovers(h *harness) (names []string) {
 		"copied replies": s.clients.copied, "flushes": len(s.clients.flushQueue), "ending": len(s.interrupts.ending),
 		"blocked calls": s.Blocked(), "calls in the engine": h.rep.eng.Blocked(), "tickets": len(s.reads.waiting),
 		"failed ends": len(s.blocked.failedEnds), "busy": len(s.busy.waiting), "retries": len(s.forwardRetries.waiting),
-		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open),
+		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
 		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozen,
 	}
 	for w := range flow.Waits {

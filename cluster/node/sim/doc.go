@@ -82,6 +82,8 @@
 //
 //	TEST_LONG=soak go test ./cluster/node/sim -run 'TestWriteRate|TestSlowMember' -v
 //
+// The values of random clients are too small to wait for eviction, so scenario_postponed_test.go covers such writes.
+//
 // # Checks
 //
 //	C1  Every entry that a state machine gets is the same on all nodes: index, term,

@@ -27,8 +27,8 @@ func TestPlanted(t *testing.T) {
 		firsts = []string{"1", "1001", "2001"}
 	}
 	for _, m := range planted.Mistakes {
-		if strings.HasPrefix(m.Name, "stall-") {
-			t.Run(m.Name, func(t *testing.T) { catchStall(t, bin, m) })
+		if scenarioOf[m.Name] != "" {
+			t.Run(m.Name, func(t *testing.T) { catchInScenario(t, bin, m) })
 			continue
 		}
 		if !tier.IsSoak() && !m.Seed1 {

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
 )
 
-// scenarioOf names the scenario that catches each mistake against liveness, as a pattern for go test -run.
+// scenarioOf names the scenario that catches each mistake that seeds do not reach, as a pattern for go test -run.
 var scenarioOf = map[string]string{
 	"stall-slow-member-sets-the-rate":     "TestSlowMemberCostsAtMostHalf/learner",
 	"stall-leader-keeps-slow-link":        "TestWriteRate/always-leader-slow-link",
@@ -26,10 +26,12 @@ var scenarioOf = map[string]string{
 	"stall-cache-keeps-held-expiry":       "TestTimersInvalidate",
 	"stall-short-timeout-is-held":         "TestTimersAreLate",
 	"stall-expiry-held-in-upgrade":        "TestTimersAreNotHeld",
+	"postponed-write-is-overtaken":        "TestPostponedWrites",
+	"postponed-script-is-not-undone":      "TestPostponedWrites",
 }
 
-// catchStall is the part of TestPlanted that plays the scenario of such a mistake.
-func catchStall(t *testing.T, bin string, m planted.Mistake) {
+// catchInScenario is the part of TestPlanted that plays the scenario of such a mistake.
+func catchInScenario(t *testing.T, bin string, m planted.Mistake) {
 	t.Parallel()
 	cmd := child.Command(bin, "-test.run", scenarioOf[m.Name])
 	cmd.Env = append(os.Environ(), "PLANT_MISTAKE="+m.Name)

@@ -22,6 +22,8 @@ type layout struct {
 	shards bool // a second shard has as many nodes, and database 2
 
 	isLarge bool // the sizes suit large values, and the nodes have a memory limit
+
+	seedOffset int // added to the flag -seed, for a scenario that is played with several seeds
 }
 
 // newScenarioWorld returns the machines of a layout, before any node has started.
@@ -30,6 +32,7 @@ func newScenarioWorld(l layout) *world {
 		snapshotBytes: 32 << 10, tailEntries: 8, segmentBytes: 128 << 10, sendBuffer: 64 << 10,
 		syncCost: time.Millisecond, netDelay: 5 * time.Millisecond, graceBytes: 16 << 10, partBytes: partBytes,
 	}}
+	w.opt.Seed += uint64(l.seedOffset)
 	if l.isLarge {
 		w.cfg.snapshotBytes, w.cfg.sendBuffer, w.cfg.partBytes, w.cfg.reserve = 4<<20, 256<<10, 1<<20, 4<<20
 	}

@@ -78,9 +78,9 @@ func (g *Gate) Permit(id Identity) *Permit {
 // Such an operation gets no reply yet. To retry the operation, the callback calls encode, which adds the operation to
 // another batch.
 //
-// One entry may postpone several operations of a client session. For the first operation, usedMax says how far
-// Engine.MemoryUsed must fall before the other batch is proposed. For the later operations, the engine does not call
-// Sink.Reply.
+// One entry may postpone several operations of a client session. For the operation that lacks room, usedMax says how
+// far Engine.MemoryUsed must fall before the other batch is proposed. For an operation that is postponed only to keep
+// the order, usedMax is 0, and the engine does not call Sink.Reply.
 func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
 	postponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))) {
 	g.onRefusal, g.onPostponed = refused, postponed

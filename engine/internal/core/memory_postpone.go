@@ -7,12 +7,14 @@ import "github.com/laurocaetano/foxtail/engine/internal/eviction"
 // and the client's node proposes the write again. Other clients are served in the meantime.
 //
 //   - A4 A postponed operation has changed nothing and has no reply, so proposing it again cannot apply it twice.
-//   - A5 The later operations of its connection in the same entry are postponed with it. The node puts no write of
-//     that connection into another entry meanwhile, so a pipeline keeps its order without any replicated state.
+//   - A5 The later operations of its connection in the same entry are postponed with it, and so are those in
+//     later entries that were already in flight. For the second case, the replicated state is only the index of the
+//     last entry in which any write lacked room. A pipeline of another connection that spans that entry is therefore
+//     postponed too, but its node proposes it again at once. No state is left behind if a node dies.
 //   - A6 An operation is postponed at most postponementsMax times for its own need. Then it is refused.
 
 // opSender marks the next operation as one that may be postponed until eviction has made room. Its operands are the
-// session ID, whether the eviction policy is volatile, and the number of postponements so far.
+// session ID, whether the eviction policy is volatile, the number of postponements so far, and sender.since.
 const opSender = 19
 
 const postponementsMax = 8
@@ -24,15 +26,20 @@ type sender struct {
 	policy        Eviction // only Volatile is set
 	postponements uint64   // postponements counts how often the operation has been postponed.
 	end           int      // the position of the rest of the operation in its batch
+	// since is the lowest log index that an unanswered write of the connection in an earlier batch can have. It is 0
+	// if the operation follows no such write directly.
+	since uint64
 }
 
 // MayPostpone lets the engine postpone the next operation if cmd is nil or can need far more memory than its arguments,
 // and reports whether it did so. Call it after Admit and LimitMemory, and before other attributes. REQUIRES: all nodes
-// use level 6. Until the operation has a reply, all writes of the session are in this batch, marked with a nil cmd.
-func (b *BatchWriter) MayPostpone(session uint64, p Eviction, cmd *Command) bool {
+// use level 6. While a marked operation has no reply, all later writes of the session are marked, with a nil cmd. The
+// first of them in each later batch passes as since the log index that was next to be applied when this series of
+// marked writes began. Other operations pass 0.
+func (b *BatchWriter) MayPostpone(session, since uint64, p Eviction, cmd *Command) bool {
 	may := cmd == nil || cmd.mayMultiply != nil && cmd.Flags&DenyOOM != 0 || cmd.runs != 0 && cmd.Flags&ReadOnly == 0
 	if may {
-		b.sender(sender{session: session, policy: p})
+		b.sender(sender{session: session, since: since, policy: p})
 	}
 	return may
 }
@@ -43,16 +50,17 @@ func (b *BatchWriter) sender(s sender) {
 	b.uint(s.session)
 	b.data = appendBool(b.data, s.policy.Volatile)
 	b.uint(s.postponements)
+	b.uint(s.since)
 }
 
 func (r *batchReader) sender() sender {
-	s := sender{session: r.uint(), policy: Eviction{Volatile: r.uint() != 0}, postponements: r.uint()}
+	s := sender{session: r.uint(), policy: Eviction{Volatile: r.uint() != 0}, postponements: r.uint(), since: r.uint()}
 	s.end = r.pos
 	return s
 }
 
-// postponer postpones writes of the current entry that fit in memory only after eviction. It has no state that
-// outlasts the entry.
+// postponer postpones writes of the current entry that fit in memory only after eviction. Only
+// currentEntry.lastPostponed outlasts the entry.
 type postponer struct {
 	attempt
 	waiting map[uint64]bool // the sessions with a postponed operation in this entry
@@ -71,11 +79,11 @@ type attempt struct {
 }
 
 // begin prepares an operation that may be postponed, after r has read its opcode. If an earlier operation of the same
-// session is postponed, begin skips this one too and returns false, which keeps the pipeline in order (A5).
+// session may have been postponed, begin skips this one and returns false, which keeps the pipeline in order (A5).
 func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 	e, s := p.e, p.e.entry.sender
-	if p.waiting[s.session] {
-		e.Gate.refused, p.isPostponed = Refusal{}, true
+	if p.waiting[s.session] || s.since != 0 && s.since <= e.entry.lastPostponed {
+		e.Gate.refused, p.isPostponed, p.waiting[s.session] = Refusal{}, true, true
 		r.changes(kind)
 		return false
 	}
@@ -90,7 +98,7 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	e, s := p.e, p.e.entry.sender
 	if p.isPostponed && !p.waiting[s.session] {
-		p.waiting[s.session] = true
+		p.waiting[s.session], e.entry.lastPostponed = true, e.entry.index
 		s.postponements++
 		e.eviction.demands.Add(eviction.Demand{Origin: e.entry.origin, Session: s.session, UsedMax: p.evictTo,
 			Limit: e.entry.limit.Bytes, SinceMs: e.entry.clockMs, Hashes: p.need.Hashes})
@@ -110,6 +118,7 @@ func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
 			b.begin(opAs)
 			b.data, b.ops = append(b.data, a.note...), b.ops-1
 		}
+		s.since = 0 // The node retries the operation only after all earlier writes have their replies.
 		if b.sender(s); r.synced {
 			b.sync()
 		}

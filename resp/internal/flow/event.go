@@ -93,6 +93,7 @@ const (
 //   - A wait for flow control survives EOF and Silence, so that a bulk load from a file is applied whole.
 //   - A call that waits for an element ends at EOF already, because an element that is popped for a client that has
 //     left is lost. Other unbounded waits lose nothing by giving a half-closed client the time until Silence.
+//   - A wait for eviction ends at EOF for the same reason, because a pop may be anywhere behind the postponed write.
 //   - A shutdown ends CLIENT PAUSE, Busy ends LongEntry, and Busy and Reload end Users, so these requests are
 //     admitted again.
 //   - A request that is Logged stays in the queue at Close, because its batch still refers to the connection. A
@@ -112,6 +113,7 @@ var endings = [Waits][Events]Ending{
 	Turn:          {__, __, __, __, __, __, __, no, __, __, __, __, __},
 	Ticket:        {__, __, __, __, __, __, no, no, no, no, __, __, __},
 	Entry:         {__, __, __, __, __, __, rc, rc, rc, rc, __, __, __},
+	Eviction:      {dr, dr, __, dr, __, __, rc, rc, rc, rc, __, __, __},
 	Element:       {dr, dr, dr, dr, ex, gu, gu, gu, __, __, ck, wk, wk},
 	Acks:          {__, dr, __, dr, ex, ex, ex, ex, __, __, __, wk, wk},
 	Stop:          {dr, dr, __, dr, dr, dr, __, __, __, __, __, __, __},

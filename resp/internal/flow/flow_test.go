@@ -14,7 +14,7 @@ func TestEveryWaitHasAnEndingThatItsStatePermits(t *testing.T) {
 	permitted := [stateCount][]Ending{
 		Held:      {Refuse, Drop},
 		Queued:    {Refuse},
-		Logged:    {Recall},
+		Logged:    {Recall, Drop},
 		Blocked:   {Expire, Wake, Recheck, GiveUp, Drop},
 		Running:   {Cancel},
 		Forwarded: {Cancel, Expire, Wake, GiveUp, Drop},

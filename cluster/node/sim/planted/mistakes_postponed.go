@@ -1,0 +1,12 @@
+package planted
+
+// inPostponing are mistakes in the handling of writes that wait for eviction. A scripted scenario catches each of them
+// (scenario_planted_test.go of package sim).
+var inPostponing = []Mistake{
+	{"postponed-write-is-overtaken", true, "out of order|not the connection's next", []change{
+		{"engine/internal/core", "postponer.begin", `s.since != 0`, `false`},
+	}},
+	{"postponed-script-is-not-undone", true, "twice", []change{
+		{"engine/internal/core", "scriptHost.settle", `h.saved != nil`, `false`},
+	}},
+}
