@@ -207,7 +207,8 @@ func (x *index) remove(hash uint32, h handle) {
 	g.slots[i] = 0
 	g.n--
 	x.n--
-	if len(g.slots) > segmentSteps[0] && g.n < len(g.slots)/2 {
+	// A full cache spends the memory of removed keys on new ones at once, so a segment shrinks early.
+	if g.n < g.size*5/8 && segmentHomes(segmentLen(g.n+g.n/8)) < g.size {
 		x.replace(hash, g, buildSegment(g.slots, g.n+g.n/8, g.depth))
 	}
 }

@@ -20,13 +20,22 @@ const compactMin = 1 << 20
 
 // creditPerCallMax is the number of deletions that can pay for the moves of one call of Maintain. The limit keeps the
 // call short even after millions of keys were deleted at once.
-const creditPerCallMax = 2048
+const creditPerCallMax = 128
+
+// Compaction is overdue if the deletions that it has not made up for exceed 1/overdueShare of the keys.
+const overdueShare = 64
 
 // Maintain does incremental housekeeping and reports whether work remains. It frees the records that only released
 // snapshots needed, then compacts the arena, then inserts unsorted keys into the ordered tree. budget is the
 // approximate number of records to process. The logical state does not change, so replicas may call Maintain at
 // different times.
+//
+// With a budget of 0, Maintain compacts only if compaction has fallen far behind the deletions. A caller that replaces
+// many keys between ordinary calls bounds the unused memory by making such a call after every 64 deletions.
 func (s *Space) Maintain(budget int) bool {
+	if budget == 0 {
+		return s.compact.deleted > s.index.n/overdueShare && s.reclaim(0)
+	}
 	return s.reclaim(budget) || len(s.unsorted.all) > 1 && s.sortSome(budget)
 }
 
