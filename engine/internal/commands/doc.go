@@ -23,7 +23,7 @@
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey, core.HasTimedWaiters
 //	bounded work  CountSteps, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords,
 //	              core.CountServingSteps, core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
-//	memory        Fits, core.NewResultSize, core.MemoryLeft, and the reusable buffers Scratch, Workspace and
+//	memory        Fits, core.NeedOf, core.MemoryLeft, and the reusable buffers Scratch, Workspace and
 //	              core.FamilyBuffer
 //	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query; core.CatalogOf
 //

@@ -6,7 +6,7 @@ package core
 //   - Each loop over arguments or elements counts its steps, by Call.CountSteps or CountServingSteps.
 //   - Work that is not bounded by the size of the request has a price: by Affords if the handler can compute the price
 //     in advance, and else by a Tally.
-//   - A write that can take more memory than its arguments is priced by Call.Fits, or by a ResultSize.
+//   - A write that can take more memory than its arguments is priced by Call.Fits, or by an elements.ResultSize.
 
 // StepsFor returns the number of work steps for copying, hashing or comparing one element of the given size.
 func StepsFor(bytes int) int { return 1 + bytes/BytesPerStep }
@@ -113,42 +113,6 @@ func (t *Tally) AddRepeatedly(steps, n int) bool {
 		}
 	}
 	return true
-}
-
-// ResultSize checks a growing result against the memory limit, while a write builds the result outside the keyspace. A
-// worst-case estimate in advance would refuse the intersection of two large sets even if the intersection is empty.
-type ResultSize struct {
-	c              *Call // nil for a read-only command, whose result is not checked
-	bytes, checked int
-	Refused        bool // the reply is -OOM, and the handler must return
-}
-
-// NewResultSize returns a ResultSize that checks the result of the write c against the memory limit.
-func NewResultSize(c *Call) ResultSize { return ResultSize{c: c} }
-
-// IsPriced reports whether g checks the memory limit, which it does only for a write. The zero ResultSize checks
-// nothing.
-func (g *ResultSize) IsPriced() bool { return g.c != nil }
-
-// growthStep is the number of bytes by which a command's result may grow before ResultSize checks the memory limit
-// again.
-const growthStep = 256 << 10
-
-// Add counts bytes that the result is about to take, and reports whether the handler may continue.
-func (g *ResultSize) Add(bytes int) bool {
-	if g.bytes += bytes; g.bytes-g.checked >= growthStep {
-		return g.Fits()
-	}
-	return !g.Refused
-}
-
-// Fits reports whether the bytes added so far fit within the memory limit. If not, the call has replied with -OOM.
-// REQUIRES: the preconditions of Call.Fits hold.
-func (g *ResultSize) Fits() bool {
-	if !g.Refused && g.c != nil {
-		g.Refused, g.checked = !g.c.Fits(g.bytes), g.bytes
-	}
-	return !g.Refused
 }
 
 // IsMetered reports whether limits on work or memory apply to the call. If not, a handler can skip an expensive

@@ -126,9 +126,9 @@ func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
 	})
 }
 
-// noteKeys keeps the keys of a command from being evicted for the operation. It returns the size of the keys that the
-// command only reads, and the first key that the command writes.
-func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (read int, written []byte) {
+// noteKeys keeps the keys of a command from being evicted for the operation. It returns the first key that the command
+// writes.
+func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (written []byte) {
 	for i := range cmd.Keys {
 		first, last, step, ok := cmd.Keys[i].find(args)
 		for at := first; ok && at <= last; at += step {
@@ -139,13 +139,10 @@ func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (read int, wri
 			// A key that is overwritten need not stay, and may be the very key whose eviction makes the room.
 			if space != nil && cmd.Keys[i].Flags&KeyOW == 0 {
 				p.need.Uses(space.Hash(args[at]), eviction.BytesOf(space, args[at], p.e.entry.sender.policy))
-				if rec, found := space.Get(args[at]); found && isRead {
-					read += rec.Size()
-				}
 			}
 		}
 	}
-	return read, written
+	return written
 }
 
 // taken returns the bytes by which the current operation has increased memory use, including old values that a
@@ -168,3 +165,25 @@ func (p *postponer) decide(taken int) bool {
 // cancel prevents the current operation from being postponed. It must be called when a part of the operation was
 // killed, because only some nodes may have reached the memory limit by then (W2).
 func (p *postponer) cancel() { p.attempt = attempt{} }
+
+// Need lets a write that takes its memory gradually state its whole need, without which a cache evicts nothing for it.
+type Need struct{ c *Call }
+
+// NeedOf returns the Need of a write.
+func NeedOf(c *Call) Need { return Need{c} }
+
+// Lacks reports whether the given bytes do not fit now, but might fit after eviction. The handler should then measure
+// the rest of its result without building it, and call Postpone.
+func (n Need) Lacks(bytes int) bool {
+	m := &n.c.e.memory
+	return m.postponer.isAllowed && m.active && n.c.applying && bytes >= GrowthMin && bytes <= m.entry.limit.Bytes &&
+		bytes > m.room()
+}
+
+// Postpone postpones the write until bytesMax fit, which is an upper bound of its whole need, or replies with -OOM if
+// eviction cannot free that much. The handler must return. REQUIRES: Lacks has returned true.
+func (n Need) Postpone(bytesMax int) {
+	m := &n.c.e.memory
+	m.postponer.need.Fitted(0)
+	n.c.Fits(max(bytesMax, m.room()+1, GrowthMin)) // The room may have grown, because lookups delete expired keys.
+}

@@ -75,7 +75,7 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 		m.refused = false
 		e.execute(q.DB, q.Args, to, true)
 		e.pauses.ifDue(false)
-		hasOutgrown := !m.refused && needsMemory && m.retained > growthStep && m.room() < 0
+		hasOutgrown := !m.refused && needsMemory && m.retained > GrowthStep && m.room() < 0
 		// The commands after a refusal still run, so that the need of the whole transaction becomes known.
 		if isRefused = isRefused || m.refused || hasOutgrown; m.refused && p.isAllowed {
 			p.need.EndCommand(t.noteKeys(q))
@@ -124,7 +124,7 @@ func (t transaction) retain(q Queued) (needsMemory bool) {
 // first key that the command writes.
 func (t transaction) noteKeys(q Queued) (written []byte) {
 	if cmd, fault := t.e.resolve(q.Args); fault == "" && q.DB < t.e.data.selectable {
-		_, written = t.e.memory.postponer.noteKeys(q.DB, cmd, q.Args)
+		written = t.e.memory.postponer.noteKeys(q.DB, cmd, q.Args)
 	}
 	t.e.pauses.countSteps(len(q.Args))
 	return written

@@ -23,10 +23,8 @@ type Need struct {
 
 const (
 	// unknown is a need that no eviction can meet. It is low enough that sums of needs do not overflow.
-	unknown = 1 << 50
-	// expansionMax is how many times larger than its sources a result may be, and still be estimated from them.
-	expansionMax = 8
-	hashesMax    = 1024
+	unknown   = 1 << 50
+	hashesMax = 1024
 )
 
 // BeginCommand forgets the prices of the previous command.
@@ -35,15 +33,11 @@ func (n *Need) BeginCommand() { n.fitted, n.lacking = 0, 0 }
 // Fitted notes a price that has fitted.
 func (n *Need) Fitted(bytes int) { n.fitted = bytes }
 
-// Refused notes a price that has not fitted. sources is the size of the command's arguments and of the keys it reads.
-func (n *Need) Refused(bytes, sources int) {
-	switch bytes = min(bytes, unknown); {
-	case n.fitted < bytes-bytes/8: // The command has stated its price in one step.
-		n.lacking = bytes
-	case bytes > expansionMax*sources:
+// Refused notes a price that has not fitted. If a slightly lower price has fitted, the command prices its result while
+// the result grows. The price is then only a lower bound, and the command could still fail after eviction.
+func (n *Need) Refused(bytes int) {
+	if n.lacking = min(bytes, unknown); n.fitted >= bytes-bytes/8 {
 		n.lacking = unknown
-	default: // The command prices its result while the result grows, so the price is only a lower bound.
-		n.lacking = max(bytes+bytes/4, sources)
 	}
 }
 

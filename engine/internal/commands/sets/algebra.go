@@ -119,12 +119,14 @@ func setStore(c *core.Call, op elements.SetOperation, event string) {
 	}
 	result := c.Workspace().Set(core.Record{}, false, nil)
 	const memberOverhead = 16
-	size := core.NewResultSize(c)
+	size := elements.NewResultSize(c)
 	eachInResult(op, c, sets, func(m value.Element) bool {
 		if !size.Add(m.Len() + memberOverhead) {
 			return false
 		}
-		result.AddNew(m)
+		if !size.OnlyMeasures {
+			result.AddNew(m)
+		}
 		return true
 	})
 	if !size.Fits() {

@@ -2,6 +2,7 @@ package sorting
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"strings"
 
@@ -162,7 +163,28 @@ func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool
 	if o.store == nil && !core.MayRepeat(c, core.StepsTimes(walk, max(len(o.gets)-1, 0)+names)) {
 		return false
 	}
-	return core.Affords(c, price) && (!mayStore || c.Fits(n*itemBytes+rec.Size()))
+	if !core.Affords(c, price) {
+		return false
+	}
+	sorting := n*itemBytes + rec.Size()
+	if o.store != nil && core.NeedOf(c).Lacks(sorting) {
+		core.NeedOf(c).Postpone(max(sorting, o.resultBytesMax(n, rec.Size())))
+		return false
+	}
+	return !mayStore || c.Fits(sorting)
+}
+
+// valueOverhead is the memory per value of SORT ... STORE in the growing slice and in the stored list.
+const valueOverhead = 64
+
+// resultBytesMax returns an upper bound of the memory for storing the result, before the n elements of a key with the
+// given size have been sorted. The values that GET patterns name have no bound.
+func (o *sortOptions) resultBytesMax(n, size int) int {
+	const intGrowthMax = 12 // The text of an integer is at most this much longer than its encoding.
+	if len(o.gets) > 0 {
+		return math.MaxInt
+	}
+	return 2*size + n*(valueOverhead+2*intGrowthMax)
 }
 
 func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
@@ -365,12 +387,14 @@ func (p *sortPattern) get(c *core.Call, e value.Element, names *value.Texts) (va
 }
 
 func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
-	const valueOverhead = 64 // This is the memory per value in the growing slice and in the stored list.
 	values := make([][]byte, 0, len(items.order))
-	size, work := core.NewResultSize(c), core.NewTally(c)
+	size, work := elements.NewResultSize(c), core.NewTally(c)
 	sortOutput(c, o, items, func(val []byte, _ bool) bool {
 		if !size.Add(2*len(val)+valueOverhead) || !work.Add(len(val)/core.BytesPerStep) {
 			return false
+		}
+		if size.OnlyMeasures {
+			return true
 		}
 		values = pieces.Reserve(values, 1, c.CountSteps)
 		// val is copied because storing the result may move the memory that val points to.

@@ -111,7 +111,7 @@ type zopOptions struct {
 	sources    []zsource
 	aggregate  aggregate
 	withScores bool
-	size       core.ResultSize // size tracks the result's memory for the STORE variants.
+	size       elements.ResultSize // size tracks the result's memory for the STORE variants.
 }
 
 // parseZop reads the number of keys at argument i, the keys and the options.
@@ -303,7 +303,7 @@ func zopStore(c *core.Call, op zsetOp, diff bool, event string) {
 	if !ok || !op.affords(c, o.sources) {
 		return
 	}
-	o.size = core.NewResultSize(c)
+	o.size = elements.NewResultSize(c)
 	if members := op.members(c, &o); o.size.Fits() {
 		Store(c, c.Args[1], members, event, false)
 	}
@@ -325,6 +325,7 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 		total += o.sources[i].len()
 	}
 	union, did := c.Workspace().ZsetUnion(total), c.CountSteps
+	lookups := core.NewTally(c)
 	for i := 0; i < len(o.sources) && !o.size.Refused; i++ {
 		source := &o.sources[i]
 		c.CountSteps(1)
@@ -333,6 +334,9 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 			!source.isSet && source.zset.IsPacked()
 		source.each(func(m value.Scored) bool {
 			c.CountSteps(2 * core.StepsFor(len(m.Member)))
+			if o.size.OnlyMeasures {
+				return o.measureInUnion(i, m, &lookups)
+			}
 			member, isNew := union.Add(m, did)
 			if !isNew {
 				member.Score = o.aggregate.of(member.Score, m.Score)
@@ -347,6 +351,21 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	return union.Members
 }
 
+// measureInUnion adds a member of source i to the size of the union, unless an earlier source has the member too. It
+// needs no memory, and reports whether the handler may continue. The price of a union does not cover these lookups.
+func (o *zopOptions) measureInUnion(i int, m value.Scored, lookups *core.Tally) bool {
+	for j := range i {
+		if !lookups.Add(core.StepsFor(len(m.Member))) {
+			o.size.Refused = true
+			return false
+		}
+		if _, has := o.sources[j].find(m.Bytes()); has {
+			return true
+		}
+	}
+	return o.size.Add(ScoredBytes(len(m.Member)))
+}
+
 // members returns the members of the result, in any order.
 func (op zsetOp) members(c *core.Call, o *zopOptions) []value.Scored {
 	if op.kind == elements.Union { // A hash table is faster than the lookups of eachInUnion.
@@ -355,7 +374,9 @@ func (op zsetOp) members(c *core.Call, o *zopOptions) []value.Scored {
 	countMax, _ := op.estimate(o.sources)
 	members := make([]value.Scored, 0, min(countMax, 1024))
 	op.each(c, o, func(m value.Scored) bool {
-		members = append(members, m)
+		if !o.size.OnlyMeasures {
+			members = append(members, m)
+		}
 		return o.size.Add(ScoredBytes(len(m.Member)))
 	})
 	return members

@@ -1,0 +1,52 @@
+package elements
+
+import "github.com/laurocaetano/foxtail/engine/internal/core"
+
+// ResultSize checks a growing result against the memory limit, while a write builds the result outside the keyspace. A
+// worst-case estimate in advance would refuse the intersection of two large sets even if the intersection is empty.
+type ResultSize struct {
+	c              *core.Call // nil for a read-only command, whose result is not checked
+	bytes, checked int
+
+	// OnlyMeasures is true once the result has outgrown the room of a cache. The handler must then keep no further
+	// elements, but still call Add for them, so that the cache learns the exact need before it evicts any key.
+	OnlyMeasures bool
+	Refused      bool // the write was refused or postponed, and the handler must return
+}
+
+// NewResultSize returns a ResultSize that checks the result of the write c against the memory limit.
+func NewResultSize(c *core.Call) ResultSize { return ResultSize{c: c} }
+
+// IsPriced reports whether g checks the memory limit, which it does only for a write. The zero ResultSize checks
+// nothing.
+func (g *ResultSize) IsPriced() bool { return g.c != nil }
+
+// Add counts bytes that the result is about to take, and reports whether the handler may continue.
+func (g *ResultSize) Add(bytes int) bool {
+	if g.bytes += bytes; g.bytes-g.checked >= core.GrowthStep {
+		g.check(false)
+	}
+	return !g.Refused
+}
+
+// Fits reports whether the complete result fits within the memory limit. If not, the call has replied with -OOM or was
+// postponed. REQUIRES: the preconditions of core.Call.Fits hold.
+func (g *ResultSize) Fits() bool {
+	g.check(true)
+	return !g.Refused
+}
+
+func (g *ResultSize) check(isComplete bool) {
+	if g.checked = g.bytes; g.Refused || g.c == nil {
+		return
+	}
+	switch lacks := core.NeedOf(g.c).Lacks(g.bytes); {
+	case lacks && !isComplete:
+		g.OnlyMeasures = true
+	case lacks || g.OnlyMeasures: // A result with missing elements must never be stored.
+		core.NeedOf(g.c).Postpone(g.bytes)
+		g.Refused = true
+	default:
+		g.Refused = !g.c.Fits(g.bytes)
+	}
+}
