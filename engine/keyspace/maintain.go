@@ -149,6 +149,9 @@ func (s *Space) moveRecord(h handle) {
 	ms := r.deadline()
 	s.deadlines.change(hash, h, ms, to, ms)
 	s.changeElements(hash, h, r.firstElement(), to, r.firstElement())
+	if s.arena.meta[h>>8].live == 1 {
+		s.arena.passBufferOn(h >> 8)
+	}
 	s.arena.free(h)
 }
 

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"fmt"
 	"testing"
+	"unsafe"
 )
 
 // A full cache whose values become larger leaves free slots in the old size class, while its size stays the same.
@@ -36,13 +37,41 @@ func TestFullPagesOfSmallRecordsHaveTheirOwnSpans(t *testing.T) {
 
 func TestIndexShrinksWithTheKeys(t *testing.T) {
 	const keys = 50_000
-	s := New([4]uint64{1, 2, 3, 4})
+	s := New([4]uint64{0x9e3779b97f4a7c15, 0xbf58476d1ce4e5b9, 0x94d049bb133111eb, 0xd6e8feb86659fd93})
 	for i := range keys {
 		s.Set(fmt.Append(nil, i), nil, SetOptions{Version: 1})
 	}
 	for i := range keys * 3 / 4 {
 		if s.Delete(fmt.Append(nil, i), 2); s.index.slots*55/100 > s.Len() {
 			t.Fatalf("%d slots hold %d keys", s.index.slots, s.Len())
+		}
+	}
+}
+
+// Pages of tiny records share the spans of Go's allocator, which can reuse only the memory of whole spans.
+func TestCompactionOfTinyRecordsFreesWholeSpans(t *testing.T) {
+	const keys = 200_000
+	s := New([4]uint64{1, 2, 3, 4})
+	for i := range keys {
+		s.Set(fmt.Appendf(nil, "%013d", i), []byte{'v'}, SetOptions{Version: 1})
+	}
+	for i := range keys / 2 {
+		s.Delete(fmt.Appendf(nil, "%013d", i*7919%keys), 2)
+		s.Maintain(4)
+	}
+	units := map[uintptr]bool{}
+	for _, p := range s.arena.pages {
+		if p.data != nil {
+			first := uintptr(unsafe.Pointer(&p.data[0]))
+			units[first/spanUnit], units[(first+uintptr(len(p.data))-1)/spanUnit] = true, true
+		}
+	}
+	if held := len(units) * spanUnit; held > s.arena.bytes*115/100 || s.arena.bytes > s.arena.used*3/2 {
+		t.Errorf("%d bytes of records are in %d bytes of pages, which hold %d", s.arena.used, s.arena.bytes, held)
+	}
+	for i := keys / 2; i < keys; i++ {
+		if r, found := s.Get(fmt.Appendf(nil, "%013d", i*7919%keys)); !found || string(r.Value()) != "v" {
+			t.Fatalf("key %d is lost", i*7919%keys)
 		}
 	}
 }
