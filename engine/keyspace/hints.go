@@ -25,10 +25,11 @@ func isInside(part, whole []byte) bool { return addressOf(part)-addressOf(whole)
 // cached by the last prefetch before it searches the index.
 func (s *Space) locate(key []byte) (uint32, handle, Record) {
 	if t := &s.hints; t.next < t.n {
-		if t.all[t.next].key != addressOf(key) {
+		// The lookup of another key, such as a read between two writes, must not use up the hints.
+		if t.next+1 < t.n && t.all[t.next+1].key == addressOf(key) {
 			t.next++
 		}
-		if t.next < t.n && t.all[t.next].key == addressOf(key) {
+		if t.all[t.next].key == addressOf(key) {
 			x := &t.all[t.next]
 			if slots := s.index.segment(x.hash).slots; int(x.at) < len(slots) {
 				if e := slots[x.at]; e != 0 && uint32(e>>32) == x.hash {

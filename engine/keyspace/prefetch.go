@@ -9,6 +9,9 @@ const PrefetchMax = 16
 const (
 	prefetchKeyMax = 256 // longer keys are not prefetched
 	cacheLine      = 64
+	// recordLoadMax is the number of bytes of a record that are prefetched. The processor's own prefetcher follows a
+	// longer copy.
+	recordLoadMax = 6 * cacheLine
 )
 
 // Prefetcher loads the index slots and records of several keys into the CPU cache before Get, Set or Delete access
@@ -72,12 +75,59 @@ func (a *Prefetcher) Load(keys [][]byte) {
 	for i, h := range handles[:n] {
 		records[i] = a.space(i).arena.at(h) // handle 0 has no bytes
 	}
+	flags, sizes := byte(0), 0
 	for _, b := range records {
 		if last := len(b) - 1; last > 0 { // a record of 66 bytes may be in three cache lines
-			sum += uint64(b[0]) + uint64(b[min(cacheLine, last)]) + uint64(b[last])
+			flags, sizes = flags|b[0], sizes|last
+			sum += uint64(b[min(cacheLine, last)]) + uint64(b[last])
+		}
+	}
+	for at := 2 * cacheLine; at < min(sizes, recordLoadMax); at += cacheLine {
+		for _, b := range records {
+			if len(b) > 0 {
+				sum += uint64(b[min(at, len(b)-1)])
+			}
 		}
 	}
 	runtime.KeepAlive(sum)
+	if flags&flagSide != 0 {
+		a.loadObjects(records)
+	}
+}
+
+// loadObjects prefetches the objects of the records. The way from a record to the contents of its object has four
+// dependent loads, and each loop takes one of these steps for all records.
+func (a *Prefetcher) loadObjects(records [][]byte) {
+	var sides [PrefetchMax]*side
+	n := 0
+	for i, b := range records {
+		if len(b) > 0 && b[0]&flagSide != 0 {
+			sides[n] = a.space(i).sides.entries[Record{b: b}.sideID()]
+			n++
+		}
+	}
+	var objects [PrefetchMax]Object
+	for i, x := range sides[:n] {
+		objects[i] = x.obj
+	}
+	var contents [PrefetchMax][]byte
+	for i, obj := range objects[:n] {
+		if small, ok := obj.(contiguous); ok {
+			contents[i] = small.Contents()
+		}
+	}
+	sum := byte(0)
+	for _, b := range contents[:n] {
+		if last := len(b) - 1; last >= 0 {
+			sum += b[0] + b[min(cacheLine, last)] + b[min(2*cacheLine, last)] + b[min(3*cacheLine, last)] + b[last]
+		}
+	}
+	runtime.KeepAlive(sum)
+}
+
+// contiguous is an Object that may keep all of its elements in one small buffer.
+type contiguous interface {
+	Contents() []byte // the buffer, or nothing if the object has another form
 }
 
 // Done clears the references to spaces and records, so that the Prefetcher does not keep the memory of a dropped space

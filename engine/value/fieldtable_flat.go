@@ -18,6 +18,9 @@ const (
 
 func (t *fieldTable) isFlat() bool { return t.dir == nil }
 
+// Contents returns the buffer of a flat table, which keyspace.Prefetcher loads into the CPU cache.
+func (t *fieldTable) Contents() []byte { return t.flat.Bytes() }
+
 func (t *fieldTable) fitsFlat() bool {
 	return t.depth == 0 && t.count <= flatEntriesMax && t.bytes <= flatBytesMax
 }

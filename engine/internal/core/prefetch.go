@@ -9,8 +9,9 @@ import (
 const PrefetchMax = keyspace.PrefetchMax
 
 // prefetched decodes an entry's commands ahead of running them, and loads their data into the CPU cache. The field
-// keys holds each command's first argument, which is nearly always a key. args2 and args3 hold the next two, which may
-// name a field or member.
+// keys holds the argument of each command that is probably a key. args2 and args3 hold the next two, which may name a
+// field or member. Entries mix commands, scripts and transactions, and one short operation has too few keys for the
+// cache misses to overlap, so a group of keys spans operations of all these kinds.
 type prefetched struct {
 	commands []prefetchedCommand
 	next     int      // commands[next:] have not run
@@ -106,22 +107,26 @@ func (p *prefetched) decode(r *batchReader, most int) {
 		}
 		r.pos++
 	}
-	if len(p.commands) > 1 {
-		p.loadDecoded()
+	if len(p.commands) > 0 && r.pos > r.prefetchedTo && (len(p.commands) > 1 || r.more()) {
+		p.loadAhead(r, r.pos, p.commands[0].db)
 	}
 }
 
-// loadDecoded loads the keys of the decoded commands into the CPU cache. It skips commands that use a different
-// database from the first command.
-func (p *prefetched) loadDecoded() {
+// loadAhead loads a group of keys of one database into the CPU cache: those of the decoded commands, and those of the
+// operations that begin at offset from of the entry. It records in r how far the group reaches.
+func (p *prefetched) loadAhead(r *batchReader, from, db int) {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for _, x := range p.commands {
-		if args, _ := SplitOnce(p.args[x.from:x.to]); len(args) > 1 && x.db == p.commands[0].db {
-			arg2, arg3 := value.FieldArgs(args)
-			p.keys, p.args2, p.args3 = append(p.keys, args[1]), append(p.args2, arg2), append(p.args3, arg3)
+		if args, _ := SplitOnce(p.args[x.from:x.to]); x.db == db {
+			p.noteCommand(args)
 		}
 	}
-	p.loadNoted(p.commands[0].db)
+	ahead := batchReader{data: r.data, pos: from}
+	r.prefetchedTo = from
+	for n := 0; n < PrefetchMax && len(p.keys) < PrefetchMax && p.noteOperation(&ahead, db); n++ {
+		r.prefetchedTo = ahead.pos
+	}
+	p.loadNoted(db)
 }
 
 // note queues a key and the two arguments after it for prefetching. It returns false if the queue is full.
@@ -135,10 +140,7 @@ func (p *prefetched) note(key, arg2, arg3 []byte) bool {
 
 // loadNoted loads the queued keys into the CPU cache, with the fields or members that args2 and args3 name.
 func (p *prefetched) loadNoted(db int) {
-	if len(p.keys) < 2 || db >= len(p.data.dbs) {
-		return
-	}
-	if p.load(db, p.keys) {
+	if len(p.keys) > 1 && db < len(p.data.dbs) && p.load(db, p.keys) {
 		for i := range p.keys {
 			p.fields.Add(p.records.Object(i), p.args2[i], p.args3[i])
 		}
@@ -148,10 +150,17 @@ func (p *prefetched) loadNoted(db int) {
 		}
 	}
 	p.records.Done()
+	// The queue would otherwise keep a large log entry in memory.
+	clear(p.keys)
+	clear(p.args2)
+	clear(p.args3)
 }
 
-// noteCommand queues a command's first argument, if any, as a key to prefetch. It returns false if the queue is full.
+// noteCommand queues the argument of a command that is probably its first key. It returns false if the queue is full.
 func (p *prefetched) noteCommand(args [][]byte) bool {
+	if len(args) > 3 && len(args[0]) > 3 && (EqualFold(args[0][:4], "eval") || EqualFold(args[0][:4], "fcal")) {
+		return p.note(args[3], nil, nil) // The script and the number of keys come first.
+	}
 	arg2, arg3 := value.FieldArgs(args)
 	return len(args) < 2 || IsOnce(args) || p.note(args[1], arg2, arg3)
 }
@@ -164,43 +173,23 @@ func (p *prefetched) loadQueued(queued []Queued) (n int) {
 		n++
 	}
 	p.loadNoted(queued[0].DB)
-	p.forgetNoted()
 	return n
 }
 
-// loadTransactions loads the keys of several consecutive transactions into the CPU cache, because one short
-// transaction has too few keys for the cache misses to overlap. It returns the number of transactions fully covered.
-// REQUIRES: r has read the first transaction's opcode.
-func (p *prefetched) loadTransactions(r batchReader) (n int) {
-	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
-	db := r.db()
-	for p.noteTransaction(&r, db) {
-		if n++; n == PrefetchMax || !r.more() || r.kind() != opExec || r.db() != db {
-			break
-		}
-	}
-	p.loadNoted(db)
-	p.forgetNoted()
-	return n
-}
-
-// forgetNoted clears the prefetch queue, whose slices would otherwise keep a large log entry in memory.
-func (p *prefetched) forgetNoted() {
-	clear(p.keys[:PrefetchMax])
-	clear(p.args2[:PrefetchMax])
-	clear(p.args3[:PrefetchMax])
-}
-
-// noteTransaction queues the keys of the transaction at r for prefetching. If they do not all fit or belong to another
-// database, it queues none and returns false.
-func (p *prefetched) noteTransaction(r *batchReader, db int) bool {
+// noteOperation queues the keys of the command or transaction at r for prefetching. It returns false for any other
+// operation, and if the keys do not all fit or belong to another database.
+func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 	const argsMax = 64 // skipping more takes longer than a cache miss
-	before, fits := len(p.keys), true
-	for n := r.count(); n > 0 && fits; n-- {
-		fits = r.db() == db && p.note(r.bytes(), nil, nil)
-		r.uint()
+	kind, commands := r.kindAfterAttrs(), 1
+	fits := kind == opCommand || kind == opExec
+	if kind == opExec {
+		r.db()
+		for n := r.count(); n > 0 && fits; n-- {
+			fits = r.db() == db && p.note(r.bytes(), nil, nil)
+			r.uint()
+		}
+		commands = r.count()
 	}
-	commands := r.count()
 	for fits = fits && commands <= PrefetchMax; commands > 0 && fits; commands-- {
 		var first [4][]byte
 		in, n := r.db(), r.count()
@@ -211,10 +200,7 @@ func (p *prefetched) noteTransaction(r *batchReader, db int) bool {
 		}
 		fits = in == db && n <= argsMax && p.noteCommand(first[:min(n, len(first))])
 	}
-	if fits = fits && r.err == nil; !fits {
-		p.keys, p.args2, p.args3 = p.keys[:before], p.args2[:before], p.args3[:before]
-	}
-	return fits
+	return fits && r.err == nil
 }
 
 // Prefetch loads the next keys of a command into the CPU cache. Every step-th argument is a key, and the handler calls

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"errors"
 	"runtime"
 	"strconv"
@@ -75,4 +76,30 @@ func TestFlushedDatabaseIsFreed(t *testing.T) {
 		t.Error("something still refers to it")
 	}
 	runtime.KeepAlive(n)
+}
+
+func TestPrefetchSpansScriptsTransactionsAndCommands(t *testing.T) {
+	var b BatchWriter
+	b.EndsSoon()
+	b.Command(0, args("EVALSHA sha 1 a"))
+	b.Exec(0, []Watch{{Key: []byte("b")}}, []Queued{{0, args("INCR c")}})
+	b.AsUser("somebody")
+	b.Command(0, args("fcall name 1 d"))
+	b.Command(0, args("SET e 1 NX"))
+	end := b.Size()
+	b.Command(1, args("SET elsewhere 1"))
+	p := &New(Options{}).prefetched
+	r := batchReader{data: b.Bytes(), pos: 1}
+	for p.noteOperation(&r, 0) {
+	}
+	if got := bytes.Join(p.keys, nil); string(got) != "abcde" {
+		t.Errorf("the prefetched keys are %q, want a to e", p.keys)
+	}
+	// Looking ahead must leave the reader as it is, also if the entry is cut off.
+	for size := 1; size <= b.Size(); size++ {
+		r = batchReader{data: b.Bytes()[:size], pos: 1}
+		if p.loadAhead(&r, 1, 0); r.pos != 1 || r.err != nil || (r.prefetchedTo == end) != (size >= end) {
+			t.Fatalf("with %d bytes: position %d, error %v, prefetched to %d", size, r.pos, r.err, r.prefetchedTo)
+		}
+	}
 }

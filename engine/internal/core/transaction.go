@@ -8,16 +8,17 @@ type multiRoom struct {
 	queued  []Queued
 	args    [][]byte
 
-	loaded int // number of the transactions, from the present one on, whose keys are prefetched
+	isLoaded bool // all keys of the transaction have been prefetched
 }
 
 // applyExec runs a MULTI block, or nothing if a watched key has changed. It decodes the whole
 // block before it runs the first command.
 func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
-	if e.multi.loaded--; e.multi.loaded <= 0 {
-		e.multi.loaded = e.prefetched.loadTransactions(*r)
+	start := r.pos - 1 // the offset of the opcode
+	if db := r.db(); start >= r.prefetchedTo {
+		e.prefetched.loadAhead(r, start, db)
 	}
-	r.db()
+	e.multi.isLoaded = start < r.prefetchedTo
 	watches := e.multi.watches[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		watches = append(watches, Watch{DB: r.db(), Key: r.bytes(), Index: r.uint()})
@@ -89,7 +90,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 	reply.Array(len(queued))
 	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
 	loaded := 0
-	if e.multi.loaded > 0 {
+	if e.multi.isLoaded {
 		loaded = len(queued)
 	}
 	for i, q := range queued {
