@@ -106,6 +106,25 @@ func (l leaf) remove(i int) {
 	l.setN(n - 1)
 }
 
+// is reports whether l and other are the same leaf, without reading either.
+func (l leaf) is(other leaf) bool { return &l[0] == &other[0] }
+
+// indexOf returns the position of a handle in the leaf, or -1. A sequential scan is faster than a binary search of the
+// heads, which waits for one cache miss after the other.
+func (l leaf) indexOf(h handle) int {
+	var word [4]byte
+	binary.LittleEndian.PutUint32(word[:], h)
+	for handles, at := l.handles()[:4*l.n()], 0; ; at++ {
+		skipped := bytes.Index(handles[at:], word[:])
+		if skipped < 0 {
+			return -1
+		}
+		if at += skipped; at%4 == 0 { // Otherwise the match consists of parts of two handles.
+			return at / 4
+		}
+	}
+}
+
 // headOf returns the four bytes of key after prefix bytes, padded with zeros.
 func headOf(key []byte, prefix int) uint32 {
 	if len(key) >= prefix+4 {

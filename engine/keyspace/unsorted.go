@@ -87,7 +87,7 @@ func (u *unsorted) keysOf(b *bucket) []handle {
 // clearBucket empties bucket b. While a snapshot exists, the handle array is not reused, because the snapshot may read
 // it (K2).
 func (s *Space) clearBucket(b *bucket) {
-	if b.handles, b.n = b.handles[:0], 0; len(s.snapshots) > 0 {
+	if b.handles, b.n, b.draining = b.handles[:0], 0, false; len(s.snapshots) > 0 {
 		s.unsorted.setHandles(b, nil)
 	}
 }
@@ -165,6 +165,9 @@ func (s *Space) sort() {
 // sortSome moves unsorted keys into the ordered tree, up to the number given by budget, and reports whether more can
 // be moved now. It starts only after quietCalls consecutive calls have each seen fewer new keys than the budget. The
 // first bucket is left unsorted, for the benefit of short-lived keys.
+//
+// The keys enter the tree in ascending order. Consecutive keys then go to the same leaf, and the keys of a bulk load
+// are appended to the tree, which needs no search and fills the leaves.
 func (s *Space) sortSome(budget int) bool {
 	u := &s.unsorted
 	if u.quiet++; u.came >= budget {
@@ -175,13 +178,19 @@ func (s *Space) sortSome(budget int) bool {
 		return false
 	}
 	for budget > 0 && len(u.all) > 1 {
-		b := &u.all[len(u.all)-1]
-		b.handles = b.appendKeys(b.handles[:0])
+		b := &u.all[1]
+		if b.handles = b.appendKeys(b.handles[:0]); !b.draining {
+			for i, k := range s.sortKeys(b.handles) {
+				b.handles[len(b.handles)-1-i] = k.h
+			}
+			b.draining = true
+		}
 		stay := max(0, len(b.handles)-budget)
 		budget -= len(b.handles) - stay + 1
+		slices.Reverse(b.handles[stay:]) // The sort in enter is fastest for ascending keys.
 		s.enter(b.handles[stay:])
 		if b.handles, b.n = b.handles[:stay], int32(stay); stay == 0 {
-			u.remove(len(u.all) - 1)
+			u.remove(1)
 		}
 	}
 	return len(u.all) > 1

@@ -115,3 +115,27 @@ func TestNestedRangeSeesUnsortedKeys(t *testing.T) {
 	}
 	check(t, m.s)
 }
+
+func TestSortingAfterBulkLoadFillsLeaves(t *testing.T) {
+	const n = 30000
+	s := New(testSeed)
+	for i := range uint64(n) {
+		s.Set(numbered(nil, mix(i^testSeed[0], testSeed[1])>>28), nil, SetOptions{Version: 1})
+	}
+	for calls := 0; s.Maintain(16) || calls <= quietCalls; calls++ {
+	}
+	if perLeaf := (n - waiting(s)) / s.order.leaves; perLeaf < leafKeys*9/10 {
+		t.Errorf("a leaf has %d of %d keys on average", perLeaf, leafKeys)
+	}
+	check(t, s)
+}
+
+func TestLeafFindsOnlyWholeHandles(t *testing.T) {
+	l := New(testSeed).newLeaf(nil, 3)
+	l.insert(0, 0, 0x0102_0000)
+	l.insert(1, 0, 0x0000_0304) // The bytes at the border to the first handle look like the third handle.
+	absent := l.indexOf(0x0304_0102)
+	if l.insert(2, 0, 0x0304_0102); absent != -1 || l.indexOf(0x0304_0102) != 2 {
+		t.Errorf("the positions are %d and %d, want -1 and 2", absent, l.indexOf(0x0304_0102))
+	}
+}
