@@ -1,6 +1,9 @@
 package blocking
 
-import "bytes"
+import (
+	"bytes"
+	"hash/crc32"
+)
 
 // Index holds blocked calls. The zero value is empty. OnKey, EachKey, ScanDeadlines, FirstDeadline and FirstAgain
 // require that a call was added before.
@@ -13,6 +16,20 @@ type Index struct {
 	byDeadline callTree // byDeadline holds the calls with a nonzero DeadlineMs.
 	byAgain    callTree // byAgain holds the calls with a nonzero AgainMs.
 	lockers    keyTree  // lockers holds the items of byKey whose calls wait until the key is absent.
+
+	// waiters counts the items of byKey by a hash of their keys. Every write asks for the calls on its key, and a
+	// count of zero answers without a search of the tree.
+	waiters *[waiterSlots]int
+}
+
+const waiterSlots = 512
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// waitersOn returns the counter that includes the calls on key. Only the end of a long key is hashed.
+func (x *Index) waitersOn(key []byte) *int {
+	const hashedMax = 64
+	return &x.waiters[crc32.Checksum(key[max(0, len(key)-hashedMax):], castagnoli)%waiterSlots]
 }
 
 type callOnKey struct {
@@ -59,6 +76,7 @@ func (x *Index) Add(call *Call) {
 	if !x.byID.Exists() {
 		x.byID, x.byKey, x.lockers = newCallTree(lessID), newKeyTree(lessKey), newKeyTree(lessKey)
 		x.byDeadline, x.byAgain = newCallTree(lessDeadline), newCallTree(lessAgain)
+		x.waiters = new([waiterSlots]int)
 	}
 	x.count++
 	x.bytes += call.size()
@@ -68,6 +86,7 @@ func (x *Index) Add(call *Call) {
 		if call.Turn() >= UntilAbsent {
 			x.lockers.Set(callOnKey{db: call.DB, key: key, turn: call.Turn()})
 		}
+		*x.waitersOn(key)++
 	}
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Set(call)
@@ -87,6 +106,7 @@ func (x *Index) Remove(call *Call) {
 		if call.Turn() >= UntilAbsent {
 			x.lockers.Delete(callOnKey{db: call.DB, key: key, turn: call.Turn()})
 		}
+		*x.waitersOn(key)--
 	}
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Delete(call)
@@ -123,6 +143,9 @@ func (x *Index) Find(id uint64) (*Call, bool) {
 
 // OnKey returns the first call that is blocked on a key and whose Turn is at least from, or nil if there is none.
 func (x *Index) OnKey(db int, key []byte, from uint64) (found *Call) {
+	if *x.waitersOn(key) == 0 {
+		return nil
+	}
 	x.byKey.Ascend(callOnKey{db: db, key: key, turn: from}, func(k callOnKey) bool {
 		if k.db == db && bytes.Equal(k.key, key) {
 			found = k.call
