@@ -89,7 +89,7 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 		return
 	}
 	// The reply begins with its length. Members that do not fit into memory are only counted, and then found again.
-	const memberBytes, checkPeriod = 128, 1024 // The size includes the old copies of the growing slice.
+	const memberBytes, checkPeriod = 512, 1024 // The size includes the garbage of the growing slice, in both runs.
 	all, n := c.Workspace().Elements(), 0
 	eachInResult(op, c, sets, func(m value.Element) bool {
 		if n++; n == len(all)+1 && (n%checkPeriod != 0 || !elements.ExceedsRoom(c, n*memberBytes)) {
