@@ -44,7 +44,8 @@ func (p *Pacer) Begin(now time.Duration, expiring int) int {
 func (p *Pacer) Applied(took time.Duration) {
 	if took > 0 && p.size > 0 {
 		fits := int(time.Duration(p.inFlight) * target / took)
-		p.size = max(min(fits, p.size+p.size/2, sizeMax), sizeMin)
+		// On a busy machine, the duration may include a preemption, so one slow sweep lowers the size only a little.
+		p.size = max(min(fits, p.size+p.size/2, sizeMax), p.size-p.size/4, sizeMin)
 	}
 	p.inFlight = 0
 }

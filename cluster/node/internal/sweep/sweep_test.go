@@ -9,13 +9,22 @@ func TestSweepsApproachTheTargetTime(t *testing.T) {
 	for perKey, want := range map[time.Duration]int{10: sizeMax, 500: 2000, 20_000: 50, time.Second: sizeMin} {
 		var p Pacer
 		n := 0
-		for left := 1 << 30; left > 1<<30-20*want-sizeFirst; left -= n {
-			n = p.Begin(0, left)
+		for range 15 {
+			n = p.Begin(0, 1<<30)
 			p.Applied(time.Duration(n) * perKey)
 		}
 		if n != want {
 			t.Errorf("at %v per key, a sweep has %d keys, want %d", perKey, n, want)
 		}
+	}
+}
+
+func TestPreemptedSweepHardlyShrinksTheNext(t *testing.T) {
+	var p Pacer
+	p.Begin(0, 1<<30)
+	p.Applied(50 * target)
+	if n := p.Begin(0, 1<<30); n != sizeFirst*3/4 {
+		t.Errorf("the next sweep has %d keys, want %d", n, sizeFirst*3/4)
 	}
 }
 
