@@ -52,21 +52,16 @@ func (t *buckets) findAmong(key []byte, first, n int) int {
 		}
 		return first + n - 1
 	}
-	word := wordOf(key, len(t.prefix))
-	i := first + lastNotAbove(t.words[first:first+n], word)
-	if t.words[i] != word {
+	word, words, i := wordOf(key, len(t.prefix)), t.words, first
+	for n > 1 {
+		half := n / 2
+		i += half & notAbove(words[i+half], word)
+		n -= half
+	}
+	if words[i] != word {
 		return i
 	}
 	return first + sort.Search(i-first, func(j int) bool { return bytes.Compare(t.all[first+j+1].low, key) > 0 })
-}
-
-// lastNotAbove returns the position of the last of the ascending words that is not above word, or 0 if all are above.
-// It ignores the value of the first word.
-func lastNotAbove(words []uint64, word uint64) (i int) {
-	for n := len(words); n > 1; n -= n >> 1 {
-		i += n >> 1 & notAbove(words[i+n>>1], word)
-	}
-	return i
 }
 
 // notAbove returns -1 if a <= b, else 0. It has no branch, which the processor would guess wrong every other time.

@@ -106,9 +106,6 @@ func (l leaf) remove(i int) {
 	l.setN(n - 1)
 }
 
-// is reports whether l and other are the same leaf, without reading either.
-func (l leaf) is(other leaf) bool { return &l[0] == &other[0] }
-
 // indexOf returns the position of a handle in the leaf, or -1. A sequential scan is faster than a binary search of the
 // heads, which waits for one cache miss after the other.
 func (l leaf) indexOf(h handle) int {

@@ -19,6 +19,25 @@ type order struct {
 	// freeLeaves holds unused leaves for reuse, with one list for each size in leafSteps.
 	freeLeaves      [len(leafSteps)][]leaf
 	freeLeavesBytes int
+
+	// probe, found and take are scratch state that lets searches run without allocating. Readers of snapshots do not
+	// share them.
+	probe leaf
+	found leafItem
+	take  func(leafItem) bool
+}
+
+// leafItem is the B-tree's entry for a leaf. It holds the first 32 bytes of the leaf's separator key inline, so that
+// few comparisons read the leaf. With only 16 bytes, keys such as counter:000000123456 would cause a cache miss for
+// each compared leaf with the same prefix.
+type leafItem struct {
+	h0, h1, h2, h3 uint64
+	l              leaf
+}
+
+func itemOf(l leaf) leafItem {
+	sep := l.sep()
+	return leafItem{wordOf(sep, 0), wordOf(sep, 8), wordOf(sep, 16), wordOf(sep, 24), l}
 }
 
 // wordOf returns key[at:at+8] as a big-endian number. Bytes beyond the end of the key count as zeros.
@@ -29,22 +48,89 @@ func wordOf(key []byte, at int) uint64 {
 	return uint64(headOf(key, at))<<32 | uint64(headOf(key, at+4))
 }
 
+// leafLess orders leaves by their separator keys. It must read only its arguments, because snapshots call it from
+// other goroutines.
+func leafLess(a, b leafItem) bool {
+	if a.h0 != b.h0 {
+		return a.h0 < b.h0
+	}
+	if a.h1 != b.h1 {
+		return a.h1 < b.h1
+	}
+	if a.h2 != b.h2 {
+		return a.h2 < b.h2
+	}
+	if a.h3 != b.h3 {
+		return a.h3 < b.h3
+	}
+	return bytes.Compare(a.l.sep(), b.l.sep()) < 0
+}
+
+func (o *order) init() {
+	o.tree = newLeafTree(leafLess)
+	o.take = func(it leafItem) bool {
+		o.found = it
+		return false
+	}
+}
+
+// pivot wraps key in a leafItem with which the tree can be searched. The item is valid until the next call.
+func (o *order) pivot(key []byte) leafItem {
+	n := leafHeader + len(key)
+	if cap(o.probe) < n || cap(o.probe) > 64<<10 {
+		o.probe = make(leaf, n, n+64)
+	}
+	o.probe = o.probe[:n]
+	fillProbe(o.probe, key)
+	return itemOf(o.probe)
+}
+
+func fillProbe(l leaf, key []byte) {
+	n := len(key)
+	l[12], l[13], l[14], l[15] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
+	copy(l[leafHeader:], key)
+}
+
+// leafFor returns the leaf whose range covers key, or nil if the tree is empty.
+func (o *order) leafFor(key []byte) leaf {
+	o.found.l = nil
+	o.tree.Descend(o.pivot(key), o.take)
+	if o.found.l == nil {
+		it, _ := o.tree.Min()
+		return it.l
+	}
+	return o.found.l
+}
+
+// leafAfter returns the leaf after l, nil if l is the last.
+func (o *order) leafAfter(l leaf) leaf {
+	var next leaf
+	o.tree.Ascend(itemOf(l), func(it leafItem) bool {
+		if len(it.l) > 0 && &it.l[0] == &l[0] {
+			return true
+		}
+		next = it.l
+		return false
+	})
+	return next
+}
+
 // putLeaf inserts l into the tree, replacing any leaf with the same separator key.
 func (s *Space) putLeaf(l leaf) {
 	o := &s.order
 	o.changes++
-	old := o.tree.put(l)
+	old, replaced := o.tree.Set(itemOf(l))
 	o.bytes += len(l)
-	if old != nil {
-		o.bytes -= len(old)
-		s.recycleLeaf(old)
+	if replaced {
+		o.bytes -= len(old.l)
+		s.recycleLeaf(old.l)
 	} else {
 		o.leaves++
 	}
 }
 
 func (s *Space) dropLeaf(l leaf) {
-	s.order.tree.remove(l)
+	s.order.tree.Delete(itemOf(l))
 	s.order.bytes -= len(l)
 	s.order.leaves--
 	s.order.changes++
@@ -111,7 +197,7 @@ func (s *Space) seek(l leaf, key []byte) int {
 // find returns the leaf that holds a record, and the record's position in the leaf. It panics if the record is missing
 // (K1).
 func (s *Space) find(key []byte, h handle) (leaf, int) {
-	if l := s.order.tree.find(key); l != nil {
+	if l := s.order.leafFor(key); l != nil {
 		if i := l.indexOf(h); i >= 0 {
 			return l, i
 		}
@@ -176,7 +262,7 @@ func sepOf(key []byte, common int) []byte { return key[:min(len(key), max(common
 func (s *Space) split(l leaf, i int, key []byte, h handle) {
 	l = s.relabel(l)
 	n := l.n()
-	if i == n && s.order.tree.after(l) == nil {
+	if i == n && s.order.leafAfter(l) == nil {
 		r := s.newLeaf(sepOf(key, commonPrefix(key, s.keyAt(l, n-1))), leafMax(64))
 		r.setPrefix(min(r.sepLen(), len(key)))
 		r.insert(0, headOf(key, r.prefix()), h)
@@ -275,7 +361,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 
 // merge joins a small leaf with the next leaf if together they hold at most half of the maximum number of keys.
 func (s *Space) merge(l leaf) {
-	r := s.order.tree.after(l)
+	r := s.order.leafAfter(l)
 	if r == nil || l.n()+r.n() > leafKeys/2 {
 		return
 	}
