@@ -29,7 +29,7 @@ func (l *sourceLink) checkLoadable(r *value.RDBRecord) error {
 	if r.Missing != "" {
 		return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
 	}
-	if t := newerTypes[r.Parsed.Type.String()]; l.level < t.level {
+	if t := newerTypes[r.Parsed.Type.String()]; int(l.level.Load()) < t.level {
 		return fmt.Errorf("key %.200q in database %d is %s, which requires a newer cluster "+
 			"feature level: finish the upgrade of all nodes", r.Key, r.DB, t.noun)
 	}

@@ -31,7 +31,7 @@ type sourceLink struct {
 	cancel    context.CancelCauseFunc
 	databases int
 	hasKeys   bool
-	level     int          // the feature level of the cluster when the link began
+	level     atomic.Int64 // the feature level of the cluster as of the last turn
 	inPieces  bool         // the feature level allows splitting a large value across log entries
 	state     atomic.Value // a string as in the reply to ROLE: connecting, sync or connected
 	received  atomic.Int64 // the replication offset up to which commands were received
@@ -79,8 +79,7 @@ const sourceBytesMax = 16 << 20
 
 func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
-	l.level = f.node.Level()
-	l.inPieces = l.level >= engine.PiecesLevel
+	l.inPieces = f.node.Level() >= engine.PiecesLevel
 	l.databases = int(f.cfg.Int("databases"))
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax

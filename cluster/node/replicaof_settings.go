@@ -25,11 +25,12 @@ func (l *sourceLink) askSettings(limit time.Duration) map[string]string {
 	return reported
 }
 
-// noteSettings makes the current cluster-wide settings available to the goroutine that reads from the replication
-// source. It runs on the event loop. Sharing the map is safe, because the map is never modified.
+// noteSettings makes the current cluster-wide settings and feature level available to the goroutine that reads
+// from the source. It runs on the event loop. Sharing the map is safe, because the map is never modified.
 func (l *sourceLink) noteSettings() {
 	settings, _ := l.f.machine.engine.Settings()
 	l.settings.Store(settings)
+	l.level.Store(int64(l.f.node.Level()))
 }
 
 // checkSettings stops replication if the primary's settings are no longer those of the cluster.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -130,10 +131,23 @@ func (s *stream) arrive(from, to, unixMs int64) error {
 	return err
 }
 
+// searchWritesOfLevel6 lists the search commands that version 0.5 skipped in the stream of a primary.
+var searchWritesOfLevel6 = []string{"ft.add", "ft.del", "ft.sugadd", "ft.sugdel", "ft.synupdate"}
+
+// isTooNew reports whether a primary's search command is unknown at the cluster's feature level, so that applying it
+// would stop replication. A moving database must arrive whole, so none of its commands is skipped.
+func (s *stream) isTooNew(name []byte) bool {
+	return s.link.level.Load() < 6 && s.link.from.Move == 0 &&
+		slices.ContainsFunc(searchWritesOfLevel6, func(n string) bool { return engine.EqualFold(name, n) })
+}
+
 // translate replaces a search index command from the primary with Foxtail's equivalent, and reports whether one
 // exists. If none does, it logs a warning and replication continues, because keys matter more than indexes.
 func (s *stream) translate(args *[][]byte) bool {
 	here, err := engine.IndexCommandFor(*args)
+	if err == nil && s.isTooNew(here[0]) {
+		err = fmt.Errorf("there is no %s here", here[0])
+	}
 	if err != nil {
 		if name := string((*args)[0]); name != s.leftOut {
 			s.leftOut = name
@@ -185,7 +199,7 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	case is("swapdb") && l.from.Move != 0:
 		return l.fail(errors.New("the database was swapped with another one, so it is copied again"))
 	case s.isForOthers(args):
-	case engine.IsIndexCommand(name) && !s.translate(&args):
+	case (engine.IsIndexCommand(name) || s.isTooNew(name)) && !s.translate(&args):
 	case is("publish") && len(args) == 3, is("spublish") && len(args) == 3:
 		message := engine.CloneArgs(args)
 		encode = func(b *engine.BatchWriter) { b.PublishFromSource(len(name) > len("publish"), message[1], message[2]) }
