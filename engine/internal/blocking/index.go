@@ -8,6 +8,9 @@ import (
 // Index holds blocked calls. The zero value is empty. OnKey, EachKey, ScanDeadlines, FirstDeadline and FirstAgain
 // require that a call was added before.
 type Index struct {
+	// Pause is called during long passes over keys. Find and Len show a change only after its last pause.
+	Pause Pause
+
 	count int
 	bytes int // bytes is the accounted memory of all calls.
 
@@ -78,16 +81,16 @@ func (x *Index) Add(call *Call) {
 		x.byDeadline, x.byAgain = newCallTree(lessDeadline), newCallTree(lessAgain)
 		x.waiters = new([waiterSlots]int)
 	}
-	x.count++
-	x.bytes += call.size()
-	x.byID.Set(call)
-	for _, key := range call.Keys {
+	for key := range x.Pause.Over(call.Keys) {
 		x.byKey.Set(callOnKey{call.DB, key, call.Turn(), call})
 		if call.Turn() >= UntilAbsent {
 			x.lockers.Set(callOnKey{db: call.DB, key: key, turn: call.Turn()})
 		}
 		*x.waitersOn(key)++
 	}
+	x.count++
+	x.bytes += call.size()
+	x.byID.Set(call)
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Set(call)
 	}
@@ -98,16 +101,16 @@ func (x *Index) Add(call *Call) {
 
 // Remove removes a call. REQUIRES: the Index has the call.
 func (x *Index) Remove(call *Call) {
-	x.count--
-	x.bytes -= call.size()
-	x.byID.Delete(call)
-	for _, key := range call.Keys {
+	for key := range x.Pause.Over(call.Keys) {
 		x.byKey.Delete(callOnKey{call.DB, key, call.Turn(), call})
 		if call.Turn() >= UntilAbsent {
 			x.lockers.Delete(callOnKey{db: call.DB, key: key, turn: call.Turn()})
 		}
 		*x.waitersOn(key)--
 	}
+	x.count--
+	x.bytes -= call.size()
+	x.byID.Delete(call)
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Delete(call)
 	}
@@ -119,10 +122,10 @@ func (x *Index) Remove(call *Call) {
 // Replace replaces old with call, a copy that differs only in its times. Calls are not updated in place because a
 // snapshot may be reading them.
 func (x *Index) Replace(old, call *Call) {
-	x.byID.Set(call)
-	for _, key := range call.Keys {
+	for key := range x.Pause.Over(call.Keys) {
 		x.byKey.Set(callOnKey{call.DB, key, call.Turn(), call})
 	}
+	x.byID.Set(call)
 	if old.DeadlineMs != 0 {
 		x.byDeadline.Delete(old)
 		x.byDeadline.Set(call)
@@ -157,9 +160,12 @@ func (x *Index) OnKey(db int, key []byte, from uint64) (found *Call) {
 
 // EachKey calls visit for the keys of a database in order, once for each call that is blocked on the key.
 func (x *Index) EachKey(db int, visit func(key []byte)) {
+	visited := 0
 	x.byKey.Ascend(callOnKey{db: db}, func(k callOnKey) bool {
 		if k.db == db {
+			x.Pause.Before(visited)
 			visit(k.key)
+			visited++
 		}
 		return k.db == db
 	})

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -230,7 +231,7 @@ func (f *fixture) named(args [][]byte) (keys [][]byte) {
 			keys = append(keys, arg)
 		}
 	}
-	return distinct(keys)
+	return blocking.Distinct(keys, nil)
 }
 
 // open returns the engine, with copies of some templates in database 0.

@@ -3,6 +3,8 @@ package core
 import (
 	"bytes"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 )
 
 // The replicated commands of an operation are buffered until the operation ends. From level 5 on, the rules in this
@@ -45,7 +47,7 @@ func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
 
 // sendRepeated sends the values of the keys for which ReplicatesElement has returned false.
 func (f *replicationFeed) sendRepeated(db int, p *pauses) {
-	for _, key := range distinct(f.repeated.keys) {
+	for _, key := range blocking.Distinct(f.repeated.keys, nil) {
 		f.sendValue(db, key, p)
 	}
 	f.repeated = repetition{}

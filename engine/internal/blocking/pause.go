@@ -1,0 +1,42 @@
+package blocking
+
+import (
+	"bytes"
+	"iter"
+)
+
+// Pause lets the node do other work during a pass over the keys of blocked calls, because one call can have millions of
+// keys. The Index may be read meanwhile, but not changed. A nil Pause never pauses.
+type Pause func()
+
+// keysPerPause is the number of keys that take about a millisecond.
+const keysPerPause = 1024
+
+// Before is called before the key at position i of a pass is handled. A short pass never pauses.
+func (p Pause) Before(i int) {
+	if i > 0 && i%keysPerPause == 0 && p != nil {
+		p()
+	}
+}
+
+// Over iterates over keys with pauses.
+func (p Pause) Over(keys [][]byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for i, key := range keys {
+			if p.Before(i); !yield(key) {
+				return
+			}
+		}
+	}
+}
+
+// Distinct returns copies of the keys without duplicates, in their original order.
+func Distinct(keys [][]byte, p Pause) [][]byte {
+	seen, list := map[string]bool{}, make([][]byte, 0, len(keys)) // Growing a long list could not pause.
+	for key := range p.Over(keys) {
+		if !seen[string(key)] {
+			seen[string(key)], list = true, append(list, bytes.Clone(key))
+		}
+	}
+	return list
+}
