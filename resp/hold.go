@@ -8,7 +8,7 @@ type heldRequest struct {
 	args  [][]byte
 	size  int // size is the memory that args uses, in bytes.
 	place flow.Place
-	// then resumes a held HTTP request. Such a request has no args, because the HTTP layer still stores the request.
+	// then resumes a request without args: one that the HTTP layer still stores, or one that runs in steps (inSteps).
 	then func()
 
 	// upload tracks the connection's large request, whether that request is held or not. The field may be nil.

@@ -14,7 +14,7 @@ const eventPrefix = "__key"
 // set, all lost messages were keyspace events.
 func (h *Hub) CutOffAfterGap(onlyEvents bool) (n int) {
 	for k := range kinds {
-		for _, name := range h.Topics(k) {
+		for _, name := range someNames(h.topics[k], h.TopicCount(k)) {
 			if k == Channel && name == invalidations || onlyEvents && !mayGetEvents(k, name) {
 				continue
 			}

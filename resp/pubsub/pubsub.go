@@ -35,7 +35,7 @@ const (
 // topic is a channel or a pattern with its subscribers.
 type topic struct {
 	name    string
-	clients []*Client
+	clients []*subscriptions
 	remote  int  // the number of subscribers, if the topic belongs to another node
 	index   int  // the pattern's position in its list in patternIndex.byPrefix
 	indexed bool // a pattern is in a patternIndex
@@ -50,11 +50,14 @@ type Hub struct {
 	topics   [kinds]map[string]*topic
 	patterns patternIndex // topics[Pattern], except those whose subscribers are cut off
 	budget   budget
-	cut      []*Client // clients that get no more messages and are about to be disconnected
-	found    []*topic  // scratch space for the method matching
+	cut      []*subscriptions // clients that get no more messages and are about to be disconnected
+	found    []*topic         // scratch space for the method matching
 	clients  int
 	changed  []change // subscription changes that have not been sent to other nodes yet
 	scratch  []byte
+
+	leaving  []*subscriptions // what UnsubscribeAll has left for later steps
+	unlisted [kinds][]string  // the topics of a full list that have not been sent to other nodes yet
 }
 
 // Client holds the subscriptions of one connection. A nil Client has none.
@@ -65,6 +68,12 @@ type Client struct {
 	// messages (see CutOffAfterGap).
 	Missed func()
 
+	*subscriptions
+}
+
+// subscriptions is the part of a Client to which topics refer. UnsubscribeAll can thus detach all of them at once.
+type subscriptions struct {
+	client  *Client
 	missed  bool
 	cut     bool // the client gets no more messages and will be disconnected
 	hub     *Hub
@@ -74,7 +83,11 @@ type Client struct {
 }
 
 // NewClient returns a client without subscriptions.
-func (h *Hub) NewClient(to Subscriber) *Client { return &Client{hub: h, to: to} }
+func (h *Hub) NewClient(to Subscriber) *Client {
+	c := new(Client)
+	c.subscriptions = &subscriptions{client: c, hub: h, to: to}
+	return c
+}
 
 // Active reports whether the client has any subscription.
 func (c *Client) Active() bool {
@@ -100,12 +113,12 @@ func (c *Client) Size() int {
 	return c.bytes
 }
 
-// Names returns the client's topics of a kind, sorted.
+// Names returns the client's topics of a kind. They are sorted if there are at most 16,384.
 func (c *Client) Names(k Kind) []string {
 	if c == nil {
 		return nil
 	}
-	return sortedNames(c.indexes[k])
+	return someNames(c.indexes[k], c.Count(k))
 }
 
 func sortedNames[T any](m map[string]T) []string {
@@ -138,43 +151,51 @@ func (c *Client) Subscribe(k Kind, name []byte) {
 	}
 	c.indexes[k][t.name] = len(t.clients)
 	c.bytes += len(t.name) + subscriptionBytes
-	t.clients = append(t.clients, c)
+	t.clients = append(t.clients, c.subscriptions)
 	h.note(change{k, t.name})
 }
 
 // Unsubscribe removes the client from a topic, if it subscribes to it.
 func (c *Client) Unsubscribe(k Kind, name string) {
-	if c == nil {
-		return
-	}
-	i, ok := c.indexes[k][name]
-	if !ok {
-		return
-	}
-	t := c.hub.topics[k][name]
-	last := len(t.clients) - 1
-	moved := t.clients[last]
-	t.clients[i], t.clients[last] = moved, nil
-	moved.indexes[k][name] = i
-	t.clients = t.clients[:last]
-	delete(c.indexes[k], name)
-	c.bytes -= len(name) + subscriptionBytes
-	c.hub.note(change{k, name})
-	if last == 0 {
-		c.hub.remove(k, t)
-	}
 	if !c.Active() {
+		return
+	}
+	if c.drop(k, name); !c.Active() {
 		c.hub.clients--
 		c.indexes = [kinds]map[string]int{} // an emptied map keeps its memory
 	}
 }
 
-// UnsubscribeAll ends all subscriptions.
+func (s *subscriptions) drop(k Kind, name string) {
+	i, ok := s.indexes[k][name]
+	if !ok {
+		return
+	}
+	t := s.hub.topics[k][name]
+	last := len(t.clients) - 1
+	moved := t.clients[last]
+	t.clients[i], t.clients[last] = moved, nil
+	moved.indexes[k][name] = i
+	t.clients = t.clients[:last]
+	delete(s.indexes[k], name)
+	s.bytes -= len(name) + subscriptionBytes
+	s.hub.note(change{k, name})
+	if last == 0 {
+		s.hub.remove(k, t)
+	}
+}
+
+// UnsubscribeAll ends all subscriptions. The client gets no more messages, but if it had very many subscriptions, the
+// hub counts some of them until later calls of Hub.News have removed them.
 func (c *Client) UnsubscribeAll() {
-	for k := range kinds {
-		for _, name := range c.Names(k) {
-			c.Unsubscribe(k, name)
-		}
+	if !c.Active() {
+		return
+	}
+	h, old := c.hub, c.subscriptions
+	c.subscriptions = &subscriptions{client: c, hub: h, to: c.to, cut: c.cut}
+	h.clients--
+	if old.cut = true; !old.dropSome() {
+		h.leaving = append(h.leaving, old)
 	}
 }
 
@@ -271,7 +292,7 @@ var headers = [kinds]string{
 
 // push encodes a message and pushes it to all subscribers of a topic.
 func (h *Hub) push(t *topic, channel, message []byte) {
-	if !slices.ContainsFunc(t.clients, func(c *Client) bool { return !c.cut }) {
+	if !slices.ContainsFunc(t.clients, func(c *subscriptions) bool { return !c.cut }) {
 		h.patterns.remove(t)
 		return
 	}
@@ -285,7 +306,7 @@ func (h *Hub) push(t *topic, channel, message []byte) {
 		if c.cut {
 			continue
 		}
-		if c.to.Push(b); c.Overflowed != nil && c.Overflowed() {
+		if c.to.Push(b); c.client.Overflowed != nil && c.client.Overflowed() {
 			h.cutOff(c)
 		}
 	}

@@ -28,23 +28,22 @@ func (h *Hub) note(c change) {
 // newsSize is the size in bytes at which a list of subscription updates is continued in another message.
 const newsSize = 256 << 10
 
-// HasNews reports whether a subscription has changed since the last call of News.
-func (h *Hub) HasNews() bool { return len(h.changed) > 0 }
+// HasNews reports whether a subscription has changed since the last call of News, or News has left work over.
+func (h *Hub) HasNews() bool { return len(h.changed) > 0 || h.hasSteps() }
 
 // News encodes subscriber counts for the other nodes and passes each message to send. It normally encodes the counts
 // that have changed since the last call. If the argument all is true, it encodes every count, and sends at least one
-// message.
+// message. A very long list continues in the next calls.
 func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
+	if all {
+		for k := range kinds {
+			h.unlisted[k] = someNames(h.topics[k], h.TopicCount(k))
+		}
+		h.changed = nil
+	}
+	h.step()
 	changed := h.changed
 	h.changed = nil
-	if all {
-		changed = nil
-		for k := range kinds {
-			for _, name := range h.Topics(k) {
-				changed = append(changed, change{k, name})
-			}
-		}
-	}
 	b := binary.LittleEndian.AppendUint64(nil, node)
 	head := len(b)
 	b = append(b, 0)

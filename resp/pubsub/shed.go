@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 )
 
 // A subscriber never misses a message silently. If the node cannot afford to match or to hold a message, the
@@ -23,7 +25,7 @@ func (h *Hub) shed(found []*topic, channel []byte) []*topic {
 		weight int
 	}
 	var order []ranked
-	load := map[*Client]int{}
+	load := map[*subscriptions]int{}
 	h.patterns.candidates(channel, func(t *topic) bool {
 		for _, c := range t.clients {
 			load[c] += len(t.name) + patternSteps
@@ -65,13 +67,13 @@ func (h *Hub) cutOffAll(t *topic) {
 
 // cutOff stops deliveries to a client and marks it for disconnection. Patterns without another subscriber are removed
 // from the index.
-func (h *Hub) cutOff(c *Client) {
+func (h *Hub) cutOff(c *subscriptions) {
 	if c.cut {
 		return
 	}
 	c.cut = true
 	h.cut = append(h.cut, c)
-	for _, name := range c.Names(Pattern) {
+	for _, name := range someNames(c.indexes[Pattern], input.StepArgs) { // Any others follow after the disconnect.
 		if t := h.topics[Pattern][name]; len(t.clients) == 1 {
 			h.patterns.remove(t)
 		}
@@ -82,8 +84,8 @@ func (h *Hub) cutOff(c *Client) {
 // disconnect closes the connections of the clients that cutOff has marked.
 func (h *Hub) disconnect() {
 	for _, c := range h.cut {
-		if c.missed && c.Missed != nil {
-			c.Missed()
+		if c.missed && c.client.Missed != nil {
+			c.client.Missed()
 		} else {
 			c.to.Overflow()
 		}

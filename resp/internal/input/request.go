@@ -1,5 +1,7 @@
 package input
 
+import "time"
+
 const (
 	// SmallMax is the size up to which a request needs no claim, and therefore never waits for memory.
 	SmallMax = 64 << 10
@@ -10,6 +12,11 @@ const (
 	// ManyArgs is the number of arguments above which one pass over them is too long for a turn of the event loop. The
 	// parser reuses neither such a list nor its bytes, so its receiver may keep the list without a copy.
 	ManyArgs = 1 << 18
+
+	// StepArgs is the number of names that one turn of the event loop subscribes or unsubscribes for a client. Work that
+	// no client waits for takes its next step after at most StepPeriod.
+	StepArgs   = 1 << 14
+	StepPeriod = 20 * time.Millisecond
 
 	// ErrOversized is the reply to a request that is larger than the ceiling of the memory limit.
 	ErrOversized = "OOM command not allowed: the request or transaction is too large for 'maxmemory'."

@@ -1,0 +1,67 @@
+package resp
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/internal/input"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+)
+
+func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
+	h, peer := newHarness(t), newHarness(t)
+	h.srv.peers.cast = peer.srv.Deliver
+	c, hub, names := h.dial(), &h.srv.pushes.pubsub, numbers(3*input.StepArgs)
+	settle := func(what string, want int) {
+		t.Helper()
+		for range 50 {
+			before := hub.TopicCount(pubsub.Channel)
+			h.turn(c)
+			if n := hub.TopicCount(pubsub.Channel) - before; max(n, -n) > input.StepArgs {
+				t.Fatalf("%s: one turn has changed %d subscriptions", what, n)
+			}
+		}
+		here, there := hub.TopicCount(pubsub.Channel), len(peer.srv.peers.others.Topics(pubsub.Channel, nil))
+		if here != want || there != want {
+			t.Fatalf("%s: %d channels, and %d at another node, want %d", what, here, there, want)
+		}
+	}
+	var want strings.Builder
+	for i, name := range names {
+		fmt.Fprintf(&want, "*3\r\n$9\r\nsubscribe\r\n$%d\r\n%s\r\n:%d\r\n", len(name), name, i+1)
+	}
+	c.send(append([]string{"SUBSCRIBE"}, names...)...)
+	c.send("PING")
+	if settle("SUBSCRIBE", len(names)); c.got() != want.String()+"*2\r\n$4\r\npong\r\n$0\r\n\r\n" {
+		t.Error("the confirmations are incomplete or out of order")
+	}
+	h.srv.Reached()
+	settle("the full list", len(names))
+	c.send("UNSUBSCRIBE")
+	settle("UNSUBSCRIBE", 0)
+	c.send(append([]string{"SUBSCRIBE"}, names...)...)
+	settle("SUBSCRIBE", len(names))
+	if c.Closed(); hub.TopicCount(pubsub.Channel) != len(names)-input.StepArgs {
+		t.Error("the disconnect has not taken exactly one step")
+	}
+	settle("the disconnect", 0)
+}
+
+func TestLaterStepsOfSubscribeObeyChangedPermissions(t *testing.T) {
+	h := newHarness(t)
+	admin, c := h.dial(), h.dial()
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "+@all", "&*")
+	c.expect("+OK\r\n", "AUTH", "u", "p")
+	c.sock.room = 0
+	c.do(append(append([]string{"SUBSCRIBE"}, numbers(3*input.StepArgs)...), "secret")...)
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "resetchannels", "&[0-9]*")
+	c.sock.room = -1
+	for range 20 {
+		c.Writable()
+		h.turn(c)
+	}
+	if !c.sock.closed || strings.Contains(c.got(), "secret") {
+		t.Error("the client has subscribed to a channel that its user has lost")
+	}
+}
