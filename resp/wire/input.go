@@ -208,18 +208,15 @@ func (in *Input) nextSize() int {
 	if rest >= bigSizeMin {
 		size = 4 * rest // copies a third of what arrives instead of all of it
 	}
-	switch lacking := in.Lacking(); {
-	case lacking > 0:
+	if lacking := in.Lacking(); lacking > 0 {
 		spare := parkedSizeMax // for what may follow, as in SET key value EX 10
 		if in.left > 1 {
 			// As much again as the earlier arguments take, so that many arguments are copied in linear time.
 			spare += in.pos - in.head
 		}
 		return min(size, rest+lacking+spare)
-	case in.left > 0:
-		return min(size, 2*max(rest, parkedSizeMax))
 	}
-	return size
+	return 2 * max(rest, parkedSizeMax)
 }
 
 // appendOnlyMin is the size from which a buffer is never overwritten. Arguments that were parsed from such a buffer

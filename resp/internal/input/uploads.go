@@ -7,18 +7,22 @@ import (
 
 // Client is a connection with an Upload.
 type Client interface {
-	// Resume is called when the connection may be read again, after Admits has returned false.
+	// Resume is called when the connection may be read again, after Admits has returned false. Resume is also called
+	// periodically while the client accepts no replies, and must then lead to a call of Uploads.Widen.
 	Resume()
-	// Progress returns a number that changes by one for each byte that the client moves, and whether the request can
+	// IsBackedUp reports whether the connection's requests wait until the client reads replies.
+	IsBackedUp() bool
+	// Progress returns a number that changes by one for each byte that the client sends, and whether the request can
 	// only continue through the action of a client.
 	Progress() (level int, awaitsClient bool)
 	// Evict closes the connection because it has stalled. It must call Uploads.End.
-	Evict()
+	Evict(why string)
 	// Counted returns the connection's part of Conditions.ClientBytes.
 	Counted() int
 }
 
-// Upload is a request above SmallMax, from its first bytes until its reply.
+// Upload is a request above SmallMax, from its first bytes until its reply, or a pipeline whose client does not
+// read its replies.
 type Upload struct {
 	Request
 	Args int // the arguments that have arrived, for Patience
@@ -27,12 +31,15 @@ type Upload struct {
 	budget *Budget
 	claim  Claim
 	waits  bool
+
+	pipeline
 }
 
 // Conditions is the state of the node that decides whether an upload is received.
 type Conditions struct {
 	Free        int // the resident memory that the data leaves free
 	ClientBytes int // the memory of all connections
+	InputMax    int // the most unparsed input of one connection
 	LargestMax  int // A larger argument is not received for now, because the replica holds back writes.
 }
 
@@ -71,11 +78,15 @@ func (l *Uploads) End(u *Upload) (isAwaited bool) {
 func (l *Uploads) Len() int { return len(l.list) }
 
 // Admits reports whether more of the upload's Request may be received now. Otherwise a later Turn resumes its client.
-// Uploads get half of the free memory, because the uploads before them remain as garbage until the next collection.
 func (l *Uploads) Admits(u *Upload, c Conditions) bool {
-	room := (c.Free-l.others)/2 - (l.own.Held() + l.forwarded.Held() - u.budget.Held())
-	u.waits = u.Lacking > 0 && u.Largest > c.LargestMax || !u.budget.Ask(&u.claim, u.Memory, room)
+	u.waits = u.Lacking > 0 && u.Largest > c.LargestMax || !u.budget.Ask(&u.claim, u.Memory, l.room(u, c))
 	return !u.waits
+}
+
+// room returns the memory for the holders of an upload's budget. Uploads get half of the free memory, because the
+// uploads before them remain as garbage until the next collection.
+func (l *Uploads) room(u *Upload, c Conditions) int {
+	return (c.Free-l.others)/2 - (l.own.Held() + l.forwarded.Held() - u.budget.Held())
 }
 
 // Turn evicts the clients that have stalled, and resumes those whose uploads are admitted now.
@@ -84,15 +95,20 @@ func (l *Uploads) Turn(now time.Duration, c Conditions) {
 	l.list = slices.DeleteFunc(l.list, func(u *Upload) bool { return u.client == nil })
 	l.lastTurn, l.others = now, c.ClientBytes
 	for _, u := range l.list {
-		l.others -= u.client.Counted()
+		if u.Memory > 0 || u.window > 0 {
+			l.others -= u.client.Counted()
+		}
 	}
 	for _, u := range l.list {
 		switch {
 		case u.client == nil:
 		case !u.waits:
 			l.Announce(u.Args, now)
-			if level, awaits := u.client.Progress(); awaits && u.budget.IsStalled(&u.claim, level, elapsed) {
-				u.client.Evict()
+			if level, awaits := u.client.Progress(); l.watchPipeline(u, elapsed) {
+				u.client.Evict("that reads no replies, and whose pipeline exceeds client-query-buffer-limit or the " +
+					"memory that maxmemory leaves for input")
+			} else if awaits && !u.claim.waits && u.budget.IsStalled(&u.claim, level-u.sent, elapsed) {
+				u.client.Evict("whose large request has stalled while other requests wait for its memory")
 			}
 		case l.Admits(u, c):
 			u.client.Resume()
