@@ -47,3 +47,17 @@ func TestDeadNodeBatchDoesNotBlockOtherLargeBatches(t *testing.T) {
 	large := lead.proposeLarge(strings.Repeat("b", 50*fragmentBytesTest))
 	c.until("the other batch is applied", 3*time.Second, func() bool { return large.applied == 1 })
 }
+
+func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
+	for _, file := range []*viewFile{nil, {}} {
+		batches := []partialBatch{{total: 100, data: []byte("fragment")}}
+		v := &view{Snapshot: groupSnapshot{Snapshot: metaSnapshot{}, unfinished: batches}, file: file}
+		var out strings.Builder
+		if _, err := v.WriteTo(&out); err != nil || !strings.Contains(out.String(), "fragment") {
+			t.Fatalf("the snapshot is %q, error %v", out.String(), err)
+		}
+		if isKept := batches[0].data != nil; isKept != (file != nil) {
+			t.Errorf("the batch is kept: %v; the view has a virtual file: %v", isKept, file != nil)
+		}
+	}
+}

@@ -4,6 +4,7 @@
 // (budget.go). The connection is not read until the claim is granted, so TCP slows the client down. A request with very
 // many arguments also makes some turns of the event loop long, which the other nodes must not mistake for a failure
 // (patience.go). The same budget covers a pipeline that a client writes before it reads any reply (pipeline.go).
+// Nearly full nodes also take turns with each other (tickets.go).
 //
 // The package reads no clock, and belongs to the goroutine of the event loop.
 package input

@@ -30,6 +30,7 @@ type Upload struct {
 	client Client // nil after End
 	budget *Budget
 	claim  Claim
+	ticket ticket
 	waits  bool
 
 	pipeline
@@ -37,6 +38,7 @@ type Upload struct {
 
 // Conditions is the state of the node that decides whether an upload is received.
 type Conditions struct {
+	Now         time.Duration
 	Free        int // the resident memory that the data leaves free
 	ClientBytes int // the memory of all connections
 	InputMax    int // the most unparsed input of one connection
@@ -46,6 +48,7 @@ type Conditions struct {
 // Uploads is the uploads of one node.
 type Uploads struct {
 	Patience
+	Tickets
 
 	// A request of this node's client keeps its claim while it waits for another shard. Requests that other nodes have
 	// forwarded therefore queue separately, or two nodes could wait for each other. Both budgets share one room.
@@ -70,6 +73,7 @@ func (l *Uploads) Begin(u *Upload, c Client, isForwarded bool) {
 // End releases the memory of an upload. It reports whether other uploads wait for the next Turn to get that memory.
 func (l *Uploads) End(u *Upload) (isAwaited bool) {
 	u.budget.Release(&u.claim)
+	l.end(&u.ticket)
 	u.client = nil
 	return len(l.own.waiting)+len(l.forwarded.waiting) > 0
 }
@@ -80,6 +84,9 @@ func (l *Uploads) Len() int { return len(l.list) }
 // Admits reports whether more of the upload's Request may be received now. Otherwise a later Turn resumes its client.
 func (l *Uploads) Admits(u *Upload, c Conditions) bool {
 	u.waits = u.Lacking > 0 && u.Largest > c.LargestMax || !u.budget.Ask(&u.claim, u.Memory, l.room(u, c))
+	if !u.waits && u.budget == &l.own && u.Memory > c.Free/bulkyCopies {
+		u.waits = !l.calls(&u.ticket, c.Now)
+	}
 	return !u.waits
 }
 
@@ -89,8 +96,10 @@ func (l *Uploads) room(u *Upload, c Conditions) int {
 	return (c.Free-l.others)/2 - (l.own.Held() + l.forwarded.Held() - u.budget.Held())
 }
 
-// Turn evicts the clients that have stalled, and resumes those whose uploads are admitted now.
-func (l *Uploads) Turn(now time.Duration, c Conditions) {
+// Turn evicts the clients that have stalled, and resumes those whose uploads are admitted now. It returns
+// the time of the next Turn.
+func (l *Uploads) Turn(c Conditions) (next time.Duration) {
+	now, next := c.Now, c.Now+TurnPeriod
 	elapsed := min(now-l.lastTurn, 2*TurnPeriod) // A longer time is a pause of this node, in which it has read nothing.
 	l.list = slices.DeleteFunc(l.list, func(u *Upload) bool { return u.client == nil })
 	l.lastTurn, l.others = now, c.ClientBytes
@@ -112,6 +121,9 @@ func (l *Uploads) Turn(now time.Duration, c Conditions) {
 			}
 		case l.Admits(u, c):
 			u.client.Resume()
+		case now < u.ticket.since+ticketSettle:
+			next = now + ticketSettle
 		}
 	}
+	return next
 }
