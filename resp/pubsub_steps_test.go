@@ -65,3 +65,15 @@ func TestLaterStepsOfSubscribeObeyChangedPermissions(t *testing.T) {
 		t.Error("the client has subscribed to a channel that its user has lost")
 	}
 }
+
+func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
+	h := newHarness(t)
+	h.srv.lim.pubsub.hard = 1000
+	c, hub, most := h.dial(), &h.srv.pushes.pubsub, 0
+	hub.OnNews = func() { most = max(most, hub.TopicCount(pubsub.Channel)) }
+	c.do("MULTI")
+	c.do(append([]string{"SUBSCRIBE"}, numbers(3*input.StepArgs)...)...)
+	if c.do("EXEC"); !c.sock.closed || most > input.StepArgs {
+		t.Errorf("%d subscriptions were made, and the connection is closed: %v", most, c.sock.closed)
+	}
+}
