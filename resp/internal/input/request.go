@@ -13,8 +13,8 @@ const (
 	// parser reuses neither such a list nor its bytes, so its receiver may keep the list without a copy.
 	ManyArgs = 1 << 18
 
-	// StepArgs is the number of names that one turn of the event loop subscribes or unsubscribes for a client. Work that
-	// no client waits for takes its next step after at most StepPeriod.
+	// StepArgs is the number of names that one turn of the event loop subscribes or unsubscribes for a client. Work
+	// that no client waits for takes its next step after at most StepPeriod.
 	StepArgs   = 1 << 14
 	StepPeriod = 20 * time.Millisecond
 

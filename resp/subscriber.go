@@ -1,0 +1,142 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/input"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+)
+
+// subscriber changes the subscriptions of one kind that a connection has.
+type subscriber struct {
+	conn *Conn
+	kind pubsub.Kind
+}
+
+// subscribe subscribes the client to the named channels or patterns, and confirms each with a push message. The
+// confirmations are written like pub/sub messages, so CLIENT REPLY does not suppress them.
+func (s subscriber) subscribe(names [][]byte) {
+	c := s.conn
+	if len(names) <= input.StepArgs || c.inExec {
+		s.subscribeStep(names)
+	} else {
+		inSteps(s, keepArgs(&c.in, names), subscriber.subscribeIfPermitted)
+	}
+}
+
+// subscribeIfPermitted checks the permissions again, because they may have changed since the first step (S7).
+func (s subscriber) subscribeIfPermitted(names [][]byte) {
+	c, k := s.conn, s.kind
+	isDenied := func(name []byte) bool { return !c.user.ChannelOK(name, k == pubsub.Pattern) }
+	if c.user != nil && slices.ContainsFunc(names, isDenied) {
+		c.expel()
+	} else {
+		s.subscribeStep(names)
+	}
+}
+
+// inSteps calls step for the first names, and holds the request so that the others follow in later turns of the event
+// loop, as fast as the client reads the confirmations. A transaction cannot wait, and takes all steps at once.
+func inSteps[T any](s subscriber, names []T, step func(subscriber, []T)) {
+	c, n := s.conn, len(names)
+	if !c.inExec {
+		n = min(n, input.StepArgs)
+	}
+	step(s, names[:n])
+	if rest := names[n:]; len(rest) > 0 && !c.life.Reached(flow.Closing) {
+		c.hold(flow.Order, nil, nil)
+		c.held.then = func() { inSteps(s, rest, step) }
+		c.held.size, c.slice.isOver = c.in.CommandSize()+len(rest)*input.ArgBytes, true
+	}
+}
+
+func (s subscriber) subscribeStep(names [][]byte) {
+	c, k := s.conn, s.kind
+	for _, name := range names {
+		if c.life.Is(flow.Closed) {
+			return // the client left during its transaction
+		}
+		if hard := c.srv.lim.pubsub.hard; c.inExec && hard > 0 && int64(c.out.Len()-writeSizeMax) > hard {
+			c.out.Overflow() // The next flush would close the connection anyway, so the other names need no work.
+			return
+		}
+		if c.subs == nil {
+			hub := &c.srv.pushes.pubsub
+			if c.mode == Sentinel {
+				hub = &c.srv.sentinel.hub
+			}
+			c.subs = hub.NewClient(c)
+			c.subs.Overflowed = func() bool { return c.out.Overflowed() }
+			c.subs.Missed = func() { closeAfterGap(c) }
+		}
+		if p := &c.srv.pushes; p.pubsub.Clients() == 0 {
+			p.relay.subscribedAt = p.now.Mono
+			p.relay.bell.Ring()
+		}
+		c.subs.Subscribe(k, name)
+		s.confirm(confirmations[k].on, name)
+	}
+	limit := c.srv.lim.queryBuffer
+	if c.standing == stranger {
+		limit = min(limit, subscriptionsMax)
+	}
+	if int64(c.subs.Size()) > limit {
+		c.srv.log.Warn("closing client whose subscriptions take more than max query buffer length", "client", c.describe())
+		c.srv.stats.QueryLimit++
+		c.life.Advance(flow.Closing)
+	}
+}
+
+// closeAfterGap disconnects a subscriber that has missed a message, so that the loss is not silent (invariant P5). The
+// earlier messages are sent first, unless the client has an unanswered request, which could delay the close
+// indefinitely.
+func closeAfterGap(c *Conn) {
+	switch {
+	case c.life.Is(flow.Closed):
+	case c.queue.Empty():
+		c.life.Advance(flow.Closing)
+		c.queueFlush()
+	default:
+		c.kill()
+	}
+}
+
+func (s subscriber) unsubscribe(names [][]byte) {
+	c, k := s.conn, s.kind
+	switch {
+	case len(names) > input.StepArgs:
+		inSteps(s, keepArgs(&c.in, names), unsubscribeStep)
+	case len(names) > 0:
+		unsubscribeStep(s, names)
+	case c.subs.Count(k) > 0:
+		inSteps(s, c.subs.Names(k), unsubscribeStep)
+	default:
+		s.confirm(confirmations[k].off, nil)
+	}
+}
+
+func unsubscribeStep[T string | []byte](s subscriber, names []T) {
+	for _, name := range names {
+		s.conn.subs.Unsubscribe(s.kind, string(name))
+		s.confirm(confirmations[s.kind].off, []byte(name))
+	}
+}
+
+// confirm writes the push message that confirms a subscribe or unsubscribe, with the client's current number of
+// subscriptions. what is the message type, such as "subscribe".
+func (s subscriber) confirm(what string, name []byte) {
+	c, k := s.conn, s.kind
+	c.out.Push(3)
+	c.out.BulkString(what)
+	if name == nil {
+		c.out.Null()
+	} else {
+		c.out.Bulk(name)
+	}
+	if k == pubsub.ShardChannel {
+		c.out.Int(int64(c.subs.Count(pubsub.ShardChannel)))
+	} else {
+		c.out.Int(int64(c.subs.Count(pubsub.Channel) + c.subs.Count(pubsub.Pattern)))
+	}
+}
