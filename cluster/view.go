@@ -59,13 +59,7 @@ func (g *group) openView(batches []partialBatch) (*view, error) {
 }
 
 // WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
-func (v *view) WriteTo(w io.Writer) (int64, error) {
-	if s, ok := v.Snapshot.(groupSnapshot); ok && v.file == nil {
-		s.isLastWrite = true
-		return s.WriteTo(counter{w, v})
-	}
-	return v.Snapshot.WriteTo(counter{w, v})
-}
+func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, v}) }
 
 // Release implements Snapshot by releasing the underlying snapshot and unregistering the view.
 func (v *view) Release() {

@@ -82,7 +82,8 @@ func (s subscriber) subscribeStep(names [][]byte) {
 		limit = min(limit, subscriptionsMax)
 	}
 	if int64(c.subs.Size()) > limit {
-		c.srv.log.Warn("closing client whose subscriptions take more than max query buffer length", "client", c.describe())
+		c.srv.log.Warn("closing client whose subscriptions take more than max query buffer length",
+			"client", c.describe())
 		c.srv.stats.QueryLimit++
 		c.life.Advance(flow.Closing)
 	}
