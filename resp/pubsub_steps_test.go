@@ -54,7 +54,7 @@ func TestLaterStepsOfSubscribeObeyChangedPermissions(t *testing.T) {
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "+@all", "&*")
 	c.expect("+OK\r\n", "AUTH", "u", "p")
 	c.sock.room = 0
-	c.do(append(append([]string{"SUBSCRIBE"}, numbers(3*input.StepArgs)...), "secret")...)
+	c.do(append(append([]string{"SUBSCRIBE"}, numbers(50_000)...), "secret")...)
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "resetchannels", "&[0-9]*")
 	c.sock.room = -1
 	for range 20 {
@@ -72,8 +72,30 @@ func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
 	c, hub, most := h.dial(), &h.srv.pushes.pubsub, 0
 	hub.OnNews = func() { most = max(most, hub.TopicCount(pubsub.Channel)) }
 	c.do("MULTI")
-	c.do(append([]string{"SUBSCRIBE"}, numbers(3*input.StepArgs)...)...)
-	if c.do("EXEC"); !c.sock.closed || most > input.StepArgs {
+	c.do(append([]string{"SUBSCRIBE"}, numbers(50_000)...)...)
+	if c.do("EXEC"); !c.sock.closed || most > 20_000 {
 		t.Errorf("%d subscriptions were made, and the connection is closed: %v", most, c.sock.closed)
+	}
+}
+
+func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
+	var hub pubsub.Hub
+	var others pubsub.Others
+	c := hub.NewClient(nil)
+	for i := range input.ManyArgs + 1 {
+		c.Subscribe(pubsub.Channel, fmt.Append(nil, i))
+	}
+	for _, isFirst := range []bool{true, false} {
+		hub.News(1, isFirst, func(news []byte) {
+			if err := others.Learn(news); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if hub.HasNews() != isFirst {
+			t.Errorf("after the first step: %v; more follows: %v", isFirst, hub.HasNews())
+		}
+	}
+	if n := len(others.Topics(pubsub.Channel, nil)); n != input.ManyArgs+1 {
+		t.Errorf("the other node knows %d channels", n)
 	}
 }

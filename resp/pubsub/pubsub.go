@@ -113,7 +113,7 @@ func (c *Client) Size() int {
 	return c.bytes
 }
 
-// Names returns the client's topics of a kind. They are sorted if there are at most 16,384.
+// Names returns the client's topics of a kind. They are sorted if there are at most 4,096.
 func (c *Client) Names(k Kind) []string {
 	if c == nil {
 		return nil

@@ -38,7 +38,8 @@ func (s *subscriptions) dropSome() (isDone bool) {
 func (h *Hub) step() {
 	h.leaving = slices.DeleteFunc(h.leaving, (*subscriptions).dropSome)
 	for k, names := range h.unlisted {
-		n := min(len(names), input.StepArgs)
+		// These steps are large, because the other nodes count too few subscribers until the list is complete.
+		n := min(len(names), input.ManyArgs)
 		for _, name := range names[:n] {
 			h.changed = append(h.changed, change{Kind(k), name})
 		}

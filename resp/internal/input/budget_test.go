@@ -42,6 +42,7 @@ func TestGrowingClaimsNeitherDeadlockNorExceedTheBudget(t *testing.T) {
 
 func TestForwardedUploadDoesNotWaitForTheNodesOwnClients(t *testing.T) {
 	var l Uploads
+	l.Self = func() (shard, node uint64, isAlone bool) { return 1, 1, true }
 	for i, c := range []struct{ isForwarded, want bool }{{false, true}, {false, false}, {true, true}, {true, false}} {
 		u := &Upload{Request: Request{Memory: 20 << 20}}
 		if l.Begin(u, nil, c.isForwarded); l.Admits(u, Conditions{Free: 32 << 20}) != c.want {

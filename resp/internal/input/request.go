@@ -15,7 +15,7 @@ const (
 
 	// StepArgs is the number of names that one turn of the event loop subscribes or unsubscribes for a client. Work
 	// that no client waits for takes its next step after at most StepPeriod.
-	StepArgs   = 1 << 14
+	StepArgs   = 1 << 12
 	StepPeriod = 20 * time.Millisecond
 
 	// ErrOversized is the reply to a request that is larger than the ceiling of the memory limit.
