@@ -3,6 +3,7 @@ package resp
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/resp/internal/confirm"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/input"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
@@ -75,7 +76,7 @@ func (s subscriber) subscribeStep(names [][]byte) {
 			p.relay.bell.Ring()
 		}
 		c.subs.Subscribe(k, name)
-		s.confirm(confirmations[k].on, name)
+		confirm.On(&c.out, c.subs, k, name)
 	}
 	limit := c.srv.lim.queryBuffer
 	if c.standing == stranger {
@@ -113,31 +114,13 @@ func (s subscriber) unsubscribe(names [][]byte) {
 	case c.subs.Count(k) > 0:
 		inSteps(s, c.subs.Names(k), unsubscribeStep)
 	default:
-		s.confirm(confirmations[k].off, nil)
+		confirm.Off(&c.out, c.subs, k, nil)
 	}
 }
 
 func unsubscribeStep[T string | []byte](s subscriber, names []T) {
 	for _, name := range names {
 		s.conn.subs.Unsubscribe(s.kind, string(name))
-		s.confirm(confirmations[s.kind].off, []byte(name))
-	}
-}
-
-// confirm writes the push message that confirms a subscribe or unsubscribe, with the client's current number of
-// subscriptions. what is the message type, such as "subscribe".
-func (s subscriber) confirm(what string, name []byte) {
-	c, k := s.conn, s.kind
-	c.out.Push(3)
-	c.out.BulkString(what)
-	if name == nil {
-		c.out.Null()
-	} else {
-		c.out.Bulk(name)
-	}
-	if k == pubsub.ShardChannel {
-		c.out.Int(int64(c.subs.Count(pubsub.ShardChannel)))
-	} else {
-		c.out.Int(int64(c.subs.Count(pubsub.Channel) + c.subs.Count(pubsub.Pattern)))
+		confirm.Off(&s.conn.out, s.conn.subs, s.kind, []byte(name))
 	}
 }

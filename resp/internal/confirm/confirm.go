@@ -1,0 +1,39 @@
+// Package confirm writes the push messages that confirm the beginning and the end of a subscription.
+package confirm
+
+import (
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+)
+
+// types gives the message types for each kind of subscription.
+var types = [...]struct{ on, off string }{
+	pubsub.Channel:      {"subscribe", "unsubscribe"},
+	pubsub.ShardChannel: {"ssubscribe", "sunsubscribe"},
+	pubsub.Pattern:      {"psubscribe", "punsubscribe"},
+}
+
+// On confirms that a client has subscribed to a name.
+func On(r engine.Reply, c *pubsub.Client, k pubsub.Kind, name []byte) {
+	write(r, types[k].on, c, k, name)
+}
+
+// Off confirms that a client has unsubscribed from a name. A nil name means that the client had no subscription.
+func Off(r engine.Reply, c *pubsub.Client, k pubsub.Kind, name []byte) {
+	write(r, types[k].off, c, k, name)
+}
+
+func write(r engine.Reply, messageType string, c *pubsub.Client, k pubsub.Kind, name []byte) {
+	r.Push(3)
+	r.BulkString(messageType)
+	if name == nil {
+		r.Null()
+	} else {
+		r.Bulk(name)
+	}
+	if k == pubsub.ShardChannel {
+		r.Int(int64(c.Count(pubsub.ShardChannel)))
+	} else {
+		r.Int(int64(c.Count(pubsub.Channel) + c.Count(pubsub.Pattern)))
+	}
+}
