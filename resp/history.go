@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/history"
 	"github.com/laurocaetano/foxtail/resp/stats"
@@ -82,7 +81,7 @@ var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory)
 
 // cmdRaftHistory replies with the combined load of all nodes, and with the events that they have observed.
 func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
-	if _, e := parseSince(args); e != "" {
+	if _, e := history.ParseSince(args); e != "" {
 		r.Err(e)
 		return
 	}
@@ -91,19 +90,8 @@ func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-func parseSince(args [][]byte) (unixSec int64, e engine.Error) {
-	if len(args) == 2 {
-		return 0, ""
-	}
-	n, ok := value.ParseInt(args[2])
-	if !ok || n < 0 || len(args) > 3 {
-		return 0, "ERR RAFT HISTORY takes a Unix time in seconds"
-	}
-	return n, ""
-}
-
 func answerRaftHistory(s *Server, args [][]byte) []string {
-	since, e := parseSince(args)
+	since, e := history.ParseSince(args)
 	if e != "" {
 		return nil
 	}
