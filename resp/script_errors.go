@@ -22,7 +22,7 @@ const scriptErrorLevel = 5
 func (w *replyWriter) noteError(e engine.Error) {
 	if s := w.srv; engine.IsScriptError(s.engine()) {
 		w.scriptFailed, s.execution.scriptError = true, e
-	} else {
+	} else if w == s.execution.writer {
 		s.execution.noteMisplaced(e)
 	}
 }

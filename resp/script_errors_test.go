@@ -73,3 +73,14 @@ func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
 	}
 	s.expect(c, "$-1\r\n", "GET a")
 }
+
+// A background read can tell its client at any time that the database has moved. That error must not make the next
+// write of another client count as misplaced, because the write would be forwarded and run a second time.
+func TestAnotherClientsMisplacedReadRepeatsNoWrite(t *testing.T) {
+	s := newShardPair(t)
+	writer, reader := s.here.dial(), s.here.dial()
+	s.expect(writer, ":1\r\n", "INCR n")
+	reader.out.Err(engine.ErrElsewhere)
+	s.expect(writer, ":2\r\n", "INCR n")
+	s.expect(writer, "$1\r\n2\r\n", "GET n")
+}
