@@ -180,3 +180,18 @@ func TestSlowDiskFlagClearsAfterFewFastSyncs(t *testing.T) {
 		t.Errorf("the disk is still called slow: %v", s.SyncMean)
 	}
 }
+
+// Rare fast syncs lower a high mean only slowly, and must not prolong the report.
+func TestRareFastSyncsDoNotProlongTheSlowDiskFlag(t *testing.T) {
+	c := newTestCluster(t, 129, 1, nil)
+	d := c.node(1)
+	d.slowDisk(500 * time.Millisecond)
+	c.load(8 * time.Second)
+	d.slowDisk(time.Millisecond)
+	c.run(syncedLately)
+	d.propose("now and then")
+	c.run(2 * time.Second)
+	if s := d.n.Status(); s.SlowDisk || !d.n.writer.latency.slow {
+		t.Errorf("slow is %v with a mean of %v, want false with a high mean", s.SlowDisk, s.SyncMean)
+	}
+}
