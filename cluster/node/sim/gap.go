@@ -13,10 +13,15 @@ func (m *machine) GapEntry() []byte {
 	return append(make([]byte, proposalIDBytes), engine.GapBatch()...)
 }
 
-// checkGapMarker fails the run if e, the first entry that replaces lost entries, is not the marker of such a loss
-// (GapEntry). Runs with upgrades or restored disk copies are exempt: older versions write no marker, and no node knows
-// which entries a disk copy lacks.
+// checkGapMarker fails the run if e is the first entry of a term after a loss of entries, and is not the marker of such
+// a loss (GapEntry). Uncommitted entries of older terms may survive in the new leader's log, and precede the marker.
+// Runs with upgrades or restored disk copies are exempt: older versions write no marker, and no node knows which
+// entries a disk copy lacks.
 func (b *stateChecker) checkGapMarker(p *proc, e *cluster.Entry) {
+	if b.replaced.unmarked == 0 || e.Term <= b.replaced.unmarked {
+		return
+	}
+	b.replaced.unmarked = 0
 	if !b.w.updates && !b.w.hasCopies && !bytes.Equal(e.Data, p.machines[b.group].GapEntry()) {
 		b.w.failf("group %d: entry %d takes the place of a lost one, and does not say so", b.group, e.Index)
 	}

@@ -129,7 +129,8 @@ type replacing struct {
 	kept   *proc            // the node whose log an operator has chosen to keep
 	// doubted is the ID of the last proposal before a disaster. A restored disk may bring back proposals up to this
 	// ID, even if they were reported as not applied.
-	doubted uint64
+	doubted  uint64
+	unmarked uint64 // the last term with lost entries, until a marker of that loss is applied; otherwise 0
 }
 
 type replacement struct {
@@ -171,10 +172,11 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 			b.replaced.mayStray(p, got.prev)
 			return true
 		}
-		b.checkGapMarker(p, e)
+		b.replaced.unmarked = max(b.replaced.unmarked, b.lastTerm)
 		b.replace(p, got.prev)
 		b.replaced.led = max(b.replaced.led, elected)
 	}
+	b.checkGapMarker(p, e)
 	delete(b.replaced.strays, p)
 	return false
 }

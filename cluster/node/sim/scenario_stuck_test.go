@@ -148,3 +148,33 @@ func TestFounderWithASlowDiskServesOnlyAtItsFeatureLevel(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 }
+
+// A former leader has an uncommitted entry, and the other nodes lose their newer entries with their power. The old
+// entry then takes effect, and the marker of the loss can only follow it.
+func TestOldEntryMayPrecedeTheMarkerOfALoss(t *testing.T) {
+	outcomes := map[string]int{}
+	script := func(s scenario) {
+		former, a, b := s.voters(1)
+		c := s.connect(former)
+		c.expect(history.OK, "SET", "key", "first")
+		s.cutOff(former)
+		c.send([]string{"SET", "key", "old"})
+		s.until("another node leads", healLimit, func() bool { return s.leader(1) == a || s.leader(1) == b })
+		s.connect(a).expect(history.OK, "SET", "key", "lost")
+		for _, p := range []*proc{a, b} {
+			p.crash(true)
+		}
+		s.faults.release()
+		for _, p := range []*proc{a, b} {
+			p.revive()
+		}
+		s.requireService(former, a, b)
+		outcomes[s.connect(a).do("GET", "key")]++
+	}
+	for i := range 16 { // A power loss keeps a random part of the unsynced entries.
+		play(t, layout{mode: No, nodes: 3, seedOffset: i}, script)
+	}
+	if outcomes["old"] == 0 {
+		t.Errorf("the old entry never took effect: %v", outcomes)
+	}
+}
