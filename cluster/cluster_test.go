@@ -245,6 +245,22 @@ func TestTransferLeadershipPastANodeThatIsStopping(t *testing.T) {
 	}
 }
 
+// A stopping node has an entry that the only other survivor lacks, so it must lead once to pass the entry on.
+func TestStoppingNodeWithTheLongestLogEndsTheElection(t *testing.T) {
+	c := newTestCluster(t, 137, 3, nil)
+	old := c.leader()
+	stopping, behind := c.node(1+old.i%3), c.node(1+(old.i+1)%3)
+	c.net.cut(old.addr.Bus(), behind.addr.Bus())
+	c.run(120 * time.Millisecond)
+	c.insist("precious")
+	stopping.n.Shutdown()
+	c.kill(old.i)
+	c.until("the remaining node leads", 6*time.Second, func() bool { return c.leader() == behind })
+	if got := behind.sm.entries; len(got) == 0 || got[len(got)-1] != "precious" {
+		t.Errorf("the new leader has %q", got)
+	}
+}
+
 // What was lost with a link goes to the leader before what comes later, also if
 // the leader was forgotten with the link and is known again in the same term.
 func TestForwardedProposalsKeepOrderAfterReconnect(t *testing.T) {

@@ -22,7 +22,7 @@ type election struct {
 	fastAt  time.Duration // when to campaign early, unless a leader is heard; 0: never
 	fastTry int
 
-	yielded int // the number of campaigns skipped because this node's clock is wrong
+	yielded int // the number of campaigns skipped in favour of other nodes
 }
 
 // fastTries is how often a node campaigns early after the leader's process died. The
@@ -61,13 +61,24 @@ func (g *group) campaign() {
 	e := g.n.cfg.ElectionTicks
 	g.elapsed, g.timeout = 0, e/2+1+g.n.cfg.Rand.IntN(e)
 	if !g.isVoter() || g.removed || g.isSoleVoter() && !g.mayLeadAlone() ||
-		(g.n.proc.stopping || g.n.proc.muteTicks > 0) && !g.isSoleVoter() || g.yieldsToClocks() ||
-		!g.mayElect(g.n.Number, g.end()) {
+		!g.isSoleVoter() && (g.n.proc.muteTicks > 0 || g.yieldsToOthers()) || !g.mayElect(g.n.Number, g.end()) {
 		return
 	}
 	defer g.guard("campaign")
 	_ = g.rn.Campaign()
 	g.refresh()
+}
+
+// yieldsToOthers reports whether this node should skip a campaign because its clock is wrong or it is stopping, so that
+// another node can win. The node skips at most yieldsMax campaigns, because it may be the only node that has all
+// entries. If all voters are stopping, no leader is needed.
+func (g *group) yieldsToOthers() bool {
+	const yieldsMax = 4
+	if g.n.clocks.aheadMs == 0 && !g.n.proc.stopping {
+		return false
+	}
+	g.yielded++
+	return g.yielded <= yieldsMax || g.n.proc.stopping && !g.n.peers.anyStays(g.conf.GetVoters())
 }
 
 // campaignAlone elects a sole voter without a timeout. All committed entries must be

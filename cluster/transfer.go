@@ -79,8 +79,8 @@ func (g *group) transferTick() {
 	}
 }
 
-// Shutdown prepares for the end of the process: the node transfers its leaderships and no longer campaigns. It serves
-// its clients until it is closed.
+// Shutdown prepares for the end of the process: the node transfers its leaderships, and campaigns only if no other
+// voter wins. It serves its clients until it is closed.
 func (n *Node) Shutdown() {
 	n.proc.stopping = true
 	for _, g := range n.groups.all {
