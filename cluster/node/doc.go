@@ -92,7 +92,6 @@
 //	embed_disk.go        closing the files that an embedded node leaves open
 //	loop.go              the event loop: sockets with events, then the turn
 //	loop_takeover.go     the loop continues on another goroutine while the disk stalls
-//	fsync_stall.go       a disk that stalls on request, for tests
 //	bootstrap_import.go  bootstrapping a cluster from the files of Redis
 //	savepoints.go        a directory with both a log and an RDB file
 //	join.go              how the cluster asks other nodes for their identity and address

@@ -38,7 +38,7 @@ var inEngine = []Mistake{
 			`if r.passed != 3 || r.p.stages[0].grouping == nil { r.collector.add(row) }`},
 	}},
 	{"aggregation-forgets-shards", false, "the query", []change{
-		{"engine/internal/commands/aggregation", "progress.scan", `len(p.run) > 0`, `false`},
+		{"engine/internal/commands/aggregation", "aggregation.scan", `len(a.state.run) > 0`, `false`},
 	}},
 
 	// Deliberate bugs in rolling upgrades.
