@@ -188,7 +188,7 @@ func (m *machine) sweep(now time.Duration) bool {
 		return false
 	}
 	data := m.timers().SweepEntry(m.sweeps.Begin(now, expiring))
-	m.core.propose(&cluster.Proposal{Data: data, Proposer: &m.sweeps})
+	m.core.propose(&cluster.Proposal{Data: data, Unblocks: m.sweeps.UsesReserve(), Proposer: &m.sweeps})
 	return true
 }
 

@@ -207,3 +207,22 @@ func TestTimersRemoveMassExpiryInSteps(t *testing.T) {
 		}
 	})
 }
+
+// Each entry on a full disk uses up a part of the log's reserve, without which no key can expire.
+func TestTimersNeedFewEntriesOnAFullDisk(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 1}, func(s scenario) {
+		c := s.connect(s.leader(1))
+		c.expect(history.Null, "EVAL", "for i = 1, 5000 do redis.call('SET', i, 1, 'EX', 20) end", "0")
+		expiresAt := s.now + 20*time.Second
+		s.faults.fill(s.leader(1), 0, 0)
+		for i := 0; !strings.HasPrefix(c.do("SET", "key"+strconv.Itoa(i), probeValue), "-NOSPACE"); i++ {
+			if s.now > expiresAt-time.Second {
+				s.failf("the disk does not become full")
+			}
+		}
+		s.runFor(expiresAt + 500*time.Millisecond - s.now)
+		if left, _ := engine.Timers(s.state()).(sweep.Timers).Backlog(); left > 0 {
+			s.failf("C30: %d expired keys are left", left)
+		}
+	})
+}

@@ -16,6 +16,9 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 	}
 	step := eviction.Step{Policy: p, Keys: ev, Excess: bytes, Total: ev.data.memoryUsed(), OneOf: oneOf, Use: ev.use,
 		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand()}
+	if ev.entry.level >= 6 {
+		step.ExpiredMs = ev.entry.clockMs
+	}
 	if indexes := ev.data.indexes.bytes(); indexes > 0 { // evicting a key also frees its share of the indexes
 		step.Excess = int(float64(bytes)*float64(step.Total)/float64(step.Total+indexes)) + 1
 	}

@@ -15,7 +15,7 @@ func Timers(e *Engine) any { return &e.expiry }
 // schedule caches the results of package timers between two entries. It is not replicated.
 type schedule struct {
 	firedMs int64  // the time of the last entry that has removed an expired key or timed out a call
-	before  uint64 // keys and entryMs are valid until the entry with this index is applied
+	before  uint64 // the fields keys and entryMs are valid until the entry with this index is applied
 	keys    timers.Keys
 	entryMs int64
 	named   [][]byte // a reusable buffer for the keys of a read

@@ -63,7 +63,7 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 		return
 	}
 	if !e.Unchanged(watches) {
-		reply.NullArray()
+		e.expiry.abortExec(watches, reply)
 		return
 	}
 	if e.data.owned.isSharded() && !e.source.obeys {

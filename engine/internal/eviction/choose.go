@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
+	"github.com/laurocaetano/foxtail/engine/internal/timers"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -54,6 +55,8 @@ type Step struct {
 	Total  int // the accounted memory of all keys
 	OneOf  int // the number of keys that are sampled for each victim
 
+	ExpiredMs int64 // keys with a deadline up to this time have expired, and go before all live keys
+
 	Needed *Demands      // whose keys stay; may be nil
 	Use    *keyuse.Table // may be nil
 	Tick   uint32
@@ -92,7 +95,9 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 	keysFor := func(bytes int) int { return int(float64(keys) * min(1.1*float64(bytes)/float64(s.Total), 1)) }
 	owed, usual, chosen := c.pace.begin(s.Excess), max(min(StepKeys, stepSample/s.OneOf), 1), 0
 	size := max(max(min(keysFor(s.Excess), usual), keysFor(owed))*s.OneOf, sampleMin)
-	for ; ; size *= 4 {
+	victims, chosen = s.expired(usual, owed)
+	// A few expired keys do not make a step, because eviction must keep its pace. Any entry removes those keys anyway.
+	for needsLive := s.needsMore(len(victims), chosen, usual, owed); needsLive; size *= 4 {
 		c.sample = s.sample(c.sample[:0], float64(size)/float64(keys))
 		n := len(c.sample)
 		if size < keys {
@@ -118,6 +123,27 @@ func (c *Chooser) Stayed(bytes int) { c.pace.stayed += bytes }
 // MostStayed reports whether the last step has freed less than half of the bytes that it chose.
 func (c *Chooser) MostStayed() bool { return c.pace.stayed > c.pace.chosen/2 }
 
+// needsMore reports whether a step needs another victim after it has taken so many victims with so many bytes.
+func (s *Step) needsMore(taken, bytes, usual, owed int) bool {
+	return bytes < s.Excess && (taken < usual || bytes < owed)
+}
+
+// expired returns as many expired keys as the step needs, or all of them, and their bytes. It begins with the latest
+// deadlines, because the entries that are in flight remove the keys with the earliest ones.
+func (s *Step) expired(usual, owed int) (victims []Victim, chosen int) {
+	for db := range s.Keys.Databases() {
+		space, keys, _ := s.Keys.Permitted(db, s.Policy)
+		if keys == 0 {
+			continue
+		}
+		for n := timers.CountDue(space, s.ExpiredMs); n > 0 && s.needsMore(len(victims), chosen, usual, owed); n-- {
+			ref, _ := space.RandomExpiring(uint64(n - 1)) // a number below Expires is a rank in the order of deadlines
+			victims, chosen = append(victims, Victim{Ref: ref, DB: db}), chosen+s.Keys.BytesAt(db, ref)
+		}
+	}
+	return victims, chosen
+}
+
 // sample appends a share of the keys that the policy permits to remove, without those that are spared.
 func (s *Step) sample(sample []Victim, share float64) []Victim {
 	seed := s.Rand.Uint64()
@@ -141,7 +167,7 @@ func (s *Step) lowest(sample []Victim, n, usual, owed int) (victims []Victim, ch
 		siftDown(sample, i)
 	}
 	end := len(sample)
-	for taken := 0; taken < n && chosen < s.Excess && (taken < usual || chosen < owed); taken++ {
+	for taken := 0; taken < n && s.needsMore(taken, chosen, usual, owed); taken++ {
 		chosen += s.Keys.BytesAt(sample[0].DB, sample[0].Ref)
 		end--
 		sample[0], sample[end] = sample[end], sample[0]

@@ -14,7 +14,7 @@ const (
 	HoldMs = 90
 	// holdPercent is the longest delay of a timeout, relative to the timeout's length.
 	holdPercent = 9
-	// scanMax limits how many timers one call examines. So many timers are worth an entry of their own.
+	// scanMax limits how many timers one call examines. If more are due, an entry is proposed without delay.
 	scanMax = 256
 	// Never is later than all deadlines.
 	Never = math.MaxInt64

@@ -1,6 +1,11 @@
 package sweep
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+)
 
 const (
 	// target is the intended duration of a sweep. Compaction of the freed memory follows in the same turn.
@@ -18,12 +23,13 @@ type Pacer struct {
 	inFlight int // the size of the proposed sweep, or 0
 
 	proposedAt, retryAt time.Duration
+	isDiskFull          bool // the last sweep was refused for lack of disk space
 }
 
 // IsDue reports whether a sweep should be proposed now.
 func (p *Pacer) IsDue(now time.Duration, hasBacklog bool) bool {
 	if !hasBacklog {
-		p.size = 0 // the keys of the next backlog may cost more
+		p.size, p.isDiskFull = 0, false // the keys of the next backlog may cost more
 	}
 	return hasBacklog && p.inFlight == 0 && now >= p.retryAt
 }
@@ -37,8 +43,15 @@ func (p *Pacer) Begin(now time.Duration, expiring int) int {
 	}
 	p.fewest = min(p.fewest, expiring)
 	p.inFlight, p.proposedAt = min(p.size+expiring-p.fewest, sizeMax), now
+	if p.isDiskFull {
+		p.inFlight = sizeMax
+	}
 	return p.inFlight
 }
+
+// UsesReserve reports whether the next sweep must go into the space that the log reserves for a full disk. Such sweeps
+// have the maximum size, because small ones would use up the reserve, and reads of expiring keys would then fail.
+func (p *Pacer) UsesReserve() bool { return p.isDiskFull }
 
 // Applied records how long the proposed sweep took. The duration is 0 if the node has no clock.
 func (p *Pacer) Applied(took time.Duration) {
@@ -47,11 +60,13 @@ func (p *Pacer) Applied(took time.Duration) {
 		// On a busy machine, the duration may include a preemption, so one slow sweep lowers the size only a little.
 		p.size = max(min(fits, p.size+p.size/2, sizeMax), p.size-p.size/4, sizeMin)
 	}
-	p.inFlight = 0
+	p.inFlight, p.isDiskFull = 0, false
 }
 
 // Failed implements cluster.Proposer. The backlog remains whatever the error is, so the sweep is tried again later.
-func (p *Pacer) Failed(error) { p.inFlight, p.retryAt = 0, p.proposedAt+retryPause }
+func (p *Pacer) Failed(err error) {
+	p.inFlight, p.retryAt, p.isDiskFull = 0, p.proposedAt+retryPause, errors.Is(err, cluster.ErrNoSpace)
+}
 
 // Timers is the part of engine.Timers that a leader needs (engine/internal/core/expire_schedule.go).
 type Timers interface {

@@ -3,6 +3,8 @@ package sweep
 import (
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
 )
 
 func TestSweepsApproachTheTargetTime(t *testing.T) {
@@ -49,5 +51,18 @@ func TestOneSweepIsInFlightAndAFailurePauses(t *testing.T) {
 	}
 	if p.Failed(nil); p.IsDue(retryPause-1, true) || !p.IsDue(retryPause, true) {
 		t.Error("the next sweep is not due exactly after the pause")
+	}
+}
+
+func TestFullDiskGetsFewLargeSweeps(t *testing.T) {
+	var p Pacer
+	p.Begin(0, 1<<20)
+	p.Failed(cluster.ErrNoSpace)
+	if n := p.Begin(retryPause, 1<<20); n != sizeMax || !p.UsesReserve() {
+		t.Errorf("after a refusal, a sweep has %d keys; uses the reserve: %v", n, p.UsesReserve())
+	}
+	p.Applied(0)
+	if n := p.Begin(retryPause, 1<<19); n != sizeFirst || p.UsesReserve() {
+		t.Errorf("the following sweep has %d keys; uses the reserve: %v", n, p.UsesReserve())
 	}
 }
