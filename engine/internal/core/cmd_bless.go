@@ -72,7 +72,7 @@ func cmdBlessScan(c *Call) {
 		return
 	}
 	blessed := c.e.data.blessedIn(c.db)
-	if blessed == 0 && (c.db != 0 || !c.e.data.lacksPart()) {
+	if blessed == 0 && !c.e.indexes.frozen && (c.db != 0 || !c.e.data.lacksPart()) { // a view lacks the count
 		replyEndOfScan(c)
 		return
 	}

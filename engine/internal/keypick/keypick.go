@@ -1,5 +1,6 @@
-// Package randomkey picks a random key of a keyspace that may still contain expired keys.
-package randomkey
+// Package keypick picks the keys that RANDOMKEY and SCAN return, where a keyspace's hash index alone cannot do so: the
+// keyspace may contain expired keys, or may be a snapshot view, which has no hash index.
+package keypick
 
 import (
 	"bytes"
@@ -13,7 +14,8 @@ import (
 const tries = 100
 
 // Sample returns a random key that has not expired by nowMs. It takes constant time, so it may find no key if most keys
-// have expired. If isReplicated is true, every node picks the same key. REQUIRES: space is not empty.
+// have expired. If isReplicated is true, every node picks the same key.
+// REQUIRES: space is not empty, and is not a view.
 func Sample(space *keyspace.Space, nowMs int64, r *rand.Rand, isReplicated bool) (key []byte, found bool) {
 	for range tries {
 		var rec keyspace.Record
@@ -29,21 +31,40 @@ func Sample(space *keyspace.Space, nowMs int64, r *rand.Rand, isReplicated bool)
 	return nil, false
 }
 
-// Search is like Sample, but examines keys from a random position on until it finds a live one, if necessary all keys.
+// Search returns a random key that has not expired by nowMs, if there is one. It examines all keys, and works on views.
 func Search(spaces iter.Seq2[int, *keyspace.Space], nowMs int64, r *rand.Rand) (key []byte, found bool) {
-	visit := func(rec keyspace.Record) {
-		if !found && isLive(rec, nowMs) {
-			key, found = rec.Key(), true
-		}
-	}
-	for _, from := range []uint64{uint64(r.Uint32()), 0} {
-		for _, space := range spaces {
-			for cursor, more := from, true; more && !found; more = cursor != 0 {
-				cursor = space.Scan(cursor, tries, visit)
+	live := 0
+	for _, space := range spaces {
+		space.Prefix(nil, func(rec keyspace.Record) bool {
+			if isLive(rec, nowMs) {
+				if live++; r.IntN(live) == 0 { // reservoir sampling
+					key = rec.Key()
+				}
 			}
-		}
+			return true
+		})
 	}
-	return key, found
+	return key, live > 0
+}
+
+// Scan is like Space.Scan, with the same cursors, but also works on a view. There it examines all keys, and calls f for
+// those in a range of hashes that contains count keys on average.
+func Scan(space *keyspace.Space, isView bool, cursor uint64, count int, f func(keyspace.Record)) (next uint64) {
+	if !isView {
+		return space.Scan(cursor, count, f)
+	}
+	const hashes = 1 << 32
+	next = cursor + uint64(max(count, 1))*hashes/uint64(max(space.Len(), 1))
+	space.Prefix(nil, func(rec keyspace.Record) bool {
+		if hash := uint64(space.Hash(rec.Key())); hash >= cursor && hash < next {
+			f(rec)
+		}
+		return true
+	})
+	if next >= hashes {
+		return 0
+	}
+	return next
 }
 
 func isLive(rec keyspace.Record, nowMs int64) bool {
