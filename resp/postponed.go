@@ -22,6 +22,17 @@ type postponedBatch struct {
 	wait *memory.Wait // UsedMax is 0 if the writes were postponed only to keep their order.
 }
 
+// withdrawal returns a batch that ends the eviction for a write that will never be retried. The leader would otherwise
+// keep the room free, even after the client has repeated the write on another connection. Any marked operation ends
+// the demand of its connection, so the batch holds an empty transaction.
+func (p postponedBatch) withdrawal() *Batch {
+	b := p.srv.writes.newBatch()
+	b.enc.MayPostpone(p.ops[0].conn.id, 0, p.srv.lim.eviction, nil)
+	b.enc.Exec(0, nil, nil)
+	b.own(nil, internalCommand, -1)
+	return b
+}
+
 // markSender tags the next operation in the batch with the connection's id, which allows the engine to postpone the
 // operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
 // that follows a tagged one. It reports whether it added the tag.
@@ -60,15 +71,15 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.
 		return
 	}
 	o := b.ops[i]
-	at := slices.IndexFunc(b.postponed, func(p postponedBatch) bool { return p.ops[0].conn == o.conn })
-	if at < 0 {
-		if at = len(b.postponed); b.current == i+1 { // A skipped operation has not begun.
+	q := &o.conn.queue
+	if q.postponedAt >= len(b.postponed) || b.postponed[q.postponedAt].ops[0].conn != o.conn {
+		if q.postponedAt = len(b.postponed); b.current == i+1 { // A skipped operation has not begun.
 			b.waits, b.timing = true, false
 		}
 		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
 		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax}})
 	}
-	again := b.postponed[at].Batch
+	again := b.postponed[q.postponedAt].Batch
 	if again.limitMemory(); o.argsAt >= 0 {
 		o.argsAt = int32(again.Size())
 	}
@@ -118,6 +129,9 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
 		c := p.ops[0].conn
 		if c.life.Is(flow.Closed) {
+			if p.wait.UsedMax != 0 {
+				due = append(due, p.withdrawal())
+			}
 			return true
 		}
 		r := c.queue.Front()

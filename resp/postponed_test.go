@@ -212,3 +212,17 @@ func TestBatchesInFlightKeepTheirOrderBehindAPostponedWrite(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// A client library closes its connection after a timeout, and repeats the write on another connection.
+func TestEvictionForAPostponedWriteEndsWithItsClient(t *testing.T) {
+	h, c := fullCache(t, "volatile-lru", 63)
+	c.expect("", strings.Fields(growLarge)...)
+	c.kill()
+	again := h.dial()
+	h.lead(again)
+	again.expect(":63\r\n", "DBSIZE")
+	again.sendAll(growLarge)
+	if got, evicted := h.lead(again), h.rep.eng.Stats().EvictedKeys; got != largeReply || evicted > 50 {
+		t.Errorf("got %q, and %d keys of 1 MB were evicted for 48 MB", got, evicted)
+	}
+}

@@ -56,7 +56,7 @@ type Hub struct {
 	changed  []change // subscription changes that have not been sent to other nodes yet
 	scratch  []byte
 
-	leaving  []*subscriptions // what UnsubscribeAll has left for later steps
+	leaving  []*subscriptions // the ended subscriptions that later steps must still remove from their topics
 	unlisted [kinds][]string  // the topics of a full list that have not been sent to other nodes yet
 }
 

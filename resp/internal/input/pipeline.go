@@ -23,7 +23,7 @@ type pipeline struct {
 	isFull  bool // The window cannot grow any further.
 	window  int  // The claim covers this much unparsed input.
 	drained int  // the bytes by which the unparsed input has shrunk under this claim
-	last    int  // the last argument of HoldsInput
+	last    int  // the size of the unparsed input at the last call of HoldsInput
 }
 
 // NoteSent records that the client has accepted n bytes of replies.

@@ -30,7 +30,7 @@ type Tickets struct {
 type ticket struct {
 	shard, node, number uint64
 	since               time.Duration
-	isCalled            bool // The upload waits no more.
+	isCalled            bool // The ticket's turn has come, so the upload may be received.
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 	// and as the old value that a snapshot keeps.
 	bulkyCopies = 3
 
-	ticketSettle = 20 * time.Millisecond // for the tickets that other nodes have drawn at the same time
+	ticketSettle = 20 * time.Millisecond // the time in which concurrent tickets of other nodes should arrive
 	ticketLife   = 7500 * time.Millisecond
 )
 
