@@ -8,7 +8,7 @@
 // enough for the event loop, which cost less than a view, and results from shards that still run version 0.5.
 //
 // A cursor is not replicated, and ends with its process. The last three digits of an ID name the node, and package resp
-// passes FT.CURSOR on to that node (remote.go). ids.go explains the other digits.
+// passes FT.CURSOR on to that node (remote.go, portions.go). ids.go explains the other digits.
 //
 // # No page is lost silently
 //

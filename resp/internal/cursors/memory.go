@@ -16,7 +16,7 @@ const (
 )
 
 // Bytes returns the memory that the cursors hold, apart from the old data that their views retain.
-func (s *Store) Bytes() int { return s.bytes }
+func (s *Store) Bytes() int { return s.bytes + s.parkedBytes }
 
 func (s *Store) limit() int { return min(s.Room(), bytesMax) }
 

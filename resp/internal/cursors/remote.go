@@ -60,16 +60,16 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 	s.Run(&r, now, &w, func() Waiter {
 		return Waiter{KeepAlive: keepAlive, Finish: func(reply func(Writer)) {
 			reply(&w)
-			send(answerOf(&w))
+			send(s.answerOf(&w))
 		}}
 	})
 	if w.Len() > 0 {
-		send(answerOf(&w))
+		send(s.answerOf(&w))
 	}
 }
 
 // answerOf takes the reply out of a writer.
-func answerOf(w *wire.Writer) []string { return splitAnswer(string(Collect(w, bytesMax))) }
+func (s *Store) answerOf(w *wire.Writer) []string { return s.answerWith(string(Collect(w, bytesMax))) }
 
 func splitAnswer(reply string) []string {
 	answer := []string{strconv.Itoa(len(reply))}
@@ -80,19 +80,20 @@ func splitAnswer(reply string) []string {
 	return answer
 }
 
-// joinAnswer undoes splitAnswer.
-func joinAnswer(answer []string) (reply string, isComplete bool) {
+// joinAnswer undoes splitAnswer. The result is empty if a piece is missing.
+func joinAnswer(answer []string) (reply string) {
 	if len(answer) < 2 {
-		return "", false
+		return ""
 	}
-	reply = strings.Join(answer[1:], "")
-	return reply, answer[0] == strconv.Itoa(len(reply))
+	if reply = strings.Join(answer[1:], ""); answer[0] != strconv.Itoa(len(reply)) {
+		return ""
+	}
+	return reply
 }
 
-// Relay writes another node's Answer. It returns false, and writes nothing, if the answer is not complete.
-func Relay(answer []string, w Writer) (isComplete bool) {
-	reply, isComplete := joinAnswer(answer)
-	if !isComplete {
+// Relay writes a reply that Store.Receive has delivered. It returns false, and writes nothing, if the reply was lost.
+func Relay(reply string, w Writer) (isComplete bool) {
+	if reply == "" {
 		return false
 	}
 	if reply[0] == '-' {

@@ -76,7 +76,7 @@ func (s *Store) OpenJoined(p *Page, view View, now time.Duration, waiter Waiter)
 	}}, now)
 }
 
-// send passes a message to a pinned view, and calls done once, now or later.
+// send passes a message to a pinned view or a parked reply, and calls done once, now or later.
 func (s *Store) send(id uint64, verb string, payload []byte, done func(answer []string)) {
 	words := [][]byte{[]byte("ft.cursor"), []byte(viewVersion), []byte(verb), strconv.AppendUint(nil, id, 10), payload}
 	if id%NodeStep == s.Node() { // The query has visited this shard twice, because slots were moving.
@@ -97,9 +97,8 @@ func (s *Store) tellPinned(c *cursor, verb string) {
 // askPinned passes on the question for which a fetch is suspended, and resumes the fetch with the answer.
 func (s *Store) askPinned(f *fetch, id uint64) {
 	p := f.page
-	s.send(id, verbAsk, p.message, func(answer []string) {
-		reply, isComplete := joinAnswer(answer)
-		if p.message = nil; !isComplete {
+	resume := func(reply string) {
+		if p.message = nil; reply == "" {
 			f.cursor.endReason = cmp.Or(f.cursor.endReason, reasonShard)
 		} else if fault, isFault := strings.CutPrefix(reply, "-"); isFault {
 			p.fault = engine.Error(fault)
@@ -107,14 +106,18 @@ func (s *Store) askPinned(f *fetch, id uint64) {
 			p.message = []byte(reply[1:])
 		}
 		s.step(f)
-	})
+	}
+	s.send(id, verbAsk, p.message, func(answer []string) { s.Receive(answer, resume) })
 }
 
-// answerPinned handles a message for a pinned view of this node. words begins with the verb.
+// answerPinned handles a message for a pinned view or a parked reply of this node. words begins with the verb.
 func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAlive func()) {
 	id, err := strconv.ParseUint(string(words[1]), 10, 64)
 	now, _ := s.Now()
 	switch c, verb := s.byID[id], string(words[0]); {
+	case err == nil && verb == verbPortion:
+		send(s.portion(id, words[2], now))
+		return
 	case err != nil || c == nil || !c.isPinned():
 	case verb == verbDrop:
 		s.remove(c)
@@ -127,10 +130,10 @@ func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAli
 			switch s.restartIdleTime(c, now); {
 			case c.run == nil:
 				send(nil)
-			case !p.isComplete || len(p.message) > remoteBytesMax:
+			case !p.isComplete || !s.canSend(1+len(p.message)):
 				send(splitAnswer("-" + string(cmp.Or(p.fault, errShardRow))))
 			default:
-				send(splitAnswer("+" + string(p.message)))
+				send(s.answerWith("+" + string(p.message)))
 			}
 		}}, now)
 		return

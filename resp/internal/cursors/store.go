@@ -35,6 +35,8 @@ type Env struct {
 	Node func() uint64
 	// Room returns the bytes that the node's memory settings leave for all cursors.
 	Room func() int
+	// Level returns the feature level of the cluster.
+	Level func() int
 	// Now returns the time of the current turn.
 	Now func() (mono time.Duration, unixMs int64)
 	// Background runs work on another goroutine, and then done on the event loop. The work takes turns on CPUs.
@@ -56,6 +58,9 @@ type Store struct {
 	bytes       int
 	unread      list.List // of the cursors that may be removed to make room, the oldest first
 	unreadBytes int
+
+	parked      map[uint64]*parkedReply
+	parkedBytes int
 
 	fetches     []*fetch // the oldest first
 	keepAliveAt time.Duration
@@ -84,7 +89,7 @@ type cursor struct {
 // New returns a Store that removes idle cursors as one of tasks.
 func New(env Env, tasks *turn.List) *Store {
 	_, nowMs := env.Now()
-	s := &Store{Env: env, byID: map[uint64]*cursor{}, due: turn.Never}
+	s := &Store{Env: env, byID: map[uint64]*cursor{}, parked: map[uint64]*parkedReply{}, due: turn.Never}
 	s.serials = serials{lastMs: nowMs, random: env.Rand}
 	s.bell = tasks.AddIdle(s.turn)
 	return s
@@ -203,7 +208,7 @@ func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer, wait fu
 func (s *Store) advance(c *cursor, r *Request, now time.Duration) (reply func(w Writer)) {
 	page, rest := c.rows.cut(c.Count)
 	switch {
-	case r.IsRemote && len(page.encoded) > remoteBytesMax:
+	case r.IsRemote && !s.canSend(len(page.encoded)):
 		// The row stays for a read at this node, so its memory counts.
 		if c.heldBytes = max(c.heldBytes, len(page.encoded)); s.charge(c) != "" {
 			s.remove(c)
@@ -222,6 +227,7 @@ func (s *Store) advance(c *cursor, r *Request, now time.Duration) (reply func(w 
 // sweep removes the cursors that have been idle for too long, and returns their number.
 func (s *Store) sweep(now time.Duration) (removed int) {
 	s.due = turn.Never
+	s.sweepParked(now)
 	var expired []uint64
 	for id, c := range s.byID {
 		if now >= c.until {

@@ -19,13 +19,16 @@ type fixture struct {
 	tasks turn.List
 	now   time.Duration
 	room  int
+	level int
 	from  Client
 }
 
 func newFixture(t *testing.T, proto int, seed uint64) *fixture {
 	f := &fixture{T: t, room: 1 << 30, from: Client{User: "ann", Rights: "~a*", Connection: "1", Proto: proto}}
+	f.level = portionsLevel
 	f.store = New(Env{
-		Rand: rand.New(rand.NewPCG(seed, 0)), Node: func() uint64 { return 7 }, Room: func() int { return f.room },
+		Level: func() int { return f.level },
+		Rand:  rand.New(rand.NewPCG(seed, 0)), Node: func() uint64 { return 7 }, Room: func() int { return f.room },
 		Now: func() (time.Duration, int64) { return f.now, f.now.Milliseconds() },
 	}, &f.tasks)
 	return f
@@ -77,7 +80,11 @@ func (f *fixture) run(format string, id int64) page {
 	question := Question(bytes.Fields(fmt.Appendf(nil, "FT.CURSOR "+format, id)), f.from)
 	var answer []string
 	f.store.Answer(question, func(sent []string) { answer = sent }, nil)
-	if Relay(answer[:len(answer)-1], &w) || !Relay(answer, &w) {
+	relay := func(answer []string) (isComplete bool) {
+		f.store.Receive(answer, func(reply string) { isComplete = Relay(reply, &w) })
+		return isComplete
+	}
+	if relay(answer[:len(answer)-1]) || !relay(answer) {
 		f.Fatal("an answer must be relayed if and only if it is complete")
 	}
 	return f.parse(&w)
