@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -44,5 +45,19 @@ func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 				t.Errorf("%s: got %d bytes, %.80q, want %d, %.80q", read, len(got), got, len(want), want)
 			}
 		}
+	}
+}
+
+func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
+	h := newHarness(t)
+	c, jobs := h.dial(), &backgrounds{}
+	c.expect("$-1\r\n", "EVAL", `for i = 1, 8000 do redis.call('SADD', 's', ('x'):rep(2000) .. i) end`, "0")
+	h.srv.background = func(work, done func()) { *jobs = append(*jobs, func() { work(); done() }) }
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	reply, _ := exchange(jobs, c, "ZDIFF 2 s s")
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; reply != "*0\r\n" || bytes > 8<<20 {
+		t.Errorf("got %.80q, and %d bytes were allocated for a set of 16 MB", reply, bytes)
 	}
 }

@@ -11,15 +11,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
+// ReadsFrozenView reports whether the command is a background read, whose input never changes.
+func ReadsFrozenView(c *core.Call) bool {
+	_, isStreamed := c.Reply.(replies.Streamer)
+	return isStreamed
+}
+
 // ExceedsRoom reports whether a read should visit its input several times instead of taking the given working memory.
 // Only a read on a frozen view does so, because its work is not metered and its reply is streamed.
 func ExceedsRoom(c *core.Call, bytes int) bool {
 	if bytes < replies.StreamedMin {
 		return false
 	}
-	_, isStreamed := c.Reply.(replies.Streamer)
 	room, isLimited := core.MemoryLeft(c)
-	return isStreamed && isLimited && bytes > room
+	return ReadsFrozenView(c) && isLimited && bytes > room
 }
 
 // Ranked is an item of a PassSorter. Items have the order of radix.TextOrder: by Number, then by Text, where a nil

@@ -21,6 +21,8 @@ type zsource struct {
 	weight float64
 	counts bool // counts is true for AGGREGATE COUNT, which treats every score as 1.
 	steps  int  // steps is the work of iterating over the input once.
+	// isFrozen is true if the input cannot change while its members are in use, so that they need no copies.
+	isFrozen bool
 }
 
 func (s *zsource) len() int {
@@ -36,7 +38,10 @@ func (s *zsource) each(f func(value.Scored) bool) {
 		var text [20]byte
 		s.set.Each(func(m value.Element) bool {
 			if m.IsInt {
-				m.Str = m.Append(text[:0])
+				return f(value.Scored{Score: s.weigh(1), Member: string(m.Append(text[:0]))})
+			}
+			if s.isFrozen {
+				return f(value.Scored{Score: s.weigh(1), Member: frozenString(m.Str)})
 			}
 			return f(value.Scored{Score: s.weigh(1), Member: string(m.Str)})
 		})
@@ -139,7 +144,7 @@ func parseZop(c *core.Call, i int, diff, store bool) (o zopOptions, ok bool) {
 }
 
 func readSource(c *core.Call, s *zsource, key []byte) bool {
-	s.weight = 1
+	s.weight, s.isFrozen = 1, elements.ReadsFrozenView(c)
 	rec, found := c.Lookup(key)
 	switch {
 	case !found:

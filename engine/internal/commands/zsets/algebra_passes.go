@@ -2,6 +2,7 @@ package zsets
 
 import (
 	"math"
+	"unsafe"
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
@@ -13,6 +14,9 @@ import (
 // probedSourcesMax is the most inputs of a union that is computed in passes, because every pass looks up each member in
 // all other inputs.
 const probedSourcesMax = 8
+
+// frozenString returns b as a string without a copy. REQUIRES: b does not change while the string is in use.
+func frozenString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // estimate returns upper bounds on the members of the result, and on the memory in which they are built and sorted.
 func (op zsetOp) estimate(sources []zsource) (countMax, bytes int) {
@@ -40,7 +44,7 @@ func (op zsetOp) replyInPasses(c *core.Call, o *zopOptions, countMax int) {
 	}}
 	n := sorter.Plan(c, countMax)
 	nested := o.beginReply(c, n)
-	sorter.Each(0, n, func(m *elements.Ranked) { o.replyMember(c, string(m.Text.Str), m.Number, nested) })
+	sorter.Each(0, n, func(m *elements.Ranked) { o.replyMember(c, frozenString(m.Text.Str), m.Number, nested) })
 }
 
 // eachInUnion visits each member with the first input that has the member. The scores are combined in the same order
