@@ -1,11 +1,8 @@
 package resp
 
 import (
-	"bufio"
-	"bytes"
-
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/hops"
 )
 
 // A command with engine.JoinRelay visits several shards in steps called hops. Each shard's reply names the next hop
@@ -27,15 +24,10 @@ func (call *forwardedCall) beginRelay() {
 // takeHop advances a command that visits several shards in sequence. If the shard's reply in message names the next
 // step (hop) instead of a final result, takeHop prepares the call for that step and returns true.
 func (call *forwardedCall) takeHop(message []byte) bool {
-	if call.hop == nil || !bytes.HasPrefix(message, []byte("*5\r\n+"+engine.HopWord+"\r\n")) {
+	if call.hop == nil || !hops.IsHop(message) {
 		return false
 	}
-	v, err := client.ReadReply(bufio.NewReader(bytes.NewReader(message)), 0)
-	if err != nil {
-		panic("resp: a hop can't be read: " + err.Error()) // wire.Scanner has read it before
-	}
-	e := v.Elems
-	*call.hop = engine.Hop{Part: int(e[1].Int), Writes: e[2].Int != 0, Repeats: e[3].Int != 0, State: []byte(e[4].Str)}
+	*call.hop = hops.Read(message)
 	// A write has had an effect by now: if the rest fails, its outcome is unknown.
 	call.once, call.reads, call.ran = nil, call.hop.Repeats, call.cmd.kind == kindWrite
 	call.pause, call.until = 0, 0

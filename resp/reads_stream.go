@@ -3,6 +3,7 @@ package resp
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/resp/internal/hops"
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
 )
 
@@ -49,7 +50,7 @@ func (f *forwardSession) beginRelay() bool {
 		return false
 	}
 	c, call := f.conn, f.calls[0]
-	isRewritten := call.hop != nil || len(call.after) > 0 || call.sofar != nil ||
+	isRewritten := call.hop != nil && hops.IsHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
 		call.cmd.needsCursors(c.sock, call.args)
 	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
 		return false

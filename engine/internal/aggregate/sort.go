@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 )
@@ -162,6 +163,12 @@ func (s *sorter) rows() []*Row {
 
 func (s *sorter) append(dst []byte) []byte {
 	dst = appendInt(s.bound.append(dst), len(s.kept))
+	// A growing slice would leave several times its size as garbage. An encoded row is smaller than the row in memory.
+	size := 0
+	for _, row := range s.kept {
+		size += row.size()
+	}
+	dst = slices.Grow(dst, size)
 	for i := 0; i < len(s.kept) && s.spend(s.kept[i].size()/unitBytes); i++ {
 		dst = AppendRow(dst, s.kept[i])
 	}

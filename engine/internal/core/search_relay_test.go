@@ -392,3 +392,55 @@ func TestCopiesOfDefinitionsAreSmall(t *testing.T) {
 		t.Error("the copy keeps a definition")
 	}
 }
+
+// The content of these results is too large to be kept, so each shard loads most documents twice.
+func TestLargeSearchOverShardsRespectsFreeMemory(t *testing.T) {
+	s := newSearching(t)
+	a, b, body := s.all[0], s.all[1], strings.Repeat("x", 1<<20)
+	s.apply(a, (*engine.BatchWriter).Cut)
+	s.want(a, 0, "FT.CREATE i SCHEMA n NUMERIC", "OK")
+	s.begin(engine.PartOf(engine.SlotOf([]byte("b"))), b)
+	s.endMove()
+	key := func(i int) string { return fmt.Sprintf("{%c}%d", "aab"[i%3], i) }
+	for i := range 27 {
+		s.run(s.all[i%3/2], 0, append(words(fmt.Sprintf("HSET %s n %d body", key(i), i)), []byte(body+key(i))))
+	}
+	a.SetLimit(engine.MemoryLimit{Bytes: 1 << 20})
+	search := func(count int) (v transcript.Value) {
+		hop := engine.FirstHop(engine.Lookup([]byte("FT.SEARCH")))
+		for _, e := range []*engine.Engine{a, b} {
+			for e.Maintain(16) {
+			}
+			args := hop.Wrap(words(fmt.Sprint("FT.SEARCH i * SORTBY n RETURN 1 body LIMIT 0 ", count)))
+			out, view := &streamedRecorder{transcript.Recorder{Version: 2}}, e.ReadView(0)
+			view.View(0, engine.Lookup(args[0]), args, s.nowMs, out)
+			view.Release()
+			if v = out.Take()[0]; len(v.Elems) != 5 {
+				break
+			}
+			hop = engine.Hop{Part: int(v.Elems[1].Int), State: v.Elems[4].Str}
+		}
+		return v
+	}
+	if v := search(27); !strings.Contains(string(v.Str), "too large to be joined") {
+		t.Errorf("a full node has passed on 18 MiB: got %q and %d elements", v.Str, len(v.Elems))
+	}
+	v := search(15)
+	if len(v.Elems) != 31 {
+		t.Fatalf("got %q and %d elements", v.Str, len(v.Elems))
+	}
+	for i := range 15 {
+		if string(v.Elems[1+2*i].Str) != key(i) || string(v.Elems[2+2*i].Elems[1].Str) != body+key(i) {
+			t.Errorf("hit %d is not %s with its body", i, key(i))
+		}
+	}
+}
+
+// streamedRecorder makes a handler behave as it does for a streamed reply.
+type streamedRecorder struct{ transcript.Recorder }
+
+func (r *streamedRecorder) BulkInPieces(_ int, write func(emit func([]byte))) {
+	var all []byte
+	write(func(piece []byte) { all = append(all, piece...) })
+	r.Bulk(all)
+}

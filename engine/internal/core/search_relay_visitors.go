@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/search"
 	searchwords "github.com/laurocaetano/foxtail/engine/search/words"
 )
@@ -96,6 +97,10 @@ type searched struct {
 	// In result, a hit from another shard has a negative Part, and its content is loaded[-1-Part].
 	result search.Result
 	loaded []loadedHit
+	// own has the content of this shard's hits, and reload loads the rest of them (see searchRun.load).
+	own    []loadedHit
+	reload func(i int) *loadedHit
+	taken  int // taken counts the hits of this shard that content has returned.
 }
 
 func visitSearch(c *Call, v *visit) bool {
@@ -115,20 +120,18 @@ func visitSearch(c *Call, v *visit) bool {
 		counts, err := s.Count(request)
 		found.counts.Add(counts)
 		found.counted, v.again = v.isLast, v.isLast
-		v.found = found.append(nil)
-		return !c.failed(err)
+		return !c.failed(err) && found.passOn(c, v)
 	}
 	if c.failed(found.add(s, request, v.isLast)) {
 		return false
 	}
 	if v.isLast {
-		replyResults(c.Reply, request, found.result.Total, len(found.loaded), func(i int) {
-			replyHit(c.Reply, request, &found.loaded[i])
+		replyResults(c.Reply, request, found.result.Total, len(found.result.Hits), func(i int) {
+			replyHit(c.Reply, request, found.content(i))
 		})
 		return false
 	}
-	v.found = found.append(nil)
-	return true
+	return found.passOn(c, v)
 }
 
 // add runs the search on this shard, merges its hits into f, and loads the content of the best hits. On the last
@@ -141,43 +144,55 @@ func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error
 	if f.result = request.Merge(f.result, own); isLast {
 		f.result.Hits = request.Page(f.result.Hits)
 	}
-	hits, before := f.result.Hits, f.loaded
-	isElsewhere := func(h search.Hit) bool { return h.Part < 0 }
-	here, _, err := s.load(request, slices.DeleteFunc(slices.Clone(hits), isElsewhere), false)
-	if err != nil {
-		return err
-	}
-	f.loaded = make([]loadedHit, len(hits))
-	for i, hit := range hits {
-		if hit.Part < 0 {
-			f.loaded[i] = before[-1-hit.Part]
-		} else {
-			f.loaded[i], here = here[0], here[1:]
-		}
-		f.loaded[i].score = hit.Score
-	}
-	return nil
+	here := slices.DeleteFunc(slices.Clone(f.result.Hits), func(h search.Hit) bool { return h.Part < 0 })
+	_, isStreamed := s.c.Reply.(replies.Streamer)
+	f.own, f.reload, err = s.load(request, here, isStreamed)
+	return err
 }
 
-// append encodes the results for the next shard. The layout is: counted counts total n (key score isSet number (isSet
-// distance){d} text payload sortKey m content{m}){n}, where d is the number of the request's distances.
-func (f *searched) append(dst []byte) []byte {
-	dst = appendBytes(appendBool(dst, f.counted), f.counts.Append(nil))
-	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(f.result.Total)), uint64(len(f.loaded)))
+// content returns hit i with its content, which is valid until the next call. REQUIRES: i counts up from 0.
+func (f *searched) content(i int) (l *loadedHit) {
+	hit := &f.result.Hits[i]
+	if hit.Part < 0 {
+		l = &f.loaded[-1-hit.Part]
+	} else if f.taken++; f.taken <= len(f.own) {
+		l = &f.own[f.taken-1]
+	} else {
+		l = f.reload(f.taken - 1)
+	}
+	l.score = hit.Score
+	return l
+}
+
+// passOn encodes the results for the next shard, or replies with an error and returns false if they are too large. The
+// layout is: counted counts total n (key score isSet number (isSet distance){d} text payload sortKey m content{m}){n},
+// where d is the number of the request's distances.
+func (f *searched) passOn(c *Call, v *visit) bool {
+	const chunkBytes = 256 << 10 // One growing slice would leave several times its size as garbage.
+	var chunks [][]byte
+	dst, room := appendBytes(appendBool(nil, f.counted), f.counts.Append(nil)), relayRoom(c)
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(f.result.Total)), uint64(len(f.result.Hits)))
 	for i, hit := range f.result.Hits {
 		dst = binary.AppendUvarint(appendBytes(dst, hit.Key), math.Float64bits(hit.Score))
 		dst = binary.AppendUvarint(appendBool(dst, hit.Sort.IsSet), math.Float64bits(hit.Sort.Number))
 		for _, d := range hit.Distances {
 			dst = binary.AppendUvarint(appendBool(dst, d.IsSet), math.Float64bits(d.Number))
 		}
-		l := &f.loaded[i]
+		l := f.content(i)
 		dst = appendOrNull(appendOrNull(appendBytes(dst, hit.Sort.Text), l.payload), l.sortKey)
 		dst = binary.AppendUvarint(dst, uint64(len(l.content)))
 		for _, text := range l.content {
 			dst = appendOrNull(dst, text)
 		}
+		if len(dst) > room {
+			c.Err(errRelayLarge)
+			return false
+		} else if len(dst) >= chunkBytes {
+			chunks, room, dst = append(chunks, slices.Clone(dst)), room-len(dst), dst[:0]
+		}
 	}
-	return dst
+	v.found = slices.Concat(append(chunks, dst)...)
+	return true
 }
 
 func (f *searched) read(d *payload, request *search.Request) {
