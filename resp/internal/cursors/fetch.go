@@ -29,6 +29,11 @@ type Waiter struct {
 	KeepAlive func()
 }
 
+// Await returns the receiver of a page for a request that finish completes with a reply to out.
+func Await(out Writer, finish func(reply func(engine.Reply))) Waiter {
+	return Waiter{Finish: func(reply func(Writer)) { finish(func(engine.Reply) { reply(out) }) }}
+}
+
 // fetch is a run of the command on a view, which loads a page or answers a question for a pinned view. The run is a
 // coroutine that is suspended while it waits for another shard.
 type fetch struct {
