@@ -129,8 +129,9 @@ func behind(v *view) []finding {
 		return nil
 	}
 	var lags []string
-	_, seconds := v.observing(Behind)
+	var seconds int64
 	for _, n := range nodes {
+		seconds = max(seconds, n.servingSeconds()) // Behind a narrow link, a node cannot tell that lag is the cause.
 		missing := int64(0)
 		for _, g := range v.groups {
 			if one := g.voter(n); one.fault == isBehind {

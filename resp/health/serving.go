@@ -127,7 +127,7 @@ func (n *Node) observed(v *view) Outage {
 	switch {
 	case !n.reportsServing():
 		n.observedByOlder(&o, v, isOwn)
-	case isOwn:
+	case isOwn, n.observes(Loading) && n.Fields["serving_shard_"+v.shard] == "": // A new node knows no shards yet.
 		o.Reads, o.Writes = causeOf(n.Fields["serving_reads"]), causeOf(n.Fields["serving_writes"])
 		o.Seconds = n.servingSeconds()
 	default:
