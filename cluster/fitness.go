@@ -184,8 +184,12 @@ func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time
 // learner of group 0 may also be the leader of a shard, which would then not learn of database moves.
 func (ls *leadership) missedMembers(g *group, number uint64) handicaps {
 	isMissed := func(member uint64) bool { return ls.misses(g, number, member) }
+	// A new member counts before it is in the configuration, because only a leader that reaches the member adds it.
+	isMissedLearner := func(r NodeRecord) bool {
+		return ls.meta.holds(g.id, &r) && !slices.Contains(g.conf.GetVoters(), r.Number) && isMissed(r.Number)
+	}
 	return missesVoter.when(slices.ContainsFunc(g.conf.GetVoters(), isMissed)) |
-		missesLearner.when(slices.ContainsFunc(g.conf.GetLearners(), isMissed))
+		missesLearner.when(slices.ContainsFunc(ls.meta.Nodes, isMissedLearner))
 }
 
 // misses reports whether the node with the given number cannot reach member, although another voter reaches member

@@ -105,3 +105,17 @@ func TestLeaderWithOneNarrowAndOneDelayedLinkServesItsQuorum(t *testing.T) {
 		s.requireService(leader, followers[2], followers[3])
 	})
 }
+
+// A new member is cut off from the leader only. That leader never adds the member, so another voter must take over.
+func TestLeaderThatMissesANewMemberGivesWay(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 4}, func(s scenario) {
+		leader, replaced := s.leader(1), s.nodesOf(1, "learner")[0]
+		replaced.crash(false)
+		s.faults.cutPaths(replaced, true, true, leader)
+		replaced.wipe()
+		s.until("the new member serves", livenessLimit, func() bool {
+			return replaced.ready() && replaced.node.MayServe()
+		})
+		s.connect(replaced).expect(history.OK, "SET", "key", "value")
+	})
+}
