@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // TestAmplification sends requests that make much work or memory out of few bytes, for every row of the command table.
@@ -22,14 +22,11 @@ import (
 // of a command. A probe judges each one from outside the meters. The test does not run under the race detector, which
 // changes CPU times tenfold.
 //
-// The slow tier adds ten times the size, where a single walk through one key exceeds the time between two yields.
-// One row runs by -run 'TestAmplification/1x/^sort$', and -seed chooses other options.
+// At ten times the size, a single walk through one key exceeds the time between two yields.
+// With TEST_LONG=1, one row runs by -run 'TestAmplification/1x/^sort$', and -seed chooses other options.
 func TestAmplification(t *testing.T) {
-	scales := []int{1}
-	if testmain.IsLong() {
-		scales = append(scales, 10)
-	}
-	for _, scale := range scales {
+	tier.Slow(t)
+	for _, scale := range []int{1, 10} {
 		t.Run(fmt.Sprint(scale, "x"), func(t *testing.T) {
 			a := newAmplifier(t, scale)
 			for _, row := range Commands() {
