@@ -325,3 +325,31 @@ func FuzzRecords(f *testing.F) {
 		}
 	})
 }
+
+// The header of a record without an index ends in zeros. If the power goes before the header's second sector is
+// written, the header is valid nevertheless, and the record must count as unfinished instead of damaged.
+func TestUnwrittenSectorIsRecognizedInsideAHeader(t *testing.T) {
+	straddled := 0
+	for size := 8; size <= sectorBytes; size += 8 {
+		m := NewMemFS()
+		l, _, err := Open(m, "d", smallOptions())
+		must(t, err)
+		must(t, appendSynced(l, 1, strings.Repeat("x", size)))
+		s, off := l.active(), l.active().used
+		if sectorFrom(off+1) >= off+recordHeader {
+			continue
+		}
+		straddled++
+		must(t, l.SetMeta(1, []byte("meta")))
+		must(t, l.Append([]Update{{Group: 1, Entries: []*raftpb.Entry{
+			entry(2, 1, strings.Repeat("y", sectorBytes)), entry(3, 1, "z")}}}))
+		must(t, write(s.file, sectorFrom(off+1), 0, sectorBytes))
+		m.Kill()
+		if _, rec, err := Open(m, "d", smallOptions()); err != nil || rec.Torn != nil {
+			t.Errorf("a header at %d: %v, and %v may be lost", off, err, rec.Torn)
+		}
+	}
+	if straddled == 0 {
+		t.Error("no header crossed the end of a sector")
+	}
+}

@@ -501,8 +501,9 @@ func (sc *scanner) next(off int64, chain uint32) (h header, ok bool, reason stri
 func (sc *scanner) unwritten(off int64) (unwritten, valid bool) {
 	end := off + recordHeader
 	h, valid := decodeHeader(sc.bytes(off, recordHeader), sc.s.salt, off)
+	// A header without an index ends in zeros, so it can be valid although its second sector was never written.
 	if valid {
-		off, end = sectorFrom(off+recordHeader), off+recordHeader+int64(h.length)
+		off, end = sectorFrom(off+1), off+recordHeader+int64(h.length)
 	}
 	unwritten = end > sc.s.size
 	for ; off < end && !unwritten && !h.sparse; off = sectorFrom(off + 1) {
