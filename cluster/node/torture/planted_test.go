@@ -17,7 +17,7 @@ var visible = []struct {
 	says    string
 	args    string
 }{
-	{"follower-read", `L[12]: `, ""},
+	{"follower-read", `L[12]: |L9: a read lacks`, ""},
 	{"leader-read", `L[12]: `, "--faults wake-alone"},
 	{"ack-before-sync", `L[1234]: |lost|corrupted|waiting for`, "--mode always --faults kill-all,kill-majority,kill-leader"},
 	{"unknown-as-failed", `L[1234]: `, "--faults kill-leader,cut-leader,pause-leader"},
