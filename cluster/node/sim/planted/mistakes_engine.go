@@ -89,7 +89,7 @@ var inEngine = []Mistake{
 	}},
 
 	// Deliberate bugs in the replicated state machine.
-	{"snapshot-drops-key", true, "the state of node|is not what the database was", []change{
+	{"snapshot-drops-key", true, "the state of node|is not what the database was|the stream has no entry", []change{
 		{core, "blockWriter.database", `uint64(space.Len()))
 			b.block(blockDatabase, space.AppendDeletions(head), nil)
 			space.Each(func(rec keyspace.Record) bool {`, `uint64(max(1, space.Len())-1))
