@@ -178,3 +178,18 @@ func TestOldEntryMayPrecedeTheMarkerOfALoss(t *testing.T) {
 		t.Errorf("the old entry never took effect: %v", outcomes)
 	}
 }
+
+// The disk of a new node fills before the node is admitted. The node stops, and joins once it has room.
+func TestNewNodeWithAFullDiskJoinsLater(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 4}, func(s scenario) {
+		p := s.nodesOf(1, "learner")[0]
+		p.crash(false)
+		p.wipe()
+		s.until("the new node runs", healLimit, func() bool { return p.node != nil })
+		s.faults.fill(p, 0, 0)
+		s.until("the new node stops", healLimit, func() bool { return p.node == nil })
+		s.requireService(s.faults.others(p)...)
+		s.faults.release()
+		s.until("the new node serves", settleLimit, func() bool { return p.ready() && p.node.MayServe() })
+	})
+}
