@@ -151,8 +151,12 @@ func (q *quorum) correctClocks() (wasWrong bool) {
 }
 
 // isSound reports whether a healed node counts towards a quorum. A node whose disk has lost acknowledged entries does
-// not count, because safety forbids it to vote for a candidate that may lack those entries too.
-func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lost) == 0 }
+// not count, because safety forbids it to vote for a candidate that may lack those entries too. Neither does a
+// removed node that still has its vote, because no node may elect it.
+func (p *proc) isSound() bool {
+	isListed := slices.ContainsFunc(p.stats.Members, func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number })
+	return p.member() && isListed && !p.leaving && len(p.node.Lost) == 0
+}
 
 // voters returns the nodes of the quorum that must serve clients.
 func (q *quorum) voters() []*proc {

@@ -193,3 +193,18 @@ func TestNewNodeWithAFullDiskJoinsLater(t *testing.T) {
 		s.until("the new node serves", settleLimit, func() bool { return p.ready() && p.node.MayServe() })
 	})
 }
+
+// A follower is removed while the leader cannot reach the other follower, so the removed node keeps its vote. The two
+// followers are no healthy quorum, and service returns when the two remaining members reach each other.
+func TestRemovedVoterCompletesNoQuorum(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, removed, other := s.voters(1)
+		s.cutOff(other)
+		s.runFor(time.Second)
+		done := func(err error) { s.trace.add(removed.i, "remove", "%v", err) }
+		leader.post(func() { leader.node.RemoveMember(removed.stats.NodeID, done) })
+		s.until("the node is no longer sound", healLimit, func() bool { return removed.member() && !removed.isSound() })
+		s.faults.release()
+		s.requireService(leader, other)
+	})
+}
