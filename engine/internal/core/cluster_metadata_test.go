@@ -114,3 +114,25 @@ func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 		t.Errorf("restored: version %d after %d", c.Version, flushed.Version)
 	}
 }
+
+// The first shard loses entries, so its next change has a lower index than the change that another shard has copied.
+func TestChangeAfterLostEntriesReachesOtherShards(t *testing.T) {
+	other := newNode(t)
+	for _, change := range []struct {
+		user        string
+		term, index uint64
+	}{{"lost", 1_800_000_000_000, 900_000}, {"new", 1_800_000_000_001, 50}} {
+		first := newNode(t)
+		var b BatchWriter
+		b.SetUser(change.user, nil, []string{"on"})
+		b.SetLevel(6)
+		entry := Entry{Index: change.index, Term: change.term, UnixMs: 1, Seed: 1, Data: b.Bytes()}
+		if err := first.e.Apply(entry, oneReply{Discard}); err != nil {
+			t.Fatal(err)
+		}
+		other.take(first.e.Shared())
+	}
+	if other.e.User("new") == nil || other.e.User("lost") != nil {
+		t.Error("the other shard has kept the users of the lost history")
+	}
+}
