@@ -57,7 +57,9 @@ func contradiction(o outcomes, statements []statement) error {
 		}
 	}
 	for i, s := range statements {
-		if s.status.Reply.IsError() {
+		// A member that has not loaded its users shows its status only to local clients, and to those with a password.
+		isLoading := client.ReplyError(s.status.Reply.Str).Code() == "LOADING" && !s.ping.succeeded()
+		if s.status.Reply.IsError() && !isLoading {
 			return fmt.Errorf("A2: %s refuses RAFT STATUS PROBE: %v", o.nodes[i].Name, s.status)
 		}
 		if s.members == nil {
