@@ -154,8 +154,8 @@ func (q *quorum) correctClocks() (wasWrong bool) {
 // not count, because safety forbids it to vote for a candidate that may lack those entries too. Neither does a
 // removed node that still has its vote, because no node may elect it.
 func (p *proc) isSound() bool {
-	isListed := slices.ContainsFunc(p.stats.Members, func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number })
-	return p.member() && isListed && !p.leaving && len(p.node.Lost) == 0
+	isOwn := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
+	return p.member() && slices.ContainsFunc(p.stats.Members, isOwn) && !p.leaving && len(p.node.Lost) == 0
 }
 
 // voters returns the nodes of the quorum that must serve clients.
