@@ -31,8 +31,8 @@ type step struct {
 	limitS    int // well above the usual duration, so that a hung benchmark leaves time for the others
 }
 
-// published lists the benchmarks of the page. The most important ones come first, because a slow machine may not reach
-// the last ones.
+// published lists the benchmarks whose results -publish writes to docs/reference/benchmarks.md. They are ordered by
+// importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
 	{"replicated", 3, 800, false, 180},
 	{"applications", 3, 300, false, 330},

@@ -37,8 +37,9 @@ func (s subscriber) subscribeIfPermitted(names [][]byte) {
 	}
 }
 
-// inSteps calls step for the first names, and holds the request so that the others follow in later turns of the event
-// loop, as fast as the client reads the confirmations. A transaction cannot wait, and takes all steps at once.
+// inSteps passes channel names or patterns to step in batches, one batch per turn of the event loop, so that other
+// clients are served in between. The request pauses while the client does not read its confirmations. Inside MULTI,
+// step gets all names at once, because a transaction cannot be interrupted.
 func inSteps[T any](s subscriber, names []T, step func(subscriber, []T)) {
 	c, n := s.conn, len(names)
 	if !c.inExec {

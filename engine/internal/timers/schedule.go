@@ -24,7 +24,9 @@ const (
 type Keys struct {
 	NextMs     int64 // the first deadline after the time of the state, or Never
 	HasBacklog bool  // some keys or elements have expired, but are not removed yet
-	Count      int   // the number of keys that have a deadline, plus those with an element that has a deadline
+	// Count is the number of keys with a TTL, plus the number of hashes and sets in which a field or member has a TTL.
+	// A key of both kinds counts twice.
+	Count int
 }
 
 // Add includes a keyspace in the summary. stateMs is the time of the state.

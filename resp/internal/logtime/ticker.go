@@ -6,7 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Node is what a Ticker needs from the server.
+// Node is the interface through which a Ticker reads the server's clocks and pending expiry times, and proposes the
+// empty log entries (ticks) that make keys expire.
 type Node interface {
 	// Now returns the monotonic time and the wall clock time of the current turn.
 	Now() (mono time.Duration, unixMs int64)

@@ -49,8 +49,9 @@ func (p *Pacer) Begin(now time.Duration, expiring int) int {
 	return p.inFlight
 }
 
-// UsesReserve reports whether the next sweep must go into the space that the log reserves for a full disk. Such sweeps
-// have the maximum size, because small ones would use up the reserve, and reads of expiring keys would then fail.
+// UsesReserve reports whether the next sweep must go into the space that the log reserves for a full disk. Such a
+// sweep removes the maximum number of keys. Each sweep is one log entry, so many small sweeps would fill the reserved
+// space. No further expiry could then be logged, and reads of keys whose TTL has passed would fail.
 func (p *Pacer) UsesReserve() bool { return p.isDiskFull }
 
 // Applied records how long the proposed sweep took. The duration is 0 if the node has no clock.
