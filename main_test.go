@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine"
@@ -216,6 +217,17 @@ func TestSessionsAtOneOfThreeNodes(t *testing.T) {
 	t.Run("follower", func(t *testing.T) {
 		runSessions(t, server(c, 2, func(string) *harness.Node { return follower }), quick, nil)
 	})
+}
+
+// The leader is partitioned from its followers under load, and foxtail torture checks the histories of the clients.
+// The test mostly waits, so it runs beside the session scripts instead of in package torture.
+func TestPartitionOfTheLeaderPreservesLinearizability(t *testing.T) {
+	t.Parallel()
+	out, err := child.Command(harness.Binary(t), "torture", "--dir", t.TempDir()+"/data",
+		"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "cut-leader").CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("PASS")) {
+		t.Errorf("%v\n%s", err, out)
+	}
 }
 
 // The Go client against real nodes, one of which dies.

@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -223,6 +224,7 @@ func TestSingleVoterLeadsFromTheFirstTurn(t *testing.T) {
 // A message of many megabytes goes in pieces, between which heartbeats pass:
 // no follower loses its leader.
 func TestBigValuesDoNotStopHeartbeats(t *testing.T) {
+	tier.Medium(t)
 	c := newTestCluster(t, 10, 3, nil)
 	term := c.leader().n.groups.all[1].term
 	c.net.delay = 5 * time.Millisecond // a socket buffer per 5 ms: 200 MB/s

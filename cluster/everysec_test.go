@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -39,7 +40,7 @@ func TestEverySecLosesAtMostOneSecondOfWrites(t *testing.T) {
 	}{{"a node alone", 1, 1, 80}, {"the leader of three", 3, 1, 600}, {"two of three", 3, 2, 80}, {"all of three", 3, 3, 80}} {
 		t.Run(test.name, func(t *testing.T) {
 			lost := 0
-			for seed := range uint64(4) {
+			for seed := range tier.Sample[uint64](2, 4) {
 				lost += losesASecond(t, seed, test.nodes, test.hang, test.least)
 			}
 			if lost == 0 && test.hang == test.nodes {

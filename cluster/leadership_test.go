@@ -48,6 +48,7 @@ func TestLeaderWithAPoorNetworkHandsOverOnce(t *testing.T) {
 
 // The links between the followers are idle, so they look faster than the leader's links, although all are equal.
 func TestLeadershipDoesNotCircleWhenAllLinksAreSaturated(t *testing.T) {
+	tier.Medium(t)
 	c := newTestCluster(t, 802, 3, nil)
 	term := c.term()
 	c.net.rate = 20_000
@@ -58,6 +59,7 @@ func TestLeadershipDoesNotCircleWhenAllLinksAreSaturated(t *testing.T) {
 }
 
 func TestSlowFollowerDoesNotMoveTheLeadership(t *testing.T) {
+	tier.Medium(t)
 	c := newTestCluster(t, 803, 3, nil)
 	term := c.term()
 	c.net.rateTo = map[string]int{c.node(3).addr.Bus(): 20_000}
@@ -82,6 +84,7 @@ func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
 // The member answers the pings of all nodes, but its messages would arrive at no leader in time. One handover may be
 // necessary to find out whose link is at fault.
 func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
+	tier.Medium(t)
 	for name, degrade := range map[string]func(c *testCluster, d *testNode){
 		"it cannot dial": func(c *testCluster, d *testNode) {
 			c.net.dialsFrom = map[string]time.Duration{d.addr.Bus(): time.Hour}
@@ -106,6 +109,7 @@ func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 
 // Both followers remember that they were slow as the leader, although their links have recovered since.
 func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
+	tier.Medium(t)
 	c := newTestCluster(t, 806, 3, nil)
 	for range 3 {
 		old, began := c.leader(), c.net.now
@@ -120,6 +124,7 @@ func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
 
 // The link is wide enough for acknowledgements, so only the follower that forwards writes sees a delay.
 func TestCongestedForwardingMovesTheLeadershipOnce(t *testing.T) {
+	tier.Medium(t)
 	for _, isLeaderNarrow := range []bool{true, false} {
 		c := newTestCluster(t, 807, 3, nil)
 		term, writer := c.term(), c.node(2)

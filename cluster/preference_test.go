@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // stableTest is Config.StableTicks of these tests, as a duration.
@@ -194,6 +196,7 @@ func TestNodeThatKeepsFailingNeverLeads(t *testing.T) {
 
 // A preferred node gets no leadership while it has one of these problems, and gets it when the problem has ended.
 func TestUnhealthyNodeIsNotPreferred(t *testing.T) {
+	tier.Medium(t)
 	setLink := func(d *testNode, isCut bool, others ...int) {
 		for _, i := range others {
 			if d.c.net.heal(d.addr.Bus(), d.c.node(i).addr.Bus()); isCut {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // stallable returns a cluster with fast disks, whose writes and syncs all wait while testNode.delay is set.
@@ -52,6 +54,7 @@ func (c *testCluster) undisturbed(leader *testNode, term uint64, calls []*call) 
 
 // The stall ends on the followers first, whose disks must not be taken for faster ones.
 func TestSharedStallCausesNoElection(t *testing.T) {
+	tier.Medium(t)
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
 		c := stallable(t, 201, 3, mode)
 		l := c.leader()

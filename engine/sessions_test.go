@@ -12,6 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/redistest"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
@@ -86,6 +87,7 @@ func TestSessionScriptsGiveSameStateOnTwoEngines(t *testing.T) {
 
 // What redis-server answers is what the scripts say, where it is installed.
 func TestSessionScriptsMatchRedis(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel() // it waits for real time to pass
 	if *rewrite {
 		t.Skip("rewriting")

@@ -14,6 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/clearance"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // usersChange is a change of users, with the user and the password that the client presents.
@@ -266,7 +267,7 @@ func wordsOf(cmd *command) []string {
 // at a node that received the change first. A few commands meet every combination of path, state and change. Every
 // command of the table meets one combination, and in the slow tier every path and change, with the states in rotation.
 func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
-	everywhere := []string{"get", "set", "config|get"}
+	everywhere := tier.Sample([]string{"get"}, []string{"get", "set", "config|get"})
 	if testmain.IsLong() {
 		everywhere = append(everywhere, "blpop", "eval_ro", "subscribe", "config|set", "acl|setuser")
 	}

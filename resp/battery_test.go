@@ -13,6 +13,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // attack is one way to harm others. The oracle is the same for all: the server
@@ -114,6 +115,7 @@ func battery() []attack {
 }
 
 func TestHostileClientsDoNotStarveOthers(t *testing.T) {
+	tier.Medium(t)
 	for _, a := range battery() {
 		t.Run(a.name, func(t *testing.T) {
 			if a.heavy && !testmain.IsLong() {

@@ -14,6 +14,7 @@ import (
 	nodes "github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
@@ -21,7 +22,8 @@ func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
 // Random databases go from a redis-server to Foxtail and on to another redis-server, as files and as replication
 // streams, and are the same there. A soak run takes a thousand, from -differ-seed on.
 func TestRandomDatabasesRoundTripThroughRedis(t *testing.T) {
-	count := tierSize(3, 20, 1000)
+	tier.Medium(t)
+	count := tier.Size(3, 20, 1000)
 	first, last := newDataServer(t), newDataServer(t)
 	node := nodes.Start(t, 1, "--appendonly", "no").Nodes[0]
 	here, err := nodes.Dial(node.Addr())

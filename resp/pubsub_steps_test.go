@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/resp/internal/input"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
@@ -79,6 +80,7 @@ func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
 }
 
 func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
+	tier.Medium(t)
 	var hub pubsub.Hub
 	var others pubsub.Others
 	c := hub.NewClient(nil)

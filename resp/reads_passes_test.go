@@ -4,10 +4,13 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // On a full node, these reads visit their input several times instead of building their results.
 func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
+	tier.Medium(t)
 	for _, kind := range []struct {
 		fill  string
 		reads []string

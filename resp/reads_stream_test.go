@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // streamingNode is a node with so little free memory that it streams replies of more than 1 MB.
@@ -50,6 +51,7 @@ func mgetReply(n int) string {
 }
 
 func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
+	tier.Medium(t)
 	for _, kind := range []struct {
 		first, add string // add has a number and a long text
 		reads      []string

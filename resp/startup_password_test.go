@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // Two special values of requirepass in these tests. noPassword also stands for a user that needs no password.
@@ -307,7 +308,7 @@ func (m *passwordModel) start(now, node int, line string) {
 // Random sequences of rotations, file edits, restarts, joins and restores leave the passwords that the model has.
 func TestPasswordsAgreeWithModel(t *testing.T) {
 	passwords := []string{noPassword, "a", "b", "c", "d"}
-	for seed := range uint64(12) {
+	for seed := range tier.Sample[uint64](3, 12) {
 		r := rand.New(rand.NewPCG(seed, 59))
 		c := newPasswordCluster(t)
 		m := &passwordModel{valid: []string{noPassword}, lostAt: map[string]int{}, revoked: map[string]bool{}}

@@ -11,6 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/cause"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // waitCase brings a request into one wait, and says how the request must end. The expected replies are written down
@@ -199,7 +200,9 @@ func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 			if len(triggers[event]) == 0 {
 				t.Fatalf("the event %v has no trigger", event)
 			}
-			for _, path := range []waitPath{pathLocal, pathBehind, pathForwarded, pathHTTP} {
+			paths := []waitPath{pathLocal, pathBehind, pathForwarded, pathHTTP}
+			// The default tier tries one path for each pair of a wait and an event.
+			for _, path := range tier.Sample([]waitPath{paths[(int(wait)+int(event))%len(paths)]}, paths) {
 				for _, by := range triggers[event] {
 					// A forwarded session is never forwarded again, and only the node of its client can kill it.
 					if slices.Contains(c.not, path) || path == pathForwarded && (c.isRemote || by.name == "kill") {

@@ -4,9 +4,12 @@ import (
 	"net"
 	"net/http"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 func TestPprofShowsProfilesButNoCommandLine(t *testing.T) {
+	tier.Medium(t)
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // TestFullDiskRefusesEntriesTakesVotesAndHeals fills the disk.
@@ -209,6 +211,7 @@ func TestIdleGroupDoesNotPinOldSegments(t *testing.T) {
 }
 
 func TestLargeEntriesRoundTrip(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	opt := Options{TailBytes: 1}
 	l, _, err := Open(OS, dir, opt)

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 func (t *deadlineTree) has(it deadlineItem) bool {
@@ -24,6 +26,7 @@ func (n *deadlineNode) nodes() int {
 
 // The tree holds the items of a sorted list, in few nodes, whichever items come and go.
 func TestDeadlineTreeMatchesSortedList(t *testing.T) {
+	tier.Medium(t)
 	const size = 12_000 // three levels
 	compare := func(a, b deadlineItem) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.ref(), b.ref())) }
 	r := rand.New(rand.NewPCG(1, 2))

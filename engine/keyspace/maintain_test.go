@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"unsafe"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // A full cache whose values become larger leaves free slots in the old size class, while its size stays the same.
@@ -50,6 +52,7 @@ func TestIndexShrinksWithTheKeys(t *testing.T) {
 
 // Pages of tiny records share the spans of Go's allocator, which can reuse only the memory of whole spans.
 func TestCompactionOfTinyRecordsFreesWholeSpans(t *testing.T) {
+	tier.Medium(t)
 	const keys = 200_000
 	s := New([4]uint64{1, 2, 3, 4})
 	for i := range keys {

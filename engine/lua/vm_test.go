@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // plainHost answers every command with its arguments.
@@ -99,6 +100,7 @@ func TestScriptsReturnExpectedResults(t *testing.T) {
 // TestBudgetsStopRunawayScriptsDeterministically runs scripts that would never end, or fill the memory: each is
 // stopped, and at the same point on a machine with another history.
 func TestBudgetsStopRunawayScriptsDeterministically(t *testing.T) {
+	tier.Medium(t)
 	vm, used := New(), New()
 	eval(used, `return cjson.encode({1,2,{a=tostring({})}})`)
 	const steps, memory = string(abortSteps), string(abortMemory)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 func TestWhiteSpaceSeparatesWords(t *testing.T) {
@@ -109,6 +111,7 @@ func runCounting(t testing.TB, parts []*Index, line string, oldLimits bool) (res
 }
 
 func TestLongFiltersAndPatternsTakeLinearWork(t *testing.T) {
+	tier.Medium(t)
 	const options = " WITHSCORES DIALECT 2 LIMIT 0 20"
 	patterns := []string{"pa*", "*end", "*rt*", "w'p*d'", "`\"$p\"* | pa*` PARAMS 2 p x"}
 	var before []int

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // shape is a kind of index, of which the heap is measured.
@@ -82,6 +84,7 @@ func liveHeap() int64 {
 }
 
 func TestAccountedMemoryApproximatesHeap(t *testing.T) {
+	tier.Medium(t)
 	const noise = 24 << 10 // of the runtime and of package testing
 	for n, s := range shapes {
 		order := rand.New(rand.NewPCG(1, 2)).Perm(s.count)

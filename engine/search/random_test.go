@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
-func seeds() uint64 { return tier.Size[uint64](4, 16, 200) }
+func seeds() uint64 { return tier.Size(tier.Sample[uint64](2, 4), 16, 200) }
 
 // world makes random documents and requests for one of a few definitions.
 type world struct {
@@ -389,6 +389,7 @@ func TestFrozenCopiesNeverChange(t *testing.T) {
 
 // Sets change their form, and queries cross blocks, only with many documents.
 func TestQueriesSpanMultipleBlocks(t *testing.T) {
+	tier.Medium(t)
 	const keys = 2*blockSize + 500
 	f := newFixture(t)
 	for i := range keys {

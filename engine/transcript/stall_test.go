@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // stalling is a bare engine that is slow as a server on a busy machine is: time passes before some commands.
@@ -61,6 +62,7 @@ func checkStalls(f *File) error {
 
 // A script that would fail now and then on a busy machine fails here each time.
 func TestScriptsBearAStall(t *testing.T) {
+	tier.Medium(t)
 	if checkStalls(parse(t, "> SET k v PX 100\nOK\n> EXISTS k\n(integer) 1\n")) == nil {
 		t.Error("a script that needs a fast machine passes")
 	}

@@ -7,13 +7,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
 // Snapshots and accounted memory show the deadlines as a sorted set, whatever form they have in memory.
 func TestDeadlinesEqualSortedSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for round := range 24 {
+	for round := range tier.Sample(8, 24) {
 		w := &Workspace{Config: &Config{Limits: DefaultLimits(), Seed: *testSeed(r)}}
 		limits := &w.Config.Limits
 		limits.ZsetMaxListpackEntries, limits.HashMaxListpackEntries, limits.SetMaxListpackEntries = 20, 60, 60

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // observed returns all that replies and snapshots can show of a table.
@@ -23,6 +25,7 @@ func observed(table *fieldTable, seed uint64) []byte {
 }
 
 func TestFlatTableEqualsOneSegment(t *testing.T) {
+	tier.Medium(t)
 	r, w := rand.New(rand.NewPCG(1, 2)), &Workspace{Config: &Config{}}
 	lengths, flats := []int{0, 1, 5, 5, 20, 126, 127, 128, entryInlineMax + 1, flatBytesMax}, 0
 	for round := range 200 {

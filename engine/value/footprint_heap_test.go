@@ -109,6 +109,7 @@ func heapPerKey(add func(change) Stored, count, length, totalBytes int) (int, ke
 }
 
 func TestCollectionsAreCompact(t *testing.T) {
+	tier.Medium(t)
 	counts, lengths := []int{4, 600, 1, 9, 20, 65, 130, 200, 400, 3000}, []int{100, 10, 36, 600}
 	for _, shape := range heapShapes {
 		for _, length := range lengths[:tier.Size(1, 4, 4)] {
@@ -131,6 +132,7 @@ func TestCollectionsAreCompact(t *testing.T) {
 
 // The first two limits are 1.2 times the memory of Redis 8.8 for such hashes. The third hash is a small table.
 func TestHashesWithDeadlinesAreCompact(t *testing.T) {
+	tier.Medium(t)
 	for _, c := range []struct{ count, length, limit int }{{5, 20, 434}, {20_000, 20, 1_980_000}, {4, 100, 900}} {
 		heap, obj := heapPerKey(heapShapes[1].add, c.count, c.length, 5_000_000)
 		estimate := footprint.OfBytes(16) + footprint.ObjectOverhead + obj.(*timedValue).Footprint()

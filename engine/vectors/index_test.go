@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // groups makes vectors that lie around centres.
@@ -260,6 +262,7 @@ func TestLargeIndex(t *testing.T) {
 }
 
 func TestReplacingAllVectorsReusesSlots(t *testing.T) {
+	tier.Medium(t)
 	const n = 1500
 	g := newGroups(5, 10, 16, 0.7)
 	x := settle(t, g.fill(t, g.index(Bytes, 8), n))

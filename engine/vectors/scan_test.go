@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 func trueDistance(m Metric, a, b []float32) float64 {
@@ -117,6 +119,7 @@ func TestBitsTie(t *testing.T) {
 
 // The second store has the same vectors in other slots, with holes, and once had others of extreme lengths.
 func TestSignsFindTheNearestInAnySlots(t *testing.T) {
+	tier.Medium(t)
 	const n, queries, dim, count = 2000, 12, 64, 10
 	place := rand.New(rand.NewPCG(4, 4)).Perm(n)
 	var half, otherHalf Bitmap

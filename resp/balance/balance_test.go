@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // seed is fixed, as the bounds of these tests hold for nearly all loads and not for all: with 64 equal parts on ten
@@ -69,7 +70,7 @@ func check(t *testing.T, shards []Shard, dbs []Database) (moves []Move) {
 // load permit even loads.
 func TestPlanBalancesClustersOfManySizes(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 1))
-	for machines := 3; machines <= 300; machines += 3 * (1 + machines/20) {
+	for machines := 3; machines <= tier.Sample(90, 300); machines += 3 * (1 + machines/20) {
 		shards := newShards(machines / 3)
 		var dbs []Database
 		for i := range 30 * len(shards) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 func TestBlockingTimeoutIsParsedFromCommand(t *testing.T) {
@@ -181,6 +182,7 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 
 // Without a reason to wait, Timeout ends a call.
 func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
 	var calls sync.WaitGroup
@@ -204,6 +206,7 @@ func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
 
 // A read that takes longer than a node may be silent gets more time at the next one.
 func TestClientWaitsForASlowRead(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	p := startPeer(t, newPeerStore(), func(string) string {
 		time.Sleep(testQuiet * 3 / 2)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 func cpuTime(t testing.TB) time.Duration {
@@ -150,6 +152,7 @@ func TestDescriptorExhaustionWithoutSpareDoesNotSpin(t *testing.T) {
 }
 
 func TestIdleLoopDoesNotSpin(t *testing.T) {
+	tier.Medium(t)
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		for range 50 {
@@ -170,6 +173,7 @@ func TestIdleLoopDoesNotSpin(t *testing.T) {
 
 // The heap that an idle connection costs.
 func TestIdleMemory(t *testing.T) {
+	tier.Medium(t)
 	const clients = 5000
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < 2*clients+100 {

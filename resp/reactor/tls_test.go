@@ -12,6 +12,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // listenTLS listens with a certificate that no client checks.
@@ -198,6 +200,7 @@ func TestTLSRecordsCutAnywhere(t *testing.T) {
 
 // Plaintext, whole records and the end are reported although the socket is empty, but only while reading is on (R2).
 func TestTLSLevelTriggered(t *testing.T) {
+	tier.Medium(t)
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
 		p := connectTLS(t, r, l, client)
 		p.wire.hold = true

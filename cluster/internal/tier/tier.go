@@ -1,5 +1,5 @@
 // Package tier has shorthands for [testmain.IsLong], for the tests below cluster/. The same functions are in
-// engine/internal/testhelp/tier, because the two trees cannot share an internal package.
+// engine/internal/testhelp/tier and resp/internal/tier, because the trees cannot share an internal package.
 package tier
 
 import (
@@ -9,7 +9,27 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-// Slow skips a test in the default tier.
+// Medium skips a test in the default tier only. The function is for tests that exceed the time budget of that tier,
+// but are cheap enough for the race detector and for an emulated processor.
+func Medium(t testing.TB) {
+	t.Helper()
+	if IsDefault() {
+		t.Skip("medium tier: set TEST_LONG=medium")
+	}
+}
+
+// IsDefault reports whether the default tier is selected.
+func IsDefault() bool { return !testmain.IsLong() && os.Getenv("TEST_LONG") != "medium" }
+
+// Sample returns the parameter of a test for the default tier, or for all other tiers.
+func Sample[T any](sample, full T) T {
+	if IsDefault() {
+		return sample
+	}
+	return full
+}
+
+// Slow skips a test in the default and medium tiers.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !testmain.IsLong() {
@@ -20,7 +40,7 @@ func Slow(t testing.TB) {
 // IsSoak reports whether TEST_LONG=soak asks for the slow tier at sizes for which CI has no time.
 func IsSoak() bool { return os.Getenv("TEST_LONG") == "soak" }
 
-// Size returns the parameter of a test for the default tier, for the slow tier, or for a soak run.
+// Size returns the parameter of a test for the default and medium tiers, for the slow tier, or for a soak run.
 func Size[T any](quick, slow, soak T) T {
 	switch {
 	case IsSoak():

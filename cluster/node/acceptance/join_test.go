@@ -132,6 +132,7 @@ func TestShutdownWaitsUntilRestartedPeerIsVoter(t *testing.T) {
 
 // Nodes that all stop do not wait for each other, nor for a majority to end the calls of blocked clients.
 func TestSimultaneousShutdownDoesNotWaitForPeers(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := alike(t, 3, "--shutdown-timeout", "600")
 	launch(t, c)

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 func TestSystemdIsTold(t *testing.T) {
+	tier.Medium(t)
 	path := filepath.Join(t.TempDir(), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {

@@ -9,12 +9,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // foxtail testserver ends in each way that it promises, and leaves no files.
 func TestTestserverExitsAndRemovesItsFiles(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		script string // of the shell that starts it

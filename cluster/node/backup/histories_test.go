@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,12 +13,13 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 var (
 	historySeed  = flag.Uint64("seed", 1, "first seed of TestRandomHistories")
-	historySeeds = flag.Uint64("seeds", 12, "number of histories in TestRandomHistories")
+	historySeeds = flag.Uint64("seeds", 0, "number of histories in TestRandomHistories; 0: the tier decides")
 )
 
 // world is a cluster with a backup, and a model of both that shares no code with them.
@@ -212,7 +214,8 @@ func (w *world) valuesOf(data *state) map[string]string {
 // order. Each restore gives exactly the state of the requested time, or a refusal that names the cause.
 func TestRandomHistories(t *testing.T) {
 	results := map[string]int{}
-	for seed := *historySeed; seed < *historySeed+*historySeeds; seed++ {
+	count := cmp.Or(*historySeeds, tier.Sample[uint64](3, 12))
+	for seed := *historySeed; seed < *historySeed+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), store: dirStore{t.TempDir()}, results: results}
 			w.node = newTestNode(t, seed, func(cfg *cluster.Config) { cfg.TailEntries = 1 })
@@ -229,7 +232,7 @@ func TestRandomHistories(t *testing.T) {
 		})
 	}
 	// Three kinds of sources, five causes of refusals, and new clusters.
-	if t.Log(results); *historySeeds >= 12 && len(results) != 9 {
+	if t.Log(results); count >= 12 && len(results) != 9 {
 		t.Errorf("the histories have not led to all 9 kinds of results: %v", results)
 	}
 }

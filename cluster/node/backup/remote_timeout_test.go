@@ -8,12 +8,14 @@ import (
 	"os"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // The fake node answers two probes, each of which follows a timeout. It then finishes its snapshot, and freezes.
 func TestSnapshotIsAwaitedWhileTheNodeReplies(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // startLogins starts what gives logins: an agent of containers, metadata and STS. Their keys name them.
@@ -47,6 +49,7 @@ func startLogins(t *testing.T) (url string) {
 }
 
 func TestS3FindsCredentialsInEachSource(t *testing.T) {
+	tier.Medium(t)
 	words := strings.NewReplacer("LOGINS", startLogins(t), "TOKEN_PATH", textFile(t, "token"),
 		"PRINTS", textFile(t, `{"Version": 1, "AccessKeyId": "process", "SecretAccessKey": "secret"}`))
 	config := textFile(t, words.Replace(`

@@ -13,6 +13,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/minio/minio-go/v7"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -76,6 +77,7 @@ func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 
 // A bucket demands checksums, keeps what it has, and shows no uploads.
 func TestS3WithARetention(t *testing.T) {
+	tier.Medium(t)
 	var has sync.Map
 	s := storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		q := r.URL.Query()

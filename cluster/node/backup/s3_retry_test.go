@@ -12,9 +12,12 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 func TestEachRequestToS3IsTriedAgain(t *testing.T) {
+	tier.Medium(t)
 	faults := map[string]s3Front{
 		"SlowDown": func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
 			replyS3(w, r, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
@@ -73,6 +76,7 @@ func TestEachRequestToS3IsTriedAgain(t *testing.T) {
 }
 
 func TestS3GivesUp(t *testing.T) {
+	tier.Medium(t)
 	var status, puts atomic.Int32
 	s := storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if r.Method != http.MethodPut {
@@ -123,6 +127,7 @@ func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 
 // A server that stops in the middle of a reply, and keeps the connection open, is asked again.
 func TestS3GivesUpASilentConnection(t *testing.T) {
+	tier.Medium(t)
 	var stalled atomic.Bool
 	s := storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if r.Method != http.MethodGet || r.URL.RawQuery != "" || stalled.Swap(true) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // terminate runs the chart's preStop hook, and deletes the pod when the hook ends.
@@ -58,7 +59,7 @@ func (x *podRun) shrink(size int) {
 
 // The hooks begin in the moment in which another pod fails without closing its connections.
 func TestHooksLetPodsShrink(t *testing.T) {
-	testPods(t, 4, func(x *podRun) {
+	testPods(t, tier.Sample(1, 4), func(x *podRun) {
 		x.scale(5)
 		down := x.pods[x.r.IntN(3)]
 		x.delete(down, false)
@@ -93,7 +94,7 @@ func (x *podRun) loseQuorum() *pod {
 // A rollout must not take the only copy of the data, either before a recovery or just after it. The volumes of members
 // that were removed before the recovery can join again afterwards.
 func TestHookKeepsTheSurvivingPod(t *testing.T) {
-	testPods(t, 4, func(x *podRun) {
+	testPods(t, tier.Sample(1, 4), func(x *podRun) {
 		x.scale(5)
 		x.shrink(3)
 		survivor := x.loseQuorum()
@@ -123,7 +124,7 @@ func TestHookKeepsTheSurvivingPod(t *testing.T) {
 }
 
 func TestHooksLetPodsWithoutAQuorumBeUninstalled(t *testing.T) {
-	testPods(t, 4, func(x *podRun) {
+	testPods(t, tier.Sample(1, 4), func(x *podRun) {
 		x.loseQuorum()
 		x.shrink(0)
 	})

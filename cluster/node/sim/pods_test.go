@@ -24,7 +24,7 @@ var podRuns = flag.Int("pods", 0, "how many seeds the tests of pods run, from -s
 // TestPods runs nodes as a StatefulSet does, and checks N1 to N5 of package cluster. Each start has another IP address,
 // which another pod may have had. DNS answers and copies of the wanted size reach each pod at a different time. Any
 // four consecutive seeds cover the durability modes.
-func TestPods(t *testing.T) { testPods(t, tier.Size(4, 24, 24), (*podRun).operate) }
+func TestPods(t *testing.T) { testPods(t, tier.Size(tier.Sample(1, 4), 24, 24), (*podRun).operate) }
 
 func testPods(t *testing.T, runs int, scenario func(*podRun)) {
 	for s := *seed; s < *seed+uint64(cmp.Or(*podRuns, runs)); s++ {

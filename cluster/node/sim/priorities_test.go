@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
 // TestLeaderPrioritiesCauseHandover is one short run. TestSeeds makes more with -priorities.
 func TestLeaderPrioritiesCauseHandover(t *testing.T) {
+	tier.Medium(t)
 	var trace bytes.Buffer
 	opt := Options{Seed: 1, Nodes: 3, Faulty: 4 * time.Second, Priorities: true, Trace: &trace}
 	report(t, opt, Run(opt))

@@ -26,7 +26,7 @@ var recoveries = flag.Int("recoveries", 0, "how many seeds TestRecoveries runs, 
 // consecutive seeds cover the six orders of three nodes, with and without a partition, and with and without clients at
 // the old members. Each further block of 24 seeds draws other times, modes and sizes.
 func TestRecoveries(t *testing.T) {
-	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(24, 144, 144))
+	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(tier.Sample(4, 24), 144, 144))
 	for s := *seed; s < *seed+uint64(runs); s++ {
 		outcome, r := runRecovery(s)
 		if outcomes[outcome]++; r.Err != nil {

@@ -46,7 +46,7 @@ var faultsDuringEviction = []struct {
 // Two clients at each node stream numbered writes, so that several batches of a connection are in flight when one of
 // its writes, or a write of another connection, is postponed.
 func TestPostponedWritesTakeEffectOnceAndInOrder(t *testing.T) {
-	for i := range tier.Size(2, 12, 200) {
+	for i := range tier.Size(tier.Sample(1, 2), 12, 200) {
 		l := layout{mode: []Mode{Always, Memory, EverySec, No}[i%4], nodes: 3, seedOffset: i}
 		t.Run(fmt.Sprint(l.mode, "-", i), func(t *testing.T) {
 			play(t, l, func(s scenario) {

@@ -55,6 +55,7 @@ func TestWriteRateSurvivesOneNode(t *testing.T) {
 
 // Under a memory limit, the leader brakes the writers for a member that falls behind, but only within the budget.
 func TestSlowMemberCostsAtMostHalf(t *testing.T) {
+	tier.Medium(t)
 	for role, nodes := range map[string]int{"follower": 3, "learner": 4} {
 		t.Run(role, func(t *testing.T) {
 			play(t, layout{mode: Memory, nodes: nodes, isLarge: true}, func(s scenario) {

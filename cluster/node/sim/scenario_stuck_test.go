@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
@@ -152,6 +153,7 @@ func TestFounderWithASlowDiskServesOnlyAtItsFeatureLevel(t *testing.T) {
 // A former leader has an uncommitted entry, and the other nodes lose their newer entries with their power. The old
 // entry then takes effect, and the marker of the loss can only follow it.
 func TestOldEntryMayPrecedeTheMarkerOfALoss(t *testing.T) {
+	tier.Medium(t)
 	outcomes := map[string]int{}
 	script := func(s scenario) {
 		former, a, b := s.voters(1)

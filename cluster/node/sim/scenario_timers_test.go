@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/sweep"
 	"github.com/laurocaetano/foxtail/engine"
@@ -171,6 +172,7 @@ func TestTimersInvalidateCachesOnTime(t *testing.T) {
 }
 
 func TestTimersAreLateByATenthAtMost(t *testing.T) {
+	tier.Medium(t)
 	playTimers(t, engine.Level, 4*time.Second, func(s scenario) {
 		_, follower, _ := s.voters(1)
 		c := s.connect(follower)

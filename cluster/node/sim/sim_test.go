@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	seeds  = flag.Int("seeds", 4, "how many seeds to run, from -seed on")
+	seeds  = flag.Int("seeds", 0, "how many seeds to run, from -seed on; 0: the tier decides")
 	seed   = flag.Uint64("seed", 1, "the first seed")
 	faulty = flag.Duration("faulty", 0, "virtual time with faults, 12s if 0")
 	nodes  = flag.Int("nodes", 0, "nodes; 0: the seed decides")
@@ -44,7 +44,7 @@ func TestSeeds(t *testing.T) {
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
-	runSeeds(t, opt, *seeds)
+	runSeeds(t, opt, cmp.Or(*seeds, tier.Sample(2, 4)))
 }
 
 func TestAuditedSeeds(t *testing.T) {
@@ -146,7 +146,7 @@ func TestSameSeedSameRun(t *testing.T) {
 		{Seed: 103, Faulty: 4 * time.Second},
 		{Seed: 104, Faulty: timePerAudit, Nodes: 3, Audit: true},
 		{Seed: 400004, Mode: Always}, // databases move in it
-	}[:tier.Size(2, 4, 4)] {
+	}[:tier.Size(tier.Sample(1, 2), 4, 4)] {
 		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {
 			t.Parallel()
 			first := Run(opt)
@@ -161,6 +161,7 @@ func TestSameSeedSameRun(t *testing.T) {
 
 // TestSimulationLeaksNoGoroutines: a coroutine that stays keeps all memory of its run.
 func TestSimulationLeaksNoGoroutines(t *testing.T) {
+	tier.Medium(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	before := runtime.NumGoroutine()
 	for s := range uint64(6) {

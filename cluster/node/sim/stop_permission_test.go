@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"os"
@@ -8,9 +9,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 )
 
-var stops = flag.Int("stops", 8, "how many seeds TestStopPermissions runs, from -seed on")
+var stops = flag.Int("stops", 0, "how many seeds TestStopPermissions runs, from -seed on; 0: the tier decides")
 
 // TestStopPermissions lets all nodes ask for permission to stop at once, and restarts each node that gets it (C27 in
 // doc.go). Any eight consecutive seeds cover the four modes with three and five nodes.
@@ -19,7 +22,7 @@ func TestStopPermissions(t *testing.T) {
 	if r := runStops(holderLooksLikeStarting); r.Err != nil {
 		t.Errorf("seed %d: %v", holderLooksLikeStarting, r.Err)
 	}
-	for s := *seed; s < *seed+uint64(*stops); s++ {
+	for s := *seed; s < *seed+uint64(cmp.Or(*stops, tier.Sample(1, 8))); s++ {
 		if r := runStops(s); r.Err != nil {
 			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
 				"-run TestStopPermissions -stops 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err)

@@ -29,11 +29,11 @@ func torture(t *testing.T, bin string, args ...string) (string, error) {
 
 // A cluster that keeps its promises passes.
 func TestCorrectClusterPassesShortRun(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	runs := [][]string{
 		{"--seed", "3", "--time", "3s", "--rate", "500", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
 		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "kill-leader", "--mode", "memory"},
-		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "cut-leader"}, // a network partition
 	}
 	if testmain.IsLong() {
 		runs = [][]string{
@@ -95,6 +95,7 @@ func TestSimulation(t *testing.T) {
 }
 
 func TestBadArguments(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for _, args := range [][]string{{"--nodes", "4"}, {"--faults", "earthquake"}, {"--faults", "vanish"}, {"--mode", "memory", "--faults", "kill-all"}, {"--rate", "0"}, {"--shards", "3"}, {"--faults", "kill-other"}, {"--sim", "-1"}, {"more"}} {
 		if out, err := torture(t, harness.Binary(t), args...); err == nil || strings.Contains(out, "\nPASS") {

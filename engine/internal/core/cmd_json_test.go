@@ -207,6 +207,7 @@ func BenchmarkJSONWrite(b *testing.B) {
 
 // The text of a read outside the log counts against the limit of the node, as far as it exceeds the documents.
 func TestJSONReadOnAViewRespectsTheMemoryLimit(t *testing.T) {
+	tier.Medium(t)
 	n := jsonNode(t, "["+strings.Repeat("1,", 4000)+"1]")
 	n.doWords("JSON.SET", "filler", "$", `"`+strings.Repeat("x", 24<<20)+`"`)
 	n.doWords("JSON.SET", "large", "$", "["+strings.Repeat("false,", 2_000_000)+"false]")

@@ -245,6 +245,7 @@ func (w *pieceCounter) Write(p []byte) (int, error) {
 
 //ci:race
 func TestLargeVectorSet(t *testing.T) {
+	tier.Medium(t)
 	const count, dim = 2400, 4096
 	n := vectorNode(t, count, dim)
 	search := args("VSIM v ELE 7 TRUTH COUNT 1")

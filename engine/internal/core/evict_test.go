@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine/internal/eviction"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // newCache returns a node that notes the use of keys. Its hashes are as well mixed as in production.
@@ -122,6 +123,7 @@ func TestEvictionCountsReadsOnOtherNodes(t *testing.T) {
 
 // A lower limit is reached in short steps, however many keys have to go.
 func TestEvictionGoesInSmallSteps(t *testing.T) {
+	tier.Medium(t)
 	eachPolicy(t, func(t *testing.T, p Eviction) {
 		c := newLimitedCache(t, p, 1<<30)
 		for i := range 20_000 {
@@ -143,6 +145,7 @@ func TestEvictionGoesInSmallSteps(t *testing.T) {
 
 // Steps grow if writers displace more keys than short steps remove, steadily or in bursts.
 func TestEvictionStepsGrowWithWriteRate(t *testing.T) {
+	tier.Medium(t)
 	const burst = 300_000 // bytes, for which about 4,000 keys must go
 	for _, policy := range []Eviction{{By: EvictLRU}, {By: EvictRandom}, {By: EvictLRU, Volatile: true},
 		{By: EvictTTL, Volatile: true}} {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // newBacklog runs commands that are separated by semicolons, and lets 20 ms pass. By then the given number of other
@@ -23,6 +25,7 @@ func newBacklog(t *testing.T, keys int, lines string) *node {
 }
 
 func TestBacklogDoesNotChangeWhatWritesDo(t *testing.T) {
+	tier.Medium(t)
 	const others = ";SET s 1;SADD set 1;RPUSH list 1;ZADD z 1 a;PFADD hll a;GEOADD geo 1 1 a"
 	for _, line := range []string{
 		"SET k w", "SET k w EX 9", "SET k w KEEPTTL", "SET k w NX", "SETEX k 9 w", "MSET a 1 k w", "MSETNX k w",

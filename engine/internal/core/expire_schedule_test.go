@@ -3,9 +3,12 @@ package core
 import (
 	"fmt"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {
+	tier.Medium(t)
 	const keys = dueMax + 100
 	for _, tt := range []struct{ level, sweep, removed, shown int }{
 		{5, 0, 20_000, 100}, {6, 0, 256, 0}, {6, 777, 777, 0}, {6, 1 << 30, 20_000, 0},

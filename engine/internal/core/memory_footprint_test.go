@@ -44,6 +44,7 @@ func chargedShapes() (list []shape) {
 
 // The memory that maxmemory counts is within 15 % of the heap, and is the same after a restart.
 func TestAccountedMemoryApproximatesLiveHeap(t *testing.T) {
+	tier.Medium(t)
 	for _, s := range chargedShapes() {
 		if !s.isQuick && tier.Size(0, 1, 1) == 0 {
 			continue

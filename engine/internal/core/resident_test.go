@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // shape is a way to fill a database, and to remove most of it again.
@@ -109,6 +110,7 @@ func (n *node) settle() {
 
 // The heap stays near the memory that maxmemory counts, also after most of a value has been removed.
 func TestHeapFollowsAccountedMemory(t *testing.T) {
+	tier.Medium(t)
 	for _, s := range shapes {
 		if !s.isQuick && !testmain.IsLong() {
 			continue

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -41,6 +42,7 @@ func smallPieces(t *testing.T) [][][]byte {
 }
 
 func TestRestoreAssemblesChunkedPayload(t *testing.T) {
+	tier.Medium(t)
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
 			payload := value.AppendRDB(nil, k.build(t).record("k"))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -53,6 +54,7 @@ func TestScriptsObeyRedisOOMRules(t *testing.T) {
 
 // A script pays for what its commands go through, whether they answer it or not.
 func TestCommandWorkCountsAgainstScriptBudget(t *testing.T) {
+	tier.Medium(t)
 	n := newNode(t)
 	fill := [][]byte{[]byte("RPUSH"), []byte("list")}
 	sadd := [][]byte{[]byte("SADD"), []byte("set")}

@@ -11,6 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/engine/transcript/writesamples"
 )
@@ -78,6 +79,7 @@ func (s *shards) indexes(e *engine.Engine) map[string]string {
 
 // Each sample runs after the other shard has copied the database, so its effect can arrive only by the feed.
 func TestEveryWriteArrivesAtAnotherShard(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	s, option := &shards{t: t, nowMs: 1_700_000_000_000}, engine.DefaultOptions()
 	home := engine.New(option)

@@ -276,6 +276,7 @@ func TestKeysAreRestored(t *testing.T) {
 
 // The leader archives, and dies. The next one goes on, so that each moment can be restored.
 func TestArchivingContinuesAfterFailover(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	dest := filepath.Join(t.TempDir(), "archive")
 	c := harness.Start(t, 3, "--archive", dest, "--archive-keep", "7d")

@@ -40,6 +40,7 @@ func TestBloomFiltersAreCopied(t *testing.T) {
 
 // A Redis replica that may lack the module keeps its data, and its log names the directive.
 func TestReplicaWithoutBloomModuleKeepsItsData(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	addr, dir := redisServer(t, "--logfile", "log", "--appendonly", "no")
 	if !canFollow(t, dial(t, addr)) {

@@ -180,6 +180,7 @@ func TestVectorSetsComeFromRedis(t *testing.T) {
 
 // A Redis without vector sets keeps what it has, and its log says why it gets no more.
 func TestReplicaWithoutVectorSetsKeepsItsData(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	addr, dir := redisServer(t, "--logfile", "log", "--appendonly", "no")
 	if !canFollow(t, dial(t, addr)) || knowsVectorSets(addr) {

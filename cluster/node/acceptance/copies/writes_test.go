@@ -220,6 +220,7 @@ func TestNewRedisShowsItsVersionOnce(t *testing.T) {
 
 // An older Redis gets equivalents where there are some. Otherwise its link ends, and it keeps its data.
 func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	redis, _ := redisServer(t, "--appendonly", "no")
 	replica := dial(t, redis)
@@ -282,6 +283,7 @@ func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
 }
 
 func TestArraysAreSkipped(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	const array = "\x1c\x03arr\x04\x01\x09" + // four elements, and the position of the next insertion
 		"\x00\x03\x01a" + "\x03\x00\x09long text" + "\x08\x01\x07\x00\x00\x00\x00\x00\x00\x00" +

@@ -42,12 +42,13 @@ func RunWaiting(m *testing.M, parallelMin int) int {
 }
 
 // IsLong reports whether the slow tier of tests is selected. The environment variable TEST_LONG selects that tier in
-// all packages, with any value but 0. A package of another module may also declare a flag -long for that purpose.
+// all packages, with any value but 0 and medium. A package of another module may also declare a flag -long for that
+// purpose.
 //
 // Call IsLong from the test, not from the initializer of a variable: the cache of `go test` notices only the
 // environment variables that are read while tests run.
 func IsLong() bool {
-	if value := os.Getenv("TEST_LONG"); value != "" && value != "0" {
+	if value := os.Getenv("TEST_LONG"); value != "" && value != "0" && value != "medium" {
 		return true
 	}
 	long := flag.Lookup("long")

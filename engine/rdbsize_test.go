@@ -1,4 +1,4 @@
-package rdbsize_test
+package engine_test
 
 import (
 	"bytes"
@@ -28,7 +28,8 @@ func (s *payloadSink) Done()                  {}
 func (r *payloadReply) Bulk(b []byte)         { r.payload = bytes.Clone(b) }
 func (r *payloadReply) Err(e engine.Error)    { r.t.Fatal(e) }
 
-func TestBoundCoversTheDecoder(t *testing.T) {
+// This test is not in package rdbsize, because go test would compile the whole engine again for that package.
+func TestRDBSizeBoundCoversTheDecoder(t *testing.T) {
 	for _, commands := range []string{
 		"APPEND k $", "SADD k $", "HSET k $ $", "ZADD k 1 $", "RPUSH k $ $ $ $ $ $ $ $", "HSETEX k EX 99 FIELDS 1 $ v",
 		"XADD k * f $", "XADD k IDMP $ $ * f v",

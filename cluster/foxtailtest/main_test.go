@@ -1,0 +1,10 @@
+package foxtailtest_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+)
+
+func TestMain(m *testing.M) { os.Exit(testmain.RunWaiting(m, 6)) }
