@@ -50,7 +50,7 @@ var (
 	// programExports covers nearly all imports with two runs of go list, instead of one run for each package.
 	programExports = sync.OnceValues(func() (map[string]string, error) {
 		foreign, err := output("go", "list", "-deps", "-f",
-			"{{if not (and .Module .Module.Main)}}{{.ImportPath}}{{end}}", ".")
+			"{{if not (and .Module .Module.Main)}}{{.ImportPath}}{{end}}", "./...")
 		if err != nil {
 			return nil, err
 		}
