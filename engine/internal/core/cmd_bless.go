@@ -77,7 +77,7 @@ func cmdBlessScan(c *Call) {
 		return
 	}
 	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
-	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)),
+	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)), new(Tally),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
+	"github.com/laurocaetano/foxtail/engine/internal/keypick"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -37,7 +38,7 @@ func cmdClusterscan(c *Call) {
 	if !ok {
 		return
 	}
-	want := typeNamed(o.typeName)
+	want := keypick.TypeNamed(o.typeName)
 	if o.typeName != nil && (want == value.TypeNone || c.Level() < typeLevels[want]) {
 		c.Err(Error(OneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
 		return
@@ -46,7 +47,7 @@ func cmdClusterscan(c *Call) {
 		o.Count = scanWork
 	}
 	matcher := NewGlobFilter(c, o.Pattern)
-	keys, next := c.collect(nil, cursor, o.Count, func(key []byte, rec Record) bool {
+	keys, next := c.collect(nil, cursor, o.Count, &matcher.Tally, func(key []byte, rec Record) bool {
 		c.CountSteps(len(key) / glob.BytesPerStep) // the work of computing the key's slot
 		return (slot < 0 || SlotOf(key) == slot) && matcher.Keeps(key) &&
 			(o.typeName == nil || value.TypeOf(rec) == want)

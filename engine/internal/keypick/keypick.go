@@ -47,26 +47,6 @@ func Search(spaces iter.Seq2[int, *keyspace.Space], nowMs int64, r *rand.Rand) (
 	return key, live > 0
 }
 
-// Scan is like Space.Scan, with the same cursors, but also works on a view. There it examines all keys, and calls f for
-// those in a range of hashes that contains count keys on average.
-func Scan(space *keyspace.Space, isView bool, cursor uint64, count int, f func(keyspace.Record)) (next uint64) {
-	if !isView {
-		return space.Scan(cursor, count, f)
-	}
-	const hashes = 1 << 32
-	next = cursor + uint64(max(count, 1))*hashes/uint64(max(space.Len(), 1))
-	space.Prefix(nil, func(rec keyspace.Record) bool {
-		if hash := uint64(space.Hash(rec.Key())); hash >= cursor && hash < next {
-			f(rec)
-		}
-		return true
-	})
-	if next >= hashes {
-		return 0
-	}
-	return next
-}
-
 func isLive(rec keyspace.Record, nowMs int64) bool {
 	ms, expires := rec.DeadlineMs()
 	return !expires || ms > nowMs

@@ -1,0 +1,63 @@
+package keypick
+
+import (
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/suggest"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+const (
+	// hashes is the number of positions of a cursor.
+	hashes = 1 << 32
+	// viewCallsMax limits the calls on views that one iteration needs. Each such call examines all keys, so the work of
+	// an iteration would otherwise be quadratic in the number of keys.
+	viewCallsMax = 256
+)
+
+// Scan is like Space.Scan, with the same cursors, but ends the step early after f has returned false.
+//
+// Scan also works on a view. There it examines all keys, ignores the result of f, and calls f for the keys in a range
+// of hashes that contains at least count keys on average.
+func Scan(space *keyspace.Space, isView bool, cursor uint64, count int, f func(keyspace.Record) bool) (next uint64) {
+	if isView {
+		return scanView(space, cursor, count, f)
+	}
+	var end uint64 // once f has returned false, the first hash that is left to the next step
+	isCut := false
+	next = space.Scan(cursor, count, func(rec keyspace.Record) {
+		// The cursor is a hash, so a step must not end between keys of equal hash.
+		if isCut = isCut || end > 0 && uint64(space.Hash(rec.Key())) >= end; !isCut && !f(rec) {
+			end = uint64(space.Hash(rec.Key())) + 1
+		}
+	})
+	if isCut {
+		return end
+	}
+	return next
+}
+
+func scanView(space *keyspace.Space, cursor uint64, count int, f func(keyspace.Record) bool) (next uint64) {
+	next = cursor + max(uint64(max(count, 1))*hashes/uint64(max(space.Len(), 1)), hashes/viewCallsMax)
+	space.Prefix(nil, func(rec keyspace.Record) bool {
+		if hash := uint64(space.Hash(rec.Key())); hash >= cursor && hash < next {
+			f(rec)
+		}
+		return true
+	})
+	if next >= hashes {
+		return 0
+	}
+	return next
+}
+
+// TypeNamed returns the type for a name as the TYPE command reports it, or TypeNone for an unknown name.
+func TypeNamed(name []byte) value.Type {
+	for t := value.TypeString; t <= suggest.Type; t++ {
+		if n := t.String(); n != "" && strings.EqualFold(string(name), n) {
+			return t
+		}
+	}
+	return value.TypeNone
+}
