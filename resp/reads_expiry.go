@@ -20,6 +20,7 @@ type timers interface {
 	Held() (firstMs, lastMs int64)
 	Meets(db int, cmd *engine.Command, args [][]byte, upToMs int64) (meets, mayMeet bool)
 	AnyDue(upToMs int64, matches func(key []byte) bool) bool
+	WalkBacklog(visit func(key []byte) bool) (more bool)
 }
 
 func timersOf(e *engine.Engine) timers { return engine.Timers(e).(timers) }

@@ -128,7 +128,7 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	if ticks {
 		took := m.core.clock.now() - began
 		if m.core.server.RecordLatency("expire-cycle", took); isSweep {
-			m.sweeps.Applied(took)
+			m.sweeps.Applied(began, took)
 		}
 	}
 	return nil

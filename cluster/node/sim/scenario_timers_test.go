@@ -171,6 +171,34 @@ func TestTimersInvalidateCachesOnTime(t *testing.T) {
 	})
 }
 
+func TestTimersInvalidateCachesAheadOfABacklog(t *testing.T) {
+	playTimers(t, engine.Level, 0, func(s scenario) {
+		writer := s.connect(s.leader(1))
+		// The cached keys are in a later database than the other keys, so they are removed last.
+		writer.expect(history.Null, "EVAL", `for i = 1, 10000 do redis.call('SET', i, 1, 'PX', 2000) end
+			redis.call('SELECT', 1) redis.call('SET', 'k', 1, 'PX', 2000)
+			redis.call('HSET', 'h', 'f', 1) redis.call('HPEXPIRE', 'h', 2000, 'FIELDS', 1, 'f')`, "0")
+		endMs, _ := strconv.ParseInt(writer.do("PEXPIRETIME", "1"), 10, 64)
+		var caches []*scriptedClient
+		for _, p := range s.load.procs() {
+			for _, read := range []string{";GET k", ";HGET h f", " BCAST PREFIX k"} {
+				c := s.connect(p)
+				c.pipeline("SELECT 1;HELLO 3;CLIENT TRACKING ON" + read)
+				caches = append(caches, c)
+			}
+		}
+		s.runFor(time.Duration(endMs-s.leader(1).instant().UnixMs)*time.Millisecond + commitTime)
+		if _, exists := engine.Timers(s.state()).(sweep.Timers).Backlog(); !exists {
+			s.failf("the backlog has ended too early for this test")
+		}
+		for i, c := range caches {
+			if len(c.replies) != 1 {
+				s.failf("C30: client %d has received %q after the TTL, want an invalidation", i, c.replies)
+			}
+		}
+	})
+}
+
 func TestTimersAreLateByATenthAtMost(t *testing.T) {
 	tier.Medium(t)
 	playTimers(t, engine.Level, 4*time.Second, func(s scenario) {

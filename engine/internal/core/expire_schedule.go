@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/laurocaetano/foxtail/engine/internal/timers"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
 // The methods in this file tell the node when deadlines need a log entry, and which reads must wait for one. Package
@@ -19,6 +20,7 @@ type schedule struct {
 	keys    timers.Keys
 	entryMs int64
 	named   [][]byte // a reusable buffer for the keys of a read
+	walk    timers.Walk
 }
 
 // refresh makes the schedule valid for the current state.
@@ -28,11 +30,19 @@ func (x *expiry) refresh() {
 	}
 	x.before, x.keys = x.entry.applied+1, timers.Keys{NextMs: timers.Never}
 	for db := range x.data.used {
-		if space := x.data.dbs[db].space; space != nil && space.HasDeadlines() && x.data.isHere(db) {
+		if space := x.expiring(db); space != nil {
 			x.keys.Add(space, x.entry.clockMs)
 		}
 	}
 	x.entryMs = timers.EntryAt(x.keys, &x.blocked.calls, x.entry.clockMs, x.firedMs)
+}
+
+// expiring returns the keyspace of a database if this shard owns the database and anything in it expires, or else nil.
+func (x *expiry) expiring(db int) *keyspace.Space {
+	if space := x.data.dbs[db].space; space != nil && space.HasDeadlines() && x.data.isHere(db) {
+		return space
+	}
+	return nil
 }
 
 // isPaced reports whether the leader schedules the removal of expired keys. Below level 6, some node may not know that
@@ -81,7 +91,7 @@ func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets
 // AnyDue reports whether a key that matches may expire, or lose an element, by upToMs.
 func (x *expiry) AnyDue(upToMs int64, matches func(key []byte) bool) bool {
 	for db := range x.data.used {
-		if space := x.data.dbs[db].space; space != nil && x.data.isHere(db) && timers.AnyDue(space, upToMs, matches) {
+		if space := x.expiring(db); space != nil && timers.AnyDue(space, upToMs, matches) {
 			return true
 		}
 	}
@@ -94,6 +104,15 @@ func (x *expiry) Backlog() (expiring int, exists bool) {
 	return x.keys.Count, x.keys.HasBacklog && x.isPaced()
 }
 
+// WalkBacklog runs one step of a timers.Walk, and reports whether more keys may remain. REQUIRES: Apply is not running.
+func (x *expiry) WalkBacklog(visit func(key []byte) bool) (more bool) {
+	if _, exists := x.Backlog(); !exists {
+		x.walk = timers.Walk{}
+		return false
+	}
+	return x.walk.Step(x.data.used, x.expiring, x.entry.clockMs, visit)
+}
+
 // An entry removes a limited number of expired keys and elements. The others are invisible to commands until a later
 // entry removes them. Below level 6 the limit is dueMax. From then on it is dueStep for an entry without operations,
 // and a quarter of that for other entries, because a turn may apply several of those. An entry that begins with opSweep
@@ -104,8 +123,11 @@ const (
 	opSweep = 21
 )
 
-// SweepEntry returns the data of an entry that removes up to n expired keys and elements.
+// SweepEntry returns the data of an entry that removes up to n expired keys and elements. Each such entry also examines
+// all calls that wait for locks, so n is raised if that fixed cost would leave hardly any time for the removal.
 func (x *expiry) SweepEntry(n int) []byte {
+	const lockersPerKey = 16 // examining this many calls takes about as long as removing one key
+	n = max(n, x.blocked.calls.Lockers()/lockersPerKey)
 	return binary.AppendUvarint(append(LevelBatch(x.entry.level), opSweep), uint64(n))
 }
 

@@ -33,10 +33,7 @@ type Keys struct {
 func (k *Keys) Add(space *keyspace.Space, stateMs int64) {
 	k.Count += space.Expires() + space.WithExpiringElements(uint8(value.TypeHash)) +
 		space.WithExpiringElements(uint8(value.TypeSet))
-	next, has := space.NextDeadline()
-	if _, ms, hasElement := space.NextElement(); hasElement && (!has || ms < next) {
-		next, has = ms, true
-	}
+	next, has := First(space)
 	if has && next <= stateMs {
 		k.HasBacklog = true
 		next, has = space.NextDeadlineAfter(stateMs)
@@ -44,6 +41,18 @@ func (k *Keys) Add(space *keyspace.Space, stateMs int64) {
 	if has {
 		k.NextMs = min(k.NextMs, next)
 	}
+}
+
+// First returns the earliest deadline of a key or an element. space may be nil.
+func First(space *keyspace.Space) (next int64, has bool) {
+	if space == nil {
+		return 0, false
+	}
+	next, has = space.NextDeadline()
+	if _, ms, hasElement := space.NextElement(); hasElement && (!has || ms < next) {
+		next, has = ms, true
+	}
+	return next, has
 }
 
 // EntryAt returns the time at which the deadlines of keys and the timeouts of calls need an entry, or Never. firedMs is

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// target is the intended duration of a sweep. Compaction of the freed memory follows in the same turn.
-	target = time.Millisecond
+	// A sweep should take as long as it has waited for its commit, within these limits. Otherwise a slow disk or
+	// network would leave little time for the removal. Compaction of the freed memory follows in the same turn.
+	targetMin, targetMax = time.Millisecond, 1800 * time.Microsecond
 	// These are the sizes of sweeps, in keys.
 	sizeMin, sizeFirst, sizeMax = 16, 256, 20_000
 	// retryPause is the pause after a failed proposal.
@@ -54,9 +55,10 @@ func (p *Pacer) Begin(now time.Duration, expiring int) int {
 // space. No further expiry could then be logged, and reads of keys whose TTL has passed would fail.
 func (p *Pacer) UsesReserve() bool { return p.isDiskFull }
 
-// Applied records how long the proposed sweep took. The duration is 0 if the node has no clock.
-func (p *Pacer) Applied(took time.Duration) {
+// Applied records when the proposed sweep began and how long it took. The duration is 0 if the node has no clock.
+func (p *Pacer) Applied(began, took time.Duration) {
 	if took > 0 && p.size > 0 {
+		target := min(max(began-p.proposedAt, targetMin), targetMax)
 		fits := int(time.Duration(p.inFlight) * target / took)
 		// On a busy machine, the duration may include a preemption, so one slow sweep lowers the size only a little.
 		p.size = max(min(fits, p.size+p.size/2, sizeMax), p.size-p.size/4, sizeMin)

@@ -13,7 +13,7 @@ func TestSweepsApproachTheTargetTime(t *testing.T) {
 		n := 0
 		for range 15 {
 			n = p.Begin(0, 1<<30)
-			p.Applied(time.Duration(n) * perKey)
+			p.Applied(0, time.Duration(n)*perKey)
 		}
 		if n != want {
 			t.Errorf("at %v per key, a sweep has %d keys, want %d", perKey, n, want)
@@ -24,7 +24,7 @@ func TestSweepsApproachTheTargetTime(t *testing.T) {
 func TestPreemptedSweepHardlyShrinksTheNext(t *testing.T) {
 	var p Pacer
 	p.Begin(0, 1<<30)
-	p.Applied(50 * target)
+	p.Applied(0, 50*targetMin)
 	if n := p.Begin(0, 1<<30); n != sizeFirst*3/4 {
 		t.Errorf("the next sweep has %d keys, want %d", n, sizeFirst*3/4)
 	}
@@ -36,7 +36,7 @@ func TestSweepsKeepUpWithNewKeys(t *testing.T) {
 	expiring := first
 	for range 100 {
 		n := p.Begin(0, expiring)
-		p.Applied(time.Duration(n) * 2 * time.Microsecond)
+		p.Applied(0, time.Duration(n)*2*time.Microsecond)
 		expiring += added - n
 	}
 	if expiring > first+added {
@@ -61,8 +61,22 @@ func TestFullDiskGetsFewLargeSweeps(t *testing.T) {
 	if n := p.Begin(retryPause, 1<<20); n != sizeMax || !p.UsesReserve() {
 		t.Errorf("after a refusal, a sweep has %d keys; uses the reserve: %v", n, p.UsesReserve())
 	}
-	p.Applied(0)
+	p.Applied(0, 0)
 	if n := p.Begin(retryPause, 1<<19); n != sizeFirst || p.UsesReserve() {
 		t.Errorf("the following sweep has %d keys; uses the reserve: %v", n, p.UsesReserve())
+	}
+}
+
+func TestSlowCommitsGetLongerSweepsUpToALimit(t *testing.T) {
+	for commit, want := range map[time.Duration]int{0: 1000, 1500 * time.Microsecond: 1500, time.Second: 1800} {
+		var p Pacer
+		n := 0
+		for range 15 {
+			n = p.Begin(time.Hour, 1<<30)
+			p.Applied(time.Hour+commit, time.Duration(n)*time.Microsecond)
+		}
+		if n != want {
+			t.Errorf("if a commit takes %v, a sweep has %d keys, want %d", commit, n, want)
+		}
 	}
 }
