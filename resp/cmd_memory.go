@@ -29,10 +29,9 @@ func cmdMemoryDoctor(c *Conn, _ [][]byte, r engine.Reply) { c.srv.memory.report(
 
 // report returns the current memory statistics for INFO and MEMORY, and updates the recorded peak.
 func (x *maxMemory) report() *memory.Report {
-	x.process.Read()
 	used := emptyBytes + x.engine().MemoryUsed()
 	x.peak = max(x.peak, used)
-	return &memory.Report{Process: x.process, Engine: x.engine(), Used: uint64(used), Peak: uint64(x.peak),
-		Limit: uint64(x.lim.maxMemory), Policy: x.cfg.Str("maxmemory-policy"),
+	return &memory.Report{Process: x.process.Sample(x.now.Mono), Engine: x.engine(), Used: uint64(used),
+		Peak: uint64(x.peak), Limit: uint64(x.lim.maxMemory), Policy: x.cfg.Str("maxmemory-policy"),
 		Clients: len(x.clients.byID), ClientBytes: x.clients.memory()}
 }

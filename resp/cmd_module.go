@@ -1,9 +1,8 @@
 package resp
 
 import (
-	"fmt"
-
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/infotext"
 )
 
 // These lists are the modules that the server reports. JSON, search, vector sets and Bloom filters are built into the
@@ -52,10 +51,10 @@ func replyModules(r engine.Reply, modules []module) {
 	}
 }
 
-func infoModules(s *infoSource) (fields []infoField) {
+func infoModules(s *infoSource) []infoField {
+	fields := s.list(nil)
 	for _, m := range s.modules() {
-		text := fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]", m.name, m.version)
-		fields = append(fields, infoField{"module", text})
+		fields = append(fields, infoField{"module", infotext.Module(m.name, m.version)})
 	}
 	return fields
 }

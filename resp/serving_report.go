@@ -37,7 +37,7 @@ func (v *serving) pingError() engine.Error {
 func infoRaft(s *infoSource) []infoField {
 	v := &s.serving
 	v.update()
-	fields := append(s.status.raftInfo(), []infoField{
+	fields := append(s.status.raftInfo(s.room), []infoField{
 		{"serving_ready", v.unavailable() == cause.None},
 		{"serving_reads", v.reads.Cause.Word()},
 		{"serving_writes", v.writes.Cause.Word()},

@@ -104,3 +104,10 @@ func ReplyTimes(w *stats.Waits) string {
 	}
 	return string(b)
 }
+
+// Module returns the value of a field in the section Modules.
+func Module(name string, version int64) string {
+	b := append(append(make([]byte, 0, 128), "name="...), name...)
+	b = strconv.AppendInt(append(b, ",ver="...), version, 10)
+	return string(append(b, ",api=1,filters=0,usedby=[],using=[],options=[]"...))
+}

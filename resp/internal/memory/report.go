@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/infotext"
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
@@ -22,10 +23,10 @@ type Report struct {
 	Clients, ClientBytes int
 }
 
-// Field is one figure of a report.
-type Field struct {
-	Name  string
-	Value any
+// field is one figure of a report.
+type field struct {
+	name  string
+	value any
 }
 
 // dataset returns the part of Used that keys and search indexes take, and the number of keys.
@@ -36,22 +37,22 @@ func (x *Report) dataset(data *engine.Stats) (bytes uint64, keys int) {
 	return min(bytes+uint64(data.IndexBytes), x.Used), keys
 }
 
-// Info returns the fields of INFO memory. human marks a size that is also shown with a unit.
-func (x *Report) Info(data *engine.Stats, human func(uint64) any) []Field {
+// Info calls add for each field of INFO memory.
+func (x *Report) Info(data *engine.Stats, add func(name string, value any)) {
 	m, scripts := x.Process, x.Engine.ScriptStats()
 	dataset, _ := x.dataset(data)
-	return []Field{
-		{"used_memory", human(x.Used)},
-		{"used_memory_rss", human(m.Resident)},
-		{"used_memory_peak", human(x.Peak)},
+	fields := []field{
+		{"used_memory", infotext.Bytes(x.Used)},
+		{"used_memory_rss", infotext.Bytes(m.Resident)},
+		{"used_memory_peak", infotext.Bytes(x.Peak)},
 		{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*stats.Ratio(x.Used, x.Peak))},
 		{"used_memory_overhead", x.Used - dataset},
 		{"used_memory_dataset", dataset},
 		{"mem_not_counted_for_evict", 0},
 		{"used_memory_dataset_perc", fmt.Sprintf("%.2f%%", 100*stats.Ratio(dataset, x.Used))},
-		{"maxmemory", human(x.Limit)},
+		{"maxmemory", infotext.Bytes(x.Limit)},
 		{"maxmemory_policy", x.Policy},
-		{"total_system_memory", human(m.System())},
+		{"total_system_memory", infotext.Bytes(m.System())},
 		{"allocator_allocated", m.Heap},
 		{"allocator_active", m.Held},
 		{"allocator_resident", m.Resident},
@@ -64,12 +65,15 @@ func (x *Report) Info(data *engine.Stats, human func(uint64) any) []Field {
 		{"number_of_cached_scripts", scripts.Cached},
 		{"number_of_functions", scripts.Functions},
 		{"number_of_libraries", scripts.Libraries},
-		{"used_memory_scripts", human(uint64(scripts.Bytes))},
+		{"used_memory_scripts", infotext.Bytes(scripts.Bytes)},
 		{"mem_clients_slaves", 0},
 		{"mem_clients_normal", x.ClientBytes},
 		{"mem_search_indexes", data.IndexBytes},
 		{"mem_once_replies", x.Engine.OnceBytes()},
 		{"mem_allocator", "go"},
+	}
+	for _, f := range fields {
+		add(f.name, f.value)
 	}
 }
 
