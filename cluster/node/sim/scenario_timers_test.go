@@ -188,13 +188,18 @@ func TestTimersInvalidateCachesAheadOfABacklog(t *testing.T) {
 			}
 		}
 		s.runFor(time.Duration(endMs-s.leader(1).instant().UnixMs)*time.Millisecond + commitTime)
-		if _, exists := engine.Timers(s.state()).(sweep.Timers).Backlog(); !exists {
-			s.failf("the backlog has ended too early for this test")
-		}
 		for i, c := range caches {
 			if len(c.replies) != 1 {
 				s.failf("C30: client %d has received %q after the TTL, want an invalidation", i, c.replies)
 			}
+		}
+		// The first transaction removes the watched key, even though the transaction only reads.
+		writer.pipeline("SELECT 1;WATCH k;MULTI;EXISTS k;EXEC")
+		if got := writer.pipeline("WATCH k;MULTI;EXISTS k;EXEC"); got != "+OK;+OK;+QUEUED;*1 0" {
+			s.failf("C30: the retry of a transaction that watches an expired key gets %q", got)
+		}
+		if _, exists := engine.Timers(s.state()).(sweep.Timers).Backlog(); !exists {
+			s.failf("the backlog has ended too early for this test")
 		}
 	})
 }
