@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/input"
 	"github.com/laurocaetano/foxtail/resp/internal/tier"
@@ -84,7 +85,7 @@ func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
 	var hub pubsub.Hub
 	var others pubsub.Others
 	c := hub.NewClient(nil)
-	for i := range input.ManyArgs + 1 {
+	for i := range input.ListStep + 1 {
 		c.Subscribe(pubsub.Channel, fmt.Append(nil, i))
 	}
 	for _, isFirst := range []bool{true, false} {
@@ -97,7 +98,52 @@ func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
 			t.Errorf("after the first step: %v; more follows: %v", isFirst, hub.HasNews())
 		}
 	}
-	if n := len(others.Topics(pubsub.Channel, nil)); n != input.ManyArgs+1 {
+	if n := len(others.Topics(pubsub.Channel, nil)); n != input.ListStep+1 {
 		t.Errorf("the other node knows %d channels", n)
+	}
+}
+
+func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
+	h := newHarness(t)
+	c, other, hub := h.dial(), h.dial(), &h.srv.pushes.pubsub
+	c.do("HELLO", "3")
+	c.do("SUBSCRIBE", "first")
+	for _, name := range numbers(input.ManyArgs + 2*input.StepArgs) {
+		c.subs.Subscribe(pubsub.Channel, []byte(name))
+	}
+	h.rest()
+	sent := map[byte]int{}
+	h.srv.peers.cast = func(message []byte) { sent[message[1]]++ }
+	laterTurn := func(conns ...*testConn) (isAnnounced bool) {
+		clear(sent)
+		h.now.Mono += time.Second
+		h.turn(conns...)
+		return sent[castPatience] > 0
+	}
+	if other.send("UNSUBSCRIBE"); laterTurn(other) || other.got() == "" {
+		t.Error("the UNSUBSCRIBE of a client without subscriptions was treated as long")
+	}
+	if other.send("PUBSUB", "CHANNELS", "f*"); !laterTurn(other) || other.got() != "" {
+		t.Error("PUBSUB CHANNELS was not announced one turn ahead")
+	}
+	if h.rest(other); other.got() != "*1\r\n$5\r\nfirst\r\n" {
+		t.Error("PUBSUB CHANNELS has a wrong reply")
+	}
+	h.turn()
+	if h.srv.Reached(); !laterTurn() || sent[castSubscriptions] != 1 {
+		t.Error("the full list has not begun with an announcement and one small step")
+	}
+	c.do("MULTI")
+	c.do("UNSUBSCRIBE")
+	if c.send("EXEC"); !laterTurn(c) || hub.TopicCount(pubsub.Channel) <= input.ManyArgs {
+		t.Error("the transaction was not announced one turn ahead")
+	}
+	for c.Closed(); hub.TopicCount(pubsub.Channel) > input.StepArgs; {
+		if !laterTurn() {
+			t.Fatalf("the cleanup is not announced with %d channels left", hub.TopicCount(pubsub.Channel))
+		}
+	}
+	if h.rest(); laterTurn() {
+		t.Error("the announcements continue after the cleanup")
 	}
 }

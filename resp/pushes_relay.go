@@ -1,15 +1,13 @@
 package resp
 
 import (
-	"encoding/binary"
 	"hash/fnv"
-	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/news"
 	"github.com/laurocaetano/foxtail/resp/internal/relay"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -33,10 +31,7 @@ type relaying struct {
 	cutOff       int           // ticks for which this node has been cut off
 	subscribedAt time.Duration // when the first of the present subscribers arrived
 
-	// greeted holds the nodes that have announced relay support (castRelays) and whose subscription list has not
-	// arrived yet.
-	greeted map[uint64]bool
-	older   []uint64 // the nodes of version 0.4
+	versions news.Versions
 
 	state *engine.Engine
 	// unrecorded is the index of a restored snapshot, whose entries' messages are missing from the shard's relay
@@ -46,15 +41,14 @@ type relaying struct {
 
 func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func() bool) {
 	*r = relaying{env: e, pushes: pushes, unreachable: unreachable}
-	r.greeted = map[uint64]bool{}
 	process := fnv.New64a()
 	process.Write([]byte(runID))
 	r.streams = relay.New(r, []byte{castVersion, castRelay}, process.Sum64())
 	r.bell = e.flushing.AddIdle(r.turn)
 	r.peers.onMessage(castRelay, r.streams.Receive)
-	r.peers.onMessage(castRelays, r.onGreeting)
+	r.peers.onMessage(castRelays, r.versions.OnGreeting)
 	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
-	r.peers.onLost(r.forgetVersion)
+	r.peers.onLost(r.versions.Forget)
 	r.peers.onReached(func() {
 		r.hasPeers, r.reached, r.streams.Alone = true, true, false
 		r.bell.Ring()
@@ -171,43 +165,15 @@ func (r *relaying) disconnect(class relay.Class, cause string) {
 func (r *relaying) publish(cast []byte) {
 	r.streams.Own.Add(0, relay.Any, cast[1:])
 	r.bell.Ring()
-	for _, node := range r.older {
+	for _, node := range r.versions.Older {
 		r.peers.sendTo(node, cast)
 	}
 }
 
-// greet tells the other nodes that this node supports the relay protocol. The caller must send this node's full
-// subscription list next.
-func (r *relaying) greet(node uint64) {
-	r.peers.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castRelays}, node))
-}
-
-func (r *relaying) onGreeting(body []byte) error {
-	if len(body) < 8 {
-		return errNotWhole
-	}
-	node := binary.LittleEndian.Uint64(body)
-	r.forgetVersion(node)
-	r.greeted[node] = true
-	return nil
-}
-
-// onSubscriptions records the subscriptions that another node announces. A node that sends its full list without a
-// preceding castRelays message is noted as too old for the relay protocol.
-func (r *relaying) onSubscriptions(news []byte) error {
-	if node, all := pubsub.NewsOf(news); all {
-		if !r.greeted[node] && !slices.Contains(r.older, node) {
-			r.older = append(r.older, node)
-		}
-		delete(r.greeted, node)
-	}
-	return r.peers.others.Learn(news)
-}
-
-// forgetVersion drops what is known of a node's version, because the node may return with another one.
-func (r *relaying) forgetVersion(node uint64) {
-	delete(r.greeted, node)
-	r.older = slices.DeleteFunc(r.older, func(n uint64) bool { return n == node })
+// onSubscriptions records the subscriptions that another node announces.
+func (r *relaying) onSubscriptions(body []byte) error {
+	r.versions.OnNews(body)
+	return r.pushes.news.Learn(body)
 }
 
 // Now returns the monotonic time of the current event loop iteration. Now and the following methods implement

@@ -14,11 +14,11 @@ const eventPrefix = "__key"
 // set, all lost messages were keyspace events.
 func (h *Hub) CutOffAfterGap(onlyEvents bool) (n int) {
 	for k := range kinds {
-		for _, name := range someNames(h.topics[k], h.TopicCount(k)) {
+		for name, t := range allTopics(h.topics[k]) {
 			if k == Channel && name == invalidations || onlyEvents && !mayGetEvents(k, name) {
 				continue
 			}
-			for _, c := range h.topics[k][name].clients {
+			for _, c := range t.clients {
 				if !c.cut {
 					n++
 					c.missed = true

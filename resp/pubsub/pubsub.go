@@ -8,6 +8,8 @@
 package pubsub
 
 import (
+	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/tidwall/redcon"
@@ -56,8 +58,8 @@ type Hub struct {
 	changed  []change // subscription changes that have not been sent to other nodes yet
 	scratch  []byte
 
-	leaving  []*subscriptions // the ended subscriptions that later steps must still remove from their topics
-	unlisted [kinds][]string  // the topics of a full list that have not been sent to other nodes yet
+	leaving  []*subscriptions        // the ended subscriptions that later steps must still remove from their topics
+	unlisted [kinds]*reflect.MapIter // the topics of a full list that have not been sent to other nodes yet
 }
 
 // Client holds the subscriptions of one connection. A nil Client has none.
@@ -175,7 +177,9 @@ func (s *subscriptions) drop(k Kind, name string) {
 	last := len(t.clients) - 1
 	moved := t.clients[last]
 	t.clients[i], t.clients[last] = moved, nil
-	moved.indexes[k][name] = i
+	if moved != s {
+		moved.indexes[k][name] = i
+	}
 	t.clients = t.clients[:last]
 	delete(s.indexes[k], name)
 	s.bytes -= len(name) + subscriptionBytes
@@ -217,8 +221,11 @@ func (h *Hub) remove(k Kind, t *topic) {
 // Clients returns the number of clients with a subscription.
 func (h *Hub) Clients() int { return h.clients }
 
-// Topics returns the sorted names of the channels or patterns of kind k that have subscribers on this node.
-func (h *Hub) Topics(k Kind) []string { return sortedNames(h.topics[k]) }
+// Topics returns the names of the channels or patterns of kind k that have subscribers on this node. The names are
+// sorted if there are at most 262,144.
+func (h *Hub) Topics(k Kind) []string {
+	return sortUnlessMany(slices.AppendSeq(make([]string, 0, h.TopicCount(k)), maps.Keys(h.topics[k])))
+}
 
 // TopicCount returns the number of channels or patterns of kind k that have subscribers on this node.
 func (h *Hub) TopicCount(k Kind) int { return len(h.topics[k]) }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/binread"
+	"github.com/laurocaetano/foxtail/resp/internal/topiccount"
 )
 
 // Nodes send each other the subscriber count of each channel and pattern, in messages called news. A node sends the
@@ -36,10 +37,7 @@ func (h *Hub) HasNews() bool { return len(h.changed) > 0 || h.hasSteps() }
 // message. A very long list continues in the next calls.
 func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
 	if all {
-		for k := range kinds {
-			h.unlisted[k] = someNames(h.topics[k], h.TopicCount(k))
-		}
-		h.changed = nil
+		h.beginList()
 	}
 	h.step()
 	changed := h.changed
@@ -73,6 +71,15 @@ type Others struct {
 	nodes  map[uint64]*counts
 	budget budget
 	found  []*topic // scratch space for the method matching
+}
+
+func init() {
+	topiccount.Remote = func(others any, kind uint8) (n int) {
+		for _, c := range others.(*Others).nodes {
+			n += len(c.topics[kind])
+		}
+		return n
+	}
 }
 
 // counts has the topics of a node, with the numbers of their subscribers.
@@ -200,14 +207,13 @@ func (o *Others) Receivers(k Kind, channel []byte) (n int) {
 	return n
 }
 
-// Topics adds the names that have subscribers at other nodes to a sorted list.
+// Topics adds the names that have subscribers at other nodes to a list of distinct names, which it overwrites. The
+// result is sorted if it has at most 262,144 names.
 func (o *Others) Topics(k Kind, names []string) []string {
-	if len(o.nodes) == 0 {
-		return names
-	}
 	for _, c := range o.nodes {
-		names = append(names, sortedNames(c.topics[k])...)
+		topics := c.topics[k]
+		names = slices.DeleteFunc(names, func(name string) bool { return topics[name] != nil })
+		names = slices.AppendSeq(slices.Grow(names, len(topics)), maps.Keys(topics))
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return sortUnlessMany(names)
 }

@@ -1,6 +1,9 @@
 package pubsub
 
 import (
+	"iter"
+	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/laurocaetano/foxtail/resp/internal/input"
@@ -24,6 +27,28 @@ func someNames[T any](m map[string]T, limit int) []string {
 	return names
 }
 
+// allTopics iterates over topics, in the order of their names unless they are too many for one step.
+func allTopics(topics map[string]*topic) iter.Seq2[string, *topic] {
+	if len(topics) > input.StepArgs {
+		return maps.All(topics)
+	}
+	return func(yield func(string, *topic) bool) {
+		for _, name := range sortedNames(topics) {
+			if !yield(name, topics[name]) {
+				return
+			}
+		}
+	}
+}
+
+// sortUnlessMany sorts the names, unless sorting would stop the event loop for too long.
+func sortUnlessMany(names []string) []string {
+	if len(names) <= input.ManyArgs {
+		slices.Sort(names)
+	}
+	return names
+}
+
 // dropSome ends the next subscriptions of a client that has left, and reports whether none remains.
 func (s *subscriptions) dropSome() (isDone bool) {
 	for k := range kinds {
@@ -34,21 +59,34 @@ func (s *subscriptions) dropSome() (isDone bool) {
 	return s.bytes == 0
 }
 
-// step continues the removal of clients that have left, and the full list of topics for the other nodes.
-func (h *Hub) step() {
-	h.leaving = slices.DeleteFunc(h.leaving, (*subscriptions).dropSome)
-	for k, names := range h.unlisted {
-		// These steps are large, because the other nodes count too few subscribers until the list is complete.
-		n := min(len(names), input.ManyArgs)
-		for _, name := range names[:n] {
-			h.changed = append(h.changed, change{Kind(k), name})
+// beginList replaces the unsent changes with a list of all topics.
+func (h *Hub) beginList() {
+	h.changed, h.unlisted = nil, [kinds]*reflect.MapIter{}
+	for k := range kinds {
+		if h.TopicCount(k) > input.StepArgs {
+			// A MapIter is a range loop that can pause, so the names need no copy. The loop may skip a topic that is
+			// added meanwhile, but such a topic is sent as a change.
+			h.unlisted[k] = reflect.ValueOf(h.topics[k]).MapRange()
+			continue
 		}
-		if h.unlisted[k] = names[n:]; n == len(names) {
-			h.unlisted[k] = nil
+		for _, name := range sortedNames(h.topics[k]) {
+			h.changed = append(h.changed, change{k, name})
 		}
 	}
 }
 
-func (h *Hub) hasSteps() bool {
-	return len(h.leaving)+len(h.unlisted[Channel])+len(h.unlisted[ShardChannel])+len(h.unlisted[Pattern]) > 0
+// step continues the removal of clients that have left, and the full list of topics for the other nodes.
+func (h *Hub) step() {
+	h.leaving = slices.DeleteFunc(h.leaving, (*subscriptions).dropSome)
+	for k := range kinds {
+		for n := 0; n < input.ListStep && h.unlisted[k] != nil; n++ {
+			if rest := h.unlisted[k]; rest.Next() {
+				h.changed = append(h.changed, change{k, rest.Value().Interface().(*topic).name})
+			} else {
+				h.unlisted[k] = nil
+			}
+		}
+	}
 }
+
+func (h *Hub) hasSteps() bool { return len(h.leaving) > 0 || h.unlisted != [kinds]*reflect.MapIter{} }

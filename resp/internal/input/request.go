@@ -18,6 +18,10 @@ const (
 	StepArgs   = 1 << 12
 	StepPeriod = 20 * time.Millisecond
 
+	// ListStep is the number of subscriptions that one turn adds to a full list for the other nodes. These steps are
+	// larger, because the other nodes count too few subscribers until the list is complete.
+	ListStep = 4 * StepArgs
+
 	// ErrOversized is the reply to a request that is larger than the ceiling of the memory limit.
 	ErrOversized = "OOM command not allowed: the request or transaction is too large for 'maxmemory'."
 )

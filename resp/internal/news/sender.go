@@ -1,0 +1,139 @@
+package news
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/input"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// Network carries messages to the other nodes.
+type Network interface {
+	Broadcast(message []byte)
+	// SendTo returns false if the link to the node is down or backlogged.
+	SendTo(node uint64, message []byte) bool
+}
+
+// Headers are the bytes that begin each kind of message.
+type Headers struct{ Greeting, News, Receipt []byte }
+
+// Sender sends the news of a Hub. All exported fields must be set.
+type Sender struct {
+	Hub      *pubsub.Hub
+	Others   *pubsub.Others
+	Network  Network
+	Headers  Headers
+	Patience *input.Patience
+	Self     func() uint64 // Self returns the number of this node.
+	Wake     func()        // Wake requests a call of Turn.
+
+	peers      []*peer // the nodes of Others, in the order of their numbers
+	requests   uint64  // the number of the last request for a receipt
+	isTargeted bool    // some news since the last full list went only to the nodes in peers
+
+	mustList  bool // a full list is due
+	listLeft  int  // the number of topics that the current full list still lacks, if the value is positive
+	listBytes int  // the size of the last full list
+
+	// announcing and announced are the topics of the longest pass that this turn and the previous turn have announced.
+	announcing, announced int
+
+	topicsMax int           // the most topics during the present bulk work
+	bulkAt    time.Duration // the time of the last turn with bulk work
+}
+
+const (
+	// bulkBytes is the least size of the news of one step, in which each name takes at least three bytes.
+	bulkBytes = 3 * input.StepArgs
+
+	// queuedBytesMax is how far the queue of a peer may exceed a full list, before a new full list replaces the queue.
+	queuedBytesMax = 64 << 20
+)
+
+// Reached schedules a full list, because some node may have missed news.
+func (s *Sender) Reached() {
+	s.mustList = true
+	s.Wake()
+}
+
+// MayVisit reports whether one uninterrupted pass over so many topics may run now. Otherwise the caller must ask again
+// in the next turn, because the announcement of a long pass leaves this node only at the end of the present turn.
+func (s *Sender) MayVisit(topics int, now time.Duration) bool {
+	if topics <= input.ManyArgs {
+		return true
+	}
+	s.Patience.Announce(topics, now)
+	s.announcing = max(s.announcing, topics)
+	s.Wake()
+	return topics <= 2*s.announced // The margin keeps a growing number of topics from delaying the pass forever.
+}
+
+// Turn takes the next step of the Hub, and sends each peer as much news as its window allows.
+func (s *Sender) Turn(now time.Duration) turn.Wake {
+	if !s.hasWork() {
+		return turn.Idle()
+	}
+	s.updatePeers()
+	hub := s.Hub
+	topics := hub.TopicCount(pubsub.Channel) + hub.TopicCount(pubsub.ShardChannel) + hub.TopicCount(pubsub.Pattern)
+	bytes := s.collect(topics, now)
+	for _, p := range s.peers {
+		bytes += s.drain(p, now)
+		s.mustList = s.mustList || p.queuedBytes > s.listBytes+queuedBytesMax
+	}
+	if bytes >= bulkBytes {
+		if now-s.bulkAt > receiptTimeout {
+			s.topicsMax = 0
+		}
+		// The peak counts, because the tables and the heap stay large while the last topics are removed.
+		s.topicsMax, s.bulkAt = max(s.topicsMax, topics, s.announced), now
+		s.Patience.Announce(s.topicsMax, now)
+	}
+	if s.announced, s.announcing = s.announcing, 0; s.hasWork() {
+		return turn.Each(now + input.StepPeriod)
+	}
+	return turn.Idle()
+}
+
+func (s *Sender) hasWork() bool {
+	return s.mustList || s.Hub.HasNews() || s.announcing+s.announced > 0 ||
+		slices.ContainsFunc(s.peers, func(p *peer) bool { return len(p.queue) > 0 })
+}
+
+// collect sends or queues the news of the Hub, and returns their size in bytes.
+func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
+	all := s.mustList
+	if !all && !s.Hub.HasNews() {
+		return 0
+	}
+	node := s.Self()
+	if all {
+		// The list replaces all queued news. The windows open, so that the first message is a broadcast, which also
+		// reaches the nodes from which this node has not heard yet.
+		for _, p := range s.peers {
+			*p = peer{node: p.node, confirms: p.confirms}
+		}
+		s.mustList, s.isTargeted, s.listLeft, s.listBytes = false, false, topics, 0
+		s.Network.Broadcast(binary.LittleEndian.AppendUint64(slices.Clone(s.Headers.Greeting), node))
+	}
+	s.Hub.News(node, all, func(news []byte) {
+		bytes += len(news)
+		s.send(slices.Concat(s.Headers.News, news), now)
+	})
+	if s.listLeft > 0 {
+		s.listLeft, s.listBytes = s.listLeft-input.ListStep, s.listBytes+bytes
+	}
+	return bytes
+}
+
+// Learn applies the news of another node to Others.
+func (s *Sender) Learn(news []byte) error {
+	err := s.Others.Learn(news)
+	if node, _ := pubsub.NewsOf(news); s.peer(node) == nil {
+		s.updatePeers()
+	}
+	return err
+}
