@@ -80,6 +80,25 @@ func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
 	}
 }
 
+func TestUnsubscribeInATransactionObeysTheOutputLimit(t *testing.T) {
+	for limit, closes := range map[int64]bool{1000: true, 32 << 20: false} {
+		h := newHarness(t)
+		c := h.dial()
+		c.do("HELLO", "3")
+		c.do(append([]string{"SUBSCRIBE"}, numbers(20_000)...)...)
+		h.srv.lim.pubsub.hard = limit
+		c.do("MULTI")
+		c.do("UNSUBSCRIBE")
+		c.send("EXEC")
+		for range 10 { // Each turn sends only a part of the output.
+			h.turn(c)
+		}
+		if got := c.got(); c.sock.closed != closes || strings.HasSuffix(got, ":0\r\n") == closes {
+			t.Errorf("limit %d: %d bytes of replies, and the connection is closed: %v", limit, len(got), c.sock.closed)
+		}
+	}
+}
+
 func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
 	tier.Medium(t)
 	var hub pubsub.Hub
@@ -104,6 +123,7 @@ func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
 }
 
 func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
+	tier.Medium(t)
 	h := newHarness(t)
 	c, other, hub := h.dial(), h.dial(), &h.srv.pushes.pubsub
 	c.do("HELLO", "3")

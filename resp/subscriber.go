@@ -56,12 +56,8 @@ func inSteps[T any](s subscriber, names []T, step func(subscriber, []T)) {
 func (s subscriber) subscribeStep(names [][]byte) {
 	c, k := s.conn, s.kind
 	for _, name := range names {
-		if c.life.Is(flow.Closed) {
-			return // the client left during its transaction
-		}
-		if hard := c.srv.lim.pubsub.hard; c.inExec && hard > 0 && int64(c.out.Len()-writeSizeMax) > hard {
-			c.out.Overflow() // The next flush would close the connection anyway, so the other names need no work.
-			return
+		if c.life.Is(flow.Closed) || s.overflows(0) {
+			return // The connection has closed during its transaction, or will close.
 		}
 		if c.subs == nil {
 			hub := &c.srv.pushes.pubsub
@@ -120,8 +116,22 @@ func (s subscriber) unsubscribe(names [][]byte) {
 }
 
 func unsubscribeStep[T string | []byte](s subscriber, names []T) {
-	for _, name := range names {
-		s.conn.subs.Unsubscribe(s.kind, string(name))
-		confirm.Off(&s.conn.out, s.conn.subs, s.kind, []byte(name))
+	c, subscribed := s.conn, min(len(names), s.conn.subs.Count(s.kind))
+	// The connection remains a subscriber for at least so many confirmations, so the subscribers' limit applies.
+	if subscribed > 0 && s.overflows(confirm.OffBytesMin(names[:subscribed])) {
+		return
 	}
+	for _, name := range names {
+		c.subs.Unsubscribe(s.kind, string(name))
+		confirm.Off(&c.out, c.subs, s.kind, []byte(name))
+	}
+}
+
+// overflows reports whether so many more bytes of a transaction's confirmations exceed the output limit, and if so
+// makes the next flush close the connection, as Redis does. The limit thus bounds the work that cannot run in steps.
+func (s subscriber) overflows(bytes int) bool {
+	if c := s.conn; c.inExec && c.srv.lim.isOverPubsubLimit(c.out.Len()+bytes-writeSizeMax) {
+		c.out.Overflow()
+	}
+	return s.conn.out.Overflowed()
 }

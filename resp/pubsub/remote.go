@@ -22,6 +22,10 @@ type change struct {
 }
 
 func (h *Hub) note(c change) {
+	if n := len(h.changed); n == cap(h.changed) {
+		// The small increments of append would cause many garbage collections during one large transaction.
+		h.changed = slices.Grow(h.changed, 2*n)
+	}
 	h.changed = append(h.changed, c)
 	h.wake()
 }

@@ -23,6 +23,14 @@ func Off(r engine.Reply, c *pubsub.Client, k pubsub.Kind, name []byte) {
 	write(r, types[k].off, c, k, name)
 }
 
+// OffBytesMin returns a lower bound of the bytes that Off writes for the names.
+func OffBytesMin[T string | []byte](names []T) (bytes int) {
+	for _, name := range names {
+		bytes += len(">3\r\n$11\r\nunsubscribe\r\n$0\r\n\r\n:0\r\n") + len(name)
+	}
+	return bytes
+}
+
 func write(r engine.Reply, messageType string, c *pubsub.Client, k pubsub.Kind, name []byte) {
 	r.Push(3)
 	r.BulkString(messageType)

@@ -86,7 +86,7 @@ func (w *network) subscribe(channels int) {
 func (w *network) expect(want ...int) {
 	w.t.Helper()
 	for i, n := range w.nodes[1:] {
-		if got := All(pubsub.Channel).Topics(&n.Sender, nil, nil); got != want[i] {
+		if got := All(pubsub.Channel).Topics(&n.Sender, nil, nil, false); got != want[i] {
 			w.t.Fatalf("node %d knows %d channels, want %d", i+1, got, want[i])
 		}
 	}
