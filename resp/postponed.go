@@ -66,6 +66,7 @@ func (q *queue) endsAtFront() bool { return q.isDropped && q.Front().Wait() == f
 // postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
 // node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.
 func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.BatchWriter)) {
+	w.srv.memory.markUntil = w.srv.now.Mono + memory.DemandLife
 	b, isOwn := sink.(*Batch)
 	if !isOwn {
 		return

@@ -226,3 +226,39 @@ func TestEvictionForAPostponedWriteEndsWithItsClient(t *testing.T) {
 		t.Errorf("got %q, and %d keys of 1 MB were evicted for 48 MB", got, evicted)
 	}
 }
+
+// abandonedWrite returns a full cache with a postponed write that is neither retried nor withdrawn, as after the crash
+// of the write's node, and another client.
+func abandonedWrite(t *testing.T) (*harness, *testConn) {
+	h, c := fullCache(t, "volatile-lru", 63)
+	c.expect("", strings.Fields(growLarge)...)
+	h.srv.writes.postponed = nil
+	c.kill()
+	return h, h.dial()
+}
+
+func TestRepeatOfAnAbandonedWriteDoesNotEmptyTheCache(t *testing.T) {
+	for _, isRoomMade := range []bool{false, true} {
+		h, again := abandonedWrite(t)
+		if isRoomMade {
+			h.lead(again)
+		}
+		again.sendAll(growLarge)
+		if got, evicted := h.lead(again), h.rep.eng.Stats().EvictedKeys; got != largeReply || evicted > 50 {
+			t.Errorf("got %q, and %d keys of 1 MB were evicted for 48 MB", got, evicted)
+		}
+	}
+}
+
+func TestRoomForAnAbandonedWriteIsSoonGivenUp(t *testing.T) {
+	h, other := abandonedWrite(t)
+	h.lead(other)
+	before := h.rep.eng.Stats().EvictedKeys
+	h.now.UnixMs += 3_001
+	for i := range 10 {
+		addMegabyte(other, fmt.Sprint("new:", i))
+	}
+	if h.lead(other); before < 10 || h.rep.eng.Stats().EvictedKeys != before {
+		t.Errorf("the evicted keys have grown from %d to %d", before, h.rep.eng.Stats().EvictedKeys)
+	}
+}

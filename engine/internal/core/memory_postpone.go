@@ -73,6 +73,7 @@ type attempt struct {
 	isAllowed, isTransaction, isPostponed bool
 
 	need       eviction.Need
+	start      int // start is the position of the operands in the batch, behind all attributes.
 	usedBefore int // usedBefore is the memory that the keys used before the operation.
 	// evictTo is the memory use to evict down to, and retryAt is the use at which the operation is proposed again.
 	evictTo, retryAt int
@@ -89,7 +90,7 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 	}
 	e.eviction.demands.End(e.entry.origin, s.session)
 	p.attempt = attempt{isAllowed: e.entry.limit.Evicts && s.postponements < postponementsMax,
-		isTransaction: kind == opExec, usedBefore: e.data.memoryUsed()}
+		isTransaction: kind == opExec, start: r.pos, usedBefore: e.data.memoryUsed()}
 	return true
 }
 
@@ -101,7 +102,10 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 		p.waiting[s.session], e.entry.lastPostponed = true, e.entry.index
 		s.postponements++
 		e.eviction.demands.Add(eviction.Demand{Origin: e.entry.origin, Session: s.session, UsedMax: p.evictTo,
-			Limit: e.entry.limit.Bytes, SinceMs: e.entry.clockMs, Hashes: p.need.Hashes})
+			Limit: e.entry.limit.Bytes, SinceMs: e.entry.clockMs, Hashes: p.need.Hashes, RetryAt: p.retryAt,
+			Fingerprint: eviction.FingerprintOf(r.data[p.start:r.pos])})
+	} else if !p.isPostponed && r.err == nil {
+		e.eviction.demands.Ran(r.data[p.start:r.pos])
 	}
 	if p.isPostponed && r.err == nil && e.Gate.onPostponed != nil {
 		p.report(r, s, sink, op)

@@ -1,15 +1,32 @@
 package eviction
 
-import "slices"
+import (
+	"hash/crc32"
+	"slices"
+)
 
 // Demand is the room that a postponed write waits for. It lasts until the write is tried again, so that other writes
 // cannot use up the room in the meantime.
+//
+// A write whose process has died is never tried again, so a demand can also lapse. A lapsed demand causes no eviction,
+// but still protects its keys. A live process then sees that eviction has stalled, and renews the demand.
 type Demand struct {
 	Origin, Session uint64 // the process and the connection that have sent the write
 	Limit           int    // the memory limit by which the write was judged
 	UsedMax         int    // the accounted memory at which the write fits with a margin
+	RetryAt         int    // the accounted memory at which the process tries the write again
 	SinceMs         int64
+	Fingerprint     uint32   // the result of FingerprintOf for the write
 	Hashes          []uint32 // of the keys that the write uses, which are not evicted
+
+	metMs     int64 // the time at which the leader first saw enough room for the write, or 0
+	hasLapsed bool
+}
+
+// FingerprintOf returns a number that is equal for an encoded operation and its repetition. Only the start of a large
+// operation is read, because a false match merely delays a write.
+func FingerprintOf(operation []byte) uint32 {
+	return crc32.ChecksumIEEE(operation[:min(len(operation), 4<<10)]) + uint32(len(operation))
 }
 
 const (
@@ -17,6 +34,8 @@ const (
 	// dropped, by trying its write again.
 	demandsMax = 64
 	demandMs   = 30_000
+	// unclaimedMs is the time for which the leader keeps the room free once the write could be tried again.
+	unclaimedMs = 3_000
 )
 
 // Demands has the open demands. Every node keeps them, because any node may become the leader.
@@ -37,6 +56,20 @@ func (ds *Demands) End(origin, session uint64) {
 	ds.remove(func(d Demand) bool { return d.Origin == origin && d.Session == session })
 }
 
+// Ran notes that an encoded operation has run without being postponed. Demands for the same operation lapse, because
+// their client has probably repeated the write on another connection, and the room must not be made twice.
+func (ds *Demands) Ran(operation []byte) {
+	if len(ds.list) == 0 {
+		return
+	}
+	fingerprint := FingerprintOf(operation)
+	for i := range ds.list {
+		if d := &ds.list[i]; d.Fingerprint == fingerprint {
+			d.hasLapsed = true
+		}
+	}
+}
+
 func (ds *Demands) expire(nowMs int64) {
 	ds.remove(func(d Demand) bool { return max(nowMs-d.SinceMs, d.SinceMs-nowMs) > demandMs })
 }
@@ -51,8 +84,13 @@ func (ds *Demands) remove(matches func(Demand) bool) {
 // one after the other, and a later write may displace the result of an earlier one.
 func (ds *Demands) Excess(used, limit int, nowMs int64) (bytes int) {
 	ds.expire(nowMs)
-	for _, d := range ds.list {
-		if d.Limit == limit {
+	for i := range ds.list {
+		d := &ds.list[i]
+		if d.metMs == 0 && used <= d.RetryAt {
+			d.metMs = nowMs
+		}
+		d.hasLapsed = d.hasLapsed || d.metMs != 0 && nowMs-d.metMs > unclaimedMs
+		if d.Limit == limit && !d.hasLapsed {
 			bytes = max(bytes, used-d.UsedMax)
 		}
 	}

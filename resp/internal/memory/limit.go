@@ -58,6 +58,9 @@ func (s *Stall) Check(e *engine.Engine, over, limit int, now time.Duration) (isS
 	return now-s.since >= StallTime && e.Applied()-s.applied >= StallEntries
 }
 
+// DemandLife is the longest time for which the leader evicts for one attempt of a postponed write.
+const DemandLife = 30 * time.Second
+
 // Wait tracks the progress of eviction for a write that was postponed until enough memory is free.
 type Wait struct {
 	UsedMax int // the used memory at which the write fits
