@@ -73,14 +73,15 @@ func (s *Space) reclaim(budget int) bool {
 	return true
 }
 
-// beginCompaction starts a compaction pass if one is worthwhile, and reports whether it did. At least an eighth of the
-// arena must be unused, and at least a sixteenth must have changed since the last pass.
+// beginCompaction starts a compaction pass if one is worthwhile, and reports whether it did. At least 1/24 of the
+// arena must be unused, and at least 1/64 must have changed since the last pass. The shares are low because the sparse
+// pages may all belong to one size class, which is a small part of the arena.
 func (s *Space) beginCompaction() bool {
 	waste := s.arena.bytes - s.arena.used
 	changed := max(s.arena.used, s.compact.usedAt) - min(s.arena.used, s.compact.usedAt)
 	// A full cache replaces keys without changing its size, so deletions count as a change too.
 	changed = max(changed, s.compact.deleted*(s.arena.used/max(s.index.n, 1)))
-	if waste < compactMin || waste < s.arena.bytes/8 || changed < s.arena.bytes/16 {
+	if waste < compactMin || waste < s.arena.bytes/24 || changed < s.arena.bytes/64 {
 		return false
 	}
 	s.compact = compaction{running: true, next: 1, end: uint32(len(s.arena.pages))}

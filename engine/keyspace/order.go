@@ -15,6 +15,7 @@ type order struct {
 	bytes   int
 	leaves  int
 	changes int // counts added, replaced and removed leaves, to detect stale leaf references
+	shrunk  int // counts the leaves that have shrunk since the nodes of the tree were last renewed
 
 	// freeLeaves holds unused leaves for reuse, with one list for each size in leafSteps.
 	freeLeaves      [len(leafSteps)][]leaf
@@ -345,17 +346,29 @@ func (s *Space) orderRemove(r Record, h handle) {
 		s.dropLeaf(l)
 		return
 	}
-	if c := l.cap(); n < c/2 && len(l) > leafSteps[0] || s.leafPinned(l) {
-		room := n + 1
-		if n < c/2 {
-			room = n + n/4 + 1
-		}
+	// A full cache spends the memory of removed keys on new ones at once, so a leaf shrinks early. The spare room keeps
+	// a leaf from alternating between two sizes.
+	if room := n + n/8 + 2; n < l.cap()*3/4 && leafSize(l.sepLen(), room) < len(l) {
 		l = s.copyLeaf(l, room)
+		s.putLeaf(l)
+		s.order.noteShrunkLeaf()
+	} else if s.leafPinned(l) {
+		l = s.copyLeaf(l, n+1)
 		s.putLeaf(l)
 	}
 	l.remove(i)
 	if n < leafKeys/8 && n%8 == 0 {
 		s.merge(l)
+	}
+}
+
+// noteShrunkLeaf renews the nodes of the tree after many leaves have shrunk. The halves of a split node share one array
+// in tidwall/btree, and a half that outgrows the array leaves its old items there. Those items keep replaced leaves
+// alive, together with their spans. In a copy of the tree, each node gets its own array when the node is next written.
+func (o *order) noteShrunkLeaf() {
+	const leavesMin = 256 // A smaller tree retains too little to justify the allocations.
+	if o.shrunk++; o.leaves >= leavesMin && o.shrunk > o.leaves/8 {
+		o.tree, o.shrunk = o.tree.Copy(), 0
 	}
 }
 
