@@ -34,6 +34,8 @@ func TestRDBSizeBoundCoversTheDecoder(t *testing.T) {
 		"APPEND k $", "SADD k $", "HSET k $ $", "ZADD k 1 $", "RPUSH k $ $ $ $ $ $ $ $", "HSETEX k EX 99 FIELDS 1 $ v",
 		"XADD k * f $", "XADD k IDMP $ $ * f v",
 		"XADD k * f v|XGROUP CREATE k $ 0|XREADGROUP GROUP $ c COUNT 2 STREAMS k >",
+		"BF.INSERT k CAPACITY 10 ERROR 1e-9 EXPANSION 9 ITEMS $",
+		`JSON.SET k . [] NX|JSON.ARRAPPEND k .` + strings.Repeat(` {"name":"$"}`, 10),
 	} {
 		for _, suffix := range []string{"", strings.Repeat("x", 100)} {
 			var b engine.BatchWriter

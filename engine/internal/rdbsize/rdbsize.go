@@ -8,6 +8,7 @@ const (
 	typeSet        = 2
 	typeHash       = 4
 	typeZset       = 5
+	typeModule     = 7
 	typeStream     = 15
 	typeList       = 18
 	typeStream2    = 19
@@ -33,8 +34,8 @@ const (
 )
 
 // Of returns an upper bound of the memory for decoding a value, which starts with its RDB type. listFill is
-// list-max-listpack-size, and work is called for each element. isKnown is false for a truncated value, for the types
-// of modules, and for the compact encodings of small values.
+// list-max-listpack-size, and work is called for each element. isKnown is false for a truncated value, for module
+// types other than Bloom filters and JSON text, and for the compact encodings of small values.
 func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bool) {
 	r := reader{Reader: binread.Reader{Rest: value}, work: work}
 	switch kind := r.Byte(); kind {
@@ -62,6 +63,8 @@ func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bo
 		bytes += blockBytes * blocks
 	case typeStream, typeStream2, typeStream3, typeStream4, typeStream5:
 		bytes = r.stream(kind)
+	case typeModule:
+		bytes = r.module()
 	default:
 		return 0, false
 	}
