@@ -64,3 +64,20 @@ func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
 		t.Errorf("got %.80q, and %d bytes were allocated for a set of 16 MB", reply, bytes)
 	}
 }
+
+func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
+	h := newHarness(t, "--maxmemory-policy", "allkeys-lru")
+	c, jobs := h.dial(), &backgrounds{}
+	c.expect("$-1\r\n", "EVAL", `local t = {} for i = 1, 1000 do t[i] = i end
+		for _ = 1, 500 do redis.call('RPUSH', 'l', unpack(t)) end`, "0")
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "4mb")
+	h.srv.background = func(work, done func()) { *jobs = append(*jobs, func() { work(); done() }) }
+	if reply, _ := exchange(jobs, c, "SORT l LIMIT 499 2"); reply != "*2\r\n$1\r\n1\r\n$1\r\n2\r\n" {
+		t.Errorf("got %q", reply)
+	}
+	once := "ONCE " + strings.Fields(c.do("ONCE", "NEW"))[1] + " 1 SORT a"
+	c.sendAll("RPUSH a 2|SORT a|" + once + "|RPUSH a 1|SORT a store b|SORT b|" + once + "|MULTI|SORT b LIMIT 0 1|EXEC")
+	if got := h.lead(c); got != ":1 *1 $1 2 *1 $1 2 :2 :2 *2 $1 1 $1 2 *1 $1 2 +OK +QUEUED *1 *1 $1 1 " {
+		t.Errorf("the pipeline got %q", got)
+	}
+}

@@ -6,7 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// sortInPasses replies to SORT_RO for a collection whose sortItems would not fit into memory.
+// sortInPasses replies to SORT or SORT_RO for a collection whose sortItems would not fit into memory.
 func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 	var names value.Texts
 	var item elements.Ranked
