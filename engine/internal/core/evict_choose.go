@@ -15,12 +15,9 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 		return 0
 	}
 	step := eviction.Step{Policy: p, Keys: ev, Excess: bytes, Total: ev.data.memoryUsed(), OneOf: oneOf, Use: ev.use,
-		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand()}
+		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand(), Indexes: ev.data.indexes.bytes()}
 	if ev.entry.level >= 6 {
 		step.ExpiredMs = ev.entry.clockMs
-	}
-	if indexes := ev.data.indexes.bytes(); indexes > 0 { // evicting a key also frees its share of the indexes
-		step.Excess = int(float64(bytes)*float64(step.Total)/float64(step.Total+indexes)) + 1
 	}
 	if used <= limit.Ceiling() { // Above the ceiling, the bound on memory matters more than a postponed write.
 		step.Needed = &ev.demands
@@ -34,10 +31,7 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 		}
 	}
 	for victims := ev.chooser.Choose(step); len(victims) > 0; ops++ {
-		db, n := victims[0].DB, 1
-		for n < len(victims) && victims[n].DB == db {
-			n++
-		}
+		db, n := victims[0].DB, eviction.CountInFirstDB(victims)
 		b.begin(opEvict)
 		b.uint(since)
 		b.uint(uint64(db))

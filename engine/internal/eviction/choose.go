@@ -55,6 +55,8 @@ type Step struct {
 	Total  int // the accounted memory of all keys
 	OneOf  int // the number of keys that are sampled for each victim
 
+	Indexes int // the memory of the search indexes
+
 	ExpiredMs int64 // keys with a deadline up to this time have expired, and go before all live keys
 
 	Needed *Demands      // whose keys stay; may be nil
@@ -92,6 +94,9 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 	if s.By == Random {
 		s.OneOf = 1
 	}
+	if s.Indexes > 0 { // Evicting a key also frees its share of the indexes.
+		s.Excess = int(float64(s.Excess)*float64(s.Total)/float64(s.Total+s.Indexes)) + 1
+	}
 	keysFor := func(bytes int) int { return int(float64(keys) * min(1.1*float64(bytes)/float64(s.Total), 1)) }
 	owed, usual, chosen := c.pace.begin(s.Excess), max(min(StepKeys, stepSample/s.OneOf), 1), 0
 	size := max(max(min(keysFor(s.Excess), usual), keysFor(owed))*s.OneOf, sampleMin)
@@ -115,6 +120,14 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 	}
 	slices.SortFunc(victims, func(a, b Victim) int { return a.DB - b.DB })
 	return victims
+}
+
+// CountInFirstDB returns the number of leading victims that are in the same database.
+func CountInFirstDB(victims []Victim) (n int) {
+	for n < len(victims) && victims[n].DB == victims[0].DB {
+		n++
+	}
+	return n
 }
 
 // Stayed notes that a victim of so many bytes was not removed, because the key had changed since the choice.
