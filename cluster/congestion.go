@@ -69,3 +69,22 @@ func (ls *leadership) isCongested(p *peer) bool {
 	pings := &p.link.pings
 	return !ls.reaches(p.number) || max(pings.recent().shortest, back.shortest)-pings.fastest >= ls.toleratedDelay(true)
 }
+
+// isSaturated reports whether the pings on a path take very long or get no timely reply, although this node knows that
+// the receiver is running.
+func (ls *leadership) isSaturated(p netPath) bool {
+	if p.from == p.to || !ls.isConnected(ls.id.Number, p.to) {
+		return false
+	}
+	trip, isAnswered := ls.measuredBy(p.from, p.to)
+	return !isAnswered || trip.shortest >= ls.toleratedDelay(true)
+}
+
+// starvesVoter reports whether a voter cannot catch up behind a saturated link from this leader. Even a small delay to
+// the quorum is not tolerated then, because links that barely carry the load have no spare bandwidth for catching up.
+// All groups share the link, so once this node has given up one group for its slow network, the idle groups follow.
+func (ls *leadership) starvesVoter(g *group) bool {
+	return slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool {
+		return (g.catchUp.isOutpaced(v) || ls.delayAsLeader != 0) && ls.isSaturated(netPath{ls.id.Number, v})
+	})
+}

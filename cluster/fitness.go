@@ -106,7 +106,7 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
 	}
 	delay := ls.quorumDelay(g, ls.id.Number).shortest
-	isFar := delay >= ls.toleratedDelay(ls.mayBeDistant(g, c)) && delay < endless &&
+	isFar := (delay >= ls.toleratedDelay(ls.mayBeDistant(g, c)) || ls.starvesVoter(g)) && delay < endless &&
 		slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool { return ls.hasFasterNetwork(g, v, delay) })
 	missed := ls.missedMembers(g, ls.id.Number)
 	if missed == 0 {
@@ -131,10 +131,10 @@ func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handica
 	if len(p.network.trips) > 0 {
 		missed = ls.missedMembers(g, p.number)
 	}
-	wanted := g.voters()
+	wanted, lags := g.voters(), g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
 	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
 		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
-		longLag.when(g.catchUp.bytesAfter(match) > longLagBytes) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
+		longLag.when(lags) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
 		slowNetwork.when(isFar) | missed | slowForwarding.when(ls.delaysForwarding(g, p.number)) |
 		exhaustedDisk.when(p.disk&diskExhausted != 0)
 }
@@ -238,9 +238,11 @@ func (ls *leadership) forgetDelayAsLeader(g *group) {
 	if ls.proc.ticks >= ls.retryAt {
 		ls.delayAsLeader = 0
 	}
+	isSaturated := func(v uint64) bool { return ls.isSaturated(netPath{g.lead, v}) }
 	switch {
 	case ls.slowTenures == 0 || g.id == 0 || !slices.Contains(g.conf.GetVoters(), g.lead):
-	case ls.quorumDelay(g, g.lead).shortest >= ls.toleratedDelay(false):
+	case ls.quorumDelay(g, g.lead).shortest >= ls.toleratedDelay(false),
+		slices.ContainsFunc(g.conf.GetVoters(), isSaturated):
 		ls.slowLeaderAt = ls.proc.ticks
 	case ls.proc.ticks-ls.slowLeaderAt > ls.timeouts(calmTimeouts):
 		ls.delayAsLeader, ls.slowTenures = 0, 0

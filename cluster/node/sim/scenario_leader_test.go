@@ -119,3 +119,19 @@ func TestLeaderThatMissesANewMemberGivesWay(t *testing.T) {
 		s.connect(replaced).expect(history.OK, "SET", "key", "value")
 	})
 }
+
+// One follower keeps up over the leader's narrow links, with a delay that would be tolerated. The link to the other
+// follower cannot carry the writes, so that follower can catch up only with another leader.
+func TestLeaderWhoseLinksStarveAVoterGivesWay(t *testing.T) {
+	w := newScenarioWorld(layout{mode: No, nodes: 3})
+	w.cfg.netDelay = 50 * time.Microsecond
+	w.cfg.sendBuffer = 4 << 20 // heartbeats wait behind the entries that the network already holds
+	playIn(t, w, func(s scenario) {
+		leader, current, lagging := s.voters(1)
+		s.faults.slowLinks(leader, 0, 250<<10)
+		s.net.path(leader, lagging).bytesPerS = 8 << 10
+		s.startWriters(probeValue, current)
+		s.until("the follower that keeps up leads", livenessLimit, func() bool { return s.leader(1) == current })
+		s.requireService(current, lagging)
+	})
+}
