@@ -57,3 +57,20 @@ func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 		t.Errorf("it has one: %v", h.leaderless)
 	}
 }
+
+// A follower that stays far behind keeps reaching old commit indexes, and must never appear to have caught up.
+func TestSteadyLagIsAlwaysReported(t *testing.T) {
+	for lag, least := range map[int64]int64{9: 8, 300: 100} { // A lag of minutes is measured less precisely.
+		h := memberProgress{}
+		st := Status{Groups: []GroupStatus{{Group: 1, Role: "leader", Members: []MemberStatus{{Number: 2}}}}}
+		g := &st.Groups[0]
+		for second := range int64(1000) {
+			now := time.Duration(second) * time.Second
+			g.Commit, g.Members[0].Match = uint64(second+lag), uint64(second)
+			h.observe(&st, now)
+			if got := h.behindSeconds(g, &g.Members[0], now); second > lag && (got < least || got > lag) {
+				t.Fatalf("a lag of %d s is reported as %d s after %d s", lag, got, second)
+			}
+		}
+	}
+}
