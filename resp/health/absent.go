@@ -154,10 +154,16 @@ func withSign(nodes []*Node, sign string) []*Node {
 	return slices.DeleteFunc(absent(nodes, Refused), func(n *Node) bool { return n.cause().sign != sign })
 }
 
+// startable returns the stopped nodes that an operator can start. A voter that was replaced is no longer a member, and
+// has no address at which it could run.
+func startable(nodes []*Node) []*Node {
+	return slices.DeleteFunc(absent(nodes, Ended), func(n *Node) bool { return strings.HasSuffix(n.Address, ":0") })
+}
+
 // startStopped returns the steps that start the stopped nodes. If another node may have been recovered, it advises
 // rejoining with empty directories instead, because the stopped nodes could form a second cluster with their old data.
 func (v *view) startStopped(nodes []*Node) []Step {
-	ended, recovered := absent(nodes, Ended), withSign(nodes, otherCluster)
+	ended, recovered := startable(nodes), withSign(nodes, otherCluster)
 	if len(ended) == 0 || len(recovered) == 0 {
 		return v.start("", ended...)
 	}
