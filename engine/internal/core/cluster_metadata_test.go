@@ -136,3 +136,18 @@ func TestChangeAfterLostEntriesReachesOtherShards(t *testing.T) {
 		t.Error("the other shard has kept the users of the lost history")
 	}
 }
+
+// A restored cluster starts with low terms. If its first snapshot had a version from the high terms of the old cluster,
+// a shard that copied that version would ignore all later changes.
+func TestRestoredClusterForgetsTheOldTerms(t *testing.T) {
+	n := newNode(t)
+	var b BatchWriter
+	b.SetLevel(6)
+	entry := Entry{Index: 900, Term: 1_800_000_000_000, UnixMs: 1, Seed: 1, Data: b.Bytes()}
+	if err := n.e.Apply(entry, oneReply{Discard}); err != nil {
+		t.Fatal(err)
+	}
+	if n.e.Detach(); n.e.shared.position() != 900 {
+		t.Errorf("the restored state is at position %d, want 900", n.e.shared.position())
+	}
+}
