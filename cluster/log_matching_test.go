@@ -255,26 +255,34 @@ func TestLeaderIgnoresAcksFromDivergentLog(t *testing.T) {
 	}
 }
 
-// A leader remembers how much of its log a follower had, which has started again since.
+// A leader remembers how much of its log a follower had before a restart. The follower may now have other entries at
+// those indexes, unless the entries are from the term of that leader.
 func TestHeartbeatCommitsOnlyMatchedEntries(t *testing.T) {
-	c := newTestCluster(t, 514, 3, nil)
-	l := c.leader()
-	f := c.node(1 + l.i%3)
-	c.load(100 * time.Millisecond)
-	c.kill(f.i)
-	c.restart(f.i)
-	g := f.n.groups.all[1]
-	commit, last := g.commit, g.lastWritten()
-	if commit == last {
-		t.Fatal("the disk knows that all entries are committed: nothing is tested")
+	for laterTerms, isMatched := range []bool{true, false} {
+		c := newTestCluster(t, 514, 3, nil)
+		l := c.leader()
+		f := c.node(1 + l.i%3)
+		c.load(100 * time.Millisecond)
+		c.kill(f.i)
+		c.restart(f.i)
+		g := f.n.groups.all[1]
+		want, last := g.commit, g.lastWritten()
+		if want == last {
+			t.Fatal("the disk knows that all entries are committed: nothing is tested")
+		}
+		if isMatched {
+			want = last
+		}
+		for range 2 { // The first heartbeat of a later leader also changes the follower's term.
+			g.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &l.n.Number, To: &f.n.Number,
+				Term: new(l.n.groups.all[1].term + uint64(laterTerms)), Commit: &last})
+		}
+		if g.commit != want {
+			t.Errorf("%d terms later, entries up to %d are committed, want %d", laterTerms, g.commit, want)
+		}
+		c.until("settled", 10*time.Second, c.settled)
+		checkLogs(t, c)
 	}
-	g.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &l.n.Number, To: &f.n.Number,
-		Term: new(l.n.groups.all[1].term), Commit: &last})
-	if g.commit != commit {
-		t.Errorf("entries up to %d are committed, and only %d were compared", g.commit, commit)
-	}
-	c.until("settled", 10*time.Second, c.settled)
-	checkLogs(t, c)
 }
 
 // Two of three disks are put back from copies that are older than the third member: its number is not theirs any more.
