@@ -69,9 +69,9 @@ func (g *group) campaign() {
 	g.refresh()
 }
 
-// yieldsToOthers reports whether this node should skip a campaign because its clock is wrong or it is stopping, so that
-// another node can win. The node skips at most yieldsMax campaigns, because it may be the only node that has all
-// entries. If all voters are stopping, no leader is needed.
+// yieldsToOthers reports whether this node should skip a campaign, so that another node can win. A node does so if its
+// clock is wrong or if it is stopping. The node skips at most yieldsMax campaigns, because it may be the only node
+// that has all entries. That limit does not apply if all voters are stopping, because no leader is needed then.
 func (g *group) yieldsToOthers() bool {
 	const yieldsMax = 4
 	if g.n.clocks.aheadMs == 0 && !g.n.proc.stopping {

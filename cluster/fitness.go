@@ -184,7 +184,8 @@ func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time
 // learner of group 0 may also be the leader of a shard, which would then not learn of database moves.
 func (ls *leadership) missedMembers(g *group, number uint64) handicaps {
 	isMissed := func(member uint64) bool { return ls.misses(g, number, member) }
-	// A new member counts before it is in the configuration, because only a leader that reaches the member adds it.
+	// A new member counts as a learner even before it is in the Raft configuration. Only a leader that can reach the
+	// member adds it, so the member could otherwise wait forever.
 	isMissedLearner := func(r NodeRecord) bool {
 		return ls.meta.holds(g.id, &r) && !slices.Contains(g.conf.GetVoters(), r.Number) && isMissed(r.Number)
 	}

@@ -30,9 +30,12 @@ type writer struct {
 	syncing   bool       // a background fsync for appendfsync everysec is running
 	removing  bool       // log segments are being removed in the background
 
-	isBesideReads bool   // the current Write runs in the background only so that reads need not wait
-	repliesTurn   uint64 // the last turn that applied a proposal of this node, and so has replies for clients
-	postponedTurn uint64 // the turn that has left its sync to the next turn; 0: no sync is postponed
+	isBesideReads bool // the current Write runs in the background only so that reads need not wait
+	// repliesTurn is the last event loop iteration that applied a proposal of this node, and so produced replies.
+	repliesTurn uint64
+	// postponedTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies are
+	// sent first. It is 0 if no fsync is postponed.
+	postponedTurn uint64
 
 	// run and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
 	run, ended func()
@@ -78,8 +81,9 @@ func (w *writer) persist() (wrote bool, err error) {
 	if w.cfg.InMemory {
 		return true, w.appended(w.store.log.Append(w.updates), sync)
 	}
-	// Replies leave at the end of a turn. If they leave before the event loop waits for the disk, their clients send
-	// the next requests during the sync. Each write then takes two syncs instead of three, and batches are larger.
+	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
+	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
+	// instead of three, and batches are larger.
 	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.WouldDelayReads(w.proc.ticks) {
 		w.postponedTurn = w.proc.turn
 		return false, nil

@@ -31,7 +31,7 @@ type sourceLink struct {
 	cancel    context.CancelCauseFunc
 	databases int
 	hasKeys   bool
-	level     atomic.Int64 // the feature level of the cluster as of the last turn
+	level     atomic.Int64 // the cluster's feature level, copied here by the event loop
 	inPieces  bool         // the feature level allows splitting a large value across log entries
 	state     atomic.Value // a string as in the reply to ROLE: connecting, sync or connected
 	received  atomic.Int64 // the replication offset up to which commands were received

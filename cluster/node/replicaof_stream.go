@@ -131,11 +131,13 @@ func (s *stream) arrive(from, to, unixMs int64) error {
 	return err
 }
 
-// searchWritesOfLevel6 lists the search commands that version 0.5 skipped in the stream of a primary.
+// searchWritesOfLevel6 lists the search commands that REPLICAOF applies only from feature level 6 on. Version 0.5
+// skipped them in the replication stream of a primary.
 var searchWritesOfLevel6 = []string{"ft.add", "ft.del", "ft.sugadd", "ft.sugdel", "ft.synupdate"}
 
-// isTooNew reports whether a primary's search command is unknown at the cluster's feature level, so that applying it
-// would stop replication. A moving database must arrive whole, so none of its commands is skipped.
+// isTooNew reports whether the named command from a primary must be skipped, because it is a search command that the
+// cluster's feature level does not support. Applying such a command would stop replication. The result is always false
+// for a database that moves between shards, because that database must arrive complete.
 func (s *stream) isTooNew(name []byte) bool {
 	return s.link.level.Load() < 6 && s.link.from.Move == 0 &&
 		slices.ContainsFunc(searchWritesOfLevel6, func(n string) bool { return engine.EqualFold(name, n) })

@@ -501,7 +501,8 @@ func (sc *scanner) next(off int64, chain uint32) (h header, ok bool, reason stri
 func (sc *scanner) unwritten(off int64) (unwritten, valid bool) {
 	end := off + recordHeader
 	h, valid := decodeHeader(sc.bytes(off, recordHeader), sc.s.salt, off)
-	// A header without an index ends in zeros, so it can be valid although its second sector was never written.
+	// A record header without a log index ends in zeros. If such a header spans two sectors, it can be valid although
+	// the second sector was never written, so the search for an unwritten sector must include that sector.
 	if valid {
 		off, end = sectorFrom(off+1), off+recordHeader+int64(h.length)
 	}

@@ -10,9 +10,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// Every write and every read exchanges several small messages, and the protobuf library allocates each of their
-// numbers separately. The functions of this file produce the same bytes and the same messages as the library, with
-// one allocation for all numbers of a message. They leave snapshots, unknown fields and malformed input to the library.
+// Every write and every read exchanges several small Raft messages, and the protobuf library allocates each numeric
+// field of a message separately. The functions of this file produce the same bytes and the same messages as the
+// library, with one allocation for all numeric fields of a message. They fall back to the library for snapshots,
+// unknown fields and malformed input.
 
 // These are the tags of the fields in raft.proto: the field's number, followed by three bits for its wire type.
 const (
@@ -36,7 +37,8 @@ const (
 	tagEntryData  = EntryData<<3 | bytesType
 )
 
-// isCommon reports whether m has only the fields that this file encodes.
+// isCommon reports whether the Raft message m can be encoded without the protobuf library, which is the case if m has
+// no Snapshot, Vote or Responses field.
 func isCommon(m *pb.Message) bool { return m.Snapshot == nil && m.Vote == nil && len(m.Responses) == 0 }
 
 // Size returns the number of bytes that Append adds for m.
@@ -98,7 +100,8 @@ func Append(b []byte, m *pb.Message) ([]byte, error) {
 	return b, nil
 }
 
-// appendEntryHead appends e as a field of a message, except for the bytes of its data, which must follow.
+// appendEntryHead appends the protobuf encoding of e, as an element of a message's Entries, to b. It stops before the
+// bytes of e.Data, which the caller must add next.
 func appendEntryHead(b []byte, e *pb.Entry) []byte {
 	b = binary.AppendUvarint(append(b, tagEntries), uint64(entrySize(e)))
 	b = appendNumber(b, tagEntryType, e.Type)
@@ -117,7 +120,7 @@ func appendNumber[T ~int32 | uint64](b []byte, tag byte, v *T) []byte {
 	return binary.AppendUvarint(append(b, tag), uint64(*v))
 }
 
-// Decode returns the message that b encodes. The message does not refer to b.
+// Decode returns the Raft message that b encodes. The message shares no memory with b.
 func Decode(b []byte) (*pb.Message, error) {
 	if m := decodeCommon(b); m != nil {
 		return m, nil
@@ -129,7 +132,8 @@ func Decode(b []byte) (*pb.Message, error) {
 	return m, nil
 }
 
-// decodeCommon returns nil if b is malformed, or has a field that only the library decodes.
+// decodeCommon decodes the Raft message in b without the protobuf library. It returns nil if b is malformed, or has a
+// field that only the library decodes.
 func decodeCommon(b []byte) *pb.Message {
 	d := &struct {
 		pb.Message
@@ -173,7 +177,8 @@ func decodeCommon(b []byte) *pb.Message {
 	return &d.Message
 }
 
-// decodeEntry is like decodeCommon. An entry shares no memory with its message, because the log keeps the entry.
+// decodeEntry decodes the log entry in b. It returns nil if b is malformed or has an unknown field. The entry shares
+// no memory with b or with the enclosing message, because the log keeps the entry for longer.
 func decodeEntry(b []byte) *pb.Entry {
 	d := &struct {
 		pb.Entry
@@ -198,8 +203,9 @@ func decodeEntry(b []byte) *pb.Entry {
 	return &d.Entry
 }
 
-// nextField splits the first field off b, which must not be empty. The other results are valid only if tag is one of
-// the constants above. A malformed field has the tag 0.
+// nextField parses the first protobuf field of b, which must not be empty. It returns the field's tag, its value
+// (number for a varint, data for a byte string), and the remaining input. The tag is 0 if the field is malformed. The
+// other results are valid only if tag is one of the tag constants of this file.
 func nextField(b []byte) (tag byte, number uint64, data, rest []byte) {
 	number, n := binary.Uvarint(b[1:])
 	if n <= 0 {

@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// IsValid reports whether a correct peer with the number from can send m to the node with the number to. Raft could
-// panic on any other message.
+// IsValid reports whether m is a Raft message that a correct peer could have sent. from is the node number of the
+// sender, and to is the node number of the receiver. The Raft library could panic on an invalid message.
 func IsValid(m *pb.Message, from, to uint64) bool {
 	bad := m.GetTo() != to || m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader || raft.IsLocalMsg(m.GetType())
 	switch m.GetType() {

@@ -7,8 +7,8 @@ type partsWriter interface {
 	WriteParts(parts [3][]byte) (n int, err error)
 }
 
-// WritePair writes first and then second to the socket, with one system call if possible. The socket does not block,
-// so WritePair may write fewer bytes without an error.
+// WritePair writes two byte slices to sock in order, with one system call if possible. The socket is non-blocking, so
+// WritePair may write only a part of the bytes and return no error.
 func WritePair(sock io.Writer, first, second []byte) (n int, err error) {
 	if len(second) == 0 {
 		return sock.Write(first)

@@ -1,4 +1,4 @@
-// Package syncmode decides when the fsyncs of the log run in the background for the sake of reads.
+// Package syncmode decides when the fsyncs of the log run in the background, so that reads need not wait for them.
 //
 // A network disk takes a millisecond or more for an fsync. A read needs three turns of the event loops of two nodes,
 // and each turn would wait for an fsync of other clients' writes. But handing an fsync to another goroutine costs CPU
@@ -9,21 +9,24 @@ package syncmode
 import "time"
 
 const (
-	// longSync is the duration from which an fsync takes much longer than the change of goroutines.
+	// longSync is the duration from which an fsync counts as long. Such an fsync takes much longer than handing the
+	// fsync to another goroutine.
 	longSync = 500 * time.Microsecond
-	// longSyncsMin is the number of consecutive long fsyncs that show a network disk. A mean would also rise after a
-	// single hiccup of a fast disk.
+	// longSyncsMin is the number of consecutive long fsyncs after which the disk is treated as a network disk. The
+	// mean duration is not used, because a single slow fsync on a fast disk would raise it too.
 	longSyncsMin = 8
-	// readerTicks is how long a read counts. The time covers ten reads per second. With a longer time, each login or
-	// occasional read would make hundreds of fsyncs more expensive.
+	// readerTicks is the number of ticks for which clients count as reading after a read. Ten reads per second are
+	// enough to keep that state. With a longer time, each login or occasional read would move hundreds of fsyncs to
+	// the background, where they cost more.
 	readerTicks = 3
 )
 
-// Chooser observes the fsyncs and the reads of one node. The zero value is ready for use.
+// Chooser observes the fsyncs and the reads of one node, to decide whether fsyncs should run in the background. The
+// zero value is ready for use.
 type Chooser struct {
 	longSyncs  int    // the number of consecutive long fsyncs up to now, at most longSyncsMin
 	readsUntil uint64 // the tick from which clients no longer count as reading
-	announceAt uint64 // the tick from which a read is announced again
+	announceAt uint64 // the earliest tick at which the peers are told about a read again
 }
 
 // TookSync records the duration of an fsync.
@@ -33,7 +36,8 @@ func (c *Chooser) TookSync(d time.Duration) {
 	}
 }
 
-// NoteRead records a read of one of this node's clients, and reports whether the caller must tell the peers.
+// NoteRead records a read by a client of this node. It reports whether the caller must tell the peers that clients are
+// reading, which is necessary at most once per tick.
 func (c *Chooser) NoteRead(tick uint64) (mustAnnounce bool) {
 	if tick < c.announceAt {
 		return false

@@ -82,7 +82,8 @@
 //
 //	TEST_LONG=soak go test ./cluster/node/sim -run 'TestWriteRate|TestSlowMember' -v
 //
-// The values of random clients are too small to wait for eviction, so scenario_postponed_test.go covers such writes.
+// The clients of random runs write only small values. Large writes, which wait until eviction has made room for them,
+// are therefore covered by scenario_postponed_test.go.
 //
 // # Checks
 //
@@ -254,7 +255,7 @@
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
 //
-// Each mistake against liveness or C30 is caught by a scenario, which scenario_planted_test.go names.
+// Each planted mistake that breaks liveness or C30 is caught by a scenario, which scenario_planted_test.go names.
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

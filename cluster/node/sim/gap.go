@@ -13,8 +13,10 @@ func (m *machine) GapEntry() []byte {
 	return append(make([]byte, proposalIDBytes), engine.GapBatch()...)
 }
 
-// checkGapMarker fails the run if e is the first entry of a term after a loss of entries, and is not the marker of such
-// a loss (GapEntry). Uncommitted entries of older terms may survive in the new leader's log, and precede the marker.
+// checkGapMarker checks that the log records a loss of entries. If e is the first applied entry of a term after the
+// loss, e must be the marker (GapEntry), or the run fails. Entries of older terms may precede the marker, because
+// uncommitted entries can survive in the new leader's log.
+//
 // Runs with upgrades or restored disk copies are exempt: older versions write no marker, and no node knows which
 // entries a disk copy lacks.
 func (b *stateChecker) checkGapMarker(p *proc, e *cluster.Entry) {

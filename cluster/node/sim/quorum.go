@@ -151,8 +151,8 @@ func (q *quorum) correctClocks() (wasWrong bool) {
 }
 
 // isSound reports whether a healed node counts towards a quorum. A node whose disk has lost acknowledged entries does
-// not count, because safety forbids it to vote for a candidate that may lack those entries too. Neither does a
-// removed node that still has its vote, because no node may elect it.
+// not count, because safety forbids it to vote for a candidate that may lack those entries too. A removed node that is
+// still a voter does not count either, because no node may elect it.
 func (p *proc) isSound() bool {
 	isOwn := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
 	return p.member() && slices.ContainsFunc(p.stats.Members, isOwn) && !p.leaving && len(p.node.Lost) == 0

@@ -34,8 +34,8 @@ type Options struct {
 }
 
 // setups lists the durability configurations from which the seed chooses. Only appendfsync always is combined with a
-// simulated power loss, because the checks cannot allow for the writes that everysec and no may lose. With
-// the delay of a network disk, fsyncs run in the background while clients read.
+// simulated power loss, because the checks cannot allow for the writes that everysec and no may lose. Adding the delay
+// of a network disk covers the fsyncs that run in the background while clients read.
 var setups = []setup{
 	{sim.Always, []string{"--kill-loses-unsynced", "yes"}},
 	{sim.Always, []string{"--kill-loses-unsynced", "yes", "--debug-sync-delay", "2000"}},
@@ -166,7 +166,7 @@ func (r *run) start() error {
 		args = append(args, "--enable-debug-command", "yes", "--protected-mode", "no") // the clients have another address
 	}
 	args = append(args, "--auto-aof-rewrite-min-size", []string{"256kb", "1mb", "64mb"}[r.opt.Seed%3])
-	// Five seeds in a row cover all ways to send replies, on any number of cores.
+	// Any five consecutive seeds cover all combinations of reply-thread and io-uring, on any number of cores.
 	args = append(args, "--reply-thread", []string{"yes", "yes", "yes", "no", "no"}[r.opt.Seed%5])
 	args = append(args, "--io-uring", []string{"yes", "yes", "no", "yes", "no"}[r.opt.Seed%5])
 	args = append(args, r.setup.args...)

@@ -57,7 +57,8 @@ func contradiction(o outcomes, statements []statement) error {
 		}
 	}
 	for i, s := range statements {
-		// A member that has not loaded its users shows its status only to local clients, and to those with a password.
+		// A LOADING error is acceptable here. Until a member has loaded the ACL users, it shows its status only to
+		// local clients and to clients with a password.
 		isLoading := client.ReplyError(s.status.Reply.Str).Code() == "LOADING" && !s.ping.succeeded()
 		if s.status.Reply.IsError() && !isLoading {
 			return fmt.Errorf("A2: %s refuses RAFT STATUS PROBE: %v", o.nodes[i].Name, s.status)

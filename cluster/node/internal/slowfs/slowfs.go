@@ -7,13 +7,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// Delayed returns a file system in which every fsync takes longer by delay.
+// Delayed wraps disk in a file system that adds the given delay to every fsync.
 func Delayed(disk wal.FS, delay time.Duration) wal.FS {
 	return slowFS{disk, func() { blockThread(delay) }}
 }
 
-// Stalled returns a file system in which every fsync waits while a file exists at path. A command could not end the
-// stall, because the event loop itself may be waiting for the fsync.
+// Stalled wraps disk in a file system in which every fsync blocks for as long as a file exists at path. A file
+// controls the stall instead of a command, because the event loop may itself be blocked in the fsync.
 func Stalled(disk wal.FS, path string) wal.FS {
 	const pollInterval = 5 * time.Millisecond
 	return slowFS{disk, func() {
@@ -26,7 +26,8 @@ func Stalled(disk wal.FS, path string) wal.FS {
 	}}
 }
 
-// slowFS calls wait before each fsync, so the data is not durable during the wait.
+// slowFS is a file system that calls its wait function before each fsync. The data is therefore not yet durable during
+// the wait.
 type slowFS struct {
 	wal.FS
 	wait func()
