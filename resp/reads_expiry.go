@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/logtime"
 )
 
-// expiryGuard keeps reads and client-side caches from seeing keys whose expiry the leader holds back. Package logtime
-// explains the mechanism.
+// expiryGuard keeps reads and client-side caches from seeing a key whose TTL has passed while the leader still delays
+// the log entry that expires the key. Package logtime explains the mechanism.
 type expiryGuard struct {
 	logtime.Ticker
 	srv *Server
@@ -25,7 +25,8 @@ type timers interface {
 
 func timersOf(e *engine.Engine) timers { return engine.Timers(e).(timers) }
 
-// dueMs returns the time up to which keys have expired although the state still shows them, or 0 if there are none.
+// dueMs checks for keys whose TTL has passed by the leader's estimated clock, but which no log entry has expired yet.
+// It returns the Unix time up to which deadlines count as passed, or 0 if there is no such key.
 func (g *expiryGuard) dueMs() int64 {
 	e := g.srv.engine()
 	g.Observe(e.ClockMs(), g.srv.now.UnixMs)
@@ -45,8 +46,9 @@ func (g *expiryGuard) meets(cmd *command, db int, args [][]byte, upToMs int64) b
 	return meets || mayMeet && !g.AdmitsUnknownKeys()
 }
 
-// delays reports whether the read at the front of a queue must wait for a tick. A read that runs with a batch already
-// has the time of that batch's entry.
+// delays reports whether the read at the front of q must wait for a log entry that expires a key which the read could
+// see. A read that runs together with a batch of writes never waits, because the entry of that batch has just advanced
+// the time.
 func (g *expiryGuard) delays(q *queue) bool {
 	r, upToMs := q.Front(), g.dueMs()
 	switch {
@@ -60,21 +62,22 @@ func (g *expiryGuard) delays(q *queue) bool {
 	return g.meets(r.Op.cmd, int(r.Op.db), q.Args(r, g.srv.reads.args[:0]), upToMs)
 }
 
-// Now implements logtime.Node.
+// Now implements logtime.Node. It returns the monotonic time and the Unix time of this event loop iteration.
 func (g *expiryGuard) Now() (time.Duration, int64) { return g.srv.now.Mono, g.srv.now.UnixMs }
 
-// StateMs implements logtime.Node.
+// StateMs implements logtime.Node. It returns the time of the last applied log entry.
 func (g *expiryGuard) StateMs() int64 { return g.srv.engine().ClockMs() }
 
-// Held implements logtime.Node.
+// Held implements logtime.Node. It returns the range of key deadlines whose expiry the leader may be delaying.
 func (g *expiryGuard) Held() (firstMs, lastMs int64) { return timersOf(g.srv.engine()).Held() }
 
-// IsCached implements logtime.Node.
+// IsCached implements logtime.Node. It reports whether CLIENT TRACKING may cover a key that expires by upToMs.
 func (g *expiryGuard) IsCached(upToMs int64) bool {
 	return timersOf(g.srv.engine()).AnyDue(upToMs, g.srv.pushes.tracking.Concerns)
 }
 
-// Propose implements logtime.Node. The tick overtakes waiting writes, so that a read is not throttled with them.
+// Propose implements logtime.Node. It proposes an empty log entry that bypasses write throttling, so that the reads
+// that wait for the entry are not throttled along with the writes.
 func (g *expiryGuard) Propose(done func(failed bool)) {
 	b := g.srv.writes.unblocking()
 	b.whenDone = append(b.whenDone, done)

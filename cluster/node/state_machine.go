@@ -169,8 +169,9 @@ func (m *machine) use(e *engine.Engine) {
 	}
 }
 
-// Deadline implements cluster.StateMachine: it returns when expiries or timeouts need an entry. It reports none while
-// the engine still has entries to finish.
+// Deadline implements cluster.StateMachine. It returns the time at which the leader must propose a log entry, so that
+// keys expire or blocked calls time out. ok is false if nothing is scheduled, and while the engine still has entries
+// to finish.
 func (m *machine) Deadline() (unixMs int64, ok bool) {
 	if m.isBehind() {
 		return 0, false
@@ -180,8 +181,9 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 
 func (m *machine) timers() sweep.Timers { return engine.Timers(m.engine).(sweep.Timers) }
 
-// sweep proposes an entry that removes expired keys, if ordinary entries have left a backlog of them, and reports
-// whether it did. The leader calls sweep once in each turn, so that no turn applies several such entries.
+// sweep proposes a log entry that removes expired keys, if ordinary entries have left a backlog of such keys. It
+// reports whether it proposed an entry. The leader calls sweep once per iteration of the event loop, so that no
+// iteration applies several such entries.
 func (m *machine) sweep(now time.Duration) bool {
 	expiring, hasBacklog := m.timers().Backlog()
 	if !m.sweeps.IsDue(now, hasBacklog) {

@@ -25,7 +25,8 @@ func isInside(part, whole []byte) bool { return addressOf(part)-addressOf(whole)
 // cached by the last prefetch before it searches the index.
 func (s *Space) locate(key []byte) (uint32, handle, Record) {
 	if t := &s.hints; t.next < t.n {
-		// The lookup of another key, such as a read between two writes, must not use up the hints.
+		// Advance only if the next hint is for this key. The lookup of a key that was not prefetched, such as a read
+		// between two writes, must not use up the hints.
 		if t.next+1 < t.n && t.all[t.next+1].key == addressOf(key) {
 			t.next++
 		}

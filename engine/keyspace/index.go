@@ -207,7 +207,8 @@ func (x *index) remove(hash uint32, h handle) {
 	g.slots[i] = 0
 	g.n--
 	x.n--
-	// A full cache spends the memory of removed keys on new ones at once, so a segment shrinks early.
+	// Shrink the segment early, because at maxmemory the memory accounted to removed keys is given to new keys at
+	// once.
 	if g.n < g.size*5/8 && segmentHomes(segmentLen(g.n+g.n/8)) < g.size {
 		x.replace(hash, g, buildSegment(g.slots, g.n+g.n/8, g.depth))
 	}

@@ -106,8 +106,8 @@ func (l leaf) remove(i int) {
 	l.setN(n - 1)
 }
 
-// indexOf returns the position of a handle in the leaf, or -1. A sequential scan is faster than a binary search of the
-// heads, which waits for one cache miss after the other.
+// indexOf returns the position of the record handle h in the leaf, or -1. It scans the handles sequentially. A binary
+// search by key would be slower, because each step would wait for a CPU cache miss.
 func (l leaf) indexOf(h handle) int {
 	var word [4]byte
 	binary.LittleEndian.PutUint32(word[:], h)

@@ -22,7 +22,8 @@ const compactMin = 1 << 20
 // call short even after millions of keys were deleted at once.
 const creditPerCallMax = 128
 
-// Compaction is overdue if the deletions that it has not made up for exceed 1/overdueShare of the keys.
+// overdueShare defines when arena compaction is overdue: the number of deletions that compaction has not yet caught up
+// with exceeds 1/overdueShare of the number of keys.
 const overdueShare = 64
 
 // Maintain does incremental housekeeping and reports whether work remains. It frees the records that only released
@@ -31,7 +32,7 @@ const overdueShare = 64
 // different times.
 //
 // With a budget of 0, Maintain compacts only if compaction has fallen far behind the deletions. A caller that replaces
-// many keys between ordinary calls bounds the unused memory by making such a call after every 64 deletions.
+// many keys between ordinary calls should call Maintain(0) after every 64 deletions, to bound the unused memory.
 func (s *Space) Maintain(budget int) bool {
 	if budget == 0 {
 		return s.compact.deleted > s.index.n/overdueShare && s.reclaim(0)

@@ -9,8 +9,8 @@ const PrefetchMax = 16
 const (
 	prefetchKeyMax = 256 // longer keys are not prefetched
 	cacheLine      = 64
-	// recordLoadMax is the number of bytes of a record that are prefetched. The processor's own prefetcher follows a
-	// longer copy.
+	// recordLoadMax is the maximum number of bytes that are prefetched from one record. When a longer record is
+	// copied, the processor's hardware prefetcher loads the rest.
 	recordLoadMax = 6 * cacheLine
 )
 
@@ -95,8 +95,9 @@ func (a *Prefetcher) Load(keys [][]byte) {
 	}
 }
 
-// loadObjects prefetches the objects of the records. The way from a record to the contents of its object has four
-// dependent loads, and each loop takes one of these steps for all records.
+// loadObjects loads the Objects that the records refer to into the CPU cache. Reaching the contents of an object takes
+// four dependent memory loads. Each loop performs one of these loads for all records, so that the cache misses
+// overlap.
 func (a *Prefetcher) loadObjects(records [][]byte) {
 	var sides [PrefetchMax]*side
 	n := 0
@@ -127,7 +128,7 @@ func (a *Prefetcher) loadObjects(records [][]byte) {
 
 // contiguous is an Object that may keep all of its elements in one small buffer.
 type contiguous interface {
-	Contents() []byte // the buffer, or nothing if the object has another form
+	Contents() []byte // returns the buffer, which is empty if the object uses another representation
 }
 
 // Done clears the references to spaces and records, so that the Prefetcher does not keep the memory of a dropped space

@@ -38,7 +38,8 @@ type Page struct {
 	Scan func(run *Run) error
 	// Emit takes a row, which is valid during the call. If Emit returns false, the next page begins with that row.
 	Emit func(row Output) (fits bool)
-	// Remotes are the other shards with documents. They must be empty unless the pipeline keeps references.
+	// Remotes has one element for each other shard with documents. It must be empty unless Pipeline.KeepsReferences is
+	// true.
 	Remotes []Remote
 }
 
@@ -56,7 +57,8 @@ func (c *Cursor) Total() int { return c.total - c.dropped }
 // Bytes returns the memory that the Cursor holds.
 func (c *Cursor) Bytes() int { return c.bytes }
 
-// KeepsReferences reports whether each row is computed from one document, so that a Cursor loads rows one by one.
+// KeepsReferences reports whether each result row is computed from a single document. A Cursor then buffers only
+// references (the keys and sort values of documents), and loads each row when a page needs it.
 func (p *Pipeline) KeepsReferences() bool {
 	return len(p.stages) == 2 && !p.isGrouped && !p.stages[1].normalizes && !p.onlyCounts
 }
@@ -72,8 +74,9 @@ func (c *Cursor) Read(page Page) error {
 	return c.readFinished(page)
 }
 
-// countDropped evaluates all rows before the first page if the last stage has a FILTER, because the first page reports
-// the total. If every document reaches that stage, the order does not matter, and the first scan counts the rows.
+// countDropped sets c.dropped to the number of rows that a FILTER in the last stage rejects. It must evaluate all rows
+// before the first page, because that page reports the total. If every document reaches the last stage, the order of
+// the rows does not matter, and a single scan counts them.
 func (c *Cursor) countDropped(page Page) error {
 	stages := page.Pipeline.stages
 	if c.isStarted || !slices.ContainsFunc(stages[1].expressions, func(e evaluation) bool { return e.slot < 0 }) {
@@ -90,8 +93,10 @@ func (c *Cursor) countDropped(page Page) error {
 	return err
 }
 
-// Each passes all rows to visit, and returns their Cursor.Total. Each keeps only one window of references at a time,
-// and ignores Count, Room and Emit. REQUIRES: the pipeline keeps references.
+// Each passes all result rows to visit, and returns the total that Cursor.Total would report. It buffers the keys and
+// sort values of only a limited number of rows at a time. It ignores page.Count, page.Room and page.Emit.
+//
+// REQUIRES: page.Pipeline.KeepsReferences is true.
 func (page Page) Each(visit func(row Output)) (total int, err error) {
 	page.Room = heldLimit(page.Source.MemoryLeft()) / 2
 	all, err := page.readAll(visit)
@@ -145,7 +150,8 @@ func (c *Cursor) readReferences(page Page) error {
 }
 
 // findReferences scans all documents and buffers, in c.references, the keys and sort values of the rows that follow
-// c.previous. trials is window.trials for each shard.
+// c.previous. Each shard also evaluates the last stage for some rows, to count the rows that a FILTER drops; trials is
+// the maximum number of these rows.
 func (c *Cursor) findReferences(page Page, trials int) (*window, error) {
 	run, order := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting
 	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))

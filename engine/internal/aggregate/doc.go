@@ -13,8 +13,8 @@
 // are left (load.go). With several shards, the state of the first collector travels from shard to shard (Run.Append),
 // and the last shard runs the other stages.
 //
-// A Cursor (cursor.go) returns the same rows page by page from a source that does not change, and from such
-// sources on other shards (remote.go).
+// A Cursor (cursor.go) returns the same rows page by page from a source that does not change. A Cursor can also merge
+// in the rows of unchanging sources on other shards (remote.go).
 //
 // # Invariants
 //

@@ -26,7 +26,8 @@ func heldLimit(room int) int {
 	return min(max(room/2, heldBytesMin), heldBytesMax)
 }
 
-// ErrMemory is wrapped by the error of a run whose rows do not fit into memory together.
+// ErrMemory indicates that the rows of an aggregation do not all fit into memory. It is always wrapped, and the
+// wrapping error completes the message.
 var ErrMemory = errors.New("The aggregation needs more")
 
 func tooLarge(limit int) error {

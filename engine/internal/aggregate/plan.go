@@ -28,10 +28,12 @@ type Input struct {
 
 // Pipeline is a compiled list of FT.AGGREGATE steps. Executing a Pipeline does not modify it.
 type Pipeline struct {
-	input      Input
-	stages     []*stage // Every stage except the last ends by sorting or grouping its rows.
-	fields     []*field // fields lists the columns that are loaded from documents.
-	lateInputs []*field // lateInputs lists the late fields that steps read, as opposed to the reply alone.
+	input  Input
+	stages []*stage // Every stage except the last ends by sorting or grouping its rows.
+	fields []*field // fields lists the columns that are loaded from documents.
+	// lateInputs lists the fields that are loaded after the first stage and that a later step reads. It omits fields
+	// that appear only in the reply.
+	lateInputs []*field
 	output     []column
 	all        *field // all is the column for LOAD *, or nil if the output has none.
 	shown      map[string]bool

@@ -7,9 +7,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 )
 
-// A Cursor can read documents that are on other shards. The Cursor asks each shard for a window of references, merges
-// the windows, and later asks for the rows of the references that a page needs. The other shards keep no position, so
-// a question has the same answer whenever it is asked. The link between the nodes adds the checksum.
+// A Cursor can read documents that are on other shards. It first asks each shard for a window, which holds references
+// (keys and sort values) to the shard's next rows in sort order. The Cursor merges the windows, and later asks for the
+// full rows that a page needs. The other shards keep no position, so a request (question) gets the same response
+// (answer) whenever it is sent. The messages have no checksum, because the connection between the nodes adds one.
 //
 //	question = version askWindow count room trials [reference]
 //	answer   = Run.passed window.passed window.dropped failure row (1 reference)* 0 isCut
@@ -17,14 +18,15 @@ import (
 //	question = version askRows reference*
 //	answer   = (passes [output])*
 
-// Remote passes a question to Page.Answer on another shard, and waits for the answer.
+// Remote sends a cursor's encoded request to another shard, where Page.Answer handles it, and waits for the response.
 type Remote func(question []byte) (answer []byte, err error)
 
 const (
 	remoteVersion      = 1
 	askWindow, askRows = 'w', 'r'
 
-	// A message ends after the row with which the message reaches its size, so that the link is not congested.
+	// These are soft limits on the sizes of messages, so that a cursor does not congest the connection between two
+	// nodes. A message ends after the row that reaches the limit.
 	questionBytes     = 64 << 10
 	windowAnswerBytes = 4 << 20
 	rowsAnswerBytes   = 1 << 20
@@ -32,7 +34,8 @@ const (
 
 var errRemote = errors.New("The message of a cursor from another shard is damaged or of an unknown version")
 
-// Answer replies to a question that the Cursor of another shard has passed to a Remote.
+// Answer handles a request that a Cursor on another shard has sent through a Remote. The response holds either the
+// keys and sort values of this shard's next rows, or the full rows for the requested keys.
 func (page Page) Answer(question []byte) (answer []byte, err error) {
 	in, run := &reader{Rest: question}, page.Pipeline.Start(page.Source)
 	switch version, kind := in.Byte(), in.Byte(); {
@@ -74,7 +77,8 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	return append(answer, 0, 0), run.err
 }
 
-// mergeWindow adds the window of another shard to w. shard becomes Row.shard of the references.
+// mergeWindow asks another shard for the keys and sort values of its next rows, and merges these references into w.
+// Each reference records the given shard number, so that its row can be loaded from there later.
 func (r *Run) mergeWindow(w *window, remote Remote, shard uint8, trials int) error {
 	question := appendInt(appendInt(appendInt([]byte{remoteVersion, askWindow}, w.count), w.room), trials)
 	if w.after != nil {
@@ -129,15 +133,18 @@ func (out *Output) append(dst []byte) []byte {
 	return dst
 }
 
-// resolver turns the consecutive references of one page into rows, on whichever shard their documents are.
+// resolver loads the full rows for the references (keys and sort values) of one cursor page, in order. The documents
+// may be on this shard or on other shards.
 type resolver struct {
 	run      *Run
 	remotes  []Remote
-	loaded   []reader // loaded[i] has the rows of the next references that belong to remotes[i].
+	loaded   []reader // loaded[i] holds the encoded rows that were prefetched from remotes[i] and are not yet used.
 	resolved int
 }
 
-// next is Run.resolve for refs[0]. The other references follow in later calls, and about wanted of them are needed.
+// next loads the row for refs[0], and reports whether the row passes the filters. If the document is on another shard,
+// next also prefetches that shard's rows for the following references, so later calls must continue in the order of
+// refs. wanted is an estimate of the number of rows that the caller still needs.
 func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err error) {
 	shard := refs[0].shard
 	if s.resolved++; shard == 0 {

@@ -16,9 +16,10 @@ type Row struct {
 	Rank   float64
 	Values []expression.Value // Values holds the row's properties, indexed by slot.
 
-	part      int
-	shard     uint8 // shard is 0, or 1 plus the index of the Remote that has the document of a reference.
-	isPartial bool  // isPartial is true until the fields that only later stages need have been loaded.
+	part int
+	// shard tells a Cursor where the row's document is: 0 means this shard, and i+1 means Page.Remotes[i].
+	shard     uint8
+	isPartial bool // isPartial is true until the fields that only later stages need have been loaded.
 }
 
 const rowOverhead = 72

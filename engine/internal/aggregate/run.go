@@ -211,7 +211,8 @@ func (r *Run) appendFailure(dst []byte) []byte {
 	return AppendRow(append(appendInt(dst, len(failure)), failure...), &r.failedRow)
 }
 
-// readFailure notes the failed row, if any, that appendFailure has encoded on another shard.
+// readFailure decodes the error that another shard has encoded with appendFailure, and the row that caused the error.
+// If there is an error, readFailure records both in r.
 func (r *Run) readFailure(in *reader) {
 	if failure, row := in.Bytes(), readRow(in, 0); len(failure) > 0 {
 		r.noteFailure(&row, errors.New(string(failure)))

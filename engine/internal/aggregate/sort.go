@@ -163,7 +163,8 @@ func (s *sorter) rows() []*Row {
 
 func (s *sorter) append(dst []byte) []byte {
 	dst = appendInt(s.bound.append(dst), len(s.kept))
-	// A growing slice would leave several times its size as garbage. An encoded row is smaller than the row in memory.
+	// Allocate the buffer once, because repeated growth would leave several times its size as garbage. The size of a
+	// row in memory is an upper bound for its encoding.
 	size := 0
 	for _, row := range s.kept {
 		size += row.size()

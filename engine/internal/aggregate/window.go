@@ -15,7 +15,8 @@ type window struct {
 	bytes, room int
 	scratch     Row
 
-	// The window tries the last stage on up to trials rows, and counts those that pass and that a FILTER drops.
+	// During the scan, the window evaluates the last stage of run, to count the rows that a FILTER drops. trials
+	// limits the number of evaluated rows, and passed and dropped count the outcomes.
 	run                     *Run
 	trials, passed, dropped int
 }
@@ -43,8 +44,9 @@ func (w *window) add(row *Row) {
 	}
 }
 
-// tryLastStage counts a row as passed or dropped. A row with an error is not counted, so that Cursor.countDropped
-// visits the rows in order, and reports the first error.
+// tryLastStage evaluates the pipeline's last stage for row, and increments w.passed or w.dropped. A row with an error
+// is not counted. The incomplete count makes Cursor.countDropped evaluate all rows in order, and so report the first
+// error.
 func (w *window) tryLastStage(row *Row) {
 	r := w.run
 	if len(r.p.lateInputs) > 0 {
@@ -83,7 +85,8 @@ func (w *window) shrink(room int) {
 	}
 }
 
-// endAt excludes all rows behind last from the window.
+// endAt makes the given row the upper bound of the window, and removes the rows that sort after it. It does nothing if
+// the window already ends at or before that row.
 func (w *window) endAt(last *Row) {
 	if w.last != nil && w.compare(w.last, last) <= 0 {
 		return

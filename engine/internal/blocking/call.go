@@ -13,7 +13,8 @@ type Call struct {
 	DB   int
 	// Kind is the type of key that can wake the call. TypeNone means that the call waits for the key to be absent.
 	Kind value.Type
-	// SlackMs is how late the leader may propose the timeout. It is not replicated, and is 0 after a restore.
+	// SlackMs is how many milliseconds after DeadlineMs the leader may propose the log entry that times the call out.
+	// The value is not replicated, and is 0 after a snapshot is restored.
 	SlackMs    uint8
 	DeadlineMs int64 // DeadlineMs is the Unix time at which the call times out, or 0 for no timeout.
 	// AgainMs is the Unix time at which the call must be checked again even if no key changes, as for XREADGROUP

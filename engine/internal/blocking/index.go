@@ -8,7 +8,8 @@ import (
 // Index holds blocked calls. The zero value is empty. OnKey, EachKey, ScanDeadlines, FirstDeadline and FirstAgain
 // require that a call was added before.
 type Index struct {
-	// Pause is called during long passes over keys. Find and Len show a change only after its last pause.
+	// Pause is called periodically while the Index processes many keys, so that the node can do other work. Find and
+	// Len reflect an added or removed call only after the last pause of that operation.
 	Pause Pause
 
 	count int
@@ -20,8 +21,8 @@ type Index struct {
 	byAgain    callTree // byAgain holds the calls with a nonzero AgainMs.
 	lockers    keyTree  // lockers holds the items of byKey whose calls wait until the key is absent.
 
-	// waiters counts the items of byKey by a hash of their keys. Every write asks for the calls on its key, and a
-	// count of zero answers without a search of the tree.
+	// waiters counts the items of byKey per hash bucket of their keys. Every write looks for calls that are blocked on
+	// its key, and a count of zero saves the search of the tree.
 	waiters *[waiterSlots]int
 }
 
@@ -29,7 +30,7 @@ const waiterSlots = 512
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// waitersOn returns the counter that includes the calls on key. Only the end of a long key is hashed.
+// waitersOn returns the counter of blocked calls for the hash bucket of key. Only the end of a long key is hashed.
 func (x *Index) waitersOn(key []byte) *int {
 	const hashedMax = 64
 	return &x.waiters[crc32.Checksum(key[max(0, len(key)-hashedMax):], castagnoli)%waiterSlots]
@@ -179,7 +180,8 @@ func (x *Index) Lockers() int {
 	return x.lockers.Len()
 }
 
-// EachLock calls visit, in order, for each key for whose absence a call waits.
+// EachLock calls visit once for each key on which a call is blocked until the key is absent, as LOCK is. The keys are
+// visited in order.
 func (x *Index) EachLock(visit func(db int, key []byte)) {
 	if x.count == 0 {
 		return

@@ -9,17 +9,18 @@ import (
 // keys. The Index may be read meanwhile, but not changed. A nil Pause never pauses.
 type Pause func()
 
-// keysPerPause is the number of keys that take about a millisecond.
+// keysPerPause is the number of keys between two pauses. Processing that many keys takes about a millisecond.
 const keysPerPause = 1024
 
-// Before is called before the key at position i of a pass is handled. A short pass never pauses.
+// Before pauses if i is a positive multiple of keysPerPause. A loop over keys calls Before with the index of the key
+// that it is about to process, so a short loop never pauses.
 func (p Pause) Before(i int) {
 	if i > 0 && i%keysPerPause == 0 && p != nil {
 		p()
 	}
 }
 
-// Over iterates over keys with pauses.
+// Over returns an iterator over keys that calls p after every keysPerPause keys.
 func (p Pause) Over(keys [][]byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for i, key := range keys {
@@ -32,7 +33,8 @@ func (p Pause) Over(keys [][]byte) iter.Seq[[]byte] {
 
 // Distinct returns copies of the keys without duplicates, in their original order.
 func Distinct(keys [][]byte, p Pause) [][]byte {
-	seen, list := map[string]bool{}, make([][]byte, 0, len(keys)) // Growing a long list could not pause.
+	// The list gets its full capacity now, because append could not pause while it copies a long list.
+	seen, list := map[string]bool{}, make([][]byte, 0, len(keys))
 	for key := range p.Over(keys) {
 		if !seen[string(key)] {
 			seen[string(key)], list = true, append(list, bytes.Clone(key))

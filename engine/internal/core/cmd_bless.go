@@ -72,7 +72,8 @@ func cmdBlessScan(c *Call) {
 		return
 	}
 	blessed := c.e.data.blessedIn(c.db)
-	if blessed == 0 && !c.e.indexes.frozen && (c.db != 0 || !c.e.data.lacksPart()) { // a view lacks the count
+	// A frozen view does not know the number of blessed keys, so a view must be scanned even if the count is 0.
+	if blessed == 0 && !c.e.indexes.frozen && (c.db != 0 || !c.e.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}

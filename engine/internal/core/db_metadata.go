@@ -43,7 +43,8 @@ func ReadBelongings(args [][]byte, move uint64) (packed []byte, ok bool) {
 	if move == 0 || len(args) != 2 || !EqualFold(args[0], "ping") {
 		return nil, false
 	}
-	// Concurrent moves share the stream. The space ends the number, so that move 2 does not take the data of move 23.
+	// Concurrent database moves share the replication stream. Requiring a space after the move's number prevents move
+	// 2 from taking the data of move 23.
 	packed, ok = bytes.CutPrefix(args[1], strconv.AppendUint([]byte(packedPrefix), move, 10))
 	return packed, ok && bytes.HasPrefix(packed, []byte(" "))
 }

@@ -7,13 +7,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// The methods in this file tell the node when deadlines need a log entry, and which reads must wait for one. Package
-// timers has the rules.
+// The methods in this file tell the node when expiries and timeouts need a log entry, and which reads must wait for
+// that entry. The leader may hold back (delay) the entry briefly, so that several deadlines share it. Package timers
+// has the rules.
 
-// Timers returns the component that has the methods of this file.
+// Timers returns the engine's expiry component, whose exported methods tell the node when expiries and timeouts need a
+// log entry. Callers assert the result to an interface with the methods that they need.
 func Timers(e *Engine) any { return &e.expiry }
 
-// schedule caches the results of package timers between two entries. It is not replicated.
+// schedule caches when the next key expires and when the leader must propose a log entry for a deadline. The cache is
+// valid until the next entry is applied, and is not replicated.
 type schedule struct {
 	firedMs int64  // the time of the last entry that has removed an expired key or timed out a call
 	before  uint64 // the fields keys and entryMs are valid until the entry with this index is applied
@@ -23,7 +26,7 @@ type schedule struct {
 	walk    timers.Walk
 }
 
-// refresh makes the schedule valid for the current state.
+// refresh recomputes the cached schedule of deadlines if a log entry has been applied since the last computation.
 func (x *expiry) refresh() {
 	if x.before == x.entry.applied+1 {
 		return
@@ -45,16 +48,20 @@ func (x *expiry) expiring(db int) *keyspace.Space {
 	return nil
 }
 
-// isPaced reports whether the leader schedules the removal of expired keys. Below level 6, some node may not know that
-// its reads have to wait for deadlines that are held back. A replica leaves the removal to its primary.
+// isPaced reports whether the leader may delay the removal of expired keys and spread it over many log entries. That
+// requires feature level 6, because an older node does not make its reads wait for a delayed expiry. The result is
+// false during REPLICAOF, when only the primary removes expired keys.
 func (x *expiry) isPaced() bool { return x.entry.level >= 6 && !x.source.protected }
 
-// mayHold reports whether deadlines may be held back. While a disk is full or stalled, reads cannot wait for an entry.
+// mayHold reports whether the leader may delay the log entry for a deadline, so that several deadlines share one
+// entry. A read of an affected key must wait for that entry, so no delay is allowed while a disk is full or stalled.
 func (x *expiry) mayHold() bool {
 	return x.isPaced() && (x.opt.Overdue == nil || x.opt.Overdue.UpToMs == 0)
 }
 
-// NextEntry is like Engine.Deadline, but holds deadlines back so that they share entries.
+// NextEntry returns the time at which the leader must propose a log entry for an expiry or a timeout. ok is false if
+// nothing is scheduled. Unlike Engine.Deadline, the time may be up to timers.HoldMs after the deadline, so that
+// several deadlines share one entry.
 func (x *expiry) NextEntry() (unixMs int64, ok bool) {
 	if !x.mayHold() {
 		return x.data.transfers.before(x.deadline())
@@ -63,8 +70,9 @@ func (x *expiry) NextEntry() (unixMs int64, ok bool) {
 	return x.data.transfers.before(x.blocked.retriesBefore(x.entryMs, x.entryMs != timers.Never))
 }
 
-// Held returns the range of times in which the leader may be holding back deadlines of keys. firstMs is the first such
-// deadline, and is above lastMs if there is none. The range is empty during Apply, whose entry has the present time.
+// Held returns the range of Unix times in which keys may reach their deadlines while the leader still delays the log
+// entry that expires them. firstMs is the next deadline of a key. The range is empty if firstMs > lastMs. It is always
+// empty during Apply, because the entry being applied carries the current time.
 func (x *expiry) Held() (firstMs, lastMs int64) {
 	if x.entry.index > x.entry.applied || !x.mayHold() {
 		return timers.Never, 0
@@ -73,8 +81,9 @@ func (x *expiry) Held() (firstMs, lastMs int64) {
 	return x.keys.NextMs, x.entry.clockMs + timers.HoldMs
 }
 
-// Meets reports whether a read names a key that expires, or loses an element, after the time of the state and by
-// upToMs. mayMeet is true instead if the arguments do not tell which keys the read examines.
+// Meets reports whether the read command names a key that expires, or has an element that expires, after the last
+// applied entry's time and no later than upToMs. If the keys of the read cannot be determined cheaply from its
+// arguments, meets is false, and mayMeet reports whether the command reads the database at all.
 func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets, mayMeet bool) {
 	if len(cmd.Keys) == 0 || cmd.Flags&CatScripting != 0 || cmd.readsUnnamedKeys(args) || len(args) > ShortRead ||
 		db >= len(x.data.dbs) || x.data.isDividing() {
@@ -88,7 +97,8 @@ func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets
 	return meets, false
 }
 
-// AnyDue reports whether a key that matches may expire, or lose an element, by upToMs.
+// AnyDue reports whether a key for which matches returns true expires, or has an element that expires, by upToMs. It
+// also returns true if too many keys are due to check them all.
 func (x *expiry) AnyDue(upToMs int64, matches func(key []byte) bool) bool {
 	for db := range x.data.used {
 		if space := x.expiring(db); space != nil && timers.AnyDue(space, upToMs, matches) {
@@ -98,7 +108,8 @@ func (x *expiry) AnyDue(upToMs int64, matches func(key []byte) bool) bool {
 	return false
 }
 
-// Backlog reports whether expired keys or elements wait for a SweepEntry, and counts the keys with deadlines.
+// Backlog returns the number of keys with deadlines, and whether there are expired keys or elements that the leader
+// should remove by proposing a SweepEntry.
 func (x *expiry) Backlog() (expiring int, exists bool) {
 	x.refresh()
 	return x.keys.Count, x.keys.HasBacklog && x.isPaced()
@@ -113,10 +124,12 @@ func (x *expiry) WalkBacklog(visit func(key []byte) bool) (more bool) {
 	return x.walk.Step(x.data.used, x.expiring, x.entry.clockMs, visit)
 }
 
-// An entry removes a limited number of expired keys and elements. The others are invisible to commands until a later
-// entry removes them. Below level 6 the limit is dueMax. From then on it is dueStep for an entry without operations,
-// and a quarter of that for other entries, because a turn may apply several of those. An entry that begins with opSweep
-// carries its own limit, which the leader chooses by its clock.
+// These constants limit how many expired keys and elements one log entry removes. The remaining expired data is
+// invisible to commands until a later entry removes it.
+//
+// Below feature level 6, the limit is dueMax. From level 6 on, the limit is dueStep for an entry without operations.
+// Other entries get a quarter of dueStep, because one iteration of the event loop may apply several of them. An entry
+// that begins with opSweep carries its own limit, which the leader derives from the duration of earlier sweeps.
 const (
 	dueMax  = 20_000
 	dueStep = 256

@@ -14,7 +14,8 @@ import "github.com/laurocaetano/foxtail/engine/internal/eviction"
 //   - A6 An operation is postponed at most postponementsMax times for its own need. Then it is refused.
 
 // opSender marks the next operation as one that may be postponed until eviction has made room. Its operands are the
-// session ID, whether the eviction policy is volatile, the number of postponements so far, and sender.since.
+// session ID, whether the eviction policy is volatile, the number of postponements so far, and the lowest log index
+// that an earlier unanswered write of the session can have (sender.since).
 const opSender = 19
 
 const postponementsMax = 8
@@ -26,16 +27,19 @@ type sender struct {
 	policy        Eviction // only Volatile is set
 	postponements uint64   // postponements counts how often the operation has been postponed.
 	end           int      // the position of the rest of the operation in its batch
-	// since is the lowest log index that an unanswered write of the connection in an earlier batch can have. It is 0
-	// if the operation follows no such write directly.
+	// since is a lower bound for the log indexes of the connection's unanswered writes in earlier batches. If any
+	// write was postponed at or after that index, this operation is postponed too, to keep the connection's order
+	// (A5). since is 0 unless the operation directly follows such an unanswered write.
 	since uint64
 }
 
-// MayPostpone lets the engine postpone the next operation if cmd is nil or can need far more memory than its arguments,
-// and reports whether it did so. Call it after Admit and LimitMemory, and before other attributes. REQUIRES: all nodes
-// use level 6. While a marked operation has no reply, all later writes of the session are marked, with a nil cmd. The
-// first of them in each later batch passes as since the log index that was next to be applied when this series of
-// marked writes began. Other operations pass 0.
+// MayPostpone marks the next operation so that the engine may postpone it until eviction has made room. It adds the
+// mark only if cmd is nil or can need far more memory than its arguments, and reports whether it did. Call it after
+// Admit and LimitMemory, and before other attributes. REQUIRES: all nodes use level 6.
+//
+// To keep a session's writes in order, the caller must mark all later writes, by passing a nil cmd, until the marked
+// operations have their replies. For the session's first write in each later batch, the parameter since is the log
+// index that was next to be applied when the first write was marked. Otherwise that parameter is 0.
 func (b *BatchWriter) MayPostpone(session, since uint64, p Eviction, cmd *Command) bool {
 	may := cmd == nil || cmd.mayMultiply != nil && cmd.Flags&DenyOOM != 0 || cmd.runs != 0 && cmd.Flags&ReadOnly == 0
 	if may {
@@ -59,8 +63,8 @@ func (r *batchReader) sender() sender {
 	return s
 }
 
-// postponer postpones writes of the current entry that fit in memory only after eviction. Only
-// currentEntry.lastPostponed outlasts the entry.
+// postponer postpones those writes of the current log entry that fit in memory only after eviction. Its state lasts
+// for one entry. Later entries learn of a postponement only through currentEntry.lastPostponed.
 type postponer struct {
 	attempt
 	waiting map[uint64]bool // the sessions with a postponed operation in this entry
@@ -130,8 +134,8 @@ func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
 	})
 }
 
-// noteKeys keeps the keys of a command from being evicted for the operation. It returns the first key that the command
-// writes.
+// noteKeys protects the keys that a command needs from the eviction that makes room for this command. It returns the
+// first key that the command writes.
 func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (written []byte) {
 	for i := range cmd.Keys {
 		first, last, step, ok := cmd.Keys[i].find(args)
@@ -170,10 +174,11 @@ func (p *postponer) decide(taken int) bool {
 // killed, because only some nodes may have reached the memory limit by then (W2).
 func (p *postponer) cancel() { p.attempt = attempt{} }
 
-// Need lets a write that takes its memory gradually state its whole need, without which a cache evicts nothing for it.
+// Need lets a write that builds its result incrementally declare the total memory that it needs. The engine postpones
+// a write and evicts keys for it only if that total is known.
 type Need struct{ c *Call }
 
-// NeedOf returns the Need of a write.
+// NeedOf returns the handle through which the write c declares the total memory that it needs.
 func NeedOf(c *Call) Need { return Need{c} }
 
 // Lacks reports whether the given bytes do not fit now, but might fit after eviction. The handler should then measure
@@ -184,10 +189,13 @@ func (n Need) Lacks(bytes int) bool {
 		bytes > m.room()
 }
 
-// Postpone postpones the write until bytesMax fit, which is an upper bound of its whole need, or replies with -OOM if
-// eviction cannot free that much. The handler must return. REQUIRES: Lacks has returned true.
+// Postpone postpones the write until eviction has made room for bytesMax, an upper bound of all memory that the write
+// needs. It replies with -OOM instead if eviction cannot free that much. In both cases, the command's handler must
+// return. REQUIRES: Lacks has returned true.
 func (n Need) Postpone(bytesMax int) {
 	m := &n.c.e.memory
 	m.postponer.need.Fitted(0)
-	n.c.Fits(max(bytesMax, m.room()+1, GrowthMin)) // The room may have grown, because lookups delete expired keys.
+	// Fits must fail here, so ask for more than the free memory. The free memory may have grown since the call of
+	// Lacks, because lookups delete expired keys.
+	n.c.Fits(max(bytesMax, m.room()+1, GrowthMin))
 }

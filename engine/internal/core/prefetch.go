@@ -8,10 +8,12 @@ import (
 // PrefetchMax is the maximum number of keys that one call of Prefetch loads into the CPU cache.
 const PrefetchMax = keyspace.PrefetchMax
 
-// prefetched decodes an entry's commands ahead of running them, and loads their data into the CPU cache. The field
-// keys holds the argument of each command that is probably a key. args2 and args3 hold the next two, which may name a
-// field or member. Entries mix commands, scripts and transactions, and one short operation has too few keys for the
-// cache misses to overlap, so a group of keys spans operations of all these kinds.
+// prefetched decodes a log entry's commands ahead of running them, and loads their data into the CPU cache. The field
+// keys holds the argument of each command that is probably a key. args2 and args3 hold the next two arguments, which
+// may name a field or member.
+//
+// Keys are loaded in groups, so that their cache misses overlap. One short operation has too few keys for that, so a
+// group can span several commands, scripts and transactions.
 type prefetched struct {
 	commands []prefetchedCommand
 	next     int      // commands[next:] have not run
@@ -112,8 +114,9 @@ func (p *prefetched) decode(r *batchReader, most int) {
 	}
 }
 
-// loadAhead loads a group of keys of one database into the CPU cache: those of the decoded commands, and those of the
-// operations that begin at offset from of the entry. It records in r how far the group reaches.
+// loadAhead prefetches a group of keys of database db into the CPU cache. The group has the keys of the commands that
+// are already decoded, followed by the keys of later operations in the batch. from is the byte offset of the first
+// such operation. loadAhead sets r.prefetchedTo to the end of the last operation that the group covers fully.
 func (p *prefetched) loadAhead(r *batchReader, from, db int) {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for _, x := range p.commands {
@@ -156,7 +159,8 @@ func (p *prefetched) loadNoted(db int) {
 	clear(p.args3)
 }
 
-// noteCommand queues the argument of a command that is probably its first key. It returns false if the queue is full.
+// noteCommand queues the argument that is probably the command's first key for prefetching. It returns false if the
+// queue is full.
 func (p *prefetched) noteCommand(args [][]byte) bool {
 	if len(args) > 3 && len(args[0]) > 3 && (EqualFold(args[0][:4], "eval") || EqualFold(args[0][:4], "fcal")) {
 		return p.note(args[3], nil, nil) // The script and the number of keys come first.

@@ -98,7 +98,8 @@ type searched struct {
 	// In result, a hit from another shard has a negative Part, and its content is loaded[-1-Part].
 	result search.Result
 	loaded []loadedHit
-	// own has the content of this shard's hits, and reload loads the rest of them (see searchRun.load).
+	// own holds the loaded content of this shard's first hits. reload loads the content of a later hit of this shard
+	// on demand (see searchRun.load).
 	own    []loadedHit
 	reload func(i int) *loadedHit
 	taken  int // taken counts the hits of this shard that content has returned.
@@ -151,7 +152,8 @@ func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error
 	return err
 }
 
-// content returns hit i with its content, which is valid until the next call. REQUIRES: i counts up from 0.
+// content returns search hit i with its loaded fields. The result is valid until the next call. REQUIRES: successive
+// calls pass i = 0, 1, 2 and so on.
 func (f *searched) content(i int) (l *loadedHit) {
 	hit := &f.result.Hits[i]
 	if hit.Part < 0 {

@@ -57,7 +57,7 @@ type Step struct {
 
 	Indexes int // the memory of the search indexes
 
-	ExpiredMs int64 // keys with a deadline up to this time have expired, and go before all live keys
+	ExpiredMs int64 // keys with a deadline up to this Unix time have expired, and are evicted before any live key
 
 	Needed *Demands      // whose keys stay; may be nil
 	Use    *keyuse.Table // may be nil
@@ -101,7 +101,8 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 	owed, usual, chosen := c.pace.begin(s.Excess), max(min(StepKeys, stepSample/s.OneOf), 1), 0
 	size := max(max(min(keysFor(s.Excess), usual), keysFor(owed))*s.OneOf, sampleMin)
 	victims, chosen = s.expired(usual, owed)
-	// A few expired keys do not make a step, because eviction must keep its pace. Any entry removes those keys anyway.
+	// If there are too few expired keys, add live keys, so that eviction keeps up with the writers. Any log entry
+	// would remove those few expired keys anyway.
 	for needsLive := s.needsMore(len(victims), chosen, usual, owed); needsLive; size *= 4 {
 		c.sample = s.sample(c.sample[:0], float64(size)/float64(keys))
 		n := len(c.sample)
@@ -136,13 +137,16 @@ func (c *Chooser) Stayed(bytes int) { c.pace.stayed += bytes }
 // MostStayed reports whether the last step has freed less than half of the bytes that it chose.
 func (c *Chooser) MostStayed() bool { return c.pace.stayed > c.pace.chosen/2 }
 
-// needsMore reports whether a step needs another victim after it has taken so many victims with so many bytes.
+// needsMore reports whether an eviction step must choose another key. taken and bytes are the number and the size of
+// the keys chosen so far. The step ends when it has freed s.Excess bytes, or when it has reached both its normal
+// number of keys (usual) and the bytes that it must free to keep up with the writers (owed).
 func (s *Step) needsMore(taken, bytes, usual, owed int) bool {
 	return bytes < s.Excess && (taken < usual || bytes < owed)
 }
 
-// expired returns as many expired keys as the step needs, or all of them, and their bytes. It begins with the latest
-// deadlines, because the entries that are in flight remove the keys with the earliest ones.
+// expired chooses keys that have already expired as victims, until needsMore is false or no such key is left. It also
+// returns their total size in bytes. It begins with the latest deadlines, because log entries that are already in
+// flight will remove the keys with the earliest deadlines.
 func (s *Step) expired(usual, owed int) (victims []Victim, chosen int) {
 	for db := range s.Keys.Databases() {
 		space, keys, _ := s.Keys.Permitted(db, s.Policy)
@@ -150,7 +154,8 @@ func (s *Step) expired(usual, owed int) (victims []Victim, chosen int) {
 			continue
 		}
 		for n := timers.CountDue(space, s.ExpiredMs); n > 0 && s.needsMore(len(victims), chosen, usual, owed); n-- {
-			ref, _ := space.RandomExpiring(uint64(n - 1)) // a number below Expires is a rank in the order of deadlines
+			// For an argument below space.Expires(), RandomExpiring returns the key with that rank in deadline order.
+			ref, _ := space.RandomExpiring(uint64(n - 1))
 			victims, chosen = append(victims, Victim{Ref: ref, DB: db}), chosen+s.Keys.BytesAt(db, ref)
 		}
 	}

@@ -33,8 +33,9 @@ func (n *Need) BeginCommand() { n.fitted, n.lacking = 0, 0 }
 // Fitted notes a price that has fitted.
 func (n *Need) Fitted(bytes int) { n.fitted = bytes }
 
-// Refused notes a price that has not fitted. If a slightly lower price has fitted, the command prices its result while
-// the result grows. The price is then only a lower bound, and the command could still fail after eviction.
+// Refused records that a command asked for the given bytes of memory, and that they did not fit. If a slightly smaller
+// request did fit, the command is checking a result that is still growing. Refused then records the need as unknown,
+// because bytes is only a lower bound, and the command could still fail after eviction.
 func (n *Need) Refused(bytes int) {
 	if n.lacking = min(bytes, unknown); n.fitted >= bytes-bytes/8 {
 		n.lacking = unknown

@@ -1,7 +1,7 @@
-// Package rdbsize bounds the memory that RESTORE will ask for, without building or decompressing the value. A full
-// cache needs that figure before it evicts keys for the value.
+// Package rdbsize computes an upper bound of the memory that RESTORE needs for a value, without building or
+// decompressing the value. A node at maxmemory needs that bound before it evicts keys to make room.
 //
-// The costs follow the Bytes methods of package value, and a test compares the two. They decide results of log entries,
-// so a changed formula needs a new feature level. The payload is not validated, so the bound of a malformed payload
-// means nothing.
+// The formulas mirror the Bytes methods of package value, and a test compares the two. The bound affects the results
+// of log entries, so a changed formula needs a new feature level. The payload is not validated, so the bound is
+// meaningless for a malformed payload.
 package rdbsize

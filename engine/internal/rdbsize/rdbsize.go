@@ -20,11 +20,11 @@ const (
 	typeSetTimed   = 35
 )
 
-// These are the bytes that the parts of a value take beside their strings.
+// These are the memory overheads, in bytes, of the parts of a value. They exclude the lengths of the strings.
 const (
 	valueBytes    = 1024
 	fieldBytes    = 16
-	scoredBytes   = 72 // for a member of a sorted set, or a deadline; the name counts twice
+	scoredBytes   = 72 // per sorted set member or field deadline; each also counts its name twice
 	blockBytes    = 64
 	nodeBytes     = 128
 	groupBytes    = 256
@@ -55,7 +55,8 @@ func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bo
 		bytes = r.sum(func() int { return fieldBytes + scoredBytes + 3*r.text() + r.text() + r.skip(8) })
 	case typeList:
 		bytes = r.sum(func() int { return r.skipNumbers(1) + r.text() + blockBytes })
-		// Two neighbouring blocks hold more than 4 KiB, unless their elements of two or more bytes are limited.
+		// Any two adjacent list blocks together hold more than 4 KiB. A listFill of 0 or more also limits the number
+		// of elements per block, and each element takes at least two bytes of the payload.
 		blocks := bytes / (2 << 10)
 		if listFill >= 0 {
 			blocks += bytes / 2 / max(listFill, 1)
@@ -71,14 +72,16 @@ func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bo
 	return valueBytes + bytes + r.expandedMax, !r.Failed
 }
 
-// reader walks over a value. Most methods return the memory of the part that they have read.
+// reader parses an RDB-encoded value without building it. Most methods return the bytes of memory that the parsed part
+// would need.
 type reader struct {
 	binread.Reader
 	work        func(steps int)
-	expandedMax int // the longest compressed string, which needs a temporary buffer
+	expandedMax int // the largest decompressed size of a string, which needs a temporary buffer
 }
 
-// length reads a number, or the code of a string's special encoding.
+// length reads an RDB length field. If isSpecial is true, n is not a length, but identifies the encoding of an integer
+// or a compressed string.
 func (r *reader) length() (n uint64, isSpecial bool) {
 	head := r.Byte()
 	n, more := uint64(head&63), uint64(0)
@@ -127,7 +130,8 @@ func (r *reader) skipNumbers(n int) int {
 	return 0
 }
 
-// sum reads a count and that many items. Each item takes at least one byte, which bounds the work for a false count.
+// sum reads a count, calls item that many times, and returns the sum of the results. Each item consumes at least one
+// byte of the input, so a corrupt count cannot cause unbounded work.
 func (r *reader) sum(item func() int) (bytes int) {
 	for n := r.number(); n > 0 && !r.Failed; n-- {
 		bytes += item()

@@ -1,4 +1,5 @@
-// Package searchreply writes the frame of a reply to FT.SEARCH, which differs between RESP2 and RESP3.
+// Package searchreply writes the parts of an FT.SEARCH reply that surround the hits. These parts differ between RESP2
+// and RESP3.
 package searchreply
 
 import (

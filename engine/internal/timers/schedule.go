@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// HoldMs is the longest delay of a deadline. It leaves 10 ms of the promised 100 ms for the commit.
+	// HoldMs is the longest time for which the leader delays the log entry for a deadline. Foxtail promises a delay of
+	// at most 100 ms, which leaves 10 ms for committing the entry.
 	HoldMs = 90
-	// holdPercent is the longest delay of a timeout, relative to the timeout's length.
+	// holdPercent is the longest delay of a blocked call's timeout, as a percentage of the timeout's length.
 	holdPercent = 9
 	// scanMax limits how many timers one call examines. If more are due, an entry is proposed without delay.
 	scanMax = 256
@@ -20,16 +21,16 @@ const (
 	Never = math.MaxInt64
 )
 
-// Keys summarizes the deadlines of keys and of their elements, relative to the time of the state.
+// Keys summarizes the deadlines of keys and of their elements, as of the time of the last applied log entry.
 type Keys struct {
-	NextMs     int64 // the first deadline after the time of the state, or Never
+	NextMs     int64 // the first deadline after the time of the last applied entry, or Never
 	HasBacklog bool  // some keys or elements have expired, but are not removed yet
 	// Count is the number of keys with a TTL, plus the number of hashes and sets in which a field or member has a TTL.
 	// A key of both kinds counts twice.
 	Count int
 }
 
-// Add includes a keyspace in the summary. stateMs is the time of the state.
+// Add includes the deadlines of a keyspace in the summary. stateMs is the time of the last applied log entry.
 func (k *Keys) Add(space *keyspace.Space, stateMs int64) {
 	k.Count += space.Expires() + space.WithExpiringElements(uint8(value.TypeHash)) +
 		space.WithExpiringElements(uint8(value.TypeSet))
@@ -55,15 +56,18 @@ func First(space *keyspace.Space) (next int64, has bool) {
 	return next, has
 }
 
-// EntryAt returns the time at which the deadlines of keys and the timeouts of calls need an entry, or Never. firedMs is
-// the time of the last entry that has fired a timer.
+// EntryAt returns the Unix time at which the leader must propose a log entry to expire keys or to time out blocked
+// calls, or Never. stateMs is the time of the last applied entry. firedMs is the time of the last entry that expired a
+// key or timed out a call.
 func EntryAt(keys Keys, calls *blocking.Index, stateMs, firedMs int64) int64 {
 	heldUntil, at := min(firedMs, stateMs)+HoldMs, keys.NextMs
-	// The length of a lease is not stored, so no key may expire late while a call waits for a lock.
+	// A lock may expire late by only a fraction of its lease, but the length of the lease is not stored. So no expiry
+	// is delayed while any call waits for a lock.
 	if calls.Lockers() == 0 {
 		at = max(at, heldUntil)
 	}
-	// The leader removes a backlog with entries of another kind. If those are refused, these entries make progress.
+	// The leader normally removes a backlog of expired keys with sweep entries. Schedule an ordinary entry too, so
+	// that the backlog shrinks even if the sweeps are refused.
 	if keys.HasBacklog {
 		at = min(at, stateMs+HoldMs)
 	}
@@ -100,8 +104,8 @@ func Expires(space *keyspace.Space, key []byte, stateMs, upToMs int64) bool {
 	return value.HasDue(rec, upToMs)
 }
 
-// AnyDue reports whether a key that matches expires or loses an element by upToMs. It also returns true if too many
-// keys are due to examine them all.
+// AnyDue reports whether a key for which matches returns true expires, or has an element that expires, by upToMs. It
+// also returns true if too many keys are due to examine them all.
 func AnyDue(space *keyspace.Space, upToMs int64, matches func(key []byte) bool) (found bool) {
 	seen := 0
 	visit := func(rec keyspace.Record) bool {
@@ -120,7 +124,8 @@ func CountDue(space *keyspace.Space, nowMs int64) int {
 		return 0
 	}
 	return sort.Search(space.Expires(), func(rank int) bool {
-		ref, _ := space.RandomExpiring(uint64(rank)) // a number below Expires is a rank in the order of deadlines
+		// For an argument below space.Expires(), RandomExpiring returns the key with that rank in deadline order.
+		ref, _ := space.RandomExpiring(uint64(rank))
 		ms, _ := space.At(ref).DeadlineMs()
 		return ms > nowMs
 	})

@@ -11,17 +11,18 @@ const (
 	// A sweep should take as long as it has waited for its commit, within these limits. Otherwise a slow disk or
 	// network would leave little time for the removal. Compaction of the freed memory follows in the same turn.
 	targetMin, targetMax = time.Millisecond, 1800 * time.Microsecond
-	// These are the sizes of sweeps, in keys.
+	// These are the minimum, initial and maximum number of keys that one sweep removes.
 	sizeMin, sizeFirst, sizeMax = 16, 256, 20_000
 	// retryPause is the pause after a failed proposal.
 	retryPause = 100 * time.Millisecond
 )
 
-// Pacer decides when to propose a sweep, and how many keys the sweep removes. It is the sweep's cluster.Proposer.
+// Pacer decides when the leader proposes a sweep, which is a log entry that removes expired keys, and how many keys
+// the sweep removes. Pacer implements cluster.Proposer to learn of failed proposals.
 type Pacer struct {
-	size     int // the number of keys that take the target time; 0 while there is no backlog
-	fewest   int // the lowest number of expiring keys since the backlog arose
-	inFlight int // the size of the proposed sweep, or 0
+	size     int // the number of keys that can be removed in the target time; 0 while there is no backlog
+	fewest   int // the lowest number of keys with deadlines since the backlog of expired keys arose
+	inFlight int // the size in keys of the sweep that is proposed but not yet applied; 0 if there is none
 
 	proposedAt, retryAt time.Duration
 	isDiskFull          bool // the last sweep was refused for lack of disk space
@@ -30,7 +31,7 @@ type Pacer struct {
 // IsDue reports whether a sweep should be proposed now.
 func (p *Pacer) IsDue(now time.Duration, hasBacklog bool) bool {
 	if !hasBacklog {
-		p.size, p.isDiskFull = 0, false // the keys of the next backlog may cost more
+		p.size, p.isDiskFull = 0, false // forget the size, because the next backlog may take longer per key
 	}
 	return hasBacklog && p.inFlight == 0 && now >= p.retryAt
 }
@@ -55,7 +56,8 @@ func (p *Pacer) Begin(now time.Duration, expiring int) int {
 // space. No further expiry could then be logged, and reads of keys whose TTL has passed would fail.
 func (p *Pacer) UsesReserve() bool { return p.isDiskFull }
 
-// Applied records when the proposed sweep began and how long it took. The duration is 0 if the node has no clock.
+// Applied records when the pending sweep began and how long it took to apply, and adjusts the size of the next sweep
+// toward the target time. took is 0 if the node has no clock, and the size then stays the same.
 func (p *Pacer) Applied(began, took time.Duration) {
 	if took > 0 && p.size > 0 {
 		target := min(max(began-p.proposedAt, targetMin), targetMax)

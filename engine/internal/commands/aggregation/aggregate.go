@@ -75,11 +75,12 @@ type aggregation struct {
 	request  *search.Request
 	pipeline *aggregate.Pipeline
 	state    progress
-	// hasAnswered is true if the command has run only to answer a question from the cursor of another shard.
+	// hasAnswered is true if the command has run only to serve a request from a cursor on another shard.
 	hasAnswered bool
 }
 
-// visit adds this shard's documents to the state of the previous shards. The last shard replies with all rows.
+// visit runs the pipeline on this shard's documents, and merges the result with the state from the previous shards.
+// The last shard replies with all rows. Any other shard stores the merged state in v.Found for the next shard.
 func (a *aggregation) visit(c *core.Call, v *core.Visit) (err error) {
 	run := a.pipeline.Start(a.q)
 	if c.IsApplying() {
@@ -141,7 +142,8 @@ func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline)
 	return err
 }
 
-// reply sends a whole result. writeRows must write the given number of rows.
+// reply sends the complete result of FT.AGGREGATE in one reply, with the cursor ID 0 if WITHCURSOR was given.
+// writeRows must write the given number of rows.
 func (a *aggregation) reply(c *core.Call, total int64, rows int, writeRows func()) {
 	if a.withCursor {
 		c.Array(2)
@@ -160,7 +162,8 @@ type progress struct {
 	counts    search.Counts
 	// run is the pipeline state as encoded by aggregate.Run.Append, or empty if no shard has run the pipeline yet.
 	run []byte
-	// views has the IDs of the frozen views that the previous shards keep for a cursor instead of running the pipeline.
+	// views holds the IDs of the frozen views (read-only snapshots) that the previous shards keep for a cursor. These
+	// shards have not run the pipeline, because the cursor requests their rows later.
 	views []uint64
 }
 

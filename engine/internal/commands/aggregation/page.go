@@ -19,9 +19,9 @@ type pageReply interface {
 	// and bytes is the memory that position occupies.
 	EndPage(total int, position any, bytes int)
 
-	// Pin makes the session keep the ReadView for the cursor of a later shard, and returns the ID of the view. The
-	// session runs the command again for each question of that cursor. Pin then returns the question too, and the
-	// command passes its result to Answer.
+	// Pin makes the session keep this shard's ReadView for a cursor on a later shard, and returns the ID of the view.
+	// question is nil in the first run of the command. The session runs the command again for each request from that
+	// cursor. Pin then returns the request as question, and the command passes its response to Answer.
 	Pin() (view uint64, question []byte)
 	Answer(answer []byte)
 	// Join tells the session which pinned views the cursor needs. If Join returns false, the command returns without
@@ -39,9 +39,11 @@ type rowWriter struct {
 // CountSteps implements aggregate.Writer by counting the steps toward the running command.
 func (w *rowWriter) CountSteps(steps int) { w.c.CountSteps(steps) }
 
-// usesPages reports whether this shard keeps its frozen view for a cursor. If the cursor keeps references, all shards
-// do so from feature level 6 on. The first shard decides, because the shards reach a level at different times. Any
-// other cursor needs only the last shard, whose arguments have the collected state of the previous shards.
+// usesPages reports whether this shard keeps a frozen view (a read-only snapshot) from which a cursor reads pages.
+//
+// If Pipeline.KeepsReferences is true, every shard keeps a view from feature level 6 on. The later shards follow the
+// choice of the first shard, because shards reach a feature level at different times. For any other pipeline, only the
+// last shard keeps a view, and the command's arguments carry the collected state of the previous shards.
 func (a *aggregation) usesPages(c *core.Call, v *core.Visit) bool {
 	if !a.pipeline.KeepsReferences() {
 		return v.IsLast
@@ -49,7 +51,8 @@ func (a *aggregation) usesPages(c *core.Call, v *core.Visit) bool {
 	return len(a.state.run) == 0 && (v.IsLast || len(a.state.views) > 0 || c.Level() >= 6)
 }
 
-// visitPage does this shard's part of the work for a cursor.
+// visitPage runs FT.AGGREGATE WITHCURSOR on this shard. The last shard owns the cursor and fills the page. Any other
+// shard pins its frozen view in the first run, and serves one request from the cursor in each later run.
 func (a *aggregation) visitPage(page pageReply, c *core.Call, v *core.Visit) error {
 	if v.IsLast {
 		if len(a.state.views) > 0 && !page.Join(a.state.views) {

@@ -8,7 +8,7 @@ import (
 // stream replies with a result whose rows do not fit into memory together. A first pass counts the rows and finds any
 // error, because the reply begins with the count and cannot be taken back. A second pass loads and sends each row.
 //
-// REQUIRES: the command runs on a frozen view that has all documents, and the pipeline keeps references.
+// REQUIRES: the command runs on a frozen view that has all documents, and Pipeline.KeepsReferences is true.
 func (a *aggregation) stream(c *core.Call, v *core.Visit) error {
 	rows := 0
 	total, err := a.source().Each(func(aggregate.Output) { rows++ })
@@ -24,7 +24,8 @@ func (a *aggregation) stream(c *core.Call, v *core.Visit) error {
 			a.form.Write(c, row)
 			rows--
 		})
-		// The same work has succeeded once. If it fails nevertheless, errors complete the announced array.
+		// The second pass should not fail, because the first pass did the same work. If rows are missing nevertheless,
+		// send errors in their place, because the client has already been told the length of the array.
 		for range rows * a.form.Elements(c.Proto()) {
 			v.Failed(err)
 		}

@@ -48,7 +48,9 @@ type jsonCall struct {
 	found   jsondoc.Finder
 	editor  jsondoc.Editor
 	printer jsondoc.Printer
-	flush   func([]byte) []byte // flush takes the text of printer while JSON.GET is streamed, and is otherwise nil.
+	// flush consumes the text that printer has buffered, and returns the emptied buffer. It is nil unless the reply to
+	// JSON.GET is being streamed.
+	flush func([]byte) []byte
 
 	key []byte
 	doc jsondoc.Value // doc is the document stored at key.

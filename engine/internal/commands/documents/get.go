@@ -52,7 +52,7 @@ func cmdJSONGet(j *jsonCall) error {
 	return err
 }
 
-// printGet writes the text that JSON.GET replies to j.printer.
+// printGet evaluates the paths of JSON.GET, and writes the JSON text of the reply to j.printer.
 func (j *jsonCall) printGet(paths [][]byte, onlyFirst bool) error {
 	if len(paths) > 1 {
 		return j.printPaths(paths, onlyFirst)

@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// streamedFormatMax bounds the formatting strings of a streamed text, because a line's indentation is never split.
+	// streamedFormatMax limits the total length of the INDENT, NEWLINE and SPACE arguments with which JSON.GET streams
+	// its reply. The limit is needed because the whole indentation of a line is buffered at once.
 	streamedFormatMax = 1 << 10
 	textPieceBytes    = 16 << 10
 	textBytesPerStep  = 16
@@ -19,7 +20,8 @@ func (j *jsonCall) formatBytes() int {
 // streamGet replies to JSON.GET without holding a long text in memory. The first pass measures the text and finds any
 // error. If the text was too long to be kept, a second pass sends the text in pieces.
 func (j *jsonCall) streamGet(s replies.Streamer, paths [][]byte, onlyFirst bool) error {
-	// The printer can charge only for a text that it keeps, so printInPieces charges for the pieces instead.
+	// The printer can charge the work budget only for text that stays in its buffer, so printInPieces charges for each
+	// piece instead.
 	j.printer.Budget = nil
 	budget, size := j.budget, 0
 	var kept []byte
@@ -44,7 +46,8 @@ func (j *jsonCall) streamGet(s replies.Streamer, paths [][]byte, onlyFirst bool)
 	return err
 }
 
-// printInPieces is printGet for a text that emit takes piece by piece.
+// printInPieces produces the JSON text of a JSON.GET reply, and passes the text to emit in pieces. It charges each
+// piece to the command's work budget. A piece is valid only during the call of emit.
 func (j *jsonCall) printInPieces(paths [][]byte, onlyFirst bool, emit func(piece []byte)) error {
 	p := &j.printer
 	j.flush = func(piece []byte) []byte {
@@ -61,7 +64,8 @@ func (j *jsonCall) printInPieces(paths [][]byte, onlyFirst bool, emit func(piece
 	return p.Err
 }
 
-// printValue writes v to j.printer, and passes the text on to j.flush if that is set.
+// printValue writes v to j.printer. If the reply is streamed, printValue passes the buffered text to j.flush whenever
+// the text has reached the size of a piece.
 func (j *jsonCall) printValue(v jsondoc.Value) {
 	p := &j.printer
 	switch {
@@ -79,7 +83,7 @@ func (j *jsonCall) printValue(v jsondoc.Value) {
 	}
 }
 
-// printContainer writes a formatted array or object child by child, so that its text can leave in pieces.
+// printContainer writes a formatted array or object one child at a time, so that its text can be sent in pieces.
 func (j *jsonCall) printContainer(v jsondoc.Value) {
 	p := &j.printer
 	if v.Kind() == jsondoc.Array {

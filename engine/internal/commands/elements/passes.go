@@ -17,8 +17,9 @@ func ReadsFrozenView(c *core.Call) bool {
 	return isStreamed
 }
 
-// ExceedsRoom reports whether a read should visit its input several times instead of taking the given working memory.
-// Only a read on a frozen view does so, because its work is not metered and its reply is streamed.
+// ExceedsRoom reports whether a read that needs the given bytes of working memory should instead make several passes
+// over its input, because that much memory is not free. The result can be true only for a background read on a frozen
+// view, because such a read has no work limit and streams its reply.
 func ExceedsRoom(c *core.Call, bytes int) bool {
 	if bytes < replies.StreamedMin {
 		return false
@@ -27,24 +28,24 @@ func ExceedsRoom(c *core.Call, bytes int) bool {
 	return ReadsFrozenView(c) && isLimited && bytes > room
 }
 
-// Ranked is an item of a PassSorter. Items have the order of radix.TextOrder: by Number, then by Text, where a nil
-// string comes first, and then by their position in the input.
+// Ranked is an item that a PassSorter sorts. As in radix.TextOrder, items are ordered by Number, then by Text, and
+// then by their position in the input. A nil string sorts before all other strings.
 type Ranked struct {
 	Number      float64
 	Text, Value value.Element
 }
 
-// PassSorter sorts more items than fit into memory. A sample divides the order into ranges of about the same size, and
-// each pass over the input collects and sorts the items of one range.
+// PassSorter sorts more items than fit into memory. It uses a sample of the input to divide the sort order into ranges
+// with about the same number of items. Each pass over the input then collects and sorts the items of one range.
 type PassSorter struct {
-	// Input visits all items, in the same order on each call, and counts its work. visit does not keep the pointer,
-	// but the strings must stay valid.
+	// Input must call visit for every item, in the same order in each pass, and must count its own work steps. Input
+	// may reuse the Ranked after visit returns, but the strings in the item must stay valid.
 	Input      func(visit func(*Ranked))
 	Descending bool
 
 	c         *core.Call
 	rangeSize int
-	bounds    []bound // bounds has the last item of each range but the last.
+	bounds    []bound // bounds[i] is the inclusive upper bound of range i. The last range has no bound.
 	digits    [20]byte
 }
 
@@ -57,13 +58,16 @@ type bound struct {
 
 const (
 	rankedBytes = 160 // An item takes this much memory with its sort keys and its text.
-	// samplesPerRange makes the standard deviation of the size of a range about 3 %.
+	// samplesPerRange is the number of sampled items per range. With this value, the sizes of the ranges have a
+	// standard deviation of about 3 %.
 	samplesPerRange = 1024
-	// passesMax bounds the work. Very many tiny items therefore get more than their share of memory.
+	// passesMax limits the number of ranges, and so the number of passes over the input. With very many tiny items, a
+	// range therefore takes more memory than intended.
 	passesMax = 64
 )
 
-// Plan visits the input once, and returns the number of items, which must be at most countMax.
+// Plan samples the input in one pass, and chooses the ranges that Each will sort. It returns the number of items.
+// countMax must be an upper bound of that number.
 func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
 	room, _ := core.MemoryLeft(c)
 	s.c, s.rangeSize = c, max(room/2/rankedBytes, countMax/passesMax, samplesPerRange)
@@ -92,7 +96,8 @@ func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
 	return count
 }
 
-// compare orders the item with the given sort key and a bound.
+// compare returns a negative number, zero or a positive number if an item sorts before, at or after the bound b. The
+// item is given by bits (its encoded Number), e (its Text) and at (its position in the input).
 func (s *PassSorter) compare(bits uint64, e *value.Element, at int, b *bound) int {
 	order := cmp.Compare(bits, b.bits)
 	if text := e.Str; order == 0 {
@@ -114,7 +119,7 @@ func (s *PassSorter) compare(bits uint64, e *value.Element, at int, b *bound) in
 	return order
 }
 
-// Each calls emit in order for the items with the ranks from start up to but excluding end. REQUIRES: Plan was called.
+// Each calls emit in sort order for the items whose ranks are in [start, end). REQUIRES: Plan was called.
 func (s *PassSorter) Each(start, end int, emit func(*Ranked)) {
 	size := s.rangeSize + s.rangeSize/8
 	items, keys, spare := make([]Ranked, 0, size), make([]radix.Key, 0, size), make([]radix.Key, 0, size)

@@ -8,8 +8,9 @@ type ResultSize struct {
 	c              *core.Call // nil for a read-only command, whose result is not checked
 	bytes, checked int
 
-	// OnlyMeasures is true once the result has outgrown the room of a cache. The handler must then keep no further
-	// elements, but still call Add for them, so that the cache learns the exact need before it evicts any key.
+	// OnlyMeasures is true once the result is too large to fit in memory without eviction. The handler must then stop
+	// collecting elements, but still call Add for each of them, so that the total size is known before any key is
+	// evicted.
 	OnlyMeasures bool
 	Refused      bool // the write was refused or postponed, and the handler must return
 }

@@ -88,7 +88,8 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 	if !ok {
 		return
 	}
-	// The reply begins with its length. Members that do not fit into memory are only counted, and then found again.
+	// The reply begins with the number of members, so they are collected first. If they do not fit into memory, this
+	// pass only counts them, and a second pass sends them.
 	const memberBytes, checkPeriod = 512, 1024 // The size includes the garbage of the growing slice, in both runs.
 	all, n := c.Workspace().Elements(), 0
 	eachInResult(op, c, sets, func(m value.Element) bool {

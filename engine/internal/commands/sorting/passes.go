@@ -6,7 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// sortInPasses replies to SORT or SORT_RO for a collection whose sortItems would not fit into memory.
+// sortInPasses runs SORT or SORT_RO for a collection that is too large to sort in the free memory. It reads the
+// collection several times, and sorts and sends one part of the result in each pass.
 func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 	var names value.Texts
 	var item elements.Ranked
@@ -61,7 +62,8 @@ func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 	})
 }
 
-// eachElement visits the elements of the list, set or sorted set at argument 1, until f returns false.
+// eachElement calls f for each element of rec, until f returns false. rec is the list, set or sorted set that is
+// stored at the key c.Args[1].
 func eachElement(c *core.Call, rec core.Record, f func(value.Element) bool) {
 	switch value.TypeOf(rec) {
 	case value.TypeList:

@@ -174,11 +174,13 @@ func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool
 	return !mayStore || c.Fits(sorting)
 }
 
-// valueOverhead is the memory per value of SORT ... STORE in the growing slice and in the stored list.
+// valueOverhead is the number of bytes that SORT ... STORE needs per value in addition to the value's text. It covers
+// both the temporary slice and the stored list.
 const valueOverhead = 64
 
-// resultBytesMax returns an upper bound of the memory for storing the result, before the n elements of a key with the
-// given size have been sorted. The values that GET patterns name have no bound.
+// resultBytesMax returns an upper bound of the memory that SORT ... STORE needs for its result. n is the number of
+// elements of the source key, and size is that key's size in bytes. With GET patterns it returns math.MaxInt, because
+// the fetched values can have any size.
 func (o *sortOptions) resultBytesMax(n, size int) int {
 	const intGrowthMax = 12 // The text of an integer is at most this much longer than its encoding.
 	if len(o.gets) > 0 {
@@ -235,8 +237,8 @@ func staysInSlot(c *core.Call, pattern []byte) bool {
 	if !hasStar { // A pattern without "*" looks up no keys.
 		return true
 	}
-	// A hash tag behind the "*" does not decide the slot: an element can have a tag of its own, and the text behind
-	// "->" is no part of the key name.
+	// Only a hash tag before the "*" fixes the slot. The element that replaces the "*" can contain a hash tag of its
+	// own, and the text after "->" is not part of the key name.
 	if c.Level() >= 6 {
 		pattern = head
 	}
@@ -377,7 +379,8 @@ func (o *sortOptions) parseGets(c *core.Call) (gets []sortPattern) {
 	return gets
 }
 
-// get returns the value of a GET pattern for an element, which is valid until the next call. REQUIRES: !e.IsInt.
+// get returns the value that the GET pattern p selects for the element e. The value is valid until the next call.
+// REQUIRES: !e.IsInt.
 func (p *sortPattern) get(c *core.Call, e value.Element, names *value.Texts) (val []byte, found bool) {
 	if found = !p.hasStar && string(p.head) == "#"; !found {
 		e, found = byPattern(c, p, e.Str, names)

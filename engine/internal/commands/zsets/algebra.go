@@ -283,7 +283,8 @@ func zop(c *core.Call, op zsetOp, diff bool) {
 	}
 }
 
-// beginReply announces n members, and reports whether each member is nested in an array with its score.
+// beginReply writes the array header for a reply with n members. It reports whether each member must be sent in a
+// nested array with its score.
 func (o *zopOptions) beginReply(c *core.Call, n int) (nested bool) {
 	if nested = o.withScores && c.Proto() == 3; o.withScores && !nested {
 		n *= 2
@@ -356,8 +357,10 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	return union.Members
 }
 
-// measureInUnion adds a member of source i to the size of the union, unless an earlier source has the member too. It
-// needs no memory, and reports whether the handler may continue. The price of a union does not cover these lookups.
+// measureInUnion adds the size of m, a member of source i, to the size of the union, unless an earlier source also has
+// the member. It reports whether the handler may continue. To avoid allocating, it finds duplicates by lookups in the
+// earlier sources. It charges that work to the given Tally, because the cost that a union pays in advance does not
+// include the lookups.
 func (o *zopOptions) measureInUnion(i int, m value.Scored, lookups *core.Tally) bool {
 	for j := range i {
 		if !lookups.Add(core.StepsFor(len(m.Member))) {

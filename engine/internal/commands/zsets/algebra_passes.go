@@ -9,16 +9,17 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// ZUNION, ZINTER and ZDIFF with results that do not fit into memory.
+// This file computes ZUNION, ZINTER and ZDIFF in several passes, for results that do not fit into memory.
 
-// probedSourcesMax is the most inputs of a union that is computed in passes, because every pass looks up each member in
-// all other inputs.
+// probedSourcesMax is the maximum number of inputs for which a union may be computed in several passes to save memory.
+// The limit exists because every pass looks up each member in all other inputs.
 const probedSourcesMax = 8
 
 // frozenString returns b as a string without a copy. REQUIRES: b does not change while the string is in use.
 func frozenString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// estimate returns upper bounds on the members of the result, and on the memory in which they are built and sorted.
+// estimate returns upper bounds for the number of members in the result of op, and for the bytes needed to build and
+// sort that result.
 func (op zsetOp) estimate(sources []zsource) (countMax, bytes int) {
 	const memberBytes = 96
 	countMax = sources[0].len()
@@ -47,8 +48,9 @@ func (op zsetOp) replyInPasses(c *core.Call, o *zopOptions, countMax int) {
 	sorter.Each(0, n, func(m *elements.Ranked) { o.replyMember(c, frozenString(m.Text.Str), m.Number, nested) })
 }
 
-// eachInUnion visits each member with the first input that has the member. The scores are combined in the same order
-// as by zunionMembers, so they are rounded in the same way.
+// eachInUnion calls f once for each member of the union, until f returns false, without building the union in memory.
+// A member is visited while the first input that contains it is scanned. The scores are combined in the same order as
+// in zunionMembers, so both functions round alike.
 func eachInUnion(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
 	o.bySize(c)
 	for i, continues := 0, true; i < len(o.sources) && continues; i++ {
