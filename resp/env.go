@@ -76,8 +76,9 @@ func (e *env) inBackground(work, done func()) {
 // level 2).
 func (e *env) sharesSettings() bool { return e.featureLevel() >= 2 }
 
-// featureLevel returns Status().Level. Every HELLO needs the level, so a replica may offer it without collecting its
-// whole status. The method is optional because the interface Replica was released without it.
+// featureLevel returns the cluster's feature level. Every HELLO needs the level, so featureLevel uses the replica's
+// cheap FeatureLevel method if there is one, and Status otherwise. That method is optional, because adding it to the
+// released Replica interface would break existing implementations.
 func (e *env) featureLevel() int {
 	if r, ok := e.replica.(interface{ FeatureLevel() int }); ok {
 		return r.FeatureLevel()

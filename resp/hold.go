@@ -8,7 +8,8 @@ type heldRequest struct {
 	args  [][]byte
 	size  int // size is the memory that args uses, in bytes.
 	place flow.Place
-	// then resumes a request without args: one that the HTTP layer still stores, or one that runs in steps (inSteps).
+	// then is the function that resumes a held request whose arguments are not in args. Such a request is either still
+	// stored by the HTTP layer, or runs in several steps (inSteps).
 	then func()
 
 	// upload tracks the connection's large request, whether that request is held or not. The field may be nil.

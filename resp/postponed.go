@@ -22,9 +22,10 @@ type postponedBatch struct {
 	wait *memory.Wait // UsedMax is 0 if the writes were postponed only to keep their order.
 }
 
-// withdrawal returns a batch that ends the eviction for a write that will never be retried. The leader would otherwise
-// keep the room free, even after the client has repeated the write on another connection. Any marked operation ends
-// the demand of its connection, so the batch holds an empty transaction.
+// withdrawal returns a batch that cancels the eviction for a postponed write that will never be retried. The leader
+// would otherwise keep that memory free, even after the client has repeated the write on another connection. Any
+// operation that is marked by MayPostpone cancels its connection's request for memory, so the batch holds only an
+// empty transaction with that mark.
 func (p postponedBatch) withdrawal() *Batch {
 	b := p.srv.writes.newBatch()
 	b.enc.MayPostpone(p.ops[0].conn.id, 0, p.srv.lim.eviction, nil)
@@ -39,7 +40,8 @@ func (p postponedBatch) withdrawal() *Batch {
 func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 	if q.markedSince != 0 && q.Has(flow.Entry) {
 		since := q.markedSince
-		if last := q.LastWrite(); last != nil && last.Op.batch == b { // The engine itself sees that write's outcome.
+		// If the previous write is in the same batch, the engine itself knows whether that write was postponed.
+		if last := q.LastWrite(); last != nil && last.Op.batch == b {
 			since = 0
 		}
 		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
@@ -50,17 +52,21 @@ func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 	return q.markedSince != 0
 }
 
-// markedEntriesMax is the number of log entries after which a series of marked writes is ended.
+// markedEntriesMax limits, in log entries, how long a connection keeps marking all its writes as postponable. See
+// mustEndMarking.
 const markedEntriesMax = 1024
 
-// mustEndMarking reports whether a new write must wait for the connection's earlier writes, so that a long series of
-// marked writes ends. Marked writes cost the engine more, and a connection that always has a write in flight would
-// otherwise pay for one script for ever.
+// mustEndMarking reports whether a new write must wait until the connection's earlier writes have been applied.
+//
+// While a write that the engine may postpone is in flight, all later writes of the connection are marked as
+// postponable too, which makes them more expensive to apply. Without this wait, a connection that always has a write
+// in flight would bear that cost for ever after a single script.
 func (w *writes) mustEndMarking(q *queue) bool {
 	return q.markedSince != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.markedSince+markedEntriesMax
 }
 
-// endsAtFront reports whether the oldest request is a postponed write that was dropped. REQUIRES: q is not empty.
+// endsAtFront reports whether the oldest request in q is a write that will never run, because its client left while
+// the write waited for eviction. REQUIRES: q is not empty.
 func (q *queue) endsAtFront() bool { return q.isDropped && q.Front().Wait() == flow.Eviction }
 
 // postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
@@ -119,9 +125,9 @@ func (w *writes) takePostponed(b *Batch) {
 	}
 }
 
-// retryPostponed proposes the postponed batches whose earlier requests have their replies, and forgets the batches of
-// closed connections. The batches that lack room are proposed one at a time, the oldest first, because each of them
-// consumes the freed memory.
+// retryPostponed proposes each postponed batch again once the earlier requests of its connection have their replies.
+// It discards the batches of closed connections. Batches that wait for eviction are proposed one at a time, the oldest
+// first, because each of them consumes the freed memory.
 func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	if len(w.postponed) == 0 {
 		return turn.Idle()

@@ -131,7 +131,9 @@ func behind(v *view) []finding {
 	var lags []string
 	var seconds int64
 	for _, n := range nodes {
-		seconds = max(seconds, n.servingSeconds()) // Behind a narrow link, a node cannot tell that lag is the cause.
+		// Include the time for which the node reports not serving, whatever cause it names. A node behind a
+		// low-bandwidth link cannot tell that replication lag is the cause.
+		seconds = max(seconds, n.servingSeconds())
 		missing := int64(0)
 		for _, g := range v.groups {
 			if one := g.voter(n); one.fault == isBehind {

@@ -17,7 +17,7 @@ type batch struct {
 	// mu guards isQueued, and is held while a queued batch is sent. Only the holder may use the other fields of a
 	// queued batch. At all other times they belong to the event loop.
 	mu       sync.Mutex
-	isQueued bool // the batch has been handed to the sender, and has not been sent yet
+	isQueued bool // the batch was handed to the sender goroutine, and has not been sent yet
 }
 
 // batchedWrite is the range of batch.output that one connection has written.
@@ -54,8 +54,8 @@ func (b *batch) send(ring *ring) {
 	}
 }
 
-// sendQueued sends a batch that was handed to the sender, unless the other goroutine has already done so.
-// REQUIRES: b.mu held.
+// sendQueued sends a batch that was queued for the sender goroutine. Both that goroutine and the event loop may call
+// it, and only the first call sends. REQUIRES: b.mu held.
 func (b *batch) sendQueued(ring *ring) {
 	if b.isQueued {
 		b.send(ring)

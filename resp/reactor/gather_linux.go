@@ -47,7 +47,9 @@ type gathering struct {
 	isBulk   bool
 	isLast   bool // the peer has sent EOF, so the owner may close soon and writes are no longer deferred
 
-	batch     *batch // holds output of the connection and is not settled yet; unsent is empty meanwhile
+	// batch is the batch that holds output of this connection, until the result of sending it has been processed.
+	// While batch is not nil, unsent is empty.
+	batch     *batch
 	unsent    []byte // data that Write has accepted but the socket has not
 	unsentErr error
 	ends      bool // CloseWrite was called and takes effect once unsent is empty
@@ -187,7 +189,8 @@ func (g *gatherer) flush(timeout time.Duration) time.Duration {
 	return g.sender.limit(timeout)
 }
 
-// submit hands the current batch to the sender if that pays, and otherwise sends the batch.
+// submit hands the current batch of writes to the sender goroutine if there is one and it accepts the batch. Otherwise
+// submit sends the batch on the event loop.
 func (g *gatherer) submit() {
 	if s := g.sender; s != nil {
 		if len(s.away) == senderBatchesMax {
@@ -207,9 +210,9 @@ func (g *gatherer) send() {
 	g.filling.settle()
 }
 
-// sendAll returns when the connection has no output in a batch: the output is then in the socket or in unsent. Callers
-// use it before an operation that must not overtake that output, and before they close the descriptor, whose number
-// the kernel may give to another client.
+// sendAll sends the batch that holds output of this connection, if there is one. Afterwards, that output is either in
+// the socket or in c.gathers.unsent. Call sendAll before an operation that must not overtake the output, and before
+// closing the descriptor, whose number the kernel may give to another client.
 func (c *epollConn) sendAll() {
 	switch g, b := &c.p.gather, c.gathers.batch; b {
 	case nil:

@@ -398,7 +398,8 @@ func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener
 	if network == "unix" {
 		removeStale(addr)
 	}
-	// Owners choose the keepalive of their connections, so Go's default would only cost four system calls for each.
+	// Turn off Go's default TCP keepalive, which costs four system calls per connection. The code that uses a
+	// connection sets the keepalive that it needs.
 	ln, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), network, addr)
 	if err != nil {
 		return nil, err

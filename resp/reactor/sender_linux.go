@@ -10,8 +10,8 @@ const (
 	// senderBatchSize is the number of writes at which a batch goes to the sender before the next Wait. Small batches
 	// let the sender start early, and shorten the event loop's wait for a batch that is being sent.
 	senderBatchSize = 32
-	// senderBatchesMax limits the batches that are handed over at a time, and thereby their output to 8 MB. The event
-	// loop sends further batches itself.
+	// senderBatchesMax is the maximum number of batches that the sender goroutine holds at a time, which limits their
+	// output to 8 MB. The event loop sends further batches itself.
 	senderBatchesMax = epollEventsMax / senderBatchSize
 	// senderPatience is how long the sender may make no progress before the event loop does the sender's work. Go can
 	// leave a runnable goroutine waiting for 10 ms or more while the garbage collector or background work occupies all
@@ -22,11 +22,12 @@ const (
 // sender sends batches on a goroutine of its own, because the kernel's work for sending is half of the event loop's
 // time under many clients. The goroutine executes run, and all other methods belong to the event loop.
 type sender struct {
-	writesMin int      // the smallest batch that is worth waking the goroutine
-	away      []*batch // handed over and not yet settled
+	writesMin int      // the minimum number of writes in a batch for which the goroutine is woken
+	away      []*batch // the batches given to the goroutine whose results the event loop has not processed yet
 	free      []*batch
 
-	// queue may still name a batch that the event loop has sent and reused. batch.isQueued makes that harmless.
+	// queue passes batches to the goroutine. It may still contain a batch that the event loop has already sent and
+	// reused. That is harmless, because the goroutine checks batch.isQueued.
 	queue    chan *batch
 	backlog  atomic.Int32 // the elements of queue that the goroutine has not finished
 	activeAt atomic.Int64 // the clock's value when the goroutine was woken or last finished a batch
@@ -77,15 +78,17 @@ func (s *sender) isStalled() bool {
 	return s.backlog.Load() > 0 && s.clock()-time.Duration(s.activeAt.Load()) >= senderPatience
 }
 
-// accepts reports whether b should be handed over. A few replies leave sooner if the event loop sends them than if it
-// wakes the goroutine, so a small batch is accepted only while the goroutine is awake.
+// accepts reports whether the sender goroutine should send b instead of the event loop. It refuses b if the goroutine
+// is stalled or has too many batches. A small batch is accepted only while the goroutine is awake, because sending a
+// few replies takes less time than waking the goroutine.
 func (s *sender) accepts(b *batch) bool {
 	backlog := int(s.backlog.Load())
 	return (len(b.writes) >= s.writesMin || backlog > 0) && max(backlog, len(s.away)) < senderBatchesMax &&
 		!s.isStalled()
 }
 
-// exchange hands b over without blocking, and returns an empty batch. REQUIRES: s.accepts(b).
+// exchange queues b for the sender goroutine without blocking, and returns an empty batch for the event loop to fill
+// next. REQUIRES: s.accepts(b).
 func (s *sender) exchange(b *batch) (empty *batch) {
 	b.mu.Lock()
 	b.isQueued = true
@@ -102,8 +105,9 @@ func (s *sender) exchange(b *batch) (empty *batch) {
 	return new(batch)
 }
 
-// finish sends and settles a batch that was handed over. It waits only if the goroutine is sending that very batch.
-// ring is the event loop's.
+// finish completes a batch that was queued for the sender goroutine. It sends the batch if the goroutine has not done
+// so, and passes the results to the connections. It blocks only while the goroutine is sending this batch. ring is the
+// event loop's io_uring, or nil.
 func (s *sender) finish(b *batch, ring *ring) {
 	b.mu.Lock()
 	b.sendQueued(ring)
@@ -113,8 +117,8 @@ func (s *sender) finish(b *batch, ring *ring) {
 	s.away, s.free = slices.Delete(s.away, at, at+1), append(s.free, b)
 }
 
-// collect settles the batches that have been sent, and also sends those that wait for a stalled goroutine. It never
-// waits. ring is the event loop's.
+// collect passes the results of the batches that the sender goroutine has sent to their connections. If the goroutine
+// is stalled, collect sends the queued batches itself. It never blocks. ring is the event loop's io_uring, or nil.
 func (s *sender) collect(ring *ring) {
 	s.away = slices.DeleteFunc(s.away, func(b *batch) bool {
 		if !b.mu.TryLock() {
@@ -131,8 +135,9 @@ func (s *sender) collect(ring *ring) {
 	})
 }
 
-// limit shortens the timeout of a wait (negative for none) while batches are away. The goroutine never wakes the event
-// loop, so the loop must return to collect: for a stalled goroutine, and for output that a socket has not accepted.
+// limit caps the timeout of the event loop's next wait at senderPatience while the sender goroutine holds batches. A
+// negative timeout means no timeout. The goroutine never wakes the event loop, so the loop must wake by itself, to
+// take over from a stalled goroutine and to handle output that a socket has not accepted.
 func (s *sender) limit(timeout time.Duration) time.Duration {
 	if len(s.away) > 0 && (timeout < 0 || timeout > senderPatience) {
 		return senderPatience
@@ -140,7 +145,8 @@ func (s *sender) limit(timeout time.Duration) time.Duration {
 	return timeout
 }
 
-// close ends the goroutine and waits for it. REQUIRES: all connections are closed, so that no batch is away.
+// close stops the sender goroutine and waits for it to exit. REQUIRES: all connections are closed, so that the
+// goroutine holds no batch.
 func (s *sender) close() error {
 	close(s.queue)
 	return <-s.ended

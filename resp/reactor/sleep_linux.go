@@ -15,8 +15,9 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// epollSleep is like unix.EpollWait, but releases the goroutine's processor at once. Go's monitor thread then goes to
-// sleep too, instead of polling for up to 10 ms until it may take the processor. REQUIRES: events is on the heap.
+// epollSleep is like unix.EpollWait, but hands the goroutine's processor (P) back to Go's scheduler at once. The
+// runtime's monitor thread (sysmon) can then sleep too, instead of polling for up to 10 ms until it may retake the
+// processor. REQUIRES: events is on the heap.
 func epollSleep(fd int, events []unix.EpollEvent, ms int) (int, error) {
 	n, errno := blockingEpollWait(uintptr(fd), unsafe.Pointer(&events[0]), uintptr(len(events)), uintptr(ms))
 	if errno != 0 {
@@ -25,8 +26,8 @@ func epollSleep(fd int, events []unix.EpollEvent, ms int) (int, error) {
 	return int(n), nil
 }
 
-// blockingEpollWait makes the system call. A goroutine without a processor must not grow its stack or call the race
-// detector.
+// blockingEpollWait releases the goroutine's processor (P) and calls epoll_pwait. The directives below are needed
+// because a goroutine without a processor must not grow its stack or call the race detector.
 //
 //go:nosplit
 //go:norace

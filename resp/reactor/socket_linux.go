@@ -76,7 +76,9 @@ func (c *epollConn) dispatch(r *Reactor, mask uint32) {
 		Writable: mask&unix.EPOLLOUT != 0 && c.mask&unix.EPOLLOUT != 0,
 	}
 	if mask&(unix.EPOLLHUP|unix.EPOLLERR) != 0 && !ev.Readable && !ev.Writable {
-		c.sendAll() // Settling a short write later would watch the socket again, and repeat Closed (R5).
+		// Finish batched output now. Handling a partial write later would add the socket to epoll again, and report
+		// Closed a second time (R5).
+		c.sendAll()
 		// The kernel would report this for ever, whatever the interest.
 		ev.Closed = true
 		c.parted = true

@@ -32,7 +32,8 @@ func (p *pace) begin(now time.Time) {
 	p.lastWait = now
 }
 
-// isSteady reports whether the loop is in steady use.
+// isSteady reports whether the event loop has been active for at least paceSteady, with no pause longer than
+// pacePause.
 func (p *pace) isSteady(now time.Time) bool {
 	return now.Sub(p.lastWait) <= pacePause && p.lastWait.Sub(p.steadyFrom) >= paceSteady
 }

@@ -1,4 +1,4 @@
-// Package clientid numbers clients, and other things whose IDs must be unique in a cluster.
+// Package clientid generates IDs that are unique in a cluster, for clients and for other objects such as cursors.
 package clientid
 
 import (
@@ -16,21 +16,22 @@ import (
 type Source struct {
 	node   func() uint64
 	count  uint64
-	number uint64 // the node number modulo Nodes; a random value from Nodes up until the number is known
+	number uint64 // the node number modulo Nodes; until that is known, a random value in [Nodes, Step)
 	known  bool
 }
 
-// Step is the distance between the IDs of one node, and Nodes is the range of the node numbers in them.
+// Step is the difference between consecutive IDs of one node. An ID ends with the node's number modulo Nodes.
 const (
 	Step     = 1000
 	Nodes    = 900     // nodes whose numbers differ by a multiple of this are never in a cluster together
 	idCounts = 1 << 42 // the range of the initial count: about 140 years in milliseconds
 )
 
-// Epoch is the Unix time in milliseconds at which the count is 0.
+// Epoch is the Unix time in milliseconds from which a Source measures the initial value of its ID counter.
 var Epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 
-// New returns the Source of a process that starts at the given time. node returns 0 until the node has a number.
+// New returns the Source for a process that starts at the given time. The function node must return the node's number,
+// or 0 while the node has no number yet.
 func New(unixMs int64, random *rand.Rand, node func() uint64) Source {
 	return Source{node: node, count: uint64(max(unixMs-Epoch, 0)) % idCounts,
 		number: Nodes + random.Uint64N(Step-Nodes)}

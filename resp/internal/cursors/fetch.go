@@ -29,17 +29,19 @@ type Waiter struct {
 	KeepAlive func()
 }
 
-// Await returns the receiver of a page for a request that finish completes with a reply to out.
+// Await returns a Waiter for a client's pending request. When the page is ready, the Waiter calls finish to complete
+// the request, and the reply is written to out.
 func Await(out Writer, finish func(reply func(engine.Reply))) Waiter {
 	return Waiter{Finish: func(reply func(Writer)) { finish(func(engine.Reply) { reply(out) }) }}
 }
 
-// fetch is a run of the command on a view, which loads a page or answers a question for a pinned view. The run is a
-// coroutine that is suspended while it waits for another shard.
+// fetch is one background run of FT.AGGREGATE on a cursor's frozen view. The run either loads a page, or serves a
+// request (question) from a cursor on another shard. It is a coroutine, which is suspended while it waits for another
+// shard.
 type fetch struct {
 	cursor    *cursor
 	question  []byte
-	keepAlive func() // Waiter.KeepAlive
+	keepAlive func() // tells the requesting node that the fetch is still running (see Waiter.KeepAlive)
 	// finish gets the result on the event loop. If the fetch was stopped, the cursor has no view by then.
 	finish func(p *Page, now time.Duration)
 
@@ -49,8 +51,9 @@ type fetch struct {
 }
 
 const (
-	// fetchesMax bounds the pages that are loaded at once, and so the memory that they need meanwhile. Pinned
-	// views have as many places of their own, because the pages of two nodes could otherwise wait for each other.
+	// fetchesMax limits the number of pages that are loaded at once, and so their working memory. Fetches that serve
+	// cursors of other shards have a separate limit of the same size. With one shared limit, the fetches of two nodes
+	// could deadlock while waiting for each other.
 	fetchesMax      = 4
 	windowBytesMin  = 256 << 10
 	keepAlivePeriod = time.Second
@@ -58,8 +61,8 @@ const (
 	reasonRetains = "the data has changed too much since the cursor was opened"
 )
 
-// FirstPage returns the reply for an FT.AGGREGATE, or for its hop to this shard, that is about to run on a frozen view.
-// REQUIRES: out is empty.
+// FirstPage returns the Page that receives the reply of an FT.AGGREGATE that is about to run on a frozen view. args is
+// the client's command, or the internal command that continues the query on this shard. REQUIRES: out is empty.
 func (s *Store) FirstPage(args [][]byte, from Client, out *wire.Writer) *Page {
 	c := &cursor{options: optionsOf(unwrap(args)), owner: from, fixedBytes: viewBytes}
 	for _, arg := range args {
@@ -68,7 +71,8 @@ func (s *Store) FirstPage(args [][]byte, from Client, out *wire.Writer) *Page {
 	return &Page{Writer: out, count: c.Count, room: s.windowRoom(c), opens: c, pinID: s.newPinID()}
 }
 
-// adopt gives the cursor of a first page its view.
+// adopt returns the new cursor that the first page p opens, and makes that cursor the owner of the frozen view.
+// Releasing the view later also drops the views that other shards keep for the cursor.
 func (s *Store) adopt(p *Page, view View) *cursor {
 	c := p.opens
 	release := view.Keep(func() { s.abort(c, reasonRetains) })
@@ -114,7 +118,8 @@ func (s *Store) windowRoom(c *cursor) int {
 	return max(free/(fetchesMax+1), windowBytesMin)
 }
 
-// load schedules a fetch. Its cursor does not expire meanwhile.
+// load queues the fetch f, and starts it unless too many fetches are running. The cursor of f does not expire until
+// the fetch has ended.
 func (s *Store) load(f *fetch, now time.Duration) {
 	if len(s.fetches) == 0 {
 		s.keepAliveAt = now + keepAlivePeriod
@@ -125,7 +130,9 @@ func (s *Store) load(f *fetch, now time.Duration) {
 	s.startNext(f.question != nil)
 }
 
-// startNext starts the oldest waiting fetch of one kind, if that kind has a free place.
+// startNext starts the oldest waiting fetch of one kind, unless fetchesMax fetches of that kind are running. If
+// ofPinned is true, it considers the fetches that serve cursors of other shards, and otherwise the fetches that load
+// pages.
 func (s *Store) startNext(ofPinned bool) {
 	running := 0
 	for _, f := range s.fetches {
@@ -147,7 +154,8 @@ func (s *Store) start(f *fetch) {
 	out := wire.NewWriter(nil, c.owner.Proto)
 	f.page = &Page{Writer: &out, count: c.Count, room: s.windowRoom(c), position: c.position, message: f.question}
 	f.resume = func() (uint64, bool) {
-		// A coroutine that was created on the event loop would be bound to the loop's thread if that is locked.
+		// Create the coroutine here, in the background. If the event loop is locked to its OS thread, a coroutine
+		// created there could be resumed only on that thread.
 		f.resume, _ = iter.Pull(func(suspend func(uint64) bool) {
 			f.page.suspend = suspend
 			run(f.page, func() bool { return f.job.Yield(s.CPUs) })
@@ -157,7 +165,8 @@ func (s *Store) start(f *fetch) {
 	s.step(f)
 }
 
-// step runs a fetch in the background until the fetch ends or has a question for another shard.
+// step runs a fetch in the background until the fetch ends or must send a request to another shard. It then delivers
+// the result or sends the request, on the event loop.
 func (s *Store) step(f *fetch) {
 	var view uint64
 	var asks bool

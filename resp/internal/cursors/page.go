@@ -27,8 +27,9 @@ type Page struct {
 	pinID    uint64
 	isPinned bool
 	pinned   []uint64
-	message  []byte                 // is a question for a pinned view, and then its answer
-	suspend  func(view uint64) bool // waits until message is answered; nil outside a fetch
+	message  []byte // the request to a pinned view on another shard; replaced by the response
+	// suspend sends message to the given view of another shard, and waits for the response. It is nil outside a fetch.
+	suspend func(view uint64) bool
 }
 
 // BeginPage returns the writer for the rows, the position, the number of rows wanted, and the room for the position.
@@ -58,30 +59,35 @@ func (p *Page) EndPage(total int, position any, bytes int) {
 	p.total, p.position, p.bytes, p.isComplete = total, position, bytes, true
 }
 
-// Err replaces the whole page, because an error can follow some rows. The first error counts.
+// Err records an error that is sent instead of the whole page, even if some rows were already written. Only the first
+// error is kept.
 func (p *Page) Err(e engine.Error) { p.fault = cmp.Or(p.fault, e) }
 
 // IsAnswered reports whether the engine has replied with a page or an error, or has pinned the view. Otherwise the
 // writer may have an ordinary reply, for example because WITHCURSOR was only a value. p may be nil.
 func (p *Page) IsAnswered() bool { return p != nil && (p.isComplete || p.isPinned || p.fault != "") }
 
-// Pin returns the ID under which the view is kept for the cursor of a later shard, and that cursor's question, if any.
+// Pin marks this shard's frozen view to be kept for a cursor on a later shard, and returns the ID of the view.
+// question is the request from that cursor that the command must serve, or nil in the command's first run.
 func (p *Page) Pin() (view uint64, question []byte) {
-	// The Store forwards the next hop after the caller of FirstPage has taken back its writer.
+	// Use a separate writer. The reply, which names the next shard, is read by the Store only after the caller of
+	// FirstPage has taken back the original writer.
 	p.isPinned, p.Writer = true, new(wire.NewWriter(nil, p.Proto()))
 	return p.pinID, p.message
 }
 
-// Answer takes the answer to the question that Pin has returned.
+// Answer stores the command's response to the request from another shard that Pin has returned.
 func (p *Page) Answer(answer []byte) { p.message, p.isComplete = answer, true }
 
-// Join notes the pinned views of the other shards, and reports whether Ask may be called.
+// Join records the IDs of the frozen views that other shards keep for this cursor. It reports whether Ask may be
+// called, which requires that the command runs in a fetch and can be suspended.
 func (p *Page) Join(views []uint64) (canAsk bool) {
 	p.pinned = views
 	return p.suspend != nil
 }
 
-// Ask waits for the answer of a pinned view. The command takes no CPU and no thread meanwhile.
+// Ask sends a request to the frozen view with the given ID on another shard, and waits for the response. The command
+// is suspended meanwhile, and occupies neither a CPU nor a thread.
 func (p *Page) Ask(view uint64, question []byte) (answer []byte, err error) {
 	p.message = question
 	if p.suspend(view); p.message == nil {

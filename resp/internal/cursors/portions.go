@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// The link between two nodes drops messages once 16 MiB are waiting, which one large row or a few concurrent pages
-// exceed. From feature level 6 on, a node therefore parks a large reply, and the asking node fetches one portion at a
-// time. A request for a portion has the form of a question for a pinned view (shards.go).
+// The link between two nodes drops messages once 16 MiB are waiting, and one large row or a few concurrent pages can
+// exceed that limit. From feature level 6 on, a node therefore parks a large reply: the node keeps the reply in
+// memory, and the asking node fetches one portion at a time. A request for a portion has the same format as a request
+// to a pinned view (shards.go).
 //
 //	answer   = parkedMark ID size
 //	question = FT.CURSOR viewVersion verbPortion ID offset
@@ -20,7 +21,8 @@ const (
 	parkedMark    = "parked"
 	verbPortion   = "portion"
 
-	// parkedIdleMax frees a reply whose asking node has given up or has failed.
+	// parkedIdleMax is how long a stored reply is kept without a request for its next portion. After that time, the
+	// requesting node is assumed to have failed or given up.
 	parkedIdleMax = 10 * time.Second
 )
 
@@ -30,8 +32,9 @@ type parkedReply struct {
 	until time.Duration
 }
 
-// canPark reports whether all nodes fetch portions, and a reply of the given size fits beside the other parked replies.
-// A single reply always fits, because that reply is in memory already.
+// canPark reports whether a reply of the given size may be stored for another node to fetch in portions. The feature
+// level must support portions, and all stored replies together must stay within a memory limit. A single reply may
+// exceed that limit, because the reply is already in memory.
 func (s *Store) canPark(size int) bool {
 	return s.Level() >= portionsLevel && (s.parkedBytes == 0 || s.parkedBytes+size <= 2*s.limit())
 }
@@ -39,7 +42,9 @@ func (s *Store) canPark(size int) bool {
 // canSend reports whether a reply of the given size can be passed to another node now.
 func (s *Store) canSend(size int) bool { return size <= remoteBytesMax || s.canPark(size) }
 
-// answerWith returns the answer that passes a reply to the asking node, either whole or by parking the reply.
+// answerWith encodes a reply for the node that requested it. The result normally contains the whole reply. A large
+// reply is stored instead if possible, and the result holds its ID and size, so that the node can fetch it in
+// portions.
 func (s *Store) answerWith(reply string) []string {
 	if len(reply) <= portionBytes || !s.canPark(len(reply)) {
 		return splitAnswer(reply)
@@ -54,7 +59,8 @@ func (s *Store) answerWith(reply string) []string {
 	return []string{parkedMark, strconv.FormatUint(id, 10), strconv.Itoa(len(reply))}
 }
 
-// portion returns the answer to a request for a portion, or nil if there is no such portion.
+// portion returns the encoded part of the stored reply id that starts at offset, or nil if there is no such part. It
+// frees the reply after the last part.
 func (s *Store) portion(id uint64, offset []byte, now time.Duration) []string {
 	p := s.parked[id]
 	from, err := strconv.Atoi(string(offset))
@@ -73,7 +79,8 @@ func (s *Store) unpark(id uint64) {
 	delete(s.parked, id)
 }
 
-// sweepParked frees the replies that no node fetches, and schedules the next sweep for the others.
+// sweepParked frees the stored replies of which no portion was fetched for parkedIdleMax, and schedules the next check
+// for the remaining replies.
 func (s *Store) sweepParked(now time.Duration) {
 	for id, p := range s.parked {
 		if now >= p.until {
@@ -84,8 +91,9 @@ func (s *Store) sweepParked(now time.Duration) {
 	}
 }
 
-// Receive calls done once, now or later, with the reply that another node's Answer stands for. The reply is empty if
-// any part of it is lost.
+// Receive decodes the result of Store.Answer on another node, and passes the reply to done. If that node has stored a
+// large reply, Receive first fetches all portions. done is called exactly once, possibly before Receive returns. The
+// reply is empty if any part of it was lost.
 func (s *Store) Receive(answer []string, done func(reply string)) {
 	if len(answer) != 3 || answer[0] != parkedMark {
 		done(joinAnswer(answer))

@@ -80,7 +80,7 @@ func splitAnswer(reply string) []string {
 	return answer
 }
 
-// joinAnswer undoes splitAnswer. The result is empty if a piece is missing.
+// joinAnswer reassembles a reply that splitAnswer has divided into pieces. It returns "" if a piece is missing.
 func joinAnswer(answer []string) (reply string) {
 	if len(answer) < 2 {
 		return ""

@@ -19,14 +19,16 @@ type options struct {
 
 func isWithCursor(arg []byte) bool { return engine.EqualFold(arg, "withcursor") }
 
-// IsWanted reports whether a command is an FT.AGGREGATE that may ask for a cursor, or a hop of such a command. The word
-// could also be a value, so only the form of the reply decides.
+// IsWanted reports whether args is an FT.AGGREGATE that contains the word WITHCURSOR, or the internal command that
+// passes such a query to the next shard. The word could also be the value of another option, so only the command's
+// reply shows whether a cursor is really opened.
 func IsWanted(args [][]byte) bool {
 	args = unwrap(args)
 	return engine.EqualFold(args[0], "ft.aggregate") && slices.ContainsFunc(args[min(3, len(args)):], isWithCursor)
 }
 
-// unwrap returns the client's command if args carries that command from shard to shard, and otherwise args.
+// unwrap returns the client's original command if args is an FT._RELAY, which carries a query from shard to shard. It
+// returns any other command unchanged.
 func unwrap(args [][]byte) [][]byte {
 	if engine.EqualFold(args[0], "ft._relay") {
 		args, _ = engine.Relayed(args)

@@ -10,9 +10,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// FT.AGGREGATE on a partitioned database passes through the shards. The node of the last shard has the cursor. The
-// node of each earlier shard has a pinned view, which the Store keeps like a cursor that no client can read. The cursor
-// passes the engine's questions to the pinned views, renews them with every page, and drops them when it ends.
+// FT.AGGREGATE on a partitioned database visits the shards in turn. The node of the last shard owns the cursor. The
+// node of each earlier shard keeps a frozen view of its data for that cursor, which is called a pinned view. The Store
+// manages a pinned view like a cursor that no client can read. The cursor sends the engine's requests (questions) to
+// the pinned views, renews the views with every page, and drops the views when the cursor ends.
 //
 //	question = FT.CURSOR viewVersion verb ID payload
 //	answer   = size piece*     The pieces add up to "+" and the engine's answer, or to "-" and an error.
@@ -21,7 +22,8 @@ const (
 	viewVersion                  = "view1"
 	verbAsk, verbRenew, verbDrop = "ask", "renew", "drop"
 
-	// pinnedIdleMax ends a pinned view whose cursor has disappeared with its node, or was never opened.
+	// pinnedIdleMax is the idle time after which a node releases a view that it keeps for a cursor on another shard.
+	// The timeout applies if the cursor's node has failed, or if the cursor was never opened.
 	pinnedIdleMax = idleMax + time.Minute
 
 	reasonShard = "the node of another shard cannot be reached, or has given up its view of the data"
@@ -29,16 +31,18 @@ const (
 	errShardRow engine.Error = "ERR The next row is too large to be passed between shards: load fewer fields"
 )
 
-// errNoAnswer ends the engine's work. The page or the cursor has the error for the client.
+// errNoAnswer makes the engine stop loading a page when another shard has given no usable response. The error that the
+// client gets is stored separately, in Page.fault or cursor.endReason.
 var errNoAnswer = errors.New(reasonShard)
 
-// newPinID returns the ID for a pinned view. The ID is random, so that a restarted node does not answer from the view
-// of another query, and is above all IDs of cursors.
+// newPinID returns an ID for a view or a reply that this node keeps for another node. The ID is above all cursor IDs.
+// It is random, so that a restarted node does not answer an old request from the view of another query.
 func (s *Store) newPinID() uint64 { return (idMax+s.Rand.Uint64N(idMax))*NodeStep + s.Node() }
 
 func (c *cursor) isPinned() bool { return c.next >= idMax }
 
-// pin keeps the view of c for the cursor of a later shard, and replies with the command's next hop.
+// pin keeps the frozen view of c for a cursor on a later shard, and writes the reply that passes the query on to the
+// next shard. If the view exceeds the memory for cursors, pin releases the view and replies with an error.
 func (s *Store) pin(c *cursor, p *Page, now time.Duration, w Writer) {
 	if fault := s.charge(c); fault != "" {
 		c.dropView()
@@ -51,8 +55,8 @@ func (s *Store) pin(c *cursor, p *Page, now time.Duration, w Writer) {
 	w.Raw(Collect(p.Writer, bytesMax))
 }
 
-// OpenJoined takes over the view of a first page, and loads that page with the help of the other shards.
-// REQUIRES: p.IsJoined().
+// OpenJoined opens a cursor that spans several shards. It takes ownership of this shard's frozen view, loads the first
+// page in the background with rows from all shards, and passes the page or an error to waiter. REQUIRES: p.IsJoined().
 func (s *Store) OpenJoined(p *Page, view View, now time.Duration, waiter Waiter) {
 	c := s.adopt(p, view)
 	c.pinned = p.pinned
@@ -76,7 +80,8 @@ func (s *Store) OpenJoined(p *Page, view View, now time.Duration, waiter Waiter)
 	}}, now)
 }
 
-// send passes a message to a pinned view or a parked reply, and calls done once, now or later.
+// send sends a request to the node that keeps the view or the stored reply with the given ID, and passes the response
+// to done. done is called exactly once, possibly before send returns.
 func (s *Store) send(id uint64, verb string, payload []byte, done func(answer []string)) {
 	words := [][]byte{[]byte("ft.cursor"), []byte(viewVersion), []byte(verb), strconv.AppendUint(nil, id, 10), payload}
 	if id%NodeStep == s.Node() { // The query has visited this shard twice, because slots were moving.
@@ -86,15 +91,16 @@ func (s *Store) send(id uint64, verb string, payload []byte, done func(answer []
 	}
 }
 
-// tellPinned sends a verb to all pinned views of a cursor. The answers do not matter: a view that is not dropped
-// expires, and the loss of a view shows at the next question.
+// tellPinned sends verbRenew or verbDrop to all views that other shards keep for the cursor c. It ignores the
+// responses: a view that was not dropped expires by itself, and a lost view is detected by the next request for rows.
 func (s *Store) tellPinned(c *cursor, verb string) {
 	for _, id := range c.pinned {
 		s.send(id, verb, nil, func([]string) {})
 	}
 }
 
-// askPinned passes on the question for which a fetch is suspended, and resumes the fetch with the answer.
+// askPinned sends the request of the suspended fetch f to the view id on another shard. It resumes the fetch when the
+// response arrives or the request fails.
 func (s *Store) askPinned(f *fetch, id uint64) {
 	p := f.page
 	resume := func(reply string) {
@@ -110,7 +116,8 @@ func (s *Store) askPinned(f *fetch, id uint64) {
 	s.send(id, verbAsk, p.message, func(answer []string) { s.Receive(answer, resume) })
 }
 
-// answerPinned handles a message for a pinned view or a parked reply of this node. words begins with the verb.
+// answerPinned handles another node's request for a view or a stored reply that this node keeps, and passes the
+// response to send. words holds the verb, the ID and the payload.
 func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAlive func()) {
 	id, err := strconv.ParseUint(string(words[1]), 10, 64)
 	now, _ := s.Now()

@@ -42,8 +42,8 @@ type Env struct {
 	// Background runs work on another goroutine, and then done on the event loop. The work takes turns on CPUs.
 	Background func(work, done func())
 	CPUs       share.CPUs
-	// Ask passes words to Store.Answer of the node whose IDs end with the given digits, and calls done once, now or
-	// later. The answer is incomplete if that node cannot be reached.
+	// Ask sends the request words to Store.Answer on the node whose cursor IDs end with the given digits. It calls
+	// done exactly once, possibly before Ask returns. The answer is incomplete if that node cannot be reached.
 	Ask func(digits uint64, words [][]byte, done func(answer []string))
 }
 
@@ -76,7 +76,7 @@ type cursor struct {
 	run      func(engine.Reply, func() bool) // View.Run; nil if there is no view
 	release  func()
 	position any
-	pinned   []uint64 // the IDs of the views of other shards
+	pinned   []uint64 // the IDs of the frozen views that other shards keep for this cursor
 	fetch    *fetch   // nil if no page is being loaded
 
 	fixedBytes, heldBytes int // see charge

@@ -5,7 +5,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// ParseSince parses the time from which a history is requested.
+// ParseSince parses the optional start time of RAFT HISTORY, in Unix seconds. It returns 0 if no time is given.
 func ParseSince(args [][]byte) (unixSec int64, e engine.Error) {
 	if len(args) == 2 {
 		return 0, ""

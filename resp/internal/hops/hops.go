@@ -10,10 +10,12 @@ import (
 
 const prefix = "*5\r\n+" + engine.HopWord + "\r\n"
 
-// IsHop reports whether a reply names the next hop instead of a final result. The beginning of the reply suffices.
+// IsHop reports whether a shard's reply to a search command passes the command on to another shard, instead of being
+// the final result. It needs only the first bytes of the reply.
 func IsHop(reply []byte) bool { return bytes.HasPrefix(reply, []byte(prefix)) }
 
-// Read decodes a hop. Unlike a general RESP parser, Read copies the state only once, because the state can be large.
+// Read decodes a reply that passes a search command on to another shard. The reply contains the query's intermediate
+// state, which can be large. Unlike a general RESP parser, Read copies that state only once.
 //
 // REQUIRES: IsHop(reply), and the reply is complete.
 func Read(reply []byte) engine.Hop {

@@ -2,40 +2,46 @@ package input
 
 import "time"
 
-// A connection with many unsent replies is normally not read, so that TCP slows its client down. But many clients write
-// a whole pipeline before they read any reply, and both sides would then wait for ever. While a client accepts no
-// replies, its input is therefore read ahead, under the claim of its Upload. That input runs when the client reads.
+// A connection with many unsent replies is normally not read, so that TCP slows its client down. But many clients
+// write a whole pipeline before they read any reply, and the client and the node would then deadlock. While a client
+// accepts no replies, the node therefore keeps reading and buffering its input, which is called reading ahead. The
+// memory is reserved through the connection's Upload. The buffered requests run once the client reads its replies.
 
 const (
-	// deafAfter is how long a client must accept no reply before its input is read ahead. A client that reads while it
-	// writes thus keeps the flow control of TCP, and needs no memory.
+	// deafAfter is how long a client must accept no reply before the node starts to buffer the client's further input.
+	// A client that reads while it writes thus stays under TCP flow control, and needs no extra memory.
 	deafAfter = TurnPeriod / 2
-	// aheadFactor is the peak memory for each byte that is read ahead: a full buffer and its doubled successor.
+	// aheadFactor is the number of bytes reserved for each byte of buffered input. While the buffer grows, the old
+	// buffer and a new buffer of twice the size both exist.
 	aheadFactor = 3
 )
 
-// pipeline is the part of an Upload that reads ahead.
+// pipeline is the part of an Upload that tracks how much input may be buffered for a client that sends requests
+// without reading its replies.
 type pipeline struct {
 	sent int           // the bytes of replies that the client has accepted
-	deaf time.Duration // the time since the client has accepted a reply, or since the window has grown
+	deaf time.Duration // the time since the client last accepted reply bytes, or since window last grew
 
 	isDeaf  bool
-	isFull  bool // The window cannot grow any further.
-	window  int  // The claim covers this much unparsed input.
-	drained int  // the bytes by which the unparsed input has shrunk under this claim
+	isFull  bool // window cannot grow any further, because of a memory limit
+	window  int  // the bytes of unparsed input for which memory is reserved
+	drained int  // the bytes of buffered input that were consumed under the current reservation
 	last    int  // the size of the unparsed input at the last call of HoldsInput
 }
 
 // NoteSent records that the client has accepted n bytes of replies.
 func (p *pipeline) NoteSent(n int) { p.sent, p.deaf, p.isDeaf, p.isFull = p.sent+n, 0, false, false }
 
-// ReadsAhead reports whether a connection with this much unparsed input is read in spite of its unsent replies.
+// ReadsAhead reports whether the node should keep reading from a connection although its client accepts no replies.
+// buffered is the number of bytes of unparsed input that the connection already has.
 func (p *pipeline) ReadsAhead(buffered int) bool {
 	return p.isDeaf && buffered < max(p.window, SmallMax)
 }
 
-// HoldsInput notes the size of the unparsed input, and reports whether the claim must be kept for that input. A client
-// that refills its window again and again must queue anew, or the client could keep the memory for ever.
+// HoldsInput records the number of bytes of unparsed input, and reports whether the upload must keep its memory
+// reservation for that input. The result becomes false once the connection has consumed more than twice the reserved
+// amount. A client that keeps refilling its buffer must then queue for memory again, and cannot hold the memory for
+// ever.
 func (u *Upload) HoldsInput(buffered int, isBackedUp bool) bool {
 	if u.window == 0 {
 		return isBackedUp && u.Memory == 0 // A finished request must not keep its memory for the sake of its reply.
@@ -44,7 +50,8 @@ func (u *Upload) HoldsInput(buffered int, isBackedUp bool) bool {
 	return buffered >= SmallMax && u.drained <= 2*u.window
 }
 
-// Widen extends the claim of a client that accepts no replies, if its unparsed input has filled the window.
+// Widen tries to reserve memory for more input from a client that accepts no replies. It does nothing until the
+// unparsed input, whose size is buffered, has filled the current reservation.
 func (l *Uploads) Widen(u *Upload, buffered int, c Conditions) {
 	if !u.isDeaf || u.waits || u.ReadsAhead(buffered) {
 		return
@@ -53,15 +60,16 @@ func (l *Uploads) Widen(u *Upload, buffered int, c Conditions) {
 	if !u.budget.Ask(&u.claim, u.Memory+aheadFactor*window, l.room(u, c)) {
 		return
 	}
-	// The budget refuses nothing to its oldest holder, and unlike a request, a pipeline has no maximum size.
+	// Check the limits here, because the budget never refuses its oldest holder. That is safe for a single request,
+	// which has a maximum size, but a pipeline could grow without bound.
 	free := c.Free - l.others - (l.own.Held() + l.forwarded.Held() - u.claim.size)
 	if u.isFull = window+SmallMax > c.InputMax || u.claim.isHolder && aheadFactor*window > free; !u.isFull {
 		u.window, u.deaf = window, 0
 	}
 }
 
-// watchPipeline notes that some time has passed, and reports whether the client and the node wait for each other with
-// no memory left to resolve the deadlock.
+// watchPipeline updates how long the client has accepted no replies; elapsed is the time since the last call. It
+// reports a deadlock if the client has read nothing for StallTime while the node cannot buffer any more of its input.
 func (l *Uploads) watchPipeline(u *Upload, elapsed time.Duration) (isDeadlocked bool) {
 	if !u.client.IsBackedUp() {
 		u.NoteSent(0)

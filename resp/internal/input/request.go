@@ -13,8 +13,9 @@ const (
 	// parser reuses neither such a list nor its bytes, so its receiver may keep the list without a copy.
 	ManyArgs = 1 << 18
 
-	// StepArgs is the number of names that one turn of the event loop subscribes or unsubscribes for a client. Work
-	// that no client waits for takes its next step after at most StepPeriod.
+	// StepArgs is the maximum number of channels or patterns that one client subscribes to or unsubscribes from in one
+	// iteration of the event loop. StepPeriod is the longest pause between two such steps if no client waits for the
+	// work.
 	StepArgs   = 1 << 12
 	StepPeriod = 20 * time.Millisecond
 

@@ -10,20 +10,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
-// Tickets lets the nodes of a shard receive their bulky uploads one at a time. Every node must hold each write of the
-// other nodes, so a nearly full node has no room for an upload of its own that only waits for the log meanwhile.
+// Tickets lets the nodes of a shard receive very large requests (uploads) one node at a time. Every node must hold the
+// writes that the other nodes propose. A nearly full node therefore has no room to also buffer an upload of its own
+// that is waiting for its turn in the log.
 //
-// An upload draws a number above all that its node has seen, and waits for the lower numbers of other nodes. The order
-// is only advice: a ticket expires, so a lost message, a dead node or a slow client causes one bounded delay.
+// Each upload takes a ticket with a number above all numbers that its node has seen, and waits until the other nodes'
+// uploads with lower numbers have ended. The order is only advisory. Tickets expire, so a lost message, a dead node or
+// a slow client causes one bounded delay.
 //
 //	message = shard | node | number | has the upload ended    (varints)
 type Tickets struct {
-	// Send broadcasts a message to Learn at the other nodes.
+	// Send broadcasts a message to the other nodes, which pass it to Tickets.Learn.
 	Send func(message []byte)
 	// Self returns this node's shard and number, and whether the node has no peers.
 	Self func() (shard, node uint64, isAlone bool)
 
-	last    uint64 // the highest number so far
+	last    uint64 // the highest ticket number that this node has issued or seen
 	foreign []ticket
 }
 
@@ -34,15 +36,17 @@ type ticket struct {
 }
 
 const (
-	// An upload is bulky if the free memory cannot hold it so many times: as an upload, as the write of another node,
-	// and as the old value that a snapshot keeps.
+	// bulkyCopies decides which uploads need a ticket: those that do not fit into the free memory this many times. The
+	// three copies stand for the upload itself, a similar write from another node, and the old value that a snapshot
+	// keeps.
 	bulkyCopies = 3
 
 	ticketSettle = 20 * time.Millisecond // the time in which concurrent tickets of other nodes should arrive
 	ticketLife   = 7500 * time.Millisecond
 )
 
-// calls draws the ticket if it is new, and reports whether its turn has come.
+// calls reports whether the upload with ticket t may be received now, which is the case when no unexpired ticket of
+// another node is ahead of it. If t is new, calls first assigns its number and announces it to the other nodes.
 func (ts *Tickets) calls(t *ticket, now time.Duration) bool {
 	if !t.isCalled && t.number == 0 {
 		if t.shard, t.node, t.isCalled = ts.Self(); !t.isCalled {
@@ -73,7 +77,7 @@ func (ts *Tickets) announce(t *ticket, ended uint64) {
 	ts.Send(message)
 }
 
-// Learn takes the message of another node.
+// Learn handles a message in which another node announces a new ticket, or the end of the upload that held a ticket.
 func (ts *Tickets) Learn(message []byte, now time.Duration) error {
 	r := binread.Reader{Rest: message}
 	t := ticket{shard: r.Uvarint(), node: r.Uvarint(), number: r.Uvarint(), since: now}

@@ -41,7 +41,7 @@ type Conditions struct {
 	Now         time.Duration
 	Free        int // the resident memory that the data leaves free
 	ClientBytes int // the memory of all connections
-	InputMax    int // the most unparsed input of one connection
+	InputMax    int // the limit on the unparsed input of one connection, in bytes
 	LargestMax  int // A larger argument is not received for now, because the replica holds back writes.
 }
 
@@ -90,8 +90,8 @@ func (l *Uploads) Admits(u *Upload, c Conditions) bool {
 	return !u.waits
 }
 
-// room returns the memory for the holders of an upload's budget. Uploads get half of the free memory, because the
-// uploads before them remain as garbage until the next collection.
+// room returns the bytes available to all uploads that share the budget of u. Uploads get only half of the free
+// memory, because the buffers of earlier uploads remain until the next garbage collection.
 func (l *Uploads) room(u *Upload, c Conditions) int {
 	return (c.Free-l.others)/2 - (l.own.Held() + l.forwarded.Held() - u.budget.Held())
 }

@@ -11,56 +11,64 @@ import (
 type Node interface {
 	// Now returns the monotonic time and the wall clock time of the current turn.
 	Now() (mono time.Duration, unixMs int64)
-	// StateMs returns the time of the replicated state.
+	// StateMs returns the Unix time of the last applied log entry.
 	StateMs() int64
-	// Held returns the first deadline that may be held back, and the time up to which deadlines may be held back.
+	// Held returns the next deadline of a key, and the time until which the leader may delay expiring keys. If firstMs
+	// > lastMs, no expiry is being delayed.
 	Held() (firstMs, lastMs int64)
 	// IsCached reports whether a client may have cached a key that expires by upToMs.
 	IsCached(upToMs int64) bool
-	// Propose proposes a tick, and calls done when the tick has been applied or has failed.
+	// Propose proposes an empty log entry, and calls done when the entry has been applied or has failed.
 	Propose(done func(failed bool))
 }
 
 const (
-	// eagerFor is how long a node keeps proposing ticks on time after a read whose keys are unknown.
+	// eagerFor is how long a node stays in eager mode after a read that may examine any key, such as SCAN. In eager
+	// mode, the node proposes an empty log entry as soon as any key is due to expire.
 	eagerFor = 10 * time.Millisecond
-	// retryPause is the pause in eager ticks after a tick that has not advanced the time.
+	// retryPause is how long eager mode is suspended after a tick (an empty log entry) has failed to advance the time
+	// of the replicated state.
 	retryPause = 100 * time.Millisecond
 )
 
-// Ticker proposes ticks, and resumes the reads that wait for them.
+// Ticker proposes ticks, which are empty log entries that advance the replicated time and so expire keys. It also
+// resumes the reads that wait for a tick.
 type Ticker struct {
 	Node Node
 
 	// offsetMs estimates the leader's clock minus this node's clock. Each applied entry gives a lower bound, and each
 	// tick gives an upper bound.
 	offsetMs int64
-	stateMs  int64 // the time of the state when the lower bound was last taken
+	stateMs  int64 // the time of the last applied entry, as of the last call of Observe
 
 	proposed, ended uint32 // the numbers of the last proposed tick and of the last one that has ended
 	waiting         []func()
 	wakings         uint32 // how often the waiting reads have been resumed
 
-	// While eager, the node proposes a tick as soon as any key is due, so that reads with unknown keys need not wait.
-	// The node becomes eager when such reads follow each other closely.
+	// In eager mode, which lasts until eagerUntil, the node proposes a tick as soon as any key is due. Reads that may
+	// examine any key, such as SCAN, then need not wait. The node enters eager mode when such reads follow each other
+	// closely, which means that the next read arrives before eagerIfBefore.
 	eagerUntil, eagerIfBefore time.Duration
 	retryAt                   time.Duration
 }
 
-// Wait is the state of one read. The zero value is a read that has not waited. The numbers may wrap around.
+// Wait records which tick (empty log entry) a read is waiting for. The zero value means that the read has not waited.
+// Both counters may wrap around.
 type Wait struct {
 	tick   uint32 // the first tick that was proposed after the read had arrived
-	waking uint32 // the waking for which the read is registered
+	waking uint32 // the value that Ticker.wakings will have when the read is next resumed
 }
 
 // LeaderMs converts a time of this node's wall clock to the estimated time of the leader's clock.
 func (t *Ticker) LeaderMs(unixMs int64) int64 { return unixMs + t.offsetMs }
 
-// IsOver reports whether the read has had its tick. Such a read runs even if further keys have become due, because
-// those keys had not expired when the read arrived. After a failed tick, engine.Overdue limits what the read returns.
+// IsOver reports whether the tick (empty log entry) for which a read waits has been applied or has failed. The read
+// then runs even if further keys have become due, because those keys had not expired when the read arrived. After a
+// failed tick, engine.Overdue limits what the read returns.
 func (t *Ticker) IsOver(w Wait) bool { return w.tick != 0 && int32(t.ended-w.tick) >= 0 }
 
-// Await makes sure that a tick is in flight, and calls resume once when the read should be tried again.
+// Await makes a read wait for a tick (an empty log entry), and proposes a tick unless one is in flight. It calls
+// resume once, when the read should be tried again.
 func (t *Ticker) Await(w *Wait, resume func()) {
 	if w.tick == 0 {
 		w.tick = t.proposed + 1
@@ -71,8 +79,10 @@ func (t *Ticker) Await(w *Wait, resume func()) {
 	t.propose()
 }
 
-// AdmitsUnknownKeys reports whether a read that may examine any key, such as SCAN or a script, can run although a key
-// is due. That is the case if the key's tick was not held back. A series of such reads thus waits only at its start.
+// AdmitsUnknownKeys reports whether a read that may examine any key, such as SCAN or a script, can run without waiting
+// although some key is due to expire. That is the case in eager mode, in which the node has proposed the entry that
+// expires the key without delay. Calls in quick succession start and extend eager mode, so a series of such reads
+// waits only at its start.
 func (t *Ticker) AdmitsUnknownKeys() bool {
 	now, _ := t.Node.Now()
 	isEager := now < t.eagerUntil && now >= t.retryAt
@@ -121,8 +131,9 @@ func (t *Ticker) Observe(stateMs, unixMs int64) {
 	}
 }
 
-// Turn proposes the ticks for which no read waits: those of an eager node, and those that invalidate client-side
-// caches, if hasCaches is true. It must be called in every turn, and returns when the next call is due at the latest.
+// Turn proposes a tick (an empty log entry) if a key is due and must expire although no read is waiting. That applies
+// in eager mode (see eagerUntil), and to keys that may be in client-side caches if hasCaches is true. Turn must be
+// called in every iteration of the event loop, and returns the latest time for the next call.
 func (t *Ticker) Turn(now time.Duration, hasCaches bool) time.Duration {
 	if len(t.waiting) == 0 && !hasCaches && now >= t.eagerUntil {
 		return turn.Never
