@@ -1,0 +1,102 @@
+package value
+
+// This file finds and removes the elements of a List that equal a string. Unlike the searches in list_search.go, these
+// functions do not report their progress.
+
+// Find returns the position of the first element that equals s.
+func (l *List) Find(s []byte) (ListPosition, bool) { return l.find(want(s)) }
+
+func (l *List) find(w wanted) (ListPosition, bool) {
+	for i, b := range l.blocks() {
+		if pos := b.find(b.head, w); pos >= 0 {
+			return ListPosition{i, pos}, true
+		}
+	}
+	return ListPosition{}, false
+}
+
+// Remove removes up to count elements that equal s and returns how many it removed.
+// If count is negative, it begins at the end; 0 means all.
+func (l *List) Remove(s []byte, count int64) (n int) {
+	if count < 0 {
+		n = l.removeBackward(want(s), uint64(-count))
+	} else {
+		n = l.removeForward(want(s), uint64(count))
+	}
+	l.merge()
+	l.fitAll()
+	l.Shrink()
+	return n
+}
+
+func (l *List) removeForward(w wanted, most uint64) (n int) {
+	p, ok := l.find(w)
+	for ok && p.block < len(l.blocks()) {
+		if !w.is(l.Get(p)) {
+			if p, ok = l.next(p); ok {
+				continue
+			}
+			return n
+		}
+		p = l.remove(p)
+		if n++; uint64(n) == most {
+			return n
+		}
+	}
+	return n
+}
+
+func (l *List) removeBackward(w wanted, most uint64) (n int) {
+	at := l.Len() - 1
+	p := l.Seek(at)
+	for {
+		hit := w.is(l.Get(p))
+		if hit {
+			l.remove(p)
+			n++
+		}
+		at--
+		if at < 0 || hit && uint64(n) == most {
+			return n
+		}
+		if hit {
+			p = l.Seek(at)
+		} else {
+			p, _ = l.prev(p)
+		}
+	}
+}
+
+// FindOptions holds the options of the LPOS command, for List.Positions.
+type FindOptions struct {
+	Backward bool   // begin at the end
+	Skip     uint64 // how many matches to leave out
+	Count    uint64 // maximum number of matches to return, or 0 for all
+	Limit    uint64 // maximum number of elements to compare, or 0 for all
+}
+
+// Positions returns the indexes of elements that equal s.
+func (l *List) Positions(s []byte, o FindOptions) (hits []int) {
+	w := want(s)
+	i, step, p, more := 0, 1, ListPosition{0, l.blocks()[0].head}, true
+	if o.Backward {
+		i, step = l.Len()-1, -1
+		p = l.Seek(i)
+	}
+	for looked := uint64(0); more && (o.Limit == 0 || looked < o.Limit); looked++ {
+		if w.is(l.Get(p)) {
+			if o.Skip > 0 {
+				o.Skip--
+			} else if hits = append(hits, i); uint64(len(hits)) == o.Count {
+				return hits
+			}
+		}
+		if o.Backward {
+			p, more = l.prev(p)
+		} else {
+			p, more = l.next(p)
+		}
+		i += step
+	}
+	return hits
+}
