@@ -31,10 +31,10 @@ func (ls *leadership) queueingDelay(p netPath, factor time.Duration) time.Durati
 		return 0
 	}
 	there, _ := ls.measuredBy(p.from, p.to)
-	if back, _ := ls.measuredBy(p.to, p.from); there.shortest <= factor*back.longest {
+	if back, _ := ls.measuredBy(p.to, p.from); there.Shortest <= factor*back.Longest {
 		return 0
 	}
-	return there.shortest
+	return there.Shortest
 }
 
 // watchCongestion runs once per tick for each group, and records the congested paths to the group's leader.
@@ -59,15 +59,15 @@ func (ls *leadership) delaysForwarding(g *group, number uint64) bool {
 			return false
 		}
 		trip, _ := ls.measuredBy(sender, number)
-		return number == sender || c.congestion[netPath{sender, number}] != 0 || trip.longest*leaderFactor >= delay
+		return number == sender || c.congestion[netPath{sender, number}] != 0 || trip.Longest*leaderFactor >= delay
 	})
 }
 
 // isCongested reports whether messages to or from a connected peer take much longer than the distance explains.
 func (ls *leadership) isCongested(p *peer) bool {
 	back, _ := ls.measuredBy(p.number, ls.id.Number)
-	pings := &p.link.pings
-	return !ls.reaches(p.number) || max(pings.recent().shortest, back.shortest)-pings.fastest >= ls.toleratedDelay(true)
+	timer := &p.link.pings
+	return !ls.reaches(p.number) || max(timer.Recent().Shortest, back.Shortest)-timer.Fastest >= ls.toleratedDelay(true)
 }
 
 // isSaturated reports whether the pings on a path take very long or get no timely reply, although this node knows that
@@ -77,14 +77,14 @@ func (ls *leadership) isSaturated(p netPath) bool {
 		return false
 	}
 	trip, isAnswered := ls.measuredBy(p.from, p.to)
-	return !isAnswered || trip.shortest >= ls.toleratedDelay(true)
+	return !isAnswered || trip.Shortest >= ls.toleratedDelay(true)
 }
 
 // starvesVoter reports whether a voter cannot catch up behind a saturated link from this leader. Even a small delay to
 // the quorum is not tolerated then, because links that barely carry the load have no spare bandwidth for catching up.
 // All groups share the link, so once this node has given up one group for its slow network, the idle groups follow.
-func (ls *leadership) starvesVoter(g *group) bool {
-	return slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool {
-		return (g.catchUp.isOutpaced(v) || ls.delayAsLeader != 0) && ls.isSaturated(netPath{ls.id.Number, v})
+func (ls *leadership) starvesVoter(voters []uint64, progress *catchUp) bool {
+	return slices.ContainsFunc(voters, func(v uint64) bool {
+		return (progress.isOutpaced(v) || ls.delayAsLeader != 0) && ls.isSaturated(netPath{ls.id.Number, v})
 	})
 }

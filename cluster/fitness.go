@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/pings"
 )
 
 // fitness ranks a voter as a candidate for the leadership of a group. Handicaps, such as a slow disk or network, are
@@ -105,26 +107,27 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
 	}
-	delay := ls.quorumDelay(g, ls.id.Number).shortest
-	isFar := (delay >= ls.toleratedDelay(ls.mayBeDistant(g, c)) || ls.starvesVoter(g)) && delay < endless &&
+	delay := ls.quorumDelay(g, ls.id.Number).Shortest
+	isHarmful := delay >= ls.toleratedDelay(ls.mayBeDistant(g, c)) || ls.starvesVoter(g.conf.GetVoters(), &g.catchUp)
+	isFar := isHarmful && delay < pings.Endless &&
 		slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool { return ls.hasFasterNetwork(g, v, delay) })
 	missed := ls.missedMembers(g, ls.id.Number)
 	if missed == 0 {
 		c.connectedAt = ls.proc.ticks
 	}
 	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
-		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks) |
+		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pings.Samples*pingTicks) |
 		slowForwarding.when(ls.delaysForwarding(g, ls.id.Number)) | exhaustedDisk.when(w.isExhausted)
 }
 
 // peerHandicaps returns the reasons why follower p should not lead g. match is the follower's match index, and own
 // holds the handicaps of this node, which is the leader.
 func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handicaps) handicaps {
-	ownDelay, delay := ls.quorumDelay(g, ls.id.Number), ls.quorumDelay(g, p.number).shortest
-	isFar := delay >= ls.toleratedDelay(p.candidacy.Priority > 0)/followerFactor && delay < endless &&
-		delay > followerFactor*ownDelay.longest
+	ownDelay, delay := ls.quorumDelay(g, ls.id.Number), ls.quorumDelay(g, p.number).Shortest
+	isFar := delay >= ls.toleratedDelay(p.candidacy.Priority > 0)/followerFactor && delay < pings.Endless &&
+		delay > followerFactor*ownDelay.Longest
 	if own&slowNetwork != 0 {
-		isFar = !ls.hasFasterNetwork(g, p.number, ownDelay.shortest)
+		isFar = !ls.hasFasterNetwork(g, p.number, ownDelay.Shortest)
 	}
 	// A node of an older version reports no connections, so that node counts as connected like the leader.
 	missed := own & (missesLearner | missesVoter)
@@ -167,7 +170,7 @@ func (ls *leadership) toleratedDelay(isPreferred bool) time.Duration {
 func (ls *leadership) mayBeDistant(g *group, c *contest) bool {
 	isNear := func(v uint64) bool {
 		p := ls.peers.byNumber[v]
-		return v == ls.id.Number || p != nil && p.up() && p.link.pings.fastest < ls.toleratedDelay(false)
+		return v == ls.id.Number || p != nil && p.up() && p.link.pings.Fastest < ls.toleratedDelay(false)
 	}
 	return ls.priority > 0 || ls.isChosen(g, c) && !g.hasQuorumOf(isNear)
 }
@@ -176,7 +179,7 @@ func (ls *leadership) mayBeDistant(g *group, c *contest) bool {
 // the leader's delay.
 func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time.Duration) bool {
 	p := ls.peers.byNumber[number]
-	return p != nil && max(ls.quorumDelay(g, number).longest, p.network.asLeader)*leaderFactor < leaderDelay
+	return p != nil && max(ls.quorumDelay(g, number).Longest, p.network.asLeader)*leaderFactor < leaderDelay
 }
 
 // missedMembers returns missesVoter or missesLearner, or both, if the given node cannot reach members that another
@@ -202,7 +205,7 @@ func (ls *leadership) misses(g *group, number, member uint64) bool {
 			return false
 		}
 		trip, _ := ls.measuredBy(v, member)
-		return trip.longest < endless
+		return trip.Longest < pings.Endless
 	}
 	if p := ls.peers.byNumber[member]; number == ls.id.Number && p != nil && ls.reaches(member) && ls.peers.hears(p) {
 		return false // both links work, although the member's messages may wait behind a large write that it forwards
@@ -242,7 +245,7 @@ func (ls *leadership) forgetDelayAsLeader(g *group) {
 	isSaturated := func(v uint64) bool { return ls.isSaturated(netPath{g.lead, v}) }
 	switch {
 	case ls.slowTenures == 0 || g.id == 0 || !slices.Contains(g.conf.GetVoters(), g.lead):
-	case ls.quorumDelay(g, g.lead).shortest >= ls.toleratedDelay(false),
+	case ls.quorumDelay(g, g.lead).Shortest >= ls.toleratedDelay(false),
 		slices.ContainsFunc(g.conf.GetVoters(), isSaturated):
 		ls.slowLeaderAt = ls.proc.ticks
 	case ls.proc.ticks-ls.slowLeaderAt > ls.timeouts(calmTimeouts):

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/internal/pings"
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
@@ -28,78 +29,16 @@ type networkReport struct {
 // peerTrip is the range of the recent round-trip times to one peer.
 type peerTrip struct {
 	number uint64
-	delayRange
+	pings.Range
 }
 
-// delayRange is the range of several measurements of a delay.
-type delayRange struct{ shortest, longest time.Duration }
-
-const (
-	pingSamples = 4                    // consecutive pings that make a delayRange
-	pingBurst   = 5 * time.Millisecond // replies within this time make one sample
-	endless     = time.Hour            // the delay to a node that is not reachable
-
-	// trailedBytes is the minimum size of a write after which a connection sends an extra ping, to measure how long
-	// the data is queued. Heartbeats and status reports are smaller.
-	trailedBytes = 512
-)
-
-// pingTimer times the pings on one link. Replies arrive in the order of the pings.
-//
-// Clients that wait for their replies leave even a narrow link idle for most of the time, so periodic pings miss the
-// delay of these clients. One more ping in each period therefore trails some data, and the slower ping is the sample.
-type pingTimer struct {
-	unanswered []sentPing
-	samples    [pingSamples]time.Duration
-	answered   int // the number of samples so far
-	sampledAt  time.Duration
-	fastest    time.Duration // the shortest sampled round trip on this link, which shows the distance to the peer
-
-	mayTrail bool          // the extra ping that follows data has not been sent in this period
-	trailing time.Duration // the round-trip time of the extra ping that followed data
-}
-
-type sentPing struct {
-	at         time.Duration
-	isTrailing bool
-}
+// trailedBytes is the minimum size of a write after which a connection sends an extra ping, to measure how long the
+// data is queued. Heartbeats and status reports are smaller.
+const trailedBytes = 512
 
 func (l *Link) ping(isTrailing bool) {
 	l.put(fPing)
-	l.pings.unanswered = append(l.pings.unanswered, sentPing{l.t.cfg.Clock(), isTrailing})
-	l.pings.mayTrail = !isTrailing
-}
-
-func (t *pingTimer) replied(now, tick time.Duration) {
-	if len(t.unanswered) == 0 {
-		return
-	}
-	ping := t.unanswered[0]
-	switch took := min(max(now-ping.at, 0), endless); {
-	case ping.isTrailing && took >= tick && now-t.sampledAt > pingBurst:
-		t.trailing = took
-	case ping.isTrailing: // a healthy peer may need so long to receive and store the data
-	case now-t.sampledAt > pingBurst:
-		// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
-		t.samples[t.answered%pingSamples] = max(took, t.trailing)
-		if t.answered == 0 || took < t.fastest {
-			t.fastest = took
-		}
-		t.answered, t.sampledAt, t.trailing = t.answered+1, now, 0
-	}
-	t.unanswered = slices.Delete(t.unanswered, 0, 1)
-}
-
-// recent returns the range of the last pingSamples round-trip times, ignoring the shortest time. A link with fewer
-// samples has the widest possible range, because its speed is not known yet.
-func (t *pingTimer) recent() delayRange {
-	if t.answered < pingSamples {
-		return delayRange{0, endless}
-	}
-	// The shortest sample is left out, because a ping can find even a saturated link idle for a moment.
-	sorted := t.samples
-	slices.Sort(sorted[:])
-	return delayRange{sorted[1], sorted[pingSamples-1]}
+	l.pings.Sent(l.t.cfg.Clock(), isTrailing)
 }
 
 // sendRoundTrips sends this node's networkReport.
@@ -110,8 +49,8 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 		// A peer that answers pings but cannot send messages is left out, because this node would miss that peer too.
 		if trip, ok := ls.measuredBy(ls.id.Number, number); ok && ls.isConnected(ls.id.Number, number) {
 			b = le.AppendUint64(b, number)
-			b = le.AppendUint32(b, uint32(trip.shortest.Microseconds()))
-			b = le.AppendUint32(b, uint32(trip.longest.Microseconds()))
+			b = le.AppendUint32(b, uint32(trip.Shortest.Microseconds()))
+			b = le.AppendUint32(b, uint32(trip.Longest.Microseconds()))
 		}
 	}
 	l.put(fRoundTrips, b)
@@ -122,7 +61,7 @@ func (r *networkReport) read(f binread.Reader) error {
 	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }
 	r.asLeader, r.trips = duration(), r.trips[:0]
 	for len(f.Rest) > 0 && !f.Failed {
-		r.trips = append(r.trips, peerTrip{f.Uint64(), delayRange{duration(), duration()}})
+		r.trips = append(r.trips, peerTrip{f.Uint64(), pings.Range{Shortest: duration(), Longest: duration()}})
 	}
 	if f.Failed {
 		return fmt.Errorf("%w: round trips", errFrame)
@@ -132,41 +71,41 @@ func (r *networkReport) read(f binread.Reader) error {
 
 // measuredBy returns the round-trip times of one node's pings to another node, and false if these pings are not
 // known to be answered.
-func (ls *leadership) measuredBy(from, to uint64) (delayRange, bool) {
+func (ls *leadership) measuredBy(from, to uint64) (pings.Range, bool) {
 	if from == ls.id.Number {
 		if ls.reaches(to) {
-			return ls.peers.byNumber[to].link.pings.recent(), true
+			return ls.peers.byNumber[to].link.pings.Recent(), true
 		}
 	} else if ls.reaches(from) { // the report of an unreachable node is out of date
 		for _, trip := range ls.peers.byNumber[from].network.trips {
 			if trip.number == to {
-				return trip.delayRange, true
+				return trip.Range, true
 			}
 		}
 	}
-	return delayRange{0, endless}, false
+	return pings.Range{Longest: pings.Endless}, false
 }
 
 // quorumDelay returns how long a voter has recently needed for a round trip to the nearest quorum. The slower direction
 // between two nodes counts, because entries travel in one direction and forwarded writes in the other direction.
-func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
+func (ls *leadership) quorumDelay(g *group, number uint64) pings.Range {
 	voters := g.conf.GetVoters()
 	shortest, longest := make([]time.Duration, 0, 8), make([]time.Duration, 0, 8)
 	for _, v := range voters {
-		var there, back delayRange
+		var there, back pings.Range
 		if v != number {
 			var isReached bool
 			if there, isReached = ls.measuredBy(number, v); !isReached {
-				there.shortest = endless
+				there.Shortest = pings.Endless
 			}
 			if ls.reaches(v) { // otherwise this node has no report from v, and one direction has to be enough
 				back, _ = ls.measuredBy(v, number)
 			}
 		}
-		shortest = append(shortest, max(there.shortest, back.shortest))
-		longest = append(longest, max(there.longest, back.longest))
+		shortest = append(shortest, max(there.Shortest, back.Shortest))
+		longest = append(longest, max(there.Longest, back.Longest))
 	}
 	slices.Sort(shortest)
 	slices.Sort(longest)
-	return delayRange{shortest[len(voters)/2], longest[len(voters)/2]}
+	return pings.Range{Shortest: shortest[len(voters)/2], Longest: longest[len(voters)/2]}
 }

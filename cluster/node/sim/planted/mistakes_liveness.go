@@ -13,7 +13,7 @@ var inLiveness = []Mistake{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != fullDisk {`},
 	}},
 	{"stall-pings-miss-narrow-link", true, "C28: ", []change{
-		{"cluster", "pingTimer.replied", `max(took, t.trailing)`, `took`},
+		{"cluster/internal/pings", "Timer.Replied", `max(took, t.trailing)`, `took`},
 	}},
 	{"stall-missed-voter-counts-as-broken", true, "C28: ", []change{
 		{"cluster", "leadership.mayBegin", `|| ls.misses(g, ls.id.Number, v)`, `|| false`},
