@@ -52,6 +52,10 @@ type lock struct {
 	relied   uint64                   // latest token that a client may rely on; it expires at reliedMs
 	reliedMs int64
 	stored   uint64 // the highest token that the store has seen
+
+	// undecided counts the requests for a release or a new TTL of each token whose outcome the client has not learned.
+	// Such a request can still take effect after a later request of the same client.
+	undecided map[uint64]int
 }
 
 func newLockers(w *world) *lockers {
@@ -65,7 +69,7 @@ func newLockers(w *world) *lockers {
 	}
 	for i := range locksCount {
 		l.locks = append(l.locks, &lock{name: fmt.Sprint("lock", i), owners: map[uint64]int{},
-			released: map[uint64]bool{}, freed: map[uint64]time.Duration{}})
+			released: map[uint64]bool{}, undecided: map[uint64]int{}, freed: map[uint64]time.Duration{}})
 	}
 	for i := range lockersCount {
 		l.all = append(l.all, &locker{l: l, id: i, rand: w.rng("locker", i)})
@@ -162,7 +166,7 @@ func (l *lockers) relies(c *locker) {
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
 		k.relied, k.reliedMs = token, int64(until)
 		if k.token == token && !l.w.shards { // with shards, the database may move before the next check
-			k.untilMs, k.released[token] = k.reliedMs, false
+			k.untilMs, k.released[token] = k.reliedMs, k.undecided[token] > 0
 		}
 	}
 	if l.w.mode.loses() && c.rand.IntN(10) == 0 {
@@ -304,9 +308,11 @@ func (c *locker) hold() {
 		// Treat the lock as released until the reply arrives: the new TTL may be shorter, and may expire before the
 		// next check.
 		c.on.released[c.token] = true
+		c.on.undecided[c.token]++
 		c.ask("SET", c.on.name, token, "IFEQ", token, "PX", c.time())
 	default:
 		c.on.released[c.token] = true
+		c.on.undecided[c.token]++
 		c.ask("DELIFEQ", c.on.name, token)
 	}
 }
@@ -352,6 +358,9 @@ func (c *locker) replied(text string) {
 	asked := c.asked
 	c.asked = ""
 	code, _, _ := strings.Cut(text, " ")
+	if asked != "LOCK" && code != "-UNCERTAIN" {
+		c.on.undecided[c.token]--
+	}
 	switch {
 	case text[0] == '-':
 		if c.l.w.updates && strings.HasPrefix(text, "-ERR unknown command") || code == "-UNCERTAIN" ||
