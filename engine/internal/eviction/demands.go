@@ -21,6 +21,7 @@ type Demand struct {
 
 	metMs     int64 // the time at which the leader first saw enough room for the write, or 0
 	hasLapsed bool
+	isQueued  bool // the write waits in its process behind the current operation, so the write is not abandoned
 }
 
 // FingerprintOf returns a number that is equal for an encoded operation and its repetition. Only the start of a large
@@ -51,8 +52,17 @@ func (ds *Demands) Add(d Demand) {
 	}
 }
 
-// End closes the demand of a connection, if it has one.
+// End closes the demand of a connection, if it has one. A process retries its writes one at a time, the oldest first,
+// so its later demands could not have claimed their room yet, and End renews them.
 func (ds *Demands) End(origin, session uint64) {
+	isBehind := false
+	for i := range ds.list {
+		d := &ds.list[i]
+		if d.isQueued = isBehind && d.Origin == origin; d.isQueued {
+			d.metMs, d.hasLapsed = 0, false
+		}
+		isBehind = isBehind || d.Origin == origin && d.Session == session
+	}
 	ds.remove(func(d Demand) bool { return d.Origin == origin && d.Session == session })
 }
 
@@ -64,7 +74,7 @@ func (ds *Demands) Ran(operation []byte) {
 	}
 	fingerprint := FingerprintOf(operation)
 	for i := range ds.list {
-		if d := &ds.list[i]; d.Fingerprint == fingerprint {
+		if d := &ds.list[i]; d.Fingerprint == fingerprint && !d.isQueued {
 			d.hasLapsed = true
 		}
 	}
