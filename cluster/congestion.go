@@ -80,9 +80,12 @@ func (ls *leadership) isSaturated(p netPath) bool {
 	return !isAnswered || trip.Shortest >= ls.toleratedDelay(true)
 }
 
-// starvesVoter reports whether a voter cannot catch up behind a saturated link from this leader. Even a small delay to
-// the quorum is not tolerated then, because links that barely carry the load have no spare bandwidth for catching up.
-// All groups share the link, so once this node has given up one group for its slow network, the idle groups follow.
+// starvesVoter reports whether a voter cannot catch up because the link from this leader is saturated. Even a small
+// delay to the quorum is not tolerated then, because links that barely carry the load have no spare bandwidth for
+// catching up.
+//
+// All groups share the link. Once this node has given up leading one group because of its slow network, a saturated
+// link alone makes the result true, so that the node also gives up leading the idle groups.
 func (ls *leadership) starvesVoter(voters []uint64, progress *catchUp) bool {
 	return slices.ContainsFunc(voters, func(v uint64) bool {
 		return (progress.isOutpaced(v) || ls.delayAsLeader != 0) && ls.isSaturated(netPath{ls.id.Number, v})

@@ -47,9 +47,10 @@ type identity struct {
 	// Agreed names the node that this node has allowed to bootstrap the cluster.
 	Agreed bootstrapVote `json:"agreed,omitzero"`
 
-	// Boot is the Config.Boot of the run that may have left unsynced writes in the log. It is empty if everything is
-	// on disk. Lost holds, by group, the last entry that this node may have lost (log_loss.go).
-	Boot string             `json:"boot,omitempty"`
+	// Boot identifies the boot of the machine (Config.Boot) during which this node may have left unsynced writes in
+	// the log. Boot is empty if all writes are on disk.
+	Boot string `json:"boot,omitempty"`
+	// Lost holds, by group, the last log entry that this node may have lost (log_loss.go).
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
 	// Gaps holds, by group, the highest term from which committed entries may be missing (gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
@@ -59,7 +60,8 @@ type identity struct {
 	Unreported    []Loss `json:"unreported,omitempty"` // losses that group 0 does not have yet (losses.go)
 
 	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archive_progress.go)
-	// BackupMs is when the last complete backup of the cluster began; 0: none is known (archive_progress.go).
+	// BackupMs is the Unix time in milliseconds at which the cluster's last complete backup began, or 0 if no backup
+	// is known (archive_progress.go).
 	BackupMs int64 `json:"backup_ms,omitempty"`
 }
 

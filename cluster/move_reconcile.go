@@ -32,7 +32,8 @@ func isOf(db int, moves []Move) bool {
 	return slices.ContainsFunc(moves, func(v Move) bool { return v.DB == db })
 }
 
-// HasEnded reports whether a move has ended, and no other shard keeps a copy for it, as far as this node knows.
+// HasEnded reports whether the database move with the given number has ended and its source shard no longer keeps a
+// copy of the database, according to this node's metadata.
 func (p Placement) HasEnded(number uint64) bool {
 	isIt := func(v Move) bool { return v.Number == number }
 	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, isIt) && !slices.ContainsFunc(p.m.Kept, isIt)

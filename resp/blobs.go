@@ -179,7 +179,8 @@ func (w *blobWindow) proposed(b *Batch) {
 	}
 }
 
-// remove subtracts b from the window's counts. It does nothing if the window does not count b.
+// remove subtracts b from the totals of waiting or in-flight batches, which provide the flow control for writes with
+// large arguments. If neither total includes b, remove does nothing.
 func (w *blobWindow) remove(b *Batch) {
 	if b.countedIn != nil {
 		b.countedIn.add(b, -1)

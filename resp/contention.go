@@ -36,7 +36,8 @@ type contender struct {
 	isRelayed bool
 }
 
-// contenderOf returns the contender to which the local connection c belongs. c may be nil.
+// contenderOf returns the group of clients in which c competes for watched keys. The clients of the node with the
+// given origin ID form one group, and sessions forwarded to that node form another. A nil c counts as not forwarded.
 func contenderOf(origin uint64, c *Conn) contender {
 	return contender{origin, c != nil && c.mode == Forwarded}
 }

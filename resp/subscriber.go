@@ -117,7 +117,8 @@ func (s subscriber) unsubscribe(names [][]byte) {
 
 func unsubscribeStep[T string | []byte](s subscriber, names []T) {
 	c, subscribed := s.conn, min(len(names), s.conn.subs.Count(s.kind))
-	// The connection remains a subscriber for at least so many confirmations, so the subscribers' limit applies.
+	// The connection remains a subscriber while names[:subscribed] are confirmed, so the pubsub output buffer limit
+	// applies to these confirmations.
 	if subscribed > 0 && s.overflows(confirm.OffBytesMin(names[:subscribed])) {
 		return
 	}
@@ -127,8 +128,9 @@ func unsubscribeStep[T string | []byte](s subscriber, names []T) {
 	}
 }
 
-// overflows reports whether so many more bytes of a transaction's confirmations exceed the output limit, and if so
-// makes the next flush close the connection, as Redis does. The limit thus bounds the work that cannot run in steps.
+// overflows reports whether the output buffer has overflowed. Inside EXEC, it first checks whether the given number of
+// additional bytes would exceed the pubsub output limit. If so, the next flush closes the connection, as in Redis. The
+// limit thus bounds the subscription changes of a transaction, which cannot yield to the event loop.
 func (s subscriber) overflows(bytes int) bool {
 	if c := s.conn; c.inExec && c.srv.lim.isOverPubsubLimit(c.out.Len()+bytes-writeSizeMax) {
 		c.out.Overflow()

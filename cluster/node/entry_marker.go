@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 )
 
-// entryMarker is a file with the index of the entry that is being applied. It tells the next process in which entry
-// this one was killed, for example for lack of memory. The file is not synced, since it only has to outlive the
-// process, and it only leads to a log line. The zero value has no file.
+// entryMarker is a file that holds the index of the log entry being applied. If the process is killed, for example for
+// lack of memory, the next process can report which entry was running. The file is not synced, because it is only a
+// diagnostic and need not survive a power failure. The zero value has no file. The format, with sizes in bytes, is:
 //
 //	version 1 | index 8, or 0 for none | CRC-32 of the preceding bytes 4
 type entryMarker struct {

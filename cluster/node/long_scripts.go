@@ -71,7 +71,8 @@ const (
 
 	proposeAgain = 100 * time.Millisecond
 	killGrace    = time.Second
-	// queryTimeMin is how long a query may take even if those before it in its entry have used up search-timeout.
+	// queryTimeMin is how long a search query may run even if earlier queries in the same log entry have used up
+	// search-timeout. If the timeout is shorter than queryTimeMin, the query gets only the timeout.
 	queryTimeMin = 20 * time.Millisecond
 )
 

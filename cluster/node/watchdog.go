@@ -43,8 +43,9 @@ type watchdog struct {
 const (
 	watchdogPeriod = 50 * time.Millisecond
 
-	// An entry is reported after busy-reply-threshold, but not before reportMin, and after reportDefault if that
-	// directive is 0. The report is repeated whenever the entry's age has doubled, and at least every reportPauseMax.
+	// The watchdog reports a log entry that has been running for busy-reply-threshold, or for reportMin if that is
+	// longer. If the directive is 0, reportDefault applies instead. The report is repeated whenever the running time
+	// has doubled, and at least every reportPauseMax.
 	reportMin      = time.Second
 	reportDefault  = 5 * time.Second
 	reportPauseMax = 10 * time.Minute

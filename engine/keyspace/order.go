@@ -346,8 +346,8 @@ func (s *Space) orderRemove(r Record, h handle) {
 		s.dropLeaf(l)
 		return
 	}
-	// A full cache spends the memory of removed keys on new ones at once, so a leaf shrinks early. The spare room keeps
-	// a leaf from alternating between two sizes.
+	// Shrink the leaf early, because at maxmemory the memory of removed keys is spent on new keys at once. The smaller
+	// leaf gets spare capacity, so that it does not alternate between two sizes.
 	if room := n + n/8 + 2; n < l.cap()*3/4 && leafSize(l.sepLen(), room) < len(l) {
 		l = s.copyLeaf(l, room)
 		s.putLeaf(l)
@@ -362,9 +362,12 @@ func (s *Space) orderRemove(r Record, h handle) {
 	}
 }
 
-// noteShrunkLeaf renews the nodes of the tree after many leaves have shrunk. The halves of a split node share one array
-// in tidwall/btree, and a half that outgrows the array leaves its old items there. Those items keep replaced leaves
-// alive, together with their spans. In a copy of the tree, each node gets its own array when the node is next written.
+// noteShrunkLeaf counts a leaf that was replaced by a smaller leaf. After many replacements, it copies the B-tree so
+// that the old leaves can be garbage collected.
+//
+// In tidwall/btree, the halves of a split node share one array, and a half that outgrows the array leaves stale items
+// there. The stale items keep old leaves and their heap spans alive. In a copy of the tree, each node gets its own
+// array when the node is next written.
 func (o *order) noteShrunkLeaf() {
 	const leavesMin = 256 // A smaller tree retains too little to justify the allocations.
 	if o.shrunk++; o.leaves >= leavesMin && o.shrunk > o.leaves/8 {

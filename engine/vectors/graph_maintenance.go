@@ -102,8 +102,8 @@ func (w *worker) hasUsed(halves int) bool {
 	return 2*int64(w.changes) >= n*changesPerVector || 2*int64(w.work) >= n*workPerVector
 }
 
-// freeAll schedules the lowest slots of a set to be freed, up to the limit for one batch. word returns the set's
-// bitmap word for a slot.
+// freeAll schedules the vector slots that are marked in a bitmap to be freed, lowest first, up to the limit for one
+// batch. The callback returns the 64-bit word of the bitmap that contains the given slot.
 func (w *worker) freeAll(word func(slot uint32) uint64) {
 	left := w.vectors * freedPerVector
 	for slot := range slotsIn(0, w.x.slots, word) {

@@ -160,7 +160,7 @@ func (x *Index) SpareBytes() int {
 	return n
 }
 
-// Add stores a vector at the lowest free slot, and returns that. After an error nothing has changed.
+// Add stores a vector in the lowest free slot, and returns the slot's number. After an error, the index is unchanged.
 func (x *Index) Add(v []float32) (slot uint32, err error) {
 	return x.AddWith(func(s *Store, slot uint32) error { return s.Set(slot, v) })
 }

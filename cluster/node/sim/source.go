@@ -488,7 +488,8 @@ type sources struct{ *proc }
 // At implements node.Sources.
 func (s sources) At(string) node.Source { return s }
 
-// Dial implements node.Source.
+// Dial implements node.Source by connecting to the simulated primary after a network delay. Dial fails if the primary
+// is absent or stalled.
 func (s sources) Dial(ctx context.Context, id string, offset int64) (node.SourceConn, error) {
 	s.sleep(s.w.net.delay(s.proc, s.w.outside), func() bool { return ctx.Err() != nil })
 	switch {

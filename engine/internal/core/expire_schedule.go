@@ -115,7 +115,8 @@ func (x *expiry) Backlog() (expiring int, exists bool) {
 	return x.keys.Count, x.keys.HasBacklog && x.isPaced()
 }
 
-// WalkBacklog runs one step of a timers.Walk, and reports whether more keys may remain. REQUIRES: Apply is not running.
+// WalkBacklog calls visit for the next keys that have expired, or have expired elements, and still await removal (see
+// timers.Walk). It reports whether more keys may remain. REQUIRES: Apply is not running.
 func (x *expiry) WalkBacklog(visit func(key []byte) bool) (more bool) {
 	if _, exists := x.Backlog(); !exists {
 		x.walk = timers.Walk{}

@@ -6,8 +6,9 @@ import "math"
 // and has another Identity. An Identity is valid on every node and shard of a cluster.
 type Identity struct {
 	User string
-	// Born is the revision of the users, on the first shard, that created the user. It is 0 for the user "default",
-	// which is never deleted, and for users that were created below feature level 6.
+	// Born distinguishes the user from a deleted user of the same name. The value is the revision number of the first
+	// shard's user list at the user's creation. Born is 0 for the user "default", which is never deleted, and for
+	// users that were created below feature level 6.
 	Born uint64
 }
 

@@ -67,8 +67,8 @@ func (v *Visit) Begin(timeoutMs int64) Query {
 	return nil
 }
 
-// Query reads the parts of an index on one shard. Its errors are for Visit.Failed. It is an interface because each
-// importer of the core would otherwise compile the generic types of search.Index.
+// Query reads this shard's portion of a search index. Callers pass the errors of its methods to Visit.Failed. Query is
+// an interface because each importer of this package would otherwise compile the generic types of search.Index.
 type Query interface {
 	// Count, Search and Scan call search.Count, search.Run and search.Scan on this shard's indexes, with counts as
 	// search.Env.Counts. Pass true for opens if the callback of Scan will call Open.

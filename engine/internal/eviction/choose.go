@@ -206,8 +206,8 @@ func siftDown(heap []Victim, i int) {
 	}
 }
 
-// eachCandidate calls f for n different keys that the policy permits to remove, until it returns false. REQUIRES:
-// there are so many.
+// eachCandidate calls f for n different keys that the policy may evict, and stops early if f returns false. REQUIRES:
+// the keyspace has at least n such keys.
 func eachCandidate(space *keyspace.Space, p Policy, seed uint64, n int, f func(keyspace.Ref) bool) {
 	if n == 0 {
 		return

@@ -24,8 +24,8 @@ type Demand struct {
 	isQueued  bool // the write waits in its process behind the current operation, so the write is not abandoned
 }
 
-// FingerprintOf returns a number that is equal for an encoded operation and its repetition. Only the start of a large
-// operation is read, because a false match merely delays a write.
+// FingerprintOf returns a hash of an encoded operation, by which a retry of the operation is recognized. Only the
+// length and the start of a large operation count, because a false match merely delays a write.
 func FingerprintOf(operation []byte) uint32 {
 	return crc32.ChecksumIEEE(operation[:min(len(operation), 4<<10)]) + uint32(len(operation))
 }
@@ -35,7 +35,7 @@ const (
 	// dropped, by trying its write again.
 	demandsMax = 64
 	demandMs   = 30_000
-	// unclaimedMs is the time for which the leader keeps the room free once the write could be tried again.
+	// unclaimedMs is how long the leader keeps memory free for a postponed write after there is enough for a retry.
 	unclaimedMs = 3_000
 )
 
@@ -66,8 +66,8 @@ func (ds *Demands) End(origin, session uint64) {
 	ds.remove(func(d Demand) bool { return d.Origin == origin && d.Session == session })
 }
 
-// Ran notes that an encoded operation has run without being postponed. Demands for the same operation lapse, because
-// their client has probably repeated the write on another connection, and the room must not be made twice.
+// Ran notes that an encoded operation has run without being postponed, and stops eviction for identical postponed
+// writes. Their client has probably retried on another connection, and the memory must not be freed twice.
 func (ds *Demands) Ran(operation []byte) {
 	if len(ds.list) == 0 {
 		return

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// hashes is the number of positions of a cursor.
+	// hashes is the number of possible key hashes, and therefore of SCAN cursor values.
 	hashes = 1 << 32
-	// viewCallsMax limits the calls on views that one iteration needs. Each such call examines all keys, so the work of
-	// an iteration would otherwise be quadratic in the number of keys.
+	// viewCallsMax is the maximum number of SCAN calls for a full iteration over a frozen view of a keyspace. Each
+	// such call examines all keys, so the total work would otherwise be quadratic in the number of keys.
 	viewCallsMax = 256
 )
 

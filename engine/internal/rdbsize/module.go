@@ -2,12 +2,13 @@ package rdbsize
 
 import "github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 
-// module reads a Bloom filter or a JSON document that is stored as text, and fails for other module types. The result
-// for a document is the memory that the decoder reserves for parsing, which an unusual document can exceed afterwards.
+// module reads the RDB value of a Bloom filter or of a JSON document in text form, and returns the memory needed to
+// decode the value. Other module types make the reader fail. For JSON, the result is the memory that the decoder
+// reserves for parsing, which an unusual document can exceed.
 func (r *reader) module() int {
 	const (
 		layerBytes, pageShare = 192, 128 // The headers of a layer's pages take less than 1/pageShare of its bits.
-		jsonAsText, parsing   = 3, 3     // The decoder reserves parsing bytes for each byte of text.
+		jsonAsText, parsing   = 3, 3     // jsonAsText is an encoding ID; parsing is the memory per byte of text.
 	)
 	switch name, encoding := rdbmodule.Split(r.number()); {
 	case name == "MBbloom--":

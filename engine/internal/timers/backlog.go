@@ -2,7 +2,7 @@ package timers
 
 import "github.com/laurocaetano/foxtail/engine/keyspace"
 
-// The work of a Walk is counted in visits of a short key.
+// These constants limit the work of one Walk.Step. The unit of work is the cost of visiting one short key.
 const (
 	stepWork     = 8192 // the work of one step, which takes about half a millisecond
 	noticeWork   = 4    // the additional work if the visitor acts on the key

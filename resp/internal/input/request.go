@@ -19,8 +19,9 @@ const (
 	StepArgs   = 1 << 12
 	StepPeriod = 20 * time.Millisecond
 
-	// ListStep is the number of subscriptions that one turn adds to a full list for the other nodes. These steps are
-	// larger, because the other nodes count too few subscribers until the list is complete.
+	// ListStep is the number of subscriptions that one event loop iteration encodes while this node sends its full
+	// subscription list to the other nodes. ListStep exceeds StepArgs because the other nodes count too few
+	// subscribers until the list is complete.
 	ListStep = 4 * StepArgs
 
 	// ErrOversized is the reply to a request that is larger than the ceiling of the memory limit.

@@ -5,10 +5,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
-// Pass describes the channels or patterns that a command visits without a pause. A nil Pass visits none.
+// Pass is a function that estimates how many channels or patterns a command will visit without yielding to the event
+// loop. A nil Pass means that the command visits none.
 type Pass func(s *Sender, client *pubsub.Client, args [][]byte, inMulti bool) (topics int)
 
-// changeVisits is the number of visits for which the beginning or the end of a subscription counts.
+// changeVisits is the cost of adding or removing one subscription, relative to the cost of visiting one channel.
 const changeVisits = 4
 
 // Topics returns the number of topics that a call of the command would visit now, for Sender.MayVisit.
@@ -19,8 +20,9 @@ func (p Pass) Topics(s *Sender, client *pubsub.Client, args [][]byte, inMulti bo
 	return p(s, client, args, inMulti)
 }
 
-// Own returns the Pass of a command that changes the subscriptions in its arguments, or without arguments all of its
-// client's subscriptions of a kind. Outside a transaction, the changes run in steps after the names were collected.
+// Own returns the cost estimator for a command such as SUBSCRIBE or UNSUBSCRIBE. Without arguments, the command
+// affects all of the client's subscriptions of kind k. Outside a transaction, only collecting the names of those
+// subscriptions counts, because the changes are spread over several event loop iterations.
 func Own(k pubsub.Kind) Pass {
 	return func(_ *Sender, client *pubsub.Client, args [][]byte, inMulti bool) (topics int) {
 		if len(args) == 1 {
@@ -33,7 +35,7 @@ func Own(k pubsub.Kind) Pass {
 	}
 }
 
-// All returns the Pass of a command that visits the topics of a kind of all nodes.
+// All returns the cost estimator for a command that visits every node's channels or patterns of kind k.
 func All(k pubsub.Kind) Pass {
 	return func(s *Sender, _ *pubsub.Client, _ [][]byte, _ bool) int {
 		return s.Hub.TopicCount(k) + topiccount.Remote(s.Others, uint8(k))

@@ -20,7 +20,8 @@ type Network interface {
 // Headers are the bytes that begin each kind of message.
 type Headers struct{ Greeting, News, Receipt []byte }
 
-// Sender sends the news of a Hub. All exported fields must be set.
+// Sender sends this node's subscriber counts and their changes (the news) to the other nodes, with flow control for
+// each node. All exported fields must be set.
 type Sender struct {
 	Hub      *pubsub.Hub
 	Others   *pubsub.Others
@@ -34,33 +35,37 @@ type Sender struct {
 	requests   uint64  // the number of the last request for a receipt
 	isTargeted bool    // some news since the last full list went only to the nodes in peers
 
-	mustList  bool // a full list is due
+	mustList  bool // the full list of subscriptions must be sent again
 	listLeft  int  // the number of topics that the current full list still lacks, if the value is positive
 	listBytes int  // the size of the last full list
 
-	// announcing and announced are the topics of the longest pass that this turn and the previous turn have announced.
+	// announcing is the largest number of topics for which MayVisit has warned the other nodes in this event loop
+	// iteration. announced is the same number for the previous iteration.
 	announcing, announced int
 
-	topicsMax int           // the most topics during the present bulk work
-	bulkAt    time.Duration // the time of the last turn with bulk work
+	topicsMax int           // the peak number of topics during the current burst of subscription updates
+	bulkAt    time.Duration // when an event loop iteration last handled at least bulkBytes of updates
 }
 
 const (
-	// bulkBytes is the least size of the news of one step, in which each name takes at least three bytes.
+	// bulkBytes is the size of the subscription updates in one event loop iteration from which the other nodes are
+	// warned of delays. A step of input.StepArgs names reaches this size, because a name takes at least three bytes.
 	bulkBytes = 3 * input.StepArgs
 
-	// queuedBytesMax is how far the queue of a peer may exceed a full list, before a new full list replaces the queue.
+	// queuedBytesMax is the number of bytes by which a peer's queued updates may exceed the size of the full
+	// subscription list. Beyond this limit, the queues are discarded and the full list is sent again.
 	queuedBytesMax = 64 << 20
 )
 
-// Reached schedules a full list, because some node may have missed news.
+// Reached schedules sending the full list of this node's subscriptions, because some node may have missed updates.
 func (s *Sender) Reached() {
 	s.mustList = true
 	s.Wake()
 }
 
-// MayVisit reports whether one uninterrupted pass over so many topics may run now. Otherwise the caller must ask again
-// in the next turn, because the announcement of a long pass leaves this node only at the end of the present turn.
+// MayVisit reports whether a command may now visit the given number of channels or patterns without yielding. For a
+// large number, the other nodes must first be warned of the stall. The warning is sent at the end of this event loop
+// iteration, so after a false result the caller must ask again in the next iteration.
 func (s *Sender) MayVisit(topics int, now time.Duration) bool {
 	if topics <= input.ManyArgs {
 		return true
@@ -71,7 +76,7 @@ func (s *Sender) MayVisit(topics int, now time.Duration) bool {
 	return topics <= 2*s.announced // The margin keeps a growing number of topics from delaying the pass forever.
 }
 
-// Turn takes the next step of the Hub, and sends each peer as much news as its window allows.
+// Turn collects the Hub's next subscription updates, and sends each peer as many updates as flow control allows.
 func (s *Sender) Turn(now time.Duration) turn.Wake {
 	if !s.hasWork() {
 		return turn.Idle()
@@ -88,7 +93,8 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 		if now-s.bulkAt > receiptTimeout {
 			s.topicsMax = 0
 		}
-		// The peak counts, because the tables and the heap stay large while the last topics are removed.
+		// Announce the peak number of topics, because the tables and the heap stay large while the last topics are
+		// removed.
 		s.topicsMax, s.bulkAt = max(s.topicsMax, topics, s.announced), now
 		s.Patience.Announce(s.topicsMax, now)
 	}
@@ -103,7 +109,7 @@ func (s *Sender) hasWork() bool {
 		slices.ContainsFunc(s.peers, func(p *peer) bool { return len(p.queue) > 0 })
 }
 
-// collect sends or queues the news of the Hub, and returns their size in bytes.
+// collect sends or queues the Hub's next subscription updates, and returns their size in bytes.
 func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 	all := s.mustList
 	if !all && !s.Hub.HasNews() {
@@ -111,8 +117,8 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 	}
 	node := s.Self()
 	if all {
-		// The list replaces all queued news. The windows open, so that the first message is a broadcast, which also
-		// reaches the nodes from which this node has not heard yet.
+		// The full subscription list replaces all queued updates. Flow control is reset so that the first message is a
+		// broadcast, which also reaches the nodes from which this node has not heard yet.
 		for _, p := range s.peers {
 			*p = peer{node: p.node, confirms: p.confirms}
 		}
@@ -129,7 +135,7 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 	return bytes
 }
 
-// Learn applies the news of another node to Others.
+// Learn records another node's subscription updates in s.Others.
 func (s *Sender) Learn(news []byte) error {
 	err := s.Others.Learn(news)
 	if node, _ := pubsub.NewsOf(news); s.peer(node) == nil {

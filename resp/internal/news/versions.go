@@ -17,7 +17,7 @@ type Versions struct {
 	greeted []uint64 // the nodes that have sent a greeting, and whose full list has not arrived yet
 }
 
-// OnGreeting handles a greeting without its header.
+// OnGreeting records that the sender of a greeting is newer than version 0.4. body is the message without its header.
 func (v *Versions) OnGreeting(body []byte) error {
 	if len(body) < 8 {
 		return peerrecord.ErrTruncated
@@ -28,7 +28,8 @@ func (v *Versions) OnGreeting(body []byte) error {
 	return nil
 }
 
-// OnNews notes the sender as older if the news begin a full list that no greeting has preceded.
+// OnNews adds the sender of a subscription update to v.Older if the update begins a full list of subscriptions and the
+// sender has not sent a greeting first.
 func (v *Versions) OnNews(news []byte) {
 	if node, all := pubsub.NewsOf(news); all {
 		if !slices.Contains(v.greeted, node) && !slices.Contains(v.Older, node) {

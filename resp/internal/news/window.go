@@ -19,7 +19,7 @@ const (
 )
 
 const (
-	// windowBytes is the amount of news after which a peer must send a receipt.
+	// windowBytes is the size of the subscription updates after which the sender waits for a peer's acknowledgement.
 	windowBytes = 256 << 10
 	// receiptTimeout is the time after which a request or its receipt counts as lost.
 	receiptTimeout = 5 * time.Second
@@ -32,7 +32,7 @@ type peer struct {
 	node        uint64
 	queue       [][]byte // the unsent messages, whose bytes all peers share
 	queuedBytes int
-	sentBytes   int // the news since the last request
+	sentBytes   int // the bytes sent since the last request for a receipt
 
 	awaited     uint64 // the number of the request that has no receipt yet, or 0
 	requestedAt time.Duration
@@ -94,7 +94,7 @@ func (s *Sender) drain(p *peer, now time.Duration) (bytes int) {
 	return bytes
 }
 
-// noteSent counts sent news, and requests a receipt if the window is full.
+// noteSent counts the bytes sent to p, and requests an acknowledgement if the flow control window is full.
 func (s *Sender) noteSent(p *peer, bytes int, now time.Duration) {
 	if p.sentBytes += bytes; p.sentBytes >= windowBytes {
 		s.requests++

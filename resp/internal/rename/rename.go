@@ -43,7 +43,8 @@ func New(pairs []string, isCommand func(name string) bool) (*Table, error) {
 	return r, nil
 }
 
-// Apply puts the real name into a request. It reports whether the client may use the name that it sent.
+// Apply replaces args[0] with the command's original name if the client has used a name from rename-command. The
+// result is false if the client has used the original name of a renamed or disabled command.
 func (r *Table) Apply(args [][]byte) bool {
 	c := r.names.Find(args[0])
 	if c != nil && c.real != nil {

@@ -92,7 +92,8 @@ func (r *Record) ChangedSettings(given map[string]string) map[string]string {
 	return changed
 }
 
-// KeepSettings records the cluster-wide directives of this start, after the changed ones were applied.
+// KeepSettings records the cluster-wide directives with which this process was started. Call KeepSettings after
+// applying the directives that have changed since the previous start.
 func (r *Record) KeepSettings(given map[string]string) { r.settings = given }
 
 // Password is the requirepass of a configuration.

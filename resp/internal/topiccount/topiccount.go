@@ -1,4 +1,5 @@
-// Package topiccount gives the server a figure of package pubsub that must not become a part of the public API.
+// Package topiccount lets the server count the channels and patterns of other nodes without adding to the public API
+// of package pubsub.
 package topiccount
 
 // Remote returns the number of topics of a pubsub.Kind in a *pubsub.Others, without visiting them. A topic counts once

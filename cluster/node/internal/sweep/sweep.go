@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// A sweep should take as long as it has waited for its commit, within these limits. Otherwise a slow disk or
-	// network would leave little time for the removal. Compaction of the freed memory follows in the same turn.
+	// targetMin and targetMax bound the target time for applying a sweep, which is a log entry that removes expired
+	// keys. The target is the time that the previous sweep waited for its commit, because a slow disk or network would
+	// otherwise leave little time for removing keys. The freed memory is compacted in the same event loop iteration.
 	targetMin, targetMax = time.Millisecond, 1800 * time.Microsecond
 	// These are the minimum, initial and maximum number of keys that one sweep removes.
 	sizeMin, sizeFirst, sizeMax = 16, 256, 20_000

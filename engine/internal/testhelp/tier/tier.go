@@ -21,7 +21,7 @@ func Medium(t testing.TB) {
 // IsDefault reports whether the default tier is selected.
 func IsDefault() bool { return !testmain.IsLong() && os.Getenv("TEST_LONG") != "medium" }
 
-// Sample returns the parameter of a test for the default tier, or for all other tiers.
+// Sample selects a test parameter: the first argument in the default test tier, and the second in all other tiers.
 func Sample[T any](sample, full T) T {
 	if IsDefault() {
 		return sample
