@@ -35,3 +35,33 @@ func TestWatchAtDeposedLeaderBeginsEarly(t *testing.T) {
 		transact("*1 "+history.OK, false)
 	})
 }
+
+// However a transaction ends, its watches on another shard must end too, or they would abort the next transaction.
+func TestEveryEndOfATransactionEndsItsRemoteWatches(t *testing.T) {
+	play(t, twoShards, func(s scenario) {
+		c, admin := s.connect(s.leader(otherShard)), s.connect(s.leader(otherShard))
+		fails := func(args ...string) {
+			if reply := c.do(args...); reply[0] != '-' {
+				s.failf("the reply to %v is %q, want an error", args, reply)
+			}
+		}
+		for _, end := range []func(){
+			func() { c.expect(history.OK, "DISCARD") },
+			func() { c.expect("+RESET", "RESET") },
+			func() { fails("EXEC", "surplus") },
+			func() {
+				admin.expect(history.OK, "ACL", "SETUSER", "default", "-incr")
+				fails("EXEC")
+			},
+		} {
+			c.expect(history.OK, "WATCH", "key")
+			c.expect(history.OK, "MULTI")
+			c.expect("+QUEUED", "INCR", "counter")
+			end()
+			admin.expect(history.OK, "SET", "key", "changed")
+			c.expect(history.OK, "MULTI")
+			c.expect("+QUEUED", "SET", "key", "next")
+			c.expect("*1 "+history.OK, "EXEC")
+		}
+	})
+}
