@@ -163,3 +163,23 @@ func TestMeasurementsAreCompleteAndUniquelyNamed(t *testing.T) {
 		seen[m.name] = true
 	}
 }
+
+func TestMovingIsAnAliasForMigration(t *testing.T) {
+	for run, want := range map[string]string{
+		"^migration$": "migration", "^moving$": "migration", "movingfaults": "migrationfaults",
+	} {
+		i := slices.IndexFunc(measurements, func(m measurement) bool { return m.matches(regexp.MustCompile(run)) })
+		if i < 0 || measurements[i].name != want {
+			t.Errorf("-run %s does not choose %s", run, want)
+		}
+	}
+}
+
+func readPage(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
