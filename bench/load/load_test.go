@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -164,6 +166,19 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 	}
 	if slow < 120 {
 		t.Errorf("%d requests waited longer than 50 ms, want about 150", slow)
+	}
+}
+
+func TestOpenLoopSenderHasItsOwnProcessor(t *testing.T) {
+	addr, _ := answering(t, "+OK\r\n", func() {})
+	before, during := runtime.GOMAXPROCS(0), 0
+	get := func(buf []byte, rnd *rand.Rand) []byte {
+		during = runtime.GOMAXPROCS(0)
+		return Get(10)(buf, rnd)
+	}
+	_, err := Open{Addr: addr, Clients: 1, Rate: 1000, Command: get, For: time.Millisecond}.Run(t.Context())
+	if after := runtime.GOMAXPROCS(0); err != nil || during != before+1 || after != before {
+		t.Errorf("%d processors before, %d during and %d after the run; error: %v", before, during, after, err)
 	}
 }
 

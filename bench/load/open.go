@@ -43,6 +43,8 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 	}
 	defer closeAll(conns)
 	defer context.AfterFunc(ctx, func() { closeAll(conns) })()
+	addProcessors(1)
+	defer addProcessors(-1)
 	began := time.Now()
 	lines := make([]*line, len(conns))
 	var wg sync.WaitGroup
@@ -64,6 +66,17 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 		err = fmt.Errorf("%d of %d requests had a reply: %w", sum.Ops, sent, err)
 	}
 	return sum, err
+}
+
+var processorsMu sync.Mutex
+
+// addProcessors changes GOMAXPROCS by n. Each sender needs a processor of its own, because it keeps the processor
+// during its short sleeps. Two senders on two processors would delay the reading of replies by about 20 ms, and that
+// delay would count as the server's latency.
+func addProcessors(n int) {
+	processorsMu.Lock()
+	defer processorsMu.Unlock()
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + n)
 }
 
 // send writes each request at its scheduled time. It uses nanosleep on a dedicated thread, which is accurate to tens
