@@ -100,12 +100,14 @@ func (l replicatedLoad) operation(keys smallKeys, waitsForAOF bool) func(*drive.
 		for range l.pipeline {
 			keys.queueSet(c)
 		}
-		c.Wait()
-		// WAITAOF has its own round trip. In the pipeline of the writes, Redis 8.8 stalls much more often for
-		// up to a second, which would make the comparison unfair.
 		if waitsForAOF {
-			c.Do("WAITAOF 1 1 0")
+			// A replica that receives a write together with the request for an acknowledgement replies before its
+			// sync, and reports the sync up to a second later. After WAIT, the request of WAITAOF arrives separately,
+			// so the benchmark does not measure that stall.
+			c.Send("WAIT 1 0")
+			c.Send("WAITAOF 1 1 0")
 		}
+		c.Wait()
 	}
 }
 
