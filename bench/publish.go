@@ -17,8 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// publishTimeMax ends the published run in time to stay within 20 minutes.
-const publishTimeMax = 19*time.Minute + 40*time.Second
+// publishTimeMax ends the published run in time to stay within 20 minutes, including compilation and cleanup.
+const publishTimeMax = 18 * time.Minute
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
@@ -35,23 +35,23 @@ type step struct {
 // importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
 	{"replicated", 3, 800, false, 180},
-	{"applications", 3, 300, false, 330},
+	{"applications", 3, 250, false, 300},
 	{"slow-disk", 3, 1000, false, 40},
 	{"timers", 0, 1000, false, 40},
 	{"floor", 5, 500, false, 60},
-	{"reply-thread", 3, 1000, false, 90},
+	{"reply-thread", 3, 1000, false, 120},
 	{"exporter", 3, 200, false, 30},
 	{"handshakes", 3, 500, false, 30},
 	{"upkeep", 0, 1000, false, 200},
-	{"collections", 0, 0, false, 330},
+	{"upkeep-cluster", 0, 1000, false, 200},
+	{"collections", 0, 0, false, 240},
 	{"failover", 0, 0, true, 90},
-	{"valkey", 3, 400, false, 90},
-	{"everything", 3, 15, false, 400},
-	{"hostile", 0, 400, true, 60},
+	{"valkey", 3, 300, false, 90},
+	{"everything", 3, 12, false, 330},
 	{"idle", 0, 0, false, 30},
 	{"round-trips", 0, 200, false, 60},
+	{"hostile", 0, 400, true, 60},
 	{"large-values", 2, 0, false, 180},
-	{"upkeep-cluster", 0, 1000, false, 300},
 }
 
 // publish replaces the recorded run by a new one, and regenerates the benchmark page and README's figures after every

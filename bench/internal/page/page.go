@@ -1,7 +1,8 @@
 // Package page generates the benchmark page and README's section on performance from the recorded run.
 //
-// The prose is in the templates, and every measured figure comes from the recorded samples. The prose must therefore
-// hold for any result: it explains methods and causes, and never says which system is faster.
+// The prose is in the templates, and every result and verdict comes from the recorded samples. The prose must therefore
+// hold for any result: it explains methods and causes, and never says which system is faster. The causes come from
+// separate CPU profiles, and need a review after each new run.
 package page
 
 import (
