@@ -17,8 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// publishTimeMax ends the published run in time to stay within 20 minutes, including compilation and cleanup.
-const publishTimeMax = 18 * time.Minute
+// publishTimeMax ends the published run in time to stay within 30 minutes, including compilation and cleanup.
+const publishTimeMax = 28 * time.Minute
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
@@ -43,11 +43,11 @@ var published = []step{
 	{"exporter", 3, 200, false, 30},
 	{"handshakes", 3, 500, false, 30},
 	{"upkeep", 0, 1000, false, 200},
-	{"upkeep-cluster", 0, 1000, false, 200},
-	{"collections", 0, 0, false, 240},
+	{"upkeep-cluster", 0, 1000, false, 260},
+	{"collections", 0, 0, false, 360},
 	{"failover", 0, 0, true, 90},
 	{"valkey", 3, 300, false, 90},
-	{"everything", 3, 12, false, 330},
+	{"everything", 3, 12, false, 420},
 	{"idle", 0, 0, false, 30},
 	{"round-trips", 0, 200, false, 60},
 	{"hostile", 0, 400, true, 60},
