@@ -231,7 +231,8 @@ func snapshotFailed(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["rdb_last_bgsave_status"] == "err" }) {
 		found = append(found, finding{
 			Kind: "snapshot-failed", Headline: n.Name + " cannot save a snapshot", Nodes: []string{n.ID},
-			Detail: "The Raft log grows until a snapshot succeeds. The node has logged the reason.",
+			Detail: "Until a snapshot succeeds, the Raft log grows, and a node that is far behind cannot catch up. " +
+				"The node has logged the reason.",
 			Steps: []Step{
 				step(FreeDisk, "On "+n.Name+", check the free disk space", "df -h", n),
 				step(Snapshot, "Then try again", cli(n.Address, "RAFT SNAPSHOT NOW"), n),

@@ -210,3 +210,28 @@ func TestRemovedVoterCompletesNoQuorum(t *testing.T) {
 		s.requireService(leader, other)
 	})
 }
+
+// A follower's disk has room for the log, but not for the snapshot that the follower needs. The first advice of the
+// status must be to free disk space.
+func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, lagging, _ := s.voters(1)
+		lagging.crash(false)
+		c := s.connect(leader)
+		for range 3 {
+			c.fill()
+		}
+		s.faults.fill(lagging, 16<<10, 0)
+		lagging.start("join")
+		s.until("the snapshot does not fit", healLimit, func() bool {
+			lagging.look()
+			return lagging.of(1).SnapshotError != nil
+		})
+		if s.audit(leader); s.stats.Audits.Steps != 1 {
+			s.failf("the audit has carried out %d steps, want 1", s.stats.Audits.Steps)
+		}
+		if lagging.look(); lagging.of(1).SnapshotError != nil {
+			s.failf("the error remains after the follower has caught up")
+		}
+	})
+}
