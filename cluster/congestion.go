@@ -30,7 +30,17 @@ func (ls *leadership) queueingDelay(p netPath, factor time.Duration) time.Durati
 	if p.from == p.to {
 		return 0
 	}
-	there, _ := ls.measuredBy(p.from, p.to)
+	there, isAnswered := ls.measuredBy(p.from, p.to)
+	if ls.isConnected(ls.id.Number, p.from) && ls.reaches(p.from) {
+		// The longest queues yield no samples. The sender leaves a silent peer out of its reports, and the reports can
+		// wait in the queue too. The leader waits longer for a report than its followers, so that the successor already
+		// remembers the congested path. Older versions send no reports at all.
+		report := &ls.peers.byNumber[p.from].network
+		isOverdue := ls.proc.ticks-report.receivedAt > uint64(factor)*silentTicks
+		if len(report.trips) > 0 && (!isAnswered || isOverdue) {
+			there.Shortest = 2 * silentTicks * ls.tickLength()
+		}
+	}
 	if back, _ := ls.measuredBy(p.to, p.from); there.Shortest <= factor*back.Longest {
 		return 0
 	}

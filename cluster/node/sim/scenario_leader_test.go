@@ -135,3 +135,25 @@ func TestLeaderWhoseLinksStarveAVoterGivesWay(t *testing.T) {
 		s.requireService(current, lagging)
 	})
 }
+
+// The queue from one follower to the leader is so long that the follower's pings get no timely reply, and therefore
+// measure no delay. The leader must give way all the same, because the third node can serve that follower.
+func TestLeaderBehindAVeryLongInboundQueueGivesWay(t *testing.T) {
+	w := newScenarioWorld(layout{mode: Always, nodes: 3})
+	w.cfg.sendBuffer = 4 << 20
+	playIn(t, w, func(s scenario) {
+		leader, sender, third := s.voters(1)
+		s.runFor(3 * time.Second) // The links collect their first samples.
+		narrow := s.net.path(sender, leader)
+		narrow.bytesPerS, narrow.segments = 8<<10, true
+		c := s.connect(sender)
+		for began := s.now; s.leader(1) != third; s.runFor(time.Second / 2) {
+			if s.now-began > 8*time.Second {
+				s.failf("C28: the leader has not given way to the third node")
+			}
+			for range 32 {
+				c.send([]string{"PUBLISH", "channel", probeValue})
+			}
+		}
+	})
+}
