@@ -36,8 +36,8 @@ func (ls *leadership) queueingDelay(p netPath, factor time.Duration) time.Durati
 		// wait in the queue too. The leader waits longer for a report than its followers, so that the successor already
 		// remembers the congested path. Older versions send no reports at all.
 		report := &ls.peers.byNumber[p.from].network
-		isOverdue := ls.proc.ticks-report.receivedAt > uint64(factor)*silentTicks
-		if len(report.trips) > 0 && (!isAnswered || isOverdue) {
+		isOverdue := ls.proc.ticks-report.listedAt > uint64(factor)*silentTicks
+		if len(report.trips) > 0 && (isOverdue || !isAnswered && p.to != ls.id.Number) {
 			there.Shortest = 2 * silentTicks * ls.tickLength()
 		}
 	}

@@ -19,8 +19,8 @@ import (
 //
 // Times are in microseconds. Versions before 0.6 neither send nor read this frame.
 type networkReport struct {
-	trips      []peerTrip
-	receivedAt uint64 // the tick at which this node received the report
+	trips    []peerTrip
+	listedAt uint64 // the last tick at which a report arrived that had the round trips to this node
 	// asLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links carry
 	// the whole load, so the idle links of a follower look better than they would be if that follower led. Without
 	// this memory, the leadership would circle forever in a cluster whose links are all saturated.
@@ -57,12 +57,15 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 	l.put(fRoundTrips, b)
 }
 
-// read replaces the report with the content of a frame.
-func (r *networkReport) read(f binread.Reader, now uint64) error {
+// read replaces the report with the content of a frame. self is this node's number, and now is the current tick.
+func (r *networkReport) read(f binread.Reader, self, now uint64) error {
 	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }
-	r.asLeader, r.trips, r.receivedAt = duration(), r.trips[:0], now
+	r.asLeader, r.trips = duration(), r.trips[:0]
 	for len(f.Rest) > 0 && !f.Failed {
 		r.trips = append(r.trips, peerTrip{f.Uint64(), pings.Range{Shortest: duration(), Longest: duration()}})
+	}
+	if slices.ContainsFunc(r.trips, func(t peerTrip) bool { return t.number == self }) {
+		r.listedAt = now
 	}
 	if f.Failed {
 		return fmt.Errorf("%w: round trips", errFrame)
