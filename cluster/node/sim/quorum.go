@@ -150,9 +150,9 @@ func (q *quorum) correctClocks() (wasWrong bool) {
 	return wasWrong
 }
 
-// isSound reports whether a healed node counts towards a quorum. A node whose disk has lost acknowledged entries does
-// not count, because safety forbids it to vote for a candidate that may lack those entries too. A removed node that is
-// still a voter does not count either, because no node may elect it.
+// isSound reports whether a healed node counts towards a quorum. A node that has lost acknowledged entries does not
+// count, because that node must refuse its vote to any candidate that may also lack the lost entries. A removed node
+// that is still a voter does not count either, because a removed node cannot become the leader.
 func (p *proc) isSound() bool {
 	isOwn := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
 	return p.member() && slices.ContainsFunc(p.stats.Members, isOwn) && !p.leaving && len(p.node.Lost) == 0

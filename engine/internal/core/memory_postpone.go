@@ -63,8 +63,8 @@ func (r *batchReader) sender() sender {
 	return s
 }
 
-// postponer postpones those writes of the current log entry that fit in memory only after eviction. Its state lasts
-// for one entry. Later entries learn of a postponement only through currentEntry.lastPostponed.
+// postponer postpones a write if keys must be evicted before the write fits into memory. The postponer's state covers
+// only the current log entry. Later entries learn of a postponement only through currentEntry.lastPostponed.
 type postponer struct {
 	attempt
 	waiting map[uint64]bool // the sessions with a postponed operation in this entry

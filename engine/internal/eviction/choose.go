@@ -101,8 +101,8 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 	owed, usual, chosen := c.pace.begin(s.Excess), max(min(StepKeys, stepSample/s.OneOf), 1), 0
 	size := max(max(min(keysFor(s.Excess), usual), keysFor(owed))*s.OneOf, sampleMin)
 	victims, chosen = s.expired(usual, owed)
-	// If there are too few expired keys, add live keys, so that eviction keeps up with the writers. Any log entry
-	// would remove those few expired keys anyway.
+	// If there are too few expired keys, add live keys, so that eviction keeps up with the writers. Every log entry
+	// removes some expired keys anyway, so evicting only a few expired keys would free no additional memory.
 	for needsLive := s.needsMore(len(victims), chosen, usual, owed); needsLive; size *= 4 {
 		c.sample = s.sample(c.sample[:0], float64(size)/float64(keys))
 		n := len(c.sample)

@@ -36,9 +36,8 @@ type ticket struct {
 }
 
 const (
-	// bulkyCopies decides which uploads need a ticket: those that do not fit into the free memory this many times. The
-	// three copies stand for the upload itself, a similar write from another node, and the old value that a snapshot
-	// keeps.
+	// An upload needs a ticket if the free memory is less than bulkyCopies times the size of the upload. The three
+	// copies are the upload itself, a similar write from another node, and the old value that a snapshot keeps.
 	bulkyCopies = 3
 
 	ticketSettle = 20 * time.Millisecond // the time in which concurrent tickets of other nodes should arrive

@@ -63,8 +63,8 @@ type Wait struct {
 func (t *Ticker) LeaderMs(unixMs int64) int64 { return unixMs + t.offsetMs }
 
 // IsOver reports whether the tick (empty log entry) for which a read waits has been applied or has failed. The read
-// then runs even if further keys have become due, because those keys had not expired when the read arrived. After a
-// failed tick, engine.Overdue limits what the read returns.
+// then runs even if further keys have become due, because those keys had not expired when the read arrived. If the
+// tick has failed, expired keys are still stored, and engine.Overdue refuses a read that would return their values.
 func (t *Ticker) IsOver(w Wait) bool { return w.tick != 0 && int32(t.ended-w.tick) >= 0 }
 
 // Await makes a read wait for a tick (an empty log entry), and proposes a tick unless one is in flight. It calls
