@@ -36,6 +36,7 @@ func (w *world) normalService() liveness.Bounds {
 func (w *world) checkLiveness() {
 	f, r := w.faults, w.rng("liveness", 0)
 	f.stopped, f.holding = true, true
+	w.promote() // The operator's promotions must be known before the phase decides which nodes it can spare.
 	for _, l := range f.lasting {
 		if len(l.at) == 0 { // the fault belongs to no particular node
 			f.end(l)

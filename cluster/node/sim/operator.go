@@ -127,6 +127,7 @@ func (w *world) promote() {
 					p.post(func() { p.node.Demote(m.ID, func(error) {}) })
 				}
 			case m.NonVoter:
+				w.faults.changedAt = w.now // No fault may destroy a node whose vote the quorum is about to need.
 				p.post(func() { p.node.Promote(m.ID, func(error) {}) })
 			}
 		}

@@ -235,3 +235,20 @@ func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
 		}
 	})
 }
+
+// The operator promotes two learners of an in-memory cluster. The only voter is a quorum now, but not after the
+// promotion, so the liveness phase must not kill the learners.
+func TestQuorumCannotSpareLearnersThatAreBeingPromoted(t *testing.T) {
+	play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
+		leader, a, b := s.voters(1)
+		for _, p := range []*proc{a, b} {
+			s.faults.change(leader, func(done func(error)) { leader.node.Demote(p.stats.NodeID, done) })
+		}
+		q := &quorum{w: s.world, healed: []*proc{leader}, rest: []*proc{a, b}}
+		s.until("the quorum can spare the learners", healLimit, func() bool { return q.canSpare(a) })
+		if s.promote(); q.canSpare(a) {
+			s.failf("a node that is about to become a voter may be killed")
+		}
+		s.until("the learners are voters", healLimit, func() bool { return len(s.votersOf(1)) == 3 })
+	})
+}
