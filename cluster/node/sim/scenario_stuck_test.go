@@ -252,3 +252,18 @@ func TestQuorumCannotSpareLearnersThatAreBeingPromoted(t *testing.T) {
 		s.until("the learners are voters", healLimit, func() bool { return len(s.votersOf(1)) == 3 })
 	})
 }
+
+// A voter with a stalled disk cannot store its vote, so an election that needs this voter never ends. The node must
+// report its disk, because the missing leader is only a consequence.
+func TestNodeWithoutALeaderReportsItsStalledDisk(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, stalled, other := s.voters(1)
+		leader.crash(false)
+		s.faults.stallUntilRepaired(stalled)
+		s.runFor(5 * time.Second) // The node closes its client connections once during this time.
+		if info := s.connect(stalled).do("INFO", "everything"); !strings.Contains(info, "serving_reads:disk-stalled") {
+			s.failf("INFO does not name the stalled disk:\n%s", info)
+		}
+		s.audit(other)
+	})
+}
