@@ -312,7 +312,7 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 func (l *lifecycle) backup(ctx context.Context) ([]*member, error) {
 	leader, err := l.write(ctx)
 	if err == nil {
-		err = l.compareWrites(ctx, "backup", func() error {
+		err = l.compareWrites(ctx, leader, "backup", func() error {
 			return l.tool(ctx, l.backups, "backup", "--from", leader.Addr, l.backups)
 		})
 	}

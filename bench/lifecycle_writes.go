@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,15 +57,16 @@ func (l *lifecycle) snapshot(ctx context.Context) ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, l.compareWrites(ctx, "snapshot", func() error {
+	return nil, l.compareWrites(ctx, leader, "snapshot", func() error {
 		_, err := leader.Ask(ctx, "RAFT", "SNAPSHOT", "NOW")
 		return err
 	})
 }
 
 // compareWrites calls work, and reports the write throughput during the call relative to the mean throughput before
-// and after the call.
-func (l *lifecycle) compareWrites(ctx context.Context, name string, work func() error) error {
+// and after the call. The row also says for how much of the call the leader has held writes, which distinguishes
+// backpressure from competition for the processors and the disk.
+func (l *lifecycle) compareWrites(ctx context.Context, leader *member, name string, work func() error) error {
 	const window, leastShare = time.Second, 0.7
 	idle := func() error {
 		select {
@@ -73,18 +76,47 @@ func (l *lifecycle) compareWrites(ctx context.Context, name string, work func() 
 			return nil
 		}
 	}
-	var rates [3]float64
+	var rates, heldShares [3]float64
 	for i, during := range []func() error{idle, work, idle} {
+		heldBefore, err := leader.brakeTime(ctx)
+		if err != nil {
+			return err
+		}
 		began, written := time.Now(), l.data.written.Load()
 		if err := during(); err != nil {
 			return err
 		}
 		rates[i] = float64(l.data.written.Load()-written) / megabyte / time.Since(began).Seconds()
+		held, err := leader.brakeTime(ctx)
+		if err != nil {
+			return err
+		}
+		heldShares[i] = (held - heldBefore).Seconds() / time.Since(began).Seconds()
 	}
 	if usual := (rates[0] + rates[2]) / 2; usual > 0 {
 		l.b.row(report.Row{Name: l.mode + ", " + name + ": share of the write throughput", Value: rates[1] / usual,
-			Ours: fmt.Sprintf("%.1f MB/s before, %.1f during, %.1f after", rates[0], rates[1], rates[2]),
+			Ours: fmt.Sprintf("%.1f MB/s before, %.1f during, %.1f after; backpressure for %.0f %% of the time",
+				rates[0], rates[1], rates[2], 100*heldShares[1]),
 			Goal: atLeast(leastShare, 0)})
 	}
 	return nil
+}
+
+// brakeTime returns the total time for which the node, as the leader, has held writes.
+func (m *member) brakeTime(ctx context.Context) (total time.Duration, err error) {
+	text, err := m.Ask(ctx, "INFO", "raft")
+	if err != nil {
+		return 0, err
+	}
+	for line := range strings.FieldsSeq(text) {
+		field, value, _ := strings.Cut(line, ":")
+		if strings.HasPrefix(field, "raft_brake_") && strings.HasSuffix(field, "_usec") {
+			usec, err := strconv.ParseInt(value, 10, 64)
+			if err != nil {
+				return 0, err
+			}
+			total += time.Duration(usec) * time.Microsecond
+		}
+	}
+	return total, nil
 }
