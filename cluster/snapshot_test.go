@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -244,4 +245,30 @@ func TestFailedSnapshotIsTriedAgain(t *testing.T) {
 		g := d.n.groups.all[1]
 		return g.snapError == nil && g.snapIndex == g.applied
 	})
+}
+
+// A follower has no room for the leader's snapshot. The next leader still has the entries that the follower lacks, so
+// the follower catches up without ever storing a snapshot.
+func TestErrorOfAReceivedSnapshotEndsWhenTheLogAdvances(t *testing.T) {
+	c := newTestCluster(t, 66, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 1<<30, 1 })
+	c.fill(20, strings.Repeat("x", 10_000))
+	leader, lagging := c.node(1), c.node(3)
+	c.kill(3)
+	for range 10 {
+		leader.propose("missed")
+	}
+	c.run(3 * time.Second)
+	c.ask(1, func(n *Node, done func()) { n.Snapshot(1, func(error) { done() }) })
+	c.restart(3)
+	lagging.fs.SetQuota(lagging.fs.UsedBytes() + 100_000)
+	reported := func() error { return lagging.n.Status().Groups[1].SnapshotError }
+	c.until("the snapshot does not fit", 5*time.Second, func() bool { return reported() != nil })
+	if c.run(time.Second); !errors.Is(reported(), wal.ErrNoSpace) {
+		t.Errorf("the error is %v while the follower needs the snapshot", reported())
+	}
+	c.kill(1)
+	c.until("the follower has caught up", 5*time.Second, c.settled)
+	if stored := lagging.n.Snapshots(1); reported() != nil || len(stored) > 0 && stored[0].Index > 20 {
+		t.Errorf("the follower has caught up with the snapshots %v and the error %v", stored, reported())
+	}
 }
