@@ -13,8 +13,8 @@ func (g *group) proposeDeadline() {
 		return
 	}
 	if w := &g.n.writer; w.refusesWrites(g) {
-		// The last bytes of the log's reserve are kept for entries that decide the outcome of an open entry
-		// (unblocking.go). Without those entries, no read could run.
+		// A node without peers keeps the last bytes of the log's reserve for entries that decide the outcome of an open
+		// entry (writer.refuses). Without those entries, no read could run.
 		if w.isExhausted || g.n.proc.now.Mono < g.deadlineAfter {
 			return
 		}
