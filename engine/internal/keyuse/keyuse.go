@@ -15,6 +15,10 @@ type Table struct {
 	counts []uint8  // counts holds each bucket's logarithmic LFU counter, as in Redis.
 	news   []uint32 // news holds the hashes of locally accessed keys that the other nodes have not been told about.
 	state  uint64   // state is the state of the random generator for counter increments.
+
+	// While the table shrinks, larger is the former table, whose buckets from merged on are not in this table yet.
+	larger *Table
+	merged uint32
 }
 
 const (
@@ -72,6 +76,9 @@ func (u *Table) Of(hash, tick uint32) (count uint8, used uint32) {
 	if u.bits == 0 {
 		return countFirst, 0
 	}
+	if u.larger != nil {
+		u.merge(u.larger.place(hash))
+	}
 	at := u.place(hash)
 	return u.decayed(at, tick), u.ticks[at]
 }
@@ -97,11 +104,15 @@ func (u *Table) TakeNews() (hashes []uint32) {
 // shares a bucket with a hot key escapes eviction. The table does not count as used memory, so if memoryLimit is set,
 // its size is capped at 24 MiB plus a tenth of that limit.
 func (u *Table) MakeRoom(keys, memoryLimit int) {
-	const placeBytes = 5
-	if u.bits == 0 || keys>>(u.bits-1) > 0 && u.bits < bitsMax &&
-		(memoryLimit == 0 || placeBytes<<(u.bits+1) <= memoryLimit/10+24<<20) {
+	if u.bits == 0 || keys>>(u.bits-1) > 0 && u.larger == nil && isAllowed(u.bits+1, memoryLimit) {
 		u.grow(max(u.bits+1, bitsMin))
 	}
+}
+
+// isAllowed reports whether a table may have 1<<bits buckets.
+func isAllowed(bits, memoryLimit int) bool {
+	const placeBytes = 5
+	return bits <= bitsMax && (memoryLimit == 0 || placeBytes<<bits <= memoryLimit/10+24<<20)
 }
 
 // grow resizes the table to 1<<to buckets. Each new bucket inherits the values of the old bucket that covered its

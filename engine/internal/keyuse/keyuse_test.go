@@ -37,3 +37,38 @@ func TestTableStaysWithinItsShareOfTheLimit(t *testing.T) {
 		t.Errorf("the table has %d bytes", bytes)
 	}
 }
+
+func TestTableShrinksInStepsAndKeepsItsRecords(t *testing.T) {
+	const keys, tick, early, late, asked = 100_000, 1000, 1 << 20, 0xfff << 20, 0xffe << 20
+	u := New()
+	u.Tune(0, 0)
+	for range bitsMax {
+		u.MakeRoom(keys, 0)
+	}
+	for range 20 {
+		for _, hash := range []uint32{early, late, asked} {
+			u.Note(hash, tick, false)
+		}
+	}
+	expect := func(hash, wantUsed uint32) {
+		t.Helper()
+		if count, used := u.Of(hash, tick+1); count != 24 || used != wantUsed {
+			t.Errorf("hash %x has the count %d and the tick %d, want 24 and %d", hash, count, used, wantUsed)
+		}
+	}
+	if u.Shrink(keys/2, 0) || len(u.ticks) != 1<<18 {
+		t.Fatalf("a table of the right size has changed to %d buckets", len(u.ticks))
+	}
+	steps := 0
+	for ; u.Shrink(2000, 0); steps++ {
+		if steps == 1 {
+			u.Note(late, tick+1, false)
+			expect(asked, tick)
+		}
+	}
+	if u.MakeRoom(2000, 0); steps != 16 || len(u.ticks) != 1<<13 || u.larger != nil {
+		t.Errorf("the table has %d buckets after %d steps", len(u.ticks), steps)
+	}
+	expect(early, tick)
+	expect(late, tick+1)
+}
