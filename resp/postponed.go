@@ -71,8 +71,8 @@ func (q *queue) endsAtFront() bool { return q.isDropped && q.Front().Wait() == f
 
 // postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
 // node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.
-func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.BatchWriter)) {
-	w.srv.memory.markUntil = w.srv.now.Mono + memory.DemandLife
+func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.Engine, int64) int,
+	encode func(*engine.BatchWriter)) {
 	b, isOwn := sink.(*Batch)
 	if !isOwn {
 		return
@@ -84,7 +84,7 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, encode func(*engine.
 			b.waits, b.timing = true, false
 		}
 		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
-		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax}})
+		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
 	}
 	again := b.postponed[q.postponedAt].Batch
 	if again.limitMemory(); o.argsAt >= 0 {
@@ -147,7 +147,7 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 			return false
 		}
 		if r.Wait() == flow.Eviction {
-			hasRoom := !isRoomTaken && p.wait.IsOver(w.engine().MemoryUsed(), now)
+			hasRoom := !isRoomTaken && p.wait.IsOver(w.engine(), now, w.now.UnixMs)
 			if isRoomTaken = true; !hasRoom {
 				return false
 			}
@@ -160,7 +160,10 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	for _, b := range due {
 		w.submit(b)
 	}
-	if len(due) > 0 {
+	// A single node applies an entry at the end of the turn that proposed it, so no event would start the turn in which
+	// the node takes the next step of eviction.
+	if applied := w.engine().Applied(); len(due) > 0 || applied != w.roomCheckedAt {
+		w.roomCheckedAt = applied
 		return turn.At(now)
 	}
 	return turn.Each(now + retryPause)

@@ -262,3 +262,55 @@ func TestRoomForAnAbandonedWriteIsSoonGivenUp(t *testing.T) {
 		t.Errorf("the evicted keys have grown from %d to %d", before, h.rep.eng.Stats().EvictedKeys)
 	}
 }
+
+func TestLargeWritesThatFillAnEmptyCacheWaitForRoom(t *testing.T) {
+	h := newHarness(t, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
+	c := h.dial()
+	c.expect(":0\r\n", "DEL", "a")
+	for i := range 3 {
+		c.sendAll(fmt.Sprint("BF.RESERVE large-filter:", i, " 0.01 36000000"))
+	}
+	if got := h.lead(c); got != "+OK +OK +OK " {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestPostponedCopiesDoNotProtectTheWholeCache(t *testing.T) {
+	h := newHarness(t, "--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru")
+	clients := []*testConn{h.dial(), h.dial(), h.dial()}
+	for i, c := range clients {
+		c.expect(":0\r\n", "DEL", "copy")
+		c.expect("+OK\r\n", "BF.RESERVE", fmt.Sprint("large-filter:", i), "0.01", "50000000") // 66 MB
+	}
+	for i, c := range clients {
+		c.expect("", "COPY", fmt.Sprint("large-filter:", i), fmt.Sprint("copy:", i))
+	}
+	if got := h.lead(clients[0]); got != ":1 " {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
+	h, c := fullCache(t, "allkeys-lru", 0)
+	other := h.dial()
+	c.expect("", "BF.RESERVE", "big", "0.01", "36000000")
+	h.rep.atOnce = false
+	for i := range 12 {
+		// The other write follows the eviction in the log, but is applied only after the retry was proposed.
+		h.srv.EvictKeys()
+		h.rest(c)
+		other.sendAll(fmt.Sprint("BF.RESERVE new:", i, " 0.01 45000000"))
+		h.rest(other)
+		if err := h.rep.applyOne(); err != nil {
+			t.Fatal(err)
+		}
+		h.commitAll(c, other)
+		if got := c.got() + "|" + other.got(); got != "|+OK\r\n" {
+			t.Fatalf("got %q in round %d", got, i)
+		}
+	}
+	h.rep.atOnce = true
+	if got := h.lead(c); got != "+OK " {
+		t.Errorf("got %q", got)
+	}
+}

@@ -15,7 +15,7 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 		return 0
 	}
 	step := eviction.Step{Policy: p, Keys: ev, Excess: bytes, Total: ev.data.memoryUsed(), OneOf: oneOf, Use: ev.use,
-		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand(), Indexes: ev.data.indexes.bytes()}
+		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand(), Indexes: ev.data.indexes.bytes(), Used: used}
 	if ev.entry.level >= 6 {
 		step.ExpiredMs = ev.entry.clockMs
 	}

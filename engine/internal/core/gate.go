@@ -38,7 +38,7 @@ type Gate struct {
 	// compare permits by their addresses, and a request by HTTP need not allocate one.
 	permits     map[string]*Permit
 	onRefusal   func(r Refusal, blockedID uint64, inExec bool)
-	onPostponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))
+	onPostponed func(sink Sink, op, usedMax int, ahead func(e *Engine, nowMs int64) int, encode func(*BatchWriter))
 
 	entry   *currentEntry
 	users   *users
@@ -80,9 +80,10 @@ func (g *Gate) Permit(id Identity) *Permit {
 //
 // One entry may postpone several operations of a client session. For the operation that lacks room, usedMax says how
 // far Engine.MemoryUsed must fall before the other batch is proposed. For an operation that is postponed only to keep
-// the order, usedMax is 0, and the engine does not call Sink.Reply.
+// the order, usedMax is 0, and the engine does not call Sink.Reply. The function ahead may be kept, and returns the
+// number of postponed writes that other nodes should retry first.
 func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
-	postponed func(sink Sink, op, usedMax int, encode func(*BatchWriter))) {
+	postponed func(sink Sink, op, usedMax int, ahead func(e *Engine, nowMs int64) int, encode func(*BatchWriter))) {
 	g.onRefusal, g.onPostponed = refused, postponed
 }
 

@@ -11,27 +11,33 @@ import "github.com/laurocaetano/foxtail/engine/internal/eviction"
 //     later entries that were already in flight. For the second case, the replicated state is only the index of the
 //     last entry in which any write lacked room. A pipeline of another connection that spans that entry is therefore
 //     postponed too, but its node proposes it again at once. No state is left behind if a node dies.
-//   - A6 An operation is postponed at most postponementsMax times for its own need. Then it is refused.
+//   - A6 An operation is refused after postponementsMax futile waits (eviction.Demand.WasFutile). The proposing
+//     node counts them, and writes the count into the retry.
 
 // opSender marks the next operation as one that may be postponed until eviction has made room. Its operands are the
-// session ID, whether the eviction policy is volatile, the number of postponements so far, and the lowest log index
-// that an earlier unanswered write of the session can have (sender.since).
+// session ID, the sender's flags, the number of postponements so far, and the lowest log index that an
+// earlier unanswered write of the session can have (sender.since).
 const opSender = 19
 
 const postponementsMax = 8
 
+// These are the flags of opSender: the eviction policy is volatile, and keys were already evicted for the operation.
+const senderVolatile, senderEvicted = 1, 2
+
 // sender holds the decoded operands of opSender, which identify the client connection of a write that may be
 // postponed.
 type sender struct {
-	session       uint64   // the ID of the connection; 0: the operation cannot be postponed
-	policy        Eviction // only Volatile is set
-	postponements uint64   // postponements counts how often the operation has been postponed.
-	end           int      // the position of the rest of the operation in its batch
+	session       uint64 // the ID of the connection; 0: the operation cannot be postponed
+	flags         uint64 // senderVolatile and senderEvicted
+	postponements uint64 // postponements counts the first postponement, and those after a futile wait.
+	end           int    // the position of the rest of the operation in its batch
 	// since is a lower bound for the log indexes of the connection's unanswered writes in earlier batches. If any
 	// write was postponed at or after that index, this operation is postponed too, to keep the connection's order
 	// (A5). since is 0 unless the operation directly follows such an unanswered write.
 	since uint64
 }
+
+func (s sender) policy() Eviction { return Eviction{Volatile: s.flags&senderVolatile != 0} }
 
 // MayPostpone marks the next operation so that the engine may postpone it until eviction has made room. It adds the
 // mark only if cmd is nil or can need far more memory than its arguments, and reports whether it did. Call it after
@@ -43,7 +49,11 @@ type sender struct {
 func (b *BatchWriter) MayPostpone(session, since uint64, p Eviction, cmd *Command) bool {
 	may := cmd == nil || cmd.mayMultiply != nil && cmd.Flags&DenyOOM != 0 || cmd.runs != 0 && cmd.Flags&ReadOnly == 0
 	if may {
-		b.sender(sender{session: session, since: since, policy: p})
+		s := sender{session: session, since: since}
+		if p.Volatile {
+			s.flags = senderVolatile
+		}
+		b.sender(s)
 	}
 	return may
 }
@@ -52,13 +62,13 @@ func (b *BatchWriter) sender(s sender) {
 	b.begin(opSender)
 	b.ops--
 	b.uint(s.session)
-	b.data = appendBool(b.data, s.policy.Volatile)
+	b.uint(s.flags)
 	b.uint(s.postponements)
 	b.uint(s.since)
 }
 
 func (r *batchReader) sender() sender {
-	s := sender{session: r.uint(), policy: Eviction{Volatile: r.uint() != 0}, postponements: r.uint(), since: r.uint()}
+	s := sender{session: r.uint(), flags: r.uint(), postponements: r.uint(), since: r.uint()}
 	s.end = r.pos
 	return s
 }
@@ -68,6 +78,7 @@ func (r *batchReader) sender() sender {
 type postponer struct {
 	attempt
 	waiting map[uint64]bool // the sessions with a postponed operation in this entry
+	earlier eviction.Demand // the demand for which the current operation has waited, or the zero value
 
 	e *Engine
 }
@@ -92,7 +103,8 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 		r.changes(kind)
 		return false
 	}
-	e.eviction.demands.End(e.entry.origin, s.session)
+	p.earlier = e.eviction.demands.End(e.entry.origin, s.session, e.entry.clockMs)
+	e.entry.soon = e.entry.soon && s.postponements == 0 // A4: a retry may have to be undone too.
 	p.attempt = attempt{isAllowed: e.entry.limit.Evicts && s.postponements < postponementsMax,
 		isTransaction: kind == opExec, start: r.pos, usedBefore: e.data.memoryUsed()}
 	return true
@@ -104,7 +116,12 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	e, s := p.e, p.e.entry.sender
 	if p.isPostponed && !p.waiting[s.session] {
 		p.waiting[s.session], e.entry.lastPostponed = true, e.entry.index
-		s.postponements++
+		if p.earlier.WasFutile(e.memory.used(), p.retryAt) || s.postponements == 0 {
+			s.postponements++
+		}
+		if p.evictTo < e.entry.limit.Bytes {
+			s.flags |= senderEvicted
+		}
 		e.eviction.demands.Add(eviction.Demand{Origin: e.entry.origin, Session: s.session, UsedMax: p.evictTo,
 			Limit: e.entry.limit.Bytes, SinceMs: e.entry.clockMs, Hashes: p.need.Hashes, RetryAt: p.retryAt,
 			Fingerprint: eviction.FingerprintOf(r.data[p.start:r.pos])})
@@ -121,7 +138,9 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 // copy keeps the user and ACL revision of the original permission check, so that an ACL change during the wait is
 // detected (G1 in gate.go).
 func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
-	p.e.Gate.onPostponed(sink, op, p.retryAt, func(b *BatchWriter) {
+	origin := p.e.entry.origin
+	ahead := func(e *Engine, nowMs int64) int { return e.eviction.demands.Ahead(origin, e.memory.used(), nowMs) }
+	p.e.Gate.onPostponed(sink, op, p.retryAt, ahead, func(b *BatchWriter) {
 		if a := &p.e.Gate.admitted; a.holds {
 			b.begin(opAs)
 			b.data, b.ops = append(b.data, a.note...), b.ops-1
@@ -146,7 +165,7 @@ func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (written []byt
 			}
 			// A key that is overwritten need not stay, and may be the very key whose eviction makes the room.
 			if space != nil && cmd.Keys[i].Flags&KeyOW == 0 {
-				p.need.Uses(space.Hash(args[at]), eviction.BytesOf(space, args[at], p.e.entry.sender.policy))
+				p.need.Uses(space, args[at], p.e.entry.sender.policy(), p.e.entry.index)
 			}
 		}
 	}
@@ -162,12 +181,18 @@ func (p *postponer) taken() int {
 // decide reports whether an operation that did not fit in memory is postponed until after eviction. If so, the caller
 // must undo the operation and must not reply (A4).
 func (p *postponer) decide(taken int) bool {
+	p.isPostponed = p.plan(taken)
+	return p.isPostponed
+}
+
+// plan reports whether eviction can make room for the need that the operation has shown so far.
+func (p *postponer) plan(taken int) (ok bool) {
 	e, limit := p.e, p.e.entry.limit
 	m := eviction.Memory{Limit: limit.Bytes, Ceiling: limit.Ceiling(), Used: e.memory.accounted(),
 		Keys: e.data.memoryUsed(), Indexes: e.memory.ofIndexes(),
-		Evictable: e.eviction.evictable(e.entry.sender.policy)}
-	p.evictTo, p.retryAt, p.isPostponed = p.need.Plan(m, taken)
-	return p.isPostponed
+		Evictable: e.eviction.evictable(e.entry.sender.policy())}
+	p.evictTo, p.retryAt, ok = p.need.Plan(m, taken, e.entry.sender.flags&senderEvicted != 0)
+	return ok
 }
 
 // cancel prevents the current operation from being postponed. It must be called when a part of the operation was

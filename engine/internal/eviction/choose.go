@@ -56,6 +56,7 @@ type Step struct {
 	OneOf  int // the number of keys that are sampled for each victim
 
 	Indexes int // the memory of the search indexes
+	Used    int // all memory that counts toward the limit
 
 	ExpiredMs int64 // keys with a deadline up to this Unix time have expired, and are evicted before any live key
 
@@ -110,6 +111,13 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 			n = (n + s.OneOf - 1) / s.OneOf
 		}
 		victims, chosen = s.lowest(c.sample, n, usual, owed)
+		// The postponed writes together may protect so many keys that none of the writes gets its room. Need.Plan has
+		// only checked that each write fits beside its own keys.
+		if len(victims) == 0 && size >= keys {
+			if s.Needed = s.Needed.next(s.Used); s.Needed != nil {
+				continue
+			}
+		}
 		// A step must remove something, even if most keys are spared, or else eviction would stall.
 		hasDoneItsShare := chosen >= max(owed, 1) && (2*len(victims) > usual || 2*size > stepSample)
 		if chosen >= s.Excess || hasDoneItsShare || size >= keys {

@@ -19,9 +19,17 @@ type Demand struct {
 	Fingerprint     uint32   // the result of FingerprintOf for the write
 	Hashes          []uint32 // of the keys that the write uses, which are not evicted
 
-	metMs     int64 // the time at which the leader first saw enough room for the write, or 0
+	wasMet    bool  // this node has seen enough room for the write at some time
+	metMs     int64 // the time at which this node first saw enough room for the write, or 0
 	hasLapsed bool
-	isQueued  bool // the write waits in its process behind the current operation, so the write is not abandoned
+	isQueued  bool // the write waits behind the current operation, so the write is not abandoned
+}
+
+// WasFutile reports whether the wait for d has brought its write no closer to running, given that the write is
+// postponed again until memory falls to retryAt. A wait was not futile if other writes took the room after it had been
+// made, or if the write has advanced to a step that needs more room. used is the present memory use.
+func (d Demand) WasFutile(used, retryAt int) bool {
+	return !(d.wasMet && used > d.RetryAt) && retryAt >= d.UsedMax
 }
 
 // FingerprintOf returns a hash of an encoded operation, by which a retry of the operation is recognized. Only the
@@ -39,7 +47,8 @@ const (
 	unclaimedMs = 3_000
 )
 
-// Demands has the open demands. Every node keeps them, because any node may become the leader.
+// Demands has the open demands, the oldest first. Every node keeps them, because any node may become the leader, and
+// because the nodes retry their writes in this order.
 type Demands struct {
 	list   []Demand
 	hashes map[uint32]bool // of all demands; nil until a step asks
@@ -52,18 +61,21 @@ func (ds *Demands) Add(d Demand) {
 	}
 }
 
-// End closes the demand of a connection, if it has one. A process retries its writes one at a time, the oldest first,
-// so its later demands could not have claimed their room yet, and End renews them.
-func (ds *Demands) End(origin, session uint64) {
+// End closes and returns the demand of a connection, or returns the zero value. Writes are retried one at a time, the
+// oldest first, so the later demands could not have claimed their room yet, and End renews them.
+func (ds *Demands) End(origin, session uint64, nowMs int64) (ended Demand) {
 	isBehind := false
 	for i := range ds.list {
 		d := &ds.list[i]
-		if d.isQueued = isBehind && d.Origin == origin; d.isQueued {
-			d.metMs, d.hasLapsed = 0, false
+		if d.isQueued = isBehind; d.isQueued {
+			d.SinceMs, d.metMs, d.hasLapsed = nowMs, 0, false
 		}
-		isBehind = isBehind || d.Origin == origin && d.Session == session
+		if d.Origin == origin && d.Session == session {
+			isBehind, ended = true, *d
+		}
 	}
 	ds.remove(func(d Demand) bool { return d.Origin == origin && d.Session == session })
+	return ended
 }
 
 // Ran notes that an encoded operation has run without being postponed, and stops eviction for identical postponed
@@ -90,21 +102,56 @@ func (ds *Demands) remove(matches func(Demand) bool) {
 	}
 }
 
-// Excess returns the bytes that must be freed for the largest demand. Demands are not added up, because the writes run
-// one after the other, and a later write may displace the result of an earlier one.
-func (ds *Demands) Excess(used, limit int, nowMs int64) (bytes int) {
+// observe notes which demands are met at the given memory use, and lets unclaimed demands lapse.
+func (ds *Demands) observe(used int, nowMs int64) {
 	ds.expire(nowMs)
 	for i := range ds.list {
 		d := &ds.list[i]
 		if d.metMs == 0 && used <= d.RetryAt {
-			d.metMs = nowMs
+			d.metMs, d.wasMet = nowMs, true
 		}
 		d.hasLapsed = d.hasLapsed || d.metMs != 0 && nowMs-d.metMs > unclaimedMs
-		if d.Limit == limit && !d.hasLapsed {
+	}
+}
+
+// Excess returns the bytes that must be freed for the largest demand. Demands are not added up, because the writes run
+// one after the other, and a later write may displace the result of an earlier one.
+func (ds *Demands) Excess(used, limit int, nowMs int64) (bytes int) {
+	ds.observe(used, nowMs)
+	for i := range ds.list {
+		if d := &ds.list[i]; d.Limit == limit && !d.hasLapsed {
 			bytes = max(bytes, used-d.UsedMax)
 		}
 	}
 	return bytes
+}
+
+// Ahead returns the number of writes that other processes retry before it is the turn of the process origin. Without
+// turns, the leader's clients would take all the room, because the leader is the first to see that there is room.
+func (ds *Demands) Ahead(origin uint64, used int, nowMs int64) (writes int) {
+	ds.observe(used, nowMs)
+	for i := range ds.list {
+		if ds.list[i].Origin == origin {
+			return writes
+		}
+		if !ds.list[i].hasLapsed {
+			writes++
+		}
+	}
+	return 0
+}
+
+// next returns only the demand whose write is retried next. It returns nil if that demand is the only one, or has
+// its room at the given memory use. ds may be nil.
+func (ds *Demands) next(used int) *Demands {
+	if ds == nil || len(ds.list) < 2 {
+		return nil
+	}
+	i := slices.IndexFunc(ds.list, func(d Demand) bool { return !d.hasLapsed })
+	if i < 0 || used <= ds.list[i].RetryAt {
+		return nil
+	}
+	return &Demands{list: ds.list[i : i+1]}
 }
 
 // uses reports whether a postponed write uses a key with this hash. ds may be nil.

@@ -1,6 +1,7 @@
 package eviction
 
 import (
+	"hash/crc64"
 	"math/bits"
 
 	"github.com/laurocaetano/foxtail/engine/internal/footprint"
@@ -13,61 +14,93 @@ type Need struct {
 	fitted  int // the last price of the current command that has fitted
 	lacking int // the need of the current command, if the command was refused
 
-	byKey map[string]int // the needs of the refused commands of a transaction, by the key that each writes
-	sum   int            // of byKey
+	// A transaction or script continues after a refusal, so that the need of its later commands becomes known.
+	byKey  map[uint64]int // the needs of the refused commands, by a hash of the key that each writes
+	sum    int            // of byKey
+	undone int            // the memory that scripts had taken before they were rolled back
+	peak   int            // the highest need before a key was deleted
+
+	repeats   bool // several refused commands write the same key, so their needs might add up
+	isPartial bool // the need is only a lower bound
+	IsLarge   bool // a command has asked for at least largeMin bytes
 
 	keys     map[uint32]bool
 	Hashes   []uint32 // of the keys that the operation uses
 	keyBytes int      // the accounted memory of those keys
+	newBytes int      // the part of keyBytes in keys that the current log entry has written
 }
 
 const (
-	// unknown is a need that no eviction can meet. It is low enough that sums of needs do not overflow.
-	unknown   = 1 << 50
+	// needMax is a need that no eviction can meet. It is low enough that sums of needs do not overflow.
+	needMax   = 1 << 50
 	hashesMax = 1024
+	// largeMin is a size beside which the cost of a savepoint is negligible.
+	largeMin = 1 << 20
 )
+
+var keyTable = crc64.MakeTable(crc64.ECMA)
 
 // BeginCommand forgets the prices of the previous command.
 func (n *Need) BeginCommand() { n.fitted, n.lacking = 0, 0 }
 
 // Fitted notes a price that has fitted.
-func (n *Need) Fitted(bytes int) { n.fitted = bytes }
+func (n *Need) Fitted(bytes int) { n.fitted, n.IsLarge = bytes, n.IsLarge || bytes >= largeMin }
 
 // Refused records that a command asked for the given bytes of memory, and that they did not fit. If a slightly smaller
-// request did fit, the command is checking a result that is still growing. Refused then records the need as unknown,
-// because bytes is only a lower bound, and the command could still fail after eviction.
+// request did fit, the command is checking a result that is still growing, so bytes is only a lower bound.
 func (n *Need) Refused(bytes int) {
-	if n.lacking = min(bytes, unknown); n.fitted >= bytes-bytes/8 {
-		n.lacking = unknown
-	}
+	n.lacking, n.IsLarge = min(bytes, needMax), n.IsLarge || bytes >= largeMin
+	n.isPartial = n.isPartial || n.fitted >= bytes-bytes/8
 }
 
-// EndCommand adds the need of a command of a transaction. Commands that write the same key share their need, because
-// each was priced as if the others had not run.
+// EndCommand adds the need of a refused command of a transaction or script. Commands that write the same key share
+// their need, because each was priced as if the others had not run.
 func (n *Need) EndCommand(written []byte) {
-	if more := n.lacking - n.byKey[string(written)]; more > 0 {
+	key := crc64.Checksum(written, keyTable)
+	n.repeats = n.repeats || n.byKey[key] > 0
+	if more := n.lacking - n.byKey[key]; more > 0 {
 		if n.byKey == nil {
-			n.byKey = map[string]int{}
+			n.byKey = map[uint64]int{}
 		}
-		n.byKey[string(written)], n.sum = n.lacking, min(n.sum+more, unknown)
+		n.byKey[key], n.sum = n.lacking, min(n.sum+more, needMax)
+	}
+	n.BeginCommand()
+}
+
+// Deletes notes that the operation is about to delete keys, so that later commands can reuse the room of the refused
+// commands that wrote those keys. taken is the memory that the operation has taken so far.
+func (n *Need) Deletes(keys [][]byte, taken int) {
+	n.peak = n.total(taken)
+	for _, name := range keys {
+		key := crc64.Checksum(name, keyTable)
+		n.sum -= n.byKey[key]
+		delete(n.byKey, key)
 	}
 }
 
-// EndScript notes that a script was refused after it had taken so many bytes. The need counts as known only if the
-// refused command is most of it. Otherwise the script may be a loop that would fill any room.
-func (n *Need) EndScript(taken int) {
-	if n.lacking <= taken {
-		n.lacking = unknown
-	}
+// EndScript notes that a script lacked room, and that its rollback has freed so many bytes. Unless the script was
+// measured to its end, the need counts as known only if the refused commands are most of it. Otherwise the script may
+// be a loop that would fill any room.
+func (n *Need) EndScript(freed int, hasEnded bool) {
+	n.undone += max(freed, 0)
+	n.isPartial = n.isPartial || (!hasEnded || n.repeats) && n.total(0) <= 2*n.undone
 }
 
-// Uses notes a key that must stay until the operation has run.
-func (n *Need) Uses(hash uint32, bytes int) {
+func (n *Need) total(taken int) int { return max(n.peak, taken+n.undone+n.sum+n.lacking) }
+
+// Uses notes a key that must stay until the operation has run. entry is the index of the current log entry.
+func (n *Need) Uses(space *keyspace.Space, key []byte, p Policy, entry uint64) {
+	hash := space.Hash(key)
+	if n.keys[hash] || len(n.Hashes) == hashesMax {
+		return
+	}
 	if n.keys == nil {
 		n.keys = map[uint32]bool{}
 	}
-	if !n.keys[hash] && len(n.Hashes) < hashesMax {
-		n.keys[hash], n.Hashes, n.keyBytes = true, append(n.Hashes, hash), n.keyBytes+bytes
+	bytes := BytesOf(space, key, p)
+	n.keys[hash], n.Hashes, n.keyBytes = true, append(n.Hashes, hash), n.keyBytes+bytes
+	if rec, found := space.Get(key); found && rec.Version() == entry {
+		n.newBytes += bytes
 	}
 }
 
@@ -88,11 +121,19 @@ func (m Memory) fixed() int {
 // Plan returns the accounted memory down to which the leader evicts, and the accounted memory at which the operation is
 // tried again. The margins absorb the writes that are in flight. taken is the memory that the operation had taken when
 // it was refused. ok is false if the evictable keys do not suffice, or if the result could not stay within the limit.
-func (n *Need) Plan(m Memory, taken int) (evictTo, retryAt int, ok bool) {
-	need, margin := taken+n.sum+n.lacking, (m.Ceiling-m.Limit)/2
+//
+// A need that is only a lower bound does not justify eviction. Such an operation still waits if the cache merely has to
+// return to its limit, or if keys were already evicted for an earlier step of the operation (hasEvicted).
+func (n *Need) Plan(m Memory, taken int, hasEvicted bool) (evictTo, retryAt int, ok bool) {
+	need, margin := n.total(taken), (m.Ceiling-m.Limit)/2
 	evictTo = m.Ceiling - need - margin
-	return evictTo, evictTo + margin/2, m.fixed()+need <= m.Limit && m.fixed()+n.keyBytes <= evictTo
+	kept := n.keyBytes - min(n.newBytes, taken+n.undone) // The operation's own results are part of its need.
+	fits := m.fixed()+need <= m.Limit && m.fixed()+kept <= evictTo
+	return evictTo, evictTo + margin/2, fits && (!n.isPartial || evictTo >= m.Limit || hasEvicted)
 }
+
+// Exceeds reports whether the need so far is above the limit, so that further measuring is useless.
+func (n *Need) Exceeds(limit, taken int) bool { return n.total(taken) > limit }
 
 // BytesOf returns the share of a key in footprint.Sums.Unblessed for a policy.
 func BytesOf(space *keyspace.Space, key []byte, p Policy) int {

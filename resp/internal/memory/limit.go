@@ -58,23 +58,25 @@ func (s *Stall) Check(e *engine.Engine, over, limit int, now time.Duration) (isS
 	return now-s.since >= StallTime && e.Applied()-s.applied >= StallEntries
 }
 
-// DemandLife is the longest time for which the leader evicts for one attempt of a postponed write.
-const DemandLife = 30 * time.Second
-
 // Wait tracks the progress of eviction for a write that was postponed until enough memory is free.
 type Wait struct {
 	UsedMax int // the used memory at which the write fits
+	// Ahead returns the number of postponed writes that other nodes retry first.
+	Ahead func(e *engine.Engine, unixMs int64) int
 
-	lowest int // lowest is the lowest memory usage seen during the wait, or 0 before the first check.
+	lowest int // lowest is the lowest memory usage since the queue last advanced, or 0 before the first check.
+	ahead  int // ahead is the last result of Ahead.
 	since  time.Duration
 }
 
-// IsOver reports whether the postponed write should be proposed again, either because it now fits or because eviction
-// has made no progress for StallTime. In the second case the leader may have forgotten that the write needs room, and
-// a new attempt reminds it. The engine limits the number of attempts.
-func (w *Wait) IsOver(used int, now time.Duration) bool {
-	if w.lowest == 0 || used < w.lowest {
-		w.lowest, w.since = used, now
+// IsOver reports whether the postponed write should be proposed again, either because it is next and now fits, or
+// because neither eviction nor the writes ahead have made progress for StallTime. In the second case the leader may
+// have forgotten that the write needs room, and a new attempt reminds it. The engine limits the number of attempts.
+func (w *Wait) IsOver(e *engine.Engine, now time.Duration, unixMs int64) bool {
+	used, ahead := e.MemoryUsed(), w.Ahead(e, unixMs)
+	if w.lowest == 0 || used < w.lowest || ahead < w.ahead {
+		w.lowest, w.since = max(used, 1), now
 	}
-	return used <= w.UsedMax || now-w.since >= StallTime
+	w.ahead = ahead
+	return used <= w.UsedMax && ahead == 0 || now-w.since >= StallTime
 }

@@ -7,6 +7,6 @@ var inPostponing = []Mistake{
 		{"engine/internal/core", "postponer.begin", `s.since != 0`, `false`},
 	}},
 	{"postponed-script-is-not-undone", true, "twice", []change{
-		{"engine/internal/core", "scriptHost.settle", `h.saved != nil`, `false`},
+		{"engine/internal/core", "scriptHost.undoForMemory", `h.saved != nil`, `false`},
 	}},
 }
