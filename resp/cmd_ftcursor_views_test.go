@@ -91,11 +91,13 @@ func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
 func TestTotalOfFirstPageExcludesRowsThatALateFilterDrops(t *testing.T) {
 	c := newCursorClient(newHarness(t))
 	for steps, want := range map[string]int64{
-		"SORTBY 1 @n MAX 3000 FILTER @n<400":             1200,
-		"SORTBY 1 @n MAX 1500 FILTER @n<400":             2700,
-		"LOAD 1 t SORTBY 1 @n MAX 9000 FILTER @t=='den'": 600,
-		"SORTBY 1 @n LIMIT 900 600 FILTER @n<400":        2700,
-		"SORTBY 1 @n LIMIT 4000 600 FILTER @n<400":       3000,
+		"SORTBY 1 @n MAX 3000 FILTER @n<400":                     1200,
+		"SORTBY 1 @n MAX 1500 FILTER @n<400":                     2700,
+		"LOAD 1 t SORTBY 1 @n MAX 9000 FILTER @t=='den'":         600,
+		"LOAD 1 t SORTBY 1 @n MAX 1500 FILTER @t=='den'":         1800,
+		"LOAD 2 t v SORTBY 1 @t MAX 1500 FILTER @v>0&&@t=='den'": 2100,
+		"SORTBY 1 @n LIMIT 900 600 FILTER @n<400":                2700,
+		"SORTBY 1 @n LIMIT 4000 600 FILTER @n<400":               3000,
 	} {
 		whole := c.ask("FT.AGGREGATE i * LOAD 1 n", steps).Elems[0].Int
 		first := c.ask("FT.AGGREGATE i * LOAD 1 n", steps, "WITHCURSOR COUNT 3").Elems[0].Elems[0].Int

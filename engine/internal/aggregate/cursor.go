@@ -75,19 +75,26 @@ func (c *Cursor) Read(page Page) error {
 }
 
 // countDropped sets c.dropped to the number of rows that a FILTER in the last stage rejects. It must evaluate all rows
-// before the first page, because that page reports the total. If every document reaches the last stage, the order of
-// the rows does not matter, and a single scan counts them.
+// within the limit before the first page, because that page reports the total.
 func (c *Cursor) countDropped(page Page) error {
-	stages := page.Pipeline.stages
-	if c.isStarted || !slices.ContainsFunc(stages[1].expressions, func(e evaluation) bool { return e.slot < 0 }) {
+	if c.isStarted || !page.Pipeline.stages[1].filters() {
 		return nil
 	}
-	if order := stages[0].sorting; order.offset == 0 {
-		w, err := c.findReferences(page, order.count)
-		if c.dropped = w.dropped; err != nil || w.run.passed == c.end && w.passed+w.dropped == c.end {
-			return err
-		}
+	order, room := page.Pipeline.stages[0].sorting, heldLimit(page.Source.MemoryLeft())/2
+	w, err := c.findReferences(page, &census{limit: order.offset + order.count, isFirst: true, room: room})
+	if err != nil || c.end <= order.offset {
+		return err
 	}
+	var skipped tally
+	reached, isKnown, err := page.countLeading(w, c.end)
+	if err == nil && isKnown {
+		skipped, isKnown, err = page.countLeading(w, order.offset)
+	}
+	if err != nil || isKnown && reached[rowUnknown] == skipped[rowUnknown] {
+		c.dropped = reached[rowDropped] - skipped[rowDropped]
+		return err
+	}
+	// Reading the rows in order always yields the count, or else the error of the first row that fails (invariant A1).
 	all, err := page.readAll(func(Output) {})
 	c.dropped = all.dropped
 	return err
@@ -124,7 +131,7 @@ func (c *Cursor) readReferences(page Page) error {
 	rows := resolver{run: run, remotes: page.Remotes, loaded: make([]reader, len(page.Remotes))}
 	for page.Count > 0 && !c.IsExhausted() && run.spend(unitsPerStep) {
 		if len(c.references) == 0 {
-			if _, err := c.findReferences(page, 0); err != nil {
+			if _, err := c.findReferences(page, nil); err != nil {
 				return err
 			}
 			continue
@@ -149,21 +156,29 @@ func (c *Cursor) readReferences(page Page) error {
 	return run.err
 }
 
-// findReferences scans all documents and buffers, in c.references, the keys and sort values of the rows that follow
-// c.previous. Each shard also evaluates the last stage for some rows, to count the rows that a FILTER drops; trials is
-// the maximum number of these rows.
-func (c *Cursor) findReferences(page Page, trials int) (*window, error) {
-	run, order := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting
-	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
-	w := newWindow(run, c.previous, max(min(wanted, order.offset+order.count-c.at), 1), page.Room)
-	c.references, run.collector, w.trials = nil, w, trials
+// scanWindow scans the documents of all shards for the count rows that follow after. Both after and counts may be nil.
+func (page Page) scanWindow(after *Row, count int, counts *census) (*window, error) {
+	run := page.Pipeline.Start(page.Source)
+	w := newWindow(run, after, count, page.Room)
+	run.collector, w.census = w, counts
 	err := page.Scan(run)
 	for i := 0; i < len(page.Remotes) && err == nil; i++ {
-		err = run.mergeWindow(w, page.Remotes[i], uint8(1+i), trials)
+		err = run.mergeWindow(w, page.Remotes[i], uint8(1+i))
 	}
-	if err != nil || run.failure != nil {
-		return w, cmp.Or(err, run.failure)
+	return w, cmp.Or(err, run.failure)
+}
+
+// findReferences scans all documents and buffers, in c.references, the keys and sort values of the rows that follow
+// c.previous. The same scan fills counts, unless counts is nil.
+func (c *Cursor) findReferences(page Page, counts *census) (*window, error) {
+	order := page.Pipeline.stages[0].sorting
+	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
+	c.references = nil
+	w, err := page.scanWindow(c.previous, max(min(wanted, order.offset+order.count-c.at), 1), counts)
+	if err != nil {
+		return w, err
 	}
+	run := w.run
 	c.references = w.rows()
 	if c.bytes = w.bytes; !c.isStarted {
 		c.isStarted, c.total, c.end = true, run.passed, min(run.passed, order.offset+order.count)

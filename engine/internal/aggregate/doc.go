@@ -14,7 +14,8 @@
 // and the last shard runs the other stages.
 //
 // A Cursor (cursor.go) returns the same rows page by page from a source that does not change. A Cursor can also merge
-// in the rows of unchanging sources on other shards (remote.go).
+// in the rows of unchanging sources on other shards (remote.go). If a FILTER follows the sorting step, a census
+// (census.go) computes the total for the first page.
 //
 // # Invariants
 //

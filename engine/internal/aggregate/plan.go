@@ -56,6 +56,10 @@ type stage struct {
 	grouping    *grouping
 }
 
+func (s *stage) filters() bool {
+	return slices.ContainsFunc(s.expressions, func(e evaluation) bool { return e.slot < 0 })
+}
+
 type evaluation struct {
 	node *expression.Node
 	slot int // slot receives the result of an APPLY, and is negative for a FILTER.

@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
@@ -12,8 +13,8 @@ import (
 // full rows that a page needs. The other shards keep no position, so a request (question) gets the same response
 // (answer) whenever it is sent. The messages have no checksum, because the connection between the nodes adds one.
 //
-//	question = version askWindow count room trials [reference]
-//	answer   = Run.passed window.passed window.dropped failure row (1 reference)* 0 isCut
+//	question = version askWindow count room (0 | 1 reference) [census]
+//	answer   = Run.passed failure row [census] (1 reference)* 0 isCut
 //
 //	question = version askRows reference*
 //	answer   = (passes [output])*
@@ -56,10 +57,25 @@ func (p *Pipeline) readReference(in *reader) *Row {
 	return &ref
 }
 
+// appendOptional encodes a reference that may be nil.
+func appendOptional(dst []byte, ref *Row) []byte {
+	if ref == nil {
+		return append(dst, 0)
+	}
+	return appendReference(append(dst, 1), ref)
+}
+
+func (p *Pipeline) readOptional(in *reader) *Row {
+	if in.Byte() == 0 {
+		return nil
+	}
+	return p.readReference(in)
+}
+
 func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	w := newWindow(run, nil, readInt(in), min(readInt(in), page.Room))
-	if w.trials = readInt(in); in.Left() > 0 {
-		w.after = run.p.readReference(in)
+	if w.after = run.p.readOptional(in); in.Left() > 0 {
+		w.census = run.p.readCensus(in)
 	}
 	if run.collector = w; in.Failed {
 		return nil, errRemote
@@ -67,30 +83,32 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	if err := page.Scan(run); err != nil {
 		return nil, err
 	}
-	answer, rows := run.appendFailure(appendInt(appendInt(appendInt(nil, run.passed), w.passed), w.dropped)), w.rows()
+	answer, rows := run.appendFailure(appendInt(nil, run.passed)), w.rows()
+	if w.census != nil {
+		answer = w.census.appendAnswer(answer)
+	}
 	for limit := len(answer) + windowAnswerBytes; len(rows) > 0 && len(answer) < limit; rows = rows[1:] {
 		answer = appendReference(append(answer, 1), rows[0])
 	}
-	if len(rows) > 0 || w.last != nil {
-		return append(answer, 0, 1), run.err
-	}
-	return append(answer, 0, 0), run.err
+	return appendBool(append(answer, 0), len(rows) > 0 || w.last != nil), run.err
 }
 
 // mergeWindow asks another shard for the keys and sort values of its next rows, and merges these references into w.
 // Each reference records the given shard number, so that its row can be loaded from there later.
-func (r *Run) mergeWindow(w *window, remote Remote, shard uint8, trials int) error {
-	question := appendInt(appendInt(appendInt([]byte{remoteVersion, askWindow}, w.count), w.room), trials)
-	if w.after != nil {
-		question = appendReference(question, w.after)
+func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
+	question := appendOptional(appendInt(appendInt([]byte{remoteVersion, askWindow}, w.count), w.room), w.after)
+	if w.census != nil {
+		question = w.census.appendQuestion(question)
 	}
 	answer, err := remote(question)
 	if err != nil {
 		return err
 	}
 	in := &reader{Rest: answer}
-	r.passed, w.passed, w.dropped = r.passed+readInt(in), w.passed+readInt(in), w.dropped+readInt(in)
-	r.readFailure(in)
+	r.passed += readInt(in)
+	if r.readFailure(in); w.census != nil {
+		w.census.merge(r, in)
+	}
 	var ref *Row
 	for in.Byte() != 0 && r.spend(unitsPerStep) {
 		ref = r.p.readReference(in)
@@ -98,7 +116,7 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8, trials int) err
 		w.addReference(ref)
 	}
 	if isCut := in.Byte() != 0; in.Failed {
-		return errRemote
+		return cmp.Or(r.err, errRemote)
 	} else if isCut && ref != nil { // The rows that the shard has left out may precede any row behind its last one.
 		w.endAt(ref)
 	}

@@ -20,6 +20,8 @@ type Row struct {
 	// shard tells a Cursor where the row's document is: 0 means this shard, and i+1 means Page.Remotes[i].
 	shard     uint8
 	isPartial bool // isPartial is true until the fields that only later stages need have been loaded.
+
+	outcome outcome // outcome is meaningful only in the sample of a census.
 }
 
 const rowOverhead = 72
@@ -73,6 +75,13 @@ func readRow(in *reader, width int) Row {
 func appendInt(dst []byte, n int) []byte { return binary.AppendUvarint(dst, uint64(n)) }
 func readInt(in *reader) int             { return int(in.Uvarint() & math.MaxInt) }
 func readFloat(in *reader) float64       { return math.Float64frombits(in.Uint64()) }
+
+func appendBool(dst []byte, b bool) []byte {
+	if b {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
 
 func appendFloat(dst []byte, n float64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(n))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
@@ -42,6 +43,10 @@ type Run struct {
 	scratch   Row
 	passed    int // passed counts the rows that have passed the filters of the first stage.
 
+	// tryLastStage uses the index's values for the current hit, which may be nil, and its own buffer for the loader.
+	stored    search.Stored
+	lateTexts []byte
+
 	// failure is the error of the failed row that sorts first, so that it does not depend on the scan order.
 	failure   error
 	failedRow Row
@@ -73,15 +78,28 @@ func (r *Run) newCollector(s *stage) collector {
 // Property implements expression.Env. It returns a value of the row that is being evaluated.
 func (r *Run) Property(slot int) expression.Value { return r.row.Values[slot] }
 
-// OpensDocuments reports whether AddHit reads the documents themselves, and not only values stored in the index.
-func (r *Run) OpensDocuments() bool { return r.p.opensDocuments }
+// Expect announces that AddHit is about to get the given number of hits. It returns an estimate of how many documents
+// AddHit will open, because the index does not store a needed field. The call is optional and never changes a result.
+func (r *Run) Expect(hits int) (opened int) {
+	if w, ok := r.collector.(*window); ok && w.census != nil {
+		c := w.census
+		c.isOverLimit = c.isOverLimit || hits > c.limit && !r.p.stages[0].filters()
+		if c.evaluates() && slices.ContainsFunc(r.p.lateInputs, func(f *field) bool { return f.origin > storedText }) {
+			opened = min(hits, c.limit)
+		}
+	}
+	if r.p.opensDocuments {
+		return hits
+	}
+	return opened
+}
 
 // AddHit feeds a search hit of Input.Request into the pipeline. stored holds the document's values in the index, and
 // is looked up if nil.
 func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
 	row, request := &r.scratch, r.p.input.Request
 	clear(row.Values)
-	row.Key, row.part, row.isPartial, r.taken = hit.Key, hit.Part, true, 0
+	row.Key, row.part, row.isPartial, r.taken, r.stored = hit.Key, hit.Part, true, 0, stored
 	for i, d := range hit.Distances {
 		if d.IsSet {
 			row.Values[i] = expression.NumberOf(d.Number)

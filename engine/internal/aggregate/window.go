@@ -15,10 +15,8 @@ type window struct {
 	bytes, room int
 	scratch     Row
 
-	// During the scan, the window evaluates the last stage of run, to count the rows that a FILTER drops. trials
-	// limits the number of evaluated rows, and passed and dropped count the outcomes.
-	run                     *Run
-	trials, passed, dropped int
+	run    *Run
+	census *census // census also gets each row, unless it is nil. A window with a count of 0 only feeds its census.
 }
 
 func newWindow(r *Run, after *Row, count, room int) *window {
@@ -38,27 +36,11 @@ func (w *window) add(row *Row) {
 	for _, slot := range w.slots {
 		ref.Values = append(ref.Values, row.Values[slot])
 	}
-	if w.addReference(ref); w.trials > 0 {
-		w.trials--
-		w.tryLastStage(row)
+	if w.count > 0 {
+		w.addReference(ref)
 	}
-}
-
-// tryLastStage evaluates the pipeline's last stage for row, and increments w.passed or w.dropped. A row with an error
-// is not counted. The incomplete count makes Cursor.countDropped evaluate all rows in order, and so report the first
-// error.
-func (w *window) tryLastStage(row *Row) {
-	r := w.run
-	if len(r.p.lateInputs) > 0 {
-		row = row.clone() // The loader is about to reuse the memory of the early fields.
-		if r.loader.load(r.p.lateInputs, late, row, nil) != nil {
-			return
-		}
-	}
-	if passes, err := r.evaluate(r.p.stages[1], row); passes {
-		w.passed++
-	} else if err == nil {
-		w.dropped++
+	if w.census != nil {
+		w.census.add(w, ref, row)
 	}
 }
 

@@ -71,10 +71,12 @@ func (v *Visit) Begin(timeoutMs int64) Query {
 // an interface because each importer of this package would otherwise compile the generic types of search.Index.
 type Query interface {
 	// Count, Search and Scan call search.Count, search.Run and search.Scan on this shard's indexes, with counts as
-	// search.Env.Counts. Pass true for opens if the callback of Scan will call Open.
+	// search.Env.Counts. To choose the fastest order, Scan may ask opens for how many of the coming hits the callback
+	// will call Open.
 	Count(r *search.Request) (search.Counts, error)
 	Search(r *search.Request, counts *search.Counts) (search.Result, error)
-	Scan(r *search.Request, counts *search.Counts, opens bool, each func(*search.Hit, search.Stored) error) error
+	Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,
+		each func(*search.Hit, search.Stored) error) error
 	// Stored returns the values that the index itself stores for a key (search.Index.Stored).
 	Stored(part int, key []byte) search.Stored
 	// Open returns a key's hash or JSON value, depending on the index's type, and its size in bytes. The value is
@@ -100,20 +102,22 @@ func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Res
 	return search.Run(s.parts, r, env)
 }
 
-func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens bool,
+func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,
 	each func(*search.Hit, search.Stored) error) error {
 	env := s.env()
-	if env.Counts = counts; opens && !s.c.applying && !s.c.inScript { // only a ReadView lacks a hash table of the keys
-		return search.Scan(s.parts, r, env, s.walk, each)
+	if env.Counts = counts; s.c.applying || s.c.inScript { // only a ReadView lacks a hash table of the keys
+		return search.Scan(s.parts, r, env, nil, each)
 	}
-	return search.Scan(s.parts, r, env, nil, each)
+	return search.Scan(s.parts, r, env, func(part, found int, prefix []byte, visit func([][]byte) bool) bool {
+		return s.walk(part, opens(found), prefix, visit)
+	}, each)
 }
 
 // walk implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns false without
-// scanning if the query found too few keys to justify a scan.
-func (s *searchRun) walk(part, found int, prefix []byte, visit func(keys [][]byte) bool) bool {
+// scanning if the query opens too few keys to justify a scan.
+func (s *searchRun) walk(part, opened int, prefix []byte, visit func(keys [][]byte) bool) bool {
 	space := s.c.e.data.dbs[s.numbers[part]].space
-	if found < max(space.Len()/16, ShortRead/64) {
+	if opened < max(space.Len()/16, ShortRead/64) {
 		return false
 	}
 	var records [PrefetchMax]Record

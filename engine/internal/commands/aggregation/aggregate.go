@@ -114,9 +114,9 @@ func (a *aggregation) scan(run *aggregate.Run) error {
 		}
 	}
 	if a.state.isCounted {
-		return a.q.Scan(a.request, &a.state.counts, run.OpensDocuments(), run.AddHit)
+		return a.q.Scan(a.request, &a.state.counts, run.Expect, run.AddHit)
 	}
-	return a.q.Scan(a.request, nil, run.OpensDocuments(), run.AddHit)
+	return a.q.Scan(a.request, nil, run.Expect, run.AddHit)
 }
 
 // source returns the documents and the pipeline in the form that an aggregate.Cursor reads.
@@ -131,7 +131,8 @@ func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline)
 	rows, bytes := 0, 0
 	unscored := *request
 	unscored.WithScores = false
-	err := q.Scan(&unscored, nil, true, func(hit *search.Hit, _ search.Stored) error {
+	opensAll := func(hits int) int { return hits }
+	err := q.Scan(&unscored, nil, opensAll, func(hit *search.Hit, _ search.Stored) error {
 		_, _, size, _ := q.Open(hit.Part, hit.Key)
 		rows, bytes = rows+1, bytes+len(hit.Key)+size
 		return q.Work(1)
