@@ -101,9 +101,11 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 }
 
 // pauseExemption returns the condition from which a request is exempt, or 0. While writes are paused, the result is
-// flow.WritesPaused for a write command that changes no data, such as a script that is declared read-only.
+// flow.WritesPaused for a write command that changes no data, such as a script that is declared read-only. As in
+// Redis, a command with the flag Write is never exempt.
 func (e *env) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
-	if cmd.kind == kindWrite && e.gate.Check(flow.WritesPaused) != 0 && e.engine().ChangesNoData(cmd.row, args) {
+	if cmd.kind == kindWrite && e.gate.Check(flow.WritesPaused) != 0 && cmd.row.Flags&engine.Write == 0 &&
+		e.engine().ChangesNoData(cmd.row, args) {
 		return flow.WritesPaused
 	}
 	return 0

@@ -81,3 +81,26 @@ func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
 		t.Errorf("the pipeline got %q", got)
 	}
 }
+
+func TestWriteWithoutItsOptionalDestinationBypassesTheLogUnderAMemoryLimit(t *testing.T) {
+	h := newHarness(t)
+	c, admin := h.dial(), h.dial()
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "100mb")
+	c.expect(":1\r\n", "GEOADD", "g", "1", "1", "store")
+	const member = "*1\r\n$5\r\nstore\r\n"
+	for _, read := range []string{"SORT g BY store", "GEORADIUS g 1 1 5 km", "GEORADIUSBYMEMBER g store 5 km"} {
+		c.expect(":1\r\n", strings.Fields(read+" STORE copy")...)
+		admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
+		c.expect("", strings.Fields(read)...) // As in Redis, the flag of the command decides.
+		admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
+		if h.rest(c); c.got() != member {
+			t.Errorf("%s has a wrong reply after the pause", read)
+		}
+		h.rep.atOnce = false
+		c.sendAll(read)
+		if entries, got := h.commitAll(c), c.got(); entries != 0 || got != member {
+			t.Errorf("%s: got %q with %d log entries", read, got, entries)
+		}
+		h.rep.atOnce = true
+	}
+}

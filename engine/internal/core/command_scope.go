@@ -54,6 +54,9 @@ const (
 	// isQuery marks a search command whose handler reports its own cost with Call.query. The work meter then ignores
 	// the estimate that Command.Priced has set.
 	isQuery
+	// StoresOnRequest marks a write, such as SORT, that only reads its first key unless an option names a destination
+	// key. A call without a destination may run outside the log.
+	StoresOnRequest
 )
 
 // With adds traits to the command, and returns c.
@@ -64,6 +67,15 @@ func (c *Command) With(traits Traits) *Command {
 
 // Has reports whether the command has any of the given traits.
 func (c *Command) Has(traits Traits) bool { return c.traits&traits != 0 }
+
+// omitsStore reports whether args are a call of a StoresOnRequest command without a destination key.
+func (c *Command) omitsStore(args [][]byte) bool {
+	if !c.Has(StoresOnRequest) {
+		return false
+	}
+	keys, ok := c.KeysOf(args, make([][]byte, 0, 2))
+	return ok && len(keys) == 1
+}
 
 // CursorAt returns the position of the cursor argument of a ByCursor command. The cursor directly follows the command
 // or subcommand name.

@@ -44,7 +44,7 @@ func cmdGeosearchstore(c *core.Call) {
 var _ = core.Register("georadius", -6, core.Write|core.DenyOOM|core.CatGeo, cmdGeoradius,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess), core.KeyOfLastStore("STORE", 6), core.KeyOfLastStore("STOREDIST", 6)).
 	WalksKeys(1).
-	Multiplies(namesDestination)
+	Multiplies(namesDestination).With(core.StoresOnRequest)
 
 func cmdGeoradius(c *core.Call) { geoRadius(c, true) }
 
@@ -56,7 +56,7 @@ func cmdGeoradiusRo(c *core.Call) { geoRadius(c, false) }
 var _ = core.Register("georadiusbymember", -5, core.Write|core.DenyOOM|core.CatGeo, cmdGeoradiusbymember,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess), core.KeyOfLastStore("STORE", 5), core.KeyOfLastStore("STOREDIST", 5)).
 	WalksKeys(1).
-	Multiplies(namesDestination)
+	Multiplies(namesDestination).With(core.StoresOnRequest)
 
 func cmdGeoradiusbymember(c *core.Call) { geoRadiusByMember(c, true) }
 

@@ -68,7 +68,8 @@ func parseSortPattern(pattern []byte) (p sortPattern) {
 var _ = core.Register("sort", -2, core.Write|core.DenyOOM|core.CatSet|core.CatSortedSet|core.CatList|core.CatDangerous,
 	cmdSort,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess), core.KeySpec{Flags: core.KeyRO | core.KeyAccess, Unknown: true},
-	core.KeySpec{Flags: core.KeyOW | core.KeyUpdate, Unknown: true, Sorted: true}).Priced(sortPrice).Multiplies(nil)
+	core.KeySpec{Flags: core.KeyOW | core.KeyUpdate, Unknown: true, Sorted: true}).Priced(sortPrice).Multiplies(nil).
+	With(core.StoresOnRequest)
 
 func cmdSort(c *core.Call) { sort(c, true) }
 
