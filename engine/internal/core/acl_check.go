@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/keywords"
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
@@ -127,10 +128,10 @@ func keysOK(s *ACLSelector, cmd *Command, args [][]byte) (bad string, ok bool) {
 	}
 	if cmd.readsByPattern() && !slices.ContainsFunc(s.Keys, func(k ACLKey) bool { return k.Read && k.Pattern == "*" }) {
 		// The arguments do not show which keys these options read.
-		switch w := readSortWords(args); {
-		case w.by > 0:
+		switch w := keywords.InSort(args); {
+		case w.By > 0:
 			return "BY" + sortOption, false
-		case w.get > 0:
+		case w.Get > 0:
 			return "GET" + sortOption, false
 		}
 	}
