@@ -145,3 +145,26 @@ func TestForwardedSessionAvoidsACongestedLeader(t *testing.T) {
 		}
 	})
 }
+
+// A node is cut off from the other shard, whose nodes therefore do not know that the node fails. Their status shows
+// only an earlier data loss, so the operator must take the advice of another node.
+func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
+	play(t, layout{mode: EverySec, nodes: 3, shards: true}, func(s scenario) {
+		leader, a, b := s.voters(1)
+		for _, p := range []*proc{leader, a, b} {
+			p.crash(true)
+			p.start("join")
+		}
+		s.until("the loss is recorded", settleLimit, func() bool {
+			return s.settled() && len(s.leader(otherShard).node.Status().Losses) > 0
+		})
+		leader, isolated, _ := s.voters(1)
+		s.lead(0, leader)
+		x, y, z := s.voters(otherShard)
+		s.faults.cutPaths(isolated, true, false, x, y, z)
+		s.runFor(3 * time.Second) // The nodes give up their silent links.
+		if s.audit(z); s.stats.Audits.Failing != 1 {
+			s.failf("no request has failed: nothing was tested")
+		}
+	})
+}

@@ -35,8 +35,13 @@ var remedies = map[health.Action][]Remedy{
 }
 
 // firstStep returns the first step that a node's status advises.
+//
+// The record of an earlier data loss is passed over if the status knows of no outage. An operator would acknowledge the
+// loss and read on, but the audit must leave the record in place for the checks at the end of the run.
 func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
-	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool { return len(t.Steps) > 0 })
+	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool {
+		return len(t.Steps) > 0 && (t.Kind != "data-lost" || len(s.report.Outages) > 0)
+	})
 	if i < 0 {
 		return advice{}, false
 	}
