@@ -115,7 +115,7 @@ func slowPath(f *faults, r *rand.Rand) bool {
 	if r.IntN(2) == 0 {
 		p.slow = between(r, 5*time.Millisecond, 300*time.Millisecond)
 	} else {
-		p.bytesPerS = int64(20<<10 + r.IntN(500<<10))
+		f.w.net.setBandwidth(a, b, int64(20<<10+r.IntN(500<<10)))
 	}
 	f.lasts(faultDuration(r), func() { f.w.net.fast(a, b) }).endsBy(audit.FixNetwork, a, b)
 	return true

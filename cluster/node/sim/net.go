@@ -71,6 +71,14 @@ func (n *network) path(from, to *proc) *path {
 
 func (p *path) isSlow() bool { return p.slow > 0 || p.bytesPerS > 0 }
 
+// transmissionTime returns how long the given number of bytes occupies the path.
+func (p *path) transmissionTime(bytes int) time.Duration {
+	if p.bytesPerS == 0 {
+		return 0
+	}
+	return time.Duration(int64(bytes) * int64(time.Second) / p.bytesPerS)
+}
+
 // areGood reports whether the paths between a machine and some others have no fault in either direction.
 func (n *network) areGood(p *proc, others ...*proc) bool {
 	return !slices.ContainsFunc(others, func(o *proc) bool {
@@ -135,6 +143,26 @@ func (n *network) fast(from, to *proc) {
 		}
 		s.other.lastAt = min(s.other.lastAt, at)
 		n.w.at(at, s.arrive)
+	}
+}
+
+// setBandwidth gives a path a new limit of bandwidth, or no limit for 0. If the path becomes wider, the packets that
+// are queued on it move at the new rate too. The path would otherwise stay narrower than the checkers assume.
+func (n *network) setBandwidth(from, to *proc, bytesPerS int64) {
+	k := n.path(from, to)
+	isWider := k.bytesPerS > 0 && (bytesPerS == 0 || bytesPerS > k.bytesPerS)
+	k.bytesPerS = bytesPerS
+	for _, s := range n.sockets {
+		if !isWider || s.p != to || s.other.p != from {
+			continue
+		}
+		at := n.w.now + n.delay(from, to)
+		for i := range s.arriving {
+			queued := &s.arriving[i]
+			at = min(queued.at, at+k.transmissionTime(len(queued.data)))
+			queued.at, s.other.lastAt = at, at
+			n.w.at(max(at, n.w.now), s.arrives)
+		}
 	}
 }
 
@@ -314,8 +342,8 @@ type packet struct {
 func (s *socket) send(k packet) {
 	n := s.net
 	at := s.p.localNow() + n.delay(s.p, s.other.p)
-	if bps := n.path(s.p, s.other.p).bytesPerS; bps > 0 {
-		at = max(at, s.lastAt) + time.Duration(int64(len(k.data))*int64(time.Second)/bps)
+	if path := n.path(s.p, s.other.p); path.bytesPerS > 0 {
+		at = max(at, s.lastAt) + path.transmissionTime(len(k.data))
 	}
 	s.lastAt = max(at, s.lastAt)
 	k.at = s.lastAt

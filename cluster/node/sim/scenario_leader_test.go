@@ -157,3 +157,18 @@ func TestLeaderBehindAVeryLongInboundQueueGivesWay(t *testing.T) {
 		}
 	})
 }
+
+// A follower falls behind on a very narrow link, which then becomes wide enough for the load. The queue on that link
+// must drain at the new rate.
+func TestFollowerCatchesUpWhenItsLinkWidens(t *testing.T) {
+	play(t, layout{mode: EverySec, nodes: 3, isLarge: true}, func(s scenario) {
+		leader, current, lagging := s.voters(1)
+		s.faults.slowLinks(lagging, 0, 8<<10)
+		s.connect(leader).expect(history.OK, "SET", "key", strings.Repeat("x", 200<<10))
+		s.runFor(lookEvery) // The leader's status now includes the write.
+		want := leader.of(1).Applied
+		s.faults.slowLinks(lagging, 0, 250<<10)
+		s.until("the follower has the write", 2*time.Second, func() bool { return lagging.of(1).Applied >= want })
+		s.requireService(current, lagging)
+	})
+}
