@@ -104,3 +104,24 @@ func TestWriteWithoutItsOptionalDestinationBypassesTheLogUnderAMemoryLimit(t *te
 		h.rep.atOnce = true
 	}
 }
+
+func TestWriteWithItsOptionalDestinationGoesThroughTheLogUnderAMemoryLimit(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "100mb")
+	c.expect(":1\r\n", "GEOADD", "g", "1", "1", "store")
+	h.rep.atOnce = false
+	for _, write := range []string{
+		"SORT g BY store store store",
+		"SORT g BY limit GET by sToRe get",
+		"SORT g ALPHA STORE a LIMIT 0 1 STORE b",
+		"GEORADIUS g 1 1 5 km storedist store",
+		"GEORADIUS g 1 1 5 km STOREDIST a STORE storedist ASC",
+		"GEORADIUSBYMEMBER g store 5 km store g", // The destination is the source.
+	} {
+		c.sendAll(write)
+		if entries, got := h.commitAll(c), c.got(); entries != 1 || got != ":1\r\n" {
+			t.Errorf("%s: got %q with %d log entries", write, got, entries)
+		}
+	}
+}
