@@ -10,8 +10,8 @@ import (
 // The first page of a Cursor reports the total, which excludes the rows within MAX or LIMIT that a later FILTER drops.
 // That count depends on which rows are within the limit, but not on their order. The Cursor therefore selects the rows
 // without sorting them, by the method of Floyd and Rivest. The first scan takes a sample, which yields two rows that
-// closely enclose the limit. A second scan counts the rows before that band, and keeps only the rows in the band. The
-// sample affects only the cost, and never the count.
+// closely enclose the limit. The rows between these two are called the band. A second scan counts the rows before the
+// band, and keeps only the rows in the band. The sample affects only the cost, and never the count.
 
 // outcome is the effect of a pipeline's last stage on a row.
 type outcome uint8
@@ -78,12 +78,13 @@ func (c *census) offer(m *meter, ref *Row) {
 	m.spend(unitsPerStep + ref.size()/unitBytes)
 	c.sample, c.bytes = append(c.sample, ref), c.bytes+ref.size()
 	// A larger sample yields a narrower band. The first sample has at most 8 times the square root of the number of
-	// rows, so that both stay small.
+	// rows, so that both the sample and the band stay small.
 	for c.bytes > c.room || c.isFirst && len(c.sample)*len(c.sample)/64 > c.inside.rows() {
 		c.thin(m, c.thinning+1)
 	}
 }
 
+// thin lowers the sampling rate to at most one in 2^thinning rows, and removes the rows that are no longer selected.
 func (c *census) thin(m *meter, thinning int) {
 	c.thinning = max(c.thinning, thinning)
 	c.sample = slices.DeleteFunc(c.sample, func(ref *Row) bool {
@@ -95,7 +96,8 @@ func (c *census) thin(m *meter, thinning int) {
 	})
 }
 
-// leading returns the outcomes of the first n rows. If the census cannot tell, next is the census for another scan.
+// leading counts the outcomes of the first n rows in sort order. If c lacks the data for an exact count, t is invalid,
+// and next is an empty census with an adjusted band, which another scan must fill. Otherwise next is nil.
 func (c *census) leading(order *sorter, n int) (t tally, next *census) {
 	next = &census{low: c.low, high: c.high, limit: n, room: c.room}
 	t, wanted := c.before, n-c.before.rows()
@@ -125,6 +127,8 @@ func (c *census) leading(order *sorter, n int) (t tally, next *census) {
 			next.high = c.sample[at+margin]
 		}
 	}
+	// The first scan may have skipped the evaluation of a row. In a later scan, rowUnknown always means an error, so
+	// another scan would not help.
 	if t.rows() == n && (t[rowUnknown] == 0 || !c.isFirst) {
 		return t, nil
 	}

@@ -71,8 +71,8 @@ func (v *Visit) Begin(timeoutMs int64) Query {
 // an interface because each importer of this package would otherwise compile the generic types of search.Index.
 type Query interface {
 	// Count, Search and Scan call search.Count, search.Run and search.Scan on this shard's indexes, with counts as
-	// search.Env.Counts. To choose the fastest order, Scan may ask opens for how many of the coming hits the callback
-	// will call Open.
+	// search.Env.Counts. Scan may call the function opens with the number of hits. That function estimates how many of
+	// their documents the callback will open, so that Scan can choose the fastest order.
 	Count(r *search.Request) (search.Counts, error)
 	Search(r *search.Request, counts *search.Counts) (search.Result, error)
 	Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,

@@ -21,7 +21,8 @@ func EqualFold(b []byte, word string) bool {
 	return true
 }
 
-// InStreamRead returns the position after the option STREAMS. A group or a consumer may have that name, too.
+// InStreamRead returns the position of the first key of XREAD or XREADGROUP, or 0 if the option STREAMS is absent. It
+// skips the values of other options, because a group or a consumer may also be named STREAMS.
 func InStreamRead(args [][]byte) int {
 	for i := 1; i+1 < len(args); i++ {
 		switch {
