@@ -39,7 +39,7 @@ func TestTableStaysWithinItsShareOfTheLimit(t *testing.T) {
 }
 
 func TestTableShrinksInStepsAndKeepsItsRecords(t *testing.T) {
-	const keys, tick, early, late, asked = 100_000, 1000, 1 << 20, 0xfff << 20, 0xffe << 20
+	const keys, tick, early, late, asked = 3_000_000, 1000, 1 << 20, 0xfff << 20, 0xffe << 20
 	u := New()
 	u.Tune(0, 0)
 	for range bitsMax {
@@ -56,7 +56,7 @@ func TestTableShrinksInStepsAndKeepsItsRecords(t *testing.T) {
 			t.Errorf("hash %x has the count %d and the tick %d, want 24 and %d", hash, count, used, wantUsed)
 		}
 	}
-	if u.Shrink(keys/2, 0) || len(u.ticks) != 1<<18 {
+	if u.Shrink(keys/2, 0) || len(u.ticks) != 1<<23 {
 		t.Fatalf("a table of the right size has changed to %d buckets", len(u.ticks))
 	}
 	steps := 0
@@ -66,9 +66,27 @@ func TestTableShrinksInStepsAndKeepsItsRecords(t *testing.T) {
 			expect(asked, tick)
 		}
 	}
-	if u.MakeRoom(2000, 0); steps != 16 || len(u.ticks) != 1<<13 || u.larger != nil {
+	if u.MakeRoom(2000, 0); steps != 512 || len(u.ticks) != 1<<22 || u.larger != nil {
 		t.Errorf("the table has %d buckets after %d steps", len(u.ticks), steps)
 	}
 	expect(early, tick)
 	expect(late, tick+1)
+}
+
+func TestNewKeysDoNotInheritTheCountersOfFlushedHotKeys(t *testing.T) {
+	const tick = 1000
+	u := New()
+	u.Tune(0, 0)
+	for range bitsMax {
+		u.MakeRoom(100_000, 0)
+	}
+	for i := range uint32(20 << bitsMin) {
+		u.Note(i<<(32-bitsMin), tick, false)
+	}
+	for more := true; more; {
+		more = u.Shrink(0, 0)
+	}
+	if count, _ := u.Of(1<<19, tick); count != countFirst {
+		t.Errorf("an unused key has the count %d, want %d", count, countFirst)
+	}
 }

@@ -5,6 +5,9 @@ const (
 	// keys never makes the table grow and shrink in turn.
 	bucketsPerKeyMax = 6
 	mergeStep        = 1 << 14 // buckets
+	// shrunkBitsMin is the size (20 MiB) that isAllowed accepts under any limit. A much smaller table would have the
+	// counter of some deleted hot key in every bucket, and all new keys would inherit those counters.
+	shrunkBitsMin = 22
 )
 
 // Shrink takes one step toward a smaller table if the table is too large for the number of keys or for memoryLimit, and
@@ -25,7 +28,7 @@ func (u *Table) Shrink(keys, memoryLimit int) (more bool) {
 		u.larger = nil
 	}
 	bits := u.bits
-	for bits > bitsMin && (1<<bits > bucketsPerKeyMax*keys || !isAllowed(bits, memoryLimit)) {
+	for bits > shrunkBitsMin && (1<<bits > bucketsPerKeyMax*keys || !isAllowed(bits, memoryLimit)) {
 		bits--
 	}
 	if bits < u.bits {
