@@ -82,3 +82,14 @@ func TestTrialRunOfAScriptWithoutASavepointIsUndone(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestExpensiveCommandsShortenATrialRun(t *testing.T) {
+	h, c := fullCache(t, "volatile-lru", 63)
+	h.rep.eng.OnLong(0, func(engine.LongScript, bool) engine.Verdict { return engine.Keep })
+	calls := 0
+	h.rep.eng.OnScriptCall(func(int, [][]byte) { calls++ })
+	script := "while redis.call('exists', 'big') == 0 do redis." + callLarge + " end return 7"
+	if got := c.do("EVAL", script, "0") + h.lead(c); got != ":7 " || calls < 5 || calls > 1000 {
+		t.Errorf("got %q after %d commands", got, calls)
+	}
+}

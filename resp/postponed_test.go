@@ -290,12 +290,13 @@ func TestPostponedCopiesDoNotProtectTheWholeCache(t *testing.T) {
 	}
 }
 
-func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
+// loseRoom postpones a write, lets another client take its room so many times, and returns the reply to the write.
+func loseRoom(t *testing.T, times int) string {
 	h, c := fullCache(t, "allkeys-lru", 0)
 	other := h.dial()
 	c.expect("", "BF.RESERVE", "big", "0.01", "36000000")
 	h.rep.atOnce = false
-	for i := range 12 {
+	for i := range times {
 		// The other write follows the eviction in the log, but is applied only after the retry was proposed.
 		h.srv.EvictKeys()
 		h.rest(c)
@@ -305,12 +306,25 @@ func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.commitAll(c, other)
-		if got := c.got() + "|" + other.got(); got != "|+OK\r\n" {
+		if got := other.got(); got != "+OK\r\n" {
 			t.Fatalf("got %q in round %d", got, i)
+		}
+		if got := c.got(); got != "" {
+			return got
 		}
 	}
 	h.rep.atOnce = true
-	if got := h.lead(c); got != "+OK " {
+	return h.lead(c)
+}
+
+func TestWriteWhoseRoomIsAlwaysTakenIsRefused(t *testing.T) {
+	if got := loseRoom(t, 128); !strings.HasPrefix(got, "-OOM ") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
+	if got := loseRoom(t, 100); got != "+OK " {
 		t.Errorf("got %q", got)
 	}
 }

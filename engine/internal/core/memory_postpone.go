@@ -11,15 +11,13 @@ import "github.com/laurocaetano/foxtail/engine/internal/eviction"
 //     later entries that were already in flight. For the second case, the replicated state is only the index of the
 //     last entry in which any write lacked room. A pipeline of another connection that spans that entry is therefore
 //     postponed too, but its node proposes it again at once. No state is left behind if a node dies.
-//   - A6 An operation is refused after postponementsMax futile waits (eviction.Demand.WasFutile). The proposing
-//     node counts them, and writes the count into the retry.
+//   - A6 An operation is refused once the weights of its waits reach eviction.WaitsMax. The weights differ between
+//     nodes, so the proposing node adds them up, and writes the sum into the retry.
 
 // opSender marks the next operation as one that may be postponed until eviction has made room. Its operands are the
-// session ID, the sender's flags, the number of postponements so far, and the lowest log index that an
+// session ID, the sender's flags, the weight of the waits so far, and the lowest log index that an
 // earlier unanswered write of the session can have (sender.since).
 const opSender = 19
-
-const postponementsMax = 8
 
 // These are the flags of opSender: the eviction policy is volatile, and keys were already evicted for the operation.
 const senderVolatile, senderEvicted = 1, 2
@@ -29,7 +27,7 @@ const senderVolatile, senderEvicted = 1, 2
 type sender struct {
 	session       uint64 // the ID of the connection; 0: the operation cannot be postponed
 	flags         uint64 // senderVolatile and senderEvicted
-	postponements uint64 // postponements counts the first postponement, and those after a futile wait.
+	postponements uint64 // postponements is the sum of eviction.Demand.Weight for the waits so far.
 	end           int    // the position of the rest of the operation in its batch
 	// since is a lower bound for the log indexes of the connection's unanswered writes in earlier batches. If any
 	// write was postponed at or after that index, this operation is postponed too, to keep the connection's order
@@ -105,7 +103,7 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 	}
 	p.earlier = e.eviction.demands.End(e.entry.origin, s.session, e.entry.clockMs)
 	e.entry.soon = e.entry.soon && s.postponements == 0 // A4: a retry may have to be undone too.
-	p.attempt = attempt{isAllowed: e.entry.limit.Evicts && s.postponements < postponementsMax,
+	p.attempt = attempt{isAllowed: e.entry.limit.Evicts && s.postponements < eviction.WaitsMax,
 		isTransaction: kind == opExec, start: r.pos, usedBefore: e.data.memoryUsed()}
 	return true
 }
@@ -116,9 +114,7 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	e, s := p.e, p.e.entry.sender
 	if p.isPostponed && !p.waiting[s.session] {
 		p.waiting[s.session], e.entry.lastPostponed = true, e.entry.index
-		if p.earlier.WasFutile(e.memory.used(), p.retryAt) || s.postponements == 0 {
-			s.postponements++
-		}
+		s.postponements += p.earlier.Weight(e.memory.used(), p.retryAt)
 		if p.evictTo < e.entry.limit.Bytes {
 			s.flags |= senderEvicted
 		}

@@ -6,6 +6,7 @@ package core
 // and its reply is dropped. The script is then postponed or refused as a whole (memory_postpone.go).
 
 // trialStepsMax ends the trial run of a long script, because a script may loop until a skipped write has an effect.
+// The prices of expensive commands count as steps (meter.exceeds).
 const trialStepsMax = 10_000_000
 
 // mayWait reports whether the script can be postponed. hasWritten says whether any of its writes has taken effect.

@@ -25,11 +25,18 @@ type Demand struct {
 	isQueued  bool // the write waits behind the current operation, so the write is not abandoned
 }
 
-// WasFutile reports whether the wait for d has brought its write no closer to running, given that the write is
-// postponed again until memory falls to retryAt. A wait was not futile if other writes took the room after it had been
-// made, or if the write has advanced to a step that needs more room. used is the present memory use.
-func (d Demand) WasFutile(used, retryAt int) bool {
-	return !(d.wasMet && used > d.RetryAt) && retryAt >= d.UsedMax
+// WaitsMax is the total weight of waits at which a write is refused. It decides results of log entries.
+const WaitsMax = 128
+
+// Weight returns how much the wait for d counts toward WaitsMax, given that its write is postponed again until memory
+// falls to retryAt. used is the present memory use. A write gets eight waits that achieve nothing. A wait counts much
+// less if other writes took the room after it had been made, or if the write has advanced to a step that needs more
+// room. Such a wait must still count, because other clients could take the room every time.
+func (d Demand) Weight(used, retryAt int) uint64 {
+	if d.wasMet && used > d.RetryAt || retryAt < d.UsedMax {
+		return 1
+	}
+	return WaitsMax / 8
 }
 
 // FingerprintOf returns a hash of an encoded operation, by which a retry of the operation is recognized. Only the
