@@ -44,10 +44,12 @@ func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 		if last := q.LastWrite(); last != nil && last.Op.batch == b {
 			since = 0
 		}
+		b.srv.memory.marks.Count()
 		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
 	}
 	if q.markedSince = 0; b.srv.memory.mayLackRoom && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
 		q.markedSince = b.srv.engine().Applied() + 1
+		b.srv.memory.marks.Count()
 	}
 	return q.markedSince != 0
 }
@@ -73,6 +75,7 @@ func (q *queue) endsAtFront() bool { return q.isDropped && q.Front().Wait() == f
 // node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.
 func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.Engine, int64) int,
 	encode func(*engine.BatchWriter)) {
+	w.srv.memory.marks.NotePostponed(w.now.Mono)
 	b, isOwn := sink.(*Batch)
 	if !isOwn {
 		return

@@ -80,3 +80,34 @@ func (w *Wait) IsOver(e *engine.Engine, now time.Duration, unixMs int64) bool {
 	w.ahead = ahead
 	return used <= w.UsedMax && ahead == 0 || now-w.since >= StallTime
 }
+
+const (
+	// demandLife is the longest time for which the leader evicts for one attempt of a postponed write.
+	demandLife = 30 * time.Second
+	// A nearly empty cache marks one write per markInterval on average, in bursts of about markBurst writes.
+	markInterval = 100 * time.Microsecond
+	markBurst    = 1000
+)
+
+// Marks decides whether a cache marks writes as postponable. A mark adds about half to the CPU time of a small
+// pipelined write. A nearly empty cache needs marks only if the writes in flight fill it, so there the rate of marks is
+// limited.
+type Marks struct {
+	neededUntil time.Duration // the time until which the leader may keep memory free for a postponed write
+	paidUntil   time.Duration // the time at which the marks so far are within the rate
+}
+
+// Count notes that a write was marked.
+func (m *Marks) Count() { m.paidUntil += markInterval }
+
+// NotePostponed notes that a write of any node was postponed. The cache may then be empty only because of that write.
+func (m *Marks) NotePostponed(now time.Duration) { m.neededUntil = now + demandLife }
+
+// AreWanted reports whether writes should be marked. over is the used memory minus the limit.
+func (m *Marks) AreWanted(limit engine.MemoryLimit, over int, now time.Duration) bool {
+	// A write may need as much memory as the limit, in addition to the memory in use.
+	if isNeeded := over+2*limit.Bytes > limit.Ceiling() || now < m.neededUntil; isNeeded || m.paidUntil < now {
+		m.paidUntil = now
+	}
+	return m.paidUntil-now < markBurst*markInterval
+}
