@@ -1,6 +1,7 @@
 package keypick
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/suggest"
@@ -40,12 +41,18 @@ func Scan(space *keyspace.Space, isView bool, cursor uint64, count int, f func(k
 
 func scanView(space *keyspace.Space, cursor uint64, count int, f func(keyspace.Record) bool) (next uint64) {
 	next = cursor + max(uint64(max(count, 1))*hashes/uint64(max(space.Len(), 1)), hashes/viewCallsMax)
-	space.Prefix(nil, func(rec keyspace.Record) bool {
-		if hash := uint64(space.Hash(rec.Key())); hash >= cursor && hash < next {
-			f(rec)
-		}
-		return true
+	// The callback of Prefix escapes to the heap. The records are pulled so that f does not escape with that callback,
+	// which would make every SCAN allocate its state and its list of keys, also outside views.
+	pull, stop := iter.Pull(func(yield func(keyspace.Record) bool) {
+		space.Prefix(nil, func(rec keyspace.Record) bool {
+			hash := uint64(space.Hash(rec.Key()))
+			return hash < cursor || hash >= next || yield(rec)
+		})
 	})
+	defer stop()
+	for rec, ok := pull(); ok; rec, ok = pull() {
+		f(rec)
+	}
 	if next >= hashes {
 		return 0
 	}
