@@ -284,7 +284,13 @@ func (w *Writer) line(kind byte, s string) {
 }
 
 // Int appends an integer.
-func (w *Writer) Int(n int64) { w.buf = redcon.AppendInt(w.take(), n) }
+func (w *Writer) Int(n int64) {
+	if 0 <= n && n < 10 { // Most writes reply with 0 or 1.
+		w.buf = append(w.take(), ':', byte('0'+n), '\r', '\n')
+		return
+	}
+	w.buf = redcon.AppendInt(w.take(), n)
+}
 
 // Bool appends a truth value; 1 or 0 in RESP2.
 func (w *Writer) Bool(v bool) {

@@ -137,7 +137,9 @@ func (p *prefetched) note(key, arg2, arg3 []byte) bool {
 	if len(p.keys) == PrefetchMax {
 		return false
 	}
-	p.keys, p.args2, p.args3 = append(p.keys, key), append(p.args2, arg2), append(p.args3, arg3)
+	p.keys = append(p.keys, key) // Unlike a tuple assignment, a separate append stores only the new length.
+	p.args2 = append(p.args2, arg2)
+	p.args3 = append(p.args3, arg3)
 	return true
 }
 
