@@ -132,37 +132,28 @@ func (n *network) released() {
 // fast makes a slow path normal again, also for packets that are on their way.
 func (n *network) fast(from, to *proc) {
 	k := n.path(from, to)
-	k.slow, k.bytesPerS, k.segments = 0, 0, false
+	k.slow, k.segments = 0, false
+	n.setBandwidth(from, to, 0)
+}
+
+// setBandwidth gives a path a new limit of bandwidth, or no limit for 0. Queued packets arrive earlier if the path has
+// become faster, because the path would otherwise stay slower than the checkers assume.
+func (n *network) setBandwidth(from, to *proc, bytesPerS int64) {
+	k := n.path(from, to)
+	k.bytesPerS = bytesPerS
 	for _, s := range n.sockets {
 		if s.p != to || s.other.p != from {
 			continue
 		}
 		at := n.w.now + n.delay(from, to)
 		for i := range s.arriving {
-			s.arriving[i].at = min(s.arriving[i].at, at)
+			queued := &s.arriving[i]
+			if at += k.transmissionTime(len(queued.data)); at < queued.at {
+				queued.at = at
+				n.w.at(at, s.arrives)
+			}
 		}
 		s.other.lastAt = min(s.other.lastAt, at)
-		n.w.at(at, s.arrive)
-	}
-}
-
-// setBandwidth gives a path a new limit of bandwidth, or no limit for 0. If the path becomes wider, the packets that
-// are queued on it move at the new rate too. The path would otherwise stay narrower than the checkers assume.
-func (n *network) setBandwidth(from, to *proc, bytesPerS int64) {
-	k := n.path(from, to)
-	isWider := k.bytesPerS > 0 && (bytesPerS == 0 || bytesPerS > k.bytesPerS)
-	k.bytesPerS = bytesPerS
-	for _, s := range n.sockets {
-		if !isWider || s.p != to || s.other.p != from {
-			continue
-		}
-		at := n.w.now + n.delay(from, to)
-		for i := range s.arriving {
-			queued := &s.arriving[i]
-			at = min(queued.at, at+k.transmissionTime(len(queued.data)))
-			queued.at, s.other.lastAt = at, at
-			n.w.at(max(at, n.w.now), s.arrives)
-		}
 	}
 }
 
