@@ -111,3 +111,31 @@ func TestKilledScriptIsRolledBack(t *testing.T) {
 		t.Error("a script that was killed has changed the state")
 	}
 }
+
+// The first write of a script is refused for lack of memory. The script then becomes long, and is killed on one node
+// before its second write, and on another node after that write. ONCE must remember the call on both nodes.
+func TestOnceAgreesOnAKilledScriptWhoseFirstWriteWasRefused(t *testing.T) {
+	const script = `redis.pcall("SETRANGE", "big", 2^28, "x") for i = 1, 2e6 do end return redis.call("INCR", "n")`
+	for _, isKilledEarly := range []bool{true, false} {
+		n, verdict := newNode(t), Kill
+		n.e.OnLong(10_000, func(_ LongScript, ended bool) Verdict {
+			if !ended && !isKilledEarly {
+				return Undecided
+			}
+			return verdict
+		})
+		call := OnceArgs(append(args("ONCE "+n.newSession()+" 1"), evalOf(script)...), "default", 2)
+		send := func(b *BatchWriter) {
+			b.EndsSoon()
+			b.Command(0, call)
+		}
+		first := n.limited(testLimit, send)
+		if !strings.Contains(first, "Script killed") {
+			t.Fatalf("the first call replies %q", first)
+		}
+		verdict = Keep
+		if got := n.limited(testLimit, send); got != first {
+			t.Errorf("killed early: %v; the second call replies %q, want %q", isKilledEarly, got, first)
+		}
+	}
+}
