@@ -96,7 +96,7 @@ func changeAddresses(f *faults, r *rand.Rand) bool {
 // restartEach performs a rolling restart, and waits for each node to serve clients before it stops the next node. The
 // cluster must keep its quorum, even in in-memory mode.
 func restartEach(f *faults, r *rand.Rand) bool {
-	if f.changing > 0 || f.w.now-f.changedAt < time.Second {
+	if f.isChanging() {
 		return false
 	}
 	if f.w.mode == Memory && r.IntN(2) == 0 {

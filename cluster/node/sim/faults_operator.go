@@ -13,7 +13,7 @@ import (
 // recoverSurvivor permanently destroys all nodes except one survivor, whose log may be behind. An operator recovers
 // the survivor, and new nodes join it.
 func recoverSurvivor(f *faults, r *rand.Rand) bool {
-	if f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone || !f.w.settled() {
+	if f.isChanging() || f.w.now < f.alone || !f.w.settled() {
 		return false
 	}
 	all := f.others()

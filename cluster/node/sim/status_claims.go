@@ -69,7 +69,7 @@ func (w *world) isExplained(t health.Trouble) bool {
 // fault is skipped if a node that is down may have lost part of its log.
 func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	by := f.follower(r)
-	if !f.w.sessions || by == nil || f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone ||
+	if !f.w.sessions || by == nil || f.isChanging() || f.w.now < f.alone ||
 		slices.ContainsFunc(f.others(), func(p *proc) bool {
 			return p.disk.cut || p.disk.failSync || p.disk.quota || p.ambush != nil || p.node == nil && p.lacks()
 		}) {

@@ -1,11 +1,12 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"strings"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/sim/internal/linelog"
 )
 
 // trace keeps a hash of everything that has happened, and the last lines as text. Two runs
@@ -79,34 +80,6 @@ func (t *trace) tail() (out []string) {
 }
 
 // logger returns a node's logger, which adds lines but does not change the hash.
-func (t *trace) logger(node int) *slog.Logger { return slog.New(&logHandler{t: t, node: node}) }
-
-type logHandler struct {
-	t     *trace
-	node  int
-	attrs []slog.Attr
+func (t *trace) logger(node int) *slog.Logger {
+	return linelog.New(t.w.opt.Debug, func(text string) { t.keep(line{t.w.now, node, "log", "%s", []any{text}}) })
 }
-
-func (h *logHandler) Enabled(_ context.Context, l slog.Level) bool {
-	return l > slog.LevelDebug || h.t.w.opt.Debug
-}
-
-func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
-	var b strings.Builder
-	b.WriteString(r.Message)
-	for _, a := range h.attrs {
-		fmt.Fprintf(&b, " %s=%v", a.Key, a.Value)
-	}
-	r.Attrs(func(a slog.Attr) bool {
-		fmt.Fprintf(&b, " %s=%v", a.Key, a.Value)
-		return true
-	})
-	h.t.keep(line{h.t.w.now, h.node, "log", "%s", []any{b.String()}})
-	return nil
-}
-
-func (h *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &logHandler{h.t, h.node, append(append([]slog.Attr(nil), h.attrs...), attrs...)}
-}
-
-func (h *logHandler) WithGroup(string) slog.Handler { return h }
