@@ -164,7 +164,7 @@ func behind(v *view) []finding {
 // silent finds nodes that reply neither to the leader nor to the node that was asked.
 func silent(v *view) []finding {
 	nodes := slices.DeleteFunc(v.faulty(isSilent), v.isCutFromLeader)
-	if stuck, _ := v.observing(NoQuorum); len(stuck) > 0 {
+	if stuck, _ := v.observing(NoQuorum); len(stuck) > 0 || v.isUnheard() {
 		nodes = v.where(func(n *Node) bool { return slices.Contains(nodes, n) || n.State == Silent })
 	}
 	if len(nodes) == 0 {

@@ -94,14 +94,16 @@ func (s *serving) add(o Outage) {
 }
 
 // outages returns the failures of reads and writes that a node's clients experience. The result isUnsure is true if
-// the node reports no failure although too few voters of its shard are up.
+// the node reports no failure although too few voters of its shard are up, or although a whole shard has not replied
+// to the node.
 func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 	byShard := map[string]Outage{}
 	for i := range views {
 		v := &views[i]
 		o := n.observed(v)
 		if o.Reads == "" && o.Writes == "" {
-			isUnsure = isUnsure || v.lacksQuorum() && (v.shard == "" || v.shard == n.Fields["shard"])
+			isOwn := v.shard == "" || v.shard == n.Fields["shard"]
+			isUnsure = isUnsure || isOwn && v.lacksQuorum() || n.Asked && v.isUnheard()
 			continue
 		}
 		byShard[o.Shard] = o
@@ -117,6 +119,12 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		found = append(found, Outage{Nodes: []string{n.ID}, Reads: Unplaced, Writes: Unplaced, Seconds: -1})
 	}
 	return found, isUnsure
+}
+
+// isUnheard reports whether no node of the shard has replied to the node that was asked. A shard can still announce
+// that it serves while requests for it wait in the queue of a narrow link, as the request for the status has done.
+func (v *view) isUnheard() bool {
+	return !slices.ContainsFunc(v.nodes, func(n Node) bool { return n.State == Up })
 }
 
 // observed returns whether and why reads and writes for one shard fail at this node. Both causes are empty if nothing

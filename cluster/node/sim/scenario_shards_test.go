@@ -168,3 +168,23 @@ func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
 		}
 	})
 }
+
+// Requests for another shard wait behind a large write on a narrow link, while that shard's announcements still arrive.
+// The status must not claim that the shard is available, and its advice must lead to the link.
+func TestStatusDoesNotVouchForAShardBehindALongQueue(t *testing.T) {
+	w := newScenarioWorld(layout{mode: EverySec, nodes: 1, shards: true})
+	w.cfg.sendBuffer = 16 << 10
+	playIn(t, w, func(s scenario) {
+		sender := s.leader(1)
+		c := s.connect(sender)
+		c.expect(history.OK, "SELECT", "2")
+		s.faults.slowLinks(s.leader(otherShard), 0, 9<<10)
+		for range 60 {
+			c.send([]string{"SET", "key", strings.Repeat("x", 4<<10)})
+			s.runFor(10 * time.Millisecond) // Each write becomes a message of its own, which pings can overtake.
+		}
+		if s.audit(sender); s.stats.Audits.Failing != 1 || s.stats.Audits.Steps != 1 {
+			s.failf("the audit has the result %+v, want a failure that one step ends", s.stats.Audits)
+		}
+	})
+}

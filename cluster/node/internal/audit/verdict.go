@@ -36,7 +36,7 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 				continue
 			}
 			anyFails = anyFails || !a.isServed()
-			if o.isInconclusive(a) {
+			if o.isInconclusive(a) || slices.Contains(s.report.Unknown, member.ID) && hasSilentShard(s.members) {
 				continue
 			}
 			if err := checkAccess(&s.report, member, a); err != nil {
@@ -51,6 +51,16 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 		return fmt.Errorf("the level is %v although every node serves", s.report.Level)
 	}
 	return nil
+}
+
+// hasSilentShard reports whether some shard has connected nodes, none of which has replied in time. Requests for that
+// shard may then succeed or time out, so the status is right to say that it does not know.
+func hasSilentShard(members []health.Node) bool {
+	return slices.ContainsFunc(members, func(silent health.Node) bool {
+		return silent.State == health.Silent && !slices.ContainsFunc(members, func(n health.Node) bool {
+			return n.State == health.Up && n.Fields["shard"] == silent.Fields["shard"]
+		})
+	})
 }
 
 // checkAccess checks that the status report r correctly says whether GET and SET work for one shard at one member.
