@@ -267,3 +267,26 @@ func TestNodeWithoutALeaderReportsItsStalledDisk(t *testing.T) {
 		s.audit(other)
 	})
 }
+
+// An outage ends the wait of a command that sets up the connection. The requests behind that command depend on it, so
+// they must neither run nor get replies.
+func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		_, isolated, _ := s.voters(1)
+		s.connect(isolated).expect(history.OK, "CLIENT", "PAUSE", "60000", "ALL")
+		setups := [][]string{{"CLIENT", "REPLY", "SKIP"}, {"SELECT", "1"}, {"MULTI"}}
+		var clients []*scriptedClient
+		for _, setup := range setups {
+			c := s.connect(isolated)
+			c.send(setup)
+			c.send([]string{"SET", "key", "value"})
+			clients = append(clients, c)
+		}
+		s.cutOff(isolated)
+		for i, c := range clients {
+			if s.until("the connection closes", healLimit, func() bool { return c.sock == nil }); len(c.replies) != 1 {
+				s.failf("%q and SET get %q, want only the end of the connection", setups[i], c.replies)
+			}
+		}
+	})
+}
