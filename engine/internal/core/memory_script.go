@@ -28,8 +28,8 @@ func (h *scriptHost) skipsWrite(written []byte) bool {
 	if p.need.EndCommand(written); p.need.Exceeds(e.entry.limit.Bytes, p.taken()) || !h.hadWritten && !p.plan(0) {
 		return false
 	}
-	if h.saved == nil {
-		h.saved = e.save()
+	if h.saved == nil { // The skipped write has had no effect, so only earlier writes precede this savepoint.
+		h.saved, h.wroteBefore = e.save(), h.hadWritten
 	}
 	if m := h.caller.machine(); h.trialEnd == 0 {
 		h.trialEnd, m.reply.Reply = m.vm.Steps()+trialStepsMax, Discard
