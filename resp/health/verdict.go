@@ -163,7 +163,7 @@ func (s *serving) detail() string {
 		}
 	}
 	unknown(s.older, "versions before 0.5 do not report it")
-	unknown(s.unsure, "too few voters are reachable, and no request has failed yet")
+	unknown(s.unsure, "too few voters reply, and no failure has been observed yet")
 	unknown(s.silent, "no reply arrived in time")
 	return strings.Join(sentences, " ")
 }

@@ -182,7 +182,7 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 		report.IsPassing = strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ") || isHangup(err)
 		return report, nil
 	}
-	if report = health.Judge(nodes); len(report.Outages) > 0 && report.Level != health.Failure {
+	if report = health.Judge(nodes); len(report.Outages)+len(report.Unknown) > 0 && report.Level != health.Failure {
 		a.markAsked(ctx, nodes)
 		report = health.Judge(nodes)
 	}
@@ -191,7 +191,7 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 }
 
 // markAsked sets Node.Asked on the node that answered the status request. The mark affects the report only while some
-// node is starting or stopping.
+// node is starting, stopping or silent.
 func (a asker) markAsked(ctx context.Context, nodes []health.Node) {
 	i := slices.IndexFunc(nodes, func(n health.Node) bool { return n.Address == a.node.Addr })
 	if i < 0 {

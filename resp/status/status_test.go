@@ -200,3 +200,20 @@ func TestStoppingNodeFailsOnlyWhereItIsAsked(t *testing.T) {
 		}
 	}
 }
+
+// The asked node has heard that the other shard serves, but no node of that shard has answered the status request.
+func TestSilentShardLeavesTheVerdictOpen(t *testing.T) {
+	a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+		if command == "INFO raft" {
+			return "+raft_node_id:aa\r\n"
+		}
+		return members(serves+"id aa address 10.0.0.1:6379 number 1 shard 1 state up voter 1 role leader "+
+			"serving_shard_2 reads=ok,writes=ok "+durable,
+			"id bb address 10.0.0.2:6379 number 2 shard 2 state silent voter 1 role leader")
+	})}}
+	var out strings.Builder
+	code := a.show(t.Context(), terminal{Writer: &out})
+	if code != exitWarning || !strings.Contains(out.String(), "It is not known whether reads and writes") {
+		t.Errorf("exit code %d, want %d and no verdict: %s", code, exitWarning, &out)
+	}
+}

@@ -24,6 +24,7 @@ func indexOf(nodes []Node, asked int, member *health.Node) int {
 // that it lists as up (invariant A2).
 func checkVerdict(o outcomes, asked int, s statement) error {
 	anyFails, isCovered := false, false
+	hasSilentShard := slices.ContainsFunc(o.all, func(a access) bool { return isSilentShard(s.members, a.shard) })
 	for i := range s.members {
 		member := &s.members[i]
 		node := indexOf(o.nodes, asked, member)
@@ -36,7 +37,9 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 				continue
 			}
 			anyFails = anyFails || !a.isServed()
-			if o.isInconclusive(a) || slices.Contains(s.report.Unknown, member.ID) && hasSilentShard(s.members) {
+			// The asked node may withhold its verdict because of a silent shard, but must report any other failure.
+			isUnknown := member.Asked && slices.Contains(s.report.Unknown, member.ID) && hasSilentShard
+			if o.isInconclusive(a) || isUnknown && (a.isServed() || isSilentShard(s.members, a.shard)) {
 				continue
 			}
 			if err := checkAccess(&s.report, member, a); err != nil {
@@ -53,14 +56,19 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 	return nil
 }
 
-// hasSilentShard reports whether some shard has connected nodes, none of which has replied in time. Requests for that
-// shard may then succeed or time out, so the status is right to say that it does not know.
-func hasSilentShard(members []health.Node) bool {
-	return slices.ContainsFunc(members, func(silent health.Node) bool {
-		return silent.State == health.Silent && !slices.ContainsFunc(members, func(n health.Node) bool {
-			return n.State == health.Up && n.Fields["shard"] == silent.Fields["shard"]
-		})
-	})
+// isSilentShard reports whether a shard has connected nodes, none of which has replied in time. Requests for that shard
+// may then succeed or time out, so the status is right to say that it does not know.
+func isSilentShard(members []health.Node, shard int) (isSilent bool) {
+	for _, n := range members {
+		if n.Int("shard") != int64(shard) {
+			continue
+		}
+		if n.State == health.Up {
+			return false
+		}
+		isSilent = isSilent || n.State == health.Silent
+	}
+	return isSilent
 }
 
 // checkAccess checks that the status report r correctly says whether GET and SET work for one shard at one member.
