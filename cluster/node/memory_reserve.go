@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/laurocaetano/foxtail/cluster"
@@ -14,14 +15,20 @@ const (
 	reserveShare = 10 // the reserve includes 1/reserveShare of maxmemory
 	reserveBytes = 32 << 20
 
-	// unlimitedReserve is the reserve in bytes if maxmemory is not set. Half the data size is used if that is larger.
+	// unlimitedReserve is the reserve in bytes if there is no limit. Half the data size is used if that is larger.
 	unlimitedReserve = 512 << 20
 )
 
+// dataLimit returns maxmemory or, if that is not set, the limit that the server has derived from the memory limits of
+// the nodes' containers. It returns 0 if there is no limit.
+func (m *machine) dataLimit() int64 {
+	return cmp.Or(m.core.cfg.Int("maxmemory"), int64(m.core.server.MemoryLimit().Bytes))
+}
+
 // memoryBudget implements cluster.Config.Spare by computing how much memory the node may use in addition to its data.
-// The budget depends on maxmemory and on the size of the data.
+// The budget depends on the memory limit and on the size of the data.
 func (m *machine) memoryBudget() cluster.MemoryBudget {
-	limit, used := m.core.cfg.Int("maxmemory"), int64(m.engine.MemoryUsed())
+	limit, used := m.dataLimit(), int64(m.engine.MemoryUsed())
 	if limit <= 0 {
 		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2), Unlimited: true}
 	}
@@ -32,9 +39,15 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 // HasRoomFor reports whether maxmemory leaves room for the state in a snapshot beside the present state. A snapshot
 // does not say how much memory its state takes. The estimate is twice the size of the file, or the size of the present
 // state if that is larger, because small keys and search indexes take far more memory than their encoding.
+//
+// Without a limit, the room is unknown. An in-memory node then assumes that it has room, because its state may be the
+// last copy. A durable node loses nothing by releasing its state, and so does not risk running out of memory.
 func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 	spare, needed := m.memoryBudget(), max(2*snapshotBytes, int64(m.engine.MemoryUsed()))
-	return spare.Unlimited || needed <= spare.Free+spare.Reserve/2 // the log has the other half
+	if spare.Unlimited {
+		return !m.core.cfg.Bool("appendonly")
+	}
+	return needed <= spare.Free+spare.Reserve/2 // the log has the other half
 }
 
 // frozenState is a copy-on-write snapshot of the engine that can estimate how much extra memory it retains. It
@@ -80,9 +93,9 @@ func (s *frozenState) Size() int64 { return int64(s.size) }
 
 // Retained implements cluster.Measured: it estimates the bytes that only this snapshot keeps alive. The engine cannot
 // tell how much of a large collection was copied on write, so that part is estimated from the growth of the heap.
-// Without maxmemory, there is no limit to enforce, and the result is 0.
+// The result is 0 if there is no memory limit to enforce.
 func (s *frozenState) Retained() int64 {
-	if s.machine.core.cfg.Int("maxmemory") <= 0 {
+	if s.machine.dataLimit() <= 0 {
 		return 0
 	}
 	e := s.machine.engine

@@ -2,9 +2,9 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 func TestRoomForTwoStates(t *testing.T) {
@@ -15,21 +15,24 @@ func TestRoomForTwoStates(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		maxmemory string
-		snapshot  int64
-		want      bool
+		appendonly, maxmemory string
+		container, snapshot   int64
+		want                  bool
 	}{
-		{"0", 1 << 40, true},
-		{"100mb", 40e6, true},
-		{"100mb", 90e6, false},
-		{"42mb", 40e6, false},
-		{"42mb", 9e6, false}, // the same data may have a compact encoding
+		{"no", "0", 0, 1 << 40, true},
+		{"yes", "0", 0, 40e6, false},
+		{"yes", "100mb", 0, 40e6, true},
+		{"no", "100mb", 0, 90e6, false},
+		{"no", "42mb", 0, 40e6, false},
+		{"no", "42mb", 0, 9e6, false},       // the same data may have a compact encoding
+		{"yes", "0", 253 << 20, 40e6, true}, // the container limits the data to 100 MiB
+		{"no", "0", 253 << 20, 90e6, false},
 	} {
-		cfg, err := config.Load([]string{"--maxmemory", test.maxmemory}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if m := (&machine{core: &Core{cfg: cfg}, engine: e}); m.HasRoomFor(test.snapshot) != test.want {
+		l := newLoneIn(t, test.container, "--appendonly", test.appendonly, "--maxmemory", test.maxmemory)
+		l.until("the server knows its container", 2*time.Second, func() bool {
+			return test.container == 0 || l.server.MemoryLimit().Bytes > 0
+		})
+		if m := (&machine{core: l.Core, engine: e}); m.HasRoomFor(test.snapshot) != test.want {
 			t.Errorf("wrong result for %+v", test)
 		}
 	}

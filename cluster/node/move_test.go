@@ -18,8 +18,11 @@ type lone struct {
 	now cluster.Instant
 }
 
-func newLone(t *testing.T) *lone {
-	conf, err := config.Load(nil, nil)
+func newLone(t *testing.T) *lone { return newLoneIn(t, 0) }
+
+// newLoneIn starts the node with the given flags, in a container of so many bytes, or without a container for 0.
+func newLoneIn(t *testing.T, container int64, flags ...string) *lone {
+	conf, err := config.Load(flags, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,6 +37,7 @@ func newLone(t *testing.T) *lone {
 		InMemory: true, Groups: 1, Announce: cluster.Addr{Host: "n1", Port: 1, BusPort: 2}, Rand: rand.New(rand.NewPCG(1, 2)),
 		Background: func(work, done func()) { work(); done() }, Dial: func(string, func(cluster.Socket, error) *cluster.Link) {},
 	}
+	cfg.Memory = container
 	l.Connect(&cfg)
 	n, err := cluster.Open(cfg)
 	if err != nil {
