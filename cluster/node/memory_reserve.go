@@ -36,7 +36,7 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 	return cluster.MemoryBudget{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}
 }
 
-// HasRoomFor reports whether maxmemory leaves room for the state in a snapshot beside the present state. A snapshot
+// HasRoomFor reports whether dataLimit leaves room for the state in a snapshot beside the present state. A snapshot
 // does not say how much memory its state takes. The estimate is twice the size of the file, or the size of the present
 // state if that is larger, because small keys and search indexes take far more memory than their encoding.
 //
