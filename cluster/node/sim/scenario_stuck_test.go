@@ -290,3 +290,24 @@ func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
 		}
 	})
 }
+
+// A voter loses its disk while the other nodes are frozen. Their last state still says that a node may fail, but they
+// could not give that state as a reply, so the simulator must not act on it.
+func TestFrozenNodesMakeNoClaimAboutALostDisk(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		s.runFor(2 * time.Second) // The formation of the cluster no longer counts as a change of members.
+		leader, lost, other := s.voters(1)
+		leader.pause(0)
+		other.pause(0)
+		lost.wipe()
+		s.runFor(lookEvery)
+		if says, _ := s.judge(leader); says.MayFail != 1 {
+			s.failf("the leader has noticed the loss: nothing was tested")
+		}
+		for i := range 10 {
+			if killNodeThatMayFail(s.faults, s.rng("claim", i)) {
+				s.failf("a second voter was killed")
+			}
+		}
+	})
+}

@@ -76,7 +76,13 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 		return false
 	}
 	says, nodes := f.w.judge(by)
-	if says.MayFail < 1 {
+	// Unlike the real command, judge neither needs a running event loop nor waits for a silent node. The asked node may
+	// therefore not have noticed yet that a silent member has lost its disk, which ending the faults cannot undo.
+	isGoneUnnoticed := func(n health.Node) bool {
+		return n.State == health.Silent &&
+			!slices.ContainsFunc(f.others(), func(p *proc) bool { return p.stats.NodeID == n.ID })
+	}
+	if says.MayFail < 1 || slices.ContainsFunc(nodes, isGoneUnnoticed) {
 		return false
 	}
 	up := slices.DeleteFunc(f.others(), func(p *proc) bool {
