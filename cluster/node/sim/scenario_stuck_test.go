@@ -311,3 +311,24 @@ func TestFrozenNodesMakeNoClaimAboutALostDisk(t *testing.T) {
 		}
 	})
 }
+
+// A single node is frozen, and both its disk and its memory are full. Each of the three causes takes one step.
+func TestAdviceEndsThreeFaultsOfOneNode(t *testing.T) {
+	w := newScenarioWorld(layout{mode: Always, nodes: 1})
+	w.evicts = true
+	playIn(t, w, func(s scenario) {
+		p := s.leader(1)
+		c := s.connect(p)
+		c.expect(history.OK, "CONFIG", "SET", "maxmemory", "1")
+		s.faults.fill(p, 0, 0)
+		for i := 0; !strings.HasPrefix(c.do("DEL", probeValue), "-NOSPACE"); i++ {
+			if i > 1000 {
+				s.failf("the disk does not fill")
+			}
+		}
+		p.pause(0)
+		if s.audit(p); s.stats.Audits.Steps != 3 {
+			s.failf("the audit has carried out %d steps, want 3", s.stats.Audits.Steps)
+		}
+	})
+}

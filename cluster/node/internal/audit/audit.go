@@ -87,6 +87,8 @@ func (a *auditor) observe() (seen observation, err error) {
 // (invariant A3). Later recommendations are ignored, so if the first one changes nothing, service must return without
 // help.
 func (a *auditor) followAdvice(seen observation) (err error) {
+	// Each node can have two faults. In addition, the clients may have set a maxmemory that the data has reached.
+	stepsMax := 2*len(seen.nodes) + 1
 	for changedAt := a.Now(); ; {
 		advice := a.chooseAdvice(seen)
 		changed := false
@@ -96,7 +98,7 @@ func (a *auditor) followAdvice(seen observation) (err error) {
 			}
 		}
 		switch {
-		case changed && len(a.result.Steps) <= 2*len(seen.nodes):
+		case changed && len(a.result.Steps) <= stepsMax:
 			changedAt = a.Now()
 		case seen.isServed():
 			return nil
