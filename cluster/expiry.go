@@ -13,8 +13,9 @@ func (g *group) proposeDeadline() {
 		return
 	}
 	if w := &g.n.writer; w.refusesWrites(g) {
-		// A node without peers keeps the last bytes of the log's reserve for entries that decide the outcome of an open
-		// entry (writer.refuses). Without those entries, no read could run.
+		// On a full disk, expiry entries use the log's reserved space, so they are proposed less often, and not at all
+		// once that space is used up. A node without peers also saves the end of that space (writer.refuses) for the
+		// entry that commits or aborts a long script, because all reads wait until that entry is logged.
 		if w.isExhausted || g.n.proc.now.Mono < g.deadlineAfter {
 			return
 		}

@@ -28,7 +28,8 @@ type tally [outcomes]int
 
 func (t tally) rows() int { return t[rowUnknown] + t[rowPassed] + t[rowDropped] }
 
-// census counts the outcomes of the rows of one scan, and samples a band of those rows.
+// census counts, during one scan, how many rows a FILTER passes and how many it drops. It also keeps a sample of the
+// rows in the band, which is the range of the sort order in which the last row within the limit is expected.
 type census struct {
 	// The band has the rows that sort after low, up to and including high. A nil bound leaves that side open.
 	low, high *Row

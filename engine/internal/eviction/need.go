@@ -67,8 +67,10 @@ func (n *Need) EndCommand(written []byte) {
 	n.BeginCommand()
 }
 
-// Deletes notes that the operation is about to delete keys, so that later commands can reuse the room of the refused
-// commands that wrote those keys. taken is the memory that the operation has taken so far.
+// Deletes records that the operation is about to delete keys. If earlier writes to these keys were skipped for lack of
+// memory, their sizes no longer add to the need of later commands, because the deletion would have freed that memory.
+// The peak need up to this point is kept. The argument taken is the number of bytes that the operation has allocated so
+// far.
 func (n *Need) Deletes(keys [][]byte, taken int) {
 	n.peak = n.total(taken)
 	for _, name := range keys {

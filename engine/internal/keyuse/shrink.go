@@ -5,8 +5,10 @@ const (
 	// keys never makes the table grow and shrink in turn.
 	bucketsPerKeyMax = 6
 	mergeStep        = 1 << 14 // buckets
-	// shrunkBitsMin is the size (20 MiB) that isAllowed accepts under any limit. A much smaller table would have the
-	// counter of some deleted hot key in every bucket, and all new keys would inherit those counters.
+	// The table never shrinks below 2^shrunkBitsMin buckets (20 MiB), a size that isAllowed accepts under any memory
+	// limit. Shrinking merges buckets and keeps their highest LFU counter, even if that counter belongs to a deleted
+	// key. In a much smaller table, nearly every bucket would get a high counter, so new keys would appear to be used
+	// often.
 	shrunkBitsMin = 22
 )
 
