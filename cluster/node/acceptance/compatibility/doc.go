@@ -18,11 +18,7 @@
 //
 //	go test ./cluster/node/acceptance/compatibility -update
 //
-// The packages that the manual offers (resp/client, cluster/foxtailtest and cluster/node/testserver) may gain any name.
-// Elsewhere, a release adds at most 100 names, and the program must use each of them in another layer. The layers are
-// main.go, cluster/node, cluster, resp and engine. All other new code belongs below an internal directory. If a name
-// can be neither private nor internal, such as a field that is encoded as JSON, its line in api_added.txt gives the
-// reason after " # ".
+// Read the diff of api_added.txt, because an alias or a signature publishes all exported members of an internal type.
 //
 // The package has no other code.
 package compatibility

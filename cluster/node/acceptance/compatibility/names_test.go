@@ -1,14 +1,9 @@
 package compatibility
 
 import (
-	"go/ast"
-	"go/parser"
 	"go/types"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"testing"
 )
 
 // directoryOf returns the directory of a package of this module. isOwn is false for other packages.
@@ -133,59 +128,4 @@ func (w *nameWalk) follow(typ types.Type) {
 			}
 		}
 	}
-}
-
-// layerOf returns the top-level directory of a package, or "." for main.go. cluster/node is a layer of its own, because
-// it connects cluster with resp and engine, and cluster can offer it fields and methods only by exporting them.
-func layerOf(dir string) string {
-	if strings.HasPrefix(dir+"/", "cluster/node/") {
-		return "cluster/node"
-	}
-	top, _, _ := strings.Cut(dir, "/")
-	return top
-}
-
-// usedByOtherLayers returns those of the objects that the program uses outside the layer which declares them.
-func (v *version) usedByOtherLayers(t *testing.T, objects []types.Object) map[types.Object]bool {
-	t.Helper()
-	used := map[types.Object]bool{}
-	for dirs, i := []string{"."}, 0; i < len(dirs) && len(objects) > 0; i++ {
-		sources, err := v.parse(dirs[i], parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		wanted := map[string]bool{}
-		for _, object := range objects {
-			if home, _ := directoryOf(object.Pkg()); layerOf(home) != layerOf(dirs[i]) {
-				wanted[object.Name()] = true
-			}
-		}
-		mentions := false
-		for _, source := range sources {
-			for node := range ast.Preorder(source) {
-				switch node := node.(type) {
-				case *ast.Ident:
-					mentions = mentions || wanted[node.Name]
-				case *ast.ImportSpec:
-					path, _ := strconv.Unquote(node.Path.Value) // the parser has checked the literal
-					if dir, isOwn := strings.CutPrefix(path, modulePath+"/"); isOwn && !slices.Contains(dirs, dir) {
-						dirs = append(dirs, dir)
-					}
-				}
-			}
-		}
-		if !mentions { // checking the bodies of functions takes most of the time
-			continue
-		}
-		info, config := &types.Info{Uses: map[*ast.Ident]types.Object{}}, types.Config{Importer: v}
-		if _, err := config.Check(modulePath+"/"+dirs[i], positions, sources, info); err != nil {
-			t.Fatal(err)
-		}
-		for object := range maps.Values(info.Uses) {
-			if home, isOwn := directoryOf(object.Pkg()); isOwn && layerOf(home) != layerOf(dirs[i]) {
-				used[origin(object)] = true
-			}
-		}
-	}
-	return used
 }

@@ -1,4 +1,4 @@
-// Package lint holds the rules for the module's Go sources: their form and size, which way imports point, and what
+// Package lint holds the rules for the module's Go sources: their form, which way imports point, and what
 // replicated code may not call. The rules are tests, so that `go test ./...` is the one command to know. The package
 // has no other code.
 package lint

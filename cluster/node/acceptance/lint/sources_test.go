@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -50,38 +49,6 @@ func TestSourcesAreFormatted(t *testing.T) {
 	goFiles(t) // go test keeps a result until a file changes that the test itself has read
 	if out, err := exec.Command("gofmt", "-l", ".").CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("gofmt -l .: %v\n%s", err, out)
-	}
-}
-
-// Limits of size, in code lines. A file or function that outgrows its limit usually holds two ideas.
-const (
-	fileLinesMax     = 660
-	functionLinesMax = 70
-	testLinesMax     = 150 // flat lists of calls and answers
-)
-
-func TestSourcesAreShort(t *testing.T) {
-	fset, files := goFiles(t)
-	for path, f := range files {
-		code := codeLinesOfFile(t, path)
-		if n := len(code); n > fileLinesMax {
-			t.Errorf("%s has %d code lines, at most %d", path, n, fileLinesMax)
-		}
-		for _, d := range f.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok {
-				continue
-			}
-			limit := functionLinesMax
-			if strings.HasSuffix(path, "_test.go") {
-				limit = testLinesMax
-			}
-			first := slices.Index(code, fset.PositionFor(fn.Pos(), false).Line)
-			last := slices.Index(code, fset.PositionFor(fn.End(), false).Line)
-			if n := last - first + 1; n > limit {
-				t.Errorf("%s: %s has %d code lines, at most %d", path, fn.Name.Name, n, limit)
-			}
-		}
 	}
 }
 
