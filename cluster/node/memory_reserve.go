@@ -54,10 +54,10 @@ func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 // implements cluster.Measured.
 type frozenState struct {
 	*engine.Snapshot
-	machine    *machine
-	used, heap int // Engine.MemoryUsed and the live heap when the state was frozen
-	size       int // the estimated number of bytes that will be written
-	retained   int // the last result of Retained
+	machine  *machine
+	overhead int // the result of heapOverhead when the state was frozen
+	size     int // the estimated number of bytes that will be written
+	retained int // the last result of Retained
 }
 
 // Snapshot implements cluster.StateMachine by returning a point-in-time view of the engine's state.
@@ -65,9 +65,12 @@ func (m *machine) Snapshot() (cluster.Snapshot, error) { return m.Checkpoint(), 
 
 // Checkpoint returns a copy-on-write snapshot of the state. It must be called between two entries.
 func (m *machine) Checkpoint() cluster.Measured {
-	used := m.engine.MemoryUsed()
-	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used, 0}
+	return &frozenState{m.engine.Snapshot(), m, m.heapOverhead(), m.engine.MemoryUsed(), 0}
 }
+
+// heapOverhead returns the live heap beyond the data, or 0 if the heap is not measured. A heap below the data was
+// measured before the data grew, and a snapshot must not be blamed when the next collection catches up.
+func (m *machine) heapOverhead() int { return max(collector.Live()-m.engine.MemoryUsed(), 0) }
 
 // KeepView implements resp.ViewKeeper by registering an open engine snapshot with the node, which calls giveUp if the
 // snapshot must be abandoned. The caller reports its progress by writing to progress, and calls end when it has
@@ -77,7 +80,7 @@ func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (pr
 		return io.Discard, func() {}
 	}
 	m := r.machine
-	frozen := &frozenState{state, m, m.engine.MemoryUsed(), collector.Live(), passes * state.Bytes(), 0}
+	frozen := &frozenState{state, m, m.heapOverhead(), passes * state.Bytes(), 0}
 	return r.node.Serving().KeepView(frozen, giveUp)
 }
 
@@ -98,12 +101,8 @@ func (s *frozenState) Retained() int64 {
 	if s.machine.dataLimit() <= 0 {
 		return 0
 	}
-	e := s.machine.engine
-	r := e.Retained(s.Snapshot)
-	unexplained := collector.Live() - s.heap - (e.MemoryUsed() - s.used) - r.Certain
-	if s.heap == 0 { // the heap is not measured
-		unexplained = 0
-	}
+	r := s.machine.engine.Retained(s.Snapshot)
+	unexplained := s.machine.heapOverhead() - s.overhead - r.Certain
 	s.retained = r.Certain + min(r.Possible, max(unexplained, 0))
 	return int64(s.retained)
 }

@@ -37,7 +37,9 @@ type Memory struct {
 	IsHeapFull bool
 }
 
-func (m *Memory) unexplained() int { return m.Heap - m.Data - m.Replies }
+// unexplained returns the heap beyond the data and the replies. A smaller heap was measured before the data grew, and
+// a view must not be blamed when the next collection catches up.
+func (m *Memory) unexplained() int { return max(m.Heap-m.Data-m.Replies, 0) }
 
 // Budget knows the holders of views.
 type Budget struct {
