@@ -112,6 +112,24 @@ func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 	}
 }
 
+func TestReturningNodeCancelsCallsBeforeItsOthersAreServed(t *testing.T) {
+	for level, replies := range map[int][2]string{6: {pop("q", "a"), ""}, 7: {"*-1 ", pop("q", "a")}} {
+		c := newCrowd(t)
+		c.batch.SetLevel(level)
+		departed := c.block(1, "BLPOP q 0")
+		c.batch.SetLevel(level)
+		waiting := c.block(1, "BLPOP q 0")
+		c.batch.SetLevel(level)
+		c.batch.Absent(1)
+		c.do(2, "RPUSH q a")
+		c.batch.SetLevel(level)
+		c.batch.Unblock(departed, UnblockTimeout)
+		c.apply(1)
+		c.answered(departed, replies[0])
+		c.answered(waiting, replies[1])
+	}
+}
+
 func TestNewTermKeepsBlockedCallsOfLiveNodes(t *testing.T) {
 	c := newCrowd(t)
 	a, b, lost := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0"), c.block(3, "BLPOP q 0")
@@ -409,6 +427,7 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 	case 8:
 		if len(m.calls) > 0 {
 			id := m.calls[r.IntN(len(m.calls))].id
+			c.apply(origin) // The model has already served the calls of a returning origin.
 			c.batch.Unblock(id, UnblockError)
 			c.apply(origin)
 			m.end(func(k *modelCall) bool { return k.id == id }, "-"+string(errUnblocked)+" ")
