@@ -111,6 +111,7 @@ type socket interface {
 	write(p []byte) (int, error)
 	want(read, on bool)
 	cork(on bool)
+	hasPeerClosed() bool
 	closeWrite() error
 	close() error
 	remoteAddr() string
