@@ -22,8 +22,11 @@ func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 	h.srv.SetLoading(true)
 	h.turn()
 	early := h.dial()
-	for _, line := range []string{"CONFIG SET timeout 1", "SHUTDOWN", "ACL LIST", "GET a", "AUTH alice pw", "AUTH default x", "AUTH secret", "HELLO 2 AUTH alice pw"} {
+	for _, line := range []string{"CONFIG SET timeout 1", "SHUTDOWN", "ACL LIST", "GET a"} {
 		early.expect("-"+string(errLoading)+"\r\n", strings.Fields(line)...)
+	}
+	for _, line := range []string{"AUTH alice pw", "AUTH default x", "AUTH secret", "HELLO 2 AUTH alice pw"} {
+		h.dial().expect("-"+string(errLoading)+"\r\n", strings.Fields(line)...)
 	}
 	h.rep.eng = known
 	h.srv.SetLoading(false)

@@ -17,6 +17,9 @@ import (
 // authorize checks that the session is authenticated and that its user may make the request. It returns the zero
 // decision if the request may proceed, and otherwise a decision to hold, refuse or drop the request.
 func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
+	if c.refusedSetup != nil && !c.passesRefusedSetup(cmd) {
+		return refuse(c.refusedSetup.reply)
+	}
 	isOpen := c.isOpen(cmd)
 	// Clients ask a Sentinel for the master during an election, so only a login waits there.
 	mayLogIn := cmd.row.Flags&engine.NoAuth != 0 && (c.mode != Sentinel || cmd.sentinel != forAll || len(args) > 2)
@@ -147,7 +150,7 @@ func (a *access) unprovenError(c *Conn) engine.Error {
 	case a.gate.Has(flow.Overdue):
 		return a.serving.busy.err()
 	}
-	return c.mode.translate(errMasterDown)
+	return c.translate(errMasterDown)
 }
 
 // refresh updates a session's permissions from the node's current users. A session whose login is not yet confirmed

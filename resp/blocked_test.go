@@ -247,7 +247,7 @@ func TestLeaderProposesLivenessDoubtOnce(t *testing.T) {
 
 // A snapshot may come in place of the entry that ended a call.
 func TestBlockedCallEndsWhenSnapshotSkipsItsReply(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t, "--close-clients-when-unavailable", "no")
 	a, b := h.dial(), h.dial()
 	a.block("BLPOP", "q", "0")
 	h.rep.eng = engine.New(engine.DefaultOptions())

@@ -9,7 +9,7 @@ import (
 )
 
 var _ = sessionCommand("client|tracking", -3, anytime|engine.NoScript|engine.CatConnection|duringPause,
-	cmdClientTracking).lasting()
+	cmdClientTracking).lasting().settingUp()
 
 func cmdClientTracking(c *Conn, args [][]byte, r engine.Reply) {
 	m, e := parseTracking(c, args[3:])
@@ -104,7 +104,7 @@ func parseTracking(c *Conn, args [][]byte) (m tracking.Mode, e engine.Error) {
 	return m, ""
 }
 
-var _ = sessionCommand("client|caching", 3, ofOwnSession, cmdClientCaching)
+var _ = sessionCommand("client|caching", 3, ofOwnSession, cmdClientCaching).settingUp()
 
 func cmdClientCaching(c *Conn, args [][]byte, r engine.Reply) {
 	m := c.track

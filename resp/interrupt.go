@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/clearance"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
@@ -166,18 +165,12 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 
 // endHeld drops or refuses, because of event e, a request that is waiting to start. A partly received request cannot
 // be answered, so its connection is closed.
-//
-// Clients pipeline commands such as SELECT, MULTI and CLIENT REPLY without checking their replies, because these
-// commands work even without a quorum. After a refusal, the requests behind them would run in the wrong database or
-// outside their transaction. An event that ends the connection therefore drops such a command, and all later requests.
-// Inside MULTI a refusal is safe, because the refusal aborts the transaction.
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	cmd, ending := r.Op.cmd, r.Wait().On(e)
-	mayRefuse := cmd != nil && (cmd.clearance.Unconfirmed != clearance.Anybody || c.multi != nil || !e.Lasts())
-	if c.release(); ending == flow.Drop || !mayRefuse {
+	if args := c.release(); ending == flow.Drop || cmd == nil {
 		c.life.Advance(flow.Closing)
 	} else {
-		c.reject(cmd, c.mode.translate(x.errorOf(e)))
+		c.refuse(cmd, args, c.translate(x.errorOf(e)))
 	}
 }
 

@@ -120,7 +120,7 @@ func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
 	if a.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(cr.user)))); isCurrent {
 		return errWrongPass
 	}
-	return errUnprovenPassword
+	return c.translate(errUnprovenPassword)
 }
 
 // errUnprovenPassword replaces errWrongPass at a node that may have missed the password. Clients treat WRONGPASS as

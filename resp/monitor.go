@@ -21,7 +21,7 @@ type monitors struct {
 	line  []byte // line is a reusable buffer for formatting one command.
 }
 
-var _ = sessionCommand("monitor", 1, admin, cmdMonitor).lasting()
+var _ = sessionCommand("monitor", 1, admin, cmdMonitor).lasting().settingUp()
 
 func cmdMonitor(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.inExec {

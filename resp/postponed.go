@@ -67,9 +67,11 @@ func (w *writes) mustEndMarking(q *queue) bool {
 	return q.markedSince != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.markedSince+markedEntriesMax
 }
 
-// endsAtFront reports whether the oldest request in q is a write that will never run, because its client left while
-// the write waited for eviction. REQUIRES: q is not empty.
-func (q *queue) endsAtFront() bool { return q.isDropped && q.Front().Wait() == flow.Eviction }
+// endsAtFront reports whether the connection closes without a reply to the oldest request in q: the client left while
+// that write waited for eviction, or the close takes the place of an error. REQUIRES: q is not empty.
+func (q *queue) endsAtFront() bool {
+	return q.isDropped && q.Front().Wait() == flow.Eviction || q.Front().Op.endsConn
+}
 
 // postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
 // node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.

@@ -19,14 +19,14 @@ func (s *Server) Ready() error {
 
 // pingError returns the error reply for PING while the node is unavailable, and "" otherwise.
 func (v *serving) pingError() engine.Error {
-	switch why := v.unavailable(); why {
-	case cause.None:
+	switch why := v.unavailable(); {
+	case why == cause.None:
 		return ""
-	case cause.Loading:
+	case why == cause.Loading || v.isCatchingUp():
 		return errLoading
-	case cause.NoLeader:
+	case why == cause.NoLeader:
 		return errMasterDown
-	case cause.DiskFull:
+	case why == cause.DiskFull:
 		return "NOSPACE the disk of this node is full: use another node"
 	default:
 		return engine.Error("MASTERDOWN Link with MASTER is down: " + why.Text())
@@ -54,6 +54,16 @@ func infoRaft(s *infoSource) []infoField {
 			"reads=" + reads.Word() + ",writes=" + writes.Word()})
 	}
 	return fields
+}
+
+// isDown reports whether the given shard is another shard than this node's, and serves no requests.
+func (l *layout) isDown(number uint32) bool {
+	for _, shard := range l.otherShards() {
+		if reads, _ := shard.servingCauses(); shard.Number == number {
+			return reads != cause.None
+		}
+	}
+	return number != l.ownShard()
 }
 
 // servingCauses returns why reads and writes that this node forwards to the shard would fail, or cause.None. The

@@ -7,6 +7,8 @@ import (
 // session is the part of a connection that RESET resets.
 type session struct {
 	identity
+	refusedSetup *refusedSetup // refusedSetup is nil unless the session lacks a setup that the client has asked for.
+
 	db        int
 	wasKnown  bool // The client had logged in before a RESET, or in an earlier HTTP request.
 	name      string

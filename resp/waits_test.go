@@ -53,6 +53,12 @@ func stallReads(w *waitWorld) { w.stallsReads = true }
 func stallFar(w *waitWorld)   { w.stallsFar = true }
 func suspend(w *waitWorld)    { w.here.srv.Suspend(nil, true) }
 
+// outlastWait lets the timeout of WAIT pass in one step, which the node does not take for a pause of its process.
+func outlastWait(w *waitWorld) {
+	w.here.now.Mono += 9 * time.Second
+	w.here.srv.resumption.awakeAt = w.here.now.Mono
+}
+
 var waitCases = map[flow.Wait]waitCase{
 	flow.Order: {stall: stallReads, lines: []string{"GET k", "INCR n"}, reply: "1",
 		early: refusedWithoutKeys},
@@ -88,7 +94,7 @@ var waitCases = map[flow.Wait]waitCase{
 		reply:   "array", early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped",
 			flow.InputFull: "dropped", flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.Outage: "UNCERTAIN",
 			flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
-	flow.Acks: {lines: []string{"WAIT 1 9000"}, release: func(w *waitWorld) { w.here.now.Mono += 9 * time.Second },
+	flow.Acks: {lines: []string{"WAIT 1 9000"}, release: outlastWait,
 		reply: "0", not: []waitPath{pathBehind}, early: ends{flow.Silence: "dropped", flow.Shutdown: "0",
 			flow.ShutdownLate: "0", flow.Outage: "0", flow.OutageLate: "0", flow.Unblock: "0",
 			flow.UnblockError: "UNBLOCKED"}},
@@ -262,6 +268,8 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	switch {
 	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
 		want = "dropped" // The front still has the request, and responds that it was not applied.
+	case wait == flow.Element && w.path == pathLocal && want == "UNCERTAIN":
+		want = "dropped" // The close takes the place of the error, because no write precedes the call.
 	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
 		want = "HTTP" // The session has no user yet, and the request gets the status 401.
 	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:

@@ -291,6 +291,9 @@ func (t *pipes) deliver() (more bool) {
 	return len(t.ready) > 0
 }
 
+// HasPeerClosed reports whether the other node has ended the session, even if its requests are still unread.
+func (s *pipe) HasPeerClosed() bool { return s.ended }
+
 func (s *pipe) hasNews() bool { return len(s.in) > s.read || s.ended }
 
 func (s *pipe) wake() {

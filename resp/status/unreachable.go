@@ -84,7 +84,7 @@ func whyUnreached(err error) (because, advice string) {
 			"or is under CLIENT PAUSE ALL. With --tls, the port may also be one without TLS."
 	case isHangup(err):
 		return "it closes the connection", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
-			"Otherwise the node is stopping, or a proxy has no backend."
+			"Otherwise the node is starting or stopping, or a proxy has no backend."
 	}
 	return "", ""
 }

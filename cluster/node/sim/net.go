@@ -497,6 +497,7 @@ func (s *socket) WantWrite(v bool) {
 	}
 }
 
+func (s *socket) HasPeerClosed() bool    { return s.eof || s.reset }
 func (s *socket) RemoteAddr() string     { return s.other.p.addr.Bus() }
 func (s *socket) LocalAddr() string      { return s.p.addr.Bus() }
 func (s *socket) SetKeepAlive(int) error { return nil }

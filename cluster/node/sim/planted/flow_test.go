@@ -30,6 +30,21 @@ var inFlow = []Mistake{
 	{"blocked-client-is-not-read", false, "TestInputBehindAnUnboundedWaitIsReadAhead", []change{
 		{"resp/internal/flow", "Queue.Watch", `return Always`, `return Briefly`},
 	}},
+	{"refused-setup-is-ignored", false, "TestRefusedSetupEndsTheConnection", []change{
+		{"resp", "Conn.closesAtRefusal", `case cmd.setsUp &&`, `case false &&`},
+	}},
+	{"write-behind-refused-login", false, "TestRequestsBehindARefusedSetupAreRefusedUntilItIsRepeated", []change{
+		{"resp", "Conn.admit", `|| c.refusedSetup != nil`, ``},
+	}},
+	{"close-repeats-a-write", false, "TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe", []change{
+		{"resp", "Conn.closesInPlaceOf", `&& c.effects == 0`, ``},
+	}},
+	{"backlog-outlives-pause", false, "TestResumedNodeRunsNothingForClientsThatHaveLeft", []change{
+		{"resp", "Conn.Readable", `c.srv.resumption.isChecking &&`, `false &&`},
+	}},
+	{"entry-overtakes-cancellation", false, "TestNoEntryOvertakesAFailedCancellation", []change{
+		{"resp", "writes.proposeEnds", `w.srv.blocked.repeatEnds()`, ``},
+	}},
 }
 
 func TestMistakesInFlowAreCaught(t *testing.T) {

@@ -1,0 +1,165 @@
+package resp
+
+import (
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// A node that cannot serve looks dead to a client library. Every library reconnects after a closed connection, but no
+// error reply suits them all: workers exit on -MASTERDOWN and -UNCERTAIN, and a subscriber stays connected and deaf.
+// So the node sends the earlier replies and closes the connection (invariant S8) in place of
+//
+//   - the refusal of a command that sets up the connection, such as SUBSCRIBE or AUTH (refuseSetup);
+//   - -MASTERDOWN for a client that has named its library, and the errors with which an outage ends a blocking pop of
+//     any client (closesInPlaceOf).
+//
+// After a close, libraries repeat their request, and many repeat its whole pipeline. The node therefore sends the error
+// instead if any other request of the pipeline may have taken effect (Conn.effects).
+
+// refusedSetup is a command that should have set up its connection, and was refused because the node cannot serve. The
+// client may not have read that error, so the later requests must not run as another user or in another database.
+type refusedSetup struct {
+	cmd   *command
+	reply engine.Error // the error for the later requests
+}
+
+// codeOf returns the first word of an error.
+func codeOf(e engine.Error) string {
+	code, _, _ := strings.Cut(string(e), " ")
+	return code
+}
+
+// isOutage reports whether e refuses a request only because the node cannot serve at present.
+func isOutage(e engine.Error) bool {
+	code := codeOf(e)
+	return code == "MASTERDOWN" || code == "CLUSTERDOWN" || code == "LOADING" || code == "BUSY"
+}
+
+// isAbandoned reports whether e ends a blocked call because its node has lost contact with the leader. REPLICAOF ends
+// blocked calls with the same -UNBLOCKED as the engine does for an absent node.
+func (e *env) isAbandoned(reply engine.Error) bool {
+	return reply == errUncertain ||
+		strings.HasPrefix(string(reply), "UNBLOCKED force") && e.engine().Following().Began == 0
+}
+
+// awaitsElement reports whether a request is a blocking read or pop of a list, a sorted set or a stream. A worker sends
+// such a request in a loop anyway, so it may be repeated after an unknown outcome, unlike a LOCK that waits.
+func (cmd *command) awaitsElement(args [][]byte) bool {
+	return cmd.row.Blocks(args) && cmd.row.Flags&(engine.CatList|engine.CatSortedSet|engine.CatStream) != 0
+}
+
+// translate adapts -MASTERDOWN to the state of the node and to the listener's clients. A node that is catching up after
+// its start replies -LOADING, as Redis does, and the cluster port replies -CLUSTERDOWN. Clients retry both.
+func (c *Conn) translate(e engine.Error) engine.Error {
+	switch {
+	case codeOf(e) == "MASTERDOWN" && c.srv.serving.isCatchingUp():
+		return errLoading
+	case e == errMasterDown && c.mode == Cluster:
+		return errClusterDown
+	}
+	return e
+}
+
+// noteEffect counts a session command that other clients may notice in Conn.effects.
+func (c *Conn) noteEffect(cmd *command) {
+	if cmd.row.Flags&(publishes|engine.Admin) != 0 && !cmd.setsUp {
+		c.effects++
+	}
+}
+
+// awaitsNothing reports whether the client has been sent the replies to all that it has sent, so that further input
+// begins a new pipeline.
+func (c *Conn) awaitsNothing() bool {
+	return c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 && !c.in.IsInBlob()
+}
+
+// mayDismiss reports whether the node may end this connection because it cannot serve a request.
+func (c *Conn) mayDismiss() bool {
+	return !c.recency.hasFront && c.srv.cfg.Bool("close-clients-when-unavailable")
+}
+
+// dismiss ends the connection from the given phase on, once the client has its replies.
+func (c *Conn) dismiss(from flow.Phase) {
+	c.isDismissed = true
+	c.life.Advance(from)
+	c.queueFlush()
+}
+
+// closesInPlaceOf closes the connection, and returns true, if the close takes the place of the error e for a request
+// of cmd. awaitsElement is the result of command.awaitsElement for the request.
+func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
+	isRefused := codeOf(e) == "MASTERDOWN" && (awaitsElement || c.libName != "") && c.effects == 0
+	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects == 1 // The call itself is the only effect.
+	isAdmin := cmd.row != nil && cmd.row.Flags&engine.Admin != 0
+	if !isRefused && !isAbandoned || isAdmin || c.mode != Standalone || !c.mayDismiss() {
+		return false
+	}
+	c.srv.stats.CountError(string(e))
+	c.dismiss(flow.Closing)
+	return true
+}
+
+// closesAt reports whether the connection ends at the oldest request of its queue, which has failed. That request then
+// stays in the queue, so that the requests behind it neither run nor reply.
+func (c *Conn) closesAt(op *operation) bool {
+	if op.endsConn || op.silent || !op.awaitsElement && c.libName == "" {
+		return op.endsConn
+	}
+	// In an outage of only another shard, no other node would serve the client better.
+	if l := &c.srv.layout; op.failedAt != 0 && l.isDown(op.failedAt) && l.serving.isAvailable() {
+		return false
+	}
+	op.endsConn = c.closesInPlaceOf(c.translate(op.err), op.cmd, op.awaitsElement)
+	return op.endsConn
+}
+
+// closesAtRefusal reports whether the connection closes in place of e, the refusal of the request that is being
+// dispatched.
+func (c *Conn) closesAtRefusal(e engine.Error, cmd *command, args [][]byte) bool {
+	switch {
+	case !isOutage(e) || c.refusedSetup != nil:
+		return false
+	case cmd.setsUp && (c.multi == nil || cmd.row.Flags&notQueued != 0): // Otherwise the transaction aborts.
+		return c.refuseSetup(e, cmd, c.mode == Standalone)
+	}
+	return !c.silent() && c.closesInPlaceOf(e, cmd, c.multi == nil && cmd.awaitsElement(args))
+}
+
+// refuseSetup keeps the requests behind a refused setup command from running, and ends the connection unless
+// close-clients-when-unavailable forbids that. It returns true if the close takes the place of the error e, which
+// requires mayOmitReply.
+func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omitsReply bool) {
+	name := strings.ToUpper(strings.ReplaceAll(cmd.name, "|", " "))
+	c.refusedSetup = &refusedSetup{cmd, engine.Error(codeOf(e) + " this connection's " + name +
+		" was refused while the node could not serve, so the command was not applied: repeat " + name + " or reconnect")}
+	switch {
+	case c.mode != Forwarded && !c.mayDismiss():
+		return false
+	case c.effects > 0: // The rest of the pipeline gets errors, so that the client does not repeat the pipeline.
+		c.dismiss(flow.InputEnded)
+		return false
+	case mayOmitReply:
+		c.srv.stats.CountError(string(e))
+	}
+	c.dismiss(flow.Closing)
+	return mayOmitReply
+}
+
+// passesRefusedSetup reports whether a request may start although a setup command was refused. The client may repeat
+// that command, log in, reset the connection or quit.
+//
+// REQUIRES: c.refusedSetup != nil.
+func (c *Conn) passesRefusedSetup(cmd *command) bool {
+	switch {
+	case c.isDismissed:
+		return false
+	case cmd.row.Flags&engine.NoAuth != 0: // Only a login that is judged, or RESET, resolves a refused login.
+		return true
+	case cmd != c.refusedSetup.cmd:
+		return false
+	}
+	c.refusedSetup = nil
+	return true
+}

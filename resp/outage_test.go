@@ -1,0 +1,344 @@
+package resp
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// outcome returns the first word of each reply that the client has got, followed by "end" if the connection has ended.
+// It suits only replies of one line.
+func (c *testConn) outcome() string {
+	var words []string
+	for line := range strings.Lines(c.got()) {
+		words = append(words, strings.Fields(line)[0])
+	}
+	if c.sock.ended || c.sock.closed {
+		words = append(words, "end")
+	}
+	return strings.Join(words, " ")
+}
+
+func (c *testConn) expectOutcome(want string) {
+	c.h.t.Helper()
+	if got := c.outcome(); got != want {
+		c.h.t.Errorf("the outcome is %q, want %q", got, want)
+	}
+}
+
+func (n *observedNode) library(face ListenerMode) *testConn {
+	c := n.client(face)
+	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "redis-py")
+	return c
+}
+
+// failReads fails the read rounds that the requests sent so far wait for.
+func (n *observedNode) failReads() {
+	n.pass(20 * time.Millisecond)
+	n.rep.ticket++
+	n.srv.ReadsFailed(n.rep.ticket)
+	n.pass(20 * time.Millisecond)
+}
+
+// newLongCutOffNode returns a node that has lost its quorum, and has already closed its clients once.
+func newLongCutOffNode(t *testing.T, flags ...string) *observedNode {
+	n := newServingNode(t, flags...)
+	n.cutOff()
+	n.pass(5 * time.Second)
+	return n
+}
+
+func (n *observedNode) heal() {
+	n.rep.works, n.rep.progress.HearsLeader = true, true
+	n.pass(5 * time.Second)
+}
+
+// A command that changes the session, and is not marked, would leave the requests behind it without that change.
+func TestCommandsThatOutlastARequestSetUpTheConnection(t *testing.T) {
+	newHarness(t).srv.table.each(func(cmd *command) {
+		lasts := cmd.lasts || cmd.row.Flags&(repliesByPush|selectsDB) != 0 || cmd.row.Flags&engine.NoAuth != 0
+		// No request follows QUIT or a refused SYNC, and FOXTAIL WHO only needs no login.
+		if lasts && !cmd.setsUp && !slices.Contains([]string{"quit", "sync", "psync", "foxtail|who"}, cmd.name) {
+			t.Errorf("%s is not marked as setting up its connection", cmd.name)
+		}
+	})
+}
+
+func TestRefusedSetupEndsTheConnection(t *testing.T) {
+	for line, want := range map[string]string{
+		"SUBSCRIBE news":       "+OK end",
+		"PSUBSCRIBE n*":        "+OK end",
+		"SSUBSCRIBE news":      "+OK end",
+		"CLIENT TRACKING ON":   "+OK end",
+		"MONITOR":              "+OK end",
+		"HIMPORT PREPARE s f":  "+OK end",
+		"AUTH app p":           "+OK -MASTERDOWN end",
+		"HELLO 3 AUTH app p":   "+OK -MASTERDOWN end",
+		"SUBSCRIBE":            "+OK -ERR +OK",
+		"SELECT 1000":          "+OK -ERR +OK",
+		"CLIENT SETNAME early": "+OK +OK +OK",
+	} {
+		t.Run(line, func(t *testing.T) {
+			n := newLongCutOffNode(t)
+			c := n.client(Standalone)
+			n.srv.access.begin(c.Conn)
+			c.sendLines("SELECT 1", line, "SELECT 2")
+			n.failReads()
+			c.expectOutcome(want)
+			if n.pass(time.Second); c.sock.closed != strings.HasSuffix(want, "end") {
+				t.Errorf("the socket is closed: %v", c.sock.closed)
+			}
+		})
+	}
+}
+
+func TestRefusedSetupEndsTheConnectionAtTheClusterPort(t *testing.T) {
+	n := newLongCutOffNode(t, "--cluster-client-port", "7000")
+	c := n.client(Cluster)
+	c.sendLines("SUBSCRIBE news", "SELECT 0")
+	n.failReads()
+	c.expectOutcome("-CLUSTERDOWN end")
+}
+
+// The client would repeat the whole pipeline if a reply were missing.
+func TestRefusedSetupBehindAWriteAnswersTheWholePipeline(t *testing.T) {
+	n := newServingNode(t)
+	c := n.client(Standalone)
+	n.cutOff()
+	c.sendLines("INCR n", "SUBSCRIBE news", "INCR n", "SUBSCRIBE news")
+	n.failReads()
+	n.rep.GiveUp()
+	n.failReads()
+	c.expectOutcome("-UNCERTAIN -MASTERDOWN -MASTERDOWN -MASTERDOWN end")
+}
+
+func TestRequestsBehindARefusedSetupAreRefusedUntilItIsRepeated(t *testing.T) {
+	for line, reply := range map[string]string{
+		"AUTH app p": "+OK", "HELLO 2 AUTH app p": "*", "CLIENT TRACKING ON BCAST": "+OK",
+	} {
+		t.Run(line, func(t *testing.T) {
+			n := newLongCutOffNode(t, "--close-clients-when-unavailable", "no")
+			c, reset := n.client(Standalone), n.client(Standalone)
+			c.sendLines(line, "SELECT 1")
+			reset.sendLines(line)
+			n.failReads()
+			c.expectOutcome("-MASTERDOWN -MASTERDOWN")
+			(&shardPair{t: t}).apply(n.harness, setApp("on", hashRule("p"), "~*", "+@all"))
+			n.heal()
+			c.sendLines("SET k 1", "SET k 1", "ONCE NEW", "MULTI", "PING")
+			reset.sendLines("RESET", "INCR m")
+			n.pass(100 * time.Millisecond)
+			c.expectOutcome("-MASTERDOWN -MASTERDOWN -MASTERDOWN -MASTERDOWN -MASTERDOWN")
+			reset.expectOutcome("-MASTERDOWN +RESET :1")
+			c.sendLines(line, "EXISTS k")
+			n.pass(100 * time.Millisecond)
+			if got := c.got(); !strings.HasPrefix(got, reply) || !strings.HasSuffix(got, ":0\r\n") {
+				t.Errorf("after the command is repeated, the replies are %q", got)
+			}
+		})
+	}
+}
+
+// The users, and so the password, may be in the part of the log that the node has not applied yet.
+func TestLoadingNodeDoesNotClaimToHaveNoPassword(t *testing.T) {
+	for _, row := range []struct {
+		state         string
+		nodeID        string
+		number        uint64
+		login, remote string
+	}{
+		{"reads its log", "", 0, "end", ""},
+		{"catches up", "a", 1, "-LOADING end", "-LOADING"},
+		{"belongs to no cluster", "a", 0, "-LOADING end", "-DENIED"},
+	} {
+		t.Run(row.state, func(t *testing.T) {
+			h := newHarness(t)
+			h.srv.SetLoading(true)
+			h.rep.status.NodeID, h.rep.status.Number = row.nodeID, row.number
+			for _, login := range []string{"AUTH p", "AUTH app p", "HELLO 3 AUTH default p"} {
+				c := h.dial()
+				c.sendLines(login, "SELECT 1")
+				h.rest(c)
+				c.expectOutcome(row.login)
+			}
+			remote := newSocket()
+			remote.remote = "192.0.2.1:40000"
+			h.srv.Accept(remote, Standalone)
+			if got, _, _ := strings.Cut(remote.out.String(), " "); got != row.remote || !remote.closed {
+				t.Errorf("in protected mode, a remote client gets %q, want %q and a close", got, row.remote)
+			}
+		})
+	}
+}
+
+func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
+	const down = "-MASTERDOWN"
+	for _, row := range []struct {
+		pipeline       string
+		fails          error // the outcome of the proposed writes
+		library, other string
+	}{
+		{"GET k", nil, "end", down},
+		{"SELECT 1, GET k, SELECT 2, INCR n", nil, "+OK end", "+OK " + down + " +OK " + down},
+		{"INCR n", ErrDropped, "end", down},
+		{"INCR n, INCR n, GET n", ErrDropped, "end", down + " " + down + " " + down},
+		{"INCR n", ErrUncertain, "-UNCERTAIN", "-UNCERTAIN"},
+		{"INCR n, GET n", ErrUncertain, "-UNCERTAIN " + down, "-UNCERTAIN " + down},
+		{"EVAL return 0", ErrDropped, "end", down},
+		{"EVAL return 0", ErrUncertain, "-UNCERTAIN", "-UNCERTAIN"},
+		{"MULTI, INCR n, EXEC", ErrDropped, "+OK +QUEUED end", "+OK +QUEUED " + down},
+		{"MULTI, BLPOP q 0, EXEC", ErrUncertain, "+OK +QUEUED -UNCERTAIN", "+OK +QUEUED -UNCERTAIN"},
+		{"PUBLISH c m, GET k", nil, ":0 " + down, ":0 " + down},
+		{"GET k, PUBLISH c m", nil, down + " :0", down + " :0"},
+		{"BRPOP q 0", ErrDropped, "end", "end"},
+		{"BRPOP q 0", ErrUncertain, "end", "end"},
+		{"BLMOVE q w LEFT LEFT 0", ErrUncertain, "end", "end"},
+		{"XREAD BLOCK 0 STREAMS s $", ErrUncertain, "end", "end"},
+		{"INCR n, BRPOP q 0", ErrUncertain, "-UNCERTAIN -UNCERTAIN", "-UNCERTAIN -UNCERTAIN"},
+		{"XREADGROUP GROUP g c STREAMS s >", ErrUncertain, "-UNCERTAIN", "-UNCERTAIN"},
+		{"LOCK k 1000 BLOCK 0", ErrUncertain, "-UNCERTAIN", "-UNCERTAIN"},
+	} {
+		for kind, closes := range map[string]string{"library": "yes", "other": "yes", "directive": "no"} {
+			t.Run(fmt.Sprintf("%s/%v/%s", row.pipeline, row.fails, kind), func(t *testing.T) {
+				n := newServingNode(t, "--close-clients-when-unavailable", closes)
+				(&shardPair{t: t}).apply(n.harness, func(*engine.BatchWriter) {}) // The engine learns the level.
+				c, want := n.library(Standalone), row.library
+				if kind != "library" {
+					want = row.other
+				}
+				if kind == "other" {
+					c.libName = ""
+				}
+				n.cutOff()
+				c.sendLines(strings.Split(row.pipeline, ", ")...)
+				n.failReads()
+				for len(n.rep.queue) > 0 {
+					n.rep.failOne(cmp.Or(row.fails, ErrDropped))
+					n.pass(20 * time.Millisecond)
+				}
+				if kind == "directive" && want == "end" {
+					want = map[error]string{ErrDropped: down, ErrUncertain: "-UNCERTAIN"}[row.fails]
+				}
+				if c.expectOutcome(want); n.srv.stats.Errors == 0 {
+					t.Error("the error statistics do not count the failure")
+				}
+			})
+		}
+	}
+}
+
+func TestAppliedWriteKeepsOnlyItsOwnPipelineOpen(t *testing.T) {
+	n := newServingNode(t)
+	c := n.library(Standalone)
+	n.cutOff()
+	c.sendLines("INCR n")
+	n.pass(20 * time.Millisecond)
+	c.sendLines("GET n")
+	n.pass(20 * time.Millisecond)
+	if err := n.rep.applyOne(); err != nil {
+		t.Fatal(err)
+	}
+	n.failReads()
+	c.expectOutcome(":1 -MASTERDOWN")
+	c.sendLines("GET n")
+	n.failReads()
+	c.expectOutcome("end")
+}
+
+func TestWriteInFlightBehindARefusalKeepsTheConnectionOpen(t *testing.T) {
+	n := newServingNode(t)
+	c := n.library(Standalone)
+	n.cutOff()
+	for range 2 {
+		c.sendLines("INCR n")
+		n.pass(20 * time.Millisecond)
+	}
+	n.rep.failOne(ErrDropped)
+	n.heal()
+	c.expectOutcome("-MASTERDOWN :1")
+}
+
+func TestLibraryCannotStayAtANodeThatIsCutOff(t *testing.T) {
+	for _, row := range []struct {
+		line string
+		face ListenerMode
+		want string
+	}{
+		{"PING", Standalone, "end"},
+		{"PUBLISH c m", Standalone, "end"},
+		{"ONCE NEW", Standalone, "end"},
+		{"ACL SETUSER app", Standalone, "-MASTERDOWN"},
+		{"PING", Cluster, "-MASTERDOWN"},
+		{"BRPOP q 0", Cluster, "-CLUSTERDOWN"},
+	} {
+		t.Run(row.line+"/"+row.face.String(), func(t *testing.T) {
+			n := newLongCutOffNode(t, "--cluster-client-port", "7000")
+			c := n.library(row.face)
+			n.srv.access.begin(c.Conn)
+			c.sendLines(row.line)
+			n.failReads()
+			c.expectOutcome(row.want)
+		})
+	}
+}
+
+func TestCallOfAnAbsentNodeEndsItsConnection(t *testing.T) {
+	n := newServingNode(t)
+	n.rep.origin = ownNode
+	worker, log := n.client(Standalone), &shardPair{t: t}
+	worker.sendLines("BRPOP q 0")
+	n.pass(20 * time.Millisecond)
+	n.rep.works, n.rep.origin = false, otherNode
+	log.apply(n.harness, func(b *engine.BatchWriter) { b.Absent(ownNode) })
+	n.rep.unixMs += time.Minute.Milliseconds()
+	log.apply(n.harness, func(*engine.BatchWriter) {})
+	n.pass(20 * time.Millisecond)
+	worker.expectOutcome("end")
+}
+
+// listedShards lists the shards of a cluster.
+type listedShards struct {
+	Shards
+	all []Shard
+}
+
+func (s listedShards) All() []Shard { return slices.Clone(s.all) }
+
+func TestWorkerMovesOnlyIfTheOtherShardStillServes(t *testing.T) {
+	for serves, want := range map[bool]string{true: "end", false: "-UNCERTAIN"} {
+		s := newShardPair(t)
+		c := s.here.dial()
+		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
+		other := Shard{Number: 2, Members: []MemberStatus{{Number: 5, Active: serves, Serves: serves}}}
+		s.here.srv.layout.shards = listedShards{all: []Shard{other}}
+		s.pipes[0].owner.Closed()
+		s.here.srv.layout.shards = nil
+		s.rest(c)
+		c.expectOutcome(want)
+	}
+}
+
+func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
+	n := newObservedNode(t)
+	n.rep.progress.Behind, n.rep.progress.LeaderServes = true, true
+	n.pass(5 * time.Second)
+	c := n.library(Standalone)
+	for _, line := range []string{"PING", "GET k", "BRPOP q 0"} {
+		n.srv.access.begin(c.Conn)
+		c.sendLines(line)
+		n.failReads()
+		c.expectOutcome("-LOADING")
+	}
+	if info := c.do("INFO", "persistence"); !strings.Contains(info, "\nloading:1\r") {
+		t.Errorf("INFO lacks loading:1:\n%s", info)
+	}
+	n.heal()
+	n.rep.works = false
+	n.pass(2 * time.Second)
+	n.expectState("-MASTERDOWN", "behind", "behind")
+}

@@ -1,0 +1,116 @@
+package resp
+
+import (
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/rest"
+)
+
+// resumption keeps a node that was paused, as by SIGSTOP or a frozen container, from running the requests of clients
+// that have left (invariant S9). Those requests have waited in the sockets, while the clients or a load balancer have
+// given up and repeated them at another node. The end of a connection arrives behind its input, so the node asks each
+// socket for that end before it reads. None of the requests was acknowledged, so dropping them equals a crash.
+//
+// Without a pause, the end of the input may be a half close, and the requests before it still run.
+type resumption struct {
+	*env
+	clients *clients
+	writes  *writes
+
+	election time.Duration // the election timeout
+	awakeAt  time.Duration // when the event loop last ran
+	dueAt    time.Duration // when the event loop had to run again
+
+	// isChecking is true while connections from the time of the pause may still be accepted. Each read is then
+	// preceded by a check.
+	isChecking  bool
+	resumedAt   time.Duration
+	acceptedAt  time.Duration
+	hasAccepted bool // this turn has accepted a connection
+}
+
+// backlogSilence is the time without a new connection after which the backlog of the listeners counts as empty.
+const backlogSilence = 50 * time.Millisecond
+
+// peerWatcher is a Socket that can tell whether its peer has closed the connection, even behind unread input.
+type peerWatcher interface{ HasPeerClosed() bool }
+
+func (r *resumption) init(e *env, clients *clients, writes *writes) {
+	*r = resumption{env: e, clients: clients, writes: writes, awakeAt: e.now.Mono, dueAt: e.now.Mono}
+	r.election = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)
+}
+
+// NoteAwake tells the server the monotonic time in the middle of a turn. The event loop calls it before ProposeBatch,
+// because a pause may also begin after Begin.
+func (s *Server) NoteAwake(now time.Duration) { s.resumption.noteAwake(now) }
+
+// begin starts a turn.
+func (r *resumption) begin(now time.Duration) {
+	if r.isChecking {
+		isBacklogEmpty := !r.hasAccepted && now-r.acceptedAt >= backlogSilence
+		r.isChecking = !isBacklogEmpty && now-r.resumedAt < 2*r.election
+		r.hasAccepted = false
+	}
+	r.noteAwake(now)
+	r.dueAt = now
+}
+
+// noteAwake ends the connections of departed clients if the event loop has not run for two election timeouts. An idle
+// node that has only slept was not paused, and the clients of a single node cannot have repeated anything elsewhere.
+func (r *resumption) noteAwake(now time.Duration) {
+	gap := now - r.awakeAt
+	r.awakeAt = now
+	if gap < 2*r.election || now-r.dueAt < r.election || !r.hasPeers() {
+		return
+	}
+	r.isChecking, r.resumedAt = true, now
+	r.noteAccepted(now)
+	var departed []*Conn
+	hasWrites := false
+	r.clients.each(func(c *Conn) {
+		if hasLeft(c) {
+			departed = append(departed, c)
+			hasWrites = hasWrites || c.queue.Has(flow.Entry)
+		}
+	})
+	if len(departed) == 0 {
+		return
+	}
+	r.log.Warn("this node was paused, and drops the requests of the clients that have left meanwhile",
+		"pause", gap.Round(time.Millisecond), "clients", len(departed))
+	for _, c := range departed {
+		abort(c)
+	}
+	if hasWrites { // A write cannot be taken out of its batch, so the other clients must retry theirs.
+		r.writes.refuseAll(errMasterDown)
+	}
+}
+
+func (r *resumption) hasPeers() bool {
+	status := r.replica.Status()
+	return len(status.data().Members) > 1 || r.replica.Places().Shards
+}
+
+func (r *resumption) noteAccepted(now time.Duration) { r.acceptedAt, r.hasAccepted = now, true }
+
+// hasLeft reports whether the client has closed its connection, or its side of the connection.
+func hasLeft(c *Conn) bool {
+	sock := c.sock
+	switch outer := sock.(type) {
+	case *rest.Front:
+		sock = outer.Socket
+	case forwardSocket:
+		sock = outer.Socket
+	}
+	watcher, ok := sock.(peerWatcher)
+	return ok && watcher.HasPeerClosed()
+}
+
+// abort closes a connection, and discards its input.
+func abort(c *Conn) {
+	if front, isHTTP := c.sock.(*rest.Front); isHTTP {
+		front.Closed()
+	}
+	c.kill()
+}

@@ -1,0 +1,114 @@
+package resp
+
+import (
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// HasPeerClosed implements peerWatcher.
+func (s *stubSocket) HasPeerClosed() bool { return s.eof }
+
+func newNodeWithPeer(t *testing.T) *observedNode {
+	n := newServingNode(t)
+	group := &n.rep.status.Groups[0]
+	group.Members = append(group.Members, MemberStatus{Number: 2, Voter: true})
+	return n
+}
+
+// expectCount checks how many INCR commands have been applied to the key n.
+func (n *observedNode) expectCount(want string) {
+	n.t.Helper()
+	c := n.client(Standalone)
+	c.sendLines("INCRBY n 0")
+	n.pass(100 * time.Millisecond)
+	c.expectOutcome(want)
+}
+
+func (c *testConn) sendAndLeave(lines ...string) {
+	c.sendLines(lines...)
+	c.sock.eof = true
+}
+
+func TestResumedNodeRunsNothingForClientsThatHaveLeft(t *testing.T) {
+	n := newNodeWithPeer(t)
+	departed, patient, web, far := n.client(Standalone), n.client(Standalone), n.dialHTTP(), newSocket()
+	forwarded := &testConn{Conn: n.srv.AcceptFar(far, []byte(`{"user":"default","proto":2}`)), h: n.harness, sock: far}
+	n.conns = append(n.conns, forwarded)
+	departed.sendAndLeave("INCRBY n 10")
+	patient.sendLines("INCR n")
+	web.sock.in, web.sock.eof = []byte(webRequest("POST /", `["INCRBY","n","100"]`)), true
+	n.now.Mono += 3 * time.Second
+	n.pass(10 * time.Millisecond)
+	web.front.Readable()
+	forwarded.sendAndLeave("INCRBY n 1000") // The end of a session arrives with the input of its peer link.
+	for range 20 {                          // These connections have waited in the listener's backlog.
+		n.client(Standalone).sendAndLeave("INCRBY n 10000")
+		n.pass(10 * time.Millisecond)
+	}
+	departed.expectOutcome("end")
+	patient.expectOutcome(":1")
+	n.pass(100 * time.Millisecond)
+
+	halfClosed := n.client(Standalone)
+	halfClosed.sendAndLeave("INCR n")
+	n.pass(50 * time.Millisecond)
+	halfClosed.expectOutcome(":2 end")
+}
+
+func TestPauseInsideATurnDropsTheWritesThatAreNotProposed(t *testing.T) {
+	n := newNodeWithPeer(t)
+	c := n.client(Standalone)
+	n.srv.Begin(n.now)
+	c.sendLines("INCR n")
+	c.Readable()
+	c.sock.eof = true
+	n.now.Mono += 3 * time.Second
+	n.srv.NoteAwake(n.now.Mono)
+	n.srv.ProposeBatch()
+	n.expectCount(":0")
+}
+
+func TestHalfClosedPipelineRunsUnlessANodeWithPeersPauses(t *testing.T) {
+	for n, pause := range map[*observedNode]time.Duration{
+		newServingNode(t): time.Minute, newNodeWithPeer(t): 900 * time.Millisecond,
+	} {
+		n.client(Standalone).sendAndLeave("INCR n", "INCR n")
+		n.now.Mono += pause
+		n.expectCount(":2")
+	}
+}
+
+// The node's first entry after its absence lets the engine serve its calls again.
+func TestNoEntryOvertakesAFailedCancellation(t *testing.T) {
+	for _, next := range []string{"a write", "another cancellation"} {
+		t.Run(next, func(t *testing.T) {
+			n := newNodeWithPeer(t)
+			n.rep.origin = ownNode
+			first, second := n.client(Standalone), n.client(Standalone)
+			first.sendLines("BRPOP jobs 0")
+			second.sendLines("BRPOP other 0")
+			n.pass(20 * time.Millisecond)
+			n.rep.works, first.sock.eof = false, true
+			n.pass(20 * time.Millisecond)
+			n.rep.failOne(ErrDropped)
+			n.rep.origin = otherNode
+			(&shardPair{t: t}).apply(n.harness, func(b *engine.BatchWriter) {
+				b.Absent(ownNode)
+				b.Command(0, [][]byte{[]byte("LPUSH"), []byte("jobs"), []byte("j")})
+			})
+			n.rep.works, n.rep.origin = true, ownNode
+			if next == "a write" {
+				n.expectCount(":0")
+			} else {
+				second.sock.eof = true
+			}
+			n.pass(100 * time.Millisecond)
+			c := n.client(Standalone)
+			c.sendLines("LLEN jobs")
+			n.pass(100 * time.Millisecond)
+			c.expectOutcome(":1")
+		})
+	}
+}
