@@ -3,7 +3,11 @@ on:
   push:
     branches: ["**"] # For a tag, the release workflow calls this one.
   pull_request:
+  schedule:
+    - cron: "17 3 * * *"
   workflow_call:
+    inputs:
+      all: {type: boolean, default: false}
 permissions: {contents: read}
 jobs:
   run:
@@ -18,5 +22,5 @@ jobs:
         run: |
           "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/mamba" --override-channels -c conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/micromamba
-      - name: Run all checks as root, because the tests of deployments create namespaces and mounts
-        run: sudo env "PATH=$PATH" .ci/run -k
+      - name: Run the checks as root, because the tests of deployments create namespaces and mounts
+        run: sudo env "PATH=$PATH" .ci/run -k ${{ (inputs.all || github.event_name == 'schedule') && 'all' || '' }}

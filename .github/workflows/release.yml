@@ -5,6 +5,7 @@ on:
 jobs:
   check:
     uses: ./.github/workflows/ci.yml
+    with: {all: true}
   publish:
     needs: check
     runs-on: ubuntu-latest

@@ -19,6 +19,8 @@ var plantedMax = flag.Duration("planted", 3*time.Minute, "the CPU time in which 
 
 // TestPlanted makes each mistake in a process of its own and looks for a seed
 // that fails. A soak run adds the mistakes that take many seeds, and starts from three different seeds.
+//
+//ci:all
 func TestPlanted(t *testing.T) {
 	tier.Slow(t)
 	bin := planted.Build(t, "./cluster/node/sim", "test", "-c")

@@ -63,6 +63,8 @@ func TestLeaderPrioritySeeds(t *testing.T) {
 }
 
 // TestFreshSeeds takes its seeds from the clock, so that each run tries simulations that have never run before.
+//
+//ci:all
 func TestFreshSeeds(t *testing.T) {
 	tier.Slow(t)
 	const seedsPerMode = 3

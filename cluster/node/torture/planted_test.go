@@ -44,6 +44,8 @@ var quicklyVisible = map[string]string{
 }
 
 // Each mistake made in the nodes is found, by a check that is there for it.
+//
+//ci:all
 func TestPlanted(t *testing.T) {
 	tier.Slow(t)
 	bin := planted.Build(t, ".", "build")

@@ -47,6 +47,7 @@ var inFlow = []Mistake{
 	}},
 }
 
+//ci:all
 func TestMistakesInFlowAreCaught(t *testing.T) {
 	tier.Slow(t)
 	bin := build(t, inFlow, "./resp", "test", "-c")
