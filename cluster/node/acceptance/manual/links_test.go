@@ -73,13 +73,14 @@ func TestLinksResolve(t *testing.T) {
 	}
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
-	readme, err := os.ReadFile(filepath.Join(module, "README.md"))
+func TestContentsListEveryPage(t *testing.T) {
+	readme, err := os.ReadFile(filepath.Join(module, "docs/README.md"))
 	must(t, err)
 	rows := strings.Join(regexp.MustCompile(`(?m)^\|.*`).FindAllString(string(readme), -1), "\n")
 	for _, file := range markdownFiles(t) {
-		if strings.HasPrefix(file, "docs/") && !strings.Contains(rows, "]("+file+")") {
-			t.Errorf("the table in README.md lacks %s", file)
+		page, isInDocs := strings.CutPrefix(file, "docs/")
+		if isInDocs && page != "README.md" && !strings.Contains(rows, "]("+page+")") {
+			t.Errorf("the table in docs/README.md lacks %s", file)
 		}
 	}
 }
