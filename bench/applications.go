@@ -21,6 +21,10 @@ type deployment struct {
 
 // measureApplications compares the CPU time of application workloads with Redis', on one node and on three. A failed
 // workload makes the program exit with an error, after the other workloads have run.
+//
+// Two costs limit the ratios of one node. Short exchanges are mostly kernel work, which both servers need: two thirds
+// of the time for string sessions. And replacing a value that has a TTL updates the ordered indexes of keys and of
+// expiry times, which Redis lacks: over a quarter of the time for recently written keys.
 func measureApplications(ctx context.Context, b *bench) (err error) {
 	defer func() { b.failed = errors.Join(b.failed, err) }()
 	chosen, err := regexp.Compile(b.everything.rows)

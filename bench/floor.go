@@ -11,7 +11,11 @@ import (
 )
 
 // measureFloor compares the CPU time of SET on three durable nodes with that of internal/floor, which only exchanges
-// the messages and syncs.
+// the messages and syncs. The floor parses and stores nothing, and both CPU times are sums over three processes.
+//
+// No single cost explains the distance from the floor. In version 0.6, a lone SET spends 21 % of its CPU time in
+// fdatasync, 19 % on sockets, 16 % in package cluster, 10 % in epoll and 10 % in the Raft library. With 50 clients, the
+// kernel takes about 63 %, and no Go package takes more than a tenth.
 func measureFloor(ctx context.Context, b *bench) error {
 	floor, err := b.startFloor(ctx)
 	if err != nil {

@@ -18,7 +18,8 @@ type largeValue struct {
 }
 
 // measureLargeValues compares SET and GET of large values with redis-server: by CPU time in memory, and by throughput
-// and bytes written with a sync for every write.
+// and bytes written with a sync for every write. The kernel's copies take most of the time. Each large value gets a new
+// buffer, which the garbage collector frees, so short samples include the page faults of a growing heap.
 func measureLargeValues(ctx context.Context, b *bench) error {
 	for _, step := range []func(context.Context, *bench) error{largeInMemory, largeReplicated, largeDurable} {
 		if err := step(ctx, b); err != nil {

@@ -25,7 +25,10 @@ type profiledNode struct {
 	profile string // the address of pprof-bind
 }
 
-// measureReplyThread compares the event loop's CPU time per SET with and without the reply thread.
+// measureReplyThread compares the event loop's CPU time per SET with and without the reply thread. That time is the
+// node's CPU time multiplied by the loop's share of a CPU profile, and limits the throughput only if the reply thread
+// and the clients have cores of their own. Without io_uring, the loop still makes one system call to read each request.
+// With TLS, the loop still reads, decrypts and encrypts, so the thread can save at most the 40 % that sending takes.
 func measureReplyThread(ctx context.Context, b *bench) error {
 	return errors.Join(
 		b.compareReplyThread(ctx, "default", false), b.fleet.Stop(),

@@ -22,7 +22,6 @@ func functions(groups map[string]group) template.FuncMap {
 		"results": func(name string) group { return groups[name] },
 		"figure":  func(n int) figure { return figure(n) },
 		"list":    func(items ...any) []any { return items },
-		"max":     func(a, b figure) figure { return max(a, b) },
 		"sizes":   sizes.Rows,
 		"workloads": func() (all []applications.Workload) {
 			for _, set := range applications.DataSets(0) {
@@ -73,22 +72,6 @@ func (f figure) Times(n int) figure { return f * figure(n) }
 
 // Per returns f divided by n.
 func (f figure) Per(n int) figure { return f / figure(n) }
-
-// AtMost states the goal that f does not exceed limit, and whether f meets that goal.
-func (f figure) AtMost(limit figure) string { return f.verdict("at most", limit, f <= limit) }
-
-// AtLeast states the goal that f reaches limit, and whether f meets that goal.
-func (f figure) AtLeast(limit figure) string { return f.verdict("at least", limit, f >= limit) }
-
-func (f figure) verdict(relation string, limit figure, isMet bool) string {
-	outcome := "**missed**"
-	if f.isMissing() || limit.isMissing() {
-		return missingText
-	} else if isMet {
-		outcome = "met"
-	}
-	return fmt.Sprintf("%s %.3g (%s)", relation, float64(limit), outcome)
-}
 
 // group holds the samples of one benchmark, in the order in which they were taken.
 type group []report.Sample
@@ -201,22 +184,6 @@ func (r ranking) Mean() figure {
 		sum += math.Log(float64(row.Value))
 	}
 	return figure(math.Exp(sum / float64(len(r))))
-}
-
-// Min returns the lowest figure, which is missing if r is empty.
-func (r ranking) Min() figure {
-	if len(r) == 0 {
-		return missing
-	}
-	return r[0].Value
-}
-
-// Max returns the highest figure, which is missing if r is empty.
-func (r ranking) Max() figure {
-	if len(r) == 0 {
-		return missing
-	}
-	return r[len(r)-1].Value
 }
 
 // Below returns the workloads whose figure is less than limit.

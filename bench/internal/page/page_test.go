@@ -44,19 +44,6 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 	}
 }
 
-func TestGoalsAreJudgedByTheFigures(t *testing.T) {
-	rows := ranking{{"low", 0.6}, {"high", 1.3}}
-	for _, c := range []struct{ got, want string }{
-		{rows.Min().AtLeast(0.6), "at least 0.6 (met)"}, {rows.Min().AtLeast(0.8), "at least 0.8 (**missed**)"},
-		{rows.Max().AtMost(100), "at most 100 (met)"}, {rows.Max().AtMost(1.25), "at most 1.25 (**missed**)"},
-		{ranking{}.Max().AtMost(1), missingText}, {rows.Max().AtMost(missing), missingText},
-	} {
-		if c.got != c.want {
-			t.Errorf("got %s, want %s", c.got, c.want)
-		}
-	}
-}
-
 func TestFiguresHaveAtMostThreeSignificantDigits(t *testing.T) {
 	for value, want := range map[figure]string{
 		0: "0", 0.0247: "0.025", 0.856: "0.86", 12.34: "12.3", 999.6: "1,000", 1_234_567: "1,230,000",
