@@ -223,6 +223,11 @@ func (c *epollConn) sendAll() {
 	}
 }
 
+func (c *epollConn) isFlushed() bool {
+	c.sendAll()
+	return len(c.gathers.unsent) == 0 && c.gathers.unsentErr == nil
+}
+
 // sent records the result of a write. rest is the data that the socket did not accept, and is kept until the socket
 // becomes writable.
 func (c *epollConn) sent(rest []byte, err error) {

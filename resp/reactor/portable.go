@@ -208,6 +208,7 @@ type portableConn struct {
 	reported            bool   // the Closed event has been reported
 	out                 []byte // accepted and not yet taken by the writer
 	writeErr            error
+	isSending           bool // the writer goroutine has data that the socket has not taken
 	writing             bool // the writer goroutine is running
 	lastWrite           bool // the write side is to be closed once out is sent
 	ended               bool // closed by the loop
@@ -340,6 +341,12 @@ func (c *portableConn) write(p []byte) (int, error) {
 	return n, nil
 }
 
+func (c *portableConn) isFlushed() bool {
+	c.e.mu.Lock()
+	defer c.e.mu.Unlock()
+	return len(c.out) == 0 && !c.isSending && c.writeErr == nil
+}
+
 // writer is the goroutine that sends the connection's buffered output. It alternates between two buffers, so that
 // write can fill one while the other is sent. It exits after a write error or when the connection is closed.
 func (c *portableConn) writer() {
@@ -358,9 +365,11 @@ func (c *portableConn) writer() {
 			break
 		}
 		sending, c.out = c.out, sending[:0]
+		c.isSending = true
 		c.e.mu.Unlock()
 		_, err := c.nc.Write(sending)
 		c.e.mu.Lock()
+		c.isSending = false
 		if err != nil {
 			c.writeErr = err
 		}

@@ -109,6 +109,7 @@ type socket interface {
 	gather()
 	read(p []byte) (int, error)
 	write(p []byte) (int, error)
+	isFlushed() bool
 	want(read, on bool)
 	cork(on bool)
 	hasPeerClosed() bool

@@ -85,6 +85,18 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
+// IsFlushed reports whether the operating system has taken all that was written of the response.
+func (f *Front) IsFlushed() bool {
+	sock, isBuffered := f.Socket.(interface{ IsFlushed() bool })
+	return f.unsent == nil && (!isBuffered || sock.IsFlushed())
+}
+
+// HasPeerClosed reports whether the client is known to have closed the connection.
+func (f *Front) HasPeerClosed() bool {
+	sock, canTell := f.Socket.(interface{ HasPeerClosed() bool })
+	return canTell && sock.HasPeerClosed()
+}
+
 // WantRead records whether the session is ready to read commands.
 func (f *Front) WantRead(on bool) {
 	if f.asked.reads = on; f.hasMoreForSession() {

@@ -1,5 +1,6 @@
 // Package blocking indexes the calls that wait for data, such as BLPOP: by ID, by key in the order of arrival, and by
-// time. Package core decides when a call is served, and runs its command.
+// time. Package core decides when a call is served, and runs its command. Copies holds the elements that such calls
+// have popped, until their replies are known to have been sent.
 //
 // An Index is not safe for concurrent use, but another goroutine may read the result of Freeze while the Index changes.
 package blocking
@@ -7,3 +8,4 @@ package blocking
 //go:generate go run ../treegen
 //treegen:tree callTree *Call
 //treegen:tree keyTree callOnKey
+//treegen:tree copyTree Copy

@@ -89,3 +89,46 @@ func (t keyTree) Ascend(from callOnKey, visit func(callOnKey) bool) {
 func (t keyTree) Descend(from callOnKey, visit func(callOnKey) bool) {
 	openKeyTree(t).Descend(from, visit)
 }
+
+// copyTree is a B-tree of Copy items, without locks.
+// The zero value is no tree, and only Exists may be called on it. The other methods are those of btree.BTreeG.
+type copyTree struct{ hidden any }
+
+func newCopyTree(less func(a, b Copy) bool) copyTree {
+	return copyTree{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+}
+
+func openCopyTree(t copyTree) *btree.BTreeG[Copy] {
+	return t.hidden.(*btree.BTreeG[Copy])
+}
+
+func (t copyTree) Exists() bool      { return t.hidden != nil }
+func (t copyTree) Copy() copyTree    { return copyTree{hidden: openCopyTree(t).Copy()} }
+func (t copyTree) Len() int          { return openCopyTree(t).Len() }
+func (t copyTree) Items() []Copy     { return openCopyTree(t).Items() }
+func (t copyTree) Min() (Copy, bool) { return openCopyTree(t).Min() }
+func (t copyTree) Max() (Copy, bool) { return openCopyTree(t).Max() }
+func (t copyTree) GetAt(i int) (Copy, bool) {
+	return openCopyTree(t).GetAt(i)
+}
+func (t copyTree) Get(x Copy) (Copy, bool) {
+	return openCopyTree(t).Get(x)
+}
+func (t copyTree) Set(x Copy) (Copy, bool) {
+	return openCopyTree(t).Set(x)
+}
+func (t copyTree) Load(x Copy) (Copy, bool) {
+	return openCopyTree(t).Load(x)
+}
+func (t copyTree) Delete(x Copy) (Copy, bool) {
+	return openCopyTree(t).Delete(x)
+}
+func (t copyTree) Scan(visit func(Copy) bool) {
+	openCopyTree(t).Scan(visit)
+}
+func (t copyTree) Ascend(from Copy, visit func(Copy) bool) {
+	openCopyTree(t).Ascend(from, visit)
+}
+func (t copyTree) Descend(from Copy, visit func(Copy) bool) {
+	openCopyTree(t).Descend(from, visit)
+}

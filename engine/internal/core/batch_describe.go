@@ -73,6 +73,9 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 		r.uint()
 	case opAbsent:
 		r.uint()
+	case opReceipts:
+		r.popIDs(nil)
+		r.popIDs(nil)
 	case opDecide:
 		r.decision()
 	case opEvict:

@@ -48,7 +48,7 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 				r.uint()
 			}
 			f.readCommands(r.count())
-		case opUnblock, opAbsent, opDecide, opEvict, opSweep:
+		case opUnblock, opAbsent, opReceipts, opDecide, opEvict, opSweep:
 			r.changes(kind)
 		default: // the operation may run commands of a primary, or bring search indexes
 			return true, false

@@ -10,10 +10,13 @@ import (
 
 // servedReply buffers the reply to an unblocked call that may return many elements. Apply cannot yield while a reply
 // to another client is partly written, so the buffered reply is sent only after the call has finished.
-type servedReply struct{ replies.Recorder }
+type servedReply struct {
+	replies.Recorder
+	pop Pop // the pop that must be announced before the reply is sent; its ID is 0 if there is none
+}
 
 func newServedReply() *servedReply {
-	return &servedReply{replies.Recorder{Reply: Discard, Protocol: 3, BytesMax: math.MaxInt}}
+	return &servedReply{Recorder: replies.Recorder{Reply: Discard, Protocol: 3, BytesMax: math.MaxInt}}
 }
 
 // mayTakeMany reports whether serving the blocked call from rec may return so many elements that the reply is buffered

@@ -26,6 +26,7 @@
 //	expiry           expire*.go           removes expired keys and elements, and schedules the entries for that
 //	evictor          evict*.go            evicts keys when memory is full
 //	blockedCalls     blocked*.go          commands that wait for data, such as BLPOP
+//	poppedCopies     popped*.go           keeps what blocking pops have taken until their replies are sent
 //	changeStreams    changestream*.go     change data capture: appends key changes to streams
 //	indexes          indexes*.go          definitions of search indexes, and the indexes that each node derives
 //	Builds           indexes_state.go     decides whether a pending index fits in memory, and indexes large documents
@@ -91,7 +92,8 @@
 //
 // An element that is popped for a disconnected client is lost. So when a client disconnects or its node stops, the
 // session ends the call with an Unblock operation. No element is popped for the clients of a process that may be dead
-// (blocked_origin.go).
+// (blocked_origin.go). With "pop-delivery at-least-once", an element whose reply was not sent returns to its key: a
+// handler that removes elements calls BeginPop, KeepPopped and EndPop (popped.go).
 //
 // # Search indexes
 //

@@ -64,10 +64,10 @@ func (x *expiry) mayHold() bool {
 // several deadlines share one entry.
 func (x *expiry) NextEntry() (unixMs int64, ok bool) {
 	if !x.mayHold() {
-		return x.data.transfers.before(x.deadline())
+		return x.data.before(x.deadline())
 	}
 	x.refresh()
-	return x.data.transfers.before(x.blocked.retriesBefore(x.entryMs, x.entryMs != timers.Never))
+	return x.data.before(x.blocked.retriesBefore(x.entryMs, x.entryMs != timers.Never))
 }
 
 // Held returns the range of Unix times in which keys may reach their deadlines while the leader still delays the log

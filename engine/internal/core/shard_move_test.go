@@ -406,6 +406,19 @@ func TestMoveSurvivesRestoreAfterEachStep(t *testing.T) {
 	}
 }
 
+func TestUnconfirmedPopsMoveWithTheirDatabase(t *testing.T) {
+	m := newMove(t)
+	m.apply(m.from, func(b *engine.BatchWriter) { b.SetSettings(map[string]string{"pop-delivery": "at-least-once"}) })
+	for _, line := range []string{"RPUSH q a", "RPUSH r b", "BLPOP q 0", "BLPOP r 0"} {
+		m.write(line)
+	}
+	for !m.step(false) {
+	}
+	if got := len(contents(m.to, m.nowMs)) - 1; got != 52 || m.from.Stats().PopCopies != 0 {
+		t.Errorf("%d keys have arrived, and %d copies are left behind", got, m.from.Stats().PopCopies)
+	}
+}
+
 // TestCancelledMoveDiscardsDataAndCannotRestart: what has arrived goes, and the move can't begin again. Before level 3,
 // nothing stops the move once the other shard may have left the database.
 func TestCancelledMoveDiscardsDataAndCannotRestart(t *testing.T) {

@@ -123,7 +123,7 @@ func popMany(c *core.Call, key []byte, rec core.Record, front bool, count int64)
 	for {
 		some := min(left, core.ChangeMax)
 		for range some {
-			c.ReplyElement(l.Pop(front))
+			popOne(c, l, front)
 		}
 		l.Shrink()
 		c.Save(key, c.Workspace().StoredList(l))

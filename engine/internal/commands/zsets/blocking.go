@@ -1,6 +1,7 @@
 package zsets
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -24,9 +25,11 @@ func bzpop(c *core.Call, fromMax bool) {
 	}
 	switch key, rec, found, ok := elements.FindFirst(c, c.WaitKeys(c.Args[1:last]), value.TypeZset); {
 	case found:
+		core.BeginPop(c, key, blocking.SortedSet)
 		c.Array(3)
 		c.Bulk(key)
 		zpopPairs(c, key, rec, fromMax, 1, false)
+		core.EndPop(c)
 	case ok:
 		elements.BlockOrNull(c, value.TypeZset, c.Args[1:last], deadline)
 	}

@@ -1,0 +1,258 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// With "pop-delivery at-least-once", from level 7 on, a blocking pop outside scripts and transactions keeps a copy of
+// its elements. The node that has proposed the pop later reports the fate of the reply in the log (opReceipts). The
+// engine then forgets the copy, or returns the elements to their key (popped_return.go). The elements also return if
+// no report arrives, because the node may have died.
+//
+// Copies exist only for the databases that this shard owns. They count as used memory, follow their keys in SWAPDB,
+// and end with FLUSHDB.
+
+// popLevel is the feature level from which pop-delivery takes effect.
+const popLevel = 7
+
+// ReceiptTimeoutMs is how long the engine waits for the receipt of a pop. The time covers an election, so that a
+// healthy node can repeat a receipt that the old leader has lost.
+const ReceiptTimeoutMs = 5000
+
+// A copy ends when it has copyElementsMax elements or copyBytesAim bytes, which bounds the work of returning it.
+const (
+	copyElementsMax = ChangeMax
+	copyBytesAim    = 64 << 10
+)
+
+// poppedCopies holds the copies of the elements whose pops have no receipt yet.
+type poppedCopies struct {
+	poppedState
+
+	open         openPop
+	ids          []uint64  // a reusable buffer for the IDs of an operation
+	announcePop  func(Pop) // the callback set by Engine.OnPop; may be nil
+	servedOrigin uint64    // the origin of the blocked call that is being served
+
+	// push runs a command that returns elements, and reports whether the command has succeeded.
+	push   func(db int, args [][]byte) bool
+	entry  *currentEntry
+	data   *dataset
+	stats  *counters
+	pauses *pauses
+}
+
+// poppedState is the replicated part of poppedCopies.
+type poppedState struct {
+	last         uint64            // the ID of the latest pop
+	ofDB         []blocking.Copies // by the database number that clients see; nil until the first pop
+	count, bytes int               // the sums over ofDB
+}
+
+// clone returns a state that later changes of s do not affect. It copies no elements.
+func (s *poppedState) clone() poppedState {
+	if s.count == 0 {
+		return poppedState{last: s.last}
+	}
+	c := *s
+	c.ofDB = make([]blocking.Copies, len(s.ofDB))
+	for db := range s.ofDB {
+		c.ofDB[db] = s.ofDB[db].Clone()
+	}
+	return c
+}
+
+func (p *poppedCopies) add(db int, c blocking.Copy) {
+	if p.ofDB == nil {
+		p.ofDB = make([]blocking.Copies, PartsFrom)
+	}
+	p.ofDB[db].Add(c)
+	p.count++
+	p.bytes += c.Bytes()
+}
+
+// remove removes one copy, and reports whether it existed.
+func (p *poppedCopies) remove(db int, pop uint64, part uint32) bool {
+	c, found := p.ofDB[db].Remove(pop, part)
+	if found {
+		p.count--
+		p.bytes -= c.Bytes()
+	}
+	return found
+}
+
+// openPop is the pop whose handler is running. Its copy has the ID 0 if no copy is being made.
+type openPop struct {
+	blocking.Copy
+	key      []byte
+	elements int
+}
+
+// Pop describes a pop that needs a receipt.
+type Pop struct {
+	ID     uint64
+	Origin uint64 // the process to which the client is connected
+	// WasBlocked is true if the reply goes to the result of the latest Sink.Unblock, and false if the reply goes to the
+	// result of the latest Sink.Reply.
+	WasBlocked bool
+}
+
+// OnPop sets the callback that learns of each pop that needs a receipt (BatchWriter.Receipts). The engine calls f
+// immediately before it writes the pop's reply. f must not change the state.
+func (e *Engine) OnPop(f func(Pop)) { e.data.popped.announcePop = f }
+
+func (p *poppedCopies) announce(pop Pop) {
+	if p.announcePop != nil {
+		p.announcePop(pop)
+	}
+}
+
+// BeginPop starts the copy of a pop from key, if the call needs one. The handler then passes each element to
+// KeepPopped, and finally calls EndPop. REQUIRES: the handler has not replied, and will pop at least one element.
+func BeginPop(c *Call, key []byte, from blocking.Source) {
+	p := &c.e.data.popped
+	if !c.e.opt.keepsPops || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < popLevel {
+		return
+	}
+	// IDs follow the clock, so that a late receipt confirms no other pop after the end of the log was lost.
+	p.last = max(p.last+1, uint64(p.entry.clockMs)<<8)
+	p.open = openPop{Copy: blocking.Copy{Pop: p.last, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from}, key: key}
+	if c.serving == nil {
+		p.announce(Pop{ID: p.last, Origin: p.entry.origin})
+		return
+	}
+	pop := Pop{ID: p.last, Origin: p.servedOrigin, WasBlocked: true}
+	if held, isHeld := c.Reply.(*servedReply); isHeld {
+		held.pop = pop // The sink does not know yet which call is being served.
+	} else {
+		p.announce(pop)
+	}
+}
+
+// KeepPopped adds an element to the copy that BeginPop has started, if any. score is ignored for a list.
+func KeepPopped(c *Call, element value.Element, score float64) {
+	if p := &c.e.data.popped; p.open.Pop != 0 {
+		p.keep(shown(c.db), ElementText(element), score)
+	}
+}
+
+func (p *poppedCopies) keep(db int, element []byte, score float64) {
+	o := &p.open
+	// Each copy repeats the key, so a copy with a long key takes more elements, until they outweigh the key.
+	if len(o.Data) >= 2*len(o.key) && (o.elements >= copyElementsMax || len(o.Data) >= copyBytesAim) {
+		p.add(db, o.Copy)
+		o.Part++
+		o.elements = 0
+	}
+	if o.elements == 0 {
+		const framing = 16 // two lengths and a score
+		o.Data = blocking.AppendString(make([]byte, 0, len(o.key)+len(element)+framing), o.key)
+	}
+	o.Data = blocking.AppendString(o.Data, element)
+	if o.Source == blocking.SortedSet {
+		o.Data = blocking.AppendScore(o.Data, score)
+	}
+	o.elements++
+}
+
+// EndPop completes the copy that BeginPop has started, if any.
+func EndPop(c *Call) {
+	if p := &c.e.data.popped; p.open.Pop != 0 {
+		p.add(shown(c.db), p.open.Copy)
+		p.open = openPop{}
+	}
+}
+
+// opReceipts reports the fate of the replies of pops (since level 7). Its operands are two lists of IDs: the pops whose
+// replies were sent, and the pops whose clients had left. A list is a count, and the differences of ascending IDs.
+const opReceipts = 5
+
+// Receipts adds an operation that confirms the pops in sent, and returns the elements of the pops in unsent. IDs
+// without copies are ignored, so the operation may be repeated. Receipts sorts both slices.
+func (b *BatchWriter) Receipts(sent, unsent []uint64) {
+	b.begin(opReceipts)
+	for _, ids := range [...][]uint64{sent, unsent} {
+		slices.Sort(ids)
+		b.uint(uint64(len(ids)))
+		last := uint64(0)
+		for _, id := range ids {
+			b.uint(id - last)
+			last = id
+		}
+	}
+}
+
+// popIDs appends one list of opReceipts to ids.
+func (r *batchReader) popIDs(ids []uint64) []uint64 {
+	last := uint64(0)
+	for n := r.count(); n > 0 && r.err == nil; n-- {
+		last += r.uint()
+		ids = append(ids, last)
+	}
+	return ids
+}
+
+func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
+	ids := r.popIDs(p.ids)
+	sent := len(ids)
+	if ids = r.popIDs(ids); r.err != nil {
+		return
+	}
+	sink.Reply(op).OK()
+	for db := range p.ofDB {
+		if p.ofDB[db].Len() == 0 {
+			continue
+		}
+		for _, id := range ids[:sent] {
+			for part := uint32(0); p.remove(db, id, part); part++ {
+				p.pauses.countSteps(1)
+			}
+		}
+		for _, id := range slices.Backward(ids[sent:]) {
+			p.returnPop(db, id)
+		}
+	}
+	p.ids = forget(ids)
+}
+
+// in returns the copies of a database, or of a part of database 0, the oldest first.
+func (p *poppedCopies) in(number int) (list []blocking.Copy) {
+	if p.count == 0 {
+		return nil
+	}
+	for c := range p.ofDB[shown(number)].All {
+		if number < PartsFrom || PartOf(SlotOf(c.Key())) == number {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// flush discards the copies of a database, or of a part of database 0.
+func (p *poppedCopies) flush(number int) {
+	for _, c := range p.in(number) {
+		p.remove(shown(number), c.Pop, c.Part)
+	}
+}
+
+// swap exchanges the copies of two databases, so that the elements return to the lists from which they came.
+func (p *poppedCopies) swap(a, b int) {
+	if p.count > 0 {
+		p.ofDB[a], p.ofDB[b] = p.ofDB[b], p.ofDB[a]
+	}
+}
+
+// setBack moves the time of all returns ms milliseconds earlier, after the clock was set back by that amount.
+func (p *poppedCopies) setBack(ms int64) {
+	for db := range p.ofDB {
+		var earlier blocking.Copies
+		for c := range p.ofDB[db].All {
+			c.DueMs = max(c.DueMs-ms, 1)
+			earlier.Add(c)
+		}
+		p.ofDB[db] = earlier
+	}
+}

@@ -1,0 +1,329 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// queueCrowd is a crowd under "pop-delivery at-least-once", which records the pops that the engine announces.
+type queueCrowd struct {
+	*crowd
+	pops []Pop
+}
+
+func newQueueCrowd(t testing.TB) *queueCrowd {
+	c := &queueCrowd{crowd: newCrowd(t)}
+	c.listen()
+	c.batch.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
+	c.apply(1)
+	return c
+}
+
+func (c *queueCrowd) listen() { c.e.OnPop(func(p Pop) { c.pops = append(c.pops, p) }) }
+
+// wait applies an empty entry after the given time.
+func (c *queueCrowd) wait(ms int64) {
+	c.nowMs += ms
+	c.apply(0)
+}
+
+// holds checks the reply of a command, without the framing of the protocol.
+func (c *queueCrowd) holds(line, want string) {
+	c.t.Helper()
+	var words []string
+	for _, word := range strings.Fields(c.do(9, line)) {
+		if word[0] != '*' && word[0] != '$' {
+			words = append(words, word)
+		}
+	}
+	if got := strings.Join(words, " "); got != want {
+		c.t.Errorf("%s: got %.200q, want %.200q", line, got, want)
+	}
+}
+
+func (c *queueCrowd) hasCopies(want int) {
+	c.t.Helper()
+	if s := c.e.Stats(); s.PopCopies != want || want == 0 && s.PopCopyBytes != 0 {
+		c.t.Errorf("%d copies with %d bytes, want %d copies", s.PopCopies, s.PopCopyBytes, want)
+	}
+}
+
+func TestPopReturnsUnlessItIsConfirmed(t *testing.T) {
+	const list, zset = "RPUSH q a 7 c", "ZADD q -inf a 0.1 7 inf c"
+	const readList, readZset = "LRANGE q 0 -1", "ZRANGE q 0 -1 WITHSCORES"
+	for _, k := range []struct{ fill, pop, read, whole, rest string }{
+		{list, "BLPOP x q 0", readList, "a 7 c", "7 c"},
+		{list, "BRPOP q 0", readList, "a 7 c", "a 7"},
+		{list, "BLMPOP 0 1 q LEFT COUNT 2", readList, "a 7 c", "c"},
+		{list, "BLMPOP 0 1 q RIGHT COUNT 9", readList, "a 7 c", ""},
+		{zset, "BZPOPMIN q 0", readZset, "a -inf 7 0.1 c inf", "7 0.1 c inf"},
+		{zset, "BZPOPMAX q 0", readZset, "a -inf 7 0.1 c inf", "a -inf 7 0.1"},
+		{zset, "BZMPOP 0 1 q MAX COUNT 9", readZset, "a -inf 7 0.1 c inf", ""},
+	} {
+		for _, blocks := range []bool{false, true} {
+			for _, fate := range []string{"sent", "unsent", "unknown"} {
+				t.Run(fmt.Sprint(k.pop, blocks, fate), func(t *testing.T) {
+					c := newQueueCrowd(t)
+					if blocks {
+						c.block(2, k.pop)
+						c.do(1, k.fill)
+					} else {
+						c.do(1, k.fill)
+						c.do(2, k.pop)
+					}
+					if len(c.pops) != 1 || c.pops[0].Origin != 2 || c.pops[0].WasBlocked != blocks {
+						t.Fatalf("the engine announced %+v", c.pops)
+					}
+					if at, ok := c.e.Deadline(); !ok || at != c.nowMs+ReceiptTimeoutMs {
+						t.Errorf("the deadline is %d, %v", at-c.nowMs, ok)
+					}
+					c.wait(ReceiptTimeoutMs - 1)
+					c.holds(k.read, k.rest)
+					want, ids := k.whole, []uint64{c.pops[0].ID}
+					switch fate {
+					case "sent":
+						c.batch.Receipts(ids, nil)
+						want = k.rest
+					case "unsent":
+						c.batch.Receipts(nil, ids)
+					default:
+						c.nowMs++
+					}
+					c.apply(2)
+					c.holds(k.read, want)
+					c.hasCopies(0)
+					c.batch.Receipts(nil, ids) // A repeated or late report has no effect.
+					c.wait(2 * ReceiptTimeoutMs)
+					c.holds(k.read, want)
+					if _, ok := c.e.Deadline(); ok {
+						t.Error("the engine still asks for an entry")
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestOtherPopsKeepNoCopy(t *testing.T) {
+	c := newQueueCrowd(t)
+	c.do(1, "RPUSH q a b c d e f g h")
+	for _, line := range []string{"LPOP q", "LMPOP 1 q LEFT", "BLMOVE q r LEFT LEFT 0",
+		"EVAL return(redis.call('BLPOP','q',0)) 0"} {
+		c.do(1, line)
+	}
+	c.batch.Exec(0, nil, []Queued{{Args: args("BLPOP q 0")}})
+	c.apply(1)
+	c.batch.SetSettings(map[string]string{"pop-delivery": "at-most-once"})
+	c.do(1, "BLPOP q 0")
+	c.holds("LRANGE q 0 -1", "g h")
+	c.hasCopies(0)
+
+	old := newCrowd(t)
+	old.batch.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
+	old.batch.Command(0, args("RPUSH q a"))
+	old.batch.Command(0, args("BLPOP q 0"))
+	old.batch.SetLevel(popLevel - 1)
+	old.apply(1)
+	if n := old.e.Stats().PopCopies; n != 0 {
+		t.Errorf("level %d keeps %d copies", old.e.Level(), n)
+	}
+}
+
+func TestReturnsRestoreTheOrderAndServeWaiters(t *testing.T) {
+	c := newQueueCrowd(t)
+	c.do(1, "RPUSH q a b c d")
+	for range 4 {
+		c.do(2, "BLPOP q 0")
+		c.nowMs += 100
+	}
+	waiter := c.block(3, "BLPOP q 0")
+	c.wait(ReceiptTimeoutMs - 400)
+	c.answered(waiter, pop("q", "a"))
+	c.holds("LRANGE q 0 -1", "b c d")
+	c.hasCopies(1)
+}
+
+func TestCancellationsBehindReceiptsComeFirst(t *testing.T) {
+	c := newQueueCrowd(t)
+	departed := c.block(2, "BLMOVE q r LEFT LEFT 0")
+	c.batch.Absent(2)
+	c.do(1, "RPUSH q a")
+	c.batch.Receipts([]uint64{1}, nil)
+	c.batch.Unblock(departed, UnblockTimeout)
+	c.apply(2)
+	c.holds("LRANGE q 0 -1", "a")
+}
+
+func TestLargePopReturnsInBoundedSteps(t *testing.T) {
+	c := newQueueCrowd(t)
+	var all []string
+	for i := range 5 * returnsMax {
+		all = append(all, fmt.Sprint("job", i))
+	}
+	c.block(2, "BLMPOP 0 1 q LEFT COUNT 1000000")
+	c.do(1, "RPUSH q "+strings.Join(all, " "))
+	if len(c.pops) != 1 {
+		t.Fatalf("the engine announced %+v", c.pops)
+	}
+	c.nowMs += ReceiptTimeoutMs
+	for n := 1; n <= 5; n++ {
+		c.holds("LLEN q", fmt.Sprint(":", n*returnsMax))
+	}
+	c.holds("LRANGE q 0 -1", strings.Join(all, " "))
+	c.do(2, "BLMPOP 0 1 q RIGHT COUNT 1000000")
+	c.batch.Receipts([]uint64{c.pops[1].ID}, nil)
+	c.apply(2)
+	c.hasCopies(0)
+}
+
+func TestCopiesFollowTheirDatabase(t *testing.T) {
+	for _, k := range []struct{ change, read, want string }{
+		{"FLUSHDB", "LRANGE q 0 -1", ""},
+		{"FLUSHALL", "LRANGE q 0 -1", ""},
+		{"SET q text", "GET q", "text"},
+		{"DEL q", "LRANGE q 0 -1", "a"},
+		{"ZADD z 5 m", "ZRANGE z 0 -1 WITHSCORES", "m 5"},
+		{"SWAPDB 0 1", "EVAL redis.call('SELECT',1);return(redis.call('LRANGE','q',0,-1)) 0", "a b"},
+	} {
+		t.Run(k.change, func(t *testing.T) {
+			c := newQueueCrowd(t)
+			for _, line := range []string{"RPUSH q a b", "BLPOP q 0", "ZADD z 1 m", "BZPOPMIN z 0", k.change} {
+				c.do(1, line)
+			}
+			c.wait(ReceiptTimeoutMs)
+			c.holds(k.read, k.want)
+			c.hasCopies(0)
+			if dropped := c.e.Stats().PopsDropped; (dropped == 1) != (k.change == "SET q text") {
+				t.Errorf("%d elements were dropped", dropped)
+			}
+		})
+	}
+}
+
+func TestUndoneFlushKeepsCopies(t *testing.T) {
+	c := newQueueCrowd(t)
+	c.do(1, "RPUSH q a")
+	c.do(1, "BLPOP q 0")
+	c.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
+	c.do(1, "EVAL redis.call('FLUSHDB');while(true)do(tostring)(1)end 0")
+	c.wait(ReceiptTimeoutMs)
+	c.holds("LRANGE q 0 -1", "a")
+}
+
+func TestCopiesCountAsMemoryAndReturnAboveTheLimit(t *testing.T) {
+	c := newQueueCrowd(t)
+	job := strings.Repeat("x", 100_000)
+	c.do(1, "RPUSH q "+job)
+	c.do(1, "BLPOP q 0")
+	if used := c.e.MemoryUsed(); used < len(job) {
+		t.Errorf("%d bytes are used", used)
+	}
+	c.batch.LimitMemory(MemoryLimit{Bytes: len(job) / 2})
+	c.batch.Command(0, args("SET k v"))
+	c.batch.Receipts(nil, []uint64{c.pops[0].ID})
+	if got := c.apply(1); !strings.HasPrefix(got, "-OOM") {
+		t.Errorf("SET got %q", got)
+	}
+	c.holds("LRANGE q 0 -1", job)
+}
+
+func TestReturnReachesReplicasAndChangeStreams(t *testing.T) {
+	c := newQueueCrowd(t)
+	c.batch.Feed(FeedOn)
+	c.do(1, "RPUSH q a")
+	c.e.FeedLog().Keep(1<<20, 0)
+	c.do(1, "BRPOP q 0")
+	c.do(1, "FOXTAIL CHANGES changes MATCH q")
+	offset := c.e.FeedLog().Last()
+	c.wait(ReceiptTimeoutMs)
+	if got := string(c.e.FeedLog().After(offset)); !strings.Contains(got, "$5\r\nRPUSH\r\n$1\r\nq\r\n$1\r\na\r\n") {
+		t.Errorf("replicas get %q", got)
+	}
+	if got := c.do(1, "XRANGE changes - +"); !strings.Contains(got, "rpush") {
+		t.Errorf("the change stream has %q", got)
+	}
+}
+
+func TestCopiesSurviveASnapshot(t *testing.T) {
+	c := newQueueCrowd(t)
+	large := strings.Repeat("x", 2*blockBytesAim)
+	for _, line := range []string{"RPUSH q a " + large + " c", "ZADD z 1.5 m", "BLPOP q 0", "BLPOP q 0", "BRPOP q 0",
+		"BZPOPMIN z 0"} {
+		c.do(1, line)
+	}
+	frozen, data, used := c.e.Snapshot(), snapshotBytes(t, c.e), c.e.memory.accounted()
+	c.wait(ReceiptTimeoutMs)
+	var late bytes.Buffer
+	if _, err := frozen.WriteTo(&late); err != nil || !bytes.Equal(late.Bytes(), data) {
+		t.Errorf("later entries have changed the snapshot: %v", err)
+	}
+	c.nowMs -= ReceiptTimeoutMs
+	c.e = mustRestore(t, data)
+	if !bytes.Equal(snapshotBytes(t, c.e), data) || c.e.memory.accounted() != used {
+		t.Error("the restored state differs")
+	}
+	c.batch.Receipts([]uint64{c.pops[2].ID}, nil)
+	c.apply(1)
+	c.wait(ReceiptTimeoutMs)
+	c.holds("LRANGE q 0 -1", "a "+large)
+	c.holds("ZRANGE z 0 -1 WITHSCORES", "m 1.5")
+	c.do(1, "BLPOP q 0")
+	c.hasCopies(1)
+}
+
+func TestReturnIsOnTimeAfterTheClockWasSetBack(t *testing.T) {
+	c := newQueueCrowd(t)
+	c.do(1, "RPUSH q a")
+	c.do(1, "BLPOP q 0")
+	c.nowMs -= 1_000_000
+	if err := c.e.Apply(Entry{Index: c.e.Applied() + 1, Term: 1, UnixMs: c.nowMs, SetsClock: true}, c); err != nil {
+		t.Fatal(err)
+	}
+	c.wait(ReceiptTimeoutMs)
+	c.holds("LRANGE q 0 -1", "a")
+}
+
+func TestRestoreOfSeveralShardsKeepsUnconfirmedPops(t *testing.T) {
+	into, from := newQueueCrowd(t), newQueueCrowd(t)
+	from.do(1, "RPUSH q a b")
+	from.do(1, "BLPOP q 0")
+	merged := Gathered{Engine: into.e}
+	backup := Gathered{Engine: mustRestore(t, snapshotBytes(t, from.e))}
+	if err := merged.Take(&backup, PartOf(SlotOf([]byte("q")))); err != nil {
+		t.Fatal(err)
+	}
+	into.e.Detach()
+	into.holds("LRANGE q 0 -1", "a b")
+}
+
+func TestOnlyThePartThatLeavesReturnsItsPops(t *testing.T) {
+	c := newQueueCrowd(t)
+	for _, line := range []string{"RPUSH q a", "RPUSH r b", "BLPOP q 0", "BLPOP r 0"} {
+		c.do(1, line)
+	}
+	c.batch.Cut()
+	c.batch.Divide(100)
+	c.batch.Leave(1, PartOf(SlotOf([]byte("q"))))
+	c.batch.Take(1, PartOf(SlotOf([]byte("q"))))
+	c.apply(1)
+	c.holds("LRANGE q 0 -1", "a")
+	c.holds("LRANGE r 0 -1", "")
+	c.wait(ReceiptTimeoutMs)
+	c.holds("LRANGE r 0 -1", "b")
+}
+
+func FuzzRestoreCopies(f *testing.F) {
+	f.Add([]byte{0, 1, 0, 5, 0, 4, 1, 'q', 1, 'a'})
+	f.Add([]byte{0, 1, 0, 5, 2, 4, 1, 'q', 1, 'a'})
+	f.Add([]byte{0, 1, 0, 5, 1, 2, 1, 'q', 99, 1, 0, 5, 1, 2, 1, 'q'})
+	f.Fuzz(func(t *testing.T, block []byte) {
+		c := newQueueCrowd(t)
+		c.e.data.popped.last = 1 << 20
+		for d := payloadOf(block); d.more(); {
+			c.e.data.popped.restoreCopy(d)
+		}
+		c.wait(1 << 62)
+	})
+}

@@ -1,0 +1,276 @@
+package resp
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/binread"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// With "pop-delivery at-least-once", the engine keeps a copy of what a blocking pop has taken. The node of the client
+// follows the reply until the operating system has taken its last byte, and then reports a receipt in the log. If the
+// client has left before, the node reports that instead, and the engine returns the elements at once. A report that is
+// lost costs a repeat, because the elements return after engine.ReceiptTimeoutMs.
+//
+// The reply to a forwarded pop has not reached the client when it leaves the node that ran the pop. That node therefore
+// puts a mark in front of the reply. The client's node follows the reply, and sends its report back (castPopReport).
+
+// receiptDelay is how long a report waits for a batch of other writes, before it gets a log entry of its own. A longer
+// delay would save entries, but would repeat more jobs when the node dies.
+const receiptDelay = 10 * time.Millisecond
+
+// receipts follows the replies of pops, and proposes the reports on them.
+type receipts struct {
+	*env
+	writes    *writes
+	execution *execution
+	blocked   *blockedCalls
+	busy      *busy
+	draining  *draining
+	bell      *turn.Bell
+
+	number   uint64 // the result of ownNumber; 0 until it is needed
+	replies  []popReply
+	ready    popReport     // the reports that wait to be proposed
+	reportAt time.Duration // when the reports stop waiting for a batch; 0 if there is nothing to follow or to report
+	inFlight int           // the number of batches with reports that are neither applied nor failed
+}
+
+// popName identifies a pop that needs a receipt.
+type popName struct {
+	id   uint64 // 0 if there is no such pop
+	node uint64 // the node that has run a forwarded pop; 0 for a pop of a local client
+}
+
+// popReply is the reply of a pop on its way to the client's socket.
+type popReply struct {
+	popName
+	conn  *Conn
+	end   uint64        // the value of Conn.bytesOut at which the reply is written; 0 until that is known
+	until time.Duration // when the engine will have returned the elements anyway
+}
+
+// popReport lists the pops whose replies were sent, and those whose replies will not be sent.
+type popReport struct{ sent, unsent []uint64 }
+
+func (r *popReport) isEmpty() bool { return len(r.sent) == 0 && len(r.unsent) == 0 }
+
+func (r *popReport) add(id uint64, isSent bool) {
+	if isSent {
+		r.sent = append(r.sent, id)
+	} else {
+		r.unsent = append(r.unsent, id)
+	}
+}
+
+func (l *receipts) init(s *Server) {
+	*l = receipts{
+		env: &s.env, writes: &s.writes, execution: &s.execution, blocked: &s.blocked, busy: &s.busy,
+		draining: &s.draining,
+	}
+	l.bell = l.flushing.AddIdle(l.turn)
+	l.peers.onMessage(castPopReport, l.receive)
+}
+
+// OwesReceipts reports whether the log has yet to learn the fate of a pop's reply. A node that stops before that makes
+// the cluster deliver the popped elements again.
+func (s *Server) OwesReceipts() bool { return s.receipts.reportAt != 0 || s.receipts.inFlight > 0 }
+
+// ownNumber returns the number of this node. The result is cached, because Replica.Status is expensive.
+func (l *receipts) ownNumber() uint64 {
+	if l.number == 0 {
+		l.number = l.replica.Status().Number
+	}
+	return l.number
+}
+
+// onPop is called by the engine of every node, immediately before the reply of a pop is written.
+func (l *receipts) onPop(pop engine.Pop) {
+	if pop.Origin != l.blocked.origin {
+		return
+	}
+	c := l.execution.caller
+	if pop.WasBlocked {
+		c = l.execution.served
+	}
+	switch {
+	case c == nil || c.life.Is(flow.Closed):
+		l.report(popName{id: pop.ID}, false)
+	case c.mode == Forwarded:
+		c.out.Raw(appendPopMark(nil, popName{pop.ID, l.ownNumber()}))
+	default:
+		l.follow(c, popName{id: pop.ID})
+	}
+}
+
+// follow starts to follow the reply of a pop. REQUIRES: the last byte of the reply has not been written to the socket.
+func (l *receipts) follow(c *Conn, pop popName) {
+	// A write to a connection that the client has closed still succeeds, and a node does not read from a connection
+	// while its pop is being committed. So the socket has to be asked.
+	if sock, ok := c.sock.(interface{ HasPeerClosed() bool }); ok && sock.HasPeerClosed() {
+		l.report(pop, false)
+		return
+	}
+	until := l.now.Mono + engine.ReceiptTimeoutMs*time.Millisecond
+	l.replies = append(l.replies, popReply{popName: pop, conn: c, until: until})
+	l.wake()
+}
+
+func (l *receipts) wake() {
+	if l.reportAt == 0 {
+		l.reportAt = l.now.Mono + receiptDelay
+	}
+	l.bell.Ring()
+}
+
+// report passes on the fate of a pop's reply: to the log, or to the node that has run the pop.
+func (l *receipts) report(pop popName, isSent bool) {
+	if pop.node == 0 || pop.node == l.ownNumber() {
+		l.ready.add(pop.id, isSent)
+		l.wake()
+		return
+	}
+	message := binary.AppendUvarint([]byte{castVersion, castPopReport}, pop.id)
+	if isSent {
+		message = append(message, 1)
+	} else {
+		message = append(message, 0)
+	}
+	l.peers.sendTo(pop.node, message)
+}
+
+// receive handles the report of another node on a pop that it has forwarded to this node.
+func (l *receipts) receive(body []byte) error {
+	in := binread.Reader{Rest: body}
+	id, isSent := in.Uvarint(), in.Uvarint() == 1
+	if in.Failed {
+		return errNotWhole
+	}
+	l.report(popName{id: id}, isSent)
+	return nil
+}
+
+// turn finds the ends of the new replies before the connections are flushed, and proposes the reports for which no
+// batch has come.
+func (l *receipts) turn(now time.Duration) turn.Wake {
+	wake := turn.Idle()
+	for i := range l.replies {
+		if r := &l.replies[i]; r.end == 0 && !l.locate(r) {
+			wake = turn.Each(turn.Never)
+		}
+	}
+	if l.reportAt != 0 && now >= l.reportAt {
+		l.collect()
+		if !l.ready.isEmpty() && l.writes.mayRetry() {
+			l.addTo(l.writes.unblocking()) // That batch is proposed even while writes are held or the disk is full.
+		}
+		l.reschedule()
+	}
+	if l.reportAt == 0 {
+		return turn.Idle()
+	}
+	return wake.Or(turn.At(l.reportAt))
+}
+
+// locate sets the end of a reply, and reports whether that was possible. The reply must be complete, and must have
+// reached the output of its connection. The end may include some later replies.
+func (l *receipts) locate(r *popReply) bool {
+	c := r.conn
+	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) ||
+		l.busy.suspended && c.queue.Has(flow.Entry) {
+		return false
+	}
+	r.end = max(c.bytesOut+uint64(c.out.Len()), 1)
+	return true
+}
+
+// collect reports the replies that have left this process, and those that never will.
+func (l *receipts) collect() {
+	l.replies = slices.DeleteFunc(l.replies, func(r popReply) bool {
+		switch {
+		case r.end != 0 && r.conn.bytesOut >= r.end && isFlushed(r.conn.sock):
+			l.report(r.popName, true)
+		case r.conn.life.Is(flow.Closed):
+			l.report(r.popName, false)
+		default:
+			return l.now.Mono >= r.until
+		}
+		return true
+	})
+}
+
+// isFlushed reports whether the operating system has taken all bytes that the socket has accepted.
+func isFlushed(sock Socket) bool {
+	buffered, ok := sock.(interface{ IsFlushed() bool })
+	return !ok || buffered.IsFlushed()
+}
+
+// reschedule sets the time of the next report, after the ready ones were proposed or had to stay.
+func (l *receipts) reschedule() {
+	switch {
+	case len(l.replies) > 0:
+		l.reportAt = l.now.Mono + receiptDelay
+	case !l.ready.isEmpty():
+		l.reportAt = l.writes.retryAt
+	default:
+		l.reportAt = 0
+	}
+}
+
+// join adds the reports that are ready to a batch that is about to be proposed.
+func (l *receipts) join(b *Batch) {
+	if l.collect(); !l.ready.isEmpty() {
+		l.addTo(b)
+		l.reschedule()
+	}
+}
+
+// addTo moves the ready reports into a batch. They are proposed again if the batch fails, except during a shutdown,
+// which does not wait for a quorum.
+func (l *receipts) addTo(b *Batch) {
+	report := l.ready
+	l.ready = popReport{}
+	b.enc.Receipts(report.sent, report.unsent)
+	b.own(nil, internalCommand, -1)
+	l.inFlight++
+	b.whenDone = append(b.whenDone, func(failed bool) {
+		l.inFlight--
+		if failed && !l.draining.on {
+			l.ready.sent = append(l.ready.sent, report.sent...)
+			l.ready.unsent = append(l.ready.unsent, report.unsent...)
+			l.wake()
+		}
+	})
+}
+
+// popMark begins the push by which a session at another shard says that its next reply needs a receipt. The push ends
+// with the pop's ID and the number of the node.
+const (
+	popMark       = ">3\r\n+pop\r\n"
+	popMarkFields = ":%d\r\n:%d\r\n"
+)
+
+func appendPopMark(dst []byte, pop popName) []byte {
+	return fmt.Appendf(dst, popMark+popMarkFields, pop.id, pop.node)
+}
+
+// takePopMark reports whether a push message from another shard is the mark of a pop. If so, it records the pop in the
+// oldest pending call.
+func (f *forwardSession) takePopMark(message []byte) bool {
+	fields, isMark := bytes.CutPrefix(message, []byte(popMark))
+	if isMark && len(f.calls) > 0 {
+		pop := &f.calls[0].pop
+		if _, err := fmt.Sscanf(string(fields), popMarkFields, &pop.id, &pop.node); err != nil {
+			f.conn.srv.log.Warn("another node has sent a malformed mark of a pop, so its elements will return",
+				"error", err)
+			*pop = popName{}
+		}
+	}
+	return isMark
+}

@@ -1,0 +1,174 @@
+package resp
+
+import (
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// keepPops switches "pop-delivery at-least-once" on, and gives the server an origin that no foreign entry has.
+func (h *harness) keepPops() *harness {
+	h.rep.origin = 77
+	h.srv.SetOrigin(h.rep.origin)
+	h.srv.writes.batch.enc.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
+	h.srv.writes.own(nil)
+	h.rest()
+	return h
+}
+
+// awaitReports lets the time pass for which reports wait for a batch.
+func (h *harness) awaitReports(conns ...*testConn) {
+	h.now.Mono += receiptDelay
+	h.rest(conns...)
+}
+
+func (h *harness) hasPops(copies int, returned uint64) {
+	h.t.Helper()
+	if s := h.rep.eng.Stats(); s.PopCopies != copies || s.PopsReturned != returned {
+		h.t.Errorf("%d copies and %d returns, want %d and %d", s.PopCopies, s.PopsReturned, copies, returned)
+	}
+}
+
+// bufferedSocket is a socket that can hold written bytes back, and can tell that its peer has closed.
+type bufferedSocket struct {
+	*stubSocket
+	holds bool
+}
+
+func (s *bufferedSocket) IsFlushed() bool     { return !s.holds }
+func (s *bufferedSocket) HasPeerClosed() bool { return s.eof }
+
+func (c *testConn) buffer() *bufferedSocket {
+	s := &bufferedSocket{stubSocket: c.sock}
+	c.Conn.sock = s
+	return s
+}
+
+func TestReceiptJoinsTheNextBatch(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a := h.dial()
+	a.block("BLPOP", "q", "0")
+	h.foreign(7, "RPUSH", "q", "x")
+	h.rest(a)
+	if got := a.got(); got != popped || !h.srv.OwesReceipts() {
+		t.Errorf("got %q; the server owes a receipt: %v", got, h.srv.OwesReceipts())
+	}
+	before := h.rep.index
+	a.expect("+OK\r\n", "SET", "k", "v")
+	h.awaitReports(a)
+	h.hasPops(0, 0)
+	if entries := h.rep.index - before; entries != 1 || h.srv.OwesReceipts() {
+		t.Errorf("%d entries; the server owes a receipt: %v", entries, h.srv.OwesReceipts())
+	}
+}
+
+func TestClientThatLeavesAfterItsReplyKeepsTheElement(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a := h.dial()
+	h.foreign(7, "RPUSH", "q", "x")
+	a.expect(popped, "BLPOP", "q", "0")
+	a.Closed()
+	h.awaitReports()
+	h.hasPops(0, 0)
+}
+
+func TestReceiptWaitsForTheLastByte(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a := h.dial()
+	sock := a.buffer()
+	h.foreign(7, "RPUSH", "q", "x")
+	a.sock.room = len(popped) - 1
+	a.do("BLPOP", "q", "0")
+	h.awaitReports(a)
+	h.hasPops(1, 0)
+	a.sock.room, sock.holds = 1, true
+	a.send("PING") // Later replies that are still unsent do not delay the receipt.
+	h.rest(a)
+	h.awaitReports(a)
+	h.hasPops(1, 0)
+	sock.holds = false
+	h.awaitReports(a)
+	h.hasPops(0, 0)
+}
+
+func TestElementReturnsAtOnceIfItsClientHasLeft(t *testing.T) {
+	for name, leave := range map[string]func(h *harness, a *testConn){
+		"before the commit":     func(_ *harness, a *testConn) { a.Closed() },
+		"unnoticed by the node": func(_ *harness, a *testConn) { a.buffer().eof = true },
+		"in the middle of the reply": func(h *harness, a *testConn) {
+			a.sock.room, h.rep.atOnce = 3, true
+			h.turn()
+			a.Closed()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t).keepPops()
+			a := h.dial()
+			h.foreign(7, "RPUSH", "q", "x")
+			h.rep.atOnce = false
+			a.send("BLPOP", "q", "0")
+			h.turn(a)
+			leave(h, a)
+			h.rep.atOnce = true
+			h.rest()
+			h.awaitReports()
+			h.hasPops(0, 1)
+		})
+	}
+}
+
+func TestFailedReceiptIsProposedAgain(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a := h.dial()
+	h.foreign(7, "RPUSH", "q", "x")
+	a.expect(popped, "BLPOP", "q", "0")
+	h.rep.atOnce = false
+	h.awaitReports()
+	h.rep.failOne(ErrUncertain)
+	h.rep.atOnce = true
+	h.awaitReports()
+	h.hasPops(1, 0)
+	h.now.Mono += retryPause
+	h.rest()
+	h.hasPops(0, 0)
+}
+
+func TestServerStopsFollowingAReplyThatIsNeverRead(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a := h.dial()
+	h.foreign(7, "RPUSH", "q", "x")
+	a.sock.room = 0
+	a.do("BLPOP", "q", "0")
+	h.now.Mono += engine.ReceiptTimeoutMs * time.Millisecond
+	h.rest()
+	if h.hasPops(1, 0); h.srv.OwesReceipts() {
+		t.Error("the server still follows the reply")
+	}
+}
+
+func TestForwardedPopIsConfirmedByTheNodeOfTheClient(t *testing.T) {
+	s := newShardPair(t)
+	s.far.rep.status.Number = 2
+	s.far.keepPops()
+	s.here.srv.peers.sendTo = func(node uint64, data []byte) bool {
+		if node == 2 {
+			s.far.srv.Deliver(data)
+		}
+		return true
+	}
+	a := s.here.dial()
+	s.expect(a, "+OK\r\n:2\r\n", "SELECT 3", "RPUSH q x x")
+	s.expect(a, popped, "BLPOP q 0")
+	s.far.awaitReports()
+	s.far.hasPops(0, 0)
+
+	a.sock.room = 0
+	s.expect(a, "", "BLPOP q 0")
+	s.far.awaitReports()
+	s.far.hasPops(1, 0)
+	a.Closed()
+	s.rest()
+	s.far.awaitReports()
+	s.far.hasPops(0, 1)
+}
