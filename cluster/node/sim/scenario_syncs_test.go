@@ -2,9 +2,11 @@ package sim
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/history"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -21,6 +23,28 @@ func (s scenario) startTimed(p *proc, times *[]time.Duration, command ...string)
 		s.after(between(p.rand, 0, 20*time.Millisecond), request)
 	}
 	request()
+}
+
+// The login of a new connection takes one read round. The request's own round begins late in the turn that ends the
+// login, and must not wait for the next event of an idle node.
+func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 2}, func(s scenario) {
+		s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
+		writer, learner := s.connect(s.leader(1)), s.nodesOf(1, "learner")[0]
+		var times []time.Duration
+		for i := range 11 {
+			s.runFor(1330 * time.Millisecond)
+			writer.expect(history.OK, "SET", "key", strconv.Itoa(i))
+			reader, began := &scriptedClient{}, s.now
+			reader.asyncClient = asyncClient{w: s.world, rand: s.rng("reader", i), of: reader, p: learner}
+			reader.onReply = func(respclient.Value) { times = append(times, s.now-began) }
+			reader.dial(func() { reader.send([]string{"GET", "key"}) })
+		}
+		s.runFor(time.Second)
+		if slices.Sort(times); times[len(times)/2] > 5*time.Millisecond {
+			s.failf("C28: the first reads take %v, want a median of at most 5 ms", times)
+		}
+	})
 }
 
 func TestReadsDoNotWaitForSyncsOfOtherClients(t *testing.T) {
