@@ -11,6 +11,18 @@ type demand struct {
 	member uint64 // the member for which the work is done; its throttling budget is charged
 	cause  brakeCause
 	isFast bool // the work runs at the speed of a healthy machine (progressWatch)
+
+	attempt     *copyAttempt // the copy of the state that the work belongs to; nil for other work, and at other nodes
+	isFinishing bool         // the copy has got one of the member's attempts
+}
+
+// copyAttempt identifies one copy of the state: a snapshot, a backup, an export, or the transfer of a snapshot together
+// with the entries that were written meanwhile. Unlike a follower's lag, a copy has an end.
+type copyAttempt struct{ isGranted bool }
+
+// newDemand returns the demand of a member's work. attempt is nil if the work is not part of a copy.
+func (b *backpressure) newDemand(member uint64, cause brakeCause, w progressWatch, attempt *copyAttempt) demand {
+	return demand{member, cause, b.g.n.proc.ticks <= w.fastUntil, attempt, attempt != nil && attempt.isGranted}
 }
 
 // brakeCause is the kind of background work for which client writes are throttled. The numeric values are sent to
@@ -31,8 +43,8 @@ func (c brakeCause) String() string {
 	return [brakeCauses]string{"none", "snapshot", "catch-up", "backup", "export"}[c]
 }
 
-// grant is the degree to which a background task may throttle client writes. The numeric values are sent to peers in
-// fBrake messages.
+// grant is the degree to which a background task may throttle client writes. The numeric values of the grants that
+// have a price are sent to peers in fBrake messages.
 type grant byte
 
 const (
@@ -50,6 +62,10 @@ const (
 	// fast the network is: its memory budget has room for overwriting only a twentieth of the data while all data is
 	// copied.
 	paced
+	// finishing is like paced, for a copy that outlasts the member's throttling budget. Aborting such a copy would waste
+	// all earlier throttling, and no later copy could end either. The copy is paced for as long as it stays fast, and
+	// costs one of the member's attemptsPerHour instead of time.
+	finishing
 	// needed means that the task pauses writes whenever it retains too much memory, without a time limit, because the
 	// quorum cannot continue without the task.
 	needed
@@ -62,6 +78,8 @@ const (
 	// brakeTimePerHour is how long per hour writes may be throttled for the sake of one member. It is a little below
 	// the documented minute, which also includes the time until a fault begins to slow writes.
 	brakeTimePerHour = 50 * time.Second
+	// attemptsPerHour is how many copies for one member a node finishes in an hour beyond brakeTimePerHour.
+	attemptsPerHour = 3
 )
 
 // price returns the time that is charged to a member's hourly throttling budget for one brakePeriod under this grant.
@@ -82,12 +100,45 @@ func (b *backpressure) grantFor(d demand) grant {
 	case d.cause == forSnapshot && b.quorumNeeds(d.member):
 		// A member that the quorum needs for any other work needs no brake: no write is committed without it.
 		return needed
+	case d.isFast && d.isFinishing:
+		return finishing
 	case b.accounts.spent(b.accountOf(d.member), b.g.n.proc.now.Mono) >= brakeTimePerHour:
+		if d.isFast && d.attempt != nil && b.hasAttemptFor(d.member) {
+			return finishing
+		}
 		return refused
 	case d.isFast && !b.g.catchUp.keepsFailing(d.member):
 		return paced
 	}
 	return shared
+}
+
+// spentAttempt records that a copy for the member with this account got the grant finishing.
+type spentAttempt struct {
+	account string
+	at      time.Duration
+}
+
+// hasAttemptFor reports whether another copy for a member may be finished. A member whose transfers keep failing is too
+// slow for any copy to end.
+func (b *backpressure) hasAttemptFor(member uint64) bool {
+	account, now := b.accountOf(member), b.g.n.proc.now.Mono
+	isRecent := func(a spentAttempt) bool { return a.account == account && now-a.at <= time.Hour }
+	return countOf(b.attempts, isRecent) < attemptsPerHour && !b.g.catchUp.keepsFailing(member)
+}
+
+// spendAttempts charges one attempt for each copy that gets the grant finishing for the first time.
+func (b *backpressure) spendAttempts() {
+	now := b.g.n.proc.now.Mono
+	for i := range b.demands {
+		d := &b.demands[i]
+		if d.attempt != nil && !d.attempt.isGranted && b.grantFor(*d) == finishing {
+			d.attempt.isGranted = true
+			b.attempts = slices.DeleteFunc(b.attempts, func(a spentAttempt) bool { return now-a.at > time.Hour })
+			b.attempts = append(b.attempts, spentAttempt{b.accountOf(d.member), now})
+		}
+		d.isFinishing = d.attempt != nil && d.attempt.isGranted
+	}
 }
 
 // quorumNeeds reports whether the group cannot commit without a member: the member is the leader, or the other

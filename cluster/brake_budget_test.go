@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -51,6 +52,40 @@ func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
 	}
 }
 
+func TestFastCopiesAreFinishedThreeTimesPerHour(t *testing.T) {
+	c := newPreferring(t, 823, 3, nil)
+	g, member := c.leader().n.groups.all[1], c.node(3).n.Number
+	b, now := &g.backpressure, &g.n.proc.now.Mono
+	grantFor := func(w progressWatch, attempt *copyAttempt) grant {
+		b.accounts.charge(b.accountOf(member), brakeTimePerHour, *now)
+		b.demands = []demand{b.newDemand(member, forCatchUp, w, attempt), b.newDemand(member, forCatchUp, w, attempt)}
+		b.spendAttempts()
+		return b.grantFor(b.demands[1])
+	}
+	fast, slow, first := b.newProgressWatch(g.n.proc.ticks), progressWatch{}, &copyAttempt{}
+	got := []grant{
+		grantFor(fast, nil), grantFor(slow, first), // Neither spends an attempt.
+		grantFor(fast, first), grantFor(fast, &copyAttempt{}), grantFor(fast, &copyAttempt{}),
+		grantFor(fast, &copyAttempt{}), grantFor(fast, first), grantFor(slow, first),
+	}
+	*now += time.Hour + time.Second
+	got = append(got, grantFor(fast, &copyAttempt{}))
+	want := []grant{refused, refused, finishing, finishing, finishing, refused, finishing, refused, finishing}
+	if !slices.Equal(got, want) {
+		t.Errorf("the grants are %v, want %v", got, want)
+	}
+}
+
+func TestLeaderPacesAFinishingCopyOfAFollower(t *testing.T) {
+	c := newPreferring(t, 824, 3, nil)
+	b := &c.leader().n.groups.all[1].backpressure
+	b.accounts.charge(b.accountOf(c.node(3).n.Number), brakeTimePerHour, c.net.now)
+	d := demand{cause: forBackup, isFast: true, isFinishing: true}
+	if share := c.demandFor(2*time.Second, c.node(3), d, c.node(2)); share < 0.9 {
+		t.Errorf("writes wait for only %.2f of the time", share)
+	}
+}
+
 func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
 	var a brakeAccounts
 	a.charge("a", time.Second, 30*time.Second)
@@ -69,7 +104,7 @@ func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
 func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
 	c := newPreferring(t, 822, 3, nil)
 	g, member := c.leader().n.groups.all[1], c.node(3).n.Number
-	b, fast := &g.backpressure, demand{member, forCatchUp, true}
+	b, fast := &g.backpressure, demand{member: member, cause: forCatchUp, isFast: true}
 	g.catchUp.follower(member).transfers = transfersMax + 1
 	now := &g.n.proc.now.Mono
 	for _, step := range []struct {

@@ -29,43 +29,43 @@ const (
 	// Work makes progress if it advances by strideBytes within stallTimeouts election timeouts.
 	strideBytes   = 256 << 10
 	stallTimeouts = 4
-	// Work is fast if it advances by fastStrides strides within one election timeout: 16 MiB/s by default.
-	fastStrides = 32
+	// Work is fast if it advances by fastStrides strides per election timeout: 16 MiB/s by default. Faster work saves up
+	// to savedTimeouts election timeouts, so that one pause of a healthy node does not abort a long copy.
+	fastStrides   = 32
+	savedTimeouts = 3
 )
 
 // progressWatch tracks whether a background task, such as a snapshot transfer, is advancing, and whether it is fast. A
 // new task counts as fast for one election timeout, so that a short pause of a healthy node does not get the task
 // aborted.
-type progressWatch struct{ stride, fastStride milestone }
-
-// milestone records when a background task, such as a snapshot transfer, last completed a fixed number of bytes.
-type milestone struct {
-	bytes int64  // the bytes processed since the last milestone
-	at    uint64 // the tick at which the last milestone was reached
+type progressWatch struct {
+	bytes     int64  // the bytes processed so far
+	strideAt  uint64 // the tick at which the last stride was completed
+	fastUntil uint64 // the last tick at which the task counts as fast without further progress
 }
 
-func newProgressWatch(tick uint64) progressWatch {
-	return progressWatch{milestone{at: tick}, milestone{at: tick}}
-}
-
-func (m *milestone) advance(bytes, distance int64, tick uint64) {
-	if m.bytes += bytes; m.bytes >= distance {
-		m.bytes, m.at = 0, tick
-	}
+func (b *backpressure) newProgressWatch(tick uint64) progressWatch {
+	return progressWatch{strideAt: tick, fastUntil: tick + uint64(b.g.n.cfg.ElectionTicks)}
 }
 
 // advance records that the task measured by w has processed the given number of additional bytes.
 func (b *backpressure) advance(w *progressWatch, bytes int64) {
-	w.stride.advance(bytes, b.stride(), b.g.n.proc.ticks)
-	w.fastStride.advance(bytes, fastStrides*b.stride(), b.g.n.proc.ticks)
+	now, timeout := b.g.n.proc.ticks, uint64(b.g.n.cfg.ElectionTicks)
+	completed := func(distance int64) int64 { return (w.bytes+bytes)/distance - w.bytes/distance }
+	if completed(b.stride()) > 0 {
+		w.strideAt = now
+	}
+	if earned := completed(fastStrides * b.stride()); earned > 0 {
+		w.fastUntil = min(max(w.fastUntil, now)+uint64(earned)*timeout, now+savedTimeouts*timeout)
+	}
+	w.bytes += bytes
 }
 
 // stride returns the number of bytes by which a background task must advance to count as making progress. It is
 // strideBytes, or less if Config.SnapshotBytes is very small.
 func (b *backpressure) stride() int64 { return min(strideBytes, b.g.n.cfg.SnapshotBytes/4+1) }
 
-// isWithin reports whether a background task last reached its progress milestone m within the given number of election
-// timeouts.
-func (b *backpressure) isWithin(m milestone, timeouts int) bool {
-	return b.g.n.proc.ticks-m.at <= uint64(timeouts*b.g.n.cfg.ElectionTicks)
+// advancesWithin reports whether a background task has completed a stride within the given number of election timeouts.
+func (b *backpressure) advancesWithin(w progressWatch, timeouts int) bool {
+	return b.g.n.proc.ticks-w.strideAt <= uint64(timeouts*b.g.n.cfg.ElectionTicks)
 }

@@ -31,6 +31,7 @@ type view struct {
 	written  atomic.Int64 // the total bytes that all calls of WriteTo have written
 	seen     int64        // the value of written when the progress was last checked
 	progress progressWatch
+	attempt  *copyAttempt
 
 	isGivenUp atomic.Bool // the reader was aborted, so WriteTo fails from now on
 }
@@ -49,7 +50,7 @@ func (g *group) openView(batches []partialBatch) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &view{Snapshot: state, g: g, progress: newProgressWatch(g.n.proc.ticks)}
+	v := &view{Snapshot: state, g: g, attempt: &copyAttempt{}, progress: g.backpressure.newProgressWatch(g.n.proc.ticks)}
 	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
@@ -81,8 +82,8 @@ func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, en
 	if g == nil {
 		return io.Discard, func() {}
 	}
-	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp}
-	v.progress = newProgressWatch(g.n.proc.ticks)
+	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp, attempt: &copyAttempt{}}
+	v.progress = g.backpressure.newProgressWatch(g.n.proc.ticks)
 	g.views = append(g.views, v)
 	return counter{io.Discard, v}, v.forget
 }
@@ -137,18 +138,18 @@ func (v *view) demand() (d demand, isAdvancing bool) {
 	g, b, written := v.g, &v.g.backpressure, v.written.Load()
 	b.advance(&v.progress, written-v.seen)
 	v.seen = written
-	d = demand{g.n.Number, forSnapshot, b.isWithin(v.progress.fastStride, 1)}
+	d = b.newDemand(g.n.Number, forSnapshot, v.progress, v.attempt)
 	switch f := v.file; {
 	case v.isKept:
 		d.cause = forExport
 	case f == nil:
 	case f.isBackup:
 		d.cause = forBackup
-		return d, !f.isRead() && b.isWithin(v.progress.stride, backupPatienceFactor*stallTimeouts)
+		return d, !f.isRead() && b.advancesWithin(v.progress, backupPatienceFactor*stallTimeouts)
 	default:
 		d.member, d.cause = g.readerOf(f)
 	}
-	return d, b.isWithin(v.progress.stride, stallTimeouts)
+	return d, b.advancesWithin(v.progress, stallTimeouts)
 }
 
 // readerOf returns the member that is charged for throttling writes while an in-memory snapshot file is read, and the

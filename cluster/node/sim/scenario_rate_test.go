@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -10,14 +11,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-// faultsOfOneNode must not cost the other nodes their write rate.
+// faultsOfOneNode must not cost the other nodes their write rate. The links are slow enough for a leader to hand over.
 var faultsOfOneNode = []struct {
 	name      string
 	needsDisk bool
 	inject    func(s scenario, p *proc)
 }{
-	{"narrow-link", false, func(s scenario, p *proc) { s.faults.slowLinks(p, 0, 12<<10) }},
-	{"slow-link", false, func(s scenario, p *proc) { s.faults.slowLinks(p, 200*time.Millisecond, 0) }},
+	{"narrow-link", false, func(s scenario, p *proc) { s.faults.slowLinks(p, 0, 4<<10) }},
+	{"slow-link", false, func(s scenario, p *proc) { s.faults.slowLinks(p, 400*time.Millisecond, 0) }},
 	{"frozen", false, func(_ scenario, p *proc) { p.pause(0) }},
 	{"cut-off", false, scenario.cutOff},
 	{"deaf", false, func(s scenario, p *proc) { s.faults.cutPaths(p, true, false, s.faults.others(p)...) }},
@@ -68,6 +69,36 @@ func TestSlowMemberCostsAtMostHalf(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The cache is full, so the copy succeeds only if the leader paces the writers throughout, for much longer than the
+// hourly budget of a member.
+func TestFastCopyIsPacedUntilItEnds(t *testing.T) {
+	tier.Slow(t)
+	const bytesPerS, seconds = 700 << 10, 100 // The scenarios' small log makes 512 KiB/s count as fast.
+	w := newScenarioWorld(layout{mode: Memory, nodes: 3})
+	w.cfg.reserve, w.cfg.sendBuffer = 1<<20, 256<<10
+	playIn(t, w, func(s scenario) {
+		leader, _, replaced := s.voters(1)
+		c := s.connect(leader)
+		for i := range seconds {
+			c.expect(strconv.Itoa(bytesPerS), "SETRANGE", "large"+strconv.Itoa(i), strconv.Itoa(bytesPerS-1), "x")
+		}
+		replaced.crash(false)
+		s.faults.slowLinks(replaced, 0, bytesPerS)
+		began, measure := s.now, s.startWriters(probeValue, leader)
+		replaced.wipe()
+		s.runFor(time.Minute)
+		if measure(10*time.Second) == 0 {
+			s.failf("C28: writes stand still during the copy")
+		}
+		s.until("C28: the replaced node serves after one copy", 45*time.Second, func() bool {
+			return replaced.ready() && replaced.node.MayServe()
+		})
+		if paced := leader.of(1).BrakeTimes["catch-up"]; s.now-began < seconds*time.Second || paced < time.Minute {
+			s.failf("the copy took %v, and was paced for %v: nothing was tested", s.now-began, paced)
+		}
+	})
 }
 
 // requireRate injects a fault, and returns the share of the normal write rate in each period after the fault.
