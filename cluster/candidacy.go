@@ -3,19 +3,19 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
-
-	"go.etcd.io/raft/v3"
 )
 
-// candidacy is the information that a node sends to its peers so that they can choose the preferred leader
-// (preference.go). It is encoded as JSON at the end of the node's disk status message (fDisk), where older versions
+// candidacy is the information that a node sends to its peers so that they can rank the node as a leader
+// (fitness.go). It is encoded as JSON at the end of the node's disk status message (fDisk), where older versions
 // ignore it. A zero candidacy is not sent.
 type candidacy struct {
 	Priority int      `json:"priority,omitempty"`
-	Fit      []uint32 `json:"fit,omitempty"`     // the groups that the node could lead now
-	Reaches  []uint64 `json:"reaches,omitempty"` // the peers that answer its pings
-	Choice   choice   `json:"choice,omitzero"`   // the last transfer that an operator requested at the node
+	Behind   []uint32 `json:"behind,omitempty"` // the groups in which the node's state machine lags (watchApplying)
+	Choice   choice   `json:"choice,omitzero"`  // the last transfer that an operator requested at the node
+
+	// A leader of version 0.6 hands over for priority only to a node that sends these two. Later versions ignore them.
+	Fit     []uint32 `json:"fit,omitempty"`     // the groups that are not in Behind
+	Reaches []uint64 `json:"reaches,omitempty"` // the peers that answer the node's pings
 }
 
 // choice records that an operator has chosen a group's leader by a manual transfer. The term identifies the leader.
@@ -28,13 +28,15 @@ type choice struct {
 // appendCandidacy appends this node's leader priority and its ability to lead, as JSON, to the disk status message b.
 func (ls *leadership) appendCandidacy(b []byte) []byte {
 	own := candidacy{Priority: ls.cfg.Priority(), Choice: ls.choice}
-	if own.Priority == 0 && own.Choice == (choice{}) {
-		return b
-	}
 	for _, g := range ls.groups.all {
-		if c := ls.contests[g.id]; c != nil && c.isFit {
+		if ls.contest(g.id).isBehind {
+			own.Behind = append(own.Behind, g.id)
+		} else {
 			own.Fit = append(own.Fit, g.id)
 		}
+	}
+	if own.Priority == 0 && own.Behind == nil && own.Choice == (choice{}) {
+		return b
 	}
 	for _, number := range ls.peers.order {
 		if ls.reaches(number) {
@@ -73,36 +75,19 @@ func (ls *leadership) reaches(number uint64) bool {
 	return number == ls.id.Number || p != nil && p.up() && ls.proc.ticks-p.link.heard <= 2*silentTicks
 }
 
-// assess decides whether this node could lead a group, from the facts that only this node knows, and tells the peers
-// when the answer changes. The leader judges the node's disk and log (isHealthy).
-func (ls *leadership) assess(g *group, c *contest) {
-	hasApplied := g.applied >= min(c.applying.goal, g.commit) && !g.isBehind() // a recovery can lower the commit index
-	lag := c.applying.measure(hasApplied, g.commit, ls.proc.ticks)
-	_, hasLostEntries := ls.id.Lost[g.id]
-	isFit := ls.priority > 0 && g.isVoter() && !g.removed && g.lead != raft.None && lag <= ls.timeouts(1) &&
-		!hasLostEntries && !g.unloaded && !ls.proc.stopping && ls.proc.muteTicks == 0 && ls.clocks.aheadMs == 0 &&
-		g.hasQuorumOf(ls.reaches)
-	if isFit != c.isFit {
-		c.isFit = isFit
+// watchApplying measures how far this node's state machine trails the commit index, which no other node can see. The
+// node reports a lag of more than an election timeout to its peers. The report lasts for two more timeouts, so that a
+// node does not look healthy in the moment between two long entries.
+func (ls *leadership) watchApplying(g *group, c *contest) {
+	now := ls.proc.ticks
+	isReached := g.checkpoints.newest() >= min(c.applying.goal, g.commit) // a recovery can lower the commit index
+	if c.applying.measure(isReached && !g.unloaded, g.commit, now) > ls.timeouts(1) {
+		c.laggedAt = now
+	}
+	if isBehind := c.laggedAt != 0 && now-c.laggedAt <= ls.timeouts(2); isBehind != c.isBehind {
+		c.isBehind = isBehind
 		ls.writer.tellPeers()
 	}
-	// Without writes, nothing else would show that a slow disk has recovered.
-	if disk := &ls.writer.latency; isFit && ls.proc.now.Mono-disk.tookAt > paceRecent && ls.isSlow(g, disk.mean) {
-		ls.writer.probe()
-	}
-}
-
-// isAvailable reports whether a peer serves clients, has a disk that accepts writes, and was heard within an election
-// timeout. A peer that is starting, loading or stopping does not serve.
-func (ls *leadership) isAvailable(p *peer) bool {
-	return p != nil && ls.peers.serves(p) && !p.noSpace && ls.proc.ticks-p.heardTick <= ls.timeouts(1)
-}
-
-// isHealthy reports whether a peer could lead a group now, apart from the length of its log.
-func (ls *leadership) isHealthy(g *group, number uint64) bool {
-	p := ls.peers.byNumber[number]
-	return ls.isAvailable(p) && slices.Contains(p.candidacy.Fit, g.id) && ls.clocks.isRight(number) &&
-		slices.Contains(ls.meta.wanted(g.id), number) && !ls.isSlow(g, p.syncMean)
 }
 
 // lagTracker measures in ticks how far a log position trails the commit index. It does not count entries, because the

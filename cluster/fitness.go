@@ -13,6 +13,8 @@ import (
 // compared first. The configured priority decides among voters with the same handicaps. A leader transfers its
 // leadership whenever another voter has a higher rank (leadership.go).
 //
+// This is the only model of a voter's health: a voter is healthy if it has no handicap.
+//
 // The rank has hysteresis: the leader gets a handicap only for a large and lasting disadvantage (ownHandicaps), while
 // a follower gets the same handicap for a smaller or momentary disadvantage (peerHandicaps). Two similar nodes
 // therefore never pass the leadership back and forth.
@@ -31,13 +33,15 @@ func (f fitness) compare(other fitness) int {
 type handicaps uint16
 
 const (
-	slowForwarding handicaps = 1 << iota // forwarded writes queue up on their way to the node (congestion.go)
-	missesLearner                        // the node cannot reach a learner that another voter reaches
-	missesVoter                          // the node cannot reach a voter that another voter reaches
+	// unready means that a follower does not serve its clients promptly at this moment. The leader may be the cause, so
+	// this handicap only decides among successors, and holds back a handover for priority.
+	unready       handicaps = 1 << iota
+	missesLearner           // the node cannot reach a learner that another voter reaches
+	missesVoter             // the node cannot reach a voter that another voter reaches
 	slowNetwork
 	slowDisk
 	wrongClock
-	longLag // the node's log is so far behind that writes would wait for it to catch up
+	longLag // the node still has to receive or apply so many old entries that writes and expiry would wait
 
 	// losesVote means that the node is about to stop being a voter. This handicap and all higher ones are urgent: a
 	// leader with such a handicap cannot continue to lead.
@@ -53,16 +57,16 @@ const (
 // advantages maps a leader's handicap to the phrase with which the server log explains why the successor is better.
 // Transfers that an operator or a membership change has caused need no explanation, and have no phrase.
 var advantages = map[handicaps]string{
-	0:              "a higher leader-priority",
-	slowForwarding: "a faster inbound link",
-	missesLearner:  "connections to more learners",
-	missesVoter:    "connections to more voters",
-	slowNetwork:    "a faster network",
-	slowDisk:       "a faster disk",
-	wrongClock:     "a correct clock",
-	stalledDisk:    "a faster disk",
-	fullDisk:       "free disk space",
-	exhaustedDisk:  "free disk space",
+	0:             "a higher leader-priority",
+	missesLearner: "connections to more learners",
+	missesVoter:   "connections to more voters",
+	slowNetwork:   "a faster network",
+	slowDisk:      "a faster disk",
+	wrongClock:    "a correct clock",
+	longLag:       "fewer entries left to apply",
+	stalledDisk:   "a faster disk",
+	fullDisk:      "free disk space",
+	exhaustedDisk: "free disk space",
 }
 
 func (h handicaps) isUrgent() bool { return h >= losesVote }
@@ -85,10 +89,7 @@ const (
 	followerFactor = 2
 
 	longLagBytes = 16 << 20
-	// calmTimeouts is the number of election timeouts without a slow leader after which a node forgets the delay that
-	// it had as the leader (networkReport.asLeader).
-	calmTimeouts = 60
-	// retryTimeouts is the number of election timeouts after which a former leader always forgets the network delay
+	// retryTimeouts is the number of election timeouts after which a former leader forgets the network delay
 	// for which it gave up the leadership, because its links may have recovered. The time doubles whenever the node
 	// proves to be a slow leader again.
 	retryTimeouts = 120
@@ -107,38 +108,55 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
 	}
-	delay := ls.quorumDelay(g, ls.id.Number).Shortest
-	isHarmful := delay >= ls.toleratedDelay(ls.mayBeDistant(g, c)) || ls.starvesVoter(g.conf.GetVoters(), &g.catchUp)
-	isFar := isHarmful && delay < pings.Endless &&
-		slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool { return ls.hasFasterNetwork(g, v, delay) })
 	missed := ls.missedMembers(g, ls.id.Number)
 	if missed == 0 {
 		c.connectedAt = ls.proc.ticks
 	}
 	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
-		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pings.Samples*pingTicks) |
-		slowForwarding.when(ls.delaysForwarding(g, ls.id.Number)) | exhaustedDisk.when(w.isExhausted)
+		slowNetwork.when(ls.hasSlowNetwork(g)) | missed.when(ls.proc.ticks-c.connectedAt > pingWindowTicks) |
+		longLag.when(ls.appliesEarlierTerm(g, c)) | exhaustedDisk.when(w.isExhausted)
+}
+
+// hasSlowNetwork reports whether this node's round trips to a quorum are slow. A ping also waits for the event loop, so
+// pings say nothing about the network of a node whose loop was late. Any successor would be as busy as this leader.
+func (ls *leadership) hasSlowNetwork(g *group) bool {
+	delay := ls.quorumDelay(g, ls.id.Number).Shortest
+	return delay >= ls.slowRoundTrip() && delay < pings.Endless && ls.proc.ticks-ls.proc.lateAt > pingWindowTicks
+}
+
+// appliesEarlierTerm reports whether this leader's state machine lags, and has not yet finished the entries of earlier
+// leaders. No key expires until it has. A lag within the leader's own term does not count, because that is the work of
+// the present load, which a successor would have to do too.
+func (ls *leadership) appliesEarlierTerm(g *group, c *contest) bool {
+	if ls.proc.ticks-c.applying.since <= ls.timeouts(1) {
+		return false
+	}
+	term, err := g.st.Term(g.checkpoints.newest() + 1)
+	return err == nil && term < g.term
 }
 
 // peerHandicaps returns the reasons why follower p should not lead g. match is the follower's match index, and own
 // holds the handicaps of this node, which is the leader.
-func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handicaps) handicaps {
+func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64, own handicaps) handicaps {
 	ownDelay, delay := ls.quorumDelay(g, ls.id.Number), ls.quorumDelay(g, p.number).Shortest
-	isFar := delay >= ls.toleratedDelay(p.candidacy.Priority > 0)/followerFactor && delay < pings.Endless &&
+	isFar := delay >= ls.slowRoundTrip()/followerFactor && delay < pings.Endless &&
 		delay > followerFactor*ownDelay.Longest
-	if own&slowNetwork != 0 {
-		isFar = !ls.hasFasterNetwork(g, p.number, ownDelay.Shortest)
+	if own&slowNetwork != 0 { // even the follower's slowest recent round trip must be much shorter
+		isFar = max(ls.quorumDelay(g, p.number).Longest, p.network.asLeader)*leaderFactor >= ownDelay.Shortest
 	}
 	// A node of an older version reports no connections, so that node counts as connected like the leader.
 	missed := own & (missesLearner | missesVoter)
 	if len(p.network.trips) > 0 {
 		missed = ls.missedMembers(g, p.number)
 	}
-	wanted, lags := g.voters(), g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
+	// A long script or a heavy load delays the state machines of all nodes, and is no fault of this follower.
+	isBehind, allAreBusy := slices.Contains(p.candidacy.Behind, g.id), c.isBehind && own&longLag == 0
+	lags := isBehind && !allAreBusy || g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
+	wanted := g.voters()
 	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
 		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
 		longLag.when(lags) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
-		slowNetwork.when(isFar) | missed | slowForwarding.when(ls.delaysForwarding(g, p.number)) |
+		slowNetwork.when(isFar) | missed | unready.when(isBehind || !ls.isAvailable(p)) |
 		exhaustedDisk.when(p.disk&diskExhausted != 0)
 }
 
@@ -153,33 +171,10 @@ func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
 	})
 }
 
-// toleratedDelay returns the round-trip time to a quorum below which a leader's network never counts as slow. The
-// limit is higher for a leader that an operator prefers, which may be far from the other voters on purpose, in order
-// to be near the clients.
-func (ls *leadership) toleratedDelay(isPreferred bool) time.Duration {
-	syncs := 2 * ls.writer.latency.mean // a ping can wait for a sync at both nodes
-	if isPreferred {
-		return syncs + 4*ls.tickLength()
-	}
-	return syncs + ls.tickLength()/4
-}
-
-// mayBeDistant reports whether this leader may be far from its quorum on purpose: it has a leader priority, or an
-// operator chose it although it has always been distant. If the chosen node once had fast round trips to a quorum, a
-// later delay is not considered intentional.
-func (ls *leadership) mayBeDistant(g *group, c *contest) bool {
-	isNear := func(v uint64) bool {
-		p := ls.peers.byNumber[v]
-		return v == ls.id.Number || p != nil && p.up() && p.link.pings.Fastest < ls.toleratedDelay(false)
-	}
-	return ls.priority > 0 || ls.isChosen(g, c) && !g.hasQuorumOf(isNear)
-}
-
-// hasFasterNetwork reports whether even the slowest recent round trip of a peer to a quorum was much shorter than
-// the leader's delay.
-func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time.Duration) bool {
-	p := ls.peers.byNumber[number]
-	return p != nil && max(ls.quorumDelay(g, number).Longest, p.network.asLeader)*leaderFactor < leaderDelay
+// isAvailable reports whether a peer serves clients, has a disk that accepts writes, and was heard within an election
+// timeout. A peer that is starting, loading or stopping does not serve.
+func (ls *leadership) isAvailable(p *peer) bool {
+	return p != nil && ls.peers.serves(p) && !p.noSpace && ls.proc.ticks-p.heardTick <= ls.timeouts(1)
 }
 
 // missedMembers returns missesVoter or missesLearner, or both, if the given node cannot reach members that another
@@ -226,29 +221,15 @@ func (ls *leadership) isConnected(from, to uint64) bool {
 }
 
 // noteDelayAsLeader records the round-trip time to a quorum that makes this node give up the leadership. The node
-// reports this time to its peers for a while, so that the leadership does not return at once.
+// reports this time to its peers until the tick retryAt, so that the leadership does not return at once.
 func (ls *leadership) noteDelayAsLeader(delay time.Duration) {
-	if ls.delayAsLeader == 0 {
-		ls.retryAt = ls.proc.ticks + ls.timeouts(retryTimeouts)<<min(ls.slowTenures, doublingsMax)
+	now := ls.proc.ticks
+	if now > ls.retryAt+forgottenAfter*uint64(ls.cfg.StableTicks) {
+		ls.slowTenures = 0
+	}
+	if now >= ls.retryAt {
+		ls.retryAt = now + ls.timeouts(retryTimeouts)<<min(ls.slowTenures, doublingsMax)
 		ls.slowTenures++
 	}
-	ls.delayAsLeader, ls.slowLeaderAt = delay, ls.proc.ticks
-}
-
-// forgetDelayAsLeader discards the slow round-trip time that this node measured when it last led, so that the node may
-// lead again. It does so at the tick retryAt, or once the data group's current leader has had a fast network for a
-// while. In the second case, the load that saturated the links has ended, or the fault was only in this node's links.
-func (ls *leadership) forgetDelayAsLeader(g *group) {
-	if ls.proc.ticks >= ls.retryAt {
-		ls.delayAsLeader = 0
-	}
-	isSaturated := func(v uint64) bool { return ls.isSaturated(netPath{g.lead, v}) }
-	switch {
-	case ls.slowTenures == 0 || g.id == 0 || !slices.Contains(g.conf.GetVoters(), g.lead):
-	case ls.quorumDelay(g, g.lead).Shortest >= ls.toleratedDelay(false),
-		slices.ContainsFunc(g.conf.GetVoters(), isSaturated):
-		ls.slowLeaderAt = ls.proc.ticks
-	case ls.proc.ticks-ls.slowLeaderAt > ls.timeouts(calmTimeouts):
-		ls.delayAsLeader, ls.slowTenures = 0, 0
-	}
+	ls.delayAsLeader = delay
 }

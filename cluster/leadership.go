@@ -18,9 +18,8 @@ type leadership struct {
 	contests map[uint32]*contest // by group
 
 	delayAsLeader time.Duration // this node's slow round trip as the leader (networkReport.asLeader)
-	slowLeaderAt  uint64        // the last tick at which the leader's network was slow
 	slowTenures   int           // how often this node gave up leading for a slow network; doubles retryAt's delay
-	retryAt       uint64        // the tick at which delayAsLeader is forgotten at the latest
+	retryAt       uint64        // the tick at which delayAsLeader is forgotten
 
 	cfg       *Config
 	id        *identity
@@ -42,7 +41,10 @@ type contest struct {
 	connectedAt uint64 // the last tick at which this node reached all reachable members, or did not lead
 	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
 	handover    handover
-	congestion  congestion
+
+	applying lagTracker // how far this node's state machine trails the commit index
+	laggedAt uint64     // the last tick at which that lag exceeded an election timeout; 0: never
+	isBehind bool       // this node reports the lag to its peers (candidacy.Behind)
 }
 
 // handover is an automatic leadership transfer that this node has started. The field to is the target's Raft ID, or 0
@@ -61,9 +63,7 @@ func (ls *leadership) tickLength() time.Duration {
 
 func (ls *leadership) contest(group uint32) *contest {
 	if ls.contests[group] == nil {
-		ls.contests[group] = &contest{
-			preference: preference{candidates: map[uint64]*candidate{}}, congestion: congestion{},
-		}
+		ls.contests[group] = &contest{preference: preference{candidates: map[uint64]*candidate{}}}
 	}
 	return ls.contests[group]
 }
@@ -77,9 +77,8 @@ func (ls *leadership) tick(g *group) {
 		clear(c.candidates)
 	}
 	ls.followHandover(g, c)
+	ls.watchApplying(g, c)
 	ls.watchPriorities(g, c)
-	ls.forgetDelayAsLeader(g)
-	ls.watchCongestion(g, c)
 	ls.handOver(g, 0)
 }
 
@@ -115,13 +114,12 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, bestRank fitness) {
 	progress := g.rn.Status().Progress
 	for _, v := range g.conf.GetVoters() {
-		p, pr := ls.peers.byNumber[v], progress[v]
-		// A node with a wrong clock refuses the leadership (muted).
-		if p == nil || !ls.isConnected(ls.id.Number, v) || pr.State != tracker.StateReplicate || !ls.clocks.isRight(v) {
+		pr := progress[v]
+		if !ls.maySucceed(v, pr) {
 			continue
 		}
-		rank := fitness{handicaps: ls.peerHandicaps(g, p, pr.Match, own.handicaps)}
-		if rank.priority = ls.earnedPriority(g, c, v, rank.handicaps < own.handicaps); rank.compare(own) <= 0 {
+		rank := fitness{handicaps: ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own.handicaps)}
+		if rank.priority = ls.earnedPriority(c, v, rank.handicaps < own.handicaps); rank.compare(own) <= 0 {
 			continue
 		}
 		if best == 0 || cmp.Or(cmp.Compare(ls.justFailedAt(c, best, own), ls.justFailedAt(c, v, own)),
@@ -130,6 +128,12 @@ func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, b
 		}
 	}
 	return best, bestRank
+}
+
+// maySucceed reports whether another voter could take over the leadership at all. A node with a wrong clock refuses
+// the leadership (muted).
+func (ls *leadership) maySucceed(number uint64, pr tracker.Progress) bool {
+	return ls.isConnected(ls.id.Number, number) && pr.State == tracker.StateReplicate && ls.clocks.isRight(number)
 }
 
 // mayBegin reports whether a leadership transfer to the given voter may start now. reason is the leader's handicap

@@ -25,8 +25,7 @@ func (c *testCluster) term() uint64 { return c.leader().n.groups.all[1].term }
 func TestLeaderWithAPoorNetworkHandsOverOnce(t *testing.T) {
 	tier.Slow(t)
 	for name, degrade := range map[string]func(net *testNet, leader, follower string){
-		"narrow outbound link": func(net *testNet, leader, _ string) { net.rateFrom = map[string]int{leader: 20_000} },
-		"narrow inbound link":  func(net *testNet, leader, _ string) { net.rateTo = map[string]int{leader: 20_000} },
+		"narrow outbound link": func(net *testNet, leader, _ string) { net.rateFrom = map[string]int{leader: 5000} },
 		"cut from one voter":   func(net *testNet, leader, follower string) { net.cut(leader, follower) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -51,7 +50,7 @@ func TestLeadershipDoesNotCircleWhenAllLinksAreSaturated(t *testing.T) {
 	tier.Medium(t)
 	c := newTestCluster(t, 802, 3, nil)
 	term := c.term()
-	c.net.rate = 20_000
+	c.net.rate = 5000
 	c.writeRate(c.node(1), 1000, 50*time.Second)
 	if got := c.term() - term; got > 2 {
 		t.Errorf("the leadership has moved %d times, want at most once to each other voter", got)
@@ -62,7 +61,7 @@ func TestSlowFollowerDoesNotMoveTheLeadership(t *testing.T) {
 	tier.Medium(t)
 	c := newTestCluster(t, 803, 3, nil)
 	term := c.term()
-	c.net.rateTo = map[string]int{c.node(3).addr.Bus(): 20_000}
+	c.net.rateTo = map[string]int{c.node(3).addr.Bus(): 5000}
 	if c.writeRate(c.node(2), 1000, 20*time.Second); c.term() != term {
 		t.Errorf("the term has risen from %d to %d", term, c.term())
 	}
@@ -107,55 +106,73 @@ func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 	}
 }
 
-// Both followers remember that they were slow as the leader, although their links have recovered since.
+// Both followers remember that they were slow as the leader, although their links have recovered since. They forget
+// that after a minute, and the first attempt may then go to a follower that lags too much.
 func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
 	tier.Medium(t)
 	c := newTestCluster(t, 806, 3, nil)
 	for range 3 {
 		old, began := c.leader(), c.net.now
-		c.net.rateFrom = map[string]int{old.addr.Bus(): 20_000}
+		c.net.rateFrom = map[string]int{old.addr.Bus(): 5000}
 		for c.leader() == old || c.leader() == nil {
-			if c.writeRate(old, 1000, time.Second); c.net.now-began > time.Minute {
-				t.Fatalf("node %d still leads after a minute behind a narrow link", old.i)
+			if c.writeRate(old, 1000, time.Second); c.net.now-began > 70*time.Second {
+				t.Fatalf("node %d still leads after 70 s behind a narrow link", old.i)
 			}
 		}
 	}
 }
 
-// The link is wide enough for acknowledgements, so only the follower that forwards writes sees a delay.
-func TestCongestedForwardingMovesTheLeadershipOnce(t *testing.T) {
-	tier.Medium(t)
-	for _, isLeaderNarrow := range []bool{true, false} {
-		c := newTestCluster(t, 807, 3, nil)
-		term, writer := c.term(), c.node(2)
-		if isLeaderNarrow {
-			c.net.rateTo = map[string]int{c.leader().addr.Bus(): 250_000}
-		} else {
-			c.net.rateFrom = map[string]int{writer.addr.Bus(): 250_000}
-		}
-		if c.writeRate(writer, 5000, 12*time.Second); c.leader() != c.node(3) || c.term() != term+1 {
-			t.Errorf("narrow leader %v: node %d leads in term %d, want node 3 in term %d",
-				isLeaderNarrow, c.leader().i, c.term(), term+1)
+func TestOnlyLongRoundTripsMoveTheLeadership(t *testing.T) {
+	for delay, stays := range map[time.Duration]bool{150 * time.Millisecond: true, 250 * time.Millisecond: false} {
+		c := newTestCluster(t, 805, 3, nil)
+		old := c.leader()
+		c.net.delayFrom = map[string]time.Duration{old.addr.Bus(): delay}
+		if c.run(6 * time.Second); (c.leader() == old) != stays {
+			t.Errorf("round trips of %v: node %d leads, and node %d led before", delay, c.leader().i, old.i)
 		}
 	}
 }
 
-// An operator's choice accepts the distance of a node, but no delay that begins later.
-func TestChosenLeaderStaysOnlyIfItWasDistantBefore(t *testing.T) {
-	for _, wasDistant := range []bool{false, true} {
-		c := newPreferring(t, 805, 3, nil)
-		chosen := c.node(2)
-		c.run(time.Second)
-		c.net.delayFrom = map[string]time.Duration{chosen.addr.Bus(): 60 * time.Millisecond}
-		if wasDistant { // new links have never been fast
-			c.breakLink(chosen, c.node(1))
-			c.breakLink(chosen, c.node(3))
-			c.run(time.Second)
+// lagBehind keeps a node from applying the entries of a second of writes, until the result is called.
+func (c *preferring) lagBehind(i int) (catchUp func()) {
+	isBehind := true
+	c.node(i).n.cfg.Behind = func(group uint32) (bool, bool) { return isBehind && group != 0, isBehind && group != 0 }
+	c.writeRate(c.leader(), 10, time.Second)
+	return func() { isBehind = false }
+}
+
+func TestStoppingLeaderAvoidsASuccessorThatStillAppliesOldEntries(t *testing.T) {
+	for lagging, want := range map[int]int{2: 3, 3: 2} {
+		c := newPreferring(t, 808, 3, nil)
+		term := c.term()
+		c.lagBehind(lagging)
+		c.node(1).n.Shutdown()
+		if c.run(time.Second); c.leader() != c.node(want) || c.term() != term+1 {
+			t.Errorf("node %d lags, and node %d does not lead after one handover\n%s", lagging, want, c)
 		}
-		c.transfer(1, 2)
-		if c.run(5 * time.Second); (c.leader() == chosen) != wasDistant {
-			t.Errorf("distant before: %v; node %d leads", wasDistant, c.leader().i)
-		}
+	}
+}
+
+func TestLeaderThatStillAppliesOldEntriesHandsOver(t *testing.T) {
+	c := newPreferring(t, 809, 3, nil)
+	term := c.term()
+	catchUp := c.lagBehind(2)
+	c.node(1).n.groups.all[1].rn.TransferLeader(c.node(2).n.Number)
+	c.until("the lagging node leads", time.Second, c.node(2).n.groups.all[1].isLeader)
+	c.until("another node leads", time.Second, func() bool { return c.leader() != nil && c.leader() != c.node(2) })
+	catchUp()
+	if c.run(3 * time.Second); c.term() != term+2 {
+		t.Errorf("the term has risen from %d to %d, want two handovers", term, c.term())
+	}
+}
+
+// The entries are the leader's own, so its load is the cause of the lag.
+func TestLeaderThatLagsWithinItsTermStays(t *testing.T) {
+	c := newPreferring(t, 810, 3, nil)
+	term := c.term()
+	c.lagBehind(1)
+	if c.run(3 * time.Second); c.term() != term {
+		t.Errorf("the term has risen from %d to %d", term, c.term())
 	}
 }
 

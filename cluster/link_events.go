@@ -195,7 +195,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	case fReaders:
 		n.writer.mode.NotePeerRead(n.proc.ticks)
 	case fRoundTrips:
-		return p.network.read(f, n.Number, n.proc.ticks)
+		return p.network.read(f)
 	case fState:
 		return g.receivedState(p, f)
 	case fBroadcast:

@@ -42,10 +42,10 @@ func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 }
 
 // NodeOf returns the Raft ID of a reachable node that serves the clients of another shard, or 0 if there is none. It
-// prefers the shard's leader. A node behind a congested connection is the last choice even if it leads, which it can
+// prefers the shard's leader. A node behind a slow connection is the last choice even if it leads, which it can
 // continue to do because a shard chooses its leader only by the connections within the shard.
 func (n *Node) NodeOf(shard uint32) (number uint64) {
-	var congested uint64
+	var slow uint64
 	for i := range n.meta.Nodes {
 		r := &n.meta.Nodes[i]
 		if max(r.Shard, homeShard) != shard || r.Number == n.Number {
@@ -55,9 +55,9 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 		if p == nil || !n.peers.serves(p) || !n.peers.hears(p) {
 			continue
 		}
-		if n.leadership.isCongested(p) {
-			if congested == 0 || p.leads {
-				congested = r.Number
+		if n.leadership.isSlowLink(p) {
+			if slow == 0 || p.leads {
+				slow = r.Number
 			}
 			continue
 		}
@@ -68,5 +68,5 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 			number = r.Number
 		}
 	}
-	return cmp.Or(number, congested)
+	return cmp.Or(number, slow)
 }

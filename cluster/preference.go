@@ -6,21 +6,17 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
 )
 
 // preference holds the state that decides when a voter with a higher Config.Priority gets the leadership (fitness.go).
 // Such a transfer is optional, so its rules are cautious:
 //
-//   - The voter must have been healthy and caught up for Config.StableTicks without interruption (candidacy.go).
+//   - The voter must have been caught up, and as healthy as the leader, for Config.StableTicks without interruption.
 //   - That time doubles with each further failure of the voter: a handover that failed, or a leadership that it lost.
 //     Every node counts failures, because any node may be the next leader.
 //   - A leader that an operator has chosen stays for choiceTime.
 //   - A change of any priority is a newer instruction: it cancels the operator's choice and all failures.
 type preference struct {
-	isFit    bool       // this node could lead the group
-	applying lagTracker // how far this node's state machine trails the commit index
-
 	leader   tenure // the most recent leader that this node has known
 	backoffs []leaderBackoff
 
@@ -83,7 +79,11 @@ func (ls *leadership) watchPriorities(g *group, c *contest) {
 		ls.startOver()
 		ls.writer.tellPeers()
 	}
-	ls.assess(g, c)
+	// Without writes, nothing else would show that the slow disk of a preferred node has recovered.
+	disk := &ls.writer.latency
+	if ls.priority > 0 && ls.proc.now.Mono-disk.tookAt > paceRecent && ls.isSlow(g, disk.mean) {
+		ls.writer.probe()
+	}
 	ls.followLeader(g, c)
 	if g.leaderReady() {
 		ls.watchCandidates(g, c)
@@ -169,22 +169,22 @@ func (ls *leadership) waitTicks(c *contest, number uint64) uint64 {
 	return uint64(ls.cfg.StableTicks) << min(max(failures-1, 0), doublingsMax)
 }
 
-// watchCandidates notes, at the leader, since when each voter with a higher priority has been healthy and caught up.
+// watchCandidates notes, at the leader, since when each voter with a higher priority has been caught up, and has had no
+// worse handicaps than the leader.
 func (ls *leadership) watchCandidates(g *group, c *contest) {
 	voters, now := g.conf.GetVoters(), ls.proc.ticks
-	isCandidate := func(v uint64) bool {
-		return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) && ls.isHealthy(g, v)
-	}
-	maps.DeleteFunc(c.candidates, func(v uint64, _ *candidate) bool { return !isCandidate(v) })
+	isPreferred := func(v uint64) bool { return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) }
+	maps.DeleteFunc(c.candidates, func(v uint64, _ *candidate) bool { return !isPreferred(v) })
 	for _, v := range voters {
-		if !isCandidate(v) {
+		if !isPreferred(v) {
 			continue
 		}
 		if c.candidates[v] == nil {
 			c.candidates[v] = &candidate{since: now}
 		}
-		log, pr := &c.candidates[v].log, g.rn.Status().Progress[v]
-		if log.measure(pr.Match >= log.goal, g.commit, now) > ls.timeouts(1) || pr.State != tracker.StateReplicate {
+		log, pr, own := &c.candidates[v].log, g.rn.Status().Progress[v], ls.ownHandicaps(g, c)
+		if !ls.maySucceed(v, pr) || ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own) > own ||
+			log.measure(pr.Match >= log.goal, g.commit, now) > ls.timeouts(1) {
 			delete(c.candidates, v)
 		}
 	}
@@ -198,26 +198,17 @@ func (ls *leadership) dueAt(c *contest, number uint64) uint64 {
 // earnedPriority returns the priority with which a voter is ranked as a successor: its configured priority, or 0 if it
 // has not been healthy for long enough. isForced says that the leader would transfer its leadership regardless of
 // priorities. The waiting period is then skipped, because choosing a preferred voter at once saves a second transfer.
-func (ls *leadership) earnedPriority(g *group, c *contest, number uint64, isForced bool) int {
+func (ls *leadership) earnedPriority(c *contest, number uint64, isForced bool) int {
 	stable := uint64(ls.cfg.StableTicks)
-	isEarned := ls.isHealthy(g, number) && ls.waitTicks(c, number) <= stable
+	isEarned := ls.waitTicks(c, number) <= stable
 	if !isForced {
 		// A candidate that is nearly due counts already, so that the leader waits for the best candidate.
-		isEarned = c.candidates[number] != nil && ls.dueAt(c, number) <= ls.proc.ticks+stable/2 &&
-			!ls.cutsOff(g, number)
+		isEarned = c.candidates[number] != nil && ls.dueAt(c, number) <= ls.proc.ticks+stable/2
 	}
 	if !isEarned {
 		return 0
 	}
 	return ls.priorityOf(number)
-}
-
-// cutsOff reports whether a candidate cannot reach some voter or learner that this leader reaches.
-func (ls *leadership) cutsOff(g *group, number uint64) bool {
-	reached := ls.peers.byNumber[number].candidacy.Reaches
-	return slices.ContainsFunc(g.members(), func(member uint64) bool {
-		return member != number && ls.reaches(member) && !slices.Contains(reached, member)
-	})
 }
 
 // isPriorityDue reports whether the leader should transfer its leadership to the given higher-priority voter now. The

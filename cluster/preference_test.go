@@ -285,6 +285,7 @@ func TestPriorityYieldsToAGracefulStop(t *testing.T) {
 		c.prefer(1, 2)
 		c.prefer(next, 1)
 		c.keepsLeader(time.Second)
+		c.node(1).n.PrepareStop()
 		c.node(1).n.Shutdown()
 		c.run(100 * time.Millisecond)
 		if !c.node(next).leadsAll() {

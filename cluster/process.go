@@ -15,6 +15,7 @@ type process struct {
 	turn               uint64
 	ticks, ticksBefore uint64 // the tick count, and its value before it last advanced
 	lastTick           time.Duration
+	lateAt             uint64 // the last tick that followed a turn or a pause of more than ticksMax ticks
 	ticking            bool
 	muteTicks          int // the remaining ticks in which the node abstains from elections (I4)
 	nextTurnFuncs      []func()

@@ -19,8 +19,7 @@ import (
 //
 // Times are in microseconds. Versions before 0.6 neither send nor read this frame.
 type networkReport struct {
-	trips    []peerTrip
-	listedAt uint64 // the last tick at which a report arrived that had the round trips to this node
+	trips []peerTrip
 	// asLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links carry
 	// the whole load, so the idle links of a follower look better than they would be if that follower led. Without
 	// this memory, the leadership would circle forever in a cluster whose links are all saturated.
@@ -33,17 +32,25 @@ type peerTrip struct {
 	pings.Range
 }
 
-// trailedBytes is the minimum size of a write after which a connection sends an extra ping, to measure how long the
-// data is queued. Heartbeats and status reports are smaller.
-const trailedBytes = 512
+// pingWindowTicks is the time that the recent round trips of a link cover.
+const pingWindowTicks = pings.Samples * pingTicks
 
-func (l *Link) ping(isTrailing bool) {
-	l.put(fPing)
-	l.pings.Sent(l.t.cfg.Clock(), isTrailing)
+// slowRoundTrip returns the round-trip time from which a network counts as slow: 200 ms at the default election
+// timeout. No shorter delay moves the leadership, because a loaded machine causes such delays too.
+func (ls *leadership) slowRoundTrip() time.Duration { return 4 * ls.tickLength() }
+
+// isSlowLink reports whether pings to or from a connected peer are slow, or get no reply.
+func (ls *leadership) isSlowLink(p *peer) bool {
+	there, isAnswered := ls.measuredBy(ls.id.Number, p.number)
+	back, _ := ls.measuredBy(p.number, ls.id.Number)
+	return !isAnswered || max(there.Shortest, back.Shortest) >= ls.slowRoundTrip()
 }
 
 // sendRoundTrips sends this node's networkReport.
 func (ls *leadership) sendRoundTrips(l *Link) {
+	if ls.proc.ticks >= ls.retryAt {
+		ls.delayAsLeader = 0
+	}
 	le := binary.LittleEndian
 	b := le.AppendUint32(make([]byte, 4, 128), uint32(ls.delayAsLeader.Microseconds()))
 	for _, number := range ls.peers.order {
@@ -57,15 +64,12 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 	l.put(fRoundTrips, b)
 }
 
-// read replaces the report with the content of a frame. self is this node's number, and now is the current tick.
-func (r *networkReport) read(f binread.Reader, self, now uint64) error {
+// read replaces the report with the content of a frame.
+func (r *networkReport) read(f binread.Reader) error {
 	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }
 	r.asLeader, r.trips = duration(), r.trips[:0]
 	for len(f.Rest) > 0 && !f.Failed {
 		r.trips = append(r.trips, peerTrip{f.Uint64(), pings.Range{Shortest: duration(), Longest: duration()}})
-	}
-	if slices.ContainsFunc(r.trips, func(t peerTrip) bool { return t.number == self }) {
-		r.listedAt = now
 	}
 	if f.Failed {
 		return fmt.Errorf("%w: round trips", errFrame)

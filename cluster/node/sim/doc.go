@@ -21,10 +21,10 @@
 // # What is simulated
 //
 // One queue of events (package events) drives everything. Each process runs on its own machine. A turn, which is one
-// iteration of a node's event loop, takes as much virtual time as its fsyncs (proc.go). Connections are ordered
-// streams that stall, slow down or break at any byte (net.go). Disks lose or tear unsynced writes, fill up, stall, and
-// fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of package history, mostly just before and
-// after faults (load.go, op.go). Operators add, remove, replace, promote and demote nodes (operator.go).
+// iteration of a node's event loop, takes as much virtual time as its fsyncs and requests (proc.go). Connections are
+// ordered streams that stall, slow down or break at any byte (net.go). Disks lose or tear unsynced writes, fill up,
+// stall, and fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of package history, mostly just
+// before and after faults (load.go, op.go). Operators add, remove, replace, promote and demote nodes (operator.go).
 // faults_table.go lists the faults.
 //
 // In half of the runs, all nodes start with the same list of addresses, in any order, and some start without the disk
@@ -72,7 +72,8 @@
 // has just fallen far behind. Clients at each voter of the quorum then read, write and run long scripts on every shard.
 //
 // More nodes are healed if the chosen quorum alone could not make progress (quorum.go): if the members change, if one
-// of its disks has lost acknowledged entries, or if the leader belongs to another healthy quorum.
+// of its disks has lost acknowledged entries, if the leader belongs to another healthy quorum, or if the leader's links
+// are only mildly slow.
 //
 // # Scenarios
 //
@@ -141,13 +142,15 @@
 //	    (stop_permission_test.go).
 //	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in
 //	    which all requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of
-//	    their write rate, and 90 % after a minute.
+//	    their write rate, and 90 % after a minute, and a fast copy of 100 s ends under load in a full cache.
 //	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
 //	    two members have one name, no wanted member is removed, and the members match the pods
 //	    (pods_test.go).
 //	C30 Deadlines share entries, but not during an upgrade. No read and no client-side cache shows an expired key for
 //	    longer than a commit takes, whatever the node's clock says. A timeout or lease is late by at most a tenth of
 //	    its length, and by 100 ms (scenario_timers_test.go).
+//	C31 Without a fault, a priority or an operator's request, the leader never changes, however busy it is
+//	    (busy_leader.go).
 //
 // # What catches what
 //
@@ -255,7 +258,7 @@
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
 //
-// Each planted mistake that breaks liveness or C30 is caught by a scenario, which scenario_planted_test.go names.
+// Each planted mistake that breaks liveness, C30 or C31 is caught by a scenario, which scenario_planted_test.go names.
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -22,14 +22,6 @@ const handoverTime = 4 * time.Second
 // request takes several round trips and fsyncs, and waits behind the long scripts of other clients.
 func (w *world) normalService() liveness.Bounds {
 	mean := 100*time.Millisecond + 20*(w.cfg.netDelay+w.cfg.syncCost)
-	// A leader that an operator prefers keeps its role with round trips of up to 200 ms. A script takes three round
-	// trips.
-	if slices.ContainsFunc(w.procs, func(p *proc) bool {
-		slow := slices.DeleteFunc(w.faults.others(p), func(o *proc) bool { return !w.net.path(p, o).isSlow() })
-		return (w.opt.Priorities || p.wasChosen) && len(slow) > w.size/2
-	}) {
-		mean += 600 * time.Millisecond
-	}
 	return liveness.Bounds{Window: 2 * time.Second, Mean: mean, Worst: 4 * mean}
 }
 
@@ -72,6 +64,7 @@ func (q *quorum) awaitService() time.Duration {
 	probes := w.startProbes(nil)
 	defer func() { probes.stop() }()
 	for began := w.now; ; w.runFor(lookEvery) {
+		q.watchPaths()
 		if q.maintain() || w.now-began > handoverTime && (q.correctClocks() || q.adopt(q.rightfulLeaders())) {
 			began = w.now
 		}

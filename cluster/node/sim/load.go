@@ -406,12 +406,14 @@ func (p *proc) gather() {
 	for g := uint32(1); g <= p.w.groups; g++ {
 		if ops := p.asking[g]; len(ops) > 0 {
 			p.asking[g] = nil
+			p.chargeRequests(len(ops))
 			p.ask(g, ops)
 		}
 		for len(p.waiting[g]) > 0 && p.node.InFlight(g) < inFlightMax {
 			k := min(len(p.waiting[g]), 1+p.rand.IntN(8))
 			ops := p.waiting[g][:k:k]
 			p.waiting[g] = p.waiting[g][k:]
+			p.chargeRequests(k)
 			t := newBatch(p, p.w.checkers[g-1], ops)
 			p.batches = append(p.batches, t)
 			p.node.Propose(g, &t.Proposal)

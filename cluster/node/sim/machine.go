@@ -88,6 +88,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		e := &run[i]
 		data := e.Data
 		m.checker.applied(m.p, e)
+		m.p.chargeRequests(1)
 		m.given, m.givenBytes = e.Index, m.givenBytes+int64(len(data))
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -72,11 +73,11 @@ func (n *network) path(from, to *proc) *path {
 func (p *path) isSlow() bool { return p.slow > 0 || p.bytesPerS > 0 }
 
 // transmissionTime returns how long the given number of bytes occupies the path.
-func (p *path) transmissionTime(bytes int) time.Duration {
+func (p *path) transmissionTime(size int) time.Duration {
 	if p.bytesPerS == 0 {
 		return 0
 	}
-	return time.Duration(int64(bytes) * int64(time.Second) / p.bytesPerS)
+	return time.Duration(int64(size) * int64(time.Second) / p.bytesPerS)
 }
 
 // areGood reports whether the paths between a machine and some others have no fault in either direction.
@@ -87,10 +88,17 @@ func (n *network) areGood(p *proc, others ...*proc) bool {
 	})
 }
 
-// isUsable reports whether the only fault between two machines is a delay that still allows normal service.
-func (n *network) isUsable(p, o *proc) bool {
-	out, in := n.path(p, o), n.path(o, p)
-	return out.stalls+in.stalls == 0 && out.bytesPerS+in.bytesPerS == 0 && out.slow+in.slow <= 60*time.Millisecond
+// roundTrip returns the time that the faults between two machines add to a round trip at this moment: the mean of the
+// random delays, and the longest queue of a connection.
+func (n *network) roundTrip(p, o *proc) time.Duration {
+	var queue time.Duration
+	for _, s := range n.sockets {
+		isBetween := s.p == p && s.other.p == o || s.p == o && s.other.p == p
+		if isBetween && !s.closed && n.path(s.p, s.other.p).bytesPerS > 0 {
+			queue = max(queue, s.lastAt-n.w.now)
+		}
+	}
+	return (n.path(p, o).slow+n.path(o, p).slow)/2 + queue
 }
 
 func (n *network) delay(from, to *proc) time.Duration {
@@ -439,6 +447,9 @@ func (s *socket) Read(p []byte) (int, error) {
 	}
 	k := copy(p, s.readable)
 	s.readable = s.readable[k:]
+	if s.other.p == s.net.w.outside {
+		s.p.chargeRequests(bytes.Count(p[:k], []byte("*"))) // A request in RESP begins with an asterisk.
+	}
 	if k == 0 && s.eof {
 		return 0, io.EOF
 	}

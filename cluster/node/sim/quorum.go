@@ -15,6 +15,9 @@ type quorum struct {
 	w      *world
 	healed []*proc
 	rest   []*proc // unhealed nodes, in the order in which they would be healed
+
+	looks     int              // the number of calls of watchPaths
+	slowLooks map[[2]*proc]int // how many of these calls found a long round trip between two machines
 }
 
 // newQuorum returns an empty quorum. In half of the runs, the leader of a data group is the last node to be healed.
@@ -107,10 +110,34 @@ func (q *quorum) missingIn(g *cluster.GroupStatus) []uint64 {
 	return nil
 }
 
-// rightfulLeaders returns the leaders outside the quorum that have a bad path to a node of the quorum, but good paths
-// to a majority. Such a leader belongs to another healthy quorum, for which that node is the faulty one. No node relays
-// messages, so a cluster cannot serve both quorums. The exception is a leader whose bad paths are cut completely, while
-// a voter of the quorum has good paths to all nodes: that voter must take over.
+// mildRoundTrip is the round-trip time below which a leader need not hand over: the nodes' threshold of 200 ms, and a
+// margin for the random delays of their few samples.
+const mildRoundTrip = 250 * time.Millisecond
+
+// watchPaths samples the round trips of the nodes outside the quorum.
+func (q *quorum) watchPaths() {
+	if q.looks++; q.slowLooks == nil {
+		q.slowLooks = map[[2]*proc]int{}
+	}
+	for _, p := range q.rest {
+		for _, o := range q.w.faults.others(p) {
+			if q.w.net.roundTrip(p, o) >= mildRoundTrip {
+				q.slowLooks[[2]*proc{p, o}]++
+			}
+		}
+	}
+}
+
+// isUsable reports whether the paths between a node outside the quorum and another node are at most mildly slow. Like
+// the nodes, it counts a path as slow if three quarters of the samples are.
+func (q *quorum) isUsable(p, o *proc) bool {
+	return q.w.net.path(p, o).stalls+q.w.net.path(o, p).stalls == 0 && 4*q.slowLooks[[2]*proc{p, o}] < 3*q.looks
+}
+
+// rightfulLeaders returns the leaders outside the quorum that have a bad path to a node of the quorum, but usable paths
+// to a majority. Such a leader belongs to another quorum, for which that node is the faulty one, or its links are only
+// mildly slow. No node relays messages, so a cluster cannot serve both quorums. The exception is a leader whose bad
+// paths are cut completely, while a voter of the quorum has good paths to all nodes: that voter must take over.
 func (q *quorum) rightfulLeaders() (numbers []uint64) {
 	w := q.w
 	for group := range w.groups + 1 {
@@ -118,14 +145,11 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 		if !slices.Contains(q.rest, l) || w.net.areGood(l, q.healed...) {
 			continue
 		}
-		// A slight delay is no reason for a handover, so such a path counts as good beside a path that is worse.
-		isWorse := func(p *proc) bool { return !w.net.isUsable(l, p) }
-		hasWorse := slices.ContainsFunc(q.healed, isWorse)
 		good, isSlow, hasSuccessor := 0, false, false
 		for _, p := range w.load.procs() {
 			isHealed := slices.Contains(q.healed, p)
 			isSlow = isSlow || isHealed && (w.net.path(l, p).isSlow() || w.net.path(p, l).isSlow())
-			if slices.Contains(voters, p.stats.Number) && (w.net.areGood(l, p) || hasWorse && !isWorse(p)) {
+			if slices.Contains(voters, p.stats.Number) && q.isUsable(l, p) {
 				good++
 				hasSuccessor = hasSuccessor || isHealed && w.net.areGood(p, w.load.procs()...)
 			}

@@ -21,20 +21,49 @@ func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 	})
 }
 
-// One client with pauses leaves the leader's narrow links idle for most of the time, and still waits for each write.
-func TestLeaderWithNarrowIdleLinksGivesWay(t *testing.T) {
-	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
-		leader, follower, _ := s.voters(1)
-		s.faults.slowLinks(leader, 0, 8<<10)
-		c := s.connect(follower)
-		for range 10 {
-			c.expect(history.OK, "SET", "key", probeValue)
-			s.runFor(300 * time.Millisecond)
+// Any leader would be as busy as this one, whose pings wait for longer than those of a slow network.
+func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
+	for _, mode := range []Mode{Always, Memory} {
+		for _, turn := range []time.Duration{60 * time.Millisecond, 120 * time.Millisecond, 350 * time.Millisecond} {
+			play(t, layout{mode: mode, nodes: 3}, func(s scenario) { s.checkBusyLeader(turn, 10*time.Second) })
 		}
-		if s.leader(1) == leader {
-			s.failf("C28: the node with the narrow links still leads")
-		}
-	})
+	}
+}
+
+// A follower has the whole log, and needs many seconds to apply it. No key would expire while that follower led.
+func TestKeysExpireBesideANodeThatStillAppliesOldEntries(t *testing.T) {
+	for name, replaceLeader := range map[string]func(s scenario, leader, behind *proc){
+		"it is elected": func(s scenario, leader, behind *proc) {
+			leader.post(func() { leader.node.Transfer(1, behind.stats.NodeID, func(error) {}) })
+			s.until("the node is elected", time.Second, func() bool { return behind.ledTerm != 0 })
+		},
+		"the leader stops": func(s scenario, leader, _ *proc) {
+			leader.post(leader.node.PrepareStop)
+			leader.post(leader.node.Shutdown)
+			s.runFor(time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+				leader, level, behind := s.voters(1)
+				behind.turnDelay = 20 * time.Millisecond
+				c := s.connect(level)
+				for range 20 {
+					c.expect("1", "EVAL", "for i = 1, 400 do redis.call('INCR', KEYS[1]) end return 1", "1", "n")
+				}
+				s.runFor(time.Second)
+				replaceLeader(s, leader, behind)
+				c.expect(history.OK, "SET", "token", "x", "PX", "200")
+				s.runFor(time.Second)
+				if got := c.do("EXISTS", "token"); got != "0" {
+					s.failf("C30: EXISTS replies %s for a key that has expired", got)
+				}
+				if !behind.core.IsBehind() {
+					s.failf("the node has caught up: nothing was tested")
+				}
+			})
+		})
+	}
 }
 
 // The slow leader gets no report from a voter of the healthy quorum. Every other node misses a voter too, so only the
@@ -68,7 +97,7 @@ func TestHandoverOutlastsTheQueueOfANarrowLink(t *testing.T) {
 		play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
 			leader := s.leader(1)
 			s.faults.slowLinks(leader, 0, 8<<10)
-			s.startWriters(probeValue, leader)
+			s.startWriters(probeValue, leader, leader, leader, leader)
 			s.runFor(burstAt)
 			s.connect(leader).send([]string{"SET", "burst", strings.Repeat("x", 8<<10)})
 			s.until("another node leads", 4*time.Second, func() bool { return s.leader(1) != leader })
@@ -83,7 +112,7 @@ func TestSlowLeaderTriesAnotherSuccessorAfterARefusal(t *testing.T) {
 		play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
 			leader, followers := s.leader(1), s.nodesOf(1, "follower")
 			followers[refuser].node.Shutdown()
-			s.faults.slowLinks(leader, 100*time.Millisecond, 0)
+			s.faults.slowLinks(leader, 300*time.Millisecond, 0)
 			s.until("the other one leads", 15*time.Second, func() bool { return s.leader(1) == followers[1-refuser] })
 		})
 	}
@@ -99,7 +128,7 @@ func TestLeaderWithOneNarrowAndOneDelayedLinkServesItsQuorum(t *testing.T) {
 		narrow.bytesPerS, narrow.segments = 8<<10, true
 		s.net.path(leader, followers[2]).slow = 48 * time.Millisecond
 		q := quorum{w: s.world, healed: followers[1:], rest: []*proc{leader, followers[0]}}
-		if len(q.rightfulLeaders()) == 0 {
+		if q.watchPaths(); len(q.rightfulLeaders()) == 0 {
 			s.failf("the liveness phase does not accept the leader")
 		}
 		s.requireService(leader, followers[2], followers[3])
@@ -117,44 +146,6 @@ func TestLeaderThatMissesANewMemberGivesWay(t *testing.T) {
 			return replaced.ready() && replaced.node.MayServe()
 		})
 		s.connect(replaced).expect(history.OK, "SET", "key", "value")
-	})
-}
-
-// One follower keeps up over the leader's narrow links, with a delay that would be tolerated. The link to the other
-// follower cannot carry the writes, so that follower can catch up only with another leader.
-func TestLeaderWhoseLinksStarveAVoterGivesWay(t *testing.T) {
-	w := newScenarioWorld(layout{mode: No, nodes: 3})
-	w.cfg.netDelay = 50 * time.Microsecond
-	w.cfg.sendBuffer = 4 << 20 // heartbeats wait behind the entries that the network already holds
-	playIn(t, w, func(s scenario) {
-		leader, current, lagging := s.voters(1)
-		s.faults.slowLinks(leader, 0, 250<<10)
-		s.net.path(leader, lagging).bytesPerS = 8 << 10
-		s.startWriters(probeValue, current)
-		s.until("the follower that keeps up leads", livenessLimit, func() bool { return s.leader(1) == current })
-		s.requireService(current, lagging)
-	})
-}
-
-// The queue from one follower to the leader is so long that the follower's pings get no timely reply, and therefore
-// measure no delay. The leader must give way all the same, because the third node can serve that follower.
-func TestLeaderBehindAVeryLongInboundQueueGivesWay(t *testing.T) {
-	w := newScenarioWorld(layout{mode: Always, nodes: 3})
-	w.cfg.sendBuffer = 4 << 20
-	playIn(t, w, func(s scenario) {
-		leader, sender, third := s.voters(1)
-		s.runFor(3 * time.Second) // The links collect their first samples.
-		narrow := s.net.path(sender, leader)
-		narrow.bytesPerS, narrow.segments = 8<<10, true
-		c := s.connect(sender)
-		for began := s.now; s.leader(1) != third; s.runFor(time.Second / 2) {
-			if s.now-began > 8*time.Second {
-				s.failf("C28: the leader has not given way to the third node")
-			}
-			for range 32 {
-				c.send([]string{"PUBLISH", "channel", probeValue})
-			}
-		}
 	})
 }
 

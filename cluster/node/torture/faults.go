@@ -359,7 +359,7 @@ func slow(s *step, _ int) error {
 }
 
 func slowNode(s *step, i int) error {
-	c := network.Condition{Delay: s.ms(80, 200)}
+	c := network.Condition{Delay: s.ms(130, 200)} // A leader hands over only for round trips above 200 ms.
 	s.note("by %v", c.Delay)
 	s.link(c, func(from, to int) bool { return from == i || to == i })
 	return nil

@@ -12,8 +12,17 @@ var inLiveness = []Mistake{
 	{"stall-leader-keeps-full-disk", true, "C28: ", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != fullDisk {`},
 	}},
-	{"stall-pings-miss-narrow-link", true, "C28: ", []change{
-		{"cluster/internal/pings", "Timer.Replied", `max(took, t.trailing)`, `took`},
+	{"stall-busy-leader-counts-as-slow", true, "C31: ", []change{
+		{"cluster", "leadership.hasSlowNetwork", `ls.proc.ticks-ls.proc.lateAt > pingWindowTicks`, `true`},
+	}},
+	{"stall-lagging-node-leads", true, "C30: ", []change{
+		{"cluster", "handicaps.when", `if condition {`, `if condition && h != longLag && h != unready {`},
+	}},
+	{"stall-late-read-waits-for-timer", true, "C28: ", []change{
+		{"cluster", "Serving.NextReadAt", `g != nil &&`, `false && g != nil &&`},
+	}},
+	{"stall-long-copy-is-cut-off", true, "C28: ", []change{
+		{"cluster", "backpressure.hasAttemptFor", `< attemptsPerHour`, `< 0`},
 	}},
 	{"stall-missed-voter-counts-as-broken", true, "C28: ", []change{
 		{"cluster", "leadership.mayBegin", `|| ls.misses(g, ls.id.Number, v)`, `|| false`},
