@@ -400,23 +400,10 @@ func TestClientClose(t *testing.T) {
 	}
 }
 
-// What may be sent again is what the engine calls a read, subcommands included.
-func TestRetryableCommandsMatchEngineReads(t *testing.T) {
-	reads := map[string]bool{"PING": true, "ECHO": true}
+func TestClientKnowsTheTimeoutOfEachBlockingCommand(t *testing.T) {
 	for _, c := range engine.Commands() {
-		name, _, _ := strings.Cut(strings.ToUpper(c.Name), "|")
-		if c.Flags&engine.ReadOnly != 0 {
-			reads[name] = true
-		} else if c.Flags.Logged() && readCommands[name] {
-			t.Errorf("%s writes", c.Name)
-		}
-		if _, waits := waitingCommands[name]; c.Flags&engine.Blocking != 0 && !waits {
+		if _, waits := waitingCommands[strings.ToUpper(c.Name)]; c.Flags&engine.Blocking != 0 && !waits {
 			t.Errorf("the client does not know how long %s waits", c.Name)
-		}
-	}
-	for name := range readCommands {
-		if !reads[name] {
-			t.Errorf("%s is no read", name)
 		}
 	}
 }

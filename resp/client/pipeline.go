@@ -108,7 +108,7 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 		return s.Err
 	}
 	for _, s := range steps {
-		s.isRead, s.usesOnce = readCommands[s.name], c.usesOnce(s.call)
+		s.isRead, s.usesOnce = s.isKnownRead(), c.usesOnce(s.call)
 	}
 	open, quiet := slices.Clone(steps), c.quiet
 	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
