@@ -51,6 +51,36 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	plain.expect("*0\r\n", "PUBSUB", "CHANNELS")
 }
 
+// Predis reads from a listed replica, and first checks its ROLE.
+func TestRoleAgreesWithSentinel(t *testing.T) {
+	for _, test := range []struct {
+		leader       uint64
+		sentinelPort int
+		want         string
+	}{
+		{1, 26379, "*5 $5 slave $8 10.0.0.1 :6379 $9 connected "},
+		{2, 26379, "*3 $6 master "},
+		{1, 0, "*3 $6 master "},
+	} {
+		h := newHarness(t, "--bind", "10.0.0.2")
+		a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
+		members := []MemberStatus{
+			{ID: b, Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
+			{ID: a, Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: test.sentinelPort, Active: true},
+		}
+		h.rep.status = Status{NodeID: b, Number: 2,
+			Groups: []GroupStatus{{Group: 1, Leader: test.leader, Members: members}}}
+		h.rep.follows = test.leader != 2
+		c := h.dial()
+		if got := strings.ReplaceAll(c.do("ROLE"), "\r\n", " "); !strings.HasPrefix(got, test.want) {
+			t.Errorf("%+v: ROLE replies %q", test, got)
+		}
+		if got := c.do("INFO", "replication"); !strings.Contains(got, "role:master") {
+			t.Errorf("%+v: standalone clients would refuse to write after %q", test, got)
+		}
+	}
+}
+
 // Most Sentinels have no password, so that clients know only the one for Redis.
 func TestSentinelNeedsNoPassword(t *testing.T) {
 	h := newHarness(t, "--sentinel-port", "26379", "--requirepass", "secret")
