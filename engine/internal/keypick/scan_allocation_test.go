@@ -11,7 +11,7 @@ func TestScanLeavesItsCallbackOnTheStack(t *testing.T) {
 	space.Set([]byte("key"), []byte("value"), keyspace.SetOptions{})
 	allocations := testing.AllocsPerRun(10, func() {
 		seen := 0
-		Scan(space, false, 0, 10, func(keyspace.Record) bool {
+		Scan(space, false, 0, Grain, 10, func(keyspace.Record) bool {
 			seen++
 			return true
 		})

@@ -25,7 +25,7 @@ var familyImports = map[string][]string{
 	"bitmaps":     {"internal/bytekernel"},
 	"blooms":      {"internal/bloom"},
 	"documents":   {"internal/replies", "jsondoc"},
-	"elements":    {"internal/radix", "internal/replies", "keyspace"},
+	"elements":    {"internal/keypick", "internal/radix", "internal/replies", "keyspace"},
 	"geo":         {"internal/commands/zsets", "exactmath", "fpconv", "internal/radix"},
 	"hashes":      {"internal/fieldset", "internal/longdouble"},
 	"hybrid":      {"internal/aggregate", "internal/expression", "search", "search/query", "search/words"},

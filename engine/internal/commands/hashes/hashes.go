@@ -355,7 +355,8 @@ func cmdHscan(c *core.Call) {
 		}
 		return true
 	}
-	if next := h.Scan(cursor, o.Count, keep); !matcher.Stopped {
+	scan := func(position uint64, count int) uint64 { return h.Scan(position, count, keep) }
+	if next := elements.Scan(c, cursor, o.Count, scan); !matcher.Stopped {
 		elements.ReplyScan(c, next, hits)
 	}
 	c.Workspace().KeepElements(hits)

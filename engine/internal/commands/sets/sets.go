@@ -326,7 +326,8 @@ func cmdSscan(c *core.Call) {
 		}
 		return true
 	}
-	if next := s.Scan(cursor, o.Count, keep); !matcher.Stopped {
+	scan := func(position uint64, count int) uint64 { return s.Scan(position, count, keep) }
+	if next := elements.Scan(c, cursor, o.Count, scan); !matcher.Stopped {
 		elements.ReplyScan(c, next, hits)
 	}
 	c.Workspace().KeepElements(hits)
