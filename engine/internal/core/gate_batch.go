@@ -10,14 +10,15 @@ import (
 // written at every level, in a form that older versions skip: each note is an opAs whose name begins with a zero byte,
 // which no user's name does, and a second opAs with the empty name cancels the first. Below level 6, notes are ignored.
 //
-//	note     = 7 length 0 (admitted | request) 7 0
+//	note     = 7 length 0 (admitted | request | receivers) 7 0
 //	admitted = 1 revision born name: holds for the following commands and transactions of the batch
 //	request  = 2 categories (length command) argument: the next operation stands for this session command
 //
-// All other operations are the node's own, and are never checked.
+// All other operations are the node's own, and are never checked. script_receivers.go describes the third kind of note.
 const (
-	noteAdmitted = 1
-	noteRequest  = 2
+	noteAdmitted  = 1
+	noteRequest   = 2
+	noteReceivers = 3
 
 	// noteArgumentMax limits the length of the command argument that BatchWriter.Request records for the ACL check.
 	// The argument matters only to a rule such as +select|1.
@@ -123,6 +124,8 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 			row := sessionRow(string(name), -1, categories)
 			g.refused = p.checkAt(g.entry.level, AnyDB, row, [][]byte{name, r.data[r.pos:]})
 		}
+	case noteReceivers:
+		g.entry.receivers = r.data[r.pos:]
 	default:
 		r.fail("kind")
 	}
