@@ -3,6 +3,7 @@ package keyspace
 import (
 	"bytes"
 	"errors"
+	"slices"
 )
 
 // ErrUnsorted is returned by Load for a stream whose keys are not strictly ascending.
@@ -23,6 +24,7 @@ type loader struct {
 	last  []byte     // copy of the previous key
 	slots [][]uint64 // hash<<32 | handle, in chunks, so that growing copies nothing
 	n     int
+	due   []deadlineItem // the deadlines that are not in the tree yet
 }
 
 // Load fills an empty space from a stream of strictly ascending keys, until next returns false. It copies keys and
@@ -43,6 +45,7 @@ func (s *Space) Load(next func() (Item, bool)) error {
 		b.add(&it)
 	}
 	b.flush()
+	b.flushDeadlines()
 	s.index.load(b.slots, b.n)
 	return nil
 }
@@ -79,11 +82,31 @@ func (b *loader) add(it *Item) {
 	}
 	hash := s.hashOf(it.Key)
 	s.latest = max(s.latest, l.version)
-	s.deadlines.change(hash, 0, 0, h, l.deadline)
+	if l.deadline != 0 {
+		b.noteDeadline(deadlineItem{l.deadline, hash, h})
+	}
 	s.changeElements(hash, 0, firstElement{}, h, s.record(h).firstElement())
 	b.append(it.Key, h)
 	b.note(uint64(hash)<<32 | uint64(h))
 	b.last = append(b.last[:0], it.Key...)
+}
+
+// loadDeadlines is the number of deadlines that Load sorts before it inserts them. In the order of the keys, each
+// insertion would wait for a leaf that is not in the CPU cache.
+const loadDeadlines = 1 << 20
+
+func (b *loader) noteDeadline(d deadlineItem) {
+	if b.due = append(b.due, d); len(b.due) == loadDeadlines {
+		b.flushDeadlines()
+	}
+}
+
+func (b *loader) flushDeadlines() {
+	slices.SortFunc(b.due, func(x, y deadlineItem) int { return atMost(&y, x) - atMost(&x, y) })
+	for _, d := range b.due {
+		b.s.deadlines.change(d.hash, 0, 0, d.h, d.ms)
+	}
+	b.due = b.due[:0]
 }
 
 const loadChunk = 1 << 15
