@@ -195,3 +195,24 @@ func TestRareFastSyncsDoNotProlongTheSlowDiskFlag(t *testing.T) {
 		t.Errorf("slow is %v with a mean of %v, want false with a high mean", s.SlowDisk, s.SyncMean)
 	}
 }
+
+func TestSecondBatchWaitsForTheCommitOfTheFirstWhileSyncsAreLong(t *testing.T) {
+	for sync, want := range map[time.Duration]int{0: 1, 3 * time.Millisecond: 2} {
+		c := newTestCluster(t, 122, 3, nil)
+		for _, d := range c.nodes {
+			d.slowDisk(sync)
+		}
+		c.load(time.Second)
+		c.run(50 * time.Millisecond)
+		l := c.leader()
+		for _, d := range c.nodes {
+			d.paused = d != l // as if the followers were far away
+		}
+		l.propose("first")
+		c.step()
+		if got := l.n.InFlight(1); got != want {
+			t.Errorf("with fsyncs of %v, %d batches count as in flight, want %d", sync, got, want)
+		}
+		c.until("a second batch may follow", 2*sync+2*time.Millisecond, func() bool { return l.n.InFlight(1) == 1 })
+	}
+}

@@ -49,7 +49,10 @@ func (c *Chooser) NoteRead(tick uint64) (mustAnnounce bool) {
 // NotePeerRead records a peer's announcement that its clients are reading.
 func (c *Chooser) NotePeerRead(tick uint64) { c.readsUntil = tick + readerTicks }
 
+// AreLong reports whether the recent fsyncs were as long as those of a network disk.
+func (c *Chooser) AreLong() bool { return c.longSyncs == longSyncsMin }
+
 // WouldDelayReads reports whether an fsync on the event loop would probably keep reads waiting.
 func (c *Chooser) WouldDelayReads(tick uint64) bool {
-	return c.longSyncs == longSyncsMin && tick < c.readsUntil
+	return c.AreLong() && tick < c.readsUntil
 }
