@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// cursorClient reads cursors over 3,000 documents, which are too many for the event loop.
+// cursorClient reads cursors over 3,000 documents, which are too many for the event loop. Its cursors keep
+// views, unless the test raises StoredMax.
 type cursorClient struct {
 	*testConn
 	jobs *backgrounds
@@ -19,6 +20,7 @@ type cursorClient struct {
 func newCursorClient(h *harness) cursorClient {
 	c := cursorClient{h.dial(), &backgrounds{}}
 	h.srv.background = func(work, done func()) { *c.jobs = append(*c.jobs, func() { work(); done() }) }
+	h.srv.cursors.StoredMax = 0
 	c.ask("FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
 	c.expect("$-1\r\n", "EVAL", `for i = 1, 3000 do
 		redis.call('HSET', 'd:' .. i, 'n', i * 7 % 1000, 't', ('fox '):rep(i % 5) .. 'den', 'v', 10 + i % 90) end`, "0")
@@ -78,9 +80,11 @@ func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
 		if len(whole.Elems) == 0 {
 			t.Fatal(query, whole.Str)
 		}
-		got, want := c.readAll(c.ask("FT.AGGREGATE i", query, "WITHCURSOR COUNT 3")), c.rowsOf(whole)
-		if len(got) != len(want) || len(got) > 0 && !reflect.DeepEqual(got, want) || c.h.srv.cursors.Bytes() != 0 {
-			t.Errorf("%s: %d rows differ from %d, or the cursor still holds memory", query, len(got), len(want))
+		for _, c.h.srv.cursors.StoredMax = range []int{0, cursorStoredMax} {
+			got, want := c.readAll(c.ask("FT.AGGREGATE i", query, "WITHCURSOR COUNT 3")), c.rowsOf(whole)
+			if len(got) != len(want) || len(got) > 0 && !reflect.DeepEqual(got, want) || c.h.srv.cursors.Bytes() != 0 {
+				t.Errorf("%s: %d rows differ from %d, or the cursor still holds memory", query, len(got), len(want))
+			}
 		}
 	}
 	if rows := c.rowsOf(c.ask("FT.AGGREGATE i * LOAD 1 WITHCURSOR")); len(rows) != 3000 {
@@ -164,4 +168,46 @@ func TestCursorThatRetainsTooMuchEndsWithAnError(t *testing.T) {
 		t.Error("the view was not released")
 	}
 	expectPart(t, c.ask("FT.CURSOR READ i", first.Elems[1].Int).Str, "changed too much")
+}
+
+func TestCursorOfASmallResultKeepsNoView(t *testing.T) {
+	const sorted = "* LOAD 2 n t SORTBY 2 @n ASC MAX 3000"
+	for _, test := range []struct {
+		query, write string
+		storedMax    int
+		keepsView    bool
+	}{
+		{sorted, "PING", cursorStoredMax, false},
+		{"* GROUPBY 1 @n REDUCE COUNT 0 AS c", "PING", cursorStoredMax, false},
+		{sorted, "PING", 50_000, true},
+		{sorted, "HSET d:100 t " + strings.Repeat("x", 1<<20), 500_000, true}, // The first page hides the size.
+	} {
+		c := newCursorClient(newHarness(t))
+		c.h.srv.cursors.StoredMax = test.storedMax
+		c.ask(test.write)
+		c.ask("SETRANGE unrelated 1000000 x")
+		want := c.rowsOf(c.ask("FT.AGGREGATE i", test.query))
+		first := c.ask("FT.AGGREGATE i", test.query, "WITHCURSOR COUNT 3")
+		c.ask("FLUSHALL")
+		retained, held := c.h.srv.engine().Retained(nil).Certain, c.h.srv.cursors.Bytes()
+		if retained > 0 != test.keepsView || held < len(want)*32 {
+			t.Errorf("%s, up to %d: %d bytes are retained, and %d held", test.query, test.storedMax, retained, held)
+		}
+		if len(c.rowsOf(first.Elems[0])) != 3 || !reflect.DeepEqual(c.readAll(first), want) {
+			t.Errorf("%s, up to %d: the pages differ from the result", test.query, test.storedMax)
+		}
+	}
+}
+
+func TestFailingRowOfASmallResultFailsOnlyItsOwnPage(t *testing.T) {
+	c := newCursorClient(newHarness(t))
+	c.h.srv.cursors.StoredMax = cursorStoredMax
+	c.ask("HSET d:100 v xx")
+	first := c.ask("FT.AGGREGATE i * LOAD 2 n v SORTBY 2 @n ASC MAX 3000 APPLY @v*2 AS m WITHCURSOR COUNT 3")
+	if len(first.Elems) != 2 || len(c.rowsOf(first.Elems[0])) != 3 {
+		t.Fatalf("the first page is %v", first)
+	}
+	if rest := c.ask("FT.CURSOR READ i", first.Elems[1].Int, "COUNT 3000"); rest.Str == "" {
+		t.Error("the page with the failing row has no error")
+	}
 }

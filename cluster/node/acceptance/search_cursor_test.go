@@ -36,6 +36,7 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 	at[0].want("FT.CREATE i SCHEMA n NUMERIC t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2", "OK")
 	for i := range 600 {
 		at[0].want(fmt.Sprintf("HSET d:%d n %d t %sden v %d", i, i*7%100, strings.Repeat("fox,", i%5), 10+i%90), "3")
+		at[0].want(fmt.Sprintf("HSET d:%d pad %s", i, strings.Repeat("x", 8000)), "1") // too much to be stored whole
 	}
 	queries := []string{
 		"* LOAD *",

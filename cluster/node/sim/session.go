@@ -36,6 +36,7 @@ func newCore(p *proc) *node.Core {
 			Config: cfg, Log: p.w.trace.logger(p.i), Rand: p.w.rng("sessions", p.i<<20+p.generation), Now: p.instant(), Propose: p.relay, BatchMax: batchMax, Level: p.level,
 			Pause: func() bool { return p.rand.IntN(8) == 0 && !p.w.cfg.neverPauses }, ScriptSteps: scriptSteps,
 			DivideKeys: 2, BuildSteps: 2, LinksFrom: vectorsets.LinksFrom, LinkSteps: 2,
+			CursorStoredMax: 128, // so that small results have both kinds of cursors
 		})
 		if err == nil {
 			if p.w.source != nil || p.w.shards {

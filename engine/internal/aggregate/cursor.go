@@ -51,6 +51,9 @@ var errRowsGone = errors.New("The cursor cannot find its remaining rows")
 // IsExhausted reports whether no row is left.
 func (c *Cursor) IsExhausted() bool { return c.isStarted && c.at >= c.end }
 
+// Left returns the number of remaining rows, including those that a late FILTER will drop.
+func (c *Cursor) Left() int { return c.end - c.at }
+
 // Total returns the number of documents or groups that pass every FILTER, as Result.Total does.
 func (c *Cursor) Total() int { return c.total - c.dropped }
 
@@ -72,6 +75,14 @@ func (c *Cursor) Read(page Page) error {
 		return c.readReferences(page)
 	}
 	return c.readFinished(page)
+}
+
+// ReadRest emits all remaining rows, and reports whether it has succeeded. It ignores page.Count, and does not advance
+// the Cursor, which stays usable after an error.
+func (c *Cursor) ReadRest(page Page) (isComplete bool) {
+	rest := *c
+	rest.finished, page.Count = slices.Clone(c.finished), c.Left()
+	return rest.Read(page) == nil && rest.IsExhausted()
 }
 
 // countDropped sets c.dropped to the number of rows that a FILTER in the last stage rejects. It must evaluate all rows

@@ -4,8 +4,9 @@
 // view again, in the background (fetch.go), and the engine continues at the position (page.go). Pages are therefore
 // consistent, and only their own documents are loaded. A cursor over several shards has a view on each (shards.go).
 //
-// Two kinds of results have no view, and their cursors keep the encoded rows instead (rows.go): results that are small
-// enough for the event loop, which cost less than a view, and results from shards that still run version 0.5.
+// A view keeps alive whatever is overwritten in its database, even outside the index. The cursor of a small result
+// therefore keeps the encoded rows instead (rows.go), which the first page loads (Page.BeginRest) unless the event loop
+// has computed them. So does the cursor of a result from shards that still run version 0.5.
 //
 // A cursor is not replicated, and ends with its process. The last three digits of an ID name the node, and package resp
 // passes FT.CURSOR on to that node (remote.go, portions.go). ids.go explains the other digits.

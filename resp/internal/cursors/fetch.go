@@ -68,7 +68,8 @@ func (s *Store) FirstPage(args [][]byte, from Client, out *wire.Writer) *Page {
 	for _, arg := range args {
 		c.fixedBytes += argumentBytes + len(arg)
 	}
-	return &Page{Writer: out, count: c.Count, room: s.windowRoom(c), opens: c, pinID: s.newPinID()}
+	room := s.windowRoom(c)
+	return &Page{Writer: out, count: c.Count, room: room, restMax: min(room, s.StoredMax), opens: c, pinID: s.newPinID()}
 }
 
 // adopt returns the new cursor that the first page p opens, and makes that cursor the owner of the frozen view.
@@ -153,6 +154,9 @@ func (s *Store) start(f *fetch) {
 	c, run := f.cursor, f.cursor.run
 	out := wire.NewWriter(nil, c.owner.Proto)
 	f.page = &Page{Writer: &out, count: c.Count, room: s.windowRoom(c), position: c.position, message: f.question}
+	if c.position == nil { // The fetch loads the first page of a cursor over several shards.
+		f.page.restMax = min(f.page.room, s.StoredMax)
+	}
 	f.resume = func() (uint64, bool) {
 		// Create the coroutine here, in the background. If the event loop is locked to its OS thread, a coroutine
 		// created there could be resumed only on that thread.

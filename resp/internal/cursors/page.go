@@ -23,6 +23,10 @@ type Page struct {
 
 	opens *cursor // is set for a first page
 
+	restMax int // the most bytes of further rows that a first page takes (BeginRest); 0 for a later page
+	// restAt and restFrom are the size and the number of the rows at BeginRest. restAt is 0 before that call.
+	restAt, restFrom int
+
 	// The other fields serve cursors over several shards (shards.go).
 	pinID    uint64
 	isPinned bool
@@ -37,16 +41,33 @@ func (p *Page) BeginPage() (rows engine.Reply, position any, count, room int) {
 	return p.Writer, p.position, p.count, p.room
 }
 
-// EndRow accepts the row that was just written, or discards the row if the page would exceed pageBytesMax. The first
-// row is always accepted.
+// EndRow accepts the row that was just written, or discards the row if the page would exceed pageBytesMax or the
+// limit of BeginRest. The first row is always accepted.
 func (p *Page) EndRow(elements int) (fits bool) {
-	if p.rows.left > 0 && p.Len() > pageBytesMax {
+	if p.rows.left > 0 && p.Len() > pageBytesMax || p.restAt > 0 && p.Len()-p.restAt > p.restMax {
 		p.Rollback(p.size)
 		return false
 	}
 	p.size, p.rows.width = p.Len(), elements
 	p.rows.left++
 	return true
+}
+
+// BeginRest reports whether a first page also takes the given number of remaining rows, because the rows so far
+// suggest that the result is small. The cursor then stores the rows, and needs no view.
+func (p *Page) BeginRest(rows int) (takes bool) {
+	const rowBytesMin = 32 // Even an empty row takes time.
+	if p.rows.left < p.count || rows > p.restMax/max(p.size/p.count, rowBytesMin) {
+		return false
+	}
+	p.restAt, p.restFrom = p.size, p.rows.left
+	return true
+}
+
+// DropRest discards the rows that were written since BeginRest.
+func (p *Page) DropRest() {
+	p.Rollback(p.restAt)
+	p.size, p.rows.left = p.restAt, p.restFrom
 }
 
 // EndPage takes the rows out of the writer, and notes the position behind them.

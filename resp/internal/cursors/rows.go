@@ -35,7 +35,7 @@ type rows struct {
 	encoded []byte // may continue behind the last row
 	left    int
 	width   int  // elements of a row. In RESP2, WITHSCORES adds one, and NOCONTENT removes one
-	isPage  bool // encoded has only the rows, and they fit into one page
+	isPage  bool // encoded has only the rows, and their size suits one page
 }
 
 // readRows finds the rows and the total in the engine's reply, without scanning the rows. ok is false if the reply has

@@ -35,6 +35,8 @@ type Env struct {
 	Node func() uint64
 	// Room returns the bytes that the node's memory settings leave for all cursors.
 	Room func() int
+	// StoredMax is the size in bytes up to which a cursor stores its rows instead of keeping a view.
+	StoredMax int
 	// Level returns the feature level of the cluster.
 	Level func() int
 	// Now returns the time of the current turn.
@@ -103,8 +105,7 @@ func (s *Store) Open(reply []byte, args [][]byte, from Client, now time.Duration
 		w.Raw(reply)
 		return
 	}
-	c := &cursor{options: optionsOf(args), owner: from, rows: all, heldBytes: len(reply)}
-	c.fixedBytes = cursorBytes + len(c.Index)
+	c := &cursor{options: optionsOf(args), owner: from, rows: all}
 	s.open(c, total, now, w)
 }
 
@@ -114,6 +115,9 @@ func (s *Store) open(c *cursor, total int, now time.Duration, w Writer) {
 	if c.endsWith(page, rest) {
 		page.reply(w, total, 0)
 		return
+	}
+	if c.run == nil {
+		c.fixedBytes, c.heldBytes = cursorBytes+len(c.Index), len(c.rows.encoded)
 	}
 	if fault := s.charge(c); fault != "" {
 		c.dropView()

@@ -15,6 +15,10 @@ type pageReply interface {
 	// EndRow is called after each row with the number of reply elements in the row. If the row does not fit, the page
 	// discards the row and returns false.
 	EndRow(elements int) (fits bool)
+	// BeginRest reports whether the page also takes the rest of the result, which has at most the given number of
+	// rows. If the rest fails or does not fit after all, DropRest discards the rows since BeginRest.
+	BeginRest(rows int) (takes bool)
+	DropRest()
 	// EndPage completes the page. position is the state from which the next page resumes, or nil if no row is left,
 	// and bytes is the memory that position occupies.
 	EndPage(total int, position any, bytes int)
@@ -91,13 +95,19 @@ func (a *aggregation) fill(page pageReply, c *core.Call) error {
 		remote := func(question []byte) ([]byte, error) { return page.Ask(view, question) }
 		source.Remotes = append(source.Remotes, remote)
 	}
-	err := cursor.Read(source)
-	switch {
-	case err != nil:
+	if err := cursor.Read(source); err != nil {
 		return err
-	case cursor.IsExhausted():
+	}
+	isComplete := cursor.IsExhausted()
+	if !isComplete && page.BeginRest(cursor.Left()) {
+		// An error, such as a timeout, is left to the page that needs the failing row.
+		if isComplete = cursor.ReadRest(source); !isComplete {
+			page.DropRest()
+		}
+	}
+	if isComplete {
 		page.EndPage(cursor.Total(), nil, 0)
-	default:
+	} else {
 		page.EndPage(cursor.Total(), cursor, cursor.Bytes())
 	}
 	return nil
