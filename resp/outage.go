@@ -2,6 +2,7 @@ package resp
 
 import (
 	"strings"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
@@ -24,6 +25,9 @@ type refusedSetup struct {
 	cmd   *command
 	reply engine.Error // the error for the later requests
 }
+
+// ownLibrary is the name that package client gives with CLIENT SETINFO.
+const ownLibrary = "foxtail"
 
 // codeOf returns the first word of an error.
 func codeOf(e engine.Error) string {
@@ -69,10 +73,24 @@ func (c *Conn) noteEffect(cmd *command) {
 	}
 }
 
-// awaitsNothing reports whether the client has been sent the replies to all that it has sent, so that further input
-// begins a new pipeline.
-func (c *Conn) awaitsNothing() bool {
-	return c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 && !c.in.IsInBlob()
+// Libraries send a long pipeline in parts of several kilobytes (redis-py 6,000 bytes) before they read any reply, so
+// the node may have answered one part when the next arrives.
+const (
+	pipelinePartMin = 4 << 10
+	pipelineGapMax  = 100 * time.Millisecond
+)
+
+// noteInput is called before n new bytes join the input. They begin a new pipeline if the client has been sent all its
+// replies, unless they closely follow a long part. A pipeline that is sent in short or slow parts cannot be told from
+// single requests.
+func (c *Conn) noteInput(n int) {
+	if c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 {
+		if c.partBytes < pipelinePartMin || c.srv.now.Mono-c.active > pipelineGapMax {
+			c.effects = 0
+		}
+		c.partBytes = 0
+	}
+	c.partBytes += n
 }
 
 // mayDismiss reports whether the node may end this connection because it cannot serve a request.
@@ -92,8 +110,9 @@ func (c *Conn) dismiss(from flow.Phase) {
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
 	isRefused := codeOf(e) == "MASTERDOWN" && (awaitsElement || c.libName != "") && c.effects == 0
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects == 1 // The call itself is the only effect.
-	isAdmin := cmd.row != nil && cmd.row.Flags&engine.Admin != 0
-	if !isRefused && !isAbandoned || isAdmin || c.mode != Standalone || !c.mayDismiss() {
+	// Operators and Foxtail's own client act on the errors.
+	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
+	if !isRefused && !isAbandoned || wantsError || c.mode != Standalone || !c.mayDismiss() {
 		return false
 	}
 	c.srv.stats.CountError(string(e))

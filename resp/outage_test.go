@@ -250,6 +250,30 @@ func TestAppliedWriteKeepsOnlyItsOwnPipelineOpen(t *testing.T) {
 	c.expectOutcome("end")
 }
 
+func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
+	for gap, want := range map[time.Duration]string{0: "-MASTERDOWN", time.Second: "end"} {
+		n := newServingNode(t)
+		c := n.library(Standalone)
+		c.sendLines("INCR n", "SET k "+strings.Repeat("v", 6000))
+		n.pass(30 * time.Millisecond)
+		c.expectOutcome(":1 +OK")
+		n.pass(gap)
+		n.cutOff()
+		c.sendLines("GET n")
+		n.failReads()
+		c.expectOutcome(want)
+	}
+}
+
+func TestOwnClientGetsTheErrors(t *testing.T) {
+	n := newLongCutOffNode(t)
+	c := n.client(Standalone)
+	n.srv.access.begin(c.Conn)
+	c.sendLines("CLIENT SETINFO LIB-NAME foxtail", "GET k", "BRPOP q 0")
+	n.failReads()
+	c.expectOutcome("+OK -MASTERDOWN -MASTERDOWN")
+}
+
 func TestWriteInFlightBehindARefusalKeepsTheConnectionOpen(t *testing.T) {
 	n := newServingNode(t)
 	c := n.library(Standalone)

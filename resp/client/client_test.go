@@ -339,14 +339,18 @@ func TestClientRetriesReads(t *testing.T) {
 }
 
 func TestClientHonorsContextCancellation(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, answers nothing
-	if err != nil {
-		t.Fatal(err)
+	silent := startPeer(t, newPeerStore(), func(name string) string {
+		if name == "GET" || name == "SET" {
+			<-t.Context().Done()
+		}
+		return ""
+	})
+	c := dialPeers(t, Options{}, silent)
+	connect := func() { // The time of a call must not run out during the greeting.
+		if _, err := c.Do(t.Context(), "PING"); err != nil {
+			t.Fatal(err)
+		}
 	}
-	defer silent.Close()
-	c := &Client{opt: Options{}.withDefaults(), quiet: quietMax}
-	c.pool.init([]string{silent.Addr().String()}, c.opt)
-	defer c.Close()
 	for name, ctxOf := range map[string]func() (context.Context, context.CancelFunc){
 		"deadline": func() (context.Context, context.CancelFunc) {
 			return context.WithTimeout(t.Context(), 30*time.Millisecond)
@@ -363,6 +367,7 @@ func TestClientHonorsContextCancellation(t *testing.T) {
 			t.Errorf("%s: read: got %v", name, err)
 		}
 		cancel()
+		connect()
 		ctx, cancel = ctxOf()
 		err = c.Put(ctx, "a", nil)
 		var uncertain *UncertainError

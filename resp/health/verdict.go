@@ -172,7 +172,7 @@ func (s *serving) detail() string {
 var effects = map[Cause]string{
 	Loading:     "the data is not loaded yet (-LOADING)",
 	NoLeader:    "no leader is known (-MASTERDOWN)",
-	Behind:      "replication is too far behind the leader (-MASTERDOWN)",
+	Behind:      "replication is too far behind the leader (-MASTERDOWN or -LOADING)",
 	DiskStalled: "the disk is stalled",
 	NoQuorum:    "no quorum confirms requests (-MASTERDOWN or -UNCERTAIN)",
 	Busy:        "a script or another long command is running (-BUSY)",

@@ -126,6 +126,10 @@ func (s *session) connect() {
 			return nil
 		}
 		s.p, s.sock, s.turns = p, sock, 1+s.rand.IntN(40)
+		if s.id%2 == 1 && s.fixed == nil { // In an outage, a library gets closes where other clients get errors.
+			s.out = respclient.AppendCommand(s.out, "CLIENT", "REPLY", "SKIP")
+			s.out = respclient.AppendCommand(s.out, "CLIENT", "SETINFO", "LIB-NAME", "sim")
+		}
 		s.l.w.after(0, s.talk)
 		return s
 	})

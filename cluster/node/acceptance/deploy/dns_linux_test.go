@@ -179,7 +179,7 @@ func TestDNS(t *testing.T) {
 	for _, trial := range []dnsTrial{
 		{"default-killed", defaultOptions, fixedOrder, killNode, ""},
 		{"default-unplugged", defaultOptions, fixedOrder, unplugNode, ""},
-		{"default-partitioned", patientOptions, fixedOrder, partitionNode, "MASTERDOWN"},
+		{"default-partitioned", patientOptions, fixedOrder, partitionNode, "EOF"},
 		{"default-paused", patientOptions, fixedOrder, pauseNode, "timeout"},
 		{"rotating-killed", checkedOptions, rotating, killNode, ""},
 		{"rotating-unplugged", checkedOptions, rotating, unplugNode, ""},

@@ -97,7 +97,8 @@ func TestErrorsPageIsUpToDate(t *testing.T) {
 	p.block("This page lists the first word (prefix) of every error reply, whether the write was applied, and " +
 		"whether a retry is safe. Match errors by prefix, because the rest of the text can change between versions.")
 	p.block("Only `UNCERTAIN` and a lost connection leave the outcome of a write unknown. Send a write with " +
-		"[ONCE](commands.md#once) to make the retry safe in those cases too. A read can always be retried.")
+		"[ONCE](commands.md#once) to make the retry safe in those cases too. A read can always be retried. A client " +
+		"library [gets a closed connection](edge-cases.md#when-a-node-cannot-serve) in place of some temporary errors.")
 	for _, s := range errorSections {
 		var rows [][]string
 		for _, e := range s.prefixes {
