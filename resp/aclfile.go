@@ -23,17 +23,12 @@ func (a *access) readFile() (lines []string, err error) {
 }
 
 // endLoading switches from the users of the local aclfile to the cluster's replicated users, once the node has loaded
-// them. lines is the content of the file. A node of the first shard (isHome) logs a warning if the file differs from
-// the replicated users.
-func (a *access) endLoading(isHome bool, lines []string) {
+// them. lines is the content of the file.
+func (a *access) endLoading(lines []string) {
 	a.users.SetFile(nil)
 	if a.files == nil {
 		password := startup.NewPassword(a.cfg.Str("requirepass"), a.cfg.Given("requirepass"))
 		a.files = &userreport.Files{Password: password, Lines: lines}
-	}
-	if isHome && a.path() != "" && !startup.MatchesFile(a.engine().Users(), lines) {
-		a.log.Warn("aclfile differs from the users of the cluster, which stay in effect: "+
-			"run ACL LOAD to apply the file, or ACL SAVE to overwrite it", "aclfile", a.path())
 	}
 }
 
@@ -48,8 +43,8 @@ func (a *access) statusFields() (texts []string) {
 		texts = append(texts, "users_without_password", names)
 	}
 	readLines := func() ([]string, error) { return acl.ReadFile(a.path(), a.knownRule) }
-	if directive := a.files.Differing(a.cfg, users, readLines); directive != "" {
-		texts = append(texts, "users_differ_from", directive)
+	if directive, names := a.files.Differing(a.cfg, users, readLines); directive != "" {
+		texts = append(texts, "users_differ_from", directive, "users_differing", names)
 	}
 	return texts
 }

@@ -145,6 +145,7 @@ func (s *Server) NodeStatus() (texts []string) {
 	}
 	texts = append(texts, s.launches.fields(members)...)
 	texts = append(texts, s.access.statusFields()...)
+	texts = append(texts, s.start.statusFields()...)
 	texts = append(texts, maintenanceFields(&source.status, &s.layout)...)
 	return slices.Concat(texts, s.observer.statusFields(&source.status), alarmFields(&source.status),
 		clockFields(&source.status.Clocks), peers)

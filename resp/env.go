@@ -72,9 +72,11 @@ func (e *env) inBackground(work, done func()) {
 	e.background(work, done)
 }
 
-// sharesSettings reports whether all nodes support cluster-wide settings that are replicated through the log (feature
-// level 2).
-func (e *env) sharesSettings() bool { return e.featureLevel() >= 2 }
+// settingsLevel is the first feature level at which cluster-wide settings are replicated through the log.
+const settingsLevel = 2
+
+// sharesSettings reports whether all nodes support cluster-wide settings.
+func (e *env) sharesSettings() bool { return e.featureLevel() >= settingsLevel }
 
 // featureLevel returns the cluster's feature level. Every HELLO needs the level, so featureLevel uses the replica's
 // cheap FeatureLevel method if there is one, and Status otherwise. That method is optional, because adding it to the

@@ -1,17 +1,21 @@
 package resp
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
+	"github.com/laurocaetano/foxtail/resp/internal/userreport"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// nodeStart brings the configuration of a starting node into the log: first the cluster-wide directives, and then
-// requirepass. The node proposes only the values that the operator has changed since the last start, so that a restart
-// does not undo a change that was made by a command. Package startup selects those values.
+// nodeStart brings the configuration of a starting node into the log. Package startup has the rule, and chooses the
+// lines. There are three steps, with one operation at a time: the directives and the users of the node's files, its
+// requirepass (startup_password.go), and what follows from a survey of the members (startup_survey.go).
 type nodeStart struct {
 	*env
 	access  *access
@@ -20,32 +24,54 @@ type nodeStart struct {
 	loading *loading
 	bell    *turn.Bell
 
+	file     startup.File  // the configuration with which the node was started
+	lastRead startup.File  // the configuration as RAFT STATUS has last read it
+	notes    startup.Notes // the cluster's notes, as of the last applied change of settings
 	record   startup.Record
 	saved    string            // the text of the record on disk
-	save     func(text string) // keeps the record for the next start
-	settings map[string]string // the cluster-wide directives of this start; nil once the log has the changed ones
+	save     func(text string) // keeps the record for the next start; nil until SetStart
+	isFirst  bool              // the data directory was empty
+
+	// plannedAt is the feature level at which the node's lines were proposed, or 0. A node proposes its lines again
+	// when the level reaches engine.ConfigureLevel.
+	plannedAt int
+	isBusy    bool // an operation or a survey is in flight
+	// isDelayingStart is true while the node keeps loading until its password and its users are applied.
+	isDelayingStart bool
 
 	password startup.Password // password is the requirepass with which the node was started.
 	// isPasswordOpen is true until the password's proposal has been applied or found unnecessary.
 	isPasswordOpen bool
-	// isDelayingStart is true while the node keeps loading until its password is applied.
-	isDelayingStart bool
-	isProposing     bool   // an operation is in flight
-	onUserReset     func() // Options.OnUserReset; nil once the reset is applied
+	onUserReset    func() // Options.OnUserReset; nil once the reset is applied
+
+	survey memberSurvey
 }
 
-// passwordLevel is the lowest feature level at which a starting node can propose its requirepass. At a lower level,
-// the node postpones the proposal.
-const passwordLevel = 6
-
-// startPoll is how often a node that is loading because of its requirepass checks whether it can propose.
-const startPoll = 5 * time.Millisecond
+const (
+	// startPoll is how often a node that is loading because of its configuration checks whether it can propose.
+	startPoll = 5 * time.Millisecond
+	// levelPoll is how often a node checks whether an upgrade has ended.
+	levelPoll = 250 * time.Millisecond
+)
 
 func (p *nodeStart) init(e *env, access *access, layout *layout, writes *writes, loading *loading) {
 	*p = nodeStart{env: e, access: access, layout: layout, writes: writes, loading: loading}
 	p.bell = e.proposing.AddIdle(p.turn)
+	p.notes = startup.ReadNotes(nil)
 	p.password = startup.NewPassword(e.cfg.Str("requirepass"), e.cfg.Given("requirepass"))
-	loading.isDelayed = p.delaysServing
+	loading.start = p
+}
+
+// setFile notes the node's configuration, before a command or the cluster changes it.
+func (p *nodeStart) setFile() {
+	p.file = startup.NewFile(p.cfg, p.loading.fileUsers)
+	p.lastRead = p.file
+}
+
+// onSettings is called when the replicated settings have changed.
+func (p *nodeStart) onSettings(settings map[string]string) {
+	p.notes = startup.ReadNotes(settings)
+	p.wake()
 }
 
 // SetStart gives the server the record of the configuration at the node's previous start, so that only changed
@@ -56,45 +82,62 @@ func (p *nodeStart) init(e *env, access *access, layout *layout, writes *writes,
 // a restored directory.
 func (s *Server) SetStart(last string, save func(given string)) {
 	p := &s.start
-	p.record, p.saved, p.save = startup.Parse(last), last, save
-	p.settings, p.isPasswordOpen = map[string]string{}, true
-	for _, pair := range s.cfg.Shared() {
-		p.settings[pair.Name] = pair.Value
-	}
+	p.record, p.saved, p.save = startup.Parse(last, p.file), last, save
+	p.isFirst = last == ""
+	p.plannedAt = 0
+	p.isPasswordOpen = true
 	p.wake()
 }
 
 func (p *nodeStart) wake() { p.bell.Ring() }
 
-// node describes this node for package startup. The node that bootstraps a cluster has the number 1.
-func (p *nodeStart) node() startup.Node {
+// describe describes this node for package startup. The node that bootstraps a cluster has the number 1.
+func (p *nodeStart) describe() startup.Start {
 	status := p.replica.Status()
-	return startup.Node{
-		ID: status.NodeID, Password: p.password,
-		IsAlone: len(p.layout.withAdmitted(status.data()).Members) <= 1 && len(p.layout.otherShards()) == 0,
-
-		JoinedWithOtherCredentials: status.Number != 1 && p.cfg.Str("join-user")+p.cfg.Str("join-password") != "",
+	s := startup.Start{NodeID: status.NodeID, File: p.file, IsFirst: p.isFirst}
+	if p.isFirst && status.Number == 1 {
+		// A bootstrap needs a majority of the other listed nodes.
+		listed := strings.Count(p.cfg.Str("join"), ",") + 1
+		s.Founders = min(listed, (listed-1)/2+2)
 	}
+	return s
 }
 
-// proposal returns the operation that would make this node's requirepass the cluster's password, and whether the node
-// should propose it. Only nodes of the first shard do so, because that shard manages the users. As in Redis, a default
-// user in aclfile overrides requirepass.
-func (p *nodeStart) proposal(n startup.Node) (engine.PasswordProposal, bool) {
-	proposal, ok := p.record.Propose(n, p.engine())
-	return proposal, ok && p.layout.isHome() && !startup.HasDefaultUser(p.loading.fileUsers)
+// awaitsBootstrapNode reports whether this node has joined a new cluster whose log lacks the lines of the bootstrap
+// node so far.
+func (p *nodeStart) awaitsBootstrapNode() bool { return p.notes.Author == "" && p.isJoining() }
+
+// isJoining reports whether this node has just joined a cluster that is not being upgraded.
+func (p *nodeStart) isJoining() bool {
+	status := p.replica.Status()
+	isOlder := func(m MemberStatus) bool { return m.Level > 0 && m.Level < engine.ConfigureLevel }
+	return p.isFirst && status.Number != 1 && !slices.ContainsFunc(p.members(&status), isOlder)
 }
+
+// members returns the members of all shards.
+func (p *nodeStart) members(status *Status) []MemberStatus {
+	members := p.layout.withAdmitted(status.data()).Members
+	for _, shard := range p.layout.otherShards() {
+		members = slices.Concat(members, shard.Members)
+	}
+	return members
+}
+
+// importsUsers reports whether the aclfile of this node gives the cluster its first users. A node with a record of its
+// users proposes only edits, and a joining node adopts the users of the cluster.
+func (p *nodeStart) importsUsers() bool { return !p.record.HasLines() && !p.isJoining() }
 
 // delaysServing reports whether a node whose state is restored must keep loading. A single node loads until its new
-// requirepass is applied, because connection pools reconnect at once and would get sessions with the old password.
-// In a larger cluster the old password is valid at the other nodes until then, so nothing is gained by waiting.
+// requirepass and users are applied, because connection pools reconnect at once and would get sessions with the old
+// passwords. In a larger cluster those are valid at the other nodes until then, so nothing is gained by waiting.
 func (p *nodeStart) delaysServing() bool {
 	was := p.isDelayingStart
-	if p.isDelayingStart = false; p.isPasswordOpen {
+	p.isDelayingStart = false
+	if p.isPasswordOpen {
 		n := p.node()
 		proposal, ok := p.proposal(n)
-		p.isDelayingStart = n.IsAlone &&
-			(p.onUserReset != nil || p.record.IsEdited(p.password) || ok && proposal.Condition == engine.ProposeAlways)
+		p.isDelayingStart = n.IsAlone && (p.onUserReset != nil || p.record.IsEdited(p.password) ||
+			p.record.HasUserEdits(p.file) || ok && proposal.Condition == engine.ProposeAlways)
 	}
 	if p.isDelayingStart && !was {
 		p.wake()
@@ -102,112 +145,125 @@ func (p *nodeStart) delaysServing() bool {
 	return p.isDelayingStart
 }
 
-// turn proposes the node's changed directives, and then its requirepass, one operation at a time. It waits until the
-// node knows the current users and members.
+// turn takes the next step, once the node knows the current settings, users and members.
 func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	switch {
-	case p.isProposing || p.settings == nil && !p.isPasswordOpen:
+	case p.save == nil || p.isBusy:
+		return turn.Idle()
 	case p.isDelayingStart:
 		// A loading node makes no linearizable read, but a sole member that leads has applied the whole log.
-		if !p.replica.Status().Ready || !p.proposePassword() {
+		if !p.replica.Status().Ready {
 			return turn.At(now + startPoll)
 		}
 	case p.gate.Has(flow.Loading) || !p.loading.upToDate:
-	case p.settings != nil:
-		p.proposeSettings()
-	case !p.proposePassword():
+		return turn.Idle()
+	}
+	p.access.changes.Begin(p.engine())
+	p.proposeLines()
+	if !p.isBusy && p.isPasswordOpen {
+		p.proposePassword()
+	}
+	isSurveyDue := !p.isBusy && !p.isDelayingStart && p.continueSurvey(now)
+	switch {
+	case p.isBusy:
+	case p.isDelayingStart:
+		return turn.At(now + startPoll)
+	case p.engine().Level() < settingsLevel: // A new cluster is about to raise its level.
 		return turn.Each(turn.Never)
+	case isSurveyDue:
+		return turn.At(max(p.survey.askAt, now+startPoll))
+	case p.plannedAt < engine.ConfigureLevel:
+		return turn.At(now + levelPoll)
 	}
 	return turn.Idle()
 }
 
 // whenApplied calls done when the operation that was just added is applied. After a failure, the next turn tries again.
 func (p *nodeStart) whenApplied(done func()) {
-	p.isProposing = true
+	p.isBusy = true
 	p.writes.own(func(failed bool) {
-		if p.isProposing = false; !failed {
+		p.isBusy = false
+		if !failed {
 			done()
 		}
 		p.wake()
 	})
 }
 
-func (p *nodeStart) proposeSettings() {
-	p.access.changes.Begin(p.engine())
-	changed := p.record.ChangedSettings(p.settings)
-	known, _ := p.engine().Settings()
-	for _, name := range engine.EngineSettings {
-		if _, set := known[name]; !set && p.cfg.Given(name) {
-			changed[name] = p.cfg.Str(name)
-		}
-	}
-	done := func() {
-		p.record.KeepSettings(p.settings)
-		p.settings = nil
-		p.keepRecord()
-	}
-	if len(changed) == 0 || !p.layout.isHome() || !p.sharesSettings() {
-		done()
-		p.wake()
+// proposeLines proposes the directives and users that this start changes. Only nodes of the first shard do so, because
+// that shard manages both.
+func (p *nodeStart) proposeLines() {
+	level := p.engine().Level()
+	if level < settingsLevel || min(level, engine.ConfigureLevel) <= p.plannedAt || p.awaitsBootstrapNode() {
 		return
 	}
-	p.writes.batch.enc.SetSettings(changed)
-	p.whenApplied(done)
+	var lines map[string]string
+	if p.layout.isHome() {
+		lines = p.describe().Plan(&p.record, p.engine())
+	}
+	p.propose(lines, func() {
+		p.plannedAt = level
+		p.record.KeepLines(p.file, p.engine(), level)
+		p.keepRecord()
+		p.logDifferences()
+	})
 }
 
-// proposePassword proposes a requested reset of the default user, or else this node's requirepass if necessary. It
-// returns false if the feature level is still too low, so that the caller must try again.
-func (p *nodeStart) proposePassword() bool {
-	p.access.changes.Begin(p.engine())
-	if p.onUserReset != nil {
-		p.resetDefaultUser()
-		return true
+// propose adds the operation that gives lines their values, and calls done when the lines are in force, or at once if
+// there are none. If another change has come first, done is not called, and the next turn chooses the lines again.
+func (p *nodeStart) propose(lines map[string]string, done func()) {
+	if lines == nil {
+		done()
+		return
 	}
-	if p.engine().Level() < passwordLevel {
-		return false
+	p.logLines(lines)
+	if p.engine().Level() < engine.ConfigureLevel {
+		p.writes.batch.enc.SetSettings(lines)
+	} else {
+		p.writes.batch.enc.Configure(p.engine(), lines)
 	}
-	n := p.node()
-	proposal, ok := p.proposal(n)
-	done := func() {
-		p.record.BeginHistory(n, p.engine())
-		p.record.KeepPassword(n, p.engine())
-		p.isPasswordOpen, p.isDelayingStart = false, false
-		p.logUnusedPassword()
+	p.whenApplied(func() {
+		if settings, _ := p.engine().Settings(); settings[engine.StartupSetting] == lines[engine.StartupSetting] {
+			done()
+		}
+	})
+}
+
+func (p *nodeStart) logLines(lines map[string]string) {
+	var directives, users []string
+	for _, name := range slices.Sorted(maps.Keys(lines)) {
+		if user, isUser := strings.CutPrefix(name, engine.UserLine); isUser {
+			users = append(users, user)
+		} else if name != engine.StartupSetting {
+			directives = append(directives, name)
+		}
+	}
+	if directives != nil {
+		p.log.Info("a change of cluster-wide directives is requested", "origin", "the configuration at startup",
+			"directives", strings.Join(directives, ", "))
+	}
+	if users != nil {
+		p.log.Info("a change of users is requested", "origin", "aclfile at startup", "users", userreport.List(users))
+	}
+}
+
+// onUsersFile is called when ACL LOAD or ACL SAVE has made the users and the lines of the aclfile equal.
+func (p *nodeStart) onUsersFile(lines []string) {
+	if p.plannedAt > 0 && len(startup.DifferingUsers(p.access.users.All(), lines)) == 0 {
+		p.record.KeepUsers(lines, p.engine())
 		p.keepRecord()
 	}
-	if !ok {
-		done()
-		return true
-	}
-	p.log.Info("a change of users is requested", "origin", "requirepass at startup", "users", "default")
-	p.writes.batch.enc.ProposePassword(proposal)
-	p.whenApplied(done)
-	return true
 }
 
-// logUnusedPassword tells the operator if the cluster has another password than the configuration suggests.
-func (p *nodeStart) logUnusedPassword() {
-	user := p.engine().User("default")
-	switch {
-	case user == nil || p.password.IsAcceptedBy(user) || startup.HasDefaultUser(p.loading.fileUsers):
-	case p.password.IsGiven:
-		p.log.Warn("requirepass is not the password of the cluster, which stays in effect, because the value is " +
-			"not new: correct the directive, or change the password with CONFIG SET requirepass")
-	case user.On:
-		p.log.Info("the node has no requirepass, and the password of the cluster stays in effect")
+// onRewrite is called when CONFIG REWRITE has written the values in force to the configuration file.
+func (p *nodeStart) onRewrite() {
+	rewritten, err := p.cfg.LoadAgain()
+	if err != nil {
+		p.log.Warn("the configuration has an error, so the node would not start again", "error", err)
+	} else if p.plannedAt > 0 {
+		p.record.KeepRewritten(startup.NewFile(rewritten, nil), p.engine())
+		p.keepRecord()
 	}
-}
-
-// resetDefaultUser proposes to give the default user all permissions and this node's requirepass. It uses the log
-// operation of ACL SETUSER, so that the reset also works during an upgrade.
-func (p *nodeStart) resetDefaultUser() {
-	p.writes.batch.enc.SetUser("default", nil, []string{"reset", "on", p.password.Rule(), "~*", "&*", "+@all"})
-	p.whenApplied(func() {
-		p.log.Warn("the user default was reset to all permissions and the requirepass of this node",
-			"origin", "foxtail recover --reset-default-user")
-		p.onUserReset()
-		p.onUserReset = nil
-	})
 }
 
 // keepRecord persists the record of this start's configuration, which the next start compares with its own. An

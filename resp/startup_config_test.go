@@ -80,12 +80,13 @@ func TestPendingStartupPasswordDoesNotSpin(t *testing.T) {
 func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1gb")
 	h.rep.status.Level = 2
+	h.dial().expect(":0\r\n", "DEL", "k") // raises the level of the log
 	saved := ""
 	before := engine.HashPassword(nil) + "\nmaxmemory 0\nmaxmemory-policy noeviction"
 	h.srv.SetStart(before, func(given string) { saved = given })
 	h.rest()
 	h.turn()
-	if values, _ := h.rep.eng.Settings(); len(values) != 1 || values["maxmemory"] != "1073741824" {
+	if values, _ := h.rep.eng.Settings(); values["maxmemory"] != "1073741824" {
 		t.Errorf("after the start: %v", values)
 	}
 	if saved == "" || saved == before {
@@ -95,7 +96,7 @@ func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "2gb", "timeout", "7", "hash-max-ziplist-entries", "5")
 	c.expect("*2\r\n$9\r\nmaxmemory\r\n$10\r\n2147483648\r\n", "CONFIG", "GET", "maxmemory")
 	c.expect("*2\r\n$7\r\ntimeout\r\n$1\r\n7\r\n", "CONFIG", "GET", "timeout")
-	if values, _ := h.rep.eng.Settings(); len(values) != 2 || values["hash-max-listpack-entries"] != "5" {
+	if values, _ := h.rep.eng.Settings(); values["timeout"] != "" || values["hash-max-listpack-entries"] != "5" {
 		t.Errorf("after CONFIG SET: %v", values)
 	}
 	if got := c.do("CONFIG", "SET", "bind", "127.0.0.2"); !strings.Contains(got, "immutable") {

@@ -43,11 +43,16 @@ func (c *passwordCluster) raiseLevel(level int) {
 	}
 }
 
+func (h *harness) setLevel(level int) {
+	h.rep.status.Level, h.rep.levelsBehind = level, engine.Level-level
+}
+
 // server returns a server for a node, which has not been started.
 func (c *passwordCluster) server(node int, flags ...string) *harness {
 	h := newHarness(c.t, append(flags, "--dir", c.dir)...)
 	h.rep.eng, h.rep.index = c.state, c.state.Applied()
 	h.rep.status.NodeID, h.rep.status.Number = fmt.Sprintf("%020d%020d", c.epoch, node), uint64(node+1)
+	h.setLevel(c.state.Level())
 	group := h.rep.status.data()
 	for len(group.Members) < c.members {
 		group.Members = append(group.Members, MemberStatus{Number: uint64(len(group.Members) + 1), Voter: true})
@@ -212,6 +217,8 @@ func TestUpgradeMovesThePasswordIntoTheLog(t *testing.T) {
 	c.raiseLevel(6)
 	for _, h := range []*harness{without, with} {
 		h.rep.index = c.state.Applied()
+		h.setLevel(6)
+		h.now.Mono += levelPoll
 		h.turn()
 	}
 	if got := c.valid("a"); !slices.Equal(got, []string{"a"}) {

@@ -73,6 +73,8 @@ func (s *stubSocket) SetKeepAlive(sec int) error { s.keepAlive = sec; return nil
 
 // stubReplica applies batches to one engine when it is told to, or at once.
 type stubReplica struct {
+	levelsBehind int // how far the level of the entries is below engine.Level
+
 	eng      *engine.Engine
 	srv      *Server
 	index    uint64
@@ -197,7 +199,7 @@ func (r *stubReplica) applyOne() error {
 		b.Done()
 		return nil
 	}
-	r.data = append(r.data[:0], b.Bytes(engine.Level)...)
+	r.data = append(r.data[:0], b.Bytes(engine.Level-r.levelsBehind)...)
 	data := r.data
 	r.data = nil // an entry that is suspended keeps it
 	err := r.eng.Apply(r.entry(data), b)

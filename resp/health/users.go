@@ -35,11 +35,15 @@ func usersFileDiffers(v *view) (found []finding) {
 				"corrected file needs no restart", "", nodes...)},
 		}
 		if directive == "aclfile" {
-			f.Detail = "The users of the cluster stay in effect, but ACL LOAD would replace them with the file's."
-			f.Steps = nil
-			for _, n := range nodes {
-				f.Steps = append(f.Steps, step(FixConfig, "Write the users of the cluster to the file of "+n.Name,
-					cli(n.Address, "ACL SAVE"), n))
+			f.Detail = "The users of the cluster stay in effect."
+			if differing := nodes[0].Fields["users_differing"]; differing != "" {
+				f.Detail += " These users differ on " + nodes[0].Name + ": " + differing + "."
+			}
+			f.Steps = []Step{
+				step(FixConfig, "If the file of "+nodes[0].Name+" is right, apply it to all nodes. This deletes the "+
+					"users that the file lacks", cli(nodes[0].Address, "ACL LOAD"), nodes[0]),
+				step(FixConfig, "If the cluster is right, copy the lines of these users into the file. A corrected "+
+					"file needs no restart", cli(v.host, "ACL LIST"), nodes...),
 			}
 		}
 		found = append(found, f)

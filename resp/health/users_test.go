@@ -6,13 +6,15 @@ import (
 	"testing"
 )
 
-// The findings on users name their nodes and a remedy, and leave the exit code of foxtail status at 0.
+// The findings on users and files name their nodes and a remedy, and leave the exit code of foxtail status at 0.
 func TestUserFindingsAreOnlyNotices(t *testing.T) {
 	for _, test := range []struct{ field, kind, texts string }{
 		{"users_without_password=default", "no-password", "reach fox2 can log in as: default|CONFIG SET requirepass"},
 		{"users_without_password=app", "no-password", "log in as: app|ACL SETUSER"},
 		{"users_differ_from=requirepass", "requirepass-differs", "requirepass of fox2 differs|needs no restart"},
-		{"users_differ_from=aclfile", "aclfile-differs", "aclfile of fox2 differs|-h fox2.example.org ACL SAVE"},
+		{"users_differ_from=aclfile", "aclfile-differs", "aclfile of fox2 differs|-h fox2.example.org ACL LOAD|ACL LIST"},
+		{`directives_differ=[["maxmemory","5","0"]]`, "directive-differs", "maxmemory of fox2 differs|SET maxmemory 5"},
+		{`directives_differ=[["masterauth","x","x"]]`, "directive-differs", "CONFIG SET masterauth PASSWORD"},
 	} {
 		r := judged(t, up, up+test.field, up)
 		if r.Level != Well || len(r.Troubles) != 1 || r.Troubles[0].Kind != test.kind {

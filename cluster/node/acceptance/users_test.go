@@ -134,14 +134,22 @@ func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
 	}
 }
 
-// The previous version keeps requirepass outside the log. The test changes other users only, so that the upgrade has to
-// move that password into the log while sessions are open.
+// Version 0.5 keeps requirepass outside the log. The test changes other users only, so that an upgrade from that
+// version has to move the password into the log while sessions are open.
 //
 //ci:norace
 func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
 	tier.Slow(t)
-	before := releases[len(releases)-1]
-	older := build(t, before.commit)
+	for _, before := range releases {
+		if before.level >= 5 {
+			t.Run(fmt.Sprint("from level ", before.level), func(t *testing.T) {
+				upgradeWithSessions(t, build(t, before.commit))
+			})
+		}
+	}
+}
+
+func upgradeWithSessions(t *testing.T, older string) {
 	c := alike(t, 3, "--requirepass", "secret")
 	for _, n := range c.Nodes {
 		n.Exe = older

@@ -48,10 +48,16 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	if head[0] != adminFeed && head[0] != adminShared && !e.shared.mayChange(reply) {
 		return
 	}
-	if head[0] != adminRequirepass {
+	isCommand := head[0] != adminRequirepass && head[0] != adminConfigure
+	if isCommand {
 		defer e.users.recordCommand(e.users)
 	}
+	if head[0] != adminFeed && head[0] != adminShared {
+		defer e.recordLines(e.settings.values, e.users, isCommand)
+	}
 	switch head[0] {
+	case adminConfigure:
+		e.applyConfigure(r, base, words, reply)
 	case adminRequirepass:
 		e.users.applyProposal(r, words, reply)
 	case adminSetUser:

@@ -1,6 +1,9 @@
 package core
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Change describes one command of a log entry, for tools that display the log.
 type Change struct {
@@ -115,19 +118,43 @@ func (r *batchReader) adminChange() []Change {
 		// Feed operations only track replicas, and a change of shared state is listed in the first shard's log.
 		return nil
 	}
-	command := map[string][]string{
-		adminSetUser: {"ACL", "SETUSER", head[1]}, adminDelUsers: {"ACL", "DELUSER"}, adminSettings: {"CONFIG", "SET"},
-		adminRequirepass: {"CONFIG", "SET"},
-	}[head[0]]
-	if head[0] == adminRequirepass {
-		words = []string{"requirepass", "(proposed at startup)"}
+	switch head[0] {
+	case adminSetUser:
+		return []Change{commandChange(append([]string{"ACL", "SETUSER", head[1]}, words...)...)}
+	case adminDelUsers:
+		return []Change{commandChange(append([]string{"ACL", "DELUSER"}, words...)...)}
+	case adminRequirepass:
+		return []Change{commandChange("CONFIG", "SET", "requirepass", "(proposed at startup)")}
+	case adminSettings, adminConfigure:
+		return lineChanges(words)
 	}
-	if command == nil {
-		command, words = []string{"ACL", "LOAD"}, nil
+	return []Change{commandChange("ACL", "LOAD")}
+}
+
+// lineChanges returns the commands that give lines of the configuration their values. Names and values alternate in
+// words.
+func lineChanges(words []string) (list []Change) {
+	var settings []string
+	for ; len(words) >= 2; words = words[2:] {
+		switch user, isUser := strings.CutPrefix(words[0], UserLine); {
+		case isUser && words[1] == "":
+			list = append(list, commandChange("ACL", "DELUSER", user))
+		case isUser:
+			rules := strings.Fields(strings.TrimPrefix(words[1], words[0]))
+			list = append(list, commandChange(append([]string{"ACL", "SETUSER", user, "reset"}, rules...)...))
+		case words[0] != StartupSetting:
+			settings = append(settings, words[:2]...)
+		}
 	}
-	var c Change
-	for _, w := range append(command, words...) {
+	if settings != nil {
+		list = append(list, commandChange(append([]string{"CONFIG", "SET"}, settings...)...))
+	}
+	return list
+}
+
+func commandChange(words ...string) (c Change) {
+	for _, w := range words {
 		c.Args = append(c.Args, []byte(w))
 	}
-	return []Change{c}
+	return c
 }

@@ -38,6 +38,7 @@
 //	users            users*.go            ACL users, and the proposals of requirepass
 //	Gate             gate*.go, permit.go  checks writes and blocked calls again after the users have changed
 //	settings         settings.go          the directives that all nodes share
+//	lineHistory      config_lines.go      the values that settings and users have lost, which no stale file may restore
 //	scriptStore      script_store.go      cached scripts and function libraries
 //	scripting        script_run.go        compiled scripts and their Lua machines
 //	longScripts      long_*.go            asks the node for verdicts, which keep or kill long scripts and commands

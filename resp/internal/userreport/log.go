@@ -21,7 +21,7 @@ type Client struct{ User, Address string }
 func LogRequest(log *slog.Logger, command string, names []string, by Client) {
 	attrs := []any{"origin", command, "by", by.User, "client", by.Address}
 	if len(names) > 0 {
-		attrs = append(attrs, "users", list(names))
+		attrs = append(attrs, "users", List(names))
 	}
 	log.Info("a change of users is requested", attrs...)
 }
@@ -66,7 +66,7 @@ func (c *Changes) Log(log *slog.Logger, state *engine.Engine) {
 	var attrs []any
 	for i, names := range [][]string{created, changed, slices.Sorted(maps.Keys(before))} {
 		if len(names) > 0 {
-			attrs = append(attrs, []string{"created", "changed", "deleted"}[i], list(names))
+			attrs = append(attrs, []string{"created", "changed", "deleted"}[i], List(names))
 		}
 	}
 	if attrs != nil {
@@ -80,7 +80,8 @@ const (
 	nameBytesMax = 64
 )
 
-func list(names []string) string {
+// List joins the names of users for a message, and shortens a long list.
+func List(names []string) string {
 	var shown []string
 	for _, name := range names[:min(len(names), namesMax)] {
 		shown = append(shown, name[:min(len(name), nameBytesMax)])

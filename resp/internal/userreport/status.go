@@ -22,7 +22,7 @@ func WithoutPassword(cfg *config.Config, users []*engine.ACLUser) string {
 	if slices.Contains(names, "default") && cfg.Bool("protected-mode") || !listensToOthers(cfg) {
 		return ""
 	}
-	return list(names)
+	return List(names)
 }
 
 // listensToOthers reports whether a port that takes commands is bound to an address that other machines may reach.
@@ -40,18 +40,20 @@ type Files struct {
 	Lines    []string         // of aclfile
 }
 
-// Differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster. The result is
-// empty if there is none. users include the user default, and readLines reads aclfile.
+// Differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster, and the names of
+// the users concerned. The results are empty if there is none. users include the user default, and readLines reads
+// aclfile.
 //
 // An operator corrects a file without restarting the node, so Differing reads a file again before it reports the file.
 // If the file is unreadable now, the last content counts: the next start reports the error.
-func (f *Files) Differing(cfg *config.Config, users []*engine.ACLUser, readLines func() ([]string, error)) string {
-	if cfg.Str("aclfile") != "" && !startup.MatchesFile(users, f.Lines) {
+func (f *Files) Differing(cfg *config.Config, users []*engine.ACLUser,
+	readLines func() ([]string, error)) (directive, names string) {
+	if cfg.Str("aclfile") != "" && startup.DifferingUsers(users, f.Lines) != nil {
 		if lines, err := readLines(); err == nil {
 			f.Lines = lines
 		}
-		if !startup.MatchesFile(users, f.Lines) {
-			return "aclfile"
+		if differing := startup.DifferingUsers(users, f.Lines); differing != nil {
+			return "aclfile", List(differing)
 		}
 	}
 	user := users[slices.IndexFunc(users, func(u *engine.ACLUser) bool { return u.Name == "default" })]
@@ -64,7 +66,7 @@ func (f *Files) Differing(cfg *config.Config, users []*engine.ACLUser, readLines
 		}
 	}
 	if differs() {
-		return "requirepass"
+		return "requirepass", "default"
 	}
-	return ""
+	return "", ""
 }

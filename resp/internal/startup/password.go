@@ -1,100 +1,10 @@
-// Package startup decides what a starting node proposes to its cluster.
-//
-// The password of the user default and the cluster-wide directives are replicated state, which commands change. A node
-// must not put back the values of its configuration file at every restart. So each node keeps a Record of the values
-// that it was last started with, and proposes only those that the operator has changed since. Package
-// engine/internal/requirepass then judges a proposed password when the entry is applied.
 package startup
 
 import (
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
-
-// Record is what a node remembers of its previous start. The node's identity holds the text of the Record, and
-// protects it with a version and a checksum.
-type Record struct {
-	// password is the hash of the last configured requirepass, or the marker "restored". It is empty before the first
-	// start.
-	password string
-	revision uint64 // revision identifies the last change of the users at the time when password was recorded.
-	// hasHistory is true once the node has run at feature level 6 or higher. Only from that level on does the cluster
-	// remember former passwords.
-	hasHistory bool
-	isAbsent   bool // the previous start had no requirepass
-	isUnused   bool // the node joined with other credentials, so password may never have been the cluster's
-
-	settings map[string]string // the cluster-wide directives
-}
-
-// restored is the whole text of the Record in a directory that cluster.Restore has made.
-const restored = "restored"
-
-// The text of a Record has the password on its first line, and then one line "name value" for each directive. The
-// other fields are written like directives, which earlier versions ignore after a rollback.
-const (
-	revisionLine = "requirepass-revision"
-	absentLine   = "requirepass-absent"
-	unusedLine   = "requirepass-unused"
-)
-
-// Parse reads the result of Record.String. An empty text gives the Record of a node that was never started.
-func Parse(text string) Record {
-	lines := strings.Split(text, "\n")
-	r := Record{password: lines[0], settings: map[string]string{}}
-	for _, line := range lines[1:] {
-		switch name, value, _ := strings.Cut(line, " "); name {
-		case revisionLine:
-			r.revision, _ = strconv.ParseUint(value, 10, 64) // 0 is the strictest revision
-			r.hasHistory = true
-		case absentLine:
-			r.isAbsent = true
-		case unusedLine:
-			r.isUnused = true
-		default:
-			r.settings[name] = value
-		}
-	}
-	return r
-}
-
-// String returns the text that the node keeps for its next start.
-func (r *Record) String() string {
-	lines := []string{r.password}
-	if r.hasHistory {
-		lines = append(lines, revisionLine+" "+strconv.FormatUint(r.revision, 10))
-	}
-	if r.isAbsent {
-		lines = append(lines, absentLine+" yes")
-	}
-	if r.isUnused {
-		lines = append(lines, unusedLine+" yes")
-	}
-	for _, name := range slices.Sorted(maps.Keys(r.settings)) {
-		lines = append(lines, name+" "+r.settings[name])
-	}
-	return strings.Join(lines, "\n")
-}
-
-// ChangedSettings returns the cluster-wide directives whose values differ from those of the previous start. A directive
-// that the previous version did not know has not changed.
-func (r *Record) ChangedSettings(given map[string]string) map[string]string {
-	changed := map[string]string{}
-	for name, value := range given {
-		if old, known := r.settings[name]; known && old != value {
-			changed[name] = value
-		}
-	}
-	return changed
-}
-
-// KeepSettings records the cluster-wide directives with which this process was started. Call KeepSettings after
-// applying the directives that have changed since the previous start.
-func (r *Record) KeepSettings(given map[string]string) { r.settings = given }
 
 // Password is the requirepass of a configuration.
 type Password struct {

@@ -1,0 +1,228 @@
+package core
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/requirepass"
+)
+
+// The cluster-wide configuration is a set of lines, each with a name and a value. A line is a setting or a user. From
+// level 7 on, a starting node can change lines of both kinds in one operation, and the engine remembers the values that
+// lines have lost. Package resp/internal/startup uses that history to tell an edited file from a stale one.
+const (
+	// ConfigureLevel is the first feature level with BatchWriter.Configure and with a history of the lines.
+	ConfigureLevel = 7
+	// UserLine precedes the name of a user in the name of its line. The value of that line is ACLUser.Describe, or
+	// empty if the user does not exist.
+	UserLine = "user "
+	// StartupSetting names the setting in which the starting nodes keep their notes. The setting is no directive, and
+	// the engine does not interpret it.
+	StartupSetting = "startup:notes"
+
+	// adminConfigure is an opAdmin whose base has the revisions of the settings and the users, and whose arguments are
+	// the names and values of lines.
+	adminConfigure = "configure"
+
+	// blockLineHistory is a block of a snapshot, which is omitted while the history is empty:
+	//
+	//	history = version former revoked
+	//	former, revoked = dropped n (hash 16){n}
+	blockLineHistory   = 40
+	lineHistoryVersion = 1
+)
+
+// Configure adds an operation that changes settings and users on behalf of a node's files. The operation has no effect
+// if a setting or a user changes before the operation is applied, because the node has chosen the lines for the present
+// state of e. REQUIRES: the log has reached ConfigureLevel.
+func (b *BatchWriter) Configure(e *Engine, lines map[string]string) {
+	b.admin(adminConfigure, "", e.lineRevisions(), namesAndValues(lines))
+}
+
+func (e *Engine) lineRevisions() []string {
+	return []string{strconv.FormatUint(e.settings.changed, 10), strconv.FormatUint(e.users.changed, 10)}
+}
+
+func (e *Engine) applyConfigure(r *batchReader, revisions, words []string, reply Reply) {
+	if e.entry.level < ConfigureLevel || len(words)%2 != 0 {
+		r.fail("lines of a configuration")
+		return
+	}
+	if !slices.Equal(revisions, e.lineRevisions()) {
+		reply.OK()
+		return
+	}
+	var settings []string
+	userLines := map[string]string{}
+	for line := range slices.Chunk(words, 2) {
+		if name, isUser := strings.CutPrefix(line[0], UserLine); isUser {
+			userLines[name] = line[1]
+		} else {
+			settings = append(settings, line...)
+		}
+	}
+	e.settings.apply(settings)
+	if len(userLines) == 0 {
+		reply.OK()
+		return
+	}
+	e.users.replace(userLines, reply)
+}
+
+// replace gives the named users new lines, deletes those whose line is empty, and keeps all other users.
+func (u *users) replace(byName map[string]string, reply Reply) {
+	var lines []string
+	for _, user := range u.list {
+		if _, isReplaced := byName[user.Name]; !isReplaced {
+			lines = append(lines, user.Describe())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if byName[name] != "" {
+			lines = append(lines, byName[name])
+		}
+	}
+	before := u.defaultPasswords()
+	u.load(lines, reply)
+	u.history.OnlyProposals = false
+	if after := u.defaultPasswords(); !slices.Equal(before, after) {
+		u.history.Record(before, after, u.changed, "aclfile") // not a command, so the edit can be rolled back
+	}
+}
+
+// lineHistory is the replicated record of what the lines have lost. A copy is not affected by later changes of the
+// original, so a snapshot can keep one.
+type lineHistory struct {
+	former  recentPairs // the name of a line, and a value that the line has lost
+	revoked recentPairs // the name of a user, and a password that a command has taken from the user
+}
+
+// LinePosition returns the present position in the history of the lines, for IsStaleLine.
+func LinePosition(e *Engine) uint64 { return e.lines.former.end() }
+
+// IsStaleLine reports whether a file must not give a line this value: the line has lost the value since a result of
+// LinePosition, or the value would return a password to a user from whom a command has taken it.
+func IsStaleLine(e *Engine, name, value string, since uint64) bool {
+	if e.lines.former.has(name, value, since) {
+		return true
+	}
+	if !strings.HasPrefix(name, UserLine) || value == "" {
+		return false
+	}
+	user, fault := ParseACLUser(value, nil)
+	isRevoked := func(hash string) bool { return e.isRevoked(user.Name, hash) }
+	return fault != "" || slices.ContainsFunc(user.Passwords, isRevoked)
+}
+
+func (e *Engine) isRevoked(name, hash string) bool {
+	if user := e.users.named(name); user != nil && slices.Contains(user.Passwords, hash) {
+		return false
+	}
+	if name == "default" { // the history of this user's passwords began at level 6
+		return !e.users.history.Accepts(
+			requirepass.Proposal{Hash: hash, Condition: requirepass.IfNew, Since: math.MaxUint64}, nil, true)
+	}
+	return e.lines.revoked.has(name, hash, 0)
+}
+
+// recordLines notes the values that an operation has replaced. The arguments are those from before the operation.
+func (e *Engine) recordLines(settings map[string]string, before users, isCommand bool) {
+	if e.entry.level < ConfigureLevel {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if settings[name] != e.settings.values[name] && name != StartupSetting {
+			e.lines.former.add(name, settings[name])
+		}
+	}
+	for _, old := range before.list {
+		now := e.users.named(old.Name)
+		if now == old || now != nil && now.Describe() == old.Describe() {
+			continue
+		}
+		e.lines.former.add(UserLine+old.Name, old.Describe())
+		for _, hash := range old.Passwords {
+			if isCommand && (now == nil || !slices.Contains(now.Passwords, hash)) {
+				e.lines.revoked.add(old.Name, hash)
+			}
+		}
+	}
+	for _, user := range e.users.list {
+		if before.named(user.Name) == nil {
+			e.lines.former.add(UserLine+user.Name, "")
+		}
+	}
+}
+
+// recentPairsMax bounds the history for clusters whose users change all the time. An older value counts as new.
+const recentPairsMax = 4096
+
+// recentPairs holds the hashes of the latest pairs of a sequence. Its elements are never changed in place.
+type recentPairs struct {
+	dropped uint64 // the position of hashes[0] in the sequence
+	hashes  []pairHash
+}
+
+type pairHash [16]byte
+
+func hashPair(name, value string) pairHash {
+	sum := sha256.Sum256(appendText(appendText(nil, name), value))
+	return pairHash(sum[:len(pairHash{})])
+}
+
+func (p *recentPairs) end() uint64 { return p.dropped + uint64(len(p.hashes)) }
+
+func (p *recentPairs) add(name, value string) {
+	p.hashes = append(p.hashes, hashPair(name, value))
+	if len(p.hashes) > recentPairsMax {
+		p.hashes = p.hashes[1:]
+		p.dropped++
+	}
+}
+
+// has reports whether the sequence has the pair at the position since or later.
+func (p *recentPairs) has(name, value string, since uint64) bool {
+	from := min(max(since, p.dropped), p.end()) - p.dropped
+	return slices.Contains(p.hashes[from:], hashPair(name, value))
+}
+
+func (h *lineHistory) write(b *blockWriter) {
+	if h.former.end() == 0 {
+		return
+	}
+	dst := []byte{lineHistoryVersion}
+	for _, p := range []recentPairs{h.former, h.revoked} {
+		dst = binary.AppendUvarint(dst, p.dropped)
+		dst = binary.AppendUvarint(dst, uint64(len(p.hashes)))
+		for _, hash := range p.hashes {
+			dst = append(dst, hash[:]...)
+		}
+	}
+	b.block(blockLineHistory, dst, nil)
+}
+
+// restore loads the history from a snapshot if the current block is blockLineHistory.
+func (h *lineHistory) restore(b *blockReader) {
+	if b.err != nil || b.kind != blockLineHistory {
+		return
+	}
+	d := b.decoder()
+	if version := d.take(1)[0]; b.err == nil && version != lineHistoryVersion {
+		b.fail("the configuration's history has version %d, and this program reads %d", version, lineHistoryVersion)
+	}
+	for _, p := range []*recentPairs{&h.former, &h.revoked} {
+		p.dropped = d.uint()
+		for n := d.count(); n > 0 && b.err == nil; n-- {
+			var hash pairHash
+			copy(hash[:], d.take(len(hash)))
+			p.hashes = append(p.hashes, hash)
+		}
+	}
+	d.done()
+	b.next()
+}

@@ -1,0 +1,50 @@
+package health
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
+
+// differingDirectives returns the cluster-wide directives of a node's configuration that are not in force, each as its
+// name, the node's value and the cluster's value.
+func (n *Node) differingDirectives() (list [][3]string) {
+	if json.Unmarshal([]byte(n.Fields["directives_differ"]), &list) != nil {
+		return nil // the field is absent if nothing differs
+	}
+	return list
+}
+
+// directivesDiffer finds nodes whose configuration contradicts the cluster, with one finding for each value. The steps
+// leave the choice to the operator, who alone knows whether the file has an edit or is outdated.
+func directivesDiffer(v *view) (found []finding) {
+	var all [][3]string
+	for _, n := range v.where(func(n *Node) bool { return n.Fields["directives_differ"] != "" }) {
+		for _, d := range n.differingDirectives() {
+			if !slices.Contains(all, d) {
+				all = append(all, d)
+			}
+		}
+	}
+	for _, d := range all {
+		nodes := v.where(func(n *Node) bool { return slices.Contains(n.differingDirectives(), d) })
+		name, given, inForce := d[0], launch.Quote(d[1]), launch.Quote(d[2])
+		detail := "The configuration has " + name + " " + given + ", but " + inForce + " is in effect on all nodes."
+		if config.IsSecret(name) {
+			detail, given = "The value of the cluster stays in effect.", "PASSWORD"
+		}
+		found = append(found, finding{
+			Kind: "directive-differs", Nodes: ids(nodes), Detail: detail,
+			Headline: "The " + name + " of " + names(nodes) + " differs from that of the cluster",
+			Steps: []Step{
+				step(FixConfig, "If the cluster is right, correct or remove "+name+" in the configuration of "+
+					names(nodes)+". A corrected file needs no restart", "", nodes...),
+				step(FixConfig, "If the configuration is right, apply its value to all nodes",
+					cli(v.host, "CONFIG SET "+name+" "+given)),
+			},
+		})
+	}
+	return found
+}

@@ -1,0 +1,188 @@
+package startup
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+)
+
+// File is the cluster-wide part of a node's configuration, from all its sources, without requirepass.
+type File struct {
+	// Lines holds the given directives by name, and the users of aclfile by engine.UserLine and name.
+	Lines map[string]string
+	// HasUsers is false without an aclfile. A forgotten directive then deletes no user.
+	HasUsers bool
+}
+
+// NewFile returns the File of a configuration that no command has changed. users are the result of acl.ReadFile.
+func NewFile(cfg *config.Config, users []string) File {
+	f := File{Lines: userLines(users), HasUsers: cfg.Str("aclfile") != ""}
+	for _, pair := range cfg.Shared() {
+		if cfg.Given(pair.Name) {
+			f.Lines[pair.Name] = pair.Value
+		}
+	}
+	return f
+}
+
+const defaultUser = engine.UserLine + "default"
+
+func isUser(name string) bool { return strings.HasPrefix(name, engine.UserLine) }
+
+// userLines indexes lines in the form of engine.ACLUser.Describe by their names.
+func userLines(users []string) map[string]string {
+	lines := map[string]string{}
+	for _, line := range users {
+		name, _, _ := strings.Cut(strings.TrimPrefix(line, engine.UserLine), " ")
+		lines[engine.UserLine+name] = line
+	}
+	return lines
+}
+
+// HasDefaultUser reports whether the lines of an aclfile describe the user default.
+func HasDefaultUser(users []string) bool {
+	return slices.ContainsFunc(users, func(line string) bool { return strings.HasPrefix(line, defaultUser+" ") })
+}
+
+// DifferingUsers returns the sorted names of the users that ACL LOAD of an aclfile would create, change or delete.
+func DifferingUsers(users []*engine.ACLUser, file []string) (names []string) {
+	differing := userLines(file)
+	for _, user := range users {
+		name := engine.UserLine + user.Name
+		switch line, isInFile := differing[name]; {
+		case line == user.Describe():
+			delete(differing, name)
+		case !isInFile && name != defaultUser:
+			differing[name] = ""
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(differing)) {
+		names = append(names, strings.TrimPrefix(name, engine.UserLine))
+	}
+	return names
+}
+
+// defaults holds the default of each cluster-wide directive.
+var defaults = func() map[string]string {
+	values := map[string]string{}
+	for _, pair := range config.New().Shared() {
+		values[pair.Name] = pair.Value
+	}
+	return values
+}()
+
+// logged returns the value that the log has given a line. A user that does not exist has the empty value.
+func logged(state *engine.Engine, name string) (value string, ok bool) {
+	if !isUser(name) {
+		settings, _ := state.Settings()
+		value, ok = settings[name]
+		return value, ok
+	}
+	if user := state.User(strings.TrimPrefix(name, engine.UserLine)); user != nil {
+		return user.Describe(), true
+	}
+	return "", true
+}
+
+// hash stands for a value in records, which must not hold secrets.
+func hash(value string) string {
+	sum := sha256.Sum256([]byte(value))
+	return base64.RawStdEncoding.EncodeToString(sum[:12])
+}
+
+// Digest returns a text that is equal for nodes with equal lines.
+func (f File) Digest() string { return hash(fmt.Sprintf("%q", f.Lines)) } // fmt sorts the keys
+
+// version identifies the lines of an earlier File.
+type version struct {
+	Hashes map[string]string `json:"hashes"`
+	// These fields hold the results of engine.LinePosition from when the directives and the users were recorded.
+	DirectivesSince uint64 `json:"directives_since"`
+	UsersSince      uint64 `json:"users_since"`
+}
+
+// kind selects lines of a File.
+type kind uint8
+
+const (
+	directives kind = 1 << iota
+	users
+)
+
+func (k kind) has(name string) bool {
+	if isUser(name) {
+		return k&users != 0
+	}
+	return k&directives != 0
+}
+
+// kinds returns the kinds of lines on which the File has a say.
+func (f File) kinds() kind {
+	if f.HasUsers {
+		return directives | users
+	}
+	return directives
+}
+
+// with returns the version after it has taken the lines of some kinds from f, at a position of the history.
+func (v version) with(f File, k kind, position uint64) version {
+	hashes := map[string]string{}
+	for name, old := range v.Hashes {
+		if !k.has(name) {
+			hashes[name] = old
+		}
+	}
+	for name, value := range f.Lines {
+		if k.has(name) {
+			hashes[name] = hash(value)
+		}
+	}
+	v.Hashes = hashes
+	if k&directives != 0 {
+		v.DirectivesSince = position
+	}
+	if k&users != 0 {
+		v.UsersSince = position
+	}
+	return v
+}
+
+// differs reports whether f has other lines of some kinds than the version.
+func (v version) differs(f File, k kind) bool { return !maps.Equal(v.Hashes, v.with(f, k, 0).Hashes) }
+
+// edits returns the lines of some kinds that have changed from the version to f, and that are neither stale nor in
+// force already.
+func (v version) edits(f File, k kind, state *engine.Engine) map[string]string {
+	lines := map[string]string{}
+	for name, value := range f.Lines {
+		if v.Hashes[name] != hash(value) {
+			lines[name] = value
+		}
+	}
+	for name, old := range v.Hashes {
+		_, isKept := f.Lines[name]
+		value, isLogged := logged(state, name)
+		switch {
+		case isKept || name == defaultUser:
+		case isUser(name):
+			lines[name] = ""
+		case isLogged && hash(value) == old: // To remove a line that is not in force only corrects the file.
+			lines[name] = defaults[name]
+		}
+	}
+	maps.DeleteFunc(lines, func(name, value string) bool {
+		since := v.DirectivesSince
+		if isUser(name) {
+			since = v.UsersSince
+		}
+		current, isLogged := logged(state, name)
+		return !k.has(name) || isLogged && current == value || engine.IsStaleLine(state, name, value, since)
+	})
+	return lines
+}

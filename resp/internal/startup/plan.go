@@ -1,0 +1,142 @@
+package startup
+
+import (
+	"encoding/json"
+	"maps"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Notes is the replicated state of this package, which is stored in the setting engine.StartupSetting. A later version
+// may add fields. The log and the snapshots provide the version and the checksum.
+type Notes struct {
+	// Author identifies the proposal that has written the notes. It is empty until a node has done so.
+	Author string `json:"author"`
+	// Agreed is the last File that all members of the first shard had, or else that of the first author.
+	Agreed version `json:"agreed"`
+	// IsOpen is true until all members have been heard at feature level 7. Meanwhile each node of an upgraded cluster
+	// keeps its own value for a directive that the log lacks. Afterwards such a directive has its default.
+	IsOpen bool `json:"open,omitempty"`
+	// Founders is the number of members that a new cluster waits for while it is open. It is 0 in an upgraded cluster.
+	Founders int `json:"founders,omitempty"`
+	// Chosen holds the values that the members of an open cluster have chosen for maxmemory and its policy.
+	Chosen map[string]string `json:"chosen,omitempty"`
+}
+
+// ReadNotes returns the notes among the replicated settings. A cluster without notes is open.
+func ReadNotes(settings map[string]string) (n Notes) {
+	if json.Unmarshal([]byte(settings[engine.StartupSetting]), &n) != nil {
+		return Notes{IsOpen: true}
+	}
+	return n
+}
+
+func notesOf(state *engine.Engine) Notes {
+	settings, _ := state.Settings()
+	return ReadNotes(settings)
+}
+
+// Value returns the value that all nodes use for a directive. ok is false if each node still uses its own value.
+func (n *Notes) Value(settings map[string]string, name string) (value string, ok bool) {
+	if value, ok = settings[name]; ok {
+		return value, true
+	}
+	return defaults[name], !n.IsOpen || n.Founders > 0 && !IsLimit(name)
+}
+
+// inForce returns the value of a directive in a cluster that is not open.
+func inForce(state *engine.Engine, name string) string {
+	if value, ok := logged(state, name); ok {
+		return value
+	}
+	return defaults[name]
+}
+
+// Start describes a starting node of the first shard.
+type Start struct {
+	NodeID string
+	File   File
+	// IsFirst is true at the first start of a data directory that was empty.
+	IsFirst bool
+	// Founders is 0 unless the node has just bootstrapped its cluster. It is then the number of nodes that the
+	// bootstrap needed.
+	Founders int
+}
+
+// editable returns the kinds of lines whose edits can be applied now. Edited users wait for the end of an upgrade.
+func editable(f File, level int) kind {
+	if level < engine.ConfigureLevel {
+		return directives
+	}
+	return f.kinds()
+}
+
+// Plan returns the lines that a node proposes at its start, which include the notes, or nil if nothing has to change.
+// state must be up to date.
+func (s Start) Plan(r *Record, state *engine.Engine) map[string]string {
+	lines := r.lines.edits(s.File, editable(s.File, state.Level()), state)
+	notes := notesOf(state)
+	mayFill := notes.IsOpen && notes.Founders == 0
+	// A restored cluster has none of the members that had the agreed File.
+	isNew := notes.Author == "" || r.password == restored && notes.Agreed.differs(s.File, s.File.kinds())
+	if isNew {
+		notes.Agreed = version{}.with(s.File, s.File.kinds(), engine.LinePosition(state))
+	}
+	if notes.Author == "" && s.Founders > 0 {
+		notes.Founders = s.Founders
+		notes.IsOpen = s.File.limit().evicts() || state.Level() < engine.ConfigureLevel
+	}
+	for name, value := range s.File.Lines {
+		if _, isLogged := logged(state, name); mayFill && !isLogged && !(notes.IsOpen && IsLimit(name)) {
+			lines[name] = value
+		}
+	}
+	if len(lines) == 0 && !isNew {
+		return nil
+	}
+	return s.withNotes(lines, notes, state)
+}
+
+// NeedsSurvey reports whether Agree has work to do.
+func (s Start) NeedsSurvey(notes *Notes, state *engine.Engine) bool {
+	if state.Level() < engine.ConfigureLevel {
+		return notes.IsOpen && notes.Chosen == nil
+	}
+	return notes.IsOpen || notes.Agreed.differs(s.File, s.File.kinds())
+}
+
+// Agree returns the lines that follow from a survey of the members, which include the notes, or nil if nothing has to
+// change. After the lines are applied, the caller must call Agree again.
+func (s Start) Agree(survey Survey, state *engine.Engine) map[string]string {
+	notes := notesOf(state)
+	isFinal := survey.IsComplete && len(survey.Members) >= notes.Founders && state.Level() >= engine.ConfigureLevel
+	switch {
+	case notes.IsOpen:
+		lines := notes.chooseLimit(survey, state)
+		if isFinal {
+			notes = Notes{Agreed: notes.Agreed}
+		} else if lines == nil {
+			return nil
+		}
+		return s.withNotes(lines, notes, state)
+	case !isFinal || !survey.allHave(s.File) || !notes.Agreed.differs(s.File, s.File.kinds()):
+		return nil
+	}
+	if s.IsFirst {
+		if lines := notes.Agreed.edits(s.File, s.File.kinds(), state); len(lines) > 0 {
+			return s.withNotes(lines, notes, state)
+		}
+	}
+	// The position must follow the edits, or a rollback of the files would count as stale.
+	notes.Agreed = notes.Agreed.with(s.File, s.File.kinds(), engine.LinePosition(state))
+	return s.withNotes(nil, notes, state)
+}
+
+func (s Start) withNotes(lines map[string]string, notes Notes, state *engine.Engine) map[string]string {
+	notes.Author = s.NodeID + "@" + strconv.FormatUint(state.Applied(), 10)
+	text, _ := json.Marshal(notes) // cannot fail for these field types
+	all := map[string]string{engine.StartupSetting: string(text)}
+	maps.Copy(all, lines)
+	return all
+}

@@ -1,0 +1,112 @@
+package startup
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Record is what a node remembers of its previous start. The node's identity holds the text of the Record, and
+// protects it with a version and a checksum.
+type Record struct {
+	lines    version
+	hasLines bool // hasLines is false if the node is new, restored or upgraded from feature level 6.
+
+	// password is the hash of the last configured requirepass, or the marker "restored". It is empty before the first
+	// start.
+	password string
+	revision uint64 // revision identifies the last change of the users at the time when password was recorded.
+	// hasHistory is true once the node has run at feature level 6 or higher. Only from that level on does the cluster
+	// remember former passwords.
+	hasHistory bool
+	isAbsent   bool // the previous start had no requirepass
+	isUnused   bool // the node joined with other credentials, so password may never have been the cluster's
+}
+
+// restored is the whole text of the Record in a directory that cluster.Restore has made.
+const restored = "restored"
+
+// The text of a Record has the password on its first line, and then one line "name value" for each other field. Earlier
+// versions ignore unknown names after a rollback. Up to version 0.6, each cluster-wide directive had such a line.
+const (
+	linesLine    = "lines"
+	revisionLine = "requirepass-revision"
+	absentLine   = "requirepass-absent"
+	unusedLine   = "requirepass-unused"
+)
+
+// Parse reads the result of Record.String. An empty text gives the Record of a node that was never started. Lines on
+// which the text is silent count as equal to those of f, so that they are no edits.
+func Parse(text string, f File) Record {
+	lines := strings.Split(text, "\n")
+	r := Record{password: lines[0], lines: version{}.with(f, f.kinds(), 0)}
+	for _, line := range lines[1:] {
+		switch name, value, _ := strings.Cut(line, " "); name {
+		case linesLine:
+			var last version
+			if json.Unmarshal([]byte(value), &last) == nil && last.Hashes != nil {
+				r.lines, r.hasLines = last, true
+			}
+		case revisionLine:
+			r.revision, _ = strconv.ParseUint(value, 10, 64) // 0 is the strictest revision
+			r.hasHistory = true
+		case absentLine:
+			r.isAbsent = true
+		case unusedLine:
+			r.isUnused = true
+		default:
+			// Version 0.6 has recorded absent directives with their defaults.
+			_, isGiven := f.Lines[name]
+			if byDefault, isShared := defaults[name]; isShared && (isGiven || value != byDefault) {
+				r.lines.Hashes[name] = hash(value)
+			}
+		}
+	}
+	return r
+}
+
+// String returns the text that the node keeps for its next start.
+func (r *Record) String() string {
+	lines := []string{r.password}
+	if r.hasHistory {
+		lines = append(lines, revisionLine+" "+strconv.FormatUint(r.revision, 10))
+	}
+	if r.isAbsent {
+		lines = append(lines, absentLine+" yes")
+	}
+	if r.isUnused {
+		lines = append(lines, unusedLine+" yes")
+	}
+	text, _ := json.Marshal(r.lines) // cannot fail for these field types
+	return strings.Join(append(lines, linesLine+" "+string(text)), "\n")
+}
+
+// HasLines reports whether the previous start has recorded all its lines, including the users.
+func (r *Record) HasLines() bool { return r.hasLines }
+
+// HasUserEdits reports whether the aclfile has changed since the previous start.
+func (r *Record) HasUserEdits(f File) bool { return f.HasUsers && r.lines.differs(f, users) }
+
+// KeepLines records the lines of this start, after the result of Start.Plan at a feature level was applied.
+func (r *Record) KeepLines(f File, state *engine.Engine, level int) {
+	r.lines = r.lines.with(f, editable(f, level), engine.LinePosition(state))
+}
+
+// KeepUsers records the lines of an aclfile that ACL LOAD or ACL SAVE has made equal to the users. The next start then
+// sees only later edits.
+func (r *Record) KeepUsers(lines []string, state *engine.Engine) {
+	r.lines = r.lines.with(File{Lines: userLines(lines)}, users, engine.LinePosition(state))
+}
+
+// KeepRewritten records the directives of f that are in force, after CONFIG REWRITE has written them. Other lines of f
+// may be edits that wait for the next start.
+func (r *Record) KeepRewritten(f File, state *engine.Engine) {
+	for name, value := range f.Lines {
+		if !isUser(name) && value == inForce(state, name) {
+			r.lines.Hashes[name] = hash(value)
+		}
+	}
+	r.lines.DirectivesSince = engine.LinePosition(state)
+}

@@ -1,0 +1,87 @@
+package startup
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/internal/memory"
+)
+
+// Survey holds what the members of all shards report about their configurations. A node takes a survey with
+// RAFT STATUS, which members of earlier versions answer too.
+type Survey struct {
+	Members    []Member
+	IsComplete bool // every member has replied
+}
+
+// Member is the reply of one member.
+type Member struct {
+	isHome bool   // the member belongs to the first shard
+	digest string // the result of File.Digest; empty if the member has an earlier version
+	limit  limit  // from the member's File, or the limit in force if the member has an earlier version
+	// isEvicting is true if keys have been evicted, and the data is still near the member's limit.
+	isEvicting bool
+}
+
+// These fields of RAFT STATUS describe a node's File.
+const (
+	digestField = "config_digest" // empty until the node has proposed its own lines
+	limitField  = "config_maxmemory"
+)
+
+// SurveyFields returns the fields of RAFT STATUS that NewSurvey reads, as alternating names and values. isPlanned says
+// whether the result of Start.Plan was applied.
+func (f File) SurveyFields(isPlanned bool) []string {
+	digest := ""
+	if isPlanned {
+		digest = f.Digest()
+	}
+	own := f.limit()
+	return []string{digestField, digest, limitField, strconv.Itoa(own.bytes) + " " + own.policy}
+}
+
+// NewSurvey reads the replies to RAFT STATUS. isHome has an entry for the ID of each member, which says whether the
+// member belongs to the first shard.
+func NewSurvey(replies [][]string, isHome map[string]bool) (s Survey) {
+	var nodes []map[string]string
+	derived := map[int]bool{} // the limits that a node without maxmemory may report
+	for _, reply := range replies {
+		fields := map[string]string{}
+		for i := 0; i+1 < len(reply); i += 2 {
+			fields[reply[i]] = reply[i+1]
+		}
+		nodes = append(nodes, fields)
+		derived[memory.DataWithin(number(fields["container_memory"]))] = true
+	}
+	for _, fields := range nodes {
+		home, isMember := isHome[fields["raft_node_id"]]
+		if digest, isRecent := fields[digestField]; !isMember || isRecent && digest == "" || fields["maxmemory"] == "" {
+			continue
+		}
+		bytes := number(fields["maxmemory"])
+		m := Member{isHome: home, digest: fields[digestField], limit: limit{bytes, fields["maxmemory_policy"]}}
+		if given, policy, ok := strings.Cut(fields[limitField], " "); ok {
+			m.limit = limit{number(given), policy}
+		} else if derived[bytes] {
+			m.limit.bytes = 0
+		}
+		m.isEvicting = m.limit.evicts() && number(fields["evicted_keys"]) > 0 &&
+			number(fields["memory_counted"]) <= bytes+bytes/4 && bytes > 0
+		s.Members = append(s.Members, m)
+	}
+	s.IsComplete = len(s.Members) == len(isHome)
+	return s
+}
+
+// number returns 0 for a field that is absent.
+func number(field string) int {
+	n, _ := strconv.Atoi(field)
+	return n
+}
+
+// allHave reports whether all members of the first shard have the lines of f.
+func (s Survey) allHave(f File) bool {
+	digest := f.Digest()
+	return !slices.ContainsFunc(s.Members, func(m Member) bool { return m.isHome && m.digest != digest })
+}
