@@ -95,7 +95,8 @@ func (g *group) campaignAlone() {
 // election timeout (invariant I4). The exceptions are a leadership transfer and a vote request from a leader that the
 // voter has heard since the restart.
 //
-// A removed node gets no vote, because it may not know of its removal, and would then lead forever.
+// A node that is gone gets no vote, because it may not know of its removal, and would then lead forever. A leaving
+// member is not gone yet (invariant M1).
 func (g *group) muted(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgTimeoutNow:

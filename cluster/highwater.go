@@ -145,7 +145,7 @@ func (g *group) mayLeadAlone() bool {
 // the log, but is not known to be committed until a leader is elected.
 func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 	g, knows := rs.byID(0), o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
-	knows = knows || slices.Contains(rs.meta.RemovedIDs, o.NodeID) // a node may not have heard of its removal
+	knows = knows || rs.meta.formerNumber(o.NodeID) != 0 // a node may not have heard of its removal
 	if knows || g.applied >= g.lastWritten() {
 		return knows
 	}

@@ -150,7 +150,8 @@ func (ro *roster) knownAddr(a Addr) Addr {
 // isTooNew reports whether the metadata s requires a higher feature level than this program supports. It returns false
 // if this node was removed, because the cluster's level was then raised without regard to this node.
 func (m *meta) isTooNew(s *metaState) bool {
-	return s.Known > m.knows && !slices.Contains(s.Removed, *m.self)
+	return s.Known > m.knows && !slices.Contains(s.Removed, *m.self) &&
+		!slices.ContainsFunc(s.Leaving, func(r leavingRecord) bool { return r.Number == *m.self })
 }
 
 // raiseLevel recomputes m.Known, the feature level that all members support, and m.Level, the level that the metadata

@@ -19,7 +19,7 @@ const (
 // be repeated after a crash or by another leader.
 //
 // This node's copy of the metadata may be stale, so a node is not removed merely because the copy lacks it. A node is
-// removed only if the metadata shows that it is gone permanently.
+// removed only if the metadata shows that its membership has ended (removal.go).
 func (g *group) reconcile() {
 	m := g.n.meta
 	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < g.confWait {
@@ -33,7 +33,11 @@ func (g *group) reconcile() {
 		}
 		return
 	}
-	for _, r := range m.Nodes {
+	wanted := m.Nodes
+	if g.id == 0 && len(m.Leaving) > 0 { // after a recovery of group 0, a leaving member still needs the metadata
+		wanted = m.possibleVoters()
+	}
+	for _, r := range wanted {
 		p := g.n.peers.byNumber[r.Number]
 		if m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number) && p != nil && p.up() {
 			g.change(single(pb.ConfChangeAddLearnerNode, r.Number))
@@ -41,7 +45,7 @@ func (g *group) reconcile() {
 		}
 	}
 	for _, number := range g.conf.GetLearners() {
-		if m.isGone(number) {
+		if m.isGone(number) || g.id != 0 && m.isFormer(number) {
 			g.change(single(pb.ConfChangeRemoveNode, number))
 			return
 		}
@@ -52,7 +56,7 @@ func (g *group) reconcile() {
 }
 
 // changeVoters proposes one joint configuration change that moves the group's voters toward want. Members are demoted
-// only if all wanted nodes are voters after the change. Removed nodes lose their votes earlier, one for each promoted
+// only if all wanted nodes are voters after the change. Former members lose their votes earlier, one for each promoted
 // node. No change is proposed unless a majority of the resulting voters is alive and caught up.
 func (g *group) changeVoters(want []uint64) {
 	voters := g.conf.GetVoters()
@@ -70,13 +74,13 @@ func (g *group) changeVoters(want []uint64) {
 	}
 	if missing == 0 {
 		for _, v := range voters {
-			if !slices.Contains(want, v) && (g.n.meta.isGone(v) || g.n.meta.byNumber(v) != nil) {
+			if !slices.Contains(want, v) && (g.n.meta.isFormer(v) || g.n.meta.byNumber(v) != nil) {
 				drop = append(drop, v)
 			}
 		}
 	} else {
-		for _, v := range voters { // votes of removed nodes need not wait until all are there
-			if len(drop) < len(add) && !slices.Contains(want, v) && g.n.meta.isGone(v) {
+		for _, v := range voters { // votes of former members need not wait until all are there
+			if len(drop) < len(add) && !slices.Contains(want, v) && g.n.meta.isFormer(v) {
 				drop = append(drop, v)
 			}
 		}
@@ -113,11 +117,7 @@ func (g *group) changeVoters(want []uint64) {
 		changes = append(changes, single(pb.ConfChangeAddNode, v))
 	}
 	for _, v := range drop {
-		if g.n.meta.isGone(v) {
-			changes = append(changes, single(pb.ConfChangeRemoveNode, v))
-		} else {
-			changes = append(changes, single(pb.ConfChangeAddLearnerNode, v))
-		}
+		changes = append(changes, single(pb.ConfChangeAddLearnerNode, v))
 	}
 	g.change(changes...)
 }

@@ -72,7 +72,7 @@ func (m *meta) declare(r *NodeRecord, op metaOp) {
 	for _, member := range members {
 		if !stays(member) && member.Shard == 0 {
 			m.unvote(member.Number)
-			m.drop(member.Number)
+			m.beginLeaving(member.Number, false)
 		}
 	}
 	if len(m.Nodes) < len(members) {

@@ -21,7 +21,7 @@ func (l *memberLog) address(number uint64) string {
 	if number == l.id.Number {
 		return cmp.Or(l.cfg.Name, l.cfg.Announce.Client())
 	}
-	if r := l.meta.byNumber(number); r != nil {
+	if r := l.meta.record(number); r != nil {
 		return cmp.Or(r.Name, r.Addr.Client())
 	}
 	if p := l.peers.byNumber[number]; p != nil {

@@ -21,7 +21,7 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 	}
 	var addrs []Addr
 	current := map[string]string{} // without a quorum, group 0 cannot record that a member has moved
-	for _, r := range n.meta.Nodes {
+	for _, r := range n.meta.possibleVoters() {
 		if p := n.peers.byNumber[r.Number]; p != nil {
 			addrs, current[r.Addr.Client()] = append(addrs, p.addr), p.addr.Client()
 		}

@@ -35,7 +35,10 @@ func (s *forcedRecovery) newClusterIdentity() identity {
 // removed.
 func (m *meta) refound(id identity) {
 	for _, r := range slices.Clone(m.Nodes) {
-		m.drop(r.Number)
+		m.beginLeaving(r.Number, false)
+	}
+	for len(m.Leaving) > 0 {
+		m.endLeaving(m.Leaving[0].ID)
 	}
 	m.ClusterID, m.NextNumber, m.Losses = id.ClusterID, id.Number+1, nil
 	m.Wanted.Prefix, m.Wanted.Size = "", 0

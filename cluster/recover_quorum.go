@@ -49,12 +49,11 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo) {
 	if s.isCopy {
 		return nil
 	}
-	for i := range s.meta.Nodes {
-		r := &s.meta.Nodes[i]
+	for _, r := range s.meta.possibleVoters() {
 		if r.Number == s.id.Number {
 			continue
 		}
-		info, ok := s.askMember(r)
+		info, ok := s.askMember(&r)
 		if !ok {
 			continue
 		}
@@ -130,7 +129,7 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 	}
 	var running []string
 	for _, info := range there {
-		m := s.meta.byNumber(cmp.Or(s.meta.at(info.Addr), info.Number))
+		m := s.meta.record(cmp.Or(s.meta.at(info.Addr), info.Number))
 		isRival := slices.Contains(s.id.Rivals, info.Addr.Client())
 		if isRival || s.truncation != nil && m != nil && m.Shard == s.id.Shard {
 			running = append(running, info.Addr.Client())
@@ -198,7 +197,7 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	voters := 0
 	for _, v := range now.Voters {
 		// Voters that joined after this node had stopped were not asked. A leader shows that enough of them run.
-		runs := slices.Contains(up, v) || now.HasLeader && s.meta.byNumber(v) == nil
+		runs := slices.Contains(up, v) || now.HasLeader && s.meta.record(v) == nil
 		if runs && (v != s.id.Number || now.Epoch == s.id.Epochs[group]) {
 			voters++
 		}

@@ -94,7 +94,7 @@ func (rs *replicas) membership() *membership {
 		}
 		numbers = append(numbers, g.members()...)
 	}
-	for _, r := range rs.meta.Nodes {
+	for _, r := range rs.meta.possibleVoters() {
 		numbers = append(numbers, r.Number)
 	}
 	slices.Sort(numbers)

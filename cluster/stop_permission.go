@@ -49,7 +49,7 @@ func (m *meta) changeStopHolders(op metaOp) error {
 		return errOtherStopRequest
 	}
 	holders.Changes++
-	holders.Numbers = slices.DeleteFunc(holders.Numbers, func(v uint64) bool { return v == r.Number || m.isGone(v) })
+	holders.Numbers = slices.DeleteFunc(holders.Numbers, func(v uint64) bool { return v == r.Number || m.isFormer(v) })
 	if op.Kind == "stop" {
 		holders.Numbers = append(holders.Numbers, r.Number)
 	}
@@ -122,7 +122,7 @@ func (s *stopPermission) tick() {
 		s.readiness.sendNews()
 	}
 	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
-	if !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending && !s.meta.isGone(s.id.Number) {
+	if !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending && !s.meta.isFormer(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
 	}
 }
@@ -155,11 +155,11 @@ func (s *stopPermission) decide() error {
 		return nil
 	}
 	s.isLogFull = s.isLogFull || protected[0].n.writer.noSpace // this node's list of holders stays out of date
-	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(0) && !s.isLogFull && !s.meta.isGone(s.id.Number)
+	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(0) && !s.isLogFull && !s.meta.isFormer(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
 		// A holder with a full disk cannot return its permission through the log, so its own word counts.
 		p := s.peers.byNumber[number]
-		if usesLog && s.isRunning(p) && !s.meta.isGone(number) && (!p.noSpace || p.stopIntent.Permitted) {
+		if usesLog && s.isRunning(p) && !s.meta.isFormer(number) && (!p.noSpace || p.stopIntent.Permitted) {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}
@@ -198,7 +198,7 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 // copy of the data.
 func (s *stopPermission) protects(g *group) bool {
 	voters := slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing())
-	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isGone(s.id.Number)
+	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
 	return slices.Contains(voters, s.id.Number) && max(len(voters), len(s.meta.wanted(g.id))) > 2 && !g.removed &&
 		(mayBeOnlyCopy || !s.hasLostQuorum(g.id)) && !s.stopsAsWhole(g)
 }

@@ -23,7 +23,7 @@ const unlistedTicks = 5 * pingTicks
 // tellUnlisted tells a connected peer that it is missing from the cluster metadata, provided that this node's copy of
 // the metadata is up to date.
 func (ls *lossDetector) tellUnlisted(p *peer) {
-	if ls.groups.byID(0).isCaughtUp() && ls.meta.byNumber(p.number) == nil && !ls.meta.isRemoved(p.number) {
+	if ls.groups.byID(0).isCaughtUp() && ls.meta.record(p.number) == nil && !ls.meta.isRemoved(p.number) {
 		p.link.put(fUnlisted, make([]byte, 4))
 	}
 }

@@ -161,7 +161,7 @@ const peerDown = peerPrefix + "_down_seconds:"
 // mergeStatus returns the RAFT STATUS fields of the member m. It combines this node's view, the member's own report,
 // and the other nodes' observations, such as the lag that the leader sees. parts holds one NodeStatus result per node.
 func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
-	var own, unreached []string
+	var own, reached, unreached []string
 	linked, lag := m.Active, ""
 	for _, part := range parts {
 		isOwn := valueOf(part, "raft_node_id") == m.ID
@@ -174,6 +174,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 			switch {
 			case isOwn && id != "" && !active:
 				unreached = append(unreached, addr)
+			case isOwn && id != "":
+				reached = append(reached, addr)
 			case id == m.ID && id != "":
 				linked = linked || active
 				if behind != "" {
@@ -216,7 +218,14 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if m.Joins {
 		fields = append(fields, "joins", "1")
 	}
+	if m.Replaced {
+		fields = append(fields, "former", "replaced")
+	} else if m.Former {
+		fields = append(fields, "former", "removed")
+	}
 	if own != nil {
+		// A replaced member is unreachable at the address of its successor.
+		unreached = slices.DeleteFunc(unreached, func(addr string) bool { return slices.Contains(reached, addr) })
 		fields = append(fields, "unreached", strings.Join(unreached, ","))
 	}
 	return append(fields, own...)

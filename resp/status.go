@@ -135,6 +135,8 @@ type MemberStatus struct {
 	Name     string        // Name is the member's node-name, which may be empty.
 
 	NeverReached bool // NeverReached is true if no leader has connected to the member since it was added.
+	Former       bool // Former is true if the membership has ended, but the Raft group still lists the node.
+	Replaced     bool // Replaced is true for a former member whose name or address belongs to a new member.
 }
 
 // data returns the status of the group with this node's keys.

@@ -33,10 +33,16 @@ func (r replica) Shutdown(now bool) { r.shutdown.stop("SHUTDOWN", now) }
 // AbortShutdown implements resp.Replica by cancelling a pending shutdown.
 func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 
-// forSession wraps the callback done so that it receives resp.ErrUncertain in place of cluster.ErrUncertain.
+const errStillVotes resp.Refusal = "UNCERTAIN the change has begun, but the quorum may still need the node: keep the " +
+	"node running, check the other voters with foxtail status, and repeat the command until it replies OK"
+
+// forSession wraps the callback done so that it receives the client-facing form of cluster.ErrUncertain.
 func forSession(done func(error)) func(error) {
 	return func(err error) {
-		if errors.Is(err, cluster.ErrUncertain) {
+		switch {
+		case errors.Is(err, cluster.ErrStillVotes):
+			err = errStillVotes
+		case errors.Is(err, cluster.ErrUncertain):
 			err = resp.ErrUncertain
 		}
 		done(err)

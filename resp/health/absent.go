@@ -154,10 +154,12 @@ func withSign(nodes []*Node, sign string) []*Node {
 	return slices.DeleteFunc(absent(nodes, Refused), func(n *Node) bool { return n.cause().sign != sign })
 }
 
-// startable returns the stopped nodes that an operator can start. A voter that was replaced is no longer a member, and
-// has no address at which it could run.
+// startable returns the stopped nodes that an operator can start. A voter that was replaced has lost its data, and
+// versions before 0.7 report it without an address.
 func startable(nodes []*Node) []*Node {
-	return slices.DeleteFunc(absent(nodes, Ended), func(n *Node) bool { return strings.HasSuffix(n.Address, ":0") })
+	return slices.DeleteFunc(absent(nodes, Ended), func(n *Node) bool {
+		return n.isReplaced() || strings.HasSuffix(n.Address, ":0")
+	})
 }
 
 // startStopped returns the steps that start the stopped nodes. If another node may have been recovered, it advises
@@ -182,7 +184,9 @@ func (v *view) bringBack(nodes []*Node) []Step {
 }
 
 func nodeDown(v *view) []finding {
-	down := v.where(func(n *Node) bool { return n.State == Down && !v.differs(n) && !n.isNeverReached() })
+	down := v.where(func(n *Node) bool {
+		return n.State == Down && !v.differs(n) && !n.isNeverReached() && !n.isFormer()
+	})
 	if v.up < v.needed || len(down) == 0 {
 		return nil
 	}
@@ -215,4 +219,23 @@ func (v *view) replaceBy(learner, lost *Node, when string) []Step {
 		step(PromoteNode, "If "+learner.Name+" then remains a learner, promote it",
 			cli(v.host, "RAFT SERVER PROMOTE "+learner.ID), learner),
 	}
+}
+
+func (n *Node) isFormer() bool   { return n.Fields["former"] != "" }
+func (n *Node) isReplaced() bool { return n.Fields["former"] == "replaced" }
+
+// leaving finds removed and replaced members that a group still lists.
+func leaving(v *view) (found []finding) {
+	for _, n := range v.where((*Node).isFormer) {
+		f := finding{
+			Kind: "leaving", Headline: "The removal of " + n.Name + " is not complete", Nodes: []string{n.ID},
+			Detail: "A member keeps its vote until its successor has caught up, and the remaining voters are a quorum.",
+			Steps:  []Step{v.watch("Keep "+n.Name+" running until the status no longer lists it", n)},
+		}
+		if n.State == Down {
+			f.Steps = []Step{v.watch("Wait until the status no longer lists "+n.Name, n)}
+		}
+		found = append(found, f)
+	}
+	return found
 }

@@ -33,7 +33,7 @@
 //	commands.go         steps and commands that fit the installation and the reader
 //	quorum.go           findings on groups without a leader, and when to advise a recovery
 //	recovery.go         findings on losses of data, and on a recovery that is in conflict with old members
-//	absent.go           findings on stopped and unreachable nodes
+//	absent.go           findings on stopped, unreachable and leaving nodes
 //	peers.go            findings from what the nodes see of each other
 //	resources.go        findings on disks, memory and other resources
 //	brake.go            findings on slowed writes, and on members that cannot catch up

@@ -69,6 +69,9 @@ func Read(v client.Value) ([]Node, error) {
 		if n.State == Down {
 			n.Absence = n.cause().absence
 		}
+		if n.State == Down && n.isReplaced() { // the error of the connection concerns the node at its address
+			n.Absence = Ended
+		}
 		nodes = append(nodes, n)
 	}
 	if len(nodes) == 0 {
@@ -115,6 +118,9 @@ func shorten(nodes []Node) {
 			if n.Name = strings.TrimSuffix(hosts[i], domain); port != "6379" {
 				n.Name = net.JoinHostPort(n.Name, port)
 			}
+		}
+		if n.isReplaced() {
+			n.Name = "former " + n.Name
 		}
 	}
 }

@@ -70,7 +70,7 @@ func stateDiffers(v *view) []finding {
 
 // differs reports whether the other nodes have found that a node's data diverged from theirs.
 func (v *view) differs(n *Node) bool {
-	return len(v.where(func(o *Node) bool { return strings.Contains(o.Fields["raft_state_differs"], n.ID) })) > 0
+	return v.lists("raft_state_differs", n)
 }
 
 // disksAre returns a headline about the disks of nodes.
@@ -86,8 +86,12 @@ func freeDisk(nodes ...*Node) Step {
 // hasFullDisk reports whether a node's disk is full. For a node that has not replied, it uses the reports of the other
 // nodes.
 func (v *view) hasFullDisk(n *Node) bool {
-	return n.diskFull() || n.State != Up &&
-		len(v.where(func(o *Node) bool { return strings.Contains(o.Fields["members_disk_full"], n.ID) })) > 0
+	return n.diskFull() || n.State != Up && v.lists("members_disk_full", n)
+}
+
+// lists reports whether any node has the ID of n in a field. Versions before 0.7 report a leaving member without an ID.
+func (v *view) lists(field string, n *Node) bool {
+	return n.ID != "" && len(v.where(func(o *Node) bool { return strings.Contains(o.Fields[field], n.ID) })) > 0
 }
 
 func diskFull(v *view) []finding {

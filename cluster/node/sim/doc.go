@@ -151,6 +151,9 @@
 //	    its length, and by 100 ms (scenario_timers_test.go).
 //	C31 Without a fault, a priority or an operator's request, the leader never changes, however busy it is
 //	    (busy_leader.go).
+//	C32 A removal is not confirmed while the quorum needs the node, and that node can be elected
+//	    (scenario_members_test.go).
+//	C33 The status names each leaving member, and reports no fault that was not injected (status_claims.go).
 //
 // # What catches what
 //
@@ -258,7 +261,8 @@
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
 //
-// Each planted mistake that breaks liveness, C30 or C31 is caught by a scenario, which scenario_planted_test.go names.
+// Each planted mistake that breaks liveness, or one of C30 to C33, is caught by a scenario, which
+// scenario_planted_test.go names.
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

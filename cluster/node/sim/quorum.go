@@ -175,12 +175,8 @@ func (q *quorum) correctClocks() (wasWrong bool) {
 }
 
 // isSound reports whether a healed node counts towards a quorum. A node that has lost acknowledged entries does not
-// count, because that node must refuse its vote to any candidate that may also lack the lost entries. A removed node
-// that is still a voter does not count either, because a removed node cannot become the leader.
-func (p *proc) isSound() bool {
-	isOwn := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
-	return p.member() && slices.ContainsFunc(p.stats.Members, isOwn) && !p.leaving && len(p.node.Lost) == 0
-}
+// count, because that node must refuse its vote to any candidate that may also lack the lost entries.
+func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lost) == 0 }
 
 // voters returns the nodes of the quorum that must serve clients.
 func (q *quorum) voters() []*proc {

@@ -31,6 +31,9 @@ var scenarioOf = map[string]string{
 	"stall-expiry-held-in-upgrade":        "TestTimersAreNotHeld",
 	"postponed-write-is-overtaken":        "TestPostponedWrites",
 	"postponed-script-is-not-undone":      "TestPostponedWrites",
+	"members-removal-confirmed-early":     "TestLeavingVoterCompletes",
+	"members-leaving-voter-gets-no-vote":  "TestLeavingVoterCompletes",
+	"members-status-forgets-the-replaced": "TestStatusDuringAReplacement",
 }
 
 // catchInScenario is the part of TestPlanted that plays the scenario of such a mistake.

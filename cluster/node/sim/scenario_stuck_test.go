@@ -196,21 +196,6 @@ func TestNewNodeWithAFullDiskJoinsLater(t *testing.T) {
 	})
 }
 
-// A follower is removed while the leader cannot reach the other follower, so the removed node keeps its vote. The two
-// followers are no healthy quorum, and service returns when the two remaining members reach each other.
-func TestRemovedVoterCompletesNoQuorum(t *testing.T) {
-	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
-		leader, removed, other := s.voters(1)
-		s.cutOff(other)
-		s.runFor(time.Second)
-		done := func(err error) { s.trace.add(removed.i, "remove", "%v", err) }
-		leader.post(func() { leader.node.RemoveMember(removed.stats.NodeID, done) })
-		s.until("the node is no longer sound", healLimit, func() bool { return removed.member() && !removed.isSound() })
-		s.faults.release()
-		s.requireService(leader, other)
-	})
-}
-
 // A follower's disk has room for the log, but not for the snapshot that the follower needs. The first advice of the
 // status must be to free disk space.
 func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
 // This file tests the claims of `foxtail status`. When the status says that any one node may fail, a node is killed,
 // and stays down until every other node has acknowledged a write. After all faults have ended, the status must soon
-// report no problem.
+// report no problem. At no time may the status report a fault that was not injected.
 
 func init() {
 	kinds = append(kinds, fault{"kill a node that may fail, as the status says", 20, killNodeThatMayFail})
@@ -139,7 +140,49 @@ func (f *faults) awaitOthers(dead *proc, end time.Duration, says health.Report, 
 // claims is the actor that checks the output of `foxtail status` at the end of a run.
 type claims struct{ w *world }
 
-func (c *claims) start() {}
+// findingsEvery is the interval at which the status of a node is checked for faults that were not injected.
+const findingsEvery = 500 * time.Millisecond
+
+func (c *claims) start() { c.watch(c.w.rng("findings", 0)) }
+
+func (c *claims) watch(r *rand.Rand) {
+	if p := pick(r, c.w.procs...); p.member() {
+		said, nodes := c.w.judge(p)
+		c.w.checkFindings(p, said, nodes)
+	}
+	if !c.w.faults.stopped {
+		c.w.after(findingsEvery, func() { c.watch(r) })
+	}
+}
+
+// checkFindings fails the run if the status at p lists a node that it cannot name, or reports a fault that the run has
+// not injected (C32).
+func (w *world) checkFindings(p *proc, said health.Report, nodes []health.Node) {
+	for _, n := range nodes {
+		if n.Fields["former"] != "" && n.ID == "" && p.node.Level() >= engine.Level && !w.hasCopies && !w.disaster {
+			w.failf("C32: the status of node %d lists a former member without an ID: %+v", p.i, n)
+		}
+	}
+	for _, t := range said.Troubles {
+		if !w.mayCause(t.Kind) {
+			w.failf("C32: node %d reports a fault that was not injected: %+v\n%s", p.i, t, w.describe())
+		}
+	}
+}
+
+// mayCause reports whether the faults of the run so far can cause a kind of finding. Most faults make nodes look
+// absent or late, so only the findings that name a specific fault need that fault.
+func (w *world) mayCause(kind string) bool {
+	switch kind {
+	case "state-differs", "files-gone", "recovery-conflict":
+		return false
+	case "disk-full":
+		return w.faults.hasFilled
+	case "level-waits":
+		return w.updates
+	}
+	return true
+}
 
 // wellLimit is how soon after the last fault the status says that nothing is wrong.
 const wellLimit = 10 * time.Second

@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+)
+
+// A follower is removed while the other follower is cut off, so the removed node keeps its vote and has the longer
+// log. When the leader dies, the two followers are a quorum.
+func TestLeavingVoterCompletesAQuorum(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, removed, other := s.voters(1)
+		s.cutOff(other)
+		s.runFor(3 * time.Second)
+		var result error
+		isDone := false
+		leader.post(func() {
+			leader.node.RemoveMember(removed.stats.NodeID, func(err error) { result, isDone = err, true })
+		})
+		s.until("a reply to the removal", healLimit, func() bool { return isDone })
+		if !errors.Is(result, cluster.ErrStillVotes) {
+			s.failf("C31: the removal of a voter that the quorum needs ends with %v", result)
+		}
+		s.connect(leader).expect(history.OK, "SET", "key", "value")
+		leader.crash(false)
+		s.faults.release()
+		s.requireService(removed, other)
+	})
+}
+
+// An empty node replaces a member, and receives the data slowly. The status must describe that, and nothing else.
+func TestStatusDuringAReplacement(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, replaced, _ := s.voters(1)
+		s.connect(leader).fill()
+		replaced.wipe()
+		s.faults.slowLinks(replaced, time.Millisecond, 8<<10)
+		expected, seen := []string{"leaving", "joining", "loading", "behind"}, 0
+		s.until("the node is admitted", settleLimit, func() bool { return len(leader.node.Status().Leaving) > 0 })
+		s.until("the leader reaches the node", settleLimit, func() bool { return len(leader.of(1).Members) == 4 })
+		for s.runFor(time.Second); len(leader.node.Status().Leaving) > 0 && seen < 10; s.runFor(200 * time.Millisecond) {
+			said, nodes := s.judge(leader)
+			s.checkFindings(leader, said, nodes)
+			for _, trouble := range said.Troubles {
+				if !slices.Contains(expected, trouble.Kind) {
+					s.failf("C32: during a replacement, the status reports %+v", trouble)
+				}
+				if trouble.Kind == "leaving" {
+					seen++
+				}
+			}
+		}
+		if seen == 0 {
+			s.failf("C32: the status has not reported the leaving member")
+		}
+	})
+}

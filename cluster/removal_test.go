@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+func withLeaving(cfg *Config) { cfg.Level = leavingLevel }
+
+// remove asks a node to remove a member, and returns the result.
+func (c *testCluster) remove(via int, nodeID string) (err error) {
+	c.t.Helper()
+	c.ask(via, func(n *Node, done func()) { n.RemoveMember(nodeID, func(e error) { err = e; done() }) })
+	return err
+}
+
+func TestRemovalIsNotConfirmedWhileTheQuorumNeedsTheNode(t *testing.T) {
+	for _, level := range []int{leavingLevel - 1, leavingLevel} {
+		for _, via := range []int{1, 2} { // node 2 is asked for its own removal
+			t.Run(fmt.Sprintf("level %d via %d", level, via), func(t *testing.T) {
+				c := newTestCluster(t, 501, 3, func(cfg *Config) { cfg.Level = level })
+				id := c.node(2).n.NodeID
+				c.kill(3)
+				c.run(time.Second)
+				for range 2 {
+					if err := c.remove(via, id); !errors.Is(err, ErrStillVotes) || !errors.Is(err, ErrUncertain) {
+						t.Fatalf("the removal of a needed voter: %v, want ErrStillVotes", err)
+					}
+				}
+				c.restart(3)
+				c.removeFrom(via, id, id)
+				c.kill(2)
+				c.writeTo(1, "without node 2", 1, 3)
+				c.until("no group lists the node", 5*time.Second, func() bool { return c.hasVoters(0, 1, 3) })
+			})
+		}
+	}
+}
+
+// The leaving voter has a write that the only other running voter lacks, so it must be elected.
+func TestLeavingVoterCanBeElected(t *testing.T) {
+	c := newTestCluster(t, 502, 3, withLeaving)
+	leaving := c.node(3).n.NodeID
+	c.kill(2)
+	c.run(time.Second)
+	if err := c.remove(1, leaving); !errors.Is(err, ErrStillVotes) {
+		t.Fatalf("the removal of a needed voter: %v, want ErrStillVotes", err)
+	}
+	c.writeTo(1, "only at nodes 1 and 3", 1)
+	c.kill(1)
+	c.kill(3)
+	c.restart(3)
+	c.restart(2)
+	c.writeTo(1, "after the election", 2)
+	c.restart(1)
+	c.until("the removal ends by itself", 10*time.Second, func() bool { return c.hasVoters(1, 1, 2) && c.hasVoters(0, 1, 2) })
+}
+
+func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
+	c := newTestCluster(t, 503, 3, func(cfg *Config) {
+		if withLeaving(cfg); cfg.Announce.Host > "n3" {
+			cfg.Shard = 2
+		}
+	})
+	for i := 4; i <= 6; i++ {
+		c.addNode()
+		c.join(i, 1)
+	}
+	c.until("shard 2 has three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	id := c.node(5).n.NodeID
+	c.kill(6)
+	c.run(time.Second)
+	var err error
+	c.ask(1, func(n *Node, done func()) { n.Demote(id, func(e error) { err = e; done() }) })
+	if err = errors.Join(err, c.remove(1, id)); fmt.Sprint(err) != fmt.Sprint(errors.Join(ErrStillVotes, ErrStillVotes)) {
+		t.Fatalf("the demotion and the removal of a needed voter: %v, want ErrStillVotes twice", err)
+	}
+	c.restart(6)
+	c.removeFrom(1, id)
+	c.kill(5)
+	c.writeTo(2, "without node 5", 4, 6)
+}
+
+func TestStatusDescribesAReplacedMemberWhileItVotes(t *testing.T) {
+	for _, level := range []int{leavingLevel - 1, leavingLevel} {
+		c := newTestCluster(t, 504, 3, func(cfg *Config) { cfg.Level = level })
+		d, id := c.node(3), c.node(3).n.NodeID
+		c.kill(3)
+		c.run(time.Second)
+		d.fs = wipedDisk()
+		c.join(3, 1)
+		d.paused = true
+		c.run(time.Second)
+		isOld := func(m MemberStatus) bool { return m.ID == id && m.Addr == d.addr && m.Replaced }
+		if got := c.node(1).n.Status().Leaving; len(got) != 1 || !slices.ContainsFunc(got, isOld) {
+			t.Errorf("level %d: the leaving members are %+v, want the replaced node with its ID and address", level, got)
+		}
+		d.paused = false
+		c.until("the record is deleted", 10*time.Second, func() bool {
+			return c.settled() && len(c.node(1).n.meta.Leaving) == 0 && c.node(1).n.meta.isRemoved(3)
+		})
+	}
+}
