@@ -10,26 +10,20 @@ import (
 )
 
 // An operator may recover a node although the old quorum is not lost: a partition hid that quorum, or its machines
-// were started first. When the two sides meet, at most one of them continues, and no side discards writes that the
-// operator has not given up:
+// were started first. When the two sides meet, the recovered side continues, and the old members stop serving (E2).
 //
-//	E3  A member declines a newer epoch of its data if it has a write that the recovered log lacks, and if that write
-//	    is later than the recovery, or the member has a leader. The member keeps its files and keeps serving. The
-//	    decision is stored, so that a restart or an election does not change it, and the other members of the old
-//	    epoch follow it.
-//	E4  A node whose epoch was declined is in conflict, and so is each node of that epoch that hears of the conflict.
-//	    Such a node takes no part in its data groups, and admits no member. Only another recovery ends the conflict.
+//	E3  An old member declines the newer epoch if it has a committed client write that the recovered log lacks, and if
+//	    the old members have continued: the member has a leader, or a committed entry from after the recovery, or hears
+//	    that another old member has declined. The member then keeps its files in place, and waits for an operator. The
+//	    decision is stored.
+//	E4  An operator who recovers a member that has declined chooses that member's data, so no node declines the epoch of
+//	    that recovery.
 //	E5  After a restart, a node takes part in no election until each member has answered or its dial has failed, for
 //	    at most memberWaitMs. So sides that can reach each other decide before the later one serves.
-//	E6  Members before version 0.6 do not know E3, and give up their data for any newer epoch. So the recovered side
-//	    conceals its epoch from such a member until it has decided in the member's place (judgeOlderVersion). With
-//	    several shards this is not possible, because group 0 tells the epochs to all nodes.
+//	E6  A member of version 0.6 keeps serving after it has declined. The recovered side tells such a process that it
+//	    was removed, which makes it stop serving, and changes none of its data.
 //
 // No rule can help while a partition hides the two sides from each other: both then serve.
-
-// conflictLevel is the first feature level at which every member rejects a recovery that would discard its later
-// writes (invariant E3).
-const conflictLevel = 6
 
 // memberWaitMs is the longest time for which a restarted node abstains from elections while it waits to learn from the
 // other members whether the cluster was recovered (invariant E5).
@@ -75,80 +69,83 @@ func (w writePosition) before(o writePosition) bool {
 	return w.unixMs < o.unixMs || w.unixMs == o.unixMs && w.index < o.index
 }
 
-// lastWrite returns the position of the last entry with data in a group's log. The entry need not be committed here,
-// because another member may already have acknowledged it. Elections and changes of members do not count.
-func (rs *replicas) lastWrite(group uint32) (writePosition, error) {
-	g := rs.byID(group)
-	for i := g.lastWritten(); ; i-- {
+// unrecovered examines the committed entries of a group that are later than the end of a recovered log. It reports
+// whether any of them is a client's write, and returns the time of the latest one. If such entries are compacted, they
+// count as writes.
+func (g *group) unrecovered(end writePosition) (hasWrite bool, lastMs int64, err error) {
+	for i := min(g.commit, g.lastWritten()); i > 0; i-- {
 		ents, err := g.st.Entries(i, i+1, 0)
-		if i == 0 || errors.Is(err, raft.ErrCompacted) {
-			return writePosition{g.lastMs, i}, nil
+		if errors.Is(err, raft.ErrCompacted) {
+			return i > end.index && end.unixMs <= g.lastMs, max(lastMs, g.lastMs), nil
 		}
 		if err != nil {
-			return writePosition{}, err
+			return false, 0, err
 		}
-		if e := ents[0]; e.GetType() == pb.EntryNormal && len(e.GetData()) > 0 {
-			h, _, err := decodeEntry(e.GetData())
-			return writePosition{h.unixMs, i}, err
-		}
-	}
-}
-
-// declineOutlived rejects the newest recovery epoch of a data group if this node has a write that the recovered log
-// lacks, and either that write is later than the recovery or the group still has a leader (invariant E3).
-func (es *epochs) declineOutlived() {
-	for _, g := range es.groups.all {
-		e, isNew := es.newest(g.id)
-		if !isNew || g.id == 0 {
+		if ents[0].GetType() != pb.EntryNormal || len(ents[0].GetData()) == 0 {
 			continue
 		}
-		recovered, ok := e.recoveryPoint()
-		own, err := es.groups.lastWrite(g.id)
-		if err != nil {
-			es.proc.fail(fmt.Errorf("group %d: compare the log with a recovered one: %w", g.id, err))
-			return
+		h, data, err := decodeEntry(ents[0].GetData())
+		if err != nil || !end.before(writePosition{h.unixMs, i}) {
+			return false, lastMs, err
 		}
-		if ok && recovered.last.before(own) && (own.unixMs >= recovered.unixMs || g.lead != raft.None) {
-			es.decline(g.id)
+		lastMs = max(lastMs, h.unixMs)
+		if h.fragment.total != 0 || h.incarnation != 0 && len(data) > 0 && g.n.cfg.IsClientWrite(data) {
+			return true, lastMs, nil
 		}
 	}
+	return false, lastMs, nil
 }
 
-// decline makes this node refuse the latest recovery of a data group and keep its own data. A cluster with one shard
-// is recovered as a whole, so the node then refuses the recovery of all groups.
-func (es *epochs) decline(data uint32) {
-	es.cfg.Log.Error("another node was recovered, but this node has writes that the recovered node lacks. This node " +
-		"keeps its data, and the recovered nodes stop serving. Run foxtail status to choose one side")
-	declined := map[uint32]epoch{}
+// suspend stops the service of each data group that was recovered on another node, and declines the new epoch where
+// invariant E3 says so. otherDeclined says that another old member has declined.
+func (es *epochs) suspend(otherDeclined bool) {
 	for _, g := range es.groups.all {
-		if e, isNew := es.newest(g.id); isNew && (g.id == data || !es.groups.hasShards()) {
-			declined[g.id] = e
+		e, mustAdopt := es.toAdopt(g.id)
+		if !mustAdopt || g.id == 0 {
+			continue
+		}
+		if recovered, ok := e.recoveryPoint(); ok {
+			hasWrite, lastMs, err := g.unrecovered(recovered.last)
+			if err != nil {
+				es.proc.fail(fmt.Errorf("group %d: compare the log with a recovered one: %w", g.id, err))
+				return
+			}
+			if hasWrite && (g.lead != raft.None || lastMs >= recovered.unixMs || otherDeclined) {
+				es.decline(g.id)
+			}
+		}
+		if g.lead != raft.None { // a higher term makes a leader step down, and a follower forget its leader
+			g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &es.id.Number, To: &es.id.Number,
+				Term: new(g.term + 1)})
 		}
 	}
-	es.addDeclined(declined)
 }
 
-// addDeclined records recovery epochs that this node, or another member in the same epoch, has refused to adopt. If
-// any of them is new, it saves the identity and informs the peers.
-func (es *epochs) addDeclined(declined map[uint32]epoch) {
-	changed := false
-	for group, e := range declined {
-		if es.id.Declined[group].before(e) {
-			if changed = true; es.id.Declined == nil {
-				es.id.Declined = map[uint32]epoch{}
-			}
-			es.id.Declined[group] = e
+// decline makes this node keep its data although a data group was recovered elsewhere. A cluster with one shard is
+// recovered as a whole, so the node then keeps all groups.
+func (es *epochs) decline(data uint32) {
+	es.id.Declined = map[uint32]epoch{}
+	for _, g := range es.groups.all {
+		if e := es.newest(g.id); es.isSuspended(g.id) && (g.id == data || !es.groups.hasShards()) {
+			es.id.Declined[g.id] = e
 		}
 	}
-	if changed {
-		es.store.keepIdentity()
-		es.sendNews()
-	}
+	es.logDeclined()
+	es.store.keepIdentity()
+	es.sendNews()
 }
+
+func (es *epochs) logDeclined() {
+	es.cfg.Log.Error("another node was recovered, and lacks writes that this node has. This node keeps its data, and " +
+		"serves nothing until an operator chooses one side: run foxtail status")
+}
+
+// hasDeclined reports whether this node waits for an operator to choose between its data and a recovery.
+func (id *identity) hasDeclined() bool { return len(id.Declined) > 0 }
 
 // isOutdated reports whether p replicates the same data group as this node, but in an older recovery epoch.
 func (es *epochs) isOutdated(p *peer) bool {
-	data, r := es.groups.dataID(), es.meta.byNumber(p.number)
+	data, r := es.groups.dataID(), es.meta.record(p.number)
 	return (r == nil || r.Shard == es.id.Shard) && p.epochs[data].before(es.id.Epochs[data])
 }
 
@@ -159,90 +156,53 @@ func (es *epochs) hasLeft(p *peer, group uint32) bool {
 	return p != nil && es.id.Epochs[group].before(p.epochs[group])
 }
 
-// hearNews checks a peer's status message for a conflict between recovered nodes and old members that have kept
-// accepting writes (invariants E4 and E6).
+// hearNews learns from a peer's status message which recovery the peer has declined. An old member thus hears of a
+// recovery even if it cannot reach the recovered side.
 func (es *epochs) hearNews(p *peer, say *gossip) {
 	data := es.groups.dataID()
-	switch own := es.id.Epochs[data]; {
-	case say.Shard != es.id.Shard:
-	case p.epochs[data] == own:
-		es.addDeclined(say.Declined)
-		es.enterConflict(say.Rivals...)
-	case !es.isOutdated(p):
-	case !say.Declined[data].before(own):
-		es.enterConflict(p.addr.Client())
-	case es.conceals(p):
-		es.judgeOlderVersion(p, say)
-	}
-}
-
-// conceals reports whether this node must hide its recovery epochs from p. A peer older than version 0.6 would give up
-// its data for any newer epoch, even if it has later writes (invariant E6).
-func (es *epochs) conceals(p *peer) bool {
-	if p.mayHearEpochs || es.meta.Known >= conflictLevel {
-		return false
-	}
-	// Only the recovery of a cluster with one shard gives a data group a backup ID. A new member knows that from its
-	// ticket, before group 0 tells it whether there are shards.
-	recovered, ok := es.id.Epochs[es.groups.dataID()].recoveryPoint()
-	return ok && recovered.backupID != noBackupID
-}
-
-// errConcealed closes a connection on which this node has hidden its recovery epochs from a peer of an older version.
-// The peer would otherwise treat this node's messages as part of the old epoch. The handshake is still useful, because
-// it makes the peer dial this node.
-var errConcealed = errors.New("it has an older version, and may have data from before the recovery")
-
-// judgeOlderVersion decides whether a peer has writes that this recovered node lacks (invariant E3), for a peer whose
-// version is too old to decide that itself. The peer counts as having such writes if it serves clients, or if its log
-// has a term that began after the recovery (dateTerm). This node then stops serving.
-func (es *epochs) judgeOlderVersion(p *peer, say *gossip) {
-	data := es.groups.dataID()
-	recovered, _ := es.id.Epochs[data].recoveryPoint()
-	serves := say.Leads || say.Phase != starting && say.Serving.Reads == ""
-	switch {
-	case serves || int(data) < len(p.ends) && p.ends[data].Term >= uint64(recovered.unixMs):
-		es.enterConflict(p.addr.Client())
-	case len(es.id.Rivals) == 0:
-		p.mayHearEpochs, p.nextAt = true, 0
-	}
-}
-
-// enterConflict records that the old members at the given addresses have refused to adopt this node's recovery, and
-// makes this node stop serving (invariant E4).
-func (es *epochs) enterConflict(rivals ...string) {
-	all := slices.Concat(es.id.Rivals, rivals)
-	slices.Sort(all)
-	if all = slices.Compact(all); len(all) == len(es.id.Rivals) {
+	if say.Shard != es.id.Shard {
 		return
 	}
-	es.id.Rivals = all
-	es.logConflict()
-	for _, g := range es.groups.all[1:] { // a higher term makes a leader step down, and a follower forget its leader
-		g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &es.id.Number, To: &es.id.Number,
-			Term: new(g.term + 1)})
+	hasDeclinedOwn := func(declined map[uint32]epoch) bool {
+		return es.isOutdated(p) && !declined[data].before(es.id.Epochs[data])
 	}
-	es.store.keepIdentity()
-	es.sendNews()
+	if hasDeclinedOwn(say.ServesDespite) {
+		p.dismissed = p.incarnation
+	}
+	p.isRival = hasDeclinedOwn(say.Declined) || hasDeclinedOwn(say.ServesDespite)
+	if len(say.Declined) > 0 && p.epochs[data] == es.id.Epochs[data] {
+		es.note(say.Declined)
+		es.suspend(true)
+	}
 }
 
-func (es *epochs) logConflict() {
-	es.cfg.Log.Error("this node was recovered, but old members have continued with writes that it lacks. This node "+
-		"serves nothing until an operator chooses one side: run foxtail status", "old members", es.id.Rivals)
+// isDismissed reports whether a process must be told that it was removed (invariant E6). p may be nil.
+func (p *peer) isDismissed(incarnation uint64) bool {
+	return p != nil && p.isRival && p.dismissed == incarnation
+}
+
+// rivals returns the client addresses of the old members that have declined this node's recovery.
+func (es *epochs) rivals() (addrs []string) {
+	for _, number := range es.peers.order {
+		if p := es.peers.byNumber[number]; p.isRival && es.meta.byNumber(number) != nil {
+			addrs = append(addrs, p.addr.Client())
+		}
+	}
+	return addrs
 }
 
 // restarted starts the period in which a restarted node abstains from elections, so that it first learns from the
 // other members whether the cluster was recovered (invariant E5).
 func (es *epochs) restarted() {
 	es.waitTicks = uint64(memberWaitMs / es.cfg.TickMs)
-	if len(es.id.Rivals) > 0 {
-		es.logConflict()
+	if es.id.hasDeclined() {
+		es.logDeclined()
 	}
 }
 
 // barsElection reports whether this node must neither campaign nor vote in a group because of a disaster recovery. The
-// group was recovered elsewhere (invariant E2), this node's recovery was rejected (E4), or the node has just restarted
-// and is still waiting to hear whether either has happened (E5).
+// group was recovered elsewhere (invariant E2), or the node has just restarted and is still waiting to hear whether
+// that has happened (E5).
 func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 	if es.isSuspended(group) {
 		return true
@@ -252,13 +212,13 @@ func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 }
 
 // awaits reports whether a restarted node should delay elections for p, because p may still announce another recovery
-// epoch or reject this node's epoch.
+// epoch, or has not heard this node's newer epoch yet.
 func (es *epochs) awaits(p *peer) bool {
 	if es.peers.hears(p) {
-		return es.isOutdated(p)
+		return es.isOutdated(p) && !p.up()
 	}
-	return p.failure == nil || errors.Is(p.failure, errConcealed)
+	return p.failure == nil
 }
 
-var errConflict = fmt.Errorf("%w: this node was recovered, and is in conflict with old members: run foxtail status",
+var errSuspended = fmt.Errorf("%w: another node was recovered, and this node has the old data: run foxtail status",
 	ErrRefused)

@@ -10,7 +10,7 @@ import (
 // The simulator checks the orders in which a recovered node and the old members can start. These tests have the cases
 // that it does not reach.
 
-func withEpochs(cfg *Config) { cfg.Level = conflictLevel }
+func withEpochs(cfg *Config) { cfg.Level = leavingLevel }
 
 // isolate cuts or heals the network between some nodes and all others.
 func (c *testCluster) isolate(change func(a, b string), nodes ...int) {
@@ -99,46 +99,60 @@ func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 	c.writeTo(1, "only at the quorum", 1, 2)
 	c.recoverHidden(3)
 	c.isolate(c.net.heal, 3)
-	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(3).n.Rivals) == 2 })
+	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(3).n.Status().Rivals) == 2 })
 	for _, i := range []int{1, 2} { // without a leader, only the stored decision keeps these nodes from yielding
 		c.kill(i)
 	}
 	c.restart(1)
 	c.restart(2)
-	if old, recovered := c.node(1).serves(), c.node(3).serves(); !old || recovered {
-		t.Errorf("the old quorum serves: %v, the recovered node: %v; want only the old quorum", old, recovered)
+	if old, recovered := c.node(1).serves(), c.node(3).serves(); old || !recovered {
+		t.Errorf("the old quorum serves: %v, the recovered node: %v; want only the recovered node", old, recovered)
+	}
+	if !c.node(1).n.Status().IsRival || !c.node(2).n.Status().IsRival {
+		t.Errorf("the old members have not kept their data:\n%s", c)
 	}
 }
 
-// Only one node of the recovered side reaches the old quorum. The other two are a quorum, and must stop too.
-func TestConflictStopsTheWholeRecoveredSide(t *testing.T) {
-	c := newTestCluster(t, 404, 3, withEpochs)
-	c.recoverHidden(3)
-	for range 2 {
-		d := c.addNode()
-		c.net.cut(d.addr.Bus(), c.node(1).addr.Bus())
-		c.net.cut(d.addr.Bus(), c.node(2).addr.Bus())
-		c.join(d.i, 3)
-	}
-	c.until("three voters", 20*time.Second, func() bool { return len(c.node(3).n.groups.all[1].conf.GetVoters()) == 3 })
-	if !c.node(1).serves() || !c.node(4).serves() {
+// Only node 1 reaches the recovered side. The other four old members are a quorum, and must stop too.
+func TestRecoveryStopsAllOldMembers(t *testing.T) {
+	c := newTestCluster(t, 404, 5, withEpochs)
+	c.recoverHidden(5)
+	if !c.node(2).serves() || !c.node(5).serves() {
 		t.Fatalf("both sides must serve during the partition:\n%s", c)
 	}
-	c.isolate(c.net.heal, 3)
+	c.net.heal(c.node(1).addr.Bus(), c.node(5).addr.Bus())
 	c.run(2 * time.Second)
-	for i, want := range []bool{true, true, false, false, false} {
+	for i, want := range []bool{false, false, false, false, true} {
 		if got := c.node(i + 1).serves(); got != want {
 			t.Errorf("node %d serves: %v, want %v", i+1, got, want)
 		}
 	}
 	var err error
-	c.ask(4, func(n *Node, done func()) {
+	c.ask(2, func(n *Node, done func()) {
 		n.Admit(JoinRequest{NodeID: randomHex(c.rand, 20), Addr: Addr{Host: "new", Port: 1, BusPort: 2}},
 			func(_ JoinTicket, e error) { err = e; done() })
 	})
-	if !errors.Is(err, errConflict) {
-		t.Errorf("admission to the recovered side: %v, want a refusal", err)
+	if !errors.Is(err, errSuspended) {
+		t.Errorf("admission to the old side: %v, want a refusal", err)
 	}
+}
+
+// The old members have a leader, and entries that the recovered node lacks, but no committed write of a client.
+func TestOnlyCommittedClientWritesKeepOldMembersOut(t *testing.T) {
+	c := newTestCluster(t, 408, 3, func(cfg *Config) {
+		withEpochs(cfg)
+		cfg.IsClientWrite = func(data []byte) bool { return string(data) != "sweep" }
+	})
+	c.writeTo(1, "at all nodes", 1, 2, 3)
+	c.run(time.Second)
+	c.recoverHidden(3)
+	c.writeTo(1, "sweep", 1, 2)
+	c.kill(2)
+	c.node(1).propose("uncommitted")
+	c.run(100 * time.Millisecond)
+	c.node(1).mayBeRefilled()
+	c.isolate(c.net.heal, 3)
+	c.until("the old leader gives up its files", 5*time.Second, func() bool { return c.node(1).err != nil })
 }
 
 // A node has joined the old side, and the member that admitted it is replaced on the recovered side. The recovered node
@@ -166,7 +180,7 @@ func TestUnknownOldMemberHearsOfTheRecovery(t *testing.T) {
 }
 
 func TestEpochConflictIsDetectedInMemoryMode(t *testing.T) {
-	c := newTestCluster(t, 406, 3, func(cfg *Config) { cfg.Level, cfg.InMemory = conflictLevel, true })
+	c := newTestCluster(t, 406, 3, func(cfg *Config) { cfg.Level, cfg.InMemory = leavingLevel, true })
 	d := c.node(3)
 	c.isolate(c.net.cut, 3)
 	c.run(10 * time.Second)
@@ -175,15 +189,19 @@ func TestEpochConflictIsDetectedInMemoryMode(t *testing.T) {
 	}
 	c.isolate(c.net.heal, 3)
 	c.run(2 * time.Second)
-	if err := d.recoverInMemory(); !errors.Is(err, ErrRefused) || d.serves() || !c.node(1).serves() {
-		t.Fatalf("a recovery beside the old quorum: %v, want a refusal, and that only the old quorum serves", err)
+	old := c.node(1)
+	if err := old.recoverInMemory(); !errors.Is(err, ErrRefused) || !d.serves() || old.serves() {
+		t.Fatalf("a recovery beside the recovered side: %v, want a refusal, and that only that side serves", err)
 	}
-	c.kill(1)
-	c.kill(2)
-	c.run(time.Second)
-	if err := d.recoverInMemory(); err != nil || !d.serves() {
-		t.Errorf("the recovered side does not serve after the operator has chosen it: %v\n%s", err, c)
+	c.isolate(c.net.cut, 3)
+	c.run(10 * time.Second)
+	c.node(2).mayBeRefilled()
+	d.mayBeRefilled()
+	if err := old.recoverInMemory(); err != nil || !old.serves() || !d.serves() {
+		t.Fatalf("the old side does not serve after the operator has chosen it: %v\n%s", err, c)
 	}
+	c.isolate(c.net.heal, 3)
+	c.until("the other nodes give up their data", 5*time.Second, func() bool { return d.err != nil && c.node(2).err != nil })
 }
 
 // With several shards, the old members of a shard decline its epoch, although group 0 tells it to them too.
@@ -193,11 +211,11 @@ func TestOldShardMembersRejectRecoveredEpoch(t *testing.T) {
 	c.writeTo(2, "old", 4, 5)
 	c.writeTo(2, "recovered", 6)
 	c.isolate(c.net.heal, 6)
-	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(6).n.Rivals) > 0 })
+	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(6).n.Status().Rivals) == 2 })
 	c.run(5 * time.Second)
-	c.writeTo(2, "old again", 4, 5)
+	c.writeTo(2, "recovered again", 6)
 	c.writeTo(1, "other shard", 1, 2, 3)
-	if c.node(6).n.HasLeader(2) {
-		t.Errorf("the recovered node has a leader beside the old quorum:\n%s", c)
+	if c.node(4).n.HasLeader(2) || c.node(5).n.HasLeader(2) {
+		t.Errorf("the old members have a leader beside the recovered node:\n%s", c)
 	}
 }

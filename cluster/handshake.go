@@ -42,9 +42,7 @@ type announcement struct {
 	Epochs map[uint32]epoch  `json:"epochs,omitempty"` // the node's recovery epochs, by group (epoch.go)
 	Gaps   map[uint32]uint64 `json:"gaps,omitempty"`   // the node's identity.Gaps
 
-	// Declines says that the node refuses a recovery that would discard its later writes (epoch_conflict.go). A
-	// receiver of an older version would discard such writes, so the epochs are then sent in Concealed, which older
-	// versions ignore, instead of Epochs.
+	// A recovered node of version 0.6 sends its epochs in Concealed instead of Epochs, until it has received Declines.
 	Declines  bool             `json:"declines,omitempty"`
 	Concealed map[uint32]epoch `json:"concealed,omitempty"`
 }
@@ -111,9 +109,6 @@ func (l *Link) authenticate(nonce []byte) error {
 		Addr: l.t.cfg.Announce, ClusterID: id.ClusterID, Ends: l.t.groups.ends(), Lost: id.Lost,
 		Admissions: id.Admissions, Epochs: id.Epochs, Gaps: id.Gaps, Declines: true,
 	}
-	if l.isConcealed = l.t.epochs.conceals(l.peer); l.isConcealed {
-		a.Epochs, a.Concealed = nil, id.Epochs
-	}
 	self, err := json.Marshal(a)
 	if err != nil {
 		return err
@@ -175,7 +170,7 @@ func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 	switch {
 	case to != t.id.Number:
 		return wrongNode
-	case t.meta.isRemoved(from) && !t.groups.named(from):
+	case t.meta.isRemoved(from) && !t.groups.named(from), t.peers.byNumber[from].isDismissed(incarnation):
 		return removedNode
 	}
 	for l := range t.peers.inbound {
@@ -207,9 +202,6 @@ func (l *Link) welcomed(payload []byte) error {
 	}
 	switch verdict(v[0]) {
 	case welcome:
-		if l.isConcealed {
-			return errConcealed
-		}
 		l.state = linkUp
 		l.t.events.onDialled(l)
 		return nil

@@ -26,11 +26,11 @@ type identity struct {
 	Epochs map[uint32]epoch `json:"epochs,omitempty"`
 	Former []byte           `json:"former,omitempty"` // group 0's old state, used until that of a new epoch arrives
 
-	// Declined holds, by group, the newer recovery epochs that this node refuses to adopt, because they would discard
-	// writes. Rivals holds the client addresses of the members that have refused this node's own recovery
-	// (epoch_conflict.go).
-	Declined map[uint32]epoch `json:"declined,omitempty"`
-	Rivals   []string         `json:"rivals,omitempty"`
+	// Declined holds, by group, the newer recovery epochs that this node has not adopted, because they would discard
+	// writes (epoch_conflict.go). Version 0.6 stored the key "declined", which it also kept after the conflict had ended.
+	Declined map[uint32]epoch `json:"waits_despite,omitempty"`
+	// Deprecated: Rivals is always empty. Use Status.Rivals.
+	Rivals []string `json:"-"`
 
 	PrivateKey ed25519.PrivateKey `json:"private_key"`
 	Keys       map[uint64][]byte  `json:"keys"`       // the members' last known public keys

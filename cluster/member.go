@@ -39,7 +39,8 @@ func (g *group) reconcile() {
 	}
 	for _, r := range wanted {
 		p := g.n.peers.byNumber[r.Number]
-		if m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number) && p != nil && p.up() {
+		if m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number) && p != nil && p.up() &&
+			g.n.epochs.isSame(p, g.id) {
 			g.change(single(pb.ConfChangeAddLearnerNode, r.Number))
 			return
 		}

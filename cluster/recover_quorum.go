@@ -93,7 +93,7 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 		return nil, err
 	}
 	for _, g := range s.groups.all {
-		isWanted := s.isCopy || s.truncates(g.id) || g.id != 0 && len(s.id.Rivals) > 0
+		isWanted := s.isCopy || s.truncates(g.id) || g.id != 0 && s.id.hasDeclined()
 		switch {
 		case g.applied == 0 && !s.groups.hasShards():
 			return nil, fmt.Errorf("group %d: %w: this node had not yet received the data from the others", g.id,
@@ -130,8 +130,10 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 	var running []string
 	for _, info := range there {
 		m := s.meta.record(cmp.Or(s.meta.at(info.Addr), info.Number))
-		isRival := slices.Contains(s.id.Rivals, info.Addr.Client())
-		if isRival || s.truncation != nil && m != nil && m.Shard == s.id.Shard {
+		data := s.groups.dataID()
+		isRecovered := s.id.hasDeclined() && s.id.Epochs[data].before(info.Epochs[data]) && m != nil &&
+			m.Shard == s.id.Shard
+		if isRecovered || s.truncation != nil && m != nil && m.Shard == s.id.Shard {
 			running = append(running, info.Addr.Client())
 		}
 	}

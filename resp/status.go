@@ -54,7 +54,9 @@ type Status struct {
 	// NextLevel is a feature level that all members support, but whose activation waits for absent nodes, or 0.
 	NextLevel  int
 	LevelWaits []uint64 // LevelWaits lists the numbers of the nodes for which NextLevel waits.
-	// Rivals lists the addresses of former members that still run separately from this recovered node.
+	// IsRival is true if this node keeps writes that a recovered node lacks, and waits for an operator.
+	IsRival bool
+	// Rivals lists the addresses of the old members that keep writes which this recovered node lacks.
 	Rivals []string
 	// Losses lists the data losses that no operator has acknowledged, each as KIND:SHARD:UNIX-MS.
 	Losses []string

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,3 +83,10 @@ func (d *droppedWrites) String() string {
 }
 
 func utcTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.DateTime + " UTC") }
+
+// hasClientWrite reports whether the data of a log entry has a command, or cannot be read. Sweeps of expired keys,
+// verdicts on scripts and edits of vector graphs are no commands.
+func hasClientWrite(data []byte) bool {
+	changes, err := engine.Changes(data)
+	return err != nil || slices.ContainsFunc(changes, func(c engine.Change) bool { return !c.Links })
+}

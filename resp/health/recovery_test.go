@@ -15,8 +15,9 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 				"At 2023-11-14 22:14:20 UTC, no member had any data|-h fox2.example.org RAFT ACKNOWLEDGE"},
 		{[]string{up + "losses=unsynced:2:0", up, up}, "lost with the power|shard 2 continued"},
 		{[]string{up + "losses=of-a-later-version:1:0", up, up}, "may have been lost|the cluster lost data"},
-		{[]string{up + "losses=recovery:1:0 recovery_rivals=fox2:6379~fox3:6379 serving_reads=no-leader", down, down},
-			"choose one side|fox2:6379 and fox3:6379 continued|stop fox1.|--join fox2:6379|foxtail recover DIR"},
+		{[]string{up + "recovery_rivals=fox2.example.org:6379", down, up + "recovery_declined=1 raft_applied_index=9"},
+			"choose one side|fox2 and fox3 have acknowledged|recovered data, stop fox2 and fox3.|data of the old members, " +
+				"stop the nodes that have the recovered data until fox3|foxtail recover DIR"},
 	} {
 		text := said(t, Reader{}, c.lines...)
 		for part := range strings.SplitSeq(c.has, "|") {

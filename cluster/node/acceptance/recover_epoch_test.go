@@ -11,16 +11,15 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// withOldMembers runs a test with old members of this version and of version 0.5, which does not
-// decide by itself whether to keep its data. The test gets a stopped cluster, whose first node was recovered by this
-// version.
+// withOldMembers runs a test with old members of this version and of version 0.6, which keeps serving if it has later
+// writes. The test gets a stopped cluster, whose first node was recovered by this version.
 func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Node, old []*harness.Node)) {
-	for _, version := range []string{"current", "0.5"} {
+	for _, version := range []string{"current", "0.6"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := alike(t, 3)
-			if version == "0.5" {
-				exe := build(t, "3224819a")
+			if version == "0.6" {
+				exe := build(t, "3f2646fb")
 				for _, n := range c.Nodes {
 					n.Exe = exe
 				}
@@ -71,9 +70,7 @@ func TestOldMembersRejoinARecoveredNode(t *testing.T) {
 		do(t, recovered, "SET", "owner", "recovered")
 		for _, n := range old {
 			n.Launch()
-			if n.Exe == recovered.Exe { // version 0.5 serves only with its vote, which needs both old members
-				awaitOwner("recovered", n)
-			}
+			awaitOwner("recovered", n)
 		}
 		awaitOwner("recovered", old...)
 		waitVoters(t, &harness.Cluster{Nodes: old}, 3)
@@ -90,9 +87,9 @@ func TestOldMembersRejoinARecoveredNode(t *testing.T) {
 	})
 }
 
-// The old members are started first, and accept a write. The recovered node then serves nothing until the operator has
-// followed one of the two steps in the status.
-func TestOldQuorumDoesNotYield(t *testing.T) {
+// The old members are started first, and accept a write. They stop serving when the recovered node starts, and keep
+// their data, which the operator then chooses.
+func TestOldQuorumWaitsForTheOperator(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
@@ -101,27 +98,34 @@ func TestOldQuorumDoesNotYield(t *testing.T) {
 		}
 		old[0].WaitReady()
 		do(t, old[0], "SET", "owner", "old")
-		recovered.Launch()
-		awaitStatus(t, recovered, "choose one side", true)
-		if v, err := harness.Ask(recovered.Addr(), "SETNX", "owner", "recovered"); err == nil {
-			t.Fatalf("the recovered node replies %+v beside the old quorum", v)
-		}
 		awaitOwner("old", old...)
-
-		recovered.Kill()
-		if out := recoverDir(t, 1, "--yes", recovered.Dir); !strings.Contains(out, "first stop") {
-			t.Errorf("a second recovery while the old members run:\n%s", out)
-		}
-		for _, n := range old {
-			n.Kill()
-		}
-		recoverDir(t, 0, "--yes", recovered.Dir)
 		recovered.Start()
 		recovered.WaitReady()
+		awaitStatus(t, recovered, "choose one side", true)
+		do(t, recovered, "SET", "owner", "recovered")
 		for _, n := range old {
-			n.Launch()
+			n.WaitFor("the end of its service", func() error {
+				if v, err := harness.Ask(n.Addr(), "GET", "owner"); err == nil {
+					return fmt.Errorf("the old member replies %+v beside the recovered node", v)
+				}
+				return nil
+			})
 		}
-		awaitOwner("", append(old, recovered)...)
+
+		chosen := old[0]
+		chosen.Kill()
+		chosen.Exe = recovered.Exe
+		chosen.Launch()
+		awaitStatus(t, chosen, "choose one side", true)
+		chosen.Kill()
+		if out := recoverDir(t, 1, "--yes", chosen.Dir); !strings.Contains(out, "first stop") {
+			t.Errorf("a recovery while the recovered side runs:\n%s", out)
+		}
+		recovered.Kill()
+		recoverDir(t, 0, "--yes", chosen.Dir)
+		chosen.Launch()
+		recovered.Launch()
+		awaitOwner("old", append(old, recovered)...)
 		awaitStatus(t, recovered, "choose one side", false)
 	})
 }

@@ -134,10 +134,10 @@
 //	C25 A login or request that is sent after a change of users was acknowledged is judged by the changed users. A
 //	    refused write changes nothing, and a blocked call gets no element that was pushed after its user lost the
 //	    permission (users.go).
-//	C26 A recovered node and the old members, started in any order, never both serve while they can reach each other.
-//	    An old quorum keeps what it has acknowledged since the recovery, until an operator chooses. Otherwise the old
-//	    members keep their files and rejoin. No archive mixes the two histories, and every node of the
-//	    recovered cluster reports the loss (recovery_test.go).
+//	C26 The recovered side never stops, and old members that can reach it do not serve, in any order of starts and
+//	    pauses. An old quorum keeps the client writes that it has acknowledged since the recovery, until an operator
+//	    chooses. Otherwise the old members keep their files and rejoin, also if keys have expired there. No archive
+//	    mixes the two histories, and every node reports the loss (recovery_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a quorum
 //	    (stop_permission_test.go).
 //	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in
@@ -253,7 +253,8 @@
 //	an unconfirmed session is not checked again             C25
 //	a read is not checked again when its ticket is ready    C25
 //	old members ignore an epoch, or yield despite writes    C26
-//	a recovered node serves in a conflict, or too early     C26
+//	old members serve in a conflict, or too early           C26
+//	an expiry causes a conflict; a choice does not end it   C26
 //	a recovered cluster shares the old members' archive     C26
 //	only the recovered node knows of the loss               C26
 //	a name is ignored, or a running member is replaced      C29

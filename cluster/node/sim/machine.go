@@ -44,6 +44,9 @@ func (p *proc) connect(cfg *cluster.Config) {
 	core, behind, ready, failed := p.core, cfg.NewStateMachine, cfg.ReadsReady, cfg.ReadsFailed
 	p.limitReserve(cfg)
 	cfg.MustSync = func(data []byte) bool { return engine.MustSync(data[min(proposalIDBytes, len(data)):]) }
+	if isWrite := cfg.IsClientWrite; isWrite != nil {
+		cfg.IsClientWrite = func(data []byte) bool { return isWrite(data[min(proposalIDBytes, len(data)):]) }
+	}
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
 		m := &machine{p: p, group: group, checker: p.w.checkers[group-1]}
 		if core != nil && group == p.group() {

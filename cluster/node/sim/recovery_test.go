@@ -24,7 +24,8 @@ var recoveries = flag.Int("recoveries", 0, "how many seeds TestRecoveries runs, 
 
 // TestRecoveries recovers one node, and starts it and the old members in every order (C26 in doc.go). Any 24
 // consecutive seeds cover the six orders of three nodes, with and without a partition, and with and without clients at
-// the old members. Each further block of 24 seeds draws other times, modes and sizes.
+// the old members. Each further block of 24 seeds draws other times, modes and sizes. Keys expire all the time, and
+// the partition is sometimes a pause of one side.
 func TestRecoveries(t *testing.T) {
 	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(tier.Sample(4, 24), 144, 144))
 	for s := *seed; s < *seed+uint64(runs); s++ {
@@ -52,10 +53,13 @@ type recoveryRun struct {
 	isBehind      bool    // the recovered node lacks acknowledged writes
 	dropsWrites   bool    // the recovery is foxtail recover --before
 
-	isRecovered bool
-	paused      bool // clients do not write
-	writes      []*recoveryWrite
-	archives    map[string]map[uint64]uint64 // the terms of archived entries, by BackupID and index
+	isPause bool // the sides are hidden from each other because the side that started first is paused
+
+	isRecovered  bool
+	paused       bool    // clients do not write
+	withoutAside []*proc // nodes that need not have set files aside, because they were recovered or wiped
+	writes       []*recoveryWrite
+	archives     map[string]map[uint64]uint64 // the terms of archived entries, by BackupID and index
 }
 
 type recoveryWrite struct {
@@ -77,6 +81,9 @@ const oldSide = ""
 // meetingTime is how long two sides may take to connect and decide after a partition has ended.
 const meetingTime = 2 * time.Second
 
+// handshakeTime is how long a node that starts may take to tell its epoch to the running members.
+const handshakeTime = 500 * time.Millisecond
+
 func runRecovery(seed uint64) (outcome string, res Result) {
 	r := rand.New(rand.NewPCG(seed, 25))
 	opt := Options{Seed: seed, Nodes: 3, Mode: pick(r, Always, Always, EverySec), Disaster: true, Audit: true}
@@ -95,7 +102,9 @@ func runRecovery(seed uint64) (outcome string, res Result) {
 		w: w, r: r, nodes: slices.Clone(w.procs[:w.size]), isHidden: seed/6%2 == 1, hasOldClients: seed/12%2 == 1,
 		isBehind: r.IntN(2) == 0, dropsWrites: r.IntN(3) == 0, archives: map[string]map[uint64]uint64{},
 	}
+	x.isPause = x.isHidden && r.IntN(2) == 0
 	r.Shuffle(len(x.nodes), func(i, j int) { x.nodes[i], x.nodes[j] = x.nodes[j], x.nodes[i] })
+	x.withoutAside = []*proc{x.nodes[0]}
 	x.order = slices.Clone(x.nodes[1:])
 	if seed/3%2 == 1 {
 		slices.Reverse(x.order)
@@ -125,9 +134,9 @@ func (x *recoveryRun) run() (outcome string) {
 	x.checkOneSideServes(metAt)
 
 	outcome, side := "rejoined", sideOf(x.nodes[0])
-	if rivals := x.nodes[0].node.Status().Rivals; len(rivals) > 0 {
+	if rivals := x.rivals(); len(rivals) > 0 {
 		if !x.hasOldClients && (!x.isBehind || x.order[0] == x.nodes[0] && !x.isHidden) {
-			w.failf("the recovered node is in conflict with %v, which had no reason to keep their data", rivals)
+			w.failf("the nodes %v had no reason to keep their data", numbersOf(rivals))
 		}
 		outcome, side = x.choose()
 	}
@@ -154,6 +163,9 @@ func (x *recoveryRun) write() {
 		t := newBatch(p, x.w.checkers[0], nil)
 		var enc engine.BatchWriter
 		enc.Command(0, bytesOf("SET", strconv.FormatUint(t.id, 10), "1"))
+		if !x.isRecovered { // these keys expire one by one while the two sides start and meet
+			enc.Command(0, bytesOf("SET", "ttl"+strconv.FormatUint(t.id, 10), "1", "PX", strconv.Itoa(1+x.r.IntN(20000))))
+		}
 		enc.SetLevel(p.node.Level())
 		t.Data = append(binary.LittleEndian.AppendUint64(nil, t.id), enc.Bytes()...)
 		x.writes = append(x.writes, &recoveryWrite{t, x.w.now, side, x.isRecovered})
@@ -232,7 +244,7 @@ func (x *recoveryRun) strike() (kept, dropped []uint64) {
 }
 
 // restart starts the nodes in their order, and returns from when on the two sides have had time to meet. Without a
-// partition that is at once, because a node must hear the running members before it serves.
+// partition that is as soon as the recovered node runs, because a node must hear the running members before it serves.
 func (x *recoveryRun) restart() (metAt time.Duration) {
 	w := x.w
 	partition := func(change func(from, to *proc)) {
@@ -241,69 +253,115 @@ func (x *recoveryRun) restart() (metAt time.Duration) {
 			change(x.nodes[0], p)
 		}
 	}
+	if x.isPause {
+		return x.restartWithPause()
+	}
 	if x.isHidden {
 		partition(w.net.stall)
 	}
+	var toldAt time.Duration
 	for _, p := range x.order {
+		if p == x.nodes[0] {
+			toldAt = w.now + handshakeTime
+		}
 		p.start("join")
 		w.runFor(between(x.r, 0, pick(x.r, 10*time.Millisecond, time.Second, 3*time.Second, 3*time.Second)))
 	}
 	if !x.isHidden {
-		return 0
+		return toldAt
 	}
 	w.runFor(between(x.r, 0, 4*time.Second))
 	partition(w.net.heal)
 	return w.now + meetingTime
 }
 
-// checkOneSideServes fails the run if both sides have acknowledged writes since they could reach each other, or if the
-// old members have given up writes that they acknowledged after the recovery.
+// restartWithPause starts one side, pauses it while the other side starts and runs, and then resumes it.
+func (x *recoveryRun) restartWithPause() (metAt time.Duration) {
+	first, second := x.nodes[:1], x.nodes[1:]
+	if x.order[0] != x.nodes[0] {
+		first, second = second, first
+	}
+	for _, side := range [][]*proc{first, second} {
+		for _, p := range side {
+			p.start("join")
+		}
+		x.w.runFor(between(x.r, time.Second, 5*time.Second))
+		for _, p := range first {
+			p.paused = 1
+		}
+	}
+	for _, p := range first {
+		p.paused = 0
+		p.kick(x.w.now)
+	}
+	return x.w.now + meetingTime
+}
+
+// rivals returns the old members that keep their data and wait for an operator.
+func (x *recoveryRun) rivals() []*proc {
+	return slices.DeleteFunc(slices.Clone(x.nodes), func(p *proc) bool { return p.node == nil || !p.node.Status().IsRival })
+}
+
+// checkOneSideServes fails the run unless only the recovered side has served since the sides could reach each other.
+// Writes that the old members acknowledged after the recovery must remain at a member that waits for an operator.
 func (x *recoveryRun) checkOneSideServes(metAt time.Duration) {
-	since := func(at time.Duration, isOld bool) int {
-		return len(x.acknowledged(func(t *recoveryWrite) bool {
+	since := func(at time.Duration, isOld bool) []uint64 {
+		return x.acknowledged(func(t *recoveryWrite) bool {
 			return t.isLate && t.began >= at && (t.side == oldSide) == isOld
-		}))
+		})
 	}
-	if since(0, true) > 0 && since(x.w.now-time.Second, true) == 0 {
-		x.w.failf("an old quorum that accepted writes after the recovery has yielded\n%s", x.w.describe())
+	if old := since(metAt, true); len(old) > 0 {
+		x.w.failf("two clusters serve: the old members have acknowledged %d writes\n%s", len(old), x.w.describe())
 	}
-	if old, recovered := since(metAt, true), since(metAt, false); old > 0 && recovered > 0 {
-		x.w.failf("two clusters serve: the old members have acknowledged %d writes, and the recovered side %d\n%s",
-			old, recovered, x.w.describe())
+	if len(since(x.w.now-time.Second, false)) == 0 {
+		x.w.failf("the recovered side has stopped\n%s", x.w.describe())
 	}
-	if since(0, true) > 0 && len(x.nodes[0].node.Status().Rivals) == 0 {
-		x.w.failf("the recovered node does not report its conflict\n%s", x.w.describe())
+	for _, id := range since(0, true) {
+		if !slices.ContainsFunc(x.rivals(), func(p *proc) bool { return hasKey(p, id) }) {
+			x.w.failf("an old quorum that acknowledged write %d after the recovery has yielded\n%s", id, x.w.describe())
+		}
 	}
+	if said, want := x.nodes[0].node.Status().Rivals, x.rivals(); len(said) != len(want) {
+		x.w.failf("the recovered node reports the rivals %v, want the nodes %v", said, numbersOf(want))
+	}
+}
+
+func hasKey(p *proc, id uint64) bool {
+	return view(p.machines[1].state(), "EXISTS", strconv.FormatUint(id, 10)) == "1"
 }
 
 // choose ends a conflict as the manual says, and returns the side whose writes remain.
 func (x *recoveryRun) choose() (outcome, side string) {
-	w, survivor := x.w, x.nodes[0]
-	side = sideOf(survivor)
-	survivor.crash(false) // a restart must not end the conflict, even if the old members are unreachable by then
-	survivor.start("join")
-	if len(survivor.node.Status().Rivals) == 0 {
-		w.failf("the recovered node has forgotten its conflict")
+	w, rivals := x.w, x.rivals()
+	newest := slices.MaxFunc(rivals, func(a, b *proc) int { return cmp.Compare(a.of(1).Applied, b.of(1).Applied) })
+	newest.crash(false) // a restart must not end the conflict, even if the recovered side is unreachable by then
+	newest.start("join")
+	if !newest.node.Status().IsRival {
+		w.failf("an old member has forgotten its conflict")
 	}
-	oldServes := len(x.acknowledged(func(t *recoveryWrite) bool { return t.began > w.now-time.Second })) > 0
-	if oldServes && x.r.IntN(2) == 0 {
-		recovered := slices.DeleteFunc(slices.Clone(x.nodes), func(p *proc) bool { return sideOf(p) != side })
-		for _, p := range recovered {
+	if x.r.IntN(2) == 0 {
+		for _, p := range rivals {
 			p.wipe()
 		}
-		return "kept the old side", oldSide
+		x.withoutAside = append(x.withoutAside, rivals...)
+		return "kept the recovered side", sideOf(x.nodes[0])
 	}
 	x.paused = true
 	for _, p := range x.nodes {
-		p.crash(false)
+		if p == newest || !slices.Contains(rivals, p) {
+			p.crash(false)
+		}
 	}
 	w.runFor(time.Second)
-	survivor.recoverWith(cluster.OpenSurvivor)
+	newest.recoverWith(cluster.OpenSurvivor)
 	for _, p := range x.nodes {
-		p.start("join")
-		w.runFor(between(x.r, 0, time.Second))
+		if p.node == nil {
+			p.start("join")
+			w.runFor(between(x.r, 0, time.Second))
+		}
 	}
-	return "kept the recovered side", side
+	x.withoutAside = []*proc{newest}
+	return "kept the old side", oldSide
 }
 
 // checkData fails the run unless every node has the writes of the side that remains, and none of the other side.
@@ -314,17 +372,17 @@ func (x *recoveryRun) checkData(side string, kept, dropped []uint64) {
 		unwanted = append(unwanted, dropped...)
 	}
 	for _, p := range x.nodes {
-		has := func(id uint64) bool { return view(p.machines[1].state(), "EXISTS", strconv.FormatUint(id, 10)) == "1" }
+		has := func(id uint64) bool { return hasKey(p, id) }
 		if i := slices.IndexFunc(want, func(id uint64) bool { return !has(id) }); i >= 0 {
 			x.w.failf("node %d has lost the acknowledged write %d", p.i, want[i])
 		}
 		if i := slices.IndexFunc(unwanted, has); i >= 0 {
 			x.w.failf("node %d has write %d of the history that was given up", p.i, unwanted[i])
 		}
-		if losses := p.node.Status().Losses; (len(losses) > 0) != (side != oldSide) {
-			x.w.failf("node %d reports the losses %+v, though its side is %q", p.i, losses, side)
+		if len(p.node.Status().Losses) == 0 {
+			x.w.failf("node %d reports the losses of no recovery", p.i)
 		}
-		if side != oldSide && p != x.nodes[0] {
+		if !slices.Contains(x.withoutAside, p) {
 			x.checkSetAside(p)
 		}
 	}

@@ -6,10 +6,16 @@ var inRecovery = []Mistake{
 		{"cluster", "epochs.hear", `es.note(p.epochs)`, ``},
 	}},
 	{"recovery-old-quorum-yields", true, "has yielded", []change{
-		{"cluster", "epochs.declineOutlived", `if ok && recovered`, `if false && ok && recovered`},
+		{"cluster", "epochs.suspend", `if hasWrite &&`, `if false && hasWrite &&`},
 	}},
-	{"recovery-serves-in-conflict", true, "two clusters serve", []change{
-		{"cluster", "epochs.isSuspended", `len(es.id.Rivals) > 0`, `false`},
+	{"recovery-expiry-counts-as-write", true, "no reason to keep", []change{
+		{"cluster", "group.unrecovered", `h.fragment.total != 0 ||`, `true ||`},
+	}},
+	{"recovery-rival-keeps-serving", true, "two clusters serve", []change{
+		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
+	}},
+	{"recovery-choice-is-declined", true, "liveness", []change{
+		{"cluster", "epochs.next", `lastMs = math.MaxInt64`, `lastMs = 0`},
 	}},
 	{"recovery-serves-before-members-answer", true, "two clusters serve", []change{
 		{"cluster", "epochs.restarted", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
