@@ -39,7 +39,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.stopPermission = stopPermission{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, roster: &n.roster,
-		readiness: &n.readiness,
+		readiness: &n.readiness, leadership: &n.leadership, leaderTicks: map[uint32]uint64{},
 	}
 	n.readiness.archive = ArchiveTracker{id: id, meta: n.meta, store: &n.store, writer: &n.writer, peers: &n.peers}
 	n.discovery = discovery{

@@ -196,7 +196,7 @@ func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 	})
 	c.run(3 * time.Second)
 	removed := c.node(3).n.Number
-	c.node(1).n.RemoveMember(c.node(3).n.NodeID, func(error) {})
+	c.node(1).removeAtOnce(c.node(3).n.NodeID, func(error) {})
 	c.until("it is removed", 5*time.Second, func() bool {
 		return c.node(1).n.meta.isGone(removed) && c.node(2).n.meta.isGone(removed)
 	})

@@ -178,16 +178,16 @@ func TestLevelWaitsForTheLeader(t *testing.T) {
 			c.leader().n.Transfer(1, leader.n.NodeID, func(error) {})
 			c.until("node 1 leads", 10*time.Second, func() bool { return c.leader() == leader && c.settled() })
 			full = leader.addr.Host
-			leader.n.RemoveMember(old.n.NodeID, func(err error) {
+			leader.removeAtOnce(old.n.NodeID, func(err error) {
 				if err != nil {
 					t.Error(err)
 				}
 			})
 			number := old.n.Number
-			c.until("the follower does without the old node", 10*time.Second, func() bool {
-				return !follower.n.groups.named(number)
+			c.until("the follower does without the old node's vote", 10*time.Second, func() bool {
+				return !follower.n.roster.votes(number)
 			})
-			if !leader.n.groups.named(number) {
+			if !leader.n.roster.votes(number) {
 				t.Fatal("the leader knows it, too")
 			}
 			wrote := follower.write()
@@ -241,7 +241,7 @@ func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 	old := c.node(3)
 	c.leader().n.Transfer(1, old.n.NodeID, func(error) {})
 	c.until("the old node leads", 10*time.Second, func() bool { return c.leader() == old && c.settled() })
-	c.node(1).n.RemoveMember(old.n.NodeID, func(error) {})
+	c.node(1).removeAtOnce(old.n.NodeID, func(error) {})
 	c.until("the others use the new level", 10*time.Second, func() bool { return c.node(1).n.Level() == 3 && c.node(2).n.Level() == 3 })
 	c.run(time.Second)
 	if old.err != nil {

@@ -25,7 +25,7 @@ type linkEvents interface {
 // onDialled is called when an outgoing connection to a peer has completed its handshake. It sends this node's status,
 // and resends the pending proposals before any new ones.
 func (n *Node) onDialled(l *Link) {
-	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
+	l.peer.wait, l.peer.failure, l.peer.opening = 0, nil, false
 	l.peer.heardTick, l.peer.olderUntil, l.peer.hasRefused = n.proc.ticks, 0, false
 	n.lossDetector.remind(l.peer)                      // the peer must learn of lost entries before it is asked to vote
 	n.writer.sendSyncLatency(l, n.clocks.reportedMs()) // peers must know this node's clock before it is elected
@@ -116,7 +116,6 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		return
 	}
 	p.link = nil
-	p.unsure = false
 	if p.opening = !wasUp; wasUp {
 		p.nextAt = 0
 	} else if !p.mustProbe {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"testing"
@@ -45,9 +46,9 @@ func TestVoteIsNotTakenWhileAnotherNodeIsDead(t *testing.T) {
 	c.kill(dead.i)
 	done := false
 	c.run(2 * time.Millisecond)
-	lead.n.Demote(demoted.n.NodeID, func(err error) { done = err == nil })
+	lead.n.Demote(demoted.n.NodeID, func(err error) { done = errors.Is(err, ErrStillVotes) })
 	lead.kicked = true
-	c.until("the wish is noted", 3*time.Second, func() bool { return done })
+	c.until("the demotion times out", 5*time.Second, func() bool { return done })
 	c.run(time.Second)
 	if voters := lead.n.groups.byID(1).conf.GetVoters(); len(voters) != 3 {
 		t.Fatalf("voters %v, of which one is dead\n%s", voters, c)

@@ -55,9 +55,8 @@ func TestAbortedShutdownRestoresReadiness(t *testing.T) {
 	c.until("another node knows that it stays", time.Second, func() bool { return seen.phase == before })
 }
 
-// On a busy machine it takes a while to find out that a node's next process is there. The last node but one stays
-// meanwhile: without it, the members in memory would have lost everything.
-func TestShutdownWaitsToDiscoverRestartedPeers(t *testing.T) {
+// The next process of a node may start at any moment, so the last node but one stays.
+func TestShutdownWaitsForAVoterThatIsDown(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
 	gone := c.node(l.i%3 + 1)
@@ -95,4 +94,18 @@ func TestTwoLeadersThatStopDoNotWaitForEachOther(t *testing.T) {
 	c.until("the leader of group 0 may end", 5*time.Second, other.n.LeadershipTransferred)
 	c.kill(other.i)
 	c.until("the leader of the data may end", 5*time.Second, l.n.LeadershipTransferred)
+}
+
+// The last node of a cluster that is stopped as a whole does not wait for the nodes that have already ended.
+func TestNodesThatAllStopDoNotWait(t *testing.T) {
+	c := newTestCluster(t, 1, 3, nil)
+	for _, d := range c.nodes {
+		d.n.PrepareStop()
+		d.kicked = true
+	}
+	for _, d := range c.nodes {
+		c.until("the node may stop", 200*time.Millisecond, d.n.MayStop)
+		c.kill(d.i)
+		c.run(100 * time.Millisecond)
+	}
 }

@@ -170,7 +170,8 @@ func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
 	}
 	if len(left) > 0 {
 		return fmt.Errorf("%w: the cluster still has members with an older version. Start this node, "+
-			"remove %s with RAFT SERVER REMOVE if they are permanently lost, and stop this node again",
+			"remove %s with RAFT SERVER REMOVE if they are permanently lost, which replies -UNCERTAIN, and stop this "+
+			"node again",
 			ErrRefused, strings.Join(left, " and "))
 	}
 	return nil

@@ -34,10 +34,8 @@ func TestShardRecoversFromOneSurvivor(t *testing.T) {
 		}
 		c.restart(survivor)
 		for _, id := range ids {
-			var err error
-			c.ask(survivor, func(n *Node, done func()) { n.RemoveMember(id, func(e error) { err = e; done() }) })
-			if err != nil {
-				t.Fatal(err)
+			if err := c.remove(survivor, id); !errors.Is(err, ErrStillVotes) {
+				t.Fatalf("the removal from a shard without a quorum: %v, want ErrStillVotes", err)
 			}
 		}
 		c.run(time.Second)

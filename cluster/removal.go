@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"slices"
+
+	"go.etcd.io/raft/v3"
 )
 
 // A member leaves when an operator removes it, when the wanted size excludes it, or when a new node replaces it. The
@@ -174,12 +176,19 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 			ro.await(hasLeft, done)
 		})
 	}
-	r := ro.meta.byID(nodeID)
-	if r == nil || ro.meta.Level >= leavingLevel || ro.meta.lastVoter(r.Number) || !ro.groups.named(r.Number) {
+	if ro.mustDemoteFirst(ro.meta.byID(nodeID)) {
+		ro.demote(nodeID, remove)
+	} else {
 		remove(nil)
-		return
 	}
-	ro.demote(nodeID, remove) // the record is deleted at once at this level, so the votes must go first
+}
+
+// mustDemoteFirst reports whether the votes of a member, which may be nil, must go before its removal, because the
+// feature level deletes the record at once. The last voter of a shard cannot be demoted. Neither can the lost members
+// of a shard without a leader, which a recovery below epochLevel needs to be removed (forcedRecovery.checkLevel).
+func (ro *roster) mustDemoteFirst(r *NodeRecord) bool {
+	return r != nil && ro.meta.Level < leavingLevel && !ro.meta.lastVoter(r.Number) &&
+		(ro.meta.Level >= epochLevel || ro.groups.byID(ro.groups.dataID()).lead != raft.None)
 }
 
 // Demote takes a node's vote away until Promote gives it back. The errors are those of RemoveMember.

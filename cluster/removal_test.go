@@ -17,6 +17,11 @@ func (c *testCluster) remove(via int, nodeID string) (err error) {
 	return err
 }
 
+// removeAtOnce removes a member as versions before leavingLevel do: the record is deleted while the member still votes.
+func (d *testNode) removeAtOnce(nodeID string, done func(error)) {
+	d.n.roster.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, done)
+}
+
 func TestRemovalIsNotConfirmedWhileTheQuorumNeedsTheNode(t *testing.T) {
 	for _, level := range []int{leavingLevel - 1, leavingLevel} {
 		for _, via := range []int{1, 2} { // node 2 is asked for its own removal

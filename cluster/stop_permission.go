@@ -10,12 +10,13 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// A node can ask for permission to stop before its supervisor sends the signal. The node serves as usual meanwhile.
+// A node may stop if each of its groups keeps a connected quorum without it and without all holders of a permission
+// (stopPermission.check). After a signal, the node waits for that answer for a limited time (MayStop). The node can
+// also ask for permission before its supervisor sends the signal (AskToStop). It serves as usual in both cases.
 //
-// The node itself checks that each of its groups keeps a quorum without it and without all holders of a permission. It
-// then adds itself to the holders in group 0. That entry takes effect only if the holders have not changed since the
-// check, so two nodes never count on each other. A holder removes itself when it has restarted, or when
-// it has not used the permission in time. A holder that never returns keeps counting as absent, and delays nobody else.
+// A node that asks adds itself to the holders in group 0. That entry takes effect only if the holders have not changed
+// since the check, so two nodes never count on each other. A holder removes itself when it has restarted, or when it
+// has not used the permission in time. A holder that never returns keeps counting as absent, and delays nobody else.
 //
 // While group 0 cannot record a permission, for example during an upgrade, the nodes decide by what they tell each
 // other. Of two nodes that ask at the same time, the one with the lower number then goes first.
@@ -70,21 +71,22 @@ type stopPermission struct {
 	askedUntil     time.Duration
 	permittedUntil time.Duration
 	askedTick      uint64            // when the request began
-	leaderTicks    map[uint32]uint64 // by group: when this node last knew a leader during the request
+	leaderTicks    map[uint32]uint64 // by group: when this node last knew a leader
 	emptyUntil     time.Duration     // the latest peer.emptyUntil, which is kept here because that peer gets replaced
 	withAll        bool
 	obstacle       error // why the request is not granted yet; nil: it is granted
 	isProposing    bool
 	isLogFull      bool // group 0 cannot record this request for lack of disk space
 
-	cfg       *Config
-	id        *identity
-	meta      *meta
-	proc      *process
-	groups    *replicas
-	peers     *peers
-	roster    *roster
-	readiness *readiness
+	cfg        *Config
+	id         *identity
+	meta       *meta
+	proc       *process
+	groups     *replicas
+	peers      *peers
+	roster     *roster
+	readiness  *readiness
+	leadership *leadership
 }
 
 var errStopPending = errors.New("the cluster has not confirmed the request yet")
@@ -100,7 +102,7 @@ func (s *stopPermission) ask(withAll bool) error {
 		return nil
 	}
 	if s.proc.now.Mono >= s.askedUntil {
-		s.askedTick, s.leaderTicks, s.obstacle, s.isLogFull = s.proc.ticks, map[uint32]uint64{}, errStopPending, false
+		s.askedTick, s.obstacle, s.isLogFull = s.proc.ticks, errStopPending, false
 	}
 	s.askedUntil, s.withAll = s.proc.now.Mono+stopRequestTime, withAll
 	if s.obstacle == nil {
@@ -109,7 +111,21 @@ func (s *stopPermission) ask(withAll bool) error {
 	return s.obstacle
 }
 
+// MayStop reports whether this node can shut down now, after PrepareStop. StopObstacle gives the reason.
+func (n *Node) MayStop() bool { return n.Serving().StopObstacle() == nil }
+
+// StopObstacle returns the reason why this node should not shut down yet, after PrepareStop, or nil. The answer is that
+// of AskToStop with withAll, but reserves no permission. An in-memory node also waits until it has handed over a vote
+// that the others need (vote_handover.go).
+func (s Serving) StopObstacle() error {
+	if slices.ContainsFunc(s.n.groups.all, (*group).hasToYield) {
+		return errors.New("this in-memory node is handing over its vote")
+	}
+	return s.n.stopPermission.check(s.n.stopPermission.protected(true), true)
+}
+
 func (s *stopPermission) tick() {
+	s.observe()
 	asks := s.proc.now.Mono < s.askedUntil
 	if asks && s.obstacle != nil {
 		if s.obstacle = s.decide(); s.obstacle == nil {
@@ -127,6 +143,23 @@ func (s *stopPermission) tick() {
 	}
 }
 
+// observe notes which groups have a leader and which members have lost their data. It also answers each peer that wants
+// to stop, because that peer counts only the voters that it has heard since its request.
+func (s *stopPermission) observe() {
+	for _, g := range s.groups.all {
+		if g.lead != raft.None {
+			s.leaderTicks[g.id] = s.proc.ticks
+		}
+	}
+	for _, number := range s.peers.order {
+		p := s.peers.byNumber[number]
+		s.emptyUntil = max(s.emptyUntil, p.emptyUntil)
+		if p.up() && (p.stopIntent.Asks || p.phase >= stopping) {
+			s.readiness.sendNewsTo(p)
+		}
+	}
+}
+
 func (s *stopPermission) grant() {
 	s.obstacle, s.permittedUntil = nil, s.proc.now.Mono+stopPermissionTime
 	s.cfg.Log.Info("this node has permission to stop", "within", stopPermissionTime)
@@ -139,23 +172,12 @@ func (s *stopPermission) isHolder(number uint64) bool {
 // decide evaluates this node's request to shut down. It returns nil if the node may stop without a permission recorded
 // in the cluster metadata, and otherwise the reason to wait. If only that record is missing, decide proposes it.
 func (s *stopPermission) decide() error {
-	for _, number := range s.peers.order {
-		s.emptyUntil = max(s.emptyUntil, s.peers.byNumber[number].emptyUntil)
-	}
-	var protected []*group
-	for _, g := range s.groups.all {
-		if g.lead != raft.None {
-			s.leaderTicks[g.id] = s.proc.ticks
-		}
-		if s.protects(g) {
-			protected = append(protected, g)
-		}
-	}
+	protected := s.protected(s.withAll)
 	if len(protected) == 0 {
 		return nil
 	}
 	s.isLogFull = s.isLogFull || protected[0].n.writer.noSpace // this node's list of holders stays out of date
-	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(0) && !s.isLogFull && !s.meta.isFormer(s.id.Number)
+	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(s.groups.all[0]) && !s.isLogFull && !s.meta.isFormer(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
 		// A holder with a full disk cannot return its permission through the log, so its own word counts.
 		p := s.peers.byNumber[number]
@@ -163,10 +185,8 @@ func (s *stopPermission) decide() error {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}
-	for _, g := range protected {
-		if err := s.checkQuorum(g, usesLog); err != nil {
-			return err
-		}
+	if err := s.check(protected, usesLog); err != nil {
+		return err
 	}
 	if usesLog {
 		s.propose("stop", func(err error) {
@@ -192,31 +212,58 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 	})
 }
 
-// protects reports whether this node's shutdown should wait for the sake of g, because waiting can preserve the
-// group's quorum or its data. Waiting cannot help a group of one or two voters, unless more members are about to be
-// promoted, as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only
-// copy of the data.
-func (s *stopPermission) protects(g *group) bool {
-	voters := slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing())
-	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
-	return slices.Contains(voters, s.id.Number) && max(len(voters), len(s.meta.wanted(g.id))) > 2 && !g.removed &&
-		(mayBeOnlyCopy || !s.hasLostQuorum(g.id)) && !s.stopsAsWhole(g)
+// check returns the reason why one of the groups needs this node, or nil. usesLog says that the other nodes' requests
+// do not count until they have their permission.
+func (s *stopPermission) check(groups []*group, usesLog bool) error {
+	for _, g := range groups {
+		if err := s.checkQuorum(g, usesLog); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (s *stopPermission) hasLostQuorum(group uint32) bool {
-	return s.proc.ticks > max(s.askedTick, s.leaderTicks[group])+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
+// protected returns the groups for whose sake this node's shutdown should wait, because waiting can preserve their
+// quorum or their data. Waiting cannot help a group of one or two voters, unless more members are about to be promoted,
+// as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only copy of the
+// data. withAll is the argument of AskToStop.
+func (s *stopPermission) protected(withAll bool) (list []*group) {
+	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
+	for _, g := range s.groups.all {
+		voters := max(len(g.conf.GetVoters())+len(g.conf.GetVotersOutgoing()), len(s.meta.wanted(g.id)))
+		if g.isVoter() && voters > 2 && !g.removed && (mayBeOnlyCopy || !s.hasLostQuorum(g)) &&
+			!(withAll && s.stopsAsWhole(g)) {
+			list = append(list, g)
+		}
+	}
+	return list
+}
+
+// hasLostQuorum reports whether a group has had no leader for long. If a majority is connected, it may just have come
+// back, so only the time since the request counts.
+func (s *stopPermission) hasLostQuorum(g *group) bool {
+	since := s.leaderTicks[g.id]
+	if g.isMajorityUp(g.conf.GetVoters()) {
+		since = max(since, s.askedTick)
+	}
+	return g.lead == raft.None && s.proc.ticks > since+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
 }
 
 // stopsAsWhole reports whether all running members of the group are about to stop, and no empty node is waiting for
-// the data. Unless the quorum counts as lost, the running members must be a majority. Otherwise a node that is briefly
-// disconnected would conclude that it is the only running member.
+// the data. Unless the quorum counts as lost, a majority must be running, or all voters must have announced a
+// shutdown. Otherwise a node that is briefly disconnected would conclude that it is the only running member.
 func (s *stopPermission) stopsAsWhole(g *group) bool {
 	stays := func(number uint64) bool {
 		p := s.peers.byNumber[number]
 		return p != nil && (p.isComing() || p.phase < stopping && s.peers.hears(p)) &&
 			!p.stopIntent.WithAll && !p.stopIntent.Permitted
 	}
-	return s.withAll && (g.isMajorityUp(g.conf.GetVoters()) || s.hasLostQuorum(g.id)) &&
+	mayRun := func(number uint64) bool {
+		p := s.peers.byNumber[number]
+		return p != nil && (p.stoppingAt == 0 || p.heardTick > p.stoppingAt+pingTicks)
+	}
+	voters := g.conf.GetVoters()
+	return (g.isMajorityUp(voters) || !slices.ContainsFunc(voters, mayRun) || s.hasLostQuorum(g)) &&
 		s.proc.now.Mono >= s.emptyUntil && !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wanted(g.id)), stays)
 }
 
@@ -225,12 +272,12 @@ func (s *stopPermission) isRunning(p *peer) bool {
 	return p != nil && p.up() && s.peers.servingOf(p).Reads != Unreachable
 }
 
-// checkQuorum returns an error unless g keeps a quorum without this node, counting only voters that are healthy and
-// not about to stop. usesLog says whether permissions to stop are recorded in the cluster metadata.
+// checkQuorum returns an error unless g keeps a quorum without this node, counting only voters that are healthy, not
+// about to stop, and connected to one of them.
 func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 	voters := g.conf.GetVoters()
 	switch {
-	case s.hasLostQuorum(g.id):
+	case s.hasLostQuorum(g):
 		return errors.New("the quorum is lost, and this in-memory node may have the only copy of the data: " +
 			"if the other nodes have lost their data, run foxtail control recover")
 	case g.lead == raft.None: // the former leader may be dead although its link is still open
@@ -241,6 +288,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 		return errors.New("the quorum depends on this node until the other members have their votes")
 	}
 	var absent []string
+	var present []uint64
 	for _, number := range voters {
 		switch p := s.peers.byNumber[number]; {
 		case number == s.id.Number:
@@ -258,16 +306,34 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 		case p.noSpace && g.n.writer.noSpace:
 			// Writes do not depend on this node, and reads need no space. If full nodes waited for each other, none
 			// could be restarted with a larger disk.
+			present = append(present, number)
 		case p.noSpace:
 			absent = append(absent, p.addr.Client()+" has a full disk")
 		case p.phase == starting || slices.Contains(p.learns, g.id) || !g.isNear(number),
 			g.id == 0 && p.phase != ready,
 			g.id != 0 && p.serving.Unavailable:
 			absent = append(absent, p.addr.Client()+" has not caught up")
+		default:
+			present = append(present, number)
 		}
 	}
-	if len(voters)-1-len(absent) <= len(voters)/2 {
+	if len(present) <= len(voters)/2 {
 		return fmt.Errorf("the quorum depends on this node: %s", strings.Join(absent, ", "))
 	}
+	couldLead := func(candidate uint64) bool {
+		return g.hasQuorumOf(func(v uint64) bool {
+			return slices.Contains(present, v) && (v == candidate || s.reaches(v, candidate) && s.reaches(candidate, v))
+		})
+	}
+	if !slices.ContainsFunc(present, couldLead) {
+		return errors.New("the quorum depends on this node: the other voters are not connected to each other")
+	}
 	return nil
+}
+
+// reaches reports whether one peer says that it is connected to another. Versions before stopLevel do not report that,
+// and count as connected.
+func (s *stopPermission) reaches(from, to uint64) bool {
+	r := s.meta.record(from)
+	return r != nil && r.Level < stopLevel || s.leadership.isConnected(from, to)
 }

@@ -25,7 +25,7 @@ func (r *readiness) mustYield() bool {
 		if r.yields && !g.isVoter() { // or else the leader would give the vote back, just as this node ends
 			return true
 		}
-		_, coming, _ := g.otherVoters()
+		_, coming := g.otherVoters()
 		return g.hasToYield() && (coming == 0 || r.proc.ticks > r.endingTick+yieldTicks)
 	})
 }
@@ -36,11 +36,26 @@ func (g *group) hasToYield() bool {
 	if !g.n.cfg.InMemory || !g.isVoter() || !g.isMajorityUp(g.conf.GetVoters()) {
 		return false
 	}
-	able, _, _ := g.otherVoters()
+	able, _ := g.otherVoters()
 	return able <= len(g.conf.GetVoters())/2 && slices.ContainsFunc(g.members(), func(v uint64) bool {
 		p := g.n.peers.byNumber[v]
 		return p != nil && p.up() && p.phase < stopping
 	})
+}
+
+// otherVoters counts the voters other than this node. able is the number that are ready and caught up, and coming is
+// the number that are starting or catching up.
+func (g *group) otherVoters() (able, coming int) {
+	for _, v := range g.conf.GetVoters() {
+		switch p := g.n.peers.byNumber[v]; {
+		case p == nil:
+		case p.up() && p.phase == ready && g.isNear(v):
+			able++
+		case p.isComing():
+			coming++
+		}
+	}
+	return able, coming
 }
 
 func (r *readiness) isYielding(number uint64) bool {

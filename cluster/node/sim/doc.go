@@ -138,8 +138,8 @@
 //	    pauses. An old quorum keeps the client writes that it has acknowledged since the recovery, until an operator
 //	    chooses. Otherwise the old members keep their files and rejoin, also if keys have expired there. No archive
 //	    mixes the two histories, and every node reports the loss (recovery_test.go).
-//	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a quorum
-//	    (stop_permission_test.go).
+//	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a
+//	    connected quorum (stop_permission_test.go).
 //	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in
 //	    which all requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of
 //	    their write rate, and 90 % after a minute, and a fast copy of 100 s ends under load in a full cache.

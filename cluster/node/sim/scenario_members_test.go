@@ -60,3 +60,28 @@ func TestStatusDuringAReplacement(t *testing.T) {
 		}
 	})
 }
+
+// One follower cannot send to the other, so they could elect no leader. A signal and a request get the same answer.
+func TestNoStopWithoutAConnectedRest(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, a, b := s.voters(1)
+		s.faults.cutPaths(a, false, true, b)
+		s.runFor(3 * time.Second)
+		var request, signal error
+		ask := func() {
+			leader.post(func() { request, signal = leader.node.Serving().AskToStop(false), leader.node.Serving().StopObstacle() })
+			s.runFor(100 * time.Millisecond)
+		}
+		for range 30 {
+			if ask(); request == nil || signal == nil {
+				s.failf("C27: the leader may stop without a connected rest: %v after a request, %v after a signal", request, signal)
+			}
+		}
+		s.faults.release()
+		for end := s.now + healLimit; request != nil || signal != nil; ask() {
+			if s.now > end {
+				s.failf("C27: the leader may not stop: %v after a request, %v after a signal", request, signal)
+			}
+		}
+	})
+}

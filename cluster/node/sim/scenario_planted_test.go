@@ -31,6 +31,7 @@ var scenarioOf = map[string]string{
 	"stall-expiry-held-in-upgrade":        "TestTimersAreNotHeld",
 	"postponed-write-is-overtaken":        "TestPostponedWrites",
 	"postponed-script-is-not-undone":      "TestPostponedWrites",
+	"permission-ignores-broken-links":     "TestNoStopWithout",
 	"members-removal-confirmed-early":     "TestLeavingVoterCompletes",
 	"members-leaving-voter-gets-no-vote":  "TestLeavingVoterCompletes",
 	"members-status-forgets-the-replaced": "TestStatusDuringAReplacement",

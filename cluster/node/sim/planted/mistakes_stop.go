@@ -6,6 +6,10 @@ var inStopPermission = []Mistake{
 		{"cluster", "meta.changeStopHolders", `op.Seen != holders.Changes`, `op.Seen > holders.Changes`},
 	}},
 	{"permission-counts-own-vote", true, "C27: the quorum depends", []change{
-		{"cluster", "stopPermission.checkQuorum", `len(voters)-1-len(absent)`, `len(voters)-len(absent)`},
+		{"cluster", "stopPermission.checkQuorum", `case number == s.id.Number:`,
+			`case number == s.id.Number: present = append(present, number)`},
+	}},
+	{"permission-ignores-broken-links", true, "C27: ", []change{
+		{"cluster", "stopPermission.reaches", `return r`, `return true || r`},
 	}},
 }
