@@ -239,14 +239,15 @@ func (s *stopPermission) protected(withAll bool) (list []*group) {
 	return list
 }
 
-// hasLostQuorum reports whether a group has had no leader for long. If a majority is connected, it may just have come
-// back, so only the time since the request counts.
+// hasLostQuorum reports whether a group was recovered elsewhere, or has had no leader for long. If a majority is
+// connected, it may just have come back, so only the time since the request counts.
 func (s *stopPermission) hasLostQuorum(g *group) bool {
 	since := s.leaderTicks[g.id]
 	if g.isMajorityUp(g.conf.GetVoters()) {
 		since = max(since, s.askedTick)
 	}
-	return g.lead == raft.None && s.proc.ticks > since+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
+	return g.n.epochs.isSuspended(g.id) ||
+		g.lead == raft.None && s.proc.ticks > since+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
 }
 
 // stopsAsWhole reports whether all running members of the group are about to stop, and no empty node is waiting for
@@ -256,7 +257,7 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 	stays := func(number uint64) bool {
 		p := s.peers.byNumber[number]
 		return p != nil && (p.isComing() || p.phase < stopping && s.peers.hears(p)) &&
-			!p.stopIntent.WithAll && !p.stopIntent.Permitted
+			!p.stopIntent.WithAll && !p.stopIntent.Permitted && !p.isRival
 	}
 	mayRun := func(number uint64) bool {
 		p := s.peers.byNumber[number]

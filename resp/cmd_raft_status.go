@@ -45,7 +45,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	}
 	st := s.replica.Status()
 	g := st.data()
-	if len(g.Members) == 0 { // This node has not joined a cluster yet.
+	if len(g.Members) == 0 || g.Role == "removed" && g.member(st.Number) == nil { // This node is in no cluster.
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
 	g = s.layout.withAdmitted(g)

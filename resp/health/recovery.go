@@ -28,12 +28,11 @@ func recoveryConflict(v *view) []finding {
 			verb(old, "stands", "stand") + " by until you choose. The other side's acknowledged writes are then lost.",
 		Nodes: ids(old),
 		Steps: []Step{
+			step(Inspect, "List the commands of each side, from the directory of one of its nodes", "foxtail log DIR"),
 			step(RejoinNode, "To keep the recovered data, stop "+names(old)+". Move each stopped node's data directory "+
 				"away, and start the node with --join and the address of a recovered node", "", old...),
 			v.recoverAt("To keep the data of the old members, stop the nodes that have the recovered data until "+
 				newest.Name+" runs again. Then ", newest),
-			step(Inspect, "To compare first, list the commands of each side from one of its directories",
-				"foxtail log DIR"),
 		},
 	}}
 }

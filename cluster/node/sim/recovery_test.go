@@ -84,6 +84,8 @@ const meetingTime = 2 * time.Second
 // handshakeTime is how long a node that starts may take to tell its epoch to the running members.
 const handshakeTime = 500 * time.Millisecond
 
+const ttlMax = 15 * time.Second
+
 func runRecovery(seed uint64) (outcome string, res Result) {
 	r := rand.New(rand.NewPCG(seed, 25))
 	opt := Options{Seed: seed, Nodes: 3, Mode: pick(r, Always, Always, EverySec), Disaster: true, Audit: true}
@@ -143,6 +145,12 @@ func (x *recoveryRun) run() (outcome string) {
 	x.rest()
 	x.paused = true
 	x.checkData(side, kept, dropped)
+	w.until("all keys with a TTL have expired", ttlMax+settleLimit, func() bool {
+		_, hasDeadline := x.nodes[0].machines[1].state().Deadline()
+		return !hasDeadline
+	})
+	x.rest()
+	x.paused = true
 	x.checkBackup()
 	return outcome
 }
@@ -164,7 +172,8 @@ func (x *recoveryRun) write() {
 		var enc engine.BatchWriter
 		enc.Command(0, bytesOf("SET", strconv.FormatUint(t.id, 10), "1"))
 		if !x.isRecovered { // these keys expire one by one while the two sides start and meet
-			enc.Command(0, bytesOf("SET", "ttl"+strconv.FormatUint(t.id, 10), "1", "PX", strconv.Itoa(1+x.r.IntN(20000))))
+			ttl := strconv.FormatInt(between(x.r, time.Millisecond, ttlMax).Milliseconds(), 10)
+			enc.Command(0, bytesOf("SET", "ttl"+strconv.FormatUint(t.id, 10), "1", "PX", ttl))
 		}
 		enc.SetLevel(p.node.Level())
 		t.Data = append(binary.LittleEndian.AppendUint64(nil, t.id), enc.Bytes()...)
@@ -317,7 +326,7 @@ func (x *recoveryRun) checkOneSideServes(metAt time.Duration) {
 		x.w.failf("the recovered side has stopped\n%s", x.w.describe())
 	}
 	for _, id := range since(0, true) {
-		if !slices.ContainsFunc(x.rivals(), func(p *proc) bool { return hasKey(p, id) }) {
+		if !slices.ContainsFunc(x.rivals(), func(p *proc) bool { return hasWrite(p, id) }) {
 			x.w.failf("an old quorum that acknowledged write %d after the recovery has yielded\n%s", id, x.w.describe())
 		}
 	}
@@ -326,7 +335,7 @@ func (x *recoveryRun) checkOneSideServes(metAt time.Duration) {
 	}
 }
 
-func hasKey(p *proc, id uint64) bool {
+func hasWrite(p *proc, id uint64) bool {
 	return view(p.machines[1].state(), "EXISTS", strconv.FormatUint(id, 10)) == "1"
 }
 
@@ -372,7 +381,7 @@ func (x *recoveryRun) checkData(side string, kept, dropped []uint64) {
 		unwanted = append(unwanted, dropped...)
 	}
 	for _, p := range x.nodes {
-		has := func(id uint64) bool { return hasKey(p, id) }
+		has := func(id uint64) bool { return hasWrite(p, id) }
 		if i := slices.IndexFunc(want, func(id uint64) bool { return !has(id) }); i >= 0 {
 			x.w.failf("node %d has lost the acknowledged write %d", p.i, want[i])
 		}
