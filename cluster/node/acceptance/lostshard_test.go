@@ -58,7 +58,7 @@ func recoverLast(t *testing.T, c *harness.Cluster) {
 	for _, m := range v.Elems {
 		for _, n := range c.Nodes[3:5] {
 			if m.Field("address").Str == n.Addr() {
-				do(t, c.Nodes[0], "RAFT", "SERVER", "REMOVE", m.Field("id").Str)
+				removeWithoutQuorum(t, c.Nodes[0], m.Field("id").Str)
 			}
 		}
 	}

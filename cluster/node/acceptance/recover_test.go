@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
@@ -178,9 +177,6 @@ func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 			if addr == c.Nodes[1].Addr() || addr == c.Nodes[3].Addr() {
 				third.WaitFor("the member is removed", func() error { // its leaders may change meanwhile: then the reply is -UNCERTAIN
 					_, err := harness.Ask(third.Addr(), "RAFT", "SERVER", "REMOVE", id)
-					if err != nil && strings.Contains(err.Error(), cluster.ErrUnknownNode.Error()) { // the try before has done it
-						return nil
-					}
 					return err
 				})
 			}

@@ -182,6 +182,15 @@ func TestBalanceAndDrain(t *testing.T) {
 	}
 }
 
+// removeWithoutQuorum begins the removal of a member whose shard has no quorum, and so cannot take its vote away.
+func removeWithoutQuorum(t *testing.T, via *harness.Node, id string) {
+	t.Helper()
+	_, err := harness.Ask(via.Addr(), "RAFT", "SERVER", "REMOVE", id)
+	if err == nil || !strings.Contains(err.Error(), "UNCERTAIN the change has begun") {
+		t.Fatalf("the removal from a shard without a quorum: %v, want -UNCERTAIN", err)
+	}
+}
+
 // Two nodes of a shard are lost for ever, with the only other copies of a database.
 func TestRecoverShard(t *testing.T) {
 	tier.Slow(t)
@@ -206,7 +215,7 @@ func TestRecoverShard(t *testing.T) {
 	}
 	for _, m := range v.Elems {
 		if id, addr := m.Field("id").Str, m.Field("address").Str; addr != last.Addr() {
-			do(t, c.Nodes[0], "RAFT", "SERVER", "REMOVE", id)
+			removeWithoutQuorum(t, c.Nodes[0], id)
 		}
 	}
 	last.WaitFor("it has heard of that", func() error {

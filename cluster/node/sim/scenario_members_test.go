@@ -24,7 +24,7 @@ func TestLeavingVoterCompletesAQuorum(t *testing.T) {
 		})
 		s.until("a reply to the removal", healLimit, func() bool { return isDone })
 		if !errors.Is(result, cluster.ErrStillVotes) {
-			s.failf("C31: the removal of a voter that the quorum needs ends with %v", result)
+			s.failf("C32: the removal of a voter that the quorum needs ends with %v", result)
 		}
 		s.connect(leader).expect(history.OK, "SET", "key", "value")
 		leader.crash(false)
@@ -48,7 +48,7 @@ func TestStatusDuringAReplacement(t *testing.T) {
 			s.checkFindings(leader, said, nodes)
 			for _, trouble := range said.Troubles {
 				if !slices.Contains(expected, trouble.Kind) {
-					s.failf("C32: during a replacement, the status reports %+v", trouble)
+					s.failf("C33: during a replacement, the status reports %+v", trouble)
 				}
 				if trouble.Kind == "leaving" {
 					seen++
@@ -56,7 +56,7 @@ func TestStatusDuringAReplacement(t *testing.T) {
 			}
 		}
 		if seen == 0 {
-			s.failf("C32: the status has not reported the leaving member")
+			s.failf("C33: the status has not reported the leaving member")
 		}
 	})
 }

@@ -156,16 +156,16 @@ func (c *claims) watch(r *rand.Rand) {
 }
 
 // checkFindings fails the run if the status at p lists a node that it cannot name, or reports a fault that the run has
-// not injected (C32).
+// not injected (C33).
 func (w *world) checkFindings(p *proc, said health.Report, nodes []health.Node) {
 	for _, n := range nodes {
 		if n.Fields["former"] != "" && n.ID == "" && p.node.Level() >= engine.Level && !w.hasCopies && !w.disaster {
-			w.failf("C32: the status of node %d lists a former member without an ID: %+v", p.i, n)
+			w.failf("C33: the status of node %d lists a former member without an ID: %+v", p.i, n)
 		}
 	}
 	for _, t := range said.Troubles {
 		if !w.mayCause(t.Kind) {
-			w.failf("C32: node %d reports a fault that was not injected: %+v\n%s", p.i, t, w.describe())
+			w.failf("C33: node %d reports a fault that was not injected: %+v\n%s", p.i, t, w.describe())
 		}
 	}
 }

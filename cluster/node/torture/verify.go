@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/sim"
@@ -49,8 +50,13 @@ func (r *run) verify() error {
 	if err := process.Until("equal states", r.sameState); err != nil {
 		return fmt.Errorf("T4: %w", err)
 	}
+	for _, n := range r.nodes { // all at once, because a voter would otherwise wait for the stopped ones to return
+		if err := n.Signal(syscall.SIGTERM); err != nil {
+			return fmt.Errorf("%s: SIGTERM: %w", n.Name, err)
+		}
+	}
 	for _, n := range r.nodes {
-		if err := n.Stop(); err != nil {
+		if err := n.WaitExit(); err != nil {
 			return fmt.Errorf("%s: SIGTERM: %w", n.Name, err)
 		}
 	}
