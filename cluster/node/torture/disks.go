@@ -151,7 +151,7 @@ func remove(s *step, i int) error {
 	if unlessBusy(err) != nil {
 		return err
 	}
-	// The reply comes before the removal.
+	// After -UNCERTAIN the removal continues.
 	if err := process.Until("the removal", func() error {
 		members, err := other.Members()
 		if err == nil && len(members) != len(s.nodes)-1 {
