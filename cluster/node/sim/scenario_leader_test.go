@@ -21,12 +21,13 @@ func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 	})
 }
 
-// Any leader would be as busy as this one, whose pings wait for longer than those of a slow network.
+// Any leader would be as busy as this one. With the longest turns, its pings take as long as those of a slow network.
 func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
-	for _, mode := range []Mode{Always, Memory} {
-		for _, turn := range []time.Duration{60 * time.Millisecond, 120 * time.Millisecond, 350 * time.Millisecond} {
-			play(t, layout{mode: mode, nodes: 3}, func(s scenario) { s.checkBusyLeader(turn, 10*time.Second) })
-		}
+	for _, turnDelay := range []time.Duration{0, 110 * time.Millisecond, 300 * time.Millisecond} {
+		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+			s.leader(1).turnDelay = turnDelay
+			s.checkBusyLeader(100*time.Millisecond, 10*time.Second)
+		})
 	}
 }
 

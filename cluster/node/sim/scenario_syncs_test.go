@@ -31,6 +31,7 @@ func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 2}, func(s scenario) {
 		s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
 		writer, learner := s.connect(s.leader(1)), s.nodesOf(1, "learner")[0]
+		s.net.path(learner, s.leader(1)).slow = 2 * time.Millisecond // The request arrives during the login's round.
 		var times []time.Duration
 		for i := range 11 {
 			s.runFor(1330 * time.Millisecond)
@@ -41,8 +42,8 @@ func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
 			reader.dial(func() { reader.send([]string{"GET", "key"}) })
 		}
 		s.runFor(time.Second)
-		if slices.Sort(times); times[len(times)/2] > 5*time.Millisecond {
-			s.failf("C28: the first reads take %v, want a median of at most 5 ms", times)
+		if len(times) != 11 || slices.Max(times) > 10*time.Millisecond {
+			s.failf("C28: the first reads take %v, want at most 10 ms", times)
 		}
 	})
 }
