@@ -36,7 +36,13 @@ func (f *Flags) Node(addr string) (*Node, error) {
 	if err != nil {
 		return nil, UsageError(err.Error())
 	}
+	if err := f.checkKey(); err != nil {
+		return nil, err
+	}
 	at.User, at.TLS = cmp.Or(at.User, f.user), at.TLS || f.tls
+	if !at.TLS {
+		f.warnOfTLSFiles(at.String())
+	}
 	if !at.HasPassword {
 		if at.Password, err = address.ReadPassword(f.passwordFile, "REDISCLI_AUTH"); err != nil {
 			return nil, err

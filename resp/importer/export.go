@@ -42,6 +42,7 @@ func Export(args []string) int {
 		if *reader != "redis" && *reader != "valkey" {
 			return access.UsageError("--for must be redis or valkey")
 		}
+		reach.WarnOfDatabase(node)
 		to := node.Source()
 		to.CopyOnly, to.Valkey = true, *reader == "valkey"
 		return export(ctx, to, path)

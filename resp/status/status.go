@@ -43,12 +43,9 @@ func Command(args []string) int {
 	ready := flags.Bool("ready", false, "only check whether this node is ready for clients (exit code 0 or 2).\n"+
 		"Without an address, the node is found by FOXTAIL_HTTP_PORT, or else by FOXTAIL_PORT and related variables")
 	reach.Add(flags)
-	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
-	words, err := access.Parse(flags, args)
-	if errors.Is(err, flag.ErrHelp) {
-		return 0
-	} else if err != nil {
-		return exitUsage
+	words, code := access.Arguments(flags, usage, args, func(int) bool { return true })
+	if code >= 0 {
+		return code
 	}
 	node, err := reach.Node(append(words, defaultAddr)[0])
 	if err == nil && len(words) > 1 {
@@ -68,6 +65,7 @@ func Command(args []string) int {
 		return readyHere(ctx)
 	}
 	if *ready {
+		access.WarnOfUnused(flags, "with --ready", "watch")
 		return a.ready(ctx)
 	}
 	out := terminal{Writer: os.Stdout, styled: isTerminal(os.Stdout)}

@@ -67,6 +67,40 @@ func TestWrongUsageHasOneExitCode(t *testing.T) {
 	}
 }
 
+// redis-cli takes the host with -h, and a script sees only the exit code.
+func TestHostFlagOfRedisCLIIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	for _, name := range strings.Fields("backup restore log check recover control import export status demo torture " +
+		"testserver serve refill") {
+		commandLine(t, 0, name+" -h")
+		commandLine(t, 64, name+" -h 127.0.0.1")
+	}
+	commandLine(t, 64, "backup nightly -h")
+	commandLine(t, 64, "-h 127.0.0.1")
+}
+
+func TestFlagsWithoutEffectAreReported(t *testing.T) {
+	t.Parallel()
+	addr := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
+	for _, c := range []struct {
+		line, want string
+		code       int
+	}{
+		{"log missing --key user:1", "needs --cert", 64},
+		{"restore missing --dir new --key user:1", "needs --cert", 64},
+		{"import missing --rate -1 --to " + addr, "--rate", 64},
+		{"log missing --tls", "--tls has no effect", 1},
+		{"status --ready --watch " + addr, "--watch has no effect", 2},
+		{"status --ready --cacert ca.crt " + addr, "--cacert has no effect", 2},
+		{"import missing --verify --replace --to " + addr, "--replace has no effect", 1},
+		{"export dump.rdb --from redis://" + addr + "/2", "database 2 in the address has no effect", 1},
+	} {
+		if _, errs := commandLine(t, c.code, c.line); !strings.Contains(errs, c.want) {
+			t.Errorf("foxtail %s: got %q, want %q", c.line, errs, c.want)
+		}
+	}
+}
+
 func TestHelpNamesVersionsThatExist(t *testing.T) {
 	t.Parallel()
 	out, _ := commandLine(t, 0, "--version")

@@ -309,10 +309,11 @@ func TestLogIsPrinted(t *testing.T) {
 		p    printer
 		want string
 	}{
-		{printer{}, a + b + flush}, {printer{sinceMs: ms}, b + flush}, {printer{pattern: []byte("c*")}, b + flush}, {printer{pattern: []byte("x")}, flush},
+		{printer{}, a + b + flush}, {printer{sinceMs: ms}, b + flush}, {printer{keys: patterns{[]byte("c*")}}, b + flush}, {printer{keys: patterns{[]byte("x")}}, flush},
+		{printer{keys: patterns{[]byte("c*"), []byte("x")}}, b + flush},
 	} {
 		if got := logOf(&tc.p); got != tc.want {
-			t.Errorf("since %d, keys %q: got\n%swant\n%s", tc.p.sinceMs, tc.p.pattern, got, tc.want)
+			t.Errorf("since %d, keys %q: got\n%swant\n%s", tc.p.sinceMs, tc.p.keys, got, tc.want)
 		}
 	}
 }

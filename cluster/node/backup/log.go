@@ -36,7 +36,8 @@ func Log(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail log", flag.ContinueOnError)
 	since := flags.String("since", "", "start at this `time`: "+timeForms)
-	key := flags.String("keys", "", "list only the writes to keys that match this `pattern`")
+	var keys patterns
+	flags.Var(&keys, "keys", "list only the writes to keys that match this `pattern`; may be repeated")
 	node := flags.String("from", "", "address of a running node")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, logUsage, args, func(words int) bool {
@@ -47,7 +48,7 @@ func Log(args []string) int {
 	}
 	return access.Run("log", func(ctx context.Context) error {
 		out := bufio.NewWriter(os.Stdout)
-		p := &printer{out: out, pattern: []byte(*key)}
+		p := &printer{out: out, keys: keys}
 		if *since != "" {
 			t, err := parseTime(*since, time.Now())
 			if err != nil {
@@ -61,7 +62,11 @@ func Log(args []string) int {
 			if err != nil {
 				return err
 			}
+			reach.WarnOfDatabase(at)
 			return errors.Join(p.printNode(ctx, at), out.Flush())
+		}
+		if err := reach.CheckUnused("without --from"); err != nil {
+			return err
 		}
 		return errors.Join(p.print(ctx, words[0]), out.Flush())
 	})
@@ -190,7 +195,7 @@ func LockNode(dir string) (unlock func(), err error) {
 type printer struct {
 	out     io.Writer
 	sinceMs int64
-	pattern []byte // the glob pattern of the keys to list; empty lists all writes
+	keys    patterns // the keys to list; empty lists all writes
 }
 
 // Apply implements cluster.StateMachine.
@@ -225,9 +230,9 @@ func (p *printer) cut(index uint64, unixMs int64, size uint64) {
 	}
 }
 
-// concerns reports whether the command c may change a key that matches the --keys pattern.
+// concerns reports whether the command c may change a key that matches --keys.
 func (p *printer) concerns(c *engine.Change) bool {
-	if len(p.pattern) == 0 || len(c.Args) == 0 {
+	if len(p.keys) == 0 || len(c.Args) == 0 {
 		return len(c.Args) > 0
 	}
 	if c.Links {
@@ -250,7 +255,7 @@ func (p *printer) concerns(c *engine.Change) bool {
 		return true
 	}
 	keys, _ := cmd.KeysOf(args, nil)
-	return slices.ContainsFunc(keys, func(k []byte) bool { return engine.Match(p.pattern, k) })
+	return slices.ContainsFunc(keys, p.keys.match)
 }
 
 const (

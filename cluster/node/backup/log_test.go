@@ -15,7 +15,7 @@ func TestLogShowsNoFlushForACopy(t *testing.T) {
 	var batch engine.BatchWriter
 	batch.BeginCopy(7)
 	var out strings.Builder
-	p := printer{out: &out, pattern: []byte("key")}
+	p := printer{out: &out, keys: patterns{[]byte("key")}}
 	err := p.Apply([]cluster.Entry{{Index: 8, Data: batch.Bytes()}})
 	if err != nil || !strings.Contains(out.String(), " 8 - (a full copy begins") {
 		t.Error(out.String(), err)
@@ -32,7 +32,7 @@ func TestLogKeyFilterIncludesIndirectCommands(t *testing.T) {
 		"ONCE s 1 FT.DROPINDEX i DD": true, "ONCE s 1 FLUSHDB": true, "ONCE s 1 DEL other key": true,
 		"ONCE s 1 JSON.MSET other $ 1 key $ 2": true, "ONCE s 1 SET other key": false, "ONCE s 1": false,
 	} {
-		p := printer{pattern: []byte("key")}
+		p := printer{keys: patterns{[]byte("key")}}
 		if got := p.concerns(&engine.Change{Args: bytes.Fields([]byte(line))}); got != want {
 			t.Errorf("%s: %v, want %v", line, got, want)
 		}

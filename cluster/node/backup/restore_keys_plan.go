@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/launch"
@@ -18,7 +17,7 @@ import (
 type keyPlan struct {
 	*inventory
 	data   *state
-	glob   []byte
+	filter keyFilter
 	target *keyRestorer
 
 	toCreate []*index // the indexes that the restore creates after the keys
@@ -26,7 +25,7 @@ type keyPlan struct {
 
 func (k *keyPlan) isSelected(db int, key []byte) bool {
 	// Restoring a change stream would end the recording, and its readers would wait forever.
-	return engine.Match(k.glob, key) && !k.data.engine.IsChangeStream(db, key)
+	return k.filter.hasDatabase(db) && k.filter.match(key) && !k.data.engine.IsChangeStream(db, key)
 }
 
 // each calls do for the selected keys that have not expired, until do returns an error.
@@ -46,7 +45,7 @@ func (k *keyPlan) each(do func(db int, rec keyspace.Record) error) (err error) {
 // plan. The user may lack permission to read, so a refused command only makes the plan less exact, and does not
 // prevent the restore.
 func (k *keyPlan) compare(ctx context.Context, p *plan) error {
-	p.row("target", "the running cluster at %s; keys that match %q", k.target.to.Addr, k.glob)
+	p.row("target", "the running cluster at %s; keys that match %s", k.target.to.Addr, k.filter)
 	existing, err := k.countExisting(ctx)
 	if err != nil && !isReply(err) {
 		return err
@@ -117,6 +116,7 @@ func (k *keyPlan) compareIndexes(ctx context.Context, p *plan) error {
 	var rows []string
 	var current client.Value
 	var refusal error
+	k.indexes = slices.DeleteFunc(k.indexes, func(x *index) bool { return !k.filter.hasDatabase(x.db) })
 	for i, x := range k.indexes {
 		if i == 0 || x.db != k.indexes[i-1].db {
 			if current, refusal = k.target.ask(ctx, x.db, "FT._LIST"); refusal != nil && !isReply(refusal) {
@@ -147,7 +147,7 @@ func (k *keyPlan) compareIndexes(ctx context.Context, p *plan) error {
 // selectsDocuments reports whether the --keys pattern matches at least one of the keys that index x covers, and
 // whether it matches all of them. The pattern * gives true for both, even if the index is empty.
 func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
-	if string(k.glob) == "*" {
+	if k.filter.matchEverything() {
 		return true, true
 	}
 	frozen := k.data.engine.Snapshot()
@@ -155,7 +155,7 @@ func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
 	all = true
 	frozen.EachKey(func(db int, rec keyspace.Record) bool {
 		if db == x.db && x.Covers(rec.Key()) {
-			matches := engine.Match(k.glob, rec.Key())
+			matches := k.filter.match(rec.Key())
 			some, all = some || matches, all && matches
 		}
 		return !some || all

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,7 +35,7 @@ Go tests need no process: see package github.com/laurocaetano/foxtail/cluster/fo
 // Command runs `foxtail testserver`, and returns the exit code.
 func Command(args []string) int {
 	parent := os.Getppid()
-	if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
+	if access.AsksForHelp(args) {
 		fmt.Fprint(os.Stderr, usage)
 		return 0
 	}

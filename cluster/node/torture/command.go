@@ -53,6 +53,7 @@ func Command(args []string) int {
 		return access.ExitUsage
 	}
 	if *sims > 0 {
+		access.WarnOfUnused(flags, "with --sim", "time", "nodes", "shards", "rate", "dir", "faults", "netns", "keep")
 		return simulate(sim.Options{Seed: max(opt.Seed, 1), Mode: opt.Mode}, *sims)
 	}
 	if *names != "" {

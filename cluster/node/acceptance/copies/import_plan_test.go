@@ -101,7 +101,7 @@ func TestImportDeliversOnlyWhatWasRequested(t *testing.T) {
 	wantTool(t, 0, "status --ready "+toURL+"/0")
 	wantTool(t, 0, "export "+dir+"/dump.rdb --from "+toURL, "keys: 5")
 	wantTool(t, 0, "backup "+dir+"/backup --from "+toURL)
-	wantTool(t, 64, "restore "+dir+"/backup --keys * --to "+toURL+"/3", "remove the database")
+	wantTool(t, 1, "restore "+dir+"/backup --keys * --to "+toURL+"/9", `no key matches "*" in database 9`)
 	wantTool(t, 0, "restore "+dir+"/backup --keys job --to "+toURL)
 }
 

@@ -155,19 +155,49 @@ func TestAllShardsOfARunningClusterAreRestored(t *testing.T) {
 	}
 }
 
-// A restore covers all databases, so it must not run for a URL that names one.
-func TestRestoreRefusesTheDatabaseOfAURL(t *testing.T) {
+func TestRestoreChangesOnlyTheSelectedKeys(t *testing.T) {
 	t.Parallel()
 	n := startOne(t)
-	doAll(t, n, "SET k old")
-	args := []string{"restore", "--at", pointInTime(t, n), "--keys", "*"}
-	doAll(t, n, "SET k new")
 	url := "redis://" + n.Addr()
-	wantTexts(t, foxtail(t, 64, append(args, "--from", url+"/3", "--to", url)...), "--from names database 3")
-	wantTexts(t, foxtail(t, 64, append(args, "--from", url, "--to", url+"/3")...), "--to names database 3")
-	if got := do(t, n, "GET", "k"); got != "new" {
-		t.Errorf("the key in database 0 has the value %q, want new", got)
+	inDatabase := func(db, script string) string {
+		return do(t, n, "EVAL", "redis.call('select', "+db+") "+script, "0")
 	}
+	setAll := func(value string) {
+		for _, db := range []string{"0", "3"} {
+			inDatabase(db, "for _, k in ipairs{'a', 'b', 'c'} do redis.call('set', k, '"+value+"') end return 'ok'")
+		}
+	}
+	setAll("o")
+	doAll(t, n, "FT.CREATE people SCHEMA n NUMERIC")
+	before := pointInTime(t, n)
+	doAll(t, n, "FT.DROPINDEX people")
+	for _, c := range []struct {
+		flags string
+		code  int
+		want  string // the values of the keys in databases 0 and 3: old or new
+	}{
+		{"--from URL --to URL --keys * --db 3", 0, "nnn ooo"},
+		{"--from URL --to URL/3 --keys a", 0, "nnn onn"},
+		{"--from URL/3 --to URL --keys a --keys c", 0, "nnn ono"},
+		{"--from URL --to URL/0 --keys b", 0, "non nnn"},
+		{"--from URL --to URL --keys a --keys b", 0, "oon oon"},
+		{"--from URL --to URL --keys * --db 2", 1, "nnn nnn"},
+		{"--from URL/0 --to URL/3 --keys *", 64, "nnn nnn"},
+		{"--from URL --to URL/0 --keys * --db 3", 64, "nnn nnn"},
+		{"--from URL --to URL --keys * --key a", 64, "nnn nnn"},
+		{"--from URL --db 3 --dir " + t.TempDir(), 64, "nnn nnn"},
+	} {
+		setAll("n")
+		foxtail(t, c.code, strings.Fields("restore --at "+before+" "+strings.ReplaceAll(c.flags, "URL", url))...)
+		const values = "return table.concat(redis.call('mget', 'a', 'b', 'c'))"
+		if got := inDatabase("0", values) + " " + inDatabase("3", values); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.flags, got, c.want)
+		}
+	}
+	if indexes := mustAsk(t, n.Addr(), "FT._LIST").Elems; len(indexes) > 0 {
+		t.Errorf("the restore of database 3 has created %v in database 0", indexes)
+	}
+	wantTexts(t, foxtail(t, 0, "log", "--from", url+"/3", "--keys", "x", "--keys", "y"), "database 3 in the address")
 }
 
 func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
