@@ -95,7 +95,8 @@ func TestShutdownSavesAccordingToOptions(t *testing.T) {
 		{"--save 3600 1", "SHUTDOWN NOSAVE", false, false},
 		{"", "SHUTDOWN", false, false},
 		{"", "SHUTDOWN SAVE", true, true},
-		{"--save 3600 1 --appendonly no", "SHUTDOWN", false, false},
+		{"--save 3600 1 --appendonly no", "SHUTDOWN", true, true},
+		{"--appendonly no", "SHUTDOWN", false, false},
 	} {
 		h := newHarness(t, strings.Fields(test.flags)...)
 		c := h.dial()

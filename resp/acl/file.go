@@ -39,12 +39,16 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		u, fault := engine.ParseACLUser(line, known)
+		where := fmt.Sprintf("%s:%d", path, i+1)
+		u, fault := engine.ParseACLUser(line, allowUnknownDenials(known, func(rule string) {
+			warn("a rule of aclfile denies a command or category that Foxtail lacks, and has no effect",
+				"rule", rule, "where", where)
+		}))
 		if fault != "" {
 			return nil, fmt.Errorf("%s:%d: %s. %s", path, i+1, explain(fault, line), unchanged)
 		}
 		if doubt := likelyTypo(line); doubt != "" {
-			warn("a line of aclfile has "+doubt+", which is used literally", "where", fmt.Sprintf("%s:%d", path, i+1))
+			warn("a line of aclfile has "+doubt+", which is used literally", "where", where)
 		}
 		if seen[u.Name] {
 			return nil, fmt.Errorf("WARNING: Duplicate user '%s' found on line %d. %s", u.Name, i+1, unchanged)
@@ -53,6 +57,24 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 		lines = append(lines, u.Describe())
 	}
 	return lines, nil
+}
+
+// allowUnknownDenials extends known to the rules that deny an unknown command or category, and calls note for each. A
+// file of Redis may deny the commands of any module. Nobody can run such a command here, so the denial holds. ACL
+// SETUSER still refuses these rules, as Redis does, because an operator can correct a typing mistake there at once.
+func allowUnknownDenials(known engine.ACLKnown, note func(rule string)) engine.ACLKnown {
+	if known == nil {
+		return nil
+	}
+	return func(rule string) string {
+		fault := known(rule)
+		// The rule with + is valid for a first argument, such as select|1, which no rule can deny.
+		if fault == unknownName && rule[0] == '-' && known("+"+rule[1:]) == fault {
+			note(rule)
+			return ""
+		}
+		return fault
+	}
 }
 
 // explain turns the parse error of an ACL line into a message. The message quotes the faulty rule only if the rule

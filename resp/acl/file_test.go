@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 func TestFileParserHandlesEncodingsAndLineEndings(t *testing.T) {
@@ -43,6 +45,31 @@ func TestFileParserHandlesEncodingsAndLineEndings(t *testing.T) {
 	} {
 		if _, said := read(text); !strings.Contains(said, want) || strings.Contains(said, "sesame") {
 			t.Errorf("%q: got %q, want %q", text, said, want)
+		}
+	}
+}
+
+func TestFileMayDenyUnknownCommands(t *testing.T) {
+	known := KnownRules(func(name string) *engine.Command { return engine.Lookup([]byte(name)) })
+	for rule, isAccepted := range map[string]bool{
+		"-graph.query": true, "-nosuch|sub": true, "-xinfo|nosuch": true, "-@graph": true, "(~a +get -rg.run2)": true,
+		"+graph.query": false, "+@graph": false, "-get|a": false,
+	} {
+		path := filepath.Join(t.TempDir(), "users.acl")
+		if err := os.WriteFile(path, []byte("user a on +@all "+rule+" -set\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		warnings := 0
+		lines, err := ReadFileWarning(path, known, func(string, ...any) { warnings++ })
+		if (err == nil) != isAccepted || (warnings == 1) != isAccepted {
+			t.Errorf("%s: %v, and %d warnings", rule, err, warnings)
+		}
+		if err != nil {
+			continue
+		}
+		if user, fault := engine.ParseACLUser(lines[0], nil); fault != "" || user.Describe() != lines[0] ||
+			!strings.Contains(lines[0], "+@all") || !strings.Contains(lines[0], "-set") {
+			t.Errorf("%s: got %q, %s", rule, lines, fault)
 		}
 	}
 }

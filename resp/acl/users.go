@@ -131,15 +131,16 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 	return base, rules, fault
 }
 
+const unknownName = "Unknown command or category name in ACL"
+
 // KnownRules returns a function that checks whether an ACL rule names a known command or category. The callback find
 // looks up a command by a name such as "get" or "config|get", and returns nil if there is no such command.
 func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
-	const unknown = "Unknown command or category name in ACL"
 	return func(rule string) string {
 		name := rule[1:]
 		if category, ok := strings.CutPrefix(name, "@"); ok {
 			if engine.CategoryNamed(category) == 0 && !IsAbsentCategory(category) {
-				return unknown
+				return unknownName
 			}
 			return ""
 		}
@@ -148,13 +149,13 @@ func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
 		}
 		last := strings.LastIndexByte(name, '|')
 		if last < 0 {
-			return unknown
+			return unknownName
 		}
 		parent, first := name[:last], name[last+1:]
 		cmd := find(parent)
 		switch {
 		case cmd == nil || cmd.Sub != nil || rule[0] == '-':
-			return unknown
+			return unknownName
 		case strings.Contains(parent, "|"):
 			return "Allowing first-arg of a subcommand is not supported"
 		case first == "":

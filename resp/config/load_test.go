@@ -41,8 +41,14 @@ func TestRedisPersistenceDirectivesSelectDurability(t *testing.T) {
 		{start{"appendonly no", "FOXTAIL_SAVE=", ""}, "no", "always", "", "", 0},
 		{start{"appendonly no", "", `--save|""`}, "no", "always", "", "", 0},
 		{start{"port 1", "", "--appendonly|no"}, "no", "always", "", "", 0},
-		{start{"save 60 9", "FOXTAIL_APPENDONLY=no", ""}, "no", "always", "60 9", "save has no effect", 0},
-		{start{flags: "--appendonly|no|--save|60|9"}, "no", "always", "60 9", "save has no effect", 0},
+		{start{"save 60 9", "FOXTAIL_APPENDONLY=no", ""}, "yes", "no", "60 9", "keeps the data", 1},
+		{start{flags: "--appendonly|no|--save|60|9"}, "yes", "no", "60 9", "keeps the data", 1},
+		{start{env: "FOXTAIL_APPENDONLY=no|FOXTAIL_SAVE=60 9"}, "yes", "no", "60 9", "keeps the data", 1},
+		{start{flags: "redis-server|--appendonly no|--save 60 9"}, "yes", "no", "60 9", "keeps the data", 1},
+		{start{flags: "/usr/bin/valkey-server|--appendonly|no"}, "yes", "no", defaultSave, "keeps the data", 3},
+		{start{flags: "redis-server|--save|--appendonly|no"}, "no", "always", "", "", 0},
+		{start{flags: `redis-server|--save ""|--appendonly|no`}, "no", "always", "", "", 0},
+		{start{flags: "redis-server"}, "yes", "always", "", "", 0},
 		{start{file: "appendonly yes\nappendfsync everysec"}, "yes", "everysec", defaultSave, "RDB file", 3},
 		{start{}, "yes", "always", "", "", 0},
 	} {
@@ -78,7 +84,7 @@ func TestCommonDirectiveVariantsAreAccepted(t *testing.T) {
 		{start{"databases 32", "FOXTAIL_DATABASES=8", ""}, "databases", "8", ""},
 		{start{"rename-command A b\nrename-command C d", "", "--rename-command|a|e"}, "rename-command", "C d a e", ""},
 		{start{file: "join a:1, b:2\njoin c:3 a:1"}, "join", "a:1,b:2,c:3", ""},
-		{start{"join a:1", "", "--join|b:2|--join|c:3|d:4"}, "join", "c:3,d:4", ""},
+		{start{"join a:1", "", "--join|b:2|--join|c:3|d:4"}, "join", "c:3,d:4", "ignored=b:2"},
 		{start{env: "FOXTAIL_JOIN=a:1,\r\n\tb:2;\n"}, "join", "a:1,b:2", ""},
 		{start{env: `FOXTAIL_JOIN=["a:1", "[::1]:2"]`}, "join", "a:1,[::1]:2", ""},
 		{start{env: "FOXTAIL_JOIN=- a:1\n- b:2\n"}, "join", "a:1,b:2", ""},
@@ -139,7 +145,7 @@ func TestRefusalsHaveTheRemedyAndNoSecret(t *testing.T) {
 		{file: "requirpas sesame"}:                                      "the nearest is requirepass",
 		{file: "rename-command CONFIG sesame x"}:                        "its new name",
 		{flags: "--requirpass=sesame"}:                                  "the nearest is requirepass",
-		{flags: "--requirepass sesame"}:                                 "unknown directive",
+		{flags: "--requirepas sesame"}:                                  "unknown directive",
 		{flags: "--requirepass|open|sesame"}:                            "wrong number",
 		{env: "FOXTAIL_JOIN=redis://u:sesame@a:1"}:                      "HOST:PORT",
 		{env: "FOXTAIL_JOIN=a:1,b"}:                                     `see "b"`,
@@ -211,5 +217,15 @@ func TestEmptyPasswordVariableCountsAsAbsent(t *testing.T) {
 		if got := c.Given("requirepass"); got != test.want {
 			t.Errorf("Given(requirepass) with %q and %q = %v, want %v", test.args, test.environ, got, test.want)
 		}
+	}
+}
+
+func TestCommandOfAComposeFileMayNameAFile(t *testing.T) {
+	c, err := Load([]string{"redis-server", write(t, "redis.conf", "port 7\n"), "--requirepass a=b"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Int("port") != 7 || c.Str("requirepass") != "a=b" {
+		t.Errorf("port %s, requirepass %q", c.Str("port"), c.Str("requirepass"))
 	}
 }

@@ -9,26 +9,25 @@ import (
 )
 
 // In Redis, "appendonly no" is the default, and the data still persists in an RDB file, written at save points and at
-// shutdown. A configuration file with that line and without save "" therefore gets a Raft log on disk with appendfsync
-// no, which is at least as durable. As a flag or an environment variable, the setting was written for Foxtail, and
-// means in memory only.
+// shutdown. "appendonly no" with save points therefore gets a Raft log on disk with appendfsync no, which is at least
+// as durable. Without save points, the data is in memory only.
 
-// defaultSave holds the default save points of Redis, which apply to a configuration file without a save line.
+// defaultSave holds the default save points of Redis.
 const defaultSave = "3600 1 300 100 60 10000"
 
-const saveIsIgnored = "save has no effect, and all data is lost when the node stops, because appendonly no as a flag " +
-	"or an environment variable means in memory only. To keep the data, use appendfsync no instead"
+// hasDefaultSave reports whether a configuration without the directive save has the save points of Redis. A file has
+// them, and so has "appendonly no" that was written for Redis. As a flag or an environment variable of the program
+// foxtail, "appendonly no" asks for memory only.
+func (l *loader) hasDefaultSave() bool {
+	if l.Bool("appendonly") {
+		return l.file != ""
+	}
+	return l.from["appendonly"] == fromFile || l.isForRedis
+}
 
 // choosePersistence gives appendonly, appendfsync and save the values that are in effect. CONFIG GET shows these.
 func (l *loader) choosePersistence() {
-	l.memoryOnly = !l.Bool("appendonly") && l.from["appendonly"] != fromFile
-	if l.memoryOnly {
-		if l.Str("save") != "" {
-			l.warn(saveIsIgnored)
-		}
-		return
-	}
-	if l.file != "" && !l.given["save"] {
+	if !l.given["save"] && l.hasDefaultSave() {
 		l.values["save"] = defaultSave
 	}
 	if l.Str("save") == "" {
@@ -47,7 +46,7 @@ func (l *loader) choosePersistence() {
 		"appendfsync", l.Str("appendfsync"))
 }
 
-// LogStandsIn reports whether the node keeps its Raft log on disk although its configuration file asks only for RDB
+// LogStandsIn reports whether the node keeps its Raft log on disk although its configuration asks only for RDB
 // files (appendonly no with save points).
 func (c *Config) LogStandsIn() bool { return c.logStandsIn }
 
@@ -61,12 +60,8 @@ type SavePoint struct {
 	Changes uint64
 }
 
-// SavePoints returns the save points of the save directive. It returns nil if a flag or variable has selected
-// in-memory mode.
+// SavePoints returns the save points of the save directive.
 func (c *Config) SavePoints() (points []SavePoint) {
-	if c.memoryOnly {
-		return nil
-	}
 	for pair := range slices.Chunk(c.Words("save"), 2) {
 		seconds, _ := strconv.ParseInt(pair[0], 10, 64) // checkSave has read both
 		changes, _ := strconv.ParseInt(pair[1], 10, 64)
