@@ -125,6 +125,11 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("[data-do=transfer]")))
 	waitReplaced(t, c, old)
 
+	b.do(chromedp.Click(chromedp.CSS("[data-do=snapshot]")))
+	b.until(`document.querySelector('dialog[open]')?.innerText.includes('drops its history')`)
+	b.do(chromedp.Click(chromedp.CSS("dialog .danger")))
+	b.until(`document.body.innerText.includes('The node writes a snapshot')`)
+
 	c.Nodes[2].Kill()
 	down := "node " + c.Nodes[2].Addr()[len("127.0.0.1:"):] + " is down"
 	b.until(fmt.Sprintf(`document.querySelector('.verdict').innerText.includes(%q) && document.title.startsWith('▲')`, down))
