@@ -31,6 +31,7 @@ metadata:
   name: foxtail
   labels: {app: "foxtail"}
 spec:
+  type: ClusterIP
   selector: {app: "foxtail"}
   ports:
     - {name: redis, port: 6379}
@@ -109,6 +110,10 @@ spec:
                   key: "password"
             - {name: REDISCLI_AUTH, value: $(FOXTAIL_REQUIREPASS)} # for foxtail status in kubectl exec
             - {name: FOXTAIL_REST_PORT, value: "8079"}
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - {name: FOXTAIL_MOVING_ENDPOINT, value: "foxtail.$(POD_NAMESPACE).svc:6379"}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: nodes, containerPort: 16379}
@@ -144,7 +149,9 @@ spec:
           configMap: {name: foxtail-cluster}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1 # the API server adds both fields, and tools such as Argo CD would report a difference
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

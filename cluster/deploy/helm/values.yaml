@@ -5,7 +5,8 @@
 nameOverride: "" # the name becomes RELEASE-nameOverride
 fullnameOverride: "" # the whole name
 
-# Number of nodes: 3, 5 or 7. Three nodes tolerate one failure, and five tolerate two. A change restarts no pod.
+# Number of nodes: 1, 3, 5 or 7. One node tolerates no failure, three tolerate one, and five tolerate two. A change
+# restarts no pod.
 replicas: 3
 
 image:
@@ -29,10 +30,10 @@ storage:
   size: 10Gi # room for two snapshots and the log
   className: "" # default: the cluster's default StorageClass
 
-# Each node reserves this CPU and memory. The memory is also the container's limit. CPU has no limit, because a
-# throttled leader misses its heartbeats.
+# Each node reserves this CPU and memory. The memory is also the container's limit.
 resources:
   cpu: "1"
+  cpuLimit: "" # default: none, because a throttled leader misses its heartbeats
   memory: 2Gi # in Mi or Gi
 
 # Limit for the data, in mb or gb. A node needs 1.25 x maxmemory + 128 MB, and the chart checks that resources.memory
@@ -57,8 +58,12 @@ awaitRestore: false
 annotations: {} # of the StatefulSet
 podAnnotations: {}
 podLabels: {}
+
+# The Service for clients. With NodePort or LoadBalancer, a stopping node redirects no client, unless you set
+# config.moving-endpoint to an address that all clients can reach.
 service:
-  annotations: {} # of the Service for clients
+  type: ClusterIP
+  annotations: {}
 
 # Further directives, such as {maxmemory-policy: allkeys-lru}.
 config: {}

@@ -12,6 +12,25 @@ that the chart of version 0.5 lacks: they write (.Values.a).b, and repeat the de
 {{ .Values.terminationGracePeriodSeconds | default 3600 | int }}
 {{- end }}
 
+{{- define "foxtail.serviceType" -}}
+{{ (.Values.service).type | default "ClusterIP" }}
+{{- end }}
+
+{{/*
+foxtail.movingEndpoint is the address to which a stopping node redirects clients, or empty if the values have one. The
+names of the pods resolve only in their own namespace, and the name of the Service only inside Kubernetes.
+*/}}
+{{- define "foxtail.movingEndpoint" -}}
+{{- $isGiven := hasKey .Values.config "moving-endpoint" -}}
+{{- range .Values.extraEnv }}{{ $isGiven = or $isGiven (eq .name "FOXTAIL_MOVING_ENDPOINT") }}{{ end -}}
+{{- if $isGiven -}}
+{{- else if eq (include "foxtail.serviceType" .) "ClusterIP" -}}
+{{ include "foxtail.name" . }}.$(POD_NAMESPACE).svc:6379
+{{- else -}}
+none
+{{- end -}}
+{{- end }}
+
 {{- define "foxtail.passwordSecret" -}}
 {{ .Values.password.secretName | default (include "foxtail.name" .) }}
 {{- end }}
@@ -33,6 +52,9 @@ that the chart of version 0.5 lacks: they write (.Values.a).b, and repeat the de
 {{- end -}}
 {{- if regexMatch "^v?0[.][1-5][.]" .Values.image.tag -}}
   {{- fail (printf "image.tag is %s, but this chart needs Foxtail 0.6 or newer" .Values.image.tag) -}}
+{{- end -}}
+{{- if and (regexMatch "^v?0[.]6[.]" .Values.image.tag) (eq (include "foxtail.movingEndpoint" .) "none") -}}
+  {{- fail "this service.type needs Foxtail 0.7 or newer, or config.moving-endpoint" -}}
 {{- end -}}
 {{- $stop := add 20 (index .Values.config "shutdown-timeout" | default 10 | int) -}}
 {{- if lt (include "foxtail.gracePeriod" . | int64) $stop -}}

@@ -9,6 +9,7 @@ metadata:
   annotations: {{ toJson . }}
   {{- end }}
 spec:
+  type: {{ include "foxtail.serviceType" . }}
   selector: {app: {{ quote $name }}}
   ports:
     - {name: redis, port: 6379}

@@ -70,6 +70,12 @@ spec:
               {{- include "foxtail.password" . | nindent 14 }}
             - {name: REDISCLI_AUTH, value: $(FOXTAIL_REQUIREPASS)} # for foxtail status in kubectl exec
             - {name: FOXTAIL_REST_PORT, value: "8079"}
+            {{- with include "foxtail.movingEndpoint" . }}
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - {name: FOXTAIL_MOVING_ENDPOINT, value: {{ quote . }}}
+            {{- end }}
             {{- with .Values.maxmemory }}
             - {name: FOXTAIL_MAXMEMORY, value: {{ quote . }}}
             {{- end }}
@@ -112,7 +118,7 @@ spec:
                 command: [foxtail, control, may-stop, --unless-all-stop, --min-wait, 5s]
           resources: # writes are refused before the memory limit is reached
             requests: {cpu: {{ quote .Values.resources.cpu }}, memory: {{ .Values.resources.memory }}}
-            limits: {memory: {{ .Values.resources.memory }}}
+            limits: { {{- with .Values.resources.cpuLimit }}cpu: {{ quote . }}, {{ end }}memory: {{ .Values.resources.memory }}}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: cluster, mountPath: /cluster, readOnly: true}
@@ -122,7 +128,9 @@ spec:
           configMap: {name: {{ $name }}-cluster}
         {{- include "foxtail.volumes" . | nindent 8 }}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1 # the API server adds both fields, and tools such as Argo CD would report a difference
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -43,7 +43,7 @@ maxmemory: 1536mb # the most that fits into 2Gi
 config: {maxmemory-policy: allkeys-lru, slowlog-log-slower-than: 2000000, appendonly: yes}
 image: {repository: registry.test/foxtail, pullPolicy: Always, pullSecrets: [registry]}
 storage: {size: 1Ti, className: fast}
-resources: {cpu: 0.5}
+resources: {cpu: 0.5, cpuLimit: 2}
 spread: {machines: required}
 affinity: {nodeAffinity: {}}
 topologySpreadConstraints: [{maxSkew: 2, topologyKey: rack, whenUnsatisfiable: ScheduleAnyway}]
@@ -132,6 +132,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"tls: {requireClientCertificates: true}": "needs tls.secretName",
 		"config: {requirepass: secret}":          "would expose a password",
 		"image: {tag: 0.5.0}":                    "needs Foxtail 0.6",
+		"service: {type: ExternalName}":          "type",
 		"podLabels: {app: shop}":                 "is set by the chart",
 		"backup: {schedule: '@daily'}":           "needs backup.destination",
 		"terminationGracePeriodSeconds: 10":      "at least 30",
@@ -141,6 +142,32 @@ func TestChartRefusesMistakes(t *testing.T) {
 		out, err := helm(t, values, "template", "foxtail", chart).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, want an error with %q:\n%s", values, err, want, out)
+		}
+	}
+}
+
+func TestChartRendersItsValues(t *testing.T) {
+	needHelm(t)
+	const endpoint = "FOXTAIL_MOVING_ENDPOINT"
+	for values, texts := range map[string][]string{
+		"": {endpoint + `, value: "fox.$(POD_NAMESPACE).svc:6379"`, "type: ClusterIP", "limits: {memory: 2Gi}",
+			"- apiVersion: v1", "kind: PersistentVolumeClaim"},
+		"replicas: 1":                   {"replicas: 1", `size: "1"`},
+		"resources: {cpuLimit: 1500m}":  {`limits: {cpu: "1500m", memory: 2Gi}`},
+		"service: {type: LoadBalancer}": {"type: LoadBalancer", endpoint + `, value: "none"`},
+		"service: null":                 {"type: ClusterIP"}, // as in helm upgrade --reuse-values
+
+		"config: {moving-endpoint: 'a:1'}":                   {`value: "a:1"`},
+		"extraEnv: [{name: " + endpoint + ", value: 'a:1'}]": {"value: a:1"},
+	} {
+		rendered := output(t, helm(t, values, "template", "fox", chart))
+		for _, text := range texts {
+			if !strings.Contains(rendered, text) {
+				t.Errorf("%s: the manifests lack %q:\n%s", values, text, rendered)
+			}
+		}
+		if n := strings.Count(rendered, endpoint); n != 1 {
+			t.Errorf("%s: the pods have the variable %s %d times", values, endpoint, n)
 		}
 	}
 }

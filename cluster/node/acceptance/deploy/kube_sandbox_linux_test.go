@@ -109,6 +109,8 @@ func (p *pod) setEnvironment() error {
 			set(v.Name, string(data[from.SecretKeyRef.Key]))
 		case from.FieldRef.FieldPath == "metadata.name":
 			set(v.Name, p.Metadata.Name)
+		case from.FieldRef.FieldPath == "metadata.namespace":
+			set(v.Name, p.site.namespace)
 		default:
 			set(v.Name, strings.NewReplacer(references...).Replace(v.Value))
 		}

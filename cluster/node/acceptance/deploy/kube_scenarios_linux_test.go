@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +17,7 @@ import (
 )
 
 // The release from which the test upgrades.
-const oldVersion, oldCommit = "0.5.0", "3224819a"
+const oldVersion, oldCommit = "0.6.0", "3f2646fb"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
@@ -52,7 +51,7 @@ func TestKubernetes(t *testing.T) {
 		try(name+"-durable", "", scenario)
 		try(name+"-memory", inMemory, scenario)
 	}
-	try("upgrade-duplicate", "", upgradeWithDuplicateMember)
+	try("single", "replicas: 1\n", growFromOneNode)
 	try("grace-period", "", outlastGracePeriod)
 	try("refill", "", refillCorruptedNode)
 	try("reinstall", "", reinstallWithOldVolumes)
@@ -80,24 +79,24 @@ func upgradeOldRelease(r *helmRelease) {
 	r.begin(oldSource() + "/cluster/deploy/helm")
 	r.upgrade("image.tag=" + node.Version)
 	r.verify(3)
-	r.loseVolumes(0) // The members of the old version had no names.
+	r.loseVolumes(0)
 	r.verify(3)
 }
 
-// upgradeWithDuplicateMember upgrades a release in which version 0.5 has admitted a pod beside its former self.
-func upgradeWithDuplicateMember(r *helmRelease) {
-	r.begin(oldSource() + "/cluster/deploy/helm")
-	former := regexp.MustCompile(`raft_node_id:(\w+)`).FindStringSubmatch(r.ask(1, "INFO", "raft").Str)[1]
-	r.loseVolumes(1)
-	r.ask(1, "DBSIZE") // The new pod has joined.
-	// On a slow machine, DNS can be quicker than the node, which then replaces its former self.
-	if strings.Contains(fmt.Sprint(r.ask(0, "RAFT", "SERVER", "LIST")), former) {
-		r.t.Log("removing the duplicate member")
-		r.ask(0, "RAFT", "SERVER", "REMOVE", former)
+func growFromOneNode(r *helmRelease) {
+	r.install(chart)
+	r.waitHealthy(1)
+	r.ask(0, "SET", "first", "kept")
+	old := r.pod(0)
+	r.tool("kubectl", "delete", "pod", podName(0))
+	r.waitReplaced(0, old)
+	for _, size := range []int{1, 3, 1} {
+		r.upgrade(fmt.Sprint("replicas=", size))
+		r.waitHealthy(size)
+		if got := r.ask(size-1, "GET", "first").Str; got != "kept" {
+			r.t.Fatalf("with %d nodes, the key has the value %q", size, got)
+		}
 	}
-	r.verify(3)
-	r.upgrade("image.tag=" + node.Version)
-	r.verify(3)
 }
 
 func rollOutWhilePodIsDown(r *helmRelease) {
@@ -238,7 +237,8 @@ func useCustomValues(r *helmRelease) {
 	r.waitHealthy(5)
 	r.exec(0, "foxtail", "export", "/scratch/dump.rdb")
 	for directive, want := range map[string]string{"maxmemory": "1610612736", "maxmemory-policy": "allkeys-lru",
-		"slowlog-log-slower-than": "2000000", "appendonly": "yes", "timeout": "777", "maxclients": "888"} {
+		"slowlog-log-slower-than": "2000000", "appendonly": "yes", "timeout": "777", "maxclients": "888",
+		"moving-endpoint": releaseName + "." + r.namespace + ".svc:6379"} {
 		if got := r.ask(0, "CONFIG", "GET", directive).Field(directive).Str; got != want {
 			r.t.Errorf("%s is %q, want %q", directive, got, want)
 		}
