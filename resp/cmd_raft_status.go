@@ -200,6 +200,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if m.Name != "" {
 		fields = append(fields, "name", m.Name)
 	}
+	if own == nil && m.Memory > 0 { // a member that replies reports its own
+		fields = append(fields, "container_memory", fmt.Sprint(m.Memory))
+	}
 	if lag != "" {
 		fields = append(fields, "lag", lag)
 	}

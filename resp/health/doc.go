@@ -35,7 +35,8 @@
 //	recovery.go         findings on losses of data, and on a recovery that is in conflict with old members
 //	absent.go           findings on stopped, unreachable and leaving nodes
 //	peers.go            findings from what the nodes see of each other
-//	resources.go        findings on disks, memory and other resources
+//	resources.go        findings on disks and other resources
+//	memory.go           findings on memory, and the limit that fits all nodes
 //	brake.go            findings on slowed writes, and on members that cannot catch up
 //	busy.go             findings on long commands, pauses, starts and shutdowns
 //	cluster.go          findings on shards, lost history and upgrades

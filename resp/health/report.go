@@ -67,13 +67,14 @@ type Trouble struct {
 
 // view is the input of a health check: the nodes and Raft groups of one shard or of the whole cluster.
 type view struct {
-	shard  string // the shard's number; empty for the whole cluster
-	nodes  []Node
-	groups []*group // a shard's view has only the group with its data. Empty if all nodes have an older version
-	voters int
-	up     int // voters that are not down
-	needed int
-	host   string // the address to use in commands that any running node accepts
+	shard   string // the shard's number; empty for the whole cluster
+	nodes   []Node
+	cluster []Node   // the nodes of all shards
+	groups  []*group // a shard's view has only the group with its data. Empty if all nodes have an older version
+	voters  int
+	up      int // voters that are not down
+	needed  int
+	host    string // the address to use in commands that any running node accepts
 }
 
 func (v *view) lacksQuorum() bool { return v.voters > 0 && v.up < v.needed }
@@ -150,13 +151,14 @@ func shards(nodes []Node, groups []*group) (views []view) {
 		own := slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return int64(g.number) != shard })
 		v := newView(parts[shard], own)
 		v.shard = fmt.Sprint(shard)
+		v.cluster = nodes
 		views = append(views, v)
 	}
 	return views
 }
 
 func newView(nodes []Node, groups []*group) view {
-	v := view{nodes: nodes, groups: groups}
+	v := view{nodes: nodes, cluster: nodes, groups: groups}
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Voter {

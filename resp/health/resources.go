@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// This file has the findings on resources: disks, memory, connections and zones.
+// This file has the findings on resources: disks, connections and zones.
 
 // least returns the shortest duration, in seconds, that the nodes report in a status field. The result is at least 1,
 // or 0 if no node reports the field.
@@ -158,78 +158,6 @@ func diskSlow(v *view) []finding {
 
 // nearly reports whether nine tenths of a limit are used.
 func nearly(used, limit int64) bool { return limit > 0 && used >= limit/10*9 }
-
-// limitOfMemory returns the steps to take when memory is full. The suggested maxmemory is 1.5 times the lowest current
-// limit or the size of the data, whichever is larger, because the data can be far above a limit that was lowered.
-func (v *view) limitOfMemory() (steps []Step) {
-	limit, used := int64(0), int64(0)
-	for i := range v.nodes {
-		if own := v.nodes[i].Int("maxmemory"); own > 0 && (limit == 0 || own < limit) {
-			limit = own
-		}
-		used = max(used, v.nodes[i].Int("memory_counted"))
-	}
-	raise := fmt.Sprintf("CONFIG SET maxmemory %dmb", (max(limit, used, 1)*3/2+1<<20-1)>>20)
-	return []Step{
-		step(RaiseMaxmemory, "If all machines and containers have more memory, raise the limit", cli(v.host, raise),
-			v.where(func(n *Node) bool { return n.Address == v.host })...),
-		step(FixConfig, "If the data is a cache, enable eviction",
-			cli(v.host, "CONFIG SET maxmemory-policy allkeys-lru")),
-		step(Inspect, "Find the largest keys", cli(v.host, "--memkeys")),
-	}
-}
-
-func memoryFull(v *view) []finding {
-	full := v.where(func(n *Node) bool { return n.Fields["memory_full"] == "1" || n.observes(MemoryFull) })
-	if len(full) == 0 {
-		return nil
-	}
-	detail := "The data has reached maxmemory, and eviction is off."
-	if policy := full[0].Fields["maxmemory_policy"]; policy != "noeviction" {
-		detail = "The data has reached maxmemory, and the policy " + policy + " finds no key to evict."
-	}
-	return []finding{{
-		Kind: "memory-full", Headline: "Memory is full", Detail: detail, Seconds: least(full, "memory_full_seconds"),
-		Nodes: ids(full), Steps: v.limitOfMemory(),
-	}}
-}
-
-func memoryNearlyFull(v *view) []finding {
-	near := v.where(func(n *Node) bool {
-		return n.Fields["maxmemory_policy"] == "noeviction" && n.Fields["memory_full"] == "0" &&
-			nearly(n.Int("memory_counted"), n.Int("maxmemory"))
-	})
-	if len(near) == 0 || len(memoryFull(v)) > 0 {
-		return nil
-	}
-	percent := near[0].Int("memory_counted") * 100 / near[0].Int("maxmemory")
-	return []finding{{
-		Kind: "memory-nearly-full", Headline: fmt.Sprintf("Memory is at %d %% of its limit", percent),
-		Detail: "The data is near or above maxmemory, and eviction is off.", Nodes: ids(near), Steps: v.limitOfMemory(),
-	}}
-}
-
-func machineFull(v *view) (found []finding) {
-	for i := range v.nodes {
-		n := &v.nodes[i]
-		limit, of := n.Int("total_system_memory"), "machine"
-		if c := n.Int("container_memory"); c > 0 && c < limit {
-			limit, of = c, "container"
-		}
-		if !nearly(n.Int("used_memory_rss"), limit) {
-			continue
-		}
-		found = append(found, finding{
-			Kind: "machine-full", Headline: fmt.Sprintf("The %s of %s is short of memory", of, n.Name),
-			Detail: fmt.Sprintf("The node uses %s of %s. The kernel may kill the process.",
-				Bytes(n.Int("used_memory_rss")), Bytes(limit)),
-			Nodes: []string{n.ID},
-			Steps: []Step{step(Inspect, "On "+n.Name+", find out what uses the memory", "ps aux --sort -rss | head",
-				n)},
-		})
-	}
-	return found
-}
 
 func snapshotFailed(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["rdb_last_bgsave_status"] == "err" }) {

@@ -18,14 +18,6 @@ func ParsePolicy(policy string) engine.Eviction {
 	}[by]}
 }
 
-// containerSpare is the fixed memory, in bytes, that a node reserves in its container for the log's tail, buffers and
-// garbage. A fifth of the remaining memory is reserved too.
-const containerSpare = 128 << 20
-
-// DataWithin returns how many bytes of data a node can hold under the given container memory limit in bytes. For 0,
-// which means no limit, it returns 0.
-func DataWithin(container int) int { return max((container-containerSpare)/5*4, container/4) }
-
 // Stall records since when memory has been far above the limit without any key being evicted.
 type Stall struct {
 	isFar   bool

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/resp/internal/memory"
+	"github.com/laurocaetano/foxtail/resp/internal/sizing"
 )
 
 // Each member is "MAXMEMORY POLICY EVICTED_KEYS USED [CONTAINER]" as version 0.6 reports it, or "down".
 func TestUpgradeChoosesTheLimitThatDeletesLeast(t *testing.T) {
-	derived := strconv.Itoa(memory.DataWithin(1 << 30))
+	derived := strconv.FormatInt(sizing.DataWithin(1<<30), 10)
 	for _, test := range []struct{ name, members, want string }{
 		{"one node has a policy", "0 noeviction 0 50, 100 allkeys-lru 0 50", "0 noeviction"},
 		{"the limits differ", "200 allkeys-lru 0 50, 100 allkeys-lru 0 50", "200 allkeys-lru"},

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/resp/internal/memory"
+	"github.com/laurocaetano/foxtail/resp/internal/sizing"
 )
 
 // Survey holds what the members of all shards report about their configurations. A node takes a survey with
@@ -52,7 +52,7 @@ func NewSurvey(replies [][]string, isHome map[string]bool) (s Survey) {
 			fields[reply[i]] = reply[i+1]
 		}
 		nodes = append(nodes, fields)
-		derived[memory.DataWithin(number(fields["container_memory"]))] = true
+		derived[int(sizing.DataWithin(int64(number(fields["container_memory"]))))] = true
 	}
 	for _, fields := range nodes {
 		home, isMember := isHome[fields["raft_node_id"]]

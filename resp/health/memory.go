@@ -1,0 +1,147 @@
+package health
+
+import (
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/resp/internal/sizing"
+)
+
+// This file has the findings on memory.
+
+const megabyte = 1 << 20
+
+// memory returns the bytes that a node can use, or 0 if they are unknown, and whether its container or its machine sets
+// that bound.
+func (n *Node) memory() (bytes int64, of string) {
+	machine, container := n.Int("total_system_memory"), n.Int("container_memory")
+	if container > 0 && (machine == 0 || container < machine) {
+		return container, "container"
+	}
+	return machine, "machine"
+}
+
+// tooSmallFor returns the nodes of all shards that lack the memory for a maxmemory, and the highest maxmemory that fits
+// all of them. Like the Helm chart, it ignores an excess of less than a megabyte.
+func (v *view) tooSmallFor(maxmemory int64) (nodes []*Node, fitting int64) {
+	fitting = maxmemory
+	for i := range v.cluster {
+		bytes, _ := v.cluster[i].memory()
+		if room := sizing.DataWithin(bytes); bytes > 0 && maxmemory-room >= megabyte {
+			nodes = append(nodes, &v.cluster[i])
+			fitting = min(fitting, room)
+		}
+	}
+	return nodes, fitting
+}
+
+func (v *view) setMaxmemory(bytes int64) string {
+	return cli(v.host, fmt.Sprintf("CONFIG SET maxmemory %dmb", max(bytes/megabyte, 1)))
+}
+
+func enlarge(nodes []*Node, maxmemory int64) Step {
+	return step(addMemory, fmt.Sprintf("Give %s at least %d MB of memory, for %s of data", names(nodes),
+		(sizing.MemoryFor(maxmemory)+megabyte-1)/megabyte, Bytes(maxmemory)), "", nodes...)
+}
+
+// limitOfMemory returns the steps to take when memory is full. The suggested maxmemory is 1.5 times the lowest current
+// limit or the size of the data, whichever is larger, because the data can be far above a limit that was lowered. The
+// suggestion never exceeds the memory of any node, because CONFIG SET applies to all nodes.
+func (v *view) limitOfMemory() (steps []Step) {
+	limit, used := int64(0), int64(0)
+	for i := range v.nodes {
+		if own := v.nodes[i].Int("maxmemory"); own > 0 && (limit == 0 || own < limit) {
+			limit = own
+		}
+		used = max(used, v.nodes[i].Int("memory_counted"))
+	}
+	present := min(max(limit, used, 1), sizeMax)
+	wanted := (present*3/2 + megabyte - 1) / megabyte * megabyte
+	small, fitting := v.tooSmallFor(wanted)
+	more := step(RaiseMaxmemory, "If all machines and containers have the memory free, raise the limit",
+		v.setMaxmemory(fitting), v.where(func(n *Node) bool { return n.Address == v.host })...)
+	if len(small) > 0 && nearly(present, fitting) { // the warning would remain
+		more = enlarge(small, wanted)
+	}
+	return []Step{
+		more,
+		step(FixConfig, "If the data is a cache, enable eviction",
+			cli(v.host, "CONFIG SET maxmemory-policy allkeys-lru")),
+		step(Inspect, "Find the largest keys", cli(v.host, "--memkeys")),
+	}
+}
+
+// sizeMax bounds a maxmemory in calculations, so that they cannot overflow.
+const sizeMax = 1 << 60
+
+// limitTooHigh finds a maxmemory that some node cannot reach, because the kernel would kill the node first.
+func limitTooHigh(v *view) []finding {
+	limit := int64(0)
+	for i := range v.nodes {
+		limit = max(limit, min(v.nodes[i].Int("maxmemory"), sizeMax))
+	}
+	small, fitting := v.tooSmallFor(limit)
+	if len(small) == 0 {
+		return nil
+	}
+	bytes, of := small[0].memory()
+	return []finding{{
+		Kind: "maxmemory-too-high", Headline: "The limit maxmemory does not fit the memory of " + names(small),
+		Detail: fmt.Sprintf("A maxmemory of %s needs %s, and the %s of %s has %s. The kernel may kill the process "+
+			"before the data reaches the limit.", Bytes(limit), Bytes(sizing.MemoryFor(limit)), of, small[0].Name,
+			Bytes(bytes)),
+		Nodes: ids(small),
+		Steps: []Step{
+			enlarge(small, limit),
+			step(FixConfig, "Or lower the limit, if the data is smaller or may be evicted", v.setMaxmemory(fitting)),
+		},
+	}}
+}
+
+func memoryFull(v *view) []finding {
+	full := v.where(func(n *Node) bool { return n.Fields["memory_full"] == "1" || n.observes(MemoryFull) })
+	if len(full) == 0 {
+		return nil
+	}
+	detail := "The data has reached maxmemory, and eviction is off."
+	if policy := full[0].Fields["maxmemory_policy"]; policy != "noeviction" {
+		detail = "The data has reached maxmemory, and the policy " + policy + " finds no key to evict."
+	}
+	return []finding{{
+		Kind: "memory-full", Headline: "Memory is full", Detail: detail, Seconds: least(full, "memory_full_seconds"),
+		Nodes: ids(full), Steps: v.limitOfMemory(),
+	}}
+}
+
+func memoryNearlyFull(v *view) []finding {
+	near := v.where(func(n *Node) bool {
+		return n.Fields["maxmemory_policy"] == "noeviction" && n.Fields["memory_full"] == "0" &&
+			nearly(n.Int("memory_counted"), n.Int("maxmemory"))
+	})
+	if len(near) == 0 || len(memoryFull(v)) > 0 {
+		return nil
+	}
+	percent := near[0].Int("memory_counted") * 100 / near[0].Int("maxmemory")
+	return []finding{{
+		Kind: "memory-nearly-full", Headline: fmt.Sprintf("Memory is at %d %% of its limit", percent),
+		Detail: "The data is near or above maxmemory, and eviction is off.", Nodes: ids(near), Steps: v.limitOfMemory(),
+	}}
+}
+
+func machineFull(v *view) (found []finding) {
+	for i := range v.nodes {
+		n := &v.nodes[i]
+		limit, of := n.memory()
+		if !nearly(n.Int("used_memory_rss"), limit) {
+			continue
+		}
+		found = append(found, finding{
+			Kind: "machine-full", Headline: fmt.Sprintf("The %s of %s is short of memory", of, n.Name),
+			Detail: fmt.Sprintf("The node uses %s of %s. The kernel may kill the process.",
+				Bytes(n.Int("used_memory_rss")), Bytes(limit)),
+			Nodes: []string{n.ID},
+			Steps: []Step{step(Inspect, "On "+n.Name+", find out what uses the memory", "ps aux --sort -rss | head",
+				n)},
+		})
+	}
+	return found
+}
