@@ -45,6 +45,9 @@ func newNode(cfg Config) *Node {
 	n.discovery = discovery{
 		cfg: c, id: id, proc: proc, groups: groups, store: &n.store, peers: &n.peers, bootstrapper: &n.bootstrapper,
 	}
+	n.discovery.joinCheck = joinCheck{
+		cfg: c, id: id, proc: proc, store: &n.store, groups: groups, readiness: &n.readiness,
+	}
 	n.bootstrapper = bootstrapper{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, roster: &n.roster,
 		start: n.start,

@@ -47,6 +47,8 @@ type identity struct {
 	// Agreed names the node that this node has allowed to bootstrap the cluster.
 	Agreed bootstrapVote `json:"agreed,omitzero"`
 
+	LastJoin joinRecord `json:"last_join,omitzero"` // join_conflict.go
+
 	// Boot identifies the boot of the machine (Config.Boot) during which this node may have left unsynced writes in
 	// the log. Boot is empty if all writes are on disk.
 	Boot string `json:"boot,omitempty"`

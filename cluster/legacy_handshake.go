@@ -4,7 +4,6 @@ import (
 	"crypto/hmac"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -23,6 +22,9 @@ import (
 // errUnsigned reports that a peer runs version 0.1, whose handshake has no signatures.
 var errUnsigned = errors.New("it has an older version: update it. Its data stays")
 
+// errOtherCluster has no remedy, because the remedy depends on which side has a quorum. Package health knows that.
+var errOtherCluster = errors.New("it belongs to another cluster")
+
 // olderTime is how long a peer counts as running version 0.1 after it has used that version's handshake. Each
 // connection attempt renews the period.
 const olderTime = 4 * redialMax
@@ -39,8 +41,7 @@ func (t *transport) noteOlder(p *peer) error {
 func (l *Link) onRefused() {
 	switch p := l.peer; {
 	case l.isProbe:
-		p.failure = fmt.Errorf("it belongs to another cluster. If foxtail recover or RAFT RECOVER was run on %s, "+
-			"leave that node unchanged, and %s", p.addr.Client(), rejoinAdvice(l.t.cfg))
+		p.failure = errOtherCluster
 	case p.hasRefused:
 		p.mustProbe, p.nextAt = true, 0
 	default: // the connection may just have broken

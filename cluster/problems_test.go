@@ -105,7 +105,7 @@ func TestExcludedNodeReportsRemedy(t *testing.T) {
 	}
 	c.restart(1)
 	c.restart(2)
-	c.says(logs["n2"], 5*time.Second, "belongs to another cluster", "delete the directory data of n2:")
+	c.says(logs["n2"], 5*time.Second, "belongs to another cluster")
 }
 
 func TestPeerConnectionErrorsAreClassified(t *testing.T) {

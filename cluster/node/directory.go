@@ -101,11 +101,12 @@ func explain(err error) error {
 }
 
 // MustRestart reports whether the node that stopped with err should be started again at once. That is the case if the
-// cluster has overwritten log entries that the node had already applied, or if "foxtail control" has requested a
-// repair.
+// cluster has overwritten log entries that the node had already applied, if "foxtail control" has requested a
+// repair, or if the directive join has led to another cluster.
 func MustRestart(err error) bool {
 	var diverged *cluster.DivergedError
-	return errors.As(err, &diverged) && diverged.Replaced || errors.Is(err, errRestart)
+	return errors.As(err, &diverged) && diverged.Replaced || errors.Is(err, errRestart) ||
+		errors.Is(err, cluster.ErrJoinConflict)
 }
 
 // Refill renames the files of a corrupted data directory to *.damaged. The next call of Serve then joins the cluster

@@ -46,7 +46,7 @@ const noReply = "it does not reply"
 // error.
 var causes = []cause{
 	{"connection refused", Ended, nil},
-	{otherCluster, Refused, readLog}, // early, as the reason contains a path, which may have any word in it
+	{otherCluster, Refused, readmit}, // early, as the reason of older versions contains a path with any word in it
 	{emptyNode, Refused, func(v *view, n *Node) []Step {
 		return []Step{v.watch("Wait until "+n.Name+" has joined as a new member", n)}
 	}},
@@ -75,6 +75,17 @@ var causes = []cause{
 }
 
 func readLog(v *view, n *Node) []Step { return []Step{v.log(n)} }
+
+// readmit returns the steps for a member whose address a node of another cluster has. Without a quorum, that node may
+// be the result of a recovery, and regainQuorum has the steps.
+func readmit(v *view, n *Node) []Step {
+	if v.lacksQuorum() {
+		return readLog(v, n)
+	}
+	text := "This cluster has a quorum, so leave its running members unchanged. Unless the other cluster is the one " +
+		"to keep, stop " + n.Name + ", move its data directory away, and start " + n.Name + " with --join " + v.host
+	return []Step{step(RejoinNode, text, "", n), v.log(n)}
+}
 
 func ping(v *view, n *Node) []Step {
 	host, _, _ := net.SplitHostPort(n.Address)
@@ -166,7 +177,7 @@ func startable(nodes []*Node) []*Node {
 // rejoining with empty directories instead, because the stopped nodes could form a second cluster with their old data.
 func (v *view) startStopped(nodes []*Node) []Step {
 	ended, recovered := startable(nodes), withSign(nodes, otherCluster)
-	if len(ended) == 0 || len(recovered) == 0 {
+	if len(ended) == 0 || len(recovered) == 0 || !v.lacksQuorum() {
 		return v.start("", ended...)
 	}
 	return []Step{step(RejoinNode, fmt.Sprintf("If %s was recovered, keep %s stopped, because the old members would "+

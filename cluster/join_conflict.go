@@ -1,0 +1,170 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// A node without Config.Join bootstraps a cluster of its own, and so does each node on which a backup is restored. If
+// such nodes later get a common list, they look like one cluster to the operator, but have separate data and grant the
+// same locks. No program can know whose data matters, so a node that starts as a sole member does not serve while an
+// address in Config.Join leads to another cluster, and one of two conditions holds:
+//
+//   - The address was added since the previous start.
+//   - The other node lists this node too, and this node has bootstrapped its cluster. A node that a recovery has made
+//     a separate cluster has a higher number, and may run beside its former members.
+//
+// Any other address is merely stale, and whoever has that address now must not be able to stop this node. A node that
+// does not reply stays in conflict, because it may still serve.
+
+// ErrJoinConflict stops a serving node that has found a conflict. The caller opens the node again, which then waits
+// for the end of the conflict before it serves (MayServe).
+var ErrJoinConflict = errors.New("cluster: join leads to another cluster")
+
+// joinRecord is what a node remembers of Config.Join.
+type joinRecord struct {
+	IsKnown   bool     `json:"known,omitempty"`     // false after an upgrade, when no address counts as added
+	Addresses []string `json:"addresses,omitempty"` // Config.Join, without the added addresses that are in conflict
+	Conflicts []string `json:"conflicts,omitempty"`
+}
+
+// joinCheck judges the replies of discovery for a node that has started as the sole member of its cluster.
+type joinCheck struct {
+	isActive   bool
+	hasReplies bool     // a round of discovery has ended
+	added      []string // the added addresses that have not led to this cluster yet
+	stale      []string // the stale addresses that were logged
+
+	cfg       *Config
+	id        *identity
+	proc      *process
+	store     *store
+	groups    *replicas
+	readiness *readiness
+}
+
+// recordJoin notes the list with which a node becomes a member.
+func (id *identity) recordJoin(join []string) {
+	id.LastJoin = joinRecord{IsKnown: true, Addresses: slices.Clone(join)}
+}
+
+// begin starts the check at the restart of a member. REQUIRES: the groups are not open yet, because a snapshot of the
+// metadata can have older members than identity.Peers.
+func (c *joinCheck) begin() {
+	c.isActive = len(c.id.Peers) <= 1 && len(c.cfg.Join) > 0 && c.cfg.Ask != nil
+	if !c.isActive {
+		c.keep(nil)
+		return
+	}
+	if last := c.id.LastJoin; last.IsKnown {
+		c.added = exceptAddresses(c.cfg.Join, last.Addresses...)
+	}
+}
+
+func exceptAddresses(list []string, unwanted ...string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(addr string) bool { return slices.Contains(unwanted, addr) })
+}
+
+// holdsBack reports whether the node must not begin to serve.
+func (c *joinCheck) holdsBack() bool {
+	return c.isActive && (!c.hasReplies || len(c.id.LastJoin.Conflicts) > 0)
+}
+
+// judge evaluates a complete round of discovery.
+func (c *joinCheck) judge(seen []probeResult) {
+	if !c.isActive {
+		return
+	}
+	own := []string{c.cfg.Announce.Client()}
+	for _, at := range seen {
+		if at.err == nil && at.info.NodeID == c.id.NodeID {
+			own = append(own, at.addr)
+		}
+	}
+	c.isActive = !c.hasOtherMembers() && len(exceptAddresses(c.cfg.Join, own...)) > 0
+	var conflicts []string
+	for _, at := range seen {
+		if c.isActive && c.isInConflict(at, own) {
+			conflicts = append(conflicts, at.addr)
+		}
+	}
+	isNews := !c.hasReplies || !slices.Equal(conflicts, c.id.LastJoin.Conflicts)
+	c.hasReplies = true
+	c.keep(conflicts)
+	switch {
+	case len(conflicts) == 0:
+	case c.readiness.serves:
+		c.restart()
+	case isNews:
+		c.cfg.Log.Error(c.problem() + ". This node keeps its data, and does not serve. " + c.remedy())
+	}
+}
+
+// hasOtherMembers reports whether the cluster has grown. Until group 0 has replayed its log, the metadata can have
+// members that were removed long ago.
+func (c *joinCheck) hasOtherMembers() bool {
+	return c.groups.byID(0).isCaughtUp() && len(c.groups.meta.Nodes) > 1
+}
+
+// restart stops a serving node. The conflict is stored first, because the other node may not reply after the restart.
+func (c *joinCheck) restart() {
+	if err := c.store.saveIdentity(); err != nil && !errors.Is(err, wal.ErrNoSpace) {
+		c.proc.fail(err)
+	} else if !c.readiness.ending { // a restart would cancel the shutdown
+		c.cfg.Log.Warn("this node stops serving, because " + c.problem())
+		c.proc.fail(ErrJoinConflict)
+	}
+}
+
+// isInConflict reports whether the node at an address keeps this node from serving. own has this node's addresses.
+func (c *joinCheck) isInConflict(at probeResult, own []string) bool {
+	switch {
+	case at.err != nil:
+		return slices.Contains(c.id.LastJoin.Conflicts, at.addr)
+	case at.info.State != hasData:
+		return false
+	case at.info.ClusterID == c.id.ClusterID:
+		c.added = exceptAddresses(c.added, at.addr)
+		return false
+	}
+	isMutual := c.id.Number == firstNumber && len(exceptAddresses(at.join, own...)) < len(at.join)
+	if isMutual || slices.Contains(c.added, at.addr) {
+		return true
+	}
+	if !slices.Contains(c.stale, at.addr) {
+		c.stale = append(c.stale, at.addr)
+		c.cfg.Log.Warn("an address in join leads to another cluster, and is ignored", "address", at.addr)
+	}
+	return false
+}
+
+// keep stores the conflicts and Config.Join, if they have changed.
+func (c *joinCheck) keep(conflicts []string) {
+	addresses := slices.DeleteFunc(slices.Clone(c.cfg.Join), func(addr string) bool {
+		return slices.Contains(conflicts, addr) && slices.Contains(c.added, addr)
+	})
+	last := c.id.LastJoin
+	if last.IsKnown && slices.Equal(last.Addresses, addresses) && slices.Equal(last.Conflicts, conflicts) {
+		return
+	}
+	c.id.LastJoin = joinRecord{IsKnown: true, Addresses: addresses, Conflicts: conflicts}
+	c.store.keepIdentity()
+}
+
+// problem describes the conflict, and is empty if there is none. Package health matches the text.
+func (c *joinCheck) problem() string {
+	if !c.hasReplies || len(c.id.LastJoin.Conflicts) == 0 {
+		return ""
+	}
+	return "join leads to another cluster at " + strings.Join(c.id.LastJoin.Conflicts, ", ")
+}
+
+func (c *joinCheck) remedy() string {
+	return fmt.Sprintf("Choose one cluster to keep. To give up the data of %s, stop that node, move its directory %s "+
+		"away, and start the node again. To keep the clusters separate, correct join. Run foxtail status for details",
+		c.cfg.Announce.Client(), c.cfg.Dir)
+}
