@@ -64,10 +64,11 @@ func (p *Page) BeginRest(rows int) (takes bool) {
 	return true
 }
 
-// DropRest discards the rows that were written since BeginRest.
+// DropRest discards the rows that were written since BeginRest, and any error that another shard has sent for them.
 func (p *Page) DropRest() {
 	p.Rollback(p.restAt)
 	p.size, p.rows.left = p.restAt, p.restFrom
+	p.fault = ""
 }
 
 // EndPage takes the rows out of the writer, and notes the position behind them.
