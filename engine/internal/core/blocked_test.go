@@ -115,16 +115,19 @@ func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 func TestReturningNodeCancelsCallsBeforeItsOthersAreServed(t *testing.T) {
 	for level, replies := range map[int][2]string{6: {pop("q", "a"), ""}, 7: {"*-1 ", pop("q", "a")}} {
 		c := newCrowd(t)
-		c.batch.SetLevel(level)
-		departed := c.block(1, "BLPOP q 0")
-		c.batch.SetLevel(level)
-		waiting := c.block(1, "BLPOP q 0")
-		c.batch.SetLevel(level)
+		apply := func(origin uint64) {
+			c.batch.SetLevel(level)
+			c.apply(origin)
+		}
+		c.batch.Command(0, args("BLPOP q 0"))
+		c.batch.Command(0, args("BLPOP q 0"))
+		apply(1)
+		departed, waiting := c.ids[0], c.ids[1]
 		c.batch.Absent(1)
-		c.do(2, "RPUSH q a")
-		c.batch.SetLevel(level)
+		c.batch.Command(0, args("RPUSH q a"))
+		apply(2)
 		c.batch.Unblock(departed, UnblockTimeout)
-		c.apply(1)
+		apply(1)
 		c.answered(departed, replies[0])
 		c.answered(waiting, replies[1])
 	}
