@@ -113,7 +113,7 @@ func (l *receipts) onPop(pop engine.Pop) {
 func (l *receipts) follow(c *Conn, pop popName) {
 	// A write to a connection that the client has closed still succeeds, and a node does not read from a connection
 	// while its pop is being committed. So the socket has to be asked.
-	if sock, ok := c.sock.(interface{ HasPeerClosed() bool }); ok && sock.HasPeerClosed() {
+	if hasLeft(c) {
 		l.report(pop, false)
 		return
 	}

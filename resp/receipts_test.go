@@ -30,14 +30,13 @@ func (h *harness) hasPops(copies int, returned uint64) {
 	}
 }
 
-// bufferedSocket is a socket that can hold written bytes back, and can tell that its peer has closed.
+// bufferedSocket is a socket that can hold written bytes back.
 type bufferedSocket struct {
 	*stubSocket
 	holds bool
 }
 
-func (s *bufferedSocket) IsFlushed() bool     { return !s.holds }
-func (s *bufferedSocket) HasPeerClosed() bool { return s.eof }
+func (s *bufferedSocket) IsFlushed() bool { return !s.holds }
 
 func (c *testConn) buffer() *bufferedSocket {
 	s := &bufferedSocket{stubSocket: c.sock}
@@ -95,7 +94,7 @@ func TestReceiptWaitsForTheLastByte(t *testing.T) {
 func TestElementReturnsAtOnceIfItsClientHasLeft(t *testing.T) {
 	for name, leave := range map[string]func(h *harness, a *testConn){
 		"before the commit":     func(_ *harness, a *testConn) { a.Closed() },
-		"unnoticed by the node": func(_ *harness, a *testConn) { a.buffer().eof = true },
+		"unnoticed by the node": func(_ *harness, a *testConn) { a.sock.eof = true },
 		"in the middle of the reply": func(h *harness, a *testConn) {
 			a.sock.room, h.rep.atOnce = 3, true
 			h.turn()

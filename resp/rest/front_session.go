@@ -91,12 +91,6 @@ func (f *Front) IsFlushed() bool {
 	return f.unsent == nil && (!isBuffered || sock.IsFlushed())
 }
 
-// HasPeerClosed reports whether the client is known to have closed the connection.
-func (f *Front) HasPeerClosed() bool {
-	sock, canTell := f.Socket.(interface{ HasPeerClosed() bool })
-	return canTell && sock.HasPeerClosed()
-}
-
 // WantRead records whether the session is ready to read commands.
 func (f *Front) WantRead(on bool) {
 	if f.asked.reads = on; f.hasMoreForSession() {
