@@ -18,8 +18,15 @@ import (
 // startLoad starts the client workload. After each disaster, the workload uses a new seed.
 func (r *run) startLoad() {
 	r.load = load.Start(load.Options{Addrs: r.clientAddrs(), Seed: r.opt.Seed + r.lives, Rate: r.opt.Rate,
-		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true})
+		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true, Jobs: jobRate, AtLeastOnce: r.returnsPops()})
 }
+
+// jobRate is the number of jobs per second in the workload's job queue.
+const jobRate = 200
+
+// returnsPops reports whether the nodes run with "pop-delivery at-least-once". The choice is independent of the other
+// settings that the seed decides.
+func (r *run) returnsPops() bool { return r.opt.Seed%7 < 5 }
 
 // runDisaster stops and verifies the workload, runs the disaster, deletes all keys, and starts a new workload.
 func (s *step) runDisaster(disaster func() error) error {

@@ -27,6 +27,7 @@ var visible = []struct {
 	{"recording-forgotten", `L7: |T4: `, "--mode always --faults kill-all,snapshot,rolling-restart"},
 	{"token-by-clock", `L8: `, "--faults kill-leader,pause-leader"},
 	{"once-runs-again", `L1: `, "--faults kill-leader,pause-leader"},
+	{"overdue-pop-is-forgotten", `L12: `, "--faults kill-leader,kill-follower"},
 	{"stall-leader-keeps-slow-link", `T7: `, "--faults slow-node"},
 	{"moved-unknown", `waiting for`, "--faults move"},
 	{"audit-ready-while-behind", `A1: `, "--mode always --faults far-behind,disk-stalled"},

@@ -131,7 +131,11 @@ func (l *Load) consume(id int) {
 	defer c.close()
 	for !l.stopped() {
 		k, _ := l.take(c, history.Queue)
-		l.call(c, k, history.Call{Kind: history.BlockingPop + history.Kind(c.rng.IntN(2)), Arg: "0.5"})
+		kind := history.BlockingMove
+		if !l.opt.AtLeastOnce && c.rng.IntN(2) == 0 { // The model of a queue has no returns, so L12 checks those pops.
+			kind = history.BlockingPop
+		}
+		l.call(c, k, history.Call{Kind: kind, Arg: "0.5"})
 		l.give(k)
 		if c.rng.IntN(50) == 0 {
 			c.close()

@@ -18,7 +18,8 @@
 //	L3  A counter that all clients share counts each acknowledged INCR once, and no other
 //	    except those of unknown outcome.
 //	L4  A subscriber receives the messages of a publishing connection at most once and in
-//	    their order.
+//	    their order. With Options.Jobs, no subscriber stays connected and deaf: neither after an error reply to
+//	    SUBSCRIBE, nor at a node that answers its PING while others publish.
 //	L5  A key does not expire before its time, unless clocks were moved (Moved).
 //	L6  Error replies are those that docs/reference/errors.md names.
 //	L7  A reader of the changes of that counter by FOXTAIL CHANGES gets each once, in order.
@@ -31,6 +32,9 @@
 //	    hashes and JSON documents change and expire, and indexes are created over them and dropped.
 //	L11 Each reply of VSIM is that of a scan (package vectorsets), while vectors are added, replaced and removed, and
 //	    the leader chooses their links.
+//	L12 With pop-delivery at-least-once, each acknowledged job reaches a worker or is in its list or sorted set. Otherwise
+//	    no job reaches two workers. No outage gives a worker an error that would end a library's process. The
+//	    report counts repeated and lost jobs.
 //
 // A call without a reply, or with -UNCERTAIN, may take effect at any later time. Every
 // other error reply means that the call was not applied, and is checked as such.

@@ -22,6 +22,11 @@ type Options struct {
 	Pages string   // directory for HTML diagrams of non-linearizable histories; none if empty
 
 	Searches bool // adds clients for documents, indexes and vector sets; all nodes must support these
+
+	// Jobs is the number of jobs per second for a queue with blocking workers; 0 leaves that queue out. With jobs, no
+	// subscriber may be left deaf either, which requires version 0.7 on all nodes.
+	Jobs        int
+	AtLeastOnce bool // the nodes run with "pop-delivery at-least-once"
 }
 
 const (
@@ -39,6 +44,8 @@ const (
 	searcherID   = 280
 	vectorsID    = 290
 	readerID     = 300
+	producerID   = 900
+	jobWorkerID  = 910
 	followerID   = 999
 	checkerID    = 1000
 	verifierID   = 1001
@@ -63,6 +70,7 @@ type Load struct {
 	follower follower // used by the change-stream client, and afterwards by Verify
 	searched searched
 	vectors  vectors
+	jobs     jobs
 
 	mu                      sync.Mutex
 	report                  Report
@@ -107,6 +115,10 @@ func Start(opt Options) *Load {
 	if l.searched.history.Cut = opt.Moves; opt.Searches {
 		many(searchers, searcherID, l.search)
 		many(vectorClients, vectorsID, l.useVectors)
+	}
+	if opt.Jobs > 0 {
+		many(jobProducers, producerID, l.produce)
+		many(jobWorkers, jobWorkerID, l.workOnJobs)
 	}
 	l.clients.Go(l.probe)
 	if !opt.Moves { // with shards, database 0 may be partitioned, which rules out this change stream
@@ -253,6 +265,11 @@ func (l *Load) Verify(addr string) error {
 			return err
 		}
 		if err := l.vectors.verify(c); err != nil {
+			return err
+		}
+	}
+	if l.opt.Jobs > 0 {
+		if err := l.verifyJobs(c); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,14 @@
 package load
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
 const (
@@ -21,11 +25,20 @@ func (l *Load) subscribe(id int) {
 	c := l.newClient(id)
 	defer c.close()
 	for !l.stopped() {
-		if _, o := c.do("SUBSCRIBE", channel(0)); o != done {
+		if v, o := c.do("SUBSCRIBE", channel(0)); o != done {
+			l.noteRefusal(v)
 			l.pause(10 * time.Millisecond)
 			continue
 		}
 		l.listen(c)
+	}
+}
+
+// noteRefusal reports an error reply to SUBSCRIBE. A library such as ioredis subscribes once on each connection, so the
+// error would leave it deaf. Redis, too, refuses SUBSCRIBE during a long script.
+func (l *Load) noteRefusal(v respclient.Value) {
+	if l.opt.Jobs > 0 && v.IsError() && !strings.HasPrefix(v.Str, "BUSY ") {
+		l.problem("L4: a subscriber is left connected and deaf: %s", v.Str)
 	}
 }
 
@@ -47,6 +60,26 @@ func (l *Load) listen(c *client) {
 	for until := time.Now().Add(subscribedFor); err == nil && time.Now().Before(until); {
 		err = l.receive(c, last)
 	}
+	if l.opt.Jobs > 0 && errors.Is(err, os.ErrDeadlineExceeded) {
+		l.checkSilence(c)
+	}
+}
+
+// checkSilence examines a subscription that has been silent for silenceMax, which an outage may explain. The subscriber
+// is deaf if its node answers PING, and then stays silent again while many messages are published.
+func (l *Load) checkSilence(c *client) {
+	const many = 100
+	if v, err := c.conn.Do("PING"); err != nil || len(v.Elems) == 0 || v.Elems[0].Str != "pong" {
+		return
+	}
+	before := l.Report().Published
+	if _, err := c.conn.Receive(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return
+	}
+	missed := l.Report().Published - before
+	if v, err := c.conn.Do("PING"); err == nil && len(v.Elems) > 0 && v.Elems[0].Str == "pong" && missed >= many {
+		l.problem("L4: a subscriber is left connected and deaf: it has got none of %d messages", missed)
+	}
 }
 
 func (l *Load) receive(c *client, last map[string]int) error {
@@ -54,6 +87,7 @@ func (l *Load) receive(c *client, last map[string]int) error {
 	if err != nil {
 		return err
 	}
+	l.noteRefusal(v)
 	if len(v.Elems) != 3 || v.Elems[0].Str != "message" {
 		return nil
 	}

@@ -19,6 +19,8 @@ type Report struct {
 	Transactions                     int            // finished multi-key transactions
 	Queries                          int            // search queries that an existing index answered
 	VectorQueries                    int            // vector queries that returned a result
+	Jobs, JobsRepeated               int            // jobs that workers received, and further deliveries of those jobs
+	JobsLost                         int            // acknowledged jobs that Verify found neither received nor queued
 	Errors                           map[string]int // error replies by code
 	Problems                         []string       // descriptions of the first violations found
 	ProblemsCount                    int
@@ -59,7 +61,8 @@ func (r Report) String() string {
 	return fmt.Sprintf(`operations   %d: %d writes acknowledged, %d refused, %d of unknown outcome; %d reads
 checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d keys read again
 searched     %d queries of indexes, %d of vector sets
+jobs         %d done, %d repeats, %d lost
 errors       %s`, r.Acknowledged+r.Refused+r.Uncertain+r.Reads, r.Acknowledged, r.Refused, r.Uncertain, r.Reads,
 		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, r.Queries,
-		r.VectorQueries, strings.Join(codes, ", "))
+		r.VectorQueries, r.Jobs, r.JobsRepeated, r.JobsLost, strings.Join(codes, ", "))
 }
