@@ -21,6 +21,8 @@ type asyncClient struct {
 	in   []byte  // received bytes that do not form a complete reply yet
 	out  []byte  // encoded commands that are not written to the socket yet
 	made int     // counts scheduled callbacks; only the latest callback runs
+
+	accept func(*socket) socketHandler // if not nil, replaces proc.acceptClient
 }
 
 // replyHandler is implemented by the owner of an asyncClient, to receive replies and to learn of a broken connection.
@@ -41,15 +43,20 @@ func (t *asyncClient) then(d time.Duration, f func()) {
 }
 
 // connect connects to a random node, and then calls next, even if the attempt has failed.
-func (t *asyncClient) connect(next func()) {
-	p := t.w.load.somewhere(t.rand)
+func (t *asyncClient) connect(next func()) { t.connectTo(t.w.load.somewhere(t.rand), next) }
+
+func (t *asyncClient) connectTo(p *proc, next func()) {
 	if !p.used || p.node == nil {
 		t.then(10*time.Millisecond, next)
 		return
 	}
 	t.then(2*dialTimeout, next)
 	made := t.made
-	t.w.net.connect(t.w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
+	accept := p.acceptClient
+	if t.accept != nil {
+		accept = t.accept
+	}
+	t.w.net.connect(t.w.outside, p, accept, func(sock *socket, err error) socketHandler {
 		if err != nil || t.made != made {
 			if sock != nil {
 				sock.abort()

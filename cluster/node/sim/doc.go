@@ -129,7 +129,7 @@
 //	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.
 //	C22 While a fault holds, the status, PING and /readyz agree with GET and SET at each node. The first step that the
 //	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
-//	C23 A subscriber gets every message once, or is disconnected (pubsub.go).
+//	C23 A subscriber gets every message once, or is disconnected. No outage refuses its SUBSCRIBE (pubsub.go).
 //	C24 With -priorities, the voters with the highest priority lead all groups in the end, and stay (priorities.go).
 //	C25 A login or request that is sent after a change of users was acknowledged is judged by the changed users. A
 //	    refused write changes nothing, and a blocked call gets no element that was pushed after its user lost the
@@ -154,6 +154,9 @@
 //	C32 A removal is not confirmed while the quorum needs the node, and that node can be elected
 //	    (scenario_members_test.go).
 //	C33 The status names each leaving member, and reports no fault that was not injected (status_claims.go).
+//	C34 With pop-delivery at-least-once, each acknowledged job is written to a worker or is in its queue, and no job
+//	    repeats without a fault or a move. Otherwise no job repeats at all. No outage gives a worker an error that ends
+//	    its process (queues.go). A push serves no worker that its node has seen leave (queues_departure.go).
 //
 // # What catches what
 //
@@ -261,6 +264,8 @@
 //	a stale size wins; a removed node joins early, or never C29
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
+//	a worker that has left keeps waiting                    C34
+//	no receipt is proposed                                  C34
 //
 // Each planted mistake that breaks liveness, or one of C30 to C33, is caught by a scenario, which
 // scenario_planted_test.go names.

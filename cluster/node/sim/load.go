@@ -277,6 +277,8 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 	case history.BlockingPop, history.BlockingMove:
 		if !l.w.sessions || b.group != sessionsGroup || l.w.callsWait(timeoutMax) {
 			o.Kind = history.Pop
+		} else if l.w.returnsPops { // The model of a queue has no returns, so queues.go checks the blocking pops.
+			o.Kind = history.BlockingMove
 		}
 	}
 	if of == history.Expiring {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	respclient "github.com/laurocaetano/foxtail/resp/client"
@@ -13,11 +14,11 @@ import (
 
 func init() {
 	actorFactories = append(actorFactories, func(w *world) actor {
-		if !w.sessions || w.disaster || w.rng("audience", 0).IntN(2) == 0 {
+		if !w.sessions || w.rng("audience", 0).IntN(2) == 0 {
 			return nil
 		}
 		x := &audience{w: w, byText: map[string]*published{}}
-		logIsKept := w.mode == Always && !w.mixed && !w.updates && w.source == nil
+		logIsKept := w.mode == Always && !w.mixed && !w.updates && !w.disaster && w.source == nil
 		for i := range 2 {
 			c := &publisher{x: x, byScript: i == 1 &&
 				logIsKept, asyncClient: asyncClient{w: w, rand: w.rng("publisher", i)}}
@@ -153,7 +154,12 @@ func (c *subscriber) next() {
 
 // received implements replyHandler.
 func (c *subscriber) received(v respclient.Value) {
+	// A library such as ioredis subscribes once on each connection, so an error leaves it connected and deaf. Redis, too,
+	// refuses SUBSCRIBE during a long script.
 	if v.IsError() {
+		if !strings.HasPrefix(v.Str, "BUSY ") {
+			c.w.failf("node %d leaves a subscriber connected and deaf: %s", c.p.i, v.Str)
+		}
 		c.dropped()
 		return
 	}

@@ -34,4 +34,4 @@ type change struct {
 
 // Mistakes lists all deliberate bugs. They are defined in one file for each package or topic.
 var Mistakes = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers,
-	inPods, inRecovery, inLiveness, inPostponing, inStopPermission, inMembers)
+	inPods, inRecovery, inLiveness, inPostponing, inStopPermission, inMembers, inQueues)
