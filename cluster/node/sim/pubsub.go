@@ -154,8 +154,8 @@ func (c *subscriber) next() {
 
 // received implements replyHandler.
 func (c *subscriber) received(v respclient.Value) {
-	// A library such as ioredis subscribes once on each connection, so an error leaves it connected and deaf. Redis, too,
-	// refuses SUBSCRIBE during a long script.
+	// A library such as ioredis subscribes once on each connection, so an error leaves it connected and deaf. Redis,
+	// too, refuses SUBSCRIBE during a long script.
 	if v.IsError() {
 		if !strings.HasPrefix(v.Str, "BUSY ") {
 			c.w.failf("node %d leaves a subscriber connected and deaf: %s", c.p.i, v.Str)

@@ -32,9 +32,9 @@
 //	    hashes and JSON documents change and expire, and indexes are created over them and dropped.
 //	L11 Each reply of VSIM is that of a scan (package vectorsets), while vectors are added, replaced and removed, and
 //	    the leader chooses their links.
-//	L12 With pop-delivery at-least-once, each acknowledged job reaches a worker or is in its list or sorted set. Otherwise
-//	    no job reaches two workers. No outage gives a worker an error that would end a library's process. The
-//	    report counts repeated and lost jobs.
+//	L12 With pop-delivery at-least-once, each acknowledged job reaches a worker or is in its list or sorted set.
+//	    Otherwise no job reaches two workers. No outage gives a worker an error that would end a library's process.
+//	    The report counts repeated and lost jobs.
 //
 // A call without a reply, or with -UNCERTAIN, may take effect at any later time. Every
 // other error reply means that the call was not applied, and is checked as such.

@@ -97,7 +97,7 @@ func (l *Load) workOnJobs(id int) {
 			l.jobs.abandoned++
 			l.jobs.mu.Unlock()
 		default:
-			// These errors end a Celery or RQ worker, so a node closes the connection instead, unless another shard fails.
+			// These errors end a Celery or RQ worker, so a node closes the connection, unless another shard fails.
 			code, _, _ := strings.Cut(v.Str, " ")
 			if !l.opt.Moves && slices.Contains([]string{"MASTERDOWN", "UNCERTAIN", "UNBLOCKED"}, code) {
 				l.problem("L12: a worker gets an error that ends its process: %s", v.Str)
