@@ -28,6 +28,19 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 	}
 }
 
+// The operator has stopped the recovered node in order to keep the old data. The old members' network has no fault.
+func TestWaitingOldMembersAreNoFailedElection(t *testing.T) {
+	waiting := map[string]string{"recovery_declined": "1", "leader_seconds": "60"}
+	v := newView([]Node{
+		{Name: "fox1", State: Down, Voter: true},
+		{Name: "fox2", State: Up, Voter: true, Fields: waiting},
+		{Name: "fox3", State: Up, Voter: true, Fields: waiting},
+	}, nil)
+	if found := noLeader(&v); len(found) != 0 {
+		t.Errorf("the findings are %+v, want none", found)
+	}
+}
+
 // After a recovery, the first node that returns gets its vote only together with the second one.
 func TestPromotionWaitsForALostMember(t *testing.T) {
 	v := newView([]Node{
