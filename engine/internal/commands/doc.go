@@ -20,7 +20,8 @@
 //	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary, core.ReplicateDeadline,
 //	              core.ReplicatesElement, core.FirstChangedKey, core.AffordsResending
 //	changes       core.HasChangeStreams, core.LacksChanges, core.NoteTrimmedChanges
-//	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey, core.HasTimedWaiters
+//	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey, core.HasTimedWaiters, core.BeginPop,
+//	              core.KeepPopped, core.EndPop
 //	bounded work  CountSteps, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords,
 //	              core.CountServingSteps, core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
 //	memory        Fits, core.NeedOf, core.MemoryLeft, and the reusable buffers Scratch, Workspace and

@@ -30,11 +30,12 @@ var familyImports = map[string][]string{
 	"hashes":      {"internal/fieldset", "internal/longdouble"},
 	"hybrid":      {"internal/aggregate", "internal/expression", "search", "search/query", "search/words"},
 	"indexing":    {"internal/expression", "internal/synonyms", "search", "search/query", "search/words"},
+	"lists":       {"internal/blocking"},
 	"sorting":     {"internal/pieces", "internal/radix"},
 	"strs":        {"internal/longdouble"},
 	"suggestions": {"internal/suggest"},
 	"vectorsets":  {"vectors", "vectors/filter"},
-	"zsets":       {"fpconv"},
+	"zsets":       {"fpconv", "internal/blocking"},
 }
 
 func TestFamiliesImportOnlyListedPackages(t *testing.T) {
