@@ -18,6 +18,8 @@ import (
 //   - The other node lists this node too, and this node has bootstrapped its cluster. A node that a recovery has made
 //     a separate cluster has a higher number, and may run beside its former members.
 //
+// A node that runs on a copy of this node's data directory, as from one machine image, counts as another cluster.
+//
 // Any other address is merely stale, and whoever has that address now must not be able to stop this node. A node that
 // does not reply stays in conflict, because it may still serve.
 
@@ -81,7 +83,7 @@ func (c *joinCheck) judge(seen []probeResult) {
 	}
 	own := []string{c.cfg.Announce.Client()}
 	for _, at := range seen {
-		if at.err == nil && at.info.NodeID == c.id.NodeID {
+		if at.err == nil && at.info.NodeID == c.id.NodeID && !at.isCopy {
 			own = append(own, at.addr)
 		}
 	}
@@ -127,7 +129,7 @@ func (c *joinCheck) isInConflict(at probeResult, own []string) bool {
 		return slices.Contains(c.id.LastJoin.Conflicts, at.addr)
 	case at.info.State != hasData:
 		return false
-	case at.info.ClusterID == c.id.ClusterID:
+	case at.info.ClusterID == c.id.ClusterID && !at.isCopy:
 		c.added = exceptAddresses(c.added, at.addr)
 		return false
 	}

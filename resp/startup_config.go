@@ -94,7 +94,7 @@ func (p *nodeStart) wake() { p.bell.Ring() }
 // describe describes this node for package startup. The node that bootstraps a cluster has the number 1.
 func (p *nodeStart) describe() startup.Start {
 	status := p.replica.Status()
-	s := startup.Start{NodeID: status.NodeID, File: p.file, IsFirst: p.isFirst}
+	s := startup.Start{NodeID: status.NodeID, File: p.file, IsInMemory: p.isFirst && !p.cfg.Bool("appendonly")}
 	if p.isFirst && status.Number == 1 {
 		// A bootstrap needs a majority of the other listed nodes.
 		listed := strings.Count(p.cfg.Str("join"), ",") + 1

@@ -20,7 +20,7 @@ type fileCluster struct {
 	*passwordCluster
 	running  map[int]*harness
 	messages []func()
-	join     string
+	common   string         // lines of every configuration file
 	replaced map[int]uint64 // by node: what replacements have added to its number, in steps of 10
 }
 
@@ -44,7 +44,7 @@ func (c *fileCluster) start(node int, lines []string) {
 		}
 	}
 	path := filepath.Join(c.dir, strconv.Itoa(node))
-	for suffix, text := range map[string]string{".conf": directives + c.join, ".acl": users} {
+	for suffix, text := range map[string]string{".conf": directives + c.common, ".acl": users} {
 		if err := os.WriteFile(path+suffix, []byte(text), 0o600); err != nil {
 			c.t.Fatal(err)
 		}
@@ -99,8 +99,8 @@ func (c *fileCluster) run() {
 }
 
 // do runs steps, which are separated by semicolons: "NODE LINE..." starts a node, "wipe NODE" empties its directory,
-// "level N" sets the feature level, "founders N" lists N nodes in join, and "restore" restores a backup. Anything else
-// is a command for the first node.
+// "level N" sets the feature level, "founders N" lists N nodes in join, "memory" selects in-memory nodes, and
+// "restore" restores a backup. Anything else is a command for the first node.
 func (c *fileCluster) do(steps string) {
 	for step := range strings.SplitSeq(steps, ";") {
 		words := strings.Fields(step)
@@ -123,8 +123,10 @@ func (c *fileCluster) do(steps string) {
 			c.announceMembers()
 		case words[0] == "founders":
 			for i := range n {
-				c.join += fmt.Sprintf("join 127.0.0.1:%d\n", i+1)
+				c.common += fmt.Sprintf("join 127.0.0.1:%d\n", i+1)
 			}
+		case words[0] == "memory":
+			c.common += "appendonly no\nsave \"\"\n"
 		case words[0] == "restore":
 			c.restore()
 			clear(c.running)
@@ -165,10 +167,14 @@ func TestDirectivesAtStart(t *testing.T) {
 		{"a removed line restores the default", "0 m1 lru; 0 m1", "1 noeviction", ""},
 		{"a removed line that differed has no effect", "0 m1; 1 m2; 1", "1 noeviction", ""},
 		{"a replaced node undoes nothing", "0 m1; 1 m1; wipe 1; 1 m2 lru", "1 noeviction", "1"},
+		{"a successor of the bootstrap node changes nothing", "0; 1 m1 lru; wipe 0; 0 m1 lru", "0 noeviction", "01"},
 		{"a restored cluster undoes nothing", "0 m1; SET 2; restore; 0 m3; 1 m3", "2 noeviction", "01"},
 		{"an edit on all empty nodes applies",
-			"0 m1; 1 m1; 2 m1; wipe 2; 2 m2; wipe 1; 1 m2; wipe 0; 0 m2", "2 noeviction", ""},
-		{"empty nodes undo no command", "0 m1; 1 m1; SET 2; wipe 1; 1 m1; wipe 0; 0 m1", "2 noeviction", "01"},
+			"memory; 0 m1; 1 m1; 2 m1; wipe 2; 2 m2; wipe 1; 1 m2; wipe 0; 0 m2", "2 noeviction", ""},
+		{"an edit reaches fewer empty nodes than the founders",
+			"memory; founders 5; 0 m1; 1 m1; wipe 1; 1 m2; wipe 0; 0 m2", "2 noeviction", ""},
+		{"empty nodes undo no command",
+			"memory; 0 m1; 1 m1; SET 2; wipe 1; 1 m1; wipe 0; 0 m1", "2 noeviction", "01"},
 		{"founding nodes that agree evict", "founders 3; 0 m1 lru; 1 m1 lru; 2 m1 lru", "1 allkeys-lru", ""},
 		{"a founding node without a policy prevails", "founders 3; 0 m1 lru; 1 m1 lru; 2", "0 noeviction", "01"},
 		{"founding nodes take the highest limit", "founders 2; 0 m1 lru; 1 m2 lru", "2 allkeys-lru", "0"},
@@ -212,7 +218,7 @@ func TestUsersAtStart(t *testing.T) {
 		{"a saved user can be removed", "0 a:>p; ACL SETUSER b on >p; ACL SAVE; 0 a:>p", "a:p", ""},
 		{"a replaced node deletes no user", "0 a:>p; 1 a:>p; wipe 1; 1 :", "a:p", "1"},
 		{"a restored node deletes no user", "0 a:>p; restore; 0 :", "a:p", "0"},
-		{"an edit on all empty nodes applies", "0 a:>p; 1 a:>p; wipe 1; 1 b:>p; wipe 0; 0 b:>p", "b:p", ""},
+		{"an edit on all empty nodes applies", "memory; 0 a:>p; 1 a:>p; wipe 1; 1 b:>p; wipe 0; 0 b:>p", "b:p", ""},
 		{"an edit during an upgrade applies at its end", "level 6; 0 a:>p; 1 a:>p; 1 b:>p; level 7", "b:p", "0"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -17,7 +17,7 @@ type memberSurvey struct {
 	pause  time.Duration   // the time between two surveys, which doubles while a member is down
 	// isSettled is true once a complete survey has left nothing to do.
 	isSettled bool
-	// isLimitConfirmed is true if a survey has shown that the node may evict by its own maxmemory and policy.
+	// isLimitConfirmed is true if a survey has shown that an upgraded node may evict by its own maxmemory and policy.
 	isLimitConfirmed bool
 }
 
@@ -63,9 +63,9 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 		return true
 	}
 	survey := *s.result
+	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.layout.ownShard())
 	if !p.layout.isHome() {
 		s.result = nil
-		s.isLimitConfirmed = survey.Confirms(p.file)
 		return !s.isLimitConfirmed
 	}
 	if lines := p.describe().Agree(survey, p.engine()); lines != nil {
@@ -81,11 +81,16 @@ func (p *nodeStart) askMembers() {
 	s := &p.survey
 	end := func(replies [][]string) {
 		status := p.replica.Status()
-		isHome := map[string]bool{status.NodeID: p.layout.isHome()}
+		shardOf := map[string]uint32{status.NodeID: p.layout.ownShard()}
 		for _, m := range p.members(&status) {
-			isHome[m.ID] = p.layout.isHome() && p.layout.withAdmitted(status.data()).member(m.Number) != nil
+			shardOf[m.ID] = p.layout.ownShard()
 		}
-		survey := startup.NewSurvey(append(replies, s.ownStatus()), isHome)
+		for _, shard := range p.layout.otherShards() {
+			for _, m := range shard.Members {
+				shardOf[m.ID] = shard.Number
+			}
+		}
+		survey := startup.NewSurvey(append(replies, s.ownStatus()), shardOf)
 		s.result = &survey
 		p.isBusy = false
 	}

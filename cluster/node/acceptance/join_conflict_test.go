@@ -104,6 +104,26 @@ func TestNodesRestoredFromOneBackupDoNotServe(t *testing.T) {
 	waitConflict(t, c.Nodes[1], c.Nodes[0])
 }
 
+func TestNodesWithCopiesOfOneDirectoryWaitForAChoice(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	c := separateClusters(t, 2)
+	original, copied := c.Nodes[0], c.Nodes[1]
+	wipe(t, copied)
+	if err := os.CopyFS(copied.Dir, os.DirFS(original.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	original.Launch()
+	copied.Launch()
+	waitConflict(t, original, copied)
+	waitConflict(t, copied, original)
+
+	copied.Kill()
+	wipe(t, copied)
+	copied.Launch()
+	wantValue(t, copied, original.Name)
+}
+
 func TestAddedJoinStopsOnlyTheSoleMember(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

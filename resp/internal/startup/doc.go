@@ -10,7 +10,7 @@
 //   - A node without a Record has no edits.
 //
 // In-memory nodes never have a Record, so the cluster keeps one of its own in the Notes: the last File that all members
-// of the first shard had. When a node without a Record finds that all those members have another File, the difference
+// of the first shard had. When an in-memory node finds that all those members have another File, the difference
 // is an edit (Start.Agree).
 //
 // Before feature level 7, a node used its own value for every directive that the log lacked. The Notes of an upgraded

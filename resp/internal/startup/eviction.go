@@ -49,17 +49,32 @@ func reach(policy string) int {
 	return 2
 }
 
-// safestLimit returns the values that delete the least. If some members are evicting already, only their values count.
-// ok is false if the missing replies could change the result to one that does not evict.
-func (s Survey) safestLimit(founders int) (safest limit, ok bool) {
-	members := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.isEvicting })
-	if len(members) == 0 && s.IsComplete && len(s.Members) >= founders {
-		members = s.Members
+// deciding returns the members whose values count, and the shards that are evicting already. In such a shard, only the
+// evicting members count. One shard never decides for another, which may hold keys that nobody expects to lose.
+func (s Survey) deciding() (members []Member, evicting map[uint32]bool) {
+	evicting = map[uint32]bool{}
+	for _, m := range s.Members {
+		if m.isEvicting {
+			evicting[m.shard] = true
+		}
 	}
-	if len(members) == 0 {
+	isOverruled := func(m Member) bool { return evicting[m.shard] && !m.isEvicting }
+	return slices.DeleteFunc(slices.Clone(s.Members), isOverruled), evicting
+}
+
+// safestLimit returns the choice of the members. ok is false if the missing replies could change the result to one that
+// does not evict.
+func (s Survey) safestLimit(founders int) (safest limit, ok bool) {
+	members, evicting := s.deciding()
+	if len(evicting) < s.shards && (!s.IsComplete || len(s.Members) < founders) {
 		return limit{}, false
 	}
-	safest = members[0].limit
+	return safestOf(members), true
+}
+
+// safestOf returns the values that delete the least. REQUIRES: members is not empty.
+func safestOf(members []Member) limit {
+	safest := members[0].limit
 	for _, m := range members[1:] {
 		if m.limit.bytes == 0 || safest.bytes != 0 && m.limit.bytes > safest.bytes {
 			safest.bytes = m.limit.bytes
@@ -68,7 +83,7 @@ func (s Survey) safestLimit(founders int) (safest limit, ok bool) {
 			safest.policy = m.limit.policy
 		}
 	}
-	return safest, true
+	return safest
 }
 
 // chooseLimit returns the lines of the limit that must enter the log, and notes them in n.Chosen. The result is nil if
@@ -104,9 +119,14 @@ func (n *Notes) MayEvict(f File, settings map[string]string) bool {
 	return isPolicyShared && (isBytesShared || f.limit().bytes == 0)
 }
 
-// Confirms reports whether the members would choose the limit of f. The shards that an upgrade reaches before the first
-// shard need this answer, because their nodes cannot log the choice.
-func (s Survey) Confirms(f File) bool {
-	safest, ok := s.safestLimit(0)
-	return ok && safest == f.limit()
+// Confirms reports whether a node of a shard may evict by the limit of f, as it did before the upgrade, although the
+// cluster has not logged a choice. The choice can take long, because it waits for the upgrade of the first shard, and
+// for members that are down.
+//
+// A member that is down may have been the leader, with a higher limit. Data above the limit is the sign of that.
+func (s Survey) Confirms(f File, shard uint32) bool {
+	members, _ := s.deciding()
+	members = slices.DeleteFunc(members, func(m Member) bool { return m.shard != shard })
+	wouldBegin := slices.ContainsFunc(members, func(m Member) bool { return m.isOverLimit && !m.isEvicting })
+	return len(members) > 0 && safestOf(members) == f.limit() && (s.IsComplete || !wouldBegin)
 }

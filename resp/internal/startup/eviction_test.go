@@ -8,7 +8,28 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/sizing"
 )
 
-// Each member is "MAXMEMORY POLICY EVICTED_KEYS USED [CONTAINER]" as version 0.6 reports it, or "down".
+// surveyOf reads shards that are separated by semicolons. Each member is "MAXMEMORY POLICY EVICTED_KEYS USED
+// [CONTAINER]" as version 0.6 reports it, or "down".
+func surveyOf(text string) Survey {
+	names := []string{"maxmemory", "maxmemory_policy", "evicted_keys", "memory_counted", "container_memory"}
+	var replies [][]string
+	shardOf := map[string]uint32{}
+	for i, shard := range strings.Split(text, "; ") {
+		for member := range strings.SplitSeq(shard, ", ") {
+			id := strconv.Itoa(len(shardOf))
+			shardOf[id] = firstShard + uint32(i)
+			reply := []string{"raft_node_id", id}
+			for k, value := range strings.Fields(member) {
+				reply = append(reply, names[k], value)
+			}
+			if member != "down" {
+				replies = append(replies, reply)
+			}
+		}
+	}
+	return NewSurvey(replies, shardOf)
+}
+
 func TestUpgradeChoosesTheLimitThatDeletesLeast(t *testing.T) {
 	derived := strconv.FormatInt(sizing.DataWithin(1<<30), 10)
 	for _, test := range []struct{ name, members, want string }{
@@ -20,26 +41,36 @@ func TestUpgradeChoosesTheLimitThatDeletesLeast(t *testing.T) {
 		{"a member is down", "down, 100 allkeys-lru 0 50", ""},
 		{"a member of an evicting cluster is down", "down, 100 allkeys-lru 7 99", "100 allkeys-lru"},
 		{"the limit comes from a container", derived + " allkeys-lru 7 99 1073741824", "0 allkeys-lru"},
+		{"only another shard is evicting", "0 noeviction 0 300; 100 allkeys-lru 7 99", "0 noeviction"},
+		{"another shard has a higher limit", "100 allkeys-lru 7 99; 400 allkeys-lru 0 300", "400 allkeys-lru"},
+		{"another shard is down", "100 allkeys-lru 7 99; down", ""},
+		{"all shards are evicting", "100 allkeys-lru 7 99, down; 100 allkeys-lru 7 99", "100 allkeys-lru"},
 	} {
-		var replies [][]string
-		isHome := map[string]bool{}
-		for i, member := range strings.Split(test.members, ", ") {
-			isHome[strconv.Itoa(i)] = true
-			reply := []string{"raft_node_id", strconv.Itoa(i)}
-			names := []string{"maxmemory", "maxmemory_policy", "evicted_keys", "memory_counted", "container_memory"}
-			for k, value := range strings.Fields(member) {
-				reply = append(reply, names[k], value)
-			}
-			if member != "down" {
-				replies = append(replies, reply)
-			}
-		}
 		got := ""
-		if l, ok := NewSurvey(replies, isHome).safestLimit(0); ok {
+		if l, ok := surveyOf(test.members).safestLimit(0); ok {
 			got = strconv.Itoa(l.bytes) + " " + l.policy
 		}
 		if got != test.want {
 			t.Errorf("%s: the choice is %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+func TestUpgradedCacheEvictsBeforeTheChoice(t *testing.T) {
+	file := File{Lines: map[string]string{bytesDirective: "100", policyDirective: "allkeys-lru"}}
+	for _, test := range []struct {
+		name, members string
+		want          bool
+	}{
+		{"a member is down", "down, 100 allkeys-lru 0 50, 100 allkeys-lru 0 50", true},
+		{"the member that is down has let the data grow", "down, 100 allkeys-lru 0 110, 100 allkeys-lru 0 110", false},
+		{"a running member has no policy", "down, 0 noeviction 0 50, 100 allkeys-lru 0 50", false},
+		{"all members agree", "100 allkeys-lru 0 110, 100 allkeys-lru 0 110", true},
+		{"another shard has no policy", "100 allkeys-lru 7 101; 0 noeviction 0 300", true},
+		{"only another shard is evicting", "0 noeviction 0 300, 100 allkeys-lru 0 300; 100 allkeys-lru 7 99", false},
+	} {
+		if got := surveyOf(test.members).Confirms(file, firstShard); got != test.want {
+			t.Errorf("%s: the limit is confirmed: %v, want %v", test.name, got, test.want)
 		}
 	}
 }

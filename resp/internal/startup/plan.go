@@ -18,7 +18,7 @@ type Notes struct {
 	// IsOpen is true until all members have been heard at feature level 7. Meanwhile each node of an upgraded cluster
 	// keeps its own value for a directive that the log lacks. Afterwards such a directive has its default.
 	IsOpen bool `json:"open,omitempty"`
-	// Founders is the number of members that a new cluster waits for while it is open. It is 0 in an upgraded cluster.
+	// Founders is the number of members that a new cluster waits for while it is open. It is 0 in any other cluster.
 	Founders int `json:"founders,omitempty"`
 	// Chosen holds the values that the members of an open cluster have chosen for maxmemory and its policy.
 	Chosen map[string]string `json:"chosen,omitempty"`
@@ -57,8 +57,8 @@ func inForce(state *engine.Engine, name string) string {
 type Start struct {
 	NodeID string
 	File   File
-	// IsFirst is true at the first start of a data directory that was empty.
-	IsFirst bool
+	// IsInMemory is true if the node cannot keep a Record.
+	IsInMemory bool
 	// Founders is 0 unless the node has just bootstrapped its cluster. It is then the number of nodes that the
 	// bootstrap needed.
 	Founders int
@@ -84,8 +84,10 @@ func (s Start) Plan(r *Record, state *engine.Engine) map[string]string {
 		notes.Agreed = version{}.with(s.File, s.File.kinds(), engine.LinePosition(state))
 	}
 	if notes.Author == "" && s.Founders > 0 {
-		notes.Founders = s.Founders
 		notes.IsOpen = s.File.limit().evicts() || state.Level() < engine.ConfigureLevel
+		if notes.IsOpen {
+			notes.Founders = s.Founders
+		}
 	}
 	for name, value := range s.File.Lines {
 		if _, isLogged := logged(state, name); mayFill && !isLogged && !(notes.IsOpen && IsLimit(name)) {
@@ -123,7 +125,8 @@ func (s Start) Agree(survey Survey, state *engine.Engine) map[string]string {
 	case !isFinal || !survey.allHave(s.File) || !notes.Agreed.differs(s.File, s.File.kinds()):
 		return nil
 	}
-	if s.IsFirst {
+	// On other nodes the Records show all edits. Their Files may agree only because a differing member has left.
+	if s.IsInMemory {
 		if lines := notes.Agreed.edits(s.File, s.File.kinds(), state); len(lines) > 0 {
 			return s.withNotes(lines, notes, state)
 		}

@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,16 +14,21 @@ import (
 type Survey struct {
 	Members    []Member
 	IsComplete bool // every member has replied
+	shards     int  // the number of shards, including those without a reply
 }
 
 // Member is the reply of one member.
 type Member struct {
-	isHome bool   // the member belongs to the first shard
+	shard  uint32
 	digest string // the result of File.Digest; empty if the member has an earlier version
 	limit  limit  // from the member's File, or the limit in force if the member has an earlier version
 	// isEvicting is true if keys have been evicted, and the data is still near the member's limit.
-	isEvicting bool
+	isEvicting  bool
+	isOverLimit bool // the data exceeds the limit in force
 }
+
+// firstShard is the number of the shard that manages the configuration.
+const firstShard = 1
 
 // These fields of RAFT STATUS describe a node's File.
 const (
@@ -41,9 +47,8 @@ func (f File) SurveyFields(isPlanned bool) []string {
 	return []string{digestField, digest, limitField, strconv.Itoa(own.bytes) + " " + own.policy}
 }
 
-// NewSurvey reads the replies to RAFT STATUS. isHome has an entry for the ID of each member, which says whether the
-// member belongs to the first shard.
-func NewSurvey(replies [][]string, isHome map[string]bool) (s Survey) {
+// NewSurvey reads the replies to RAFT STATUS. shardOf has the shard of each member by its ID.
+func NewSurvey(replies [][]string, shardOf map[string]uint32) (s Survey) {
 	var nodes []map[string]string
 	derived := map[int]bool{} // the limits that a node without maxmemory may report
 	for _, reply := range replies {
@@ -55,22 +60,24 @@ func NewSurvey(replies [][]string, isHome map[string]bool) (s Survey) {
 		derived[int(sizing.DataWithin(int64(number(fields["container_memory"]))))] = true
 	}
 	for _, fields := range nodes {
-		home, isMember := isHome[fields["raft_node_id"]]
+		shard, isMember := shardOf[fields["raft_node_id"]]
 		if digest, isRecent := fields[digestField]; !isMember || isRecent && digest == "" || fields["maxmemory"] == "" {
 			continue
 		}
 		bytes := number(fields["maxmemory"])
-		m := Member{isHome: home, digest: fields[digestField], limit: limit{bytes, fields["maxmemory_policy"]}}
+		m := Member{shard: shard, digest: fields[digestField], limit: limit{bytes, fields["maxmemory_policy"]}}
 		if given, policy, ok := strings.Cut(fields[limitField], " "); ok {
 			m.limit = limit{number(given), policy}
 		} else if derived[bytes] {
 			m.limit.bytes = 0
 		}
-		m.isEvicting = m.limit.evicts() && number(fields["evicted_keys"]) > 0 &&
-			number(fields["memory_counted"]) <= bytes+bytes/4 && bytes > 0
+		used := number(fields["memory_counted"])
+		m.isEvicting = m.limit.evicts() && number(fields["evicted_keys"]) > 0 && used <= bytes+bytes/4 && bytes > 0
+		m.isOverLimit = used > bytes && bytes > 0
 		s.Members = append(s.Members, m)
 	}
-	s.IsComplete = len(s.Members) == len(isHome)
+	s.IsComplete = len(s.Members) == len(shardOf)
+	s.shards = len(slices.Compact(slices.Sorted(maps.Values(shardOf))))
 	return s
 }
 
@@ -83,5 +90,5 @@ func number(field string) int {
 // allHave reports whether all members of the first shard have the lines of f.
 func (s Survey) allHave(f File) bool {
 	digest := f.Digest()
-	return !slices.ContainsFunc(s.Members, func(m Member) bool { return m.isHome && m.digest != digest })
+	return !slices.ContainsFunc(s.Members, func(m Member) bool { return m.shard == firstShard && m.digest != digest })
 }
