@@ -17,7 +17,9 @@ import (
 //     any client (closesInPlaceOf).
 //
 // After a close, libraries repeat their request, and many repeat its whole pipeline. The node therefore sends the error
-// instead if any other request of the pipeline may have taken effect (Conn.effects).
+// instead if any other request of the pipeline may have taken effect (Conn.effects). It also sends the error while
+// the connection watches keys, because ioredis would repeat a read without the WATCH, and its transaction would then
+// run unguarded.
 
 // refusedSetup is a command that should have set up its connection, and was refused because the node cannot serve. The
 // client may not have read that error, so the later requests must not run as another user or in another database.
@@ -112,7 +114,7 @@ func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool)
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects == 1 // The call itself is the only effect.
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
-	if !isRefused && !isAbandoned || wantsError || c.mode != Standalone || !c.mayDismiss() {
+	if !isRefused && !isAbandoned || wantsError || c.isWatching() || c.mode != Standalone || !c.mayDismiss() {
 		return false
 	}
 	c.srv.stats.CountError(string(e))

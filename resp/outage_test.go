@@ -265,6 +265,22 @@ func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
 	}
 }
 
+// After a close, ioredis repeats the read on a connection without the WATCH, and its transaction can lose an update.
+func TestLibraryThatWatchesKeysGetsTheError(t *testing.T) {
+	n := newServingNode(t)
+	c := n.library(Standalone)
+	c.sendLines("WATCH k")
+	n.pass(20 * time.Millisecond)
+	c.expectOutcome("+OK")
+	n.cutOff()
+	c.sendLines("GET k")
+	n.failReads()
+	c.expectOutcome("-MASTERDOWN")
+	c.sendLines("UNWATCH", "GET k")
+	n.failReads()
+	c.expectOutcome("+OK end")
+}
+
 func TestOwnClientGetsTheErrors(t *testing.T) {
 	n := newLongCutOffNode(t)
 	c := n.client(Standalone)
