@@ -18,15 +18,15 @@ func TestDeprecatedClientAPIStillWorks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	go func() { // replies to PING, and to GET with an error
+	go func() { // replies to CLIENT SETINFO and PING, and to the second GET with an error
 		conn, err := l.Accept()
 		if err != nil {
 			return
 		}
 		defer conn.Close()
 		r := bufio.NewReader(conn)
-		for _, reply := range []string{"+PONG\r\n", "$3\r\nfox\r\n", "-WRONGTYPE no string\r\n"} {
-			for line, err := r.ReadString('\n'); line != "PING\r\n" &&
+		for _, reply := range []string{"+OK\r\n", "+PONG\r\n", "$3\r\nfox\r\n", "-WRONGTYPE no string\r\n"} {
+			for line, err := r.ReadString('\n'); line != "foxtail\r\n" && line != "PING\r\n" &&
 				line != "key\r\n"; line, err = r.ReadString('\n') {
 				if err != nil {
 					return
