@@ -1,28 +1,12 @@
-// Usage: node bullmq.js PORT [SECONDS]   (in a directory where bullmq and ioredis are installed)
+// Usage: node bullmq.js PORT   (in a directory where bullmq and ioredis are installed)
 //
 // Plain, delayed, prioritised and failing jobs through one queue, over RESP2 and
 // RESP3: each is done exactly once, a failing one after its retries, and the
-// queue ends empty. With SECONDS jobs are added for so long; what is not known to
-// have been added is added again under its ID. A job may then run twice, as with
-// any job queue when the database goes away between its end and the word of it.
+// queue ends empty.
 const { Queue, QueueEvents, Worker } = require("bullmq");
 const Redis = require("ioredis");
 const assert = require("node:assert/strict");
 
-const long = Number(process.argv[3] || 0) * 1000;
-// Errors that docs/reference/errors.md allows during a failover.
-const passing = (e) => /^(UNCERTAIN|MASTERDOWN|LOADING)|Connection is closed|ECONN/.test(e.message);
-
-async function insist(f) {
-  for (;;) {
-    try {
-      return await f();
-    } catch (e) {
-      if (!passing(e)) throw e;
-      await new Promise((r) => setTimeout(r, 20));
-    }
-  }
-}
 const plain = 100;
 
 async function run(protocol) {
@@ -54,27 +38,19 @@ async function run(protocol) {
       if (job.name === "later") assert.ok(Date.now() >= job.data.due - 1, "a delayed job came early");
       return job.name;
     },
-    // A job in the hands of a worker that lost its connection is soon another's.
-    long ? { connection, stalledInterval: 500, lockDuration: 2000, maxStalledCount: 9 } : { connection },
+    { connection },
   );
   worker.on("error", (e) => {
-    if (!long || !passing(e)) throw e;
+    throw e;
   });
-  for (const end = Date.now() + long; Date.now() < end; ) {
-    const jobId = `long-${jobs.length}`;
-    jobs.push(await insist(() => queue.add("plain", {}, { jobId })));
-  }
-  for (const end = Date.now() + 20000; (await insist(() => queue.getCompletedCount())) < jobs.length; ) {
+  for (const end = Date.now() + 20000; (await queue.getCompletedCount()) < jobs.length; ) {
     assert.ok(Date.now() < end, `${runs.size} of ${jobs.length} jobs have run`);
     await new Promise((r) => setTimeout(r, 20));
   }
-  if (!long) {
-    const results = await Promise.all(jobs.map((j) => j.waitUntilFinished(events, 20000)));
-    assert.deepEqual(results, jobs.map((j) => j.name));
-    for (const j of jobs) assert.equal(runs.get(j.id), j.name === "flaky" ? 3 : 1, `runs of ${j.name} ${j.id}`);
-    assert.deepEqual(ranked, [1, 2, 3]);
-  }
-  for (const j of jobs) assert.ok(runs.get(j.id) >= 1, `${j.name} ${j.id} never ran`);
+  const results = await Promise.all(jobs.map((j) => j.waitUntilFinished(events, 20000)));
+  assert.deepEqual(results, jobs.map((j) => j.name));
+  for (const j of jobs) assert.equal(runs.get(j.id), j.name === "flaky" ? 3 : 1, `runs of ${j.name} ${j.id}`);
+  assert.deepEqual(ranked, [1, 2, 3]);
   assert.deepEqual(await queue.getJobCounts("completed", "failed", "waiting", "active", "delayed", "prioritized"), {
     completed: jobs.length, failed: 0, waiting: 0, active: 0, delayed: 0, prioritized: 0,
   });

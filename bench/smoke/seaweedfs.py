@@ -4,6 +4,7 @@ usage: seaweedfs.py FOXTAIL WEED DIRECTORY
 
 Afterwards, every acknowledged file must have the right content and be listed in its directory.
 """
+import collections
 import http.client
 import json
 import random
@@ -11,11 +12,15 @@ import sys
 import threading
 import time
 
-import balanced
+import hosts
+import servers
 
 WRITERS = 4
 FILES_MAX = 5000  # per writer
 UPLOAD_INTERVAL = 0.05  # seconds; with FILES_MAX, a writer lasts for at least 250 s
+FAULT_SECONDS = 7  # longer than the 5 s within which the manual says that clients are served again
+
+Fault = collections.namedtuple("Fault", "name began ended")
 
 
 def request(method, path, body=None):
@@ -81,7 +86,7 @@ class Writer(threading.Thread):
 
 def start_seaweedfs(cluster, weed):
     """Starts a master, a volume server and a filer, with the guide's filer.toml."""
-    (cluster.directory / "filer.toml").write_text(balanced.block("applications/seaweedfs.md", "toml"))
+    (cluster.directory / "filer.toml").write_text(servers.block("applications/seaweedfs.md", "toml"))
     (cluster.directory / "volumes").mkdir()
     # SeaweedFS has Unix sockets with fixed names in /tmp. A private /tmp keeps it away from any other instance.
     script = """
@@ -91,27 +96,65 @@ def start_seaweedfs(cluster, weed):
         exec /run/weed server -ip=127.0.0.1 -dir=volumes -filer -master.telemetry=false \
             -master.volumeSizeLimitMB=100 -volume.minFreeSpace=100MiB"""
     cluster.spawn("weed", "unshare", "--mount", "sh", "-ec", script, weed)
-    balanced.until("SeaweedFS to accept a file", lambda: request("PUT", "/first", b"first"), 120)
-    if "db0" not in balanced.ask("127.0.0.1", "INFO keyspace"):
+    hosts.until("SeaweedFS to accept a file", lambda: request("PUT", "/first", b"first"), 120)
+    if "db0" not in hosts.info("127.0.0.1", "keyspace"):
         sys.exit("the filer does not keep its metadata in Foxtail")
 
 
+def inject_faults(cluster):
+    """Injects each fault at the leader and at a follower, and returns the faults with their times."""
+    faults = []
+    for kind in ("killed", "partitioned", "restarted"):
+        for role, choose in (("leader", cluster.leader), ("follower", cluster.follower)):
+            node, began = choose(), time.monotonic()
+            if kind == "restarted":
+                cluster.restart(node)
+            else:
+                with getattr(cluster, kind)(node):
+                    time.sleep(FAULT_SECONDS)
+            cluster.wait_healthy()
+            time.sleep(2)  # so that the effects of this fault are not counted for the next one
+            faults.append(Fault(f"{role} {kind}", began, time.monotonic()))
+    return faults
+
+
+def report(faults, acknowledged, failed):
+    """Prints a line per fault, and returns the faults in which a writer made no progress.
+
+    acknowledged has a list of times for each writer, and failed has the times of all errors.
+    """
+    stalled = []
+    for fault in faults:
+        def during(times):
+            return [t for t in times if fault.began <= t < fault.ended]
+        pause = max(after - before for times in acknowledged
+                    for before, after in zip([fault.began] + during(times), during(times) + [fault.ended]))
+        count = sum(len(during(times)) for times in acknowledged)
+        print(f"{fault.name}: {count} acknowledged, {len(during(failed))} failed, longest pause {pause:.1f} s")
+        if not all(during(times) for times in acknowledged):
+            stalled.append(fault.name)
+    return stalled
+
+
 def main(foxtail, weed, directory):
-    cluster = balanced.Cluster(foxtail, directory)
+    cluster = servers.BehindHAProxy(foxtail, directory)
+    cluster.wait_healthy()
     start_seaweedfs(cluster, weed)
     writers = [Writer(f"/trial/writer{number}") for number in range(WRITERS)]
     for writer in writers:
         writer.start()
-    balanced.until("all writers to upload", lambda: all(len(writer.acknowledged) >= 20 for writer in writers))
-    faults = cluster.inject_faults()
+    hosts.until("all writers to upload", lambda: all(len(writer.acknowledged) >= 20 for writer in writers))
+    faults = inject_faults(cluster)
     for writer in writers:
         writer.stopping.set()
     for writer in writers:
         writer.join()
-    stalled = balanced.report(faults, [list(writer.acknowledged.values()) for writer in writers],
-                              [moment for writer in writers for moment in writer.failed])
-    cluster.crash()
-    balanced.until("the filer to reconnect", lambda: request("GET", "/first"))
+    stalled = report(faults, [list(writer.acknowledged.values()) for writer in writers],
+                     [moment for writer in writers for moment in writer.failed])
+    with cluster.killed(*hosts.NODES):
+        pass  # later reads show the data on disk
+    cluster.wait_healthy()
+    hosts.until("the filer to reconnect", lambda: request("GET", "/first"))
     problems = [f"a writer made no progress: {name}" for name in stalled]
     problems += [problem for writer in writers for problem in writer.problems()]
     if problems:
@@ -120,5 +163,5 @@ def main(foxtail, weed, directory):
 
 
 if __name__ == "__main__":
-    balanced.isolate()
+    hosts.isolate()
     main(*sys.argv[1:])

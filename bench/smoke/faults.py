@@ -1,0 +1,221 @@
+"""Runs applications with the default settings of their libraries, all at once, while the servers fail.
+
+usage: faults.py DEPLOYMENT SERVER DIRECTORY   (run does that; its header lists the environment variables)
+
+An application in apps/ has a sender and a receiver. The sender of a queue enqueues jobs, and the receiver is a worker.
+The sender of a plain client appends to a list and publishes, and the receiver subscribes. Each request has a number,
+which is the time in milliseconds. The processes print "@sent NUMBER" after an acknowledgement, "@failed NUMBER ERROR"
+after an error, and "@got NUMBER" for a job or a message. A sender drops a failed request, and continues after
+SMOKE_INTERVAL seconds. A receiver catches no error. So every retry and every reconnection is the library's own.
+
+A trial fails if a receiver stays deaf after a fault, a refusal ends a process, a node that resumes after a pause
+repeats a write, or an acknowledged write is lost. Lost and repeated jobs are only counted, because the libraries
+themselves lose and repeat jobs.
+"""
+import collections
+import contextlib
+import os
+import pathlib
+import re
+import sys
+import time
+
+import hosts
+import servers
+from hosts import NODES, address
+from supervised import Application, now
+
+FAULT_SECONDS = 10  # longer than the libraries' default timeouts, and than a node's wait before it closes connections
+CALM_SECONDS = 2  # between two faults, so that the effects of one fault are not counted for the next
+DEAF_SECONDS = 45  # Celery waits up to 32 s between two attempts to connect
+# Some libraries drop the error's code, or all of its text.
+REFUSAL = re.compile(r"\b(MASTERDOWN|UNCERTAIN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READONLY)\b|"
+                     r"MasterDown|BusyLoading|ReadOnly|Predis\\Response\\Error|an error reply")
+
+DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "sticky": servers.BehindStickyHAProxy, "dns": servers.BehindDNS,
+               "sentinel": servers.Foxtail, "redis": servers.Redis}
+
+APPS = pathlib.Path(__file__).resolve().parent / "apps"
+PYTHON = [os.environ.get("PYTHON", sys.executable), "-B"]
+QUEUES = {
+    "celery": [*PYTHON, APPS / "celery_app.py"],
+    "rq": [*PYTHON, APPS / "rq_app.py"],
+    "sidekiq": ["ruby", APPS / "app.rb", "sidekiq"],
+    "bullmq": ["node", APPS / "app.js", "bullmq"],
+}
+CLIENTS = {
+    "go-redis": ["go-redis-app"],
+    "redis-py": [*PYTHON, APPS / "app.py"],
+    "ioredis": ["node", APPS / "app.js", "ioredis"],
+    "node-redis": ["node", APPS / "app.js", "node-redis"],
+    "redis-rb": ["ruby", APPS / "app.rb", "redis-rb"],
+    "phpredis": ["php", APPS / "app.php", "phpredis"],
+    "predis": ["php", APPS / "app.php", "predis"],
+}
+COMMANDS = {**QUEUES, "socket.io": ["node", APPS / "app.js", "socket.io"], **CLIENTS}
+FAULTS = [f"{role}-{kind}" for kind in ("killed", "paused", "partitioned") for role in ("leader", "follower")]
+FAULTS += ["rolling-restart", "lost-quorum"]
+
+# A period covers one fault and the recovery. deaf has names of applications, and replayed has (name, number).
+Period = collections.namedtuple("Period", "fault began ended deaf replayed")
+
+
+class Trial:
+    def __init__(self, cluster, names):
+        self.cluster, self.applications, self.periods = cluster, [], []
+        cluster.wait_healthy()
+        for name in names:
+            rate = float(os.environ.get("RATE", 5)) / (5 if name == "rq" else 1)  # RQ forks for every job
+            environment = {**os.environ, **cluster.environment, "SMOKE_INTERVAL": f"{1 / rate:f}"}
+            self.applications.append(Application(name, COMMANDS[name], environment, cluster.directory))
+        self.wait_working(self.applications)
+
+    @staticmethod
+    def wait_working(applications):
+        moment = now()
+        for application in applications:
+            hosts.until(f"{application.name} to work", lambda: application.works_since(moment), 300)
+
+    def find_deaf(self):
+        """Waits until the applications work again, and returns those that do not. A backlog is not deafness."""
+        moment = now()
+
+        def is_decided(application):
+            heard = max(moment, application.events["got"][-1].time)
+            return application.works_since(moment) or now() - heard > DEAF_SECONDS * 1000
+
+        hosts.until("the workers to catch up", lambda: all(map(is_decided, self.applications)), 300)
+        return [application for application in self.applications if not application.works_since(moment)]
+
+    def lists(self, node):
+        """Returns how often each (name, number) is in the lists of the plain clients."""
+        def read():
+            return [[(name, int(number)) for name in CLIENTS
+                     for number in hosts.call(address(node), f"LRANGE {name} 0 -1")]]
+        return collections.Counter(hosts.until(f"the lists of fox{node}", read)[0])
+
+    def target(self, role):
+        """Returns a node of the role. If all clients may use one node, that node first takes the role."""
+        cluster = self.cluster
+        if isinstance(cluster, servers.BehindStickyHAProxy):
+            node = cluster.busiest()
+            cluster.transfer(node if role == "leader" else node % len(NODES) + 1)
+        return cluster.leader() if role == "leader" else cluster.follower()
+
+    def inject(self, fault):
+        """Returns when the fault is repaired. For a pause, returns the lists from just before the node resumed."""
+        cluster, lists = self.cluster, None
+        if fault == "rolling-restart":
+            for node in NODES:
+                cluster.restart(node)
+                cluster.wait_healthy()
+        elif fault == "lost-quorum":
+            with cluster.killed(*set(NODES) - {self.target("follower")}):
+                time.sleep(FAULT_SECONDS)
+        else:
+            role, kind = fault.split("-")
+            node = self.target(role)
+            with getattr(cluster, kind)(node):
+                time.sleep(FAULT_SECONDS)
+                if kind == "paused":
+                    lists = self.lists(node % len(NODES) + 1)
+        return lists
+
+    def run(self, fault):
+        began = now()
+        time.sleep(CALM_SECONDS / 2)
+        before = self.inject(fault)
+        self.cluster.wait_healthy()
+        deaf = self.find_deaf()
+        for application in deaf:
+            application.sender.restart()
+            application.receiver.restart()
+        self.wait_working(deaf)
+        time.sleep(CALM_SECONDS / 2)
+        # A write that was in flight when the node stopped may be applied twice, but not once more after the pause.
+        replayed = [write for write in self.lists(self.cluster.leader()) - before if write in before] if before else []
+        self.periods.append(Period(fault, began, now(), [application.name for application in deaf], replayed))
+
+    def finish(self):
+        """Stops the senders, and returns how often each (name, number) has run as a job or is in a list."""
+        for application in self.applications:
+            application.sender.stop()
+        queues = [application for application in self.applications if application.name in QUEUES]
+        for queue in queues:
+            seconds = 70 if queue.name == "bullmq" else 5  # BullMQ finds a stalled job within a minute
+            with contextlib.suppress(TimeoutError):
+                hosts.until("all jobs", lambda: set(queue.numbers("sent")) <= set(queue.numbers("got")), seconds)
+        jobs = collections.Counter((queue.name, number) for queue in queues for number in queue.numbers("got"))
+        return jobs + self.lists(self.cluster.leader())
+
+
+def count(application, period, done):
+    """Returns the columns of the report for one application and one period."""
+    def during(times):
+        return [moment for moment in times if period.began <= moment < period.ended]
+
+    name = application.name
+    sent, failed = during(application.numbers("sent")), during(application.numbers("failed"))
+    lost = sum(done[name, number] == 0 for number in sent) if name != "socket.io" else 0  # messages are not stored
+    return collections.Counter({
+        "sent": len(sent),
+        "errors": len(failed),
+        "lost jobs" if name in QUEUES else "lost writes": lost,
+        "repeats": sum(max(done[name, number] - 1, 0) for number in sent + failed),
+        "on resume": sum(write[0] == name for write in period.replayed),
+        "exits": len(during(end.time for end in application.exits)),
+        "by refusal": len(during(end.time for end in application.exits if REFUSAL.search(end.cause))),
+        "deaf": period.deaf.count(name),
+    })
+
+
+def longest_pause(application, period):
+    """Returns the longest time in seconds in which the sender got no acknowledgement."""
+    times = [event.time for event in application.events["sent"] if period.began < event.time < period.ended]
+    return max(after - before for before, after in zip([period.began] + times, times + [period.ended])) / 1000
+
+
+COLUMNS = ("sent", "errors", "lost jobs", "lost writes", "repeats", "on resume", "exits", "by refusal", "deaf")
+FATAL = ("lost writes", "on resume", "by refusal", "deaf")
+
+
+def report(trial, done):
+    """Prints the counts by fault and by library, and the causes of exits and errors. Returns the totals."""
+    def row(title, applications, periods):
+        pairs = [(application, period) for application in applications for period in periods]
+        counts = sum((count(*pair, done) for pair in pairs), collections.Counter())
+        pauses = sorted(longest_pause(*pair) for pair in pairs)
+        print(f"{title:22}", *(f"{counts[column]:{len(column) + 2}}" for column in COLUMNS),
+              f"{pauses[len(pauses) // 2]:14.1f} s")
+        return counts
+
+    print(" " * 22, *(f"  {column}" for column in COLUMNS), "    median pause")
+    for fault in dict.fromkeys(period.fault for period in trial.periods):
+        row(fault, trial.applications, [period for period in trial.periods if period.fault == fault])
+    print()
+    for application in trial.applications:
+        row(application.name, [application], trial.periods)
+    totals = row("total", trial.applications, trial.periods)
+    print()
+    for application in trial.applications:
+        causes = [f"{end.role} exits: {end.cause}" for end in application.exits]
+        causes += [f"sender gets: {event.text}" for event in application.events["failed"]]
+        for cause, times in collections.Counter(re.sub(r"\d+", "N", cause)[:170] for cause in causes).items():
+            print(f"{times:5} x {application.name} {cause}")
+    return totals
+
+
+def main(deployment, server, directory):
+    trial = Trial(DEPLOYMENTS[deployment](server, directory), os.environ.get("ONLY", "").split() or COMMANDS)
+    with open(pathlib.Path(directory, "faults.log"), "w", buffering=1) as log:
+        for fault in (os.environ.get("FAULTS", "").split() or FAULTS) * int(os.environ.get("ROUNDS", 1)):
+            trial.run(fault)
+            print(trial.periods[-1], file=log)
+    totals = report(trial, trial.finish())
+    if deployment != "redis" and any(totals[column] for column in FATAL):
+        sys.exit(", ".join(f"{column}: {totals[column]}" for column in FATAL if totals[column]))
+
+
+if __name__ == "__main__":
+    hosts.isolate()
+    main(*sys.argv[1:])

@@ -1,0 +1,150 @@
+"""The deployments that the trials run on the hosts: Foxtail as the manual describes it, and Redis with Sentinel.
+
+The attribute environment of each deployment tells an application where to connect.
+"""
+import itertools
+import os
+import pathlib
+import socket
+import struct
+import textwrap
+import threading
+
+from hosts import NODES, Hosts, address, call, info, run, until
+
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs"
+SENTINEL_PORT = 26379
+SENTINELS = {"SMOKE_SENTINELS": " ".join(address(node) for node in NODES)}
+
+
+def block(page, language, number=1):
+    """Returns a block of the language on a page of the manual."""
+    text = (MANUAL / page).read_text().split(f"```{language}\n")[number]
+    return textwrap.dedent(text.split("```")[0])
+
+
+class Foxtail(Hosts):
+    """Three nodes, which clients find through the Sentinel port. FLAGS in the environment adds flags."""
+
+    environment = SENTINELS
+
+    def __init__(self, program, directory):
+        self.program = program
+        super().__init__(directory)
+
+    def commands(self, node):
+        return [[self.program, "--dir", f"fox{node}", "--bind", address(node), "--protected-mode", "no",
+                 "--http-port", "9121", "--http-bind", address(node), "--sentinel-port", str(SENTINEL_PORT),
+                 "--join", ",".join(f"{address(n)}:6379" for n in NODES), *os.environ.get("FLAGS", "").split()]]
+
+    def wait_healthy(self):
+        for node in NODES:
+            until(f"fox{node} to see three voters", lambda: info(address(node), "raft").get("raft_voters") == "3")
+            until(f"fox{node} to serve", lambda: call(address(node), "EXISTS nothing"))
+
+    def leader(self):
+        def find():
+            return next((n for n in NODES if info(address(n), "raft")["raft_role"] == "leader"), None)
+        return until("a leader", find)
+
+    def transfer(self, node):
+        if self.leader() != node:
+            call(address(self.leader()), f"RAFT TRANSFER {info(address(node), 'raft')['raft_node_id']}")
+        until(f"fox{node} to lead", lambda: self.leader() == node)
+
+
+class BehindHAProxy(Foxtail):
+    """Three nodes behind HAProxy at 127.0.0.1:6379, with the configuration of the manual."""
+
+    environment = {"SMOKE_HOST": "127.0.0.1"}
+
+    def __init__(self, program, directory):
+        super().__init__(program, directory)
+        # A user namespace has no haproxy user.
+        lines = [line for line in self.configuration().splitlines() if line.split()[:1] not in (["user"], ["group"])]
+        (self.directory / "haproxy.cfg").write_text("\n".join(["global", "stats socket /run/haproxy", *lines, ""]))
+        self.spawn("haproxy", "haproxy", "-db", "-f", "haproxy.cfg")
+
+    def configuration(self):
+        return block("operate/load-balancer.md", "haproxy")
+
+    def wait_healthy(self):
+        def uses_all_nodes():
+            with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as rows:
+                connection.connect("/run/haproxy")
+                connection.sendall(b"show stat\n")
+                return sum(",UP," in row and ",L7OK," in row for row in rows) == len(NODES)
+
+        super().wait_healthy()
+        until("HAProxy to use all nodes", uses_all_nodes)
+
+
+class BehindStickyHAProxy(BehindHAProxy):
+    """Adds the lines of the manual that keep all connections of an application host on one node."""
+
+    def configuration(self):
+        return super().configuration() + "stick-table type ip size 1k\nstick on src\n"
+
+
+class BehindDNS(Foxtail):
+    """Three nodes with one DNS name, whose records rotate and have no health check."""
+
+    environment = {"SMOKE_HOST": "foxtail.test"}
+
+    def __init__(self, program, directory):
+        super().__init__(program, directory)
+        resolver = self.directory / "resolv.conf"
+        resolver.write_text("nameserver 127.0.0.1\n")
+        run(f"mount --bind {resolver} /etc/resolv.conf")
+        server = socket.socket(type=socket.SOCK_DGRAM)
+        server.bind(("127.0.0.1", 53))
+        threading.Thread(target=self.answer, args=(server,), daemon=True).start()
+
+    @staticmethod
+    def answer(server):
+        orders = itertools.cycle(NODES[first:] + NODES[:first] for first in range(len(NODES)))
+        while True:
+            query, client = server.recvfrom(512)
+            question = query[12:query.index(0, 12) + 5]  # the name, the type and the class
+            nodes = next(orders) if question == b"\7foxtail\4test\0\0\1\0\1" else ()
+            header = query[:2] + struct.pack(">5H", 0x8580, 1, len(nodes), 0, 0)
+            records = [struct.pack(">3HIH", 0xC00C, 1, 1, 0, 4) + socket.inet_aton(address(node)) for node in nodes]
+            server.sendto(b"".join([header, question, *records]), client)
+
+
+class Redis(Hosts):
+    """A primary and two replicas that fsync every write, and a Sentinel on each host that reacts after 1 s."""
+
+    environment = SENTINELS
+
+    def __init__(self, program, directory):
+        self.program = program
+        for node in NODES:
+            home = pathlib.Path(directory, f"fox{node}")
+            home.mkdir()
+            common = f"bind {address(node)}\nprotected-mode no\ndir {home}\n"
+            (home / "redis.conf").write_text(
+                common + "appendonly yes\nappendfsync always\nrepl-diskless-sync-delay 0\n" +
+                (f"replicaof {address(1)} 6379\n" if node != 1 else ""))
+            (home / "sentinel.conf").write_text(
+                common + f"sentinel monitor mymaster {address(1)} 6379 2\n"
+                "sentinel down-after-milliseconds mymaster 1000\nsentinel failover-timeout mymaster 3000\n")
+        super().__init__(directory)
+
+    def commands(self, node):
+        return [[self.program, f"fox{node}/redis.conf"], [self.program, f"fox{node}/sentinel.conf", "--sentinel"]]
+
+    def wait_healthy(self):
+        def is_ready(node, primary):
+            # A Sentinel that was paused takes no part in a failover for 30 s (tilt).
+            sentinel = info(address(node), "sentinel", SENTINEL_PORT)
+            replication = info(address(node), "replication")
+            follows = replication.get("master_host") == primary and replication["master_link_status"] == "up"
+            return (sentinel["sentinel_tilt"] == "0" and (follows or address(node) == primary) and
+                    f"status=ok,address={primary}:6379,slaves=2,sentinels=3" in sentinel["master0"])
+
+        until("Redis and Sentinel to agree", lambda: all(is_ready(n, address(self.leader())) for n in NODES), 120)
+
+    def leader(self):
+        host, _ = call(address(1), "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", SENTINEL_PORT)
+        return next(node for node in NODES if address(node) == host)
