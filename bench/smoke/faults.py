@@ -73,8 +73,14 @@ class Trial:
     @staticmethod
     def wait_working(applications):
         moment = now()
+
+        def works(application):
+            if sum(end.time > moment for end in application.exits) > 2:
+                sys.exit(f"{application.name} does not start: {application.exits[-1].cause}")
+            return application.works_since(moment)
+
         for application in applications:
-            hosts.until(f"{application.name} to work", lambda: application.works_since(moment), 300)
+            hosts.until(f"{application.name} to work", lambda: works(application), 300)
 
     def find_deaf(self):
         """Waits until the applications work again, and returns those that do not. A backlog is not deafness."""

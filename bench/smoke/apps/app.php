@@ -58,6 +58,9 @@ if ($library === 'phpredis') {
     $client->subscribe([$library], fn ($client, $channel, $number) => print("@got $number\n"));
     exit("Error: SUBSCRIBE got an error reply\n");
 }
+if (getenv('SMOKE_SENTINELS')) { // Predis subscribes only on a connection to a single server
+    $client = new Predis\Client($client->getConnection()->getMaster());
+}
 foreach ($client->pubSubLoop(['subscribe' => $library]) as $message) {
     if ($message->kind === 'message') {
         echo "@got $message->payload\n";
