@@ -83,14 +83,10 @@ class Trial:
             hosts.until(f"{application.name} to work", lambda: works(application), 300)
 
     def find_deaf(self):
-        """Waits until the applications work again, and returns those that do not. A backlog is not deafness."""
+        """Waits until the applications work again, and returns those that do not."""
         moment = now()
-
-        def is_decided(application):
-            heard = max(moment, application.events["got"][-1].time)
-            return application.works_since(moment) or now() - heard > DEAF_SECONDS * 1000
-
-        hosts.until("the workers to catch up", lambda: all(map(is_decided, self.applications)), 300)
+        with contextlib.suppress(TimeoutError):
+            hosts.until("all to work", lambda: all(a.works_since(moment) for a in self.applications), DEAF_SECONDS)
         return [application for application in self.applications if not application.works_since(moment)]
 
     def lists(self, node):
@@ -132,6 +128,7 @@ class Trial:
         time.sleep(CALM_SECONDS / 2)
         before = self.inject(fault)
         self.cluster.wait_healthy()
+        time.sleep(CALM_SECONDS)  # a subscriber may still read the messages of the fault, and be deaf afterwards
         deaf = self.find_deaf()
         for application in deaf:
             application.sender.restart()
@@ -147,10 +144,14 @@ class Trial:
         for application in self.applications:
             application.sender.stop()
         queues = [application for application in self.applications if application.name in QUEUES]
-        for queue in queues:
-            seconds = 70 if queue.name == "bullmq" else 5  # BullMQ finds a stalled job within a minute
-            with contextlib.suppress(TimeoutError):
-                hosts.until("all jobs", lambda: set(queue.numbers("sent")) <= set(queue.numbers("got")), seconds)
+        stopped = now()
+
+        def is_drained(queue):
+            patience = 70 if queue.name == "bullmq" else 10  # BullMQ finds a stalled job within a minute
+            is_idle = now() - max(stopped, queue.events["got"][-1].time) > patience * 1000
+            return is_idle or set(queue.numbers("sent")) <= set(queue.numbers("got"))
+
+        hosts.until("the workers to finish", lambda: all(map(is_drained, queues)), 300)
         jobs = collections.Counter((queue.name, number) for queue in queues for number in queue.numbers("got"))
         return jobs + self.lists(self.cluster.leader())
 

@@ -82,5 +82,9 @@ class Application:
         return [event.number for event in self.events[kind]]
 
     def works_since(self, moment):
-        """Reports whether the receiver has got a request that the sender began after the moment."""
-        return max(self.numbers("got"), default=0) > moment
+        """Reports whether a request has been acknowledged since the moment, and the receiver has got one after that.
+
+        The receiver's request may be an older one, because a worker with a backlog is not deaf.
+        """
+        sent = next((event for event in self.events["sent"] if event.number > moment), None)
+        return sent is not None and any(event.time > sent.time for event in self.events["got"][-1:])
