@@ -10,7 +10,8 @@ SMOKE_INTERVAL seconds. A receiver catches no error. So every retry and every re
 
 A trial fails if a receiver stays deaf after a fault, a refusal ends a process, a node that resumes after a pause
 repeats a write, or an acknowledged write is lost. Lost and repeated jobs are only counted, because the libraries
-themselves lose and repeat jobs.
+themselves lose and repeat jobs. So are exits after -UNCERTAIN: a node must send that error for a write in flight,
+because a library would repeat the write after a close.
 """
 import collections
 import contextlib
@@ -27,9 +28,9 @@ from supervised import Application, now
 
 FAULT_SECONDS = 10  # longer than the libraries' default timeouts, and than a node's wait before it closes connections
 CALM_SECONDS = 2  # between two faults, so that the effects of one fault are not counted for the next
-DEAF_SECONDS = 45  # Celery waits up to 32 s between two attempts to connect
+DEAF_SECONDS = 75  # RQ takes up to a minute to exit after an error
 # Some libraries drop the error's code, or all of its text.
-REFUSAL = re.compile(r"\b(MASTERDOWN|UNCERTAIN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READONLY)\b|"
+REFUSAL = re.compile(r"\b(MASTERDOWN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READONLY)\b|"
                      r"MasterDown|BusyLoading|ReadOnly|Predis\\Response\\Error|an error reply")
 
 DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "sticky": servers.BehindStickyHAProxy, "dns": servers.BehindDNS,
@@ -172,6 +173,7 @@ def count(application, period, done):
         "on resume": sum(write[0] == name for write in period.replayed),
         "exits": len(during(end.time for end in application.exits)),
         "by refusal": len(during(end.time for end in application.exits if REFUSAL.search(end.cause))),
+        "by UNCERTAIN": len(during(end.time for end in application.exits if "UNCERTAIN" in end.cause)),
         "deaf": period.deaf.count(name),
     })
 
@@ -182,7 +184,8 @@ def longest_pause(application, period):
     return max(after - before for before, after in zip([period.began] + times, times + [period.ended])) / 1000
 
 
-COLUMNS = ("sent", "errors", "lost jobs", "lost writes", "repeats", "on resume", "exits", "by refusal", "deaf")
+COLUMNS = ("sent", "errors", "lost jobs", "lost writes", "repeats", "on resume", "exits", "by refusal",
+           "by UNCERTAIN", "deaf")
 FATAL = ("lost writes", "on resume", "by refusal", "deaf")
 
 
