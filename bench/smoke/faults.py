@@ -29,9 +29,10 @@ from supervised import Application, now
 FAULT_SECONDS = 10  # longer than the libraries' default timeouts, and than a node's wait before it closes connections
 CALM_SECONDS = 2  # between two faults, so that the effects of one fault are not counted for the next
 DEAF_SECONDS = 75  # RQ takes up to a minute to exit after an error
-# Some libraries drop the error's code, or all of its text.
+# Some libraries drop the error's code, or all of its text. redis-py's BusyLoadingError does not count, because that
+# error is a ConnectionError: a close would have the same effect.
 REFUSAL = re.compile(r"\b(MASTERDOWN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READONLY)\b|"
-                     r"MasterDown|BusyLoading|ReadOnly|Predis\\Response\\Error|an error reply")
+                     r"MasterDown|ReadOnly|Predis\\Response\\Error|an error reply")
 
 DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "sticky": servers.BehindStickyHAProxy, "dns": servers.BehindDNS,
                "sentinel": servers.Foxtail, "redis": servers.Redis}
