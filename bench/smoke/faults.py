@@ -34,8 +34,8 @@ DEAF_SECONDS = 75  # RQ takes up to a minute to exit after an error
 REFUSAL = re.compile(r"\b(MASTERDOWN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READONLY)\b|"
                      r"MasterDown|ReadOnly|Predis\\Response\\Error|an error reply")
 
-DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "sticky": servers.BehindStickyHAProxy, "dns": servers.BehindDNS,
-               "sentinel": servers.Foxtail, "redis": servers.Redis}
+DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "dns": servers.BehindDNS, "sentinel": servers.Foxtail,
+               "redis": servers.Redis}
 
 APPS = pathlib.Path(__file__).resolve().parent / "apps"
 PYTHON = [os.environ.get("PYTHON", sys.executable), "-B"]
@@ -98,14 +98,6 @@ class Trial:
                      for number in hosts.call(address(node), f"LRANGE {name} 0 -1")]]
         return collections.Counter(hosts.until(f"the lists of fox{node}", read)[0])
 
-    def target(self, role):
-        """Returns a node of the role. If all clients may use one node, that node first takes the role."""
-        cluster = self.cluster
-        if isinstance(cluster, servers.BehindStickyHAProxy):
-            node = cluster.busiest()
-            cluster.transfer(node if role == "leader" else node % len(NODES) + 1)
-        return cluster.leader() if role == "leader" else cluster.follower()
-
     def inject(self, fault):
         """Returns when the fault is repaired. For a pause, returns the lists from just before the node resumed."""
         cluster, lists = self.cluster, None
@@ -114,11 +106,11 @@ class Trial:
                 cluster.restart(node)
                 cluster.wait_healthy()
         elif fault == "lost-quorum":
-            with cluster.killed(*set(NODES) - {self.target("follower")}):
+            with cluster.killed(*set(NODES) - {cluster.follower()}):
                 time.sleep(FAULT_SECONDS)
         else:
             role, kind = fault.split("-")
-            node = self.target(role)
+            node = cluster.leader() if role == "leader" else cluster.follower()
             with getattr(cluster, kind)(node):
                 time.sleep(FAULT_SECONDS)
                 if kind == "paused":

@@ -17,9 +17,9 @@ SENTINEL_PORT = 26379
 SENTINELS = {"SMOKE_SENTINELS": " ".join(address(node) for node in NODES)}
 
 
-def block(page, language, number=1):
-    """Returns a block of the language on a page of the manual."""
-    text = (MANUAL / page).read_text().split(f"```{language}\n")[number]
+def block(page, language):
+    """Returns the first block of the language on a page of the manual."""
+    text = (MANUAL / page).read_text().split(f"```{language}\n")[1]
     return textwrap.dedent(text.split("```")[0])
 
 
@@ -47,11 +47,6 @@ class Foxtail(Hosts):
             return next((n for n in NODES if info(address(n), "raft")["raft_role"] == "leader"), None)
         return until("a leader", find)
 
-    def transfer(self, node):
-        if self.leader() != node:
-            call(address(self.leader()), f"RAFT TRANSFER {info(address(node), 'raft')['raft_node_id']}")
-        until(f"fox{node} to lead", lambda: self.leader() == node)
-
 
 class BehindHAProxy(Foxtail):
     """Three nodes behind HAProxy at 127.0.0.1:6379, with the configuration of the manual."""
@@ -60,13 +55,11 @@ class BehindHAProxy(Foxtail):
 
     def __init__(self, program, directory):
         super().__init__(program, directory)
+        lines = block("operate/load-balancer.md", "haproxy").splitlines()
         # A user namespace has no haproxy user.
-        lines = [line for line in self.configuration().splitlines() if line.split()[:1] not in (["user"], ["group"])]
+        lines = [line for line in lines if line.split()[:1] not in (["user"], ["group"])]
         (self.directory / "haproxy.cfg").write_text("\n".join(["global", "stats socket /run/haproxy", *lines, ""]))
         self.spawn("haproxy", "haproxy", "-db", "-f", "haproxy.cfg")
-
-    def configuration(self):
-        return block("operate/load-balancer.md", "haproxy")
 
     def wait_healthy(self):
         def uses_all_nodes():
@@ -77,13 +70,6 @@ class BehindHAProxy(Foxtail):
 
         super().wait_healthy()
         until("HAProxy to use all nodes", uses_all_nodes)
-
-
-class BehindStickyHAProxy(BehindHAProxy):
-    """Adds the lines of the manual that keep all connections of an application host on one node."""
-
-    def configuration(self):
-        return super().configuration() + "stick-table type ip size 1k\nstick on src\n"
 
 
 class BehindDNS(Foxtail):

@@ -11,7 +11,7 @@ function primary(array $sentinels): string
         try {
             $old = version_compare(phpversion('redis'), '6', '<');
             $sentinel = $old ? new RedisSentinel($host) : new RedisSentinel(['host' => $host]);
-            return $sentinel->getMasterAddrByName('mymaster')[0];
+            return $sentinel->getMasterAddrByName('mymaster')[0] ?? throw new RedisException('no primary');
         } catch (RedisException $error) {
             continue;
         }
