@@ -22,6 +22,14 @@ const oldVersion, oldCommit = "0.6.0", "3f2646fb"
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
 //
+// A client writes through the Service throughout. Outside the disasters, the test fails if an acknowledged write is
+// lost, if a pause exceeds outageMax, or if the members differ from the pods in the end.
+//
+// Only the control plane is real. All pods run on one machine, without image pulls, resource limits, seccomp or growing
+// restart delays. A volume is a directory in memory, without a size, an access mode or a time to attach. DNS has a
+// shorter cache time than CoreDNS, and the Service forwards only port 6379. Backup jobs start without waiting for their
+// schedule.
+//
 //ci:kubernetes
 func TestKubernetes(t *testing.T) {
 	need(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "openssl", "git")
