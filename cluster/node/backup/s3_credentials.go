@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	s3LoginTime  = 8 * time.Second
+	s3LoginTime  = 8 * time.Second // the limit for one search through all sources of credentials
 	s3LoginTries = 3
 	s3LoginPause = 10 * time.Second // the retry delay after a failed renewal, while the old credentials are valid
 )
