@@ -81,6 +81,7 @@ backup:
 
 # The remaining values apply to the nodes and to the backup job.
 
+# Foxtail needs no permission in Kubernetes.
 serviceAccount:
   create: false
   name: "" # default: the name of the other objects, or "default" without create
