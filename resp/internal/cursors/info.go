@@ -9,6 +9,8 @@ import (
 
 // AddCounts writes a reply of FT.INFO, with the cursors of this node added to its cursor_stats. The engine cannot
 // count them, because cursors are not part of the replicated state. An error reply is written unchanged.
+//
+// A cursor that was opened through an alias counts in index_total only under that alias.
 func (s *Store) AddCounts(reply []byte, db int, index []byte, w Writer) {
 	stats := valueOf(reply, "cursor_stats")
 	if stats == nil {
