@@ -161,6 +161,7 @@ func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64,
 }
 
 // isSlow reports whether a follower's sync time is long, and much longer than the times of most voters.
+// At the default election timeout, a sync time is long from 12.5 ms.
 func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
 	return syncTime >= ls.tickLength()/4 && g.hasQuorumOf(func(number uint64) bool {
 		took := ls.writer.syncTime()
