@@ -10,6 +10,9 @@ import (
 // be suspended, such as the checks of permissions and slots, and a node sends no heartbeat during such a pass. The node
 // of the client therefore announces the request from its arrival until its reply, and every node lengthens its election
 // timeout meanwhile. A lost announcement can cost an election, but never safety.
+//
+// More than ManyArgs channels or patterns have the same effect while they are removed, sent to other nodes in bulk or
+// visited at once, and so does a transaction that changes more than 65,536 subscriptions.
 type Patience struct {
 	// Broadcast sends a message to Receive at the other nodes.
 	Broadcast func(message []byte)
