@@ -10,6 +10,11 @@ import (
 
 // Need collects the memory that an operation needs, from the prices that its commands state. Unlike the rest of this
 // package, Need decides results of log entries, so a changed formula needs a new feature level.
+//
+// Some needs cannot be measured without building the result: a JSON update with very many matches, RESTORE of a vector
+// set, and SORT with GET and STORE without room for sorting. Such a write is refused without eviction. Other needs show
+// one step at a time: a step that depends on a skipped write, and RESTORE of an indexed key or of a JSON document that
+// is in CBOR format or takes more than three times the size of its text. Such a write waits again for each step.
 type Need struct {
 	fitted  int // the last price of the current command that has fitted
 	lacking int // the need of the current command, if the command was refused
