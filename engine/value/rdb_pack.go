@@ -125,6 +125,8 @@ func ziplistInt(b []byte) (e Element, used int) {
 
 // eachZipmap calls f alternately with the fields and values of a zipmap, the encoding of small hashes before Redis
 // 2.6. It returns false if f returns false or the zipmap is malformed.
+//
+// A field or value of exactly 255 bytes counts as malformed too. A newer Redis can load and save such a file first.
 func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 	if len(p) < 2 || p[len(p)-1] != 0xFF {
 		return false
