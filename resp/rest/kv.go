@@ -135,6 +135,7 @@ func (k *keyReplies) value(v *value) {
 	case v.isNull(), k.mustExist && v.n == 0:
 		k.refuse(errCondition)
 	case k.kind != kindGet:
+		// For existing clients, a PUT that creates a key also gets 204, where RFC 9110 asks for 201.
 		if k.out.begin(204, ""); k.kind == kindPut {
 			for i := range k.tag {
 				k.tag[i] = hexDigits[k.digest>>(60-4*i)&15]
