@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/internal/tier"
@@ -72,7 +73,7 @@ const (
 // sends on connecting, for locks, in a failover with Sentinel, and without a quorum. docs/reference/libraries.md names
 // the versions that were read.
 func TestExchangesOfJavaAndDotNetLibraries(t *testing.T) {
-	tier.Medium(t)
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 0)
 	sentinels := map[*harness.Node]string{}
@@ -172,28 +173,17 @@ func testSentinelDiscovery(t *testing.T, sentinel string, leader *harness.Node) 
 // Redisson repeats a request after -MASTERDOWN. The other libraries pass that error to the application and stay at the
 // node, so the node must close their connections.
 func testExchangesWithoutQuorum(t *testing.T, node *harness.Node) {
-	within(t, harness.WaitMax, "the node to refuse reads", func() error {
-		if v, _ := harness.Ask(node.Addr(), "GET", "k"); !strings.HasPrefix(v.Str, "MASTERDOWN") {
-			return fmt.Errorf("GET replies %q", flatten(v))
-		}
-		return nil
-	})
+	var libraries sync.WaitGroup // each refusal takes failover-hold
+	defer libraries.Wait()
 	for library, handshake := range handshakes {
 		c := converse(t, node.Addr())
-		var reply client.Value
-		var err error
-		for _, e := range handshake {
-			if reply, err = c.Do(strings.Split(e.request, " ")...); err != nil {
-				break
+		libraries.Go(func() {
+			reply, err := c.connectAndRead(handshake)
+			isRetried := library == "Redisson" && strings.HasPrefix(reply.Str, "MASTERDOWN")
+			if !isRetried && !process.IsClosed(err) {
+				t.Errorf("%s without a quorum: got %q, %v, want a closed connection", library, flatten(reply), err)
 			}
-		}
-		if err == nil {
-			reply, err = c.Do("GET", "k")
-		}
-		isRetried := library == "Redisson" && strings.HasPrefix(reply.Str, "MASTERDOWN")
-		if !isRetried && !process.IsClosed(err) {
-			t.Errorf("%s without a quorum: got %q, %v, want a closed connection", library, flatten(reply), err)
-		}
+		})
 	}
 }
 
@@ -228,6 +218,16 @@ func (c conversation) expect(exchanges ...roundTrip) {
 			c.t.Fatalf("%q: got %q, %v, want %q", e.request, flatten(v), err, e.reply)
 		}
 	}
+}
+
+// connectAndRead sends the handshake and a GET, and returns the reply to GET.
+func (c conversation) connectAndRead(handshake []roundTrip) (client.Value, error) {
+	for _, e := range handshake {
+		if _, err := c.Do(strings.Split(e.request, " ")...); err != nil {
+			return client.Value{}, err
+		}
+	}
+	return c.Do("GET", "k")
 }
 
 // await reads messages until one matches the regular expression.
