@@ -26,6 +26,9 @@ type everythingOptions struct {
 
 // measureEverything measures the CPU time of every data command, prints the results, and writes them to
 // everythingFile.
+//
+// Some low ratios follow from the design: a small vector set has no graph, so VLINKS searches for the neighbours, and
+// RESTORE and the loading of an RDB file validate every value.
 func measureEverything(ctx context.Context, b *bench) (err error) {
 	defer func() { b.failed = errors.Join(b.failed, err) }()
 	opt := everything.Options{
