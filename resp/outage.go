@@ -17,9 +17,8 @@ import (
 //     any client (closesInPlaceOf).
 //
 // After a close, libraries repeat their request, and many repeat its whole pipeline. The node therefore sends the error
-// instead if any other request of the pipeline may have taken effect (Conn.effects). It also sends the error while
-// the connection watches keys, because ioredis would repeat a read without the WATCH, and its transaction would then
-// run unguarded.
+// instead if any other request of the pipeline may have taken effect (Conn.effects). It also sends the error if the
+// library might continue a transaction without its WATCH (Conn.mayForgetWatch).
 
 // refusedSetup is a command that should have set up its connection, and was refused because the node cannot serve. The
 // client may not have read that error, so the later requests must not run as another user or in another database.
@@ -114,12 +113,19 @@ func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool)
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects == 1 // The call itself is the only effect.
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
-	if !isRefused && !isAbandoned || wantsError || c.isWatching() || c.mode != Standalone || !c.mayDismiss() {
+	if !isRefused && !isAbandoned || wantsError || c.mayForgetWatch() || c.mode != Standalone || !c.mayDismiss() {
 		return false
 	}
 	c.srv.stats.CountError(string(e))
 	c.dismiss(flow.Closing)
 	return true
+}
+
+// mayForgetWatch reports whether a close could cost the client an update. ioredis, for example, repeats a read on a new
+// connection without the WATCH, so its transaction runs unguarded. redis-py is known to fail the transaction instead.
+// It needs the close, because Celery and RQ use WATCH, and exit on the error.
+func (c *Conn) mayForgetWatch() bool {
+	return c.isWatching() && !strings.HasPrefix(c.libName, "redis-py")
 }
 
 // closesAt reports whether the connection ends at the oldest request of its queue, which has failed. That request then

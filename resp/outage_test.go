@@ -265,10 +265,24 @@ func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
 	}
 }
 
+// redis-py fails the transaction after a close, and RQ then repeats the transaction instead of exiting.
+func TestRedisPyThatWatchesKeysGetsTheClose(t *testing.T) {
+	n := newServingNode(t)
+	c := n.library(Standalone)
+	c.sendLines("WATCH k")
+	n.pass(20 * time.Millisecond)
+	c.expectOutcome("+OK")
+	n.cutOff()
+	c.sendLines("GET k")
+	n.failReads()
+	c.expectOutcome("end")
+}
+
 // After a close, ioredis repeats the read on a connection without the WATCH, and its transaction can lose an update.
 func TestLibraryThatWatchesKeysGetsTheError(t *testing.T) {
 	n := newServingNode(t)
-	c := n.library(Standalone)
+	c := n.client(Standalone)
+	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "ioredis")
 	c.sendLines("WATCH k")
 	n.pass(20 * time.Millisecond)
 	c.expectOutcome("+OK")
