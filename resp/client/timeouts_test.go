@@ -109,6 +109,27 @@ func listen(t *testing.T, serve func(net.Conn)) (addr string) {
 	return l.Addr().String()
 }
 
+// listenGreeted is like listen, but first answers the command with which a client names its library.
+func listenGreeted(t *testing.T, serve func(net.Conn, *bufio.Reader)) (addr string) {
+	return listen(t, func(c net.Conn) {
+		r := bufio.NewReader(c)
+		if v, err := ReadReply(r, 0); err != nil || v.Elems[0].Str != "CLIENT" {
+			_, _ = io.Copy(io.Discard, r) // A client's test of the node gets no reply.
+			return
+		}
+		if _, err := c.Write([]byte("+OK\r\n")); err == nil {
+			serve(c, r)
+		}
+	})
+}
+
+// stopsAfterGreeting returns the address of a node that lets clients connect, and answers none of their calls.
+func stopsAfterGreeting(t *testing.T) (addr string) {
+	return listenGreeted(t, func(_ net.Conn, r *bufio.Reader) {
+		_, _ = io.Copy(io.Discard, r) // it ends with the connection
+	})
+}
+
 // slowLink passes bytes on in both directions, so many in testLong.
 func slowLink(t *testing.T, to string, bytes int) (addr string) {
 	pass := func(to, from net.Conn) {
@@ -168,9 +189,9 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 		t.Skip("slow tier")
 	}
 	t.Parallel()
-	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
-	next := listen(t, func(c net.Conn) {
-		if v, err := ReadReply(bufio.NewReader(c), 0); err == nil && len(v.Elems) > 2 {
+	stopped := stopsAfterGreeting(t)
+	next := listenGreeted(t, func(c net.Conn, r *bufio.Reader) {
+		if v, err := ReadReply(r, 0); err == nil && len(v.Elems) > 2 {
 			_, _ = c.Write([]byte(":" + v.Elems[2].Str + "\r\n")) // if not, the call fails
 		}
 	})
@@ -184,7 +205,7 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
-	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
+	stopped := stopsAfterGreeting(t)
 	var calls sync.WaitGroup
 	for _, args := range [][]any{
 		{"GET", "a"}, {"GET", make([]byte, 4<<20)}, {"SET", "a", make([]byte, 4<<20)}, {"BLPOP", "a", 0.1},
@@ -208,8 +229,10 @@ func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
 func TestClientWaitsForASlowRead(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
-	p := startPeer(t, newPeerStore(), func(string) string {
-		time.Sleep(testQuiet * 3 / 2)
+	p := startPeer(t, newPeerStore(), func(name string) string {
+		if name == "GET" {
+			time.Sleep(testQuiet * 3 / 2)
+		}
 		return ""
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
