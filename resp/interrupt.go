@@ -49,6 +49,10 @@ func (x *interrupts) raise(e flow.Event) {
 	x.clients.each(func(c *Conn) { c.interrupt(e) })
 }
 
+// recallAfterPause refuses all writes that are not proposed yet, because some belong to clients that have left during a
+// pause. A write cannot be taken out of its batch, so the other clients must retry theirs.
+func (x *interrupts) recallAfterPause() { x.writes.refuseAll(errMasterDown) }
+
 // noteEOF is called when the client has closed its side of the connection. It delivers the event flow.EOF, and starts
 // the inactivity timeout silenceMax.
 func (x *interrupts) noteEOF(c *Conn) {

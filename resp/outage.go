@@ -101,8 +101,7 @@ func (c *Conn) mayDismiss() bool {
 
 // dismiss ends the connection from the given phase on, once the client has its replies.
 func (c *Conn) dismiss(from flow.Phase) {
-	c.isDismissed = true
-	c.life.Advance(from)
+	c.life.Dismiss(from)
 	c.queueFlush()
 }
 
@@ -180,7 +179,7 @@ func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omi
 // REQUIRES: c.refusedSetup != nil.
 func (c *Conn) passesRefusedSetup(cmd *command) bool {
 	switch {
-	case c.isDismissed:
+	case c.life.IsDismissed():
 		return false
 	case cmd.row.Flags&engine.NoAuth != 0: // Only a login that is judged, or RESET, resolves a refused login.
 		return true

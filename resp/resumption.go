@@ -15,8 +15,8 @@ import (
 // Without a pause, the end of the input may be a half close, and the requests before it still run.
 type resumption struct {
 	*env
-	clients *clients
-	writes  *writes
+	clients    *clients
+	interrupts *interrupts
 
 	election time.Duration // the election timeout
 	awakeAt  time.Duration // when the event loop last ran
@@ -36,8 +36,8 @@ const backlogSilence = 50 * time.Millisecond
 // peerWatcher is a Socket that can tell whether its peer has closed the connection, even behind unread input.
 type peerWatcher interface{ HasPeerClosed() bool }
 
-func (r *resumption) init(e *env, clients *clients, writes *writes) {
-	*r = resumption{env: e, clients: clients, writes: writes, awakeAt: e.now.Mono, dueAt: e.now.Mono}
+func (r *resumption) init(e *env, clients *clients, interrupts *interrupts) {
+	*r = resumption{env: e, clients: clients, interrupts: interrupts, awakeAt: e.now.Mono, dueAt: e.now.Mono}
 	r.election = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)
 }
 
@@ -82,8 +82,8 @@ func (r *resumption) noteAwake(now time.Duration) {
 	for _, c := range departed {
 		abort(c)
 	}
-	if hasWrites { // A write cannot be taken out of its batch, so the other clients must retry theirs.
-		r.writes.refuseAll(errMasterDown)
+	if hasWrites {
+		r.interrupts.recallAfterPause()
 	}
 }
 
