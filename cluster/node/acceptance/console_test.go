@@ -125,7 +125,8 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("[data-do=transfer]")))
 	waitReplaced(t, c, old)
 
-	b.do(chromedp.Click(chromedp.CSS("[data-do=snapshot]")))
+	// The table is being redrawn for the new leader, so the page itself finds and clicks the button in one step.
+	b.until(`document.querySelector('[data-do=snapshot]')?.click() || document.querySelector('dialog[open]')`)
 	b.until(`document.querySelector('dialog[open]')?.innerText.includes('drops its history')`)
 	b.do(chromedp.Click(chromedp.CSS("dialog .danger")))
 	b.until(`document.body.innerText.includes('The node writes a snapshot')`)
