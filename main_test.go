@@ -146,7 +146,8 @@ func TestSessionsOnOneNode(t *testing.T) {
 func eachOf(n int, f func() error) func() error {
 	calls := 0
 	return func() error {
-		if calls++; calls%n != 0 {
+		calls++
+		if calls%n != 0 {
 			return nil
 		}
 		return f()
@@ -169,7 +170,8 @@ func TestSessionScriptsSurviveKillAndRestart(t *testing.T) {
 	runSessions(t, s, run, func(b *transcript.Remote) func() error {
 		kills := 0
 		return eachOf(often, func() error {
-			if kills++; kills%2 == 0 {
+			kills++
+			if kills%2 == 0 {
 				if err := s.Snapshot(); err != nil {
 					return err
 				}

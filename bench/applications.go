@@ -38,11 +38,13 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 		logSum, count := 0.0, 0
 		for set := range b.dataSets() {
 			rows, failure := b.measureDataSet(ctx, d, set, chosen)
-			if err = errors.Join(err, failure, b.fleet.Stop()); ctx.Err() != nil {
+			err = errors.Join(err, failure, b.fleet.Stop())
+			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			for _, row := range rows {
-				if matches++; row.Unit == "x" {
+				matches++
+				if row.Unit == "x" {
 					logSum, count = logSum+math.Log(row.Value), count+1
 				}
 			}

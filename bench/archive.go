@@ -84,7 +84,8 @@ func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.
 		set.Addr, set.Requests = node.Addr, 20_000
 		for ctx.Err() == nil {
 			r, err := set.Run(ctx)
-			if writes.Add(r.Ops); err != nil {
+			writes.Add(r.Ops)
+			if err != nil {
 				stop(err)
 			}
 		}

@@ -210,7 +210,8 @@ func (b *bench) race(ctx context.Context, c cell, all ...contender) (readings, e
 		if err != nil {
 			return readings{}, fmt.Errorf("%s: %w", who.name, err)
 		}
-		if requests[who.name] = c.Requests; c.Requests == 0 {
+		requests[who.name] = c.Requests
+		if c.Requests == 0 {
 			requests[who.name] = max(c.Clients*c.Pipeline, int(r[0].value*b.reading.Seconds()))
 		}
 	}

@@ -39,7 +39,8 @@ func measureEverything(ctx context.Context, b *bench) (err error) {
 	if opt.Rows, err = regexp.Compile(b.everything.rows); err != nil {
 		return err
 	}
-	if opt.Reference = b.everything.reference; b.alone {
+	opt.Reference = b.everything.reference
+	if b.alone {
 		opt.Reference = ""
 	} else if opt.Reference == "" && b.redis {
 		opt.Reference = "redis-server"

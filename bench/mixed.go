@@ -38,7 +38,8 @@ func measureMixed(ctx context.Context, b *bench) error {
 		} {
 			name, _, _ := strings.Cut(x.commands, " ")
 			row := report.Row{Name: fmt.Sprintf("SET with %s, %s", name, who.name), Goal: atMost(x.most, 0), Unit: "x"}
-			if row.Err = b.compareMixed(ctx, who.addr, x.commands, &row); ctx.Err() != nil {
+			row.Err = b.compareMixed(ctx, who.addr, x.commands, &row)
+			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			b.row(row)

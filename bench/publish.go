@@ -68,7 +68,8 @@ func publish(ctx context.Context, opt options, match *regexp.Regexp) error {
 	var chosen []measurement
 	for _, s := range published {
 		m, settings := s.configure(opt)
-		if record.Benchmarks = append(record.Benchmarks, settings); m.matches(match) {
+		record.Benchmarks = append(record.Benchmarks, settings)
+		if m.matches(match) {
 			chosen = append(chosen, m)
 		}
 	}

@@ -69,7 +69,8 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 		if err != nil {
 			return nil, err
 		}
-		if servers = append(servers, s); i == 0 {
+		servers = append(servers, s)
+		if i == 0 {
 			host, port, _ := net.SplitHostPort(s.Addr) // the fleet's addresses are well-formed
 			directives = append(directives, "--replicaof", host, port)
 		}

@@ -133,7 +133,8 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 	r.add(ctx, report.Row{Name: name + ": " + statistic, Value: latency, Unit: "ms"})
 	switch r.between {
 	case 0:
-		if r.nearby[name] = counted; !c.hasReaders {
+		r.nearby[name] = counted
+		if !c.hasReaders {
 			each := micros(cpuAfter-cpuBefore) / float64(len(times))
 			r.add(ctx, report.Row{Name: name + ": CPU time of all nodes", Value: each, Unit: "µs"})
 		}
@@ -188,7 +189,8 @@ func (r *roundTrips) runClients(ctx context.Context, at []*server.Server, d time
 	for i, node := range at {
 		clients.Go(func() {
 			conn, err := net.Dial("tcp", node.Addr)
-			if errs[i] = err; err != nil {
+			errs[i] = err
+			if err != nil {
 				return
 			}
 			defer conn.Close()

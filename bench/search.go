@@ -129,7 +129,8 @@ func measureSearchStart(ctx context.Context, b *bench) error {
 			return err
 		}
 		reply, err := client.Ask(ctx, node.Addr, nil, first)
-		if seconds[i] = time.Since(began).Seconds(); len(reply.Elems) > 0 {
+		seconds[i] = time.Since(began).Seconds()
+		if len(reply.Elems) > 0 {
 			reply = reply.Elems[0]
 		}
 		if err == nil && reply.Int != int64(n) {

@@ -99,7 +99,8 @@ func (s *discovery) tryToBootstrap() {
 	pending, agreed := len(f.others), 0
 	var refused error
 	s.sendBallot(f.others, b, func(at probeResult, err error) {
-		if pending--; err == nil {
+		pending--
+		if err == nil {
 			agreed++
 		} else {
 			refused = errors.Join(refused, fmt.Errorf("%s: %w", at.addr, err))

@@ -87,7 +87,8 @@ type checkpoint struct {
 
 // Release implements Snapshot by dropping one reference. The last reference releases the underlying snapshot.
 func (k *checkpoint) Release() {
-	if k.users--; k.users == 0 {
+	k.users--
+	if k.users == 0 {
 		k.Measured.Release()
 	}
 }
@@ -211,7 +212,8 @@ func (c *checkpoints) compactable(index uint64) uint64 {
 
 func (c *checkpoints) tick() {
 	g := c.g
-	if c.inspected = 0; c.kept != nil && g.n.proc.ticks >= c.kept.until && !g.isBehind() {
+	c.inspected = 0
+	if c.kept != nil && g.n.proc.ticks >= c.kept.until && !g.isBehind() {
 		c.drop()
 	}
 	if c.machine == nil || !g.n.cfg.InMemory || g.isDirect {
@@ -250,7 +252,8 @@ func (c *checkpoints) measureLag() {
 		}
 		has = min(has, mark.end.Index)
 	}
-	if c.lagIndex = 0; g.hasEntriesAfter(has) {
+	c.lagIndex = 0
+	if g.hasEntriesAfter(has) {
 		c.lagIndex = has + g.n.cfg.TailEntries
 		c.lagBytes = g.catchUp.appliedBytes - g.catchUp.bytesAfter(has) + tailBytes
 	}

@@ -163,7 +163,8 @@ func TestSnapshotAndBackupDuringAnOpenEntry(t *testing.T) {
 		c.until("the script runs", time.Second, func() bool { return scriptsOf(l).isOpen })
 		open, backedUp := scriptsOf(l).backlog[0].Index, uint64(0)
 		l.n.OpenSnapshot(1, func(info wal.SnapInfo, _ int64, err error) {
-			if backedUp = info.Index; err != nil || info.Index < open {
+			backedUp = info.Index
+			if err != nil || info.Index < open {
 				t.Errorf("the backup ends at %d, and entry %d was open: %v", info.Index, open, err)
 			}
 		})
@@ -181,14 +182,17 @@ func TestCheckpointsAreRare(t *testing.T) {
 	c := newScriptCluster(t, 3, true)
 	l := c.leader()
 	c.run(time.Second)
-	if proposeMany(c, l, "quick script"); scriptsOf(l).taken != 0 {
+	proposeMany(c, l, "quick script")
+	if scriptsOf(l).taken != 0 {
 		t.Errorf("%d checkpoints while no member lags", scriptsOf(l).taken)
 	}
 	c.kill(1 + l.i%3)
-	if proposeMany(c, l, "plain write"); scriptsOf(l).taken != 0 {
+	proposeMany(c, l, "plain write")
+	if scriptsOf(l).taken != 0 {
 		t.Errorf("%d checkpoints for entries that cannot wait", scriptsOf(l).taken)
 	}
-	if proposeMany(c, l, "another quick script"); scriptsOf(l).taken == 0 || scriptsOf(l).taken > 10 {
+	proposeMany(c, l, "another quick script")
+	if scriptsOf(l).taken == 0 || scriptsOf(l).taken > 10 {
 		t.Errorf("%d checkpoints for 100 scripts while a member lags", scriptsOf(l).taken)
 	}
 }

@@ -42,7 +42,8 @@ func TestFullDiskRefusesWritesAndHeals(t *testing.T) {
 		t.Fatal("reads must go on")
 	}
 	d.sm.deadline, d.kicked = 1, true
-	if c.run(time.Millisecond); d.wake <= c.net.now {
+	c.run(time.Millisecond)
+	if d.wake <= c.net.now {
 		t.Fatalf("it wakes at %v, at once, for a deadline that it cannot propose", d.wake)
 	}
 	d.sm.deadline = 0

@@ -152,7 +152,8 @@ func (g *group) fastFailover() {
 		return
 	}
 	g.campaign()
-	if g.fastTry++; g.fastTry < fastTries && g.isVoter() {
+	g.fastTry++
+	if g.fastTry < fastTries && g.isVoter() {
 		g.fastAfter(4)
 	}
 }

@@ -43,7 +43,8 @@ func TestEntriesAreReusedOnceNobodyNeedsThem(t *testing.T) {
 	}
 	last := read[len(read)-1].GetData()
 	asRead := bytes.Clone(last)
-	if write(100); !bytes.Equal(last, asRead) {
+	write(100)
+	if !bytes.Equal(last, asRead) {
 		t.Errorf("an entry that a backup has was overwritten")
 	}
 	c.addNode()

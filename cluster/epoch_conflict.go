@@ -126,7 +126,8 @@ func (es *epochs) suspend(otherDeclined bool) {
 func (es *epochs) decline(data uint32) {
 	es.id.Declined = map[uint32]epoch{}
 	for _, g := range es.groups.all {
-		if e := es.newest(g.id); es.isSuspended(g.id) && (g.id == data || !es.groups.hasShards()) {
+		e := es.newest(g.id)
+		if es.isSuspended(g.id) && (g.id == data || !es.groups.hasShards()) {
 			es.id.Declined[g.id] = e
 		}
 	}

@@ -15,7 +15,8 @@ func newEpochs(t *testing.T, seed uint64, sizes ...int) *testCluster {
 		cfg.Level = epochLevel
 		i := int(cfg.Announce.Host[1] - '0')
 		for shard, size := range sizes {
-			if i -= size; i <= 0 {
+			i -= size
+			if i <= 0 {
 				if shard > 0 {
 					cfg.Shard = uint32(shard + 1)
 				}
@@ -132,7 +133,8 @@ func (d *testNode) recoverAgain() error {
 func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	knows := map[string]int{"n1": shardLevel, "n2": shardLevel, "n3": shardLevel, "n4": shardLevel}
 	c := newTestCluster(t, 61, 1, func(cfg *Config) {
-		if cfg.Level = knows[cfg.Announce.Host]; cfg.Announce.Host != "n1" {
+		cfg.Level = knows[cfg.Announce.Host]
+		if cfg.Announce.Host != "n1" {
 			cfg.Shard = 2
 		}
 	})
@@ -146,7 +148,8 @@ func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	for _, i := range []int{1, 4} {
 		knows[c.node(i).addr.Host] = epochLevel
 		if i == 1 { // node 4 has the old one still
-			if c.kill(1); !errors.Is(c.node(1).recover(), ErrRefused) {
+			c.kill(1)
+			if !errors.Is(c.node(1).recover(), ErrRefused) {
 				t.Error("though a node would not understand it")
 			}
 		} else {

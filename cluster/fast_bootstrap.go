@@ -28,7 +28,8 @@ func (h *fastBootstrap) turn() {
 		return
 	}
 	pause := h.cfg.Hurry()
-	if h.nextAt = 0; pause == 0 {
+	h.nextAt = 0
+	if pause == 0 {
 		return
 	}
 	h.nextAt, h.discovery.nextAt = now+pause, 0

@@ -38,7 +38,8 @@ type highWaterMarks struct {
 const formerLife = 2
 
 func (r highWaterMark) max(o highWaterMark) highWaterMark {
-	if r.term = max(r.term, o.term); r.end.Less(o.end) {
+	r.term = max(r.term, o.term)
+	if r.end.Less(o.end) {
 		r.end = o.end
 	}
 	return r

@@ -137,7 +137,8 @@ func (st *store) keepIdentityOr(onFull func()) {
 	start := func() *wal.Write {
 		st.unsaved--
 		b, err := json.Marshal(*st.id)
-		if fileErr = err; err != nil {
+		fileErr = err
+		if err != nil {
 			return nil
 		}
 		saveMembers := st.membersSaver()

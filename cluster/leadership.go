@@ -119,7 +119,8 @@ func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, b
 			continue
 		}
 		rank := fitness{handicaps: ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own.handicaps)}
-		if rank.priority = ls.earnedPriority(c, v, rank.handicaps < own.handicaps); rank.compare(own) <= 0 {
+		rank.priority = ls.earnedPriority(c, v, rank.handicaps < own.handicaps)
+		if rank.compare(own) <= 0 {
 			continue
 		}
 		if best == 0 || cmp.Or(cmp.Compare(ls.justFailedAt(c, best, own), ls.justFailedAt(c, v, own)),
@@ -202,7 +203,8 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 		}
 		g.rn.TransferLeader(ls.id.Number) // raft's way to cancel a transfer
 	}
-	if c.handover = (handover{}); g.lead == h.to {
+	c.handover = (handover{})
+	if g.lead == h.to {
 		return
 	}
 	address := ls.memberLog.address(h.to)

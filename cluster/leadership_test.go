@@ -62,7 +62,8 @@ func TestSlowFollowerDoesNotMoveTheLeadership(t *testing.T) {
 	c := newTestCluster(t, 803, 3, nil)
 	term := c.term()
 	c.net.rateTo = map[string]int{c.node(3).addr.Bus(): 5000}
-	if c.writeRate(c.node(2), 1000, 20*time.Second); c.term() != term {
+	c.writeRate(c.node(2), 1000, 20*time.Second)
+	if c.term() != term {
 		t.Errorf("the term has risen from %d to %d", term, c.term())
 	}
 }
@@ -99,7 +100,8 @@ func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 			c.run(3 * time.Second)
 			term := c.term()
 			degrade(c, c.node(3))
-			if c.writeRate(c.node(3), 900_000, 20*time.Second); c.term() > term+1 {
+			c.writeRate(c.node(3), 900_000, 20*time.Second)
+			if c.term() > term+1 {
 				t.Errorf("the term has risen from %d to %d", term, c.term())
 			}
 		})
@@ -115,7 +117,8 @@ func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
 		old, began := c.leader(), c.net.now
 		c.net.rateFrom = map[string]int{old.addr.Bus(): 5000}
 		for c.leader() == old || c.leader() == nil {
-			if c.writeRate(old, 1000, time.Second); c.net.now-began > 70*time.Second {
+			c.writeRate(old, 1000, time.Second)
+			if c.net.now-began > 70*time.Second {
 				t.Fatalf("node %d still leads after 70 s behind a narrow link", old.i)
 			}
 		}
@@ -127,7 +130,8 @@ func TestOnlyLongRoundTripsMoveTheLeadership(t *testing.T) {
 		c := newTestCluster(t, 805, 3, nil)
 		old := c.leader()
 		c.net.delayFrom = map[string]time.Duration{old.addr.Bus(): delay}
-		if c.run(6 * time.Second); (c.leader() == old) != stays {
+		c.run(6 * time.Second)
+		if (c.leader() == old) != stays {
 			t.Errorf("round trips of %v: node %d leads, and node %d led before", delay, c.leader().i, old.i)
 		}
 	}
@@ -147,7 +151,8 @@ func TestStoppingLeaderAvoidsASuccessorThatStillAppliesOldEntries(t *testing.T) 
 		term := c.term()
 		c.lagBehind(lagging)
 		c.node(1).n.Shutdown()
-		if c.run(time.Second); c.leader() != c.node(want) || c.term() != term+1 {
+		c.run(time.Second)
+		if c.leader() != c.node(want) || c.term() != term+1 {
 			t.Errorf("node %d lags, and node %d does not lead after one handover\n%s", lagging, want, c)
 		}
 	}
@@ -161,7 +166,8 @@ func TestLeaderThatStillAppliesOldEntriesHandsOver(t *testing.T) {
 	c.until("the lagging node leads", time.Second, c.node(2).n.groups.all[1].isLeader)
 	c.until("another node leads", time.Second, func() bool { return c.leader() != nil && c.leader() != c.node(2) })
 	catchUp()
-	if c.run(3 * time.Second); c.term() != term+2 {
+	c.run(3 * time.Second)
+	if c.term() != term+2 {
 		t.Errorf("the term has risen from %d to %d, want two handovers", term, c.term())
 	}
 }
@@ -171,7 +177,8 @@ func TestLeaderThatLagsWithinItsTermStays(t *testing.T) {
 	c := newPreferring(t, 810, 3, nil)
 	term := c.term()
 	c.lagBehind(1)
-	if c.run(3 * time.Second); c.term() != term {
+	c.run(3 * time.Second)
+	if c.term() != term {
 		t.Errorf("the term has risen from %d to %d", term, c.term())
 	}
 }
@@ -185,7 +192,8 @@ func TestHandoverEndsWhenOnlyTheSuccessorLags(t *testing.T) {
 	ls, g := &leader.n.leadership, leader.n.groups.all[1]
 	ls.begin(g, ls.contest(g.id), successor.n.Number, slowNetwork)
 	write := leader.propose("during the handover")
-	if c.run(time.Second); write.applied != 1 {
+	c.run(time.Second)
+	if write.applied != 1 {
 		t.Errorf("after a second, the write has the result %+v", write)
 	}
 }

@@ -48,7 +48,8 @@ func (n *Node) Level() int {
 	if n.level < n.meta.Known {
 		level, empty := n.meta.Known, false
 		for _, g := range n.groups.all {
-			if empty = empty || g.applied == 0; g.applied == 0 {
+			empty = empty || g.applied == 0
+			if g.applied == 0 {
 				continue // it has no log yet, and may never get one if its shard is lost
 			}
 			if sm, ok := g.sm.(Leveled); ok {

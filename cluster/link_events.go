@@ -116,7 +116,8 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		return
 	}
 	p.link = nil
-	if p.opening = !wasUp; wasUp {
+	p.opening = !wasUp
+	if wasUp {
 		p.nextAt = 0
 	} else if !p.mustProbe {
 		n.peers.tryElsewhere(p)

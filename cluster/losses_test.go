@@ -28,7 +28,8 @@ func (c *testCluster) reportedLosses() string {
 // wantLosses lets time pass, and checks the result of reportedLosses.
 func (c *testCluster) wantLosses(when, want string) {
 	c.t.Helper()
-	if c.run(3 * time.Second); c.reportedLosses() != want {
+	c.run(3 * time.Second)
+	if c.reportedLosses() != want {
 		c.t.Fatalf("%s, the nodes report %s, want %s", when, c.reportedLosses(), want)
 	}
 }
@@ -54,7 +55,8 @@ func gappedCluster(t *testing.T, size, level int) (c *testCluster, restart func(
 	c.run(time.Second)
 	return c, func(power bool, nodes ...int) {
 		for _, i := range nodes {
-			if c.kill(i); power {
+			c.kill(i)
+			if power {
 				boots[c.node(i).addr.Host]++
 			}
 		}
@@ -123,7 +125,8 @@ func TestSeparateClusterCopyReportsNoDataLoss(t *testing.T) {
 
 func TestEmptyShardIsReported(t *testing.T) {
 	c := newTestCluster(t, 502, 1, func(cfg *Config) {
-		if cfg.Level = lossLevel; cfg.Announce.Host != "n1" {
+		cfg.Level = lossLevel
+		if cfg.Announce.Host != "n1" {
 			cfg.Shard, cfg.InMemory = 2, true
 		}
 	})

@@ -47,7 +47,8 @@ func TestNameIdentifiesAMember(t *testing.T) {
 func TestNamesWaitForTheLastUpgrade(t *testing.T) {
 	level := namesLevel - 1
 	c := newTestCluster(t, 1, 3, func(cfg *Config) {
-		if cfg.Level = level; level == namesLevel {
+		cfg.Level = level
+		if level == namesLevel {
 			cfg.Name = cfg.Announce.Host
 		}
 	})

@@ -254,7 +254,8 @@ func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 	}
 	m.hearMove(last)
 	v := Move{Number: m.nextMove(), DB: db, From: shard, Cancelled: true, Returns: true}
-	if m.Moves = append(slices.Clip(m.Moves), v); !m.askNext(v.Number) {
+	m.Moves = append(slices.Clip(m.Moves), v)
+	if !m.askNext(v.Number) {
 		m.place(db, shard, v.Number)
 		m.Moves = without(m.Moves, v.Number)
 	}

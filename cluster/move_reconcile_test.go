@@ -234,7 +234,8 @@ func TestGrowingSourceShardDoesNotDelayMoveCleanup(t *testing.T) {
 		t.Errorf("before it has arrived, %d nodes must be there, want 5", got)
 	}
 	m.Groups[1].Voters = []uint64{1}
-	if m.Moves = nil; m.neededFor(m.Kept[0]) != 1 {
+	m.Moves = nil
+	if m.neededFor(m.Kept[0]) != 1 {
 		t.Error("the old shard has one node left, and waits for more elsewhere")
 	}
 }

@@ -27,7 +27,8 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 		for _, d := range c.nodes {
 			d.paused = false
 		}
-		if c.run(3 * time.Second); !g.isLeader() || g.term != term {
+		c.run(3 * time.Second)
+		if !g.isLeader() || g.term != term {
 			t.Fatalf("the term went from %d to %d; the leader was paused: %v", term, g.term, pausesLeader)
 		}
 		if now := lead.n.groups.all[0].term; write.applied != 1 || now != metaTerm {

@@ -105,7 +105,8 @@ func (c *preferring) transfer(via, to int) {
 	c.t.Helper()
 	done := false
 	c.node(via).n.Transfer(1, c.node(to).n.NodeID, func(err error) {
-		if done = true; err != nil {
+		done = true
+		if err != nil {
 			c.t.Errorf("transfer to node %d: %v", to, err)
 		}
 	})
@@ -199,7 +200,8 @@ func TestUnhealthyNodeIsNotPreferred(t *testing.T) {
 	tier.Medium(t)
 	setLink := func(d *testNode, isCut bool, others ...int) {
 		for _, i := range others {
-			if d.c.net.heal(d.addr.Bus(), d.c.node(i).addr.Bus()); isCut {
+			d.c.net.heal(d.addr.Bus(), d.c.node(i).addr.Bus())
+			if isCut {
 				d.c.net.cut(d.addr.Bus(), d.c.node(i).addr.Bus())
 			}
 		}
@@ -211,7 +213,8 @@ func TestUnhealthyNodeIsNotPreferred(t *testing.T) {
 			d.n.cfg.Behind = func(uint32) (bool, bool) { return on, on }
 		},
 		"wrong clock": func(d *testNode, on bool) {
-			if d.wrong = 0; on {
+			d.wrong = 0
+			if on {
 				d.wrong = time.Hour
 			}
 		},

@@ -134,7 +134,8 @@ const readContextSize = 16
 
 func (r *readRound) context(incarnation uint64) []byte {
 	ctx := binary.LittleEndian.AppendUint64(make([]byte, 0, readContextSize+1), incarnation)
-	if ctx = binary.LittleEndian.AppendUint64(ctx, r.number); r.isProbe {
+	ctx = binary.LittleEndian.AppendUint64(ctx, r.number)
+	if r.isProbe {
 		ctx = append(ctx, 0)
 	}
 	return ctx

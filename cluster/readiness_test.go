@@ -69,7 +69,8 @@ func TestShutdownWaitsForAVoterThatIsDown(t *testing.T) {
 	c.start(gone, l.addr.Client())
 	l.n.PrepareStop()
 	for range 1000 {
-		if c.step(); l.n.MayStop() {
+		c.step()
+		if l.n.MayStop() {
 			t.Fatal("the node leaves")
 		}
 	}
@@ -83,7 +84,8 @@ func TestTwoLeadersThatStopDoNotWaitForEachOther(t *testing.T) {
 	l.n.Transfer(0, other.n.NodeID, func(error) {})
 	c.until("another node leads group 0", 5*time.Second, func() bool { return other.n.groups.byID(0).isLeader() })
 	other.n.PrepareStop()
-	if other.n.proc.stopping = true; other.n.LeadershipTransferred() {
+	other.n.proc.stopping = true
+	if other.n.LeadershipTransferred() {
 		t.Fatal("it may end, though others could lead its group")
 	}
 	c.kill(other.i%3 + 1)

@@ -54,7 +54,8 @@ func (s *forcedRecovery) checkTruncation() error {
 // applyRest applies the rest of a group's log, committed or not, except for the entries that a truncation drops.
 // Changes of members do not matter any more.
 func (s *forcedRecovery) applyRest(g *group) error {
-	if t := s.truncation; s.truncates(g.id) {
+	t := s.truncation
+	if s.truncates(g.id) {
 		if err := g.applyUpTo(t.Before-1, withoutMembers); err != nil {
 			return err
 		}

@@ -49,7 +49,8 @@ func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 	if trial.lacking, err = trial.groupsToRecover(there); err != nil {
 		return r, err
 	}
-	if trial.describeMembers(&r, there); len(r.Newer) > 0 {
+	trial.describeMembers(&r, there)
+	if len(r.Newer) > 0 {
 		return r, fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, r.Newer[0].Client())
 	}
 	trial.describeGroups(&r)
@@ -64,7 +65,8 @@ func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 func (s *forcedRecovery) describeGroups(r *SurvivorState) {
 	data := s.groups.byID(s.groups.dataID())
 	if s.groups.hasShards() {
-		if r.Meta = slices.Contains(s.lacking, s.groups.all[0]); slices.Contains(s.lacking, data) {
+		r.Meta = slices.Contains(s.lacking, s.groups.all[0])
+		if slices.Contains(s.lacking, data) {
 			r.Shard = data.id
 		}
 	}

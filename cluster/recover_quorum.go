@@ -214,7 +214,8 @@ const copyAdvice = "To make a separate cluster from a copy of a directory, run f
 func quorumRemains(there []NodeInfo) error {
 	var names []string
 	for _, info := range there {
-		if name := info.Addr.Client(); isSilent(info) {
+		name := info.Addr.Client()
+		if isSilent(info) {
 			names = append(names, name+" (accepts connections, but hangs, loads its data, requires a client "+
 				"certificate, or waits for foxtail control refill, which you must run there first)")
 		} else {

@@ -30,7 +30,8 @@ func (c *testCluster) askReleased(addr string, q Question, body []byte, done fun
 		if err == nil {
 			err = json.Unmarshal(reply, &info)
 		}
-		if info.Groups = nil; err == nil {
+		info.Groups = nil
+		if err == nil {
 			reply, err = json.Marshal(info)
 		}
 		done(reply, err)

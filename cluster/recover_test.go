@@ -122,7 +122,8 @@ func testRecoverySurvivesACrash(t *testing.T, edit func(*Config)) {
 		case again != nil:
 			t.Fatalf("power cut after %d changes: %v", k, again)
 		default:
-			if before++; r.Uncertain < 10 {
+			before++
+			if r.Uncertain < 10 {
 				t.Fatalf("power cut after %d changes: %+v", k, r)
 			}
 			if err := errors.Join(n.Recover(), n.Close()); err != nil {

@@ -66,7 +66,8 @@ func TestLeavingVoterCanBeElected(t *testing.T) {
 
 func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
 	c := newTestCluster(t, 503, 3, func(cfg *Config) {
-		if withLeaving(cfg); cfg.Announce.Host > "n3" {
+		withLeaving(cfg)
+		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
 		}
 	})

@@ -168,7 +168,8 @@ func (s *script) propose(t *testing.T, d *datadriven.TestData, node *testNode, o
 			k = fmt.Sprintf("w%d", s.names)
 		}
 		o := node.propose(k)
-		if s.calls[k] = o; d.Cmd == "begin-propose" {
+		s.calls[k] = o
+		if d.Cmd == "begin-propose" {
 			continue
 		}
 		s.c.until("the answer", 10*time.Second, func() bool { return o.applied > 0 || o.err != nil })

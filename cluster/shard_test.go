@@ -13,7 +13,8 @@ import (
 func newShards(t *testing.T, seed uint64) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, 3, func(cfg *Config) {
-		if cfg.Level = shardLevel; cfg.Announce.Host > "n3" {
+		cfg.Level = shardLevel
+		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
 		}
 	})
@@ -95,7 +96,8 @@ func TestShardsReplicateAndFailOverIndependently(t *testing.T) {
 // The founder's disk is lost with the only copy of the shard: an empty one in its place would hide that.
 func TestLostShardIsNotBootstrappedAgain(t *testing.T) {
 	c := newTestCluster(t, 3, 3, func(cfg *Config) {
-		if cfg.Level = shardLevel; cfg.Announce.Host > "n3" {
+		cfg.Level = shardLevel
+		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
 		}
 	})

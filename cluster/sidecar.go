@@ -42,7 +42,8 @@ func writeNote(disk wal.FS, name, magic string, note any) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
+	cerr := f.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err == nil {

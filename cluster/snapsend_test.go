@@ -90,7 +90,8 @@ func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
 		if err := l.n.onMessage(p, fSnapAck, ack); err != nil {
 			t.Fatal(err)
 		}
-		if c.run(3 * time.Millisecond); o.off-o.acked > 1<<20 {
+		c.run(3 * time.Millisecond)
+		if o.off-o.acked > 1<<20 {
 			t.Fatalf("%d bytes are in flight", o.off-o.acked)
 		}
 	}

@@ -263,7 +263,8 @@ func TestErrorOfAReceivedSnapshotEndsWhenTheLogAdvances(t *testing.T) {
 	lagging.fs.SetQuota(lagging.fs.UsedBytes() + 100_000)
 	reported := func() error { return lagging.n.Status().Groups[1].SnapshotError }
 	c.until("the snapshot does not fit", 5*time.Second, func() bool { return reported() != nil })
-	if c.run(time.Second); !errors.Is(reported(), wal.ErrNoSpace) {
+	c.run(time.Second)
+	if !errors.Is(reported(), wal.ErrNoSpace) {
 		t.Errorf("the error is %v while the follower needs the snapshot", reported())
 	}
 	c.kill(1)

@@ -68,7 +68,8 @@ func TestApplyTimeMakesASnapshotDue(t *testing.T) {
 	for range 90 {
 		index := state().backlog[0].Index
 		state().finish(c)
-		if snapshots[g.snapIndex] = true; index-g.snapIndex >= 30 {
+		snapshots[g.snapIndex] = true
+		if index-g.snapIndex >= 30 {
 			t.Fatalf("after entry %d, the snapshot ends at %d", index, g.snapIndex)
 		}
 	}

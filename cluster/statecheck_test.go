@@ -28,7 +28,8 @@ func (c *testCluster) checks(writes string) {
 	from := c.leader().n.Status().Groups[1].Applied
 	k := 0
 	c.until("state compared", 10*time.Second, func() bool {
-		if k++; k%100 == 0 && c.leader() != nil {
+		k++
+		if k%100 == 0 && c.leader() != nil {
 			c.leader().propose(fmt.Sprint(writes, " ", k)) // an idle state is not compared
 		}
 		return c.leader() != nil && !slices.ContainsFunc(c.nodes, func(d *testNode) bool {

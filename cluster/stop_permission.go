@@ -190,7 +190,8 @@ func (s *stopPermission) decide() error {
 	}
 	if usesLog {
 		s.propose("stop", func(err error) {
-			if s.isLogFull = errors.Is(err, ErrNoSpace); err == nil && s.proc.now.Mono < s.askedUntil {
+			s.isLogFull = errors.Is(err, ErrNoSpace)
+			if err == nil && s.proc.now.Mono < s.askedUntil {
 				s.grant()
 			}
 		})

@@ -177,7 +177,8 @@ func TestStopPermissionForAllNodes(t *testing.T) {
 
 func TestStopPermissionProtectsEachShard(t *testing.T) {
 	c := &stopTest{testCluster: newTestCluster(t, 1, 3, func(cfg *Config) {
-		if cfg.Level = stopLevel; cfg.Announce.Host > "n3" {
+		cfg.Level = stopLevel
+		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
 		}
 	})}

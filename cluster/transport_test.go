@@ -64,7 +64,8 @@ func TestQueuedAppendsAreDeduplicated(t *testing.T) {
 	if link.unsent != once || once < 100<<10 {
 		t.Errorf("%d bytes wait after one append, %d after eleven", once, link.unsent)
 	}
-	if l.n.outbox.sendRaft(g, app(at+1)); link.unsent < 2*once {
+	l.n.outbox.sendRaft(g, app(at+1))
+	if link.unsent < 2*once {
 		t.Errorf("%d bytes wait: the next entry was left out", link.unsent)
 	}
 }

@@ -41,7 +41,8 @@ func TestUnblockingProposalPassesFullDisks(t *testing.T) {
 		c.run(2 * time.Second)
 		for _, d := range c.nodes {
 			write, verdict := d.propose("write"), d.proposeUnblocking()
-			if c.run(50 * time.Millisecond); !errors.Is(write.err, ErrNoSpace) || verdict.applied != 1 {
+			c.run(50 * time.Millisecond)
+			if !errors.Is(write.err, ErrNoSpace) || verdict.applied != 1 {
 				t.Errorf("at node %d of %d, the write has the result %+v, and the verdict %+v",
 					d.i, size, write, verdict)
 			}
@@ -55,7 +56,8 @@ func TestUnblockingProposalBypassesWriteThrottle(t *testing.T) {
 	c.brakeFor(c.node(3))
 	for _, d := range c.nodes[:2] {
 		verdict := d.proposeUnblocking()
-		if c.run(20 * time.Millisecond); verdict.applied != 1 || d.n.InFlight(1) != WritesHeld {
+		c.run(20 * time.Millisecond)
+		if verdict.applied != 1 || d.n.InFlight(1) != WritesHeld {
 			t.Errorf("at node %d, the verdict has the result %+v, and InFlight is %d", d.i, verdict, d.n.InFlight(1))
 		}
 	}
@@ -72,7 +74,8 @@ func TestUnblockingProposalPassesALeaderWithoutAReserve(t *testing.T) {
 	old.n.writer.spaceAt += time.Hour // the node does not try its disk again
 	c.run(time.Second)
 	verdict := other.proposeUnblocking()
-	if c.run(50 * time.Millisecond); verdict.applied != 1 || !other.n.writer.noSpace {
+	c.run(50 * time.Millisecond)
+	if verdict.applied != 1 || !other.n.writer.noSpace {
 		t.Errorf("the verdict has the result %+v at a node whose disk is full: %v", verdict, other.n.writer.noSpace)
 	}
 }

@@ -235,7 +235,8 @@ func (v *view) abandon() {
 		v.g.giveUp(v.file)
 		return
 	}
-	if v.forget(); v.giveUp != nil {
+	v.forget()
+	if v.giveUp != nil {
 		v.giveUp()
 	}
 }

@@ -61,7 +61,8 @@ func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 				c.until("all have their votes", 10*time.Second, c.settled)
 				done := false
 				ask(c.node(i%test.nodes+1).n, func(err error) {
-					if done = true; err != nil {
+					done = true
+					if err != nil {
 						t.Errorf("node %d: %v", i, err)
 					}
 				})

@@ -69,7 +69,8 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	var voters, all []*NodeRecord
 	for i := range m.Nodes {
 		if r := &m.Nodes[i]; !r.NonVoter {
-			if all = append(all, r); slices.Contains(former, r.Number) {
+			all = append(all, r)
+			if slices.Contains(former, r.Number) {
 				voters = append(voters, r)
 			}
 		}

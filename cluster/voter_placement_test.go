@@ -62,7 +62,8 @@ func TestVotesOfGroup0AreSpread(t *testing.T) {
 func TestMetadataVotersAreRelocatedAfterUpgrade(t *testing.T) {
 	level := shardLevel
 	c := newTestCluster(t, 11, 3, func(cfg *Config) {
-		if cfg.Level = level; cfg.Announce.Host > "n3" {
+		cfg.Level = level
+		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 1 + uint32(cfg.Announce.Host[1]-'1')/3
 		}
 	})

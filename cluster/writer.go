@@ -106,7 +106,8 @@ func (w *writer) startChore() (wrote bool, err error) {
 // perform starts a log write, on the event loop or in the background, and reports whether the write has already
 // finished.
 func (w *writer) perform(write *wal.Write) (ended bool, err error) {
-	if w.write = write; !write.NeedsDisk() {
+	w.write = write
+	if !write.NeedsDisk() {
 		return true, w.finish()
 	}
 	if write.Syncs() && w.cfg.BeforeSync != nil {
@@ -141,7 +142,8 @@ func (w *writer) endedLater() {
 func (w *writer) endWrite() error {
 	took := w.cfg.Clock() - w.latency.began
 	w.writing, w.isBesideReads, w.latency.began = false, false, 0
-	if w.tookWrite(took); w.write.Syncs() {
+	w.tookWrite(took)
+	if w.write.Syncs() {
 		w.tookSync(took)
 		w.mode.TookSync(took)
 	}
@@ -180,7 +182,8 @@ func isFatal(err error) bool {
 // appended handles the result of a log append: it updates the disk space state, and releases the responses that waited
 // for the append. If err reports a full disk, nothing was appended, but a requested sync has still happened.
 func (w *writer) appended(err error, isSynced bool) error {
-	if clear(w.updates); err == nil {
+	clear(w.updates)
+	if err == nil {
 		w.updatesAppended()
 	} else if isFatal(err) {
 		return err
@@ -212,7 +215,8 @@ func (w *writer) gatherUpdates() (sync bool) {
 			}
 			u, must := g.update(m, hardState)
 			g.gathered, sync = m, sync || must
-			if w.updates = append(w.updates, u); w.isBlocked {
+			w.updates = append(w.updates, u)
+			if w.isBlocked {
 				break
 			}
 		}

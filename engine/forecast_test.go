@@ -76,7 +76,8 @@ func TestForecastOfUnpricedCommands(t *testing.T) {
 		}
 		return asked
 	}
-	if waits(fills[0]); !waits(batch("SET k v GET")) {
+	waits(fills[0])
+	if !waits(batch("SET k v GET")) {
 		t.Fatal("the test does not notice a price")
 	}
 	for _, cmd := range engine.Commands() {

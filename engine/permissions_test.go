@@ -54,7 +54,8 @@ func TestProbeFindsIncompleteRows(t *testing.T) {
 		if problem := p.run(b.Engines()[0]); problem != "" {
 			t.Errorf("%s with its own row: %s", line, problem)
 		}
-		if spoil(&row); p.run(b.Engines()[0]) == "" {
+		spoil(&row)
+		if p.run(b.Engines()[0]) == "" {
 			t.Errorf("%s: the probe accepts an incomplete row", line)
 		}
 	}
@@ -82,7 +83,8 @@ func (b *probingBackend) Do(conn string, args [][]byte) (transcript.Value, bool,
 	}
 	v, waits, err := b.Bare.Do(conn, args)
 	if !strings.HasPrefix(v.String(), "(error)") {
-		if b.tried[form]++; engine.EqualFold(args[0], "select") {
+		b.tried[form]++
+		if engine.EqualFold(args[0], "select") {
 			b.dbs[conn], err = strconv.Atoi(string(args[1]))
 		}
 	}
@@ -168,7 +170,8 @@ func (p probe) run(e *engine.Engine) (problem string) {
 	// As in Redis, the permission to read a stream covers the state of its consumer groups.
 	mustWrite := p.row.Name != "xreadgroup"
 	for _, w := range append(before, whole.keys()...) {
-		if w.Index = index; !whole.Unchanged([]engine.Watch{w}) && !(p.needsDB(w.DB) && p.needsKey(w.Key, mustWrite)) {
+		w.Index = index
+		if !whole.Unchanged([]engine.Watch{w}) && !(p.needsDB(w.DB) && p.needsKey(w.Key, mustWrite)) {
 			return fmt.Sprintf("the key %q of database %d changes without the permission to write", w.Key, w.DB)
 		}
 	}

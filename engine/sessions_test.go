@@ -68,7 +68,8 @@ func TestSessionScriptsGiveSameStateOnTwoEngines(t *testing.T) {
 			b := transcript.NewBare(2, sessiontest.Reopen)
 			steps := 0
 			rep, err := f.Run(b, transcript.Options{Bare: true, Between: func() error {
-				if steps++; steps%7 != 0 {
+				steps++
+				if steps%7 != 0 {
 					return nil
 				}
 				fresh, err := sessiontest.Reopen(b.Engines()[1])

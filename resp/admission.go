@@ -20,7 +20,8 @@ func (b *Batch) beginRequest(p *engine.Permit, cmd *command) {
 func (l *blockedCalls) noteRefusal(r engine.Refusal, blockedID uint64, inExec bool) {
 	c, context := l.execution.caller, "toplevel"
 	if blockedID != 0 {
-		if c = nil; l.byID[blockedID] != nil {
+		c = nil
+		if l.byID[blockedID] != nil {
 			c = l.byID[blockedID].conn
 		}
 	}

@@ -173,7 +173,8 @@ func (a *access) isOutdated(op *operation) bool {
 // lost them. args is nil for a transaction.
 func (a *access) renew(c *Conn, op *operation, args [][]byte) engine.Error {
 	a.refresh(c)
-	if op.permit = c.permit; op.exec == nil {
+	op.permit = c.permit
+	if op.exec == nil {
 		return a.denies(c, int(op.db), op.cmd, args, "toplevel")
 	}
 	return a.deniesAny(c, op.exec)

@@ -171,7 +171,8 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 		n.run(false)
 		n.sock.out.Reset()
 	}
-	if n.rep.atOnce = !isLate; !isLate {
+	n.rep.atOnce = !isLate
+	if !isLate {
 		n.applyForeign(cell.change.apply)
 		n.run(false)
 	}
@@ -185,7 +186,8 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 		}
 	}
 	n.request(session)
-	if n.run(isLate); isLate {
+	n.run(isLate)
+	if isLate {
 		n.applyForeign(cell.change.apply)
 	}
 	n.now.Mono += time.Millisecond
@@ -205,7 +207,8 @@ func (n *lateNode) lastReply() (code string) {
 		if err != nil {
 			break
 		}
-		if code = "ok"; first[0] == '-' {
+		code = "ok"
+		if first[0] == '-' {
 			line, _ := in.ReadString('\n')
 			code = strings.Fields(line)[0]
 		} else if _, err := client.ReadReply(in, 0); err != nil { // the replication stream of SYNC
@@ -367,7 +370,8 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 	kept.expect("+OK\r\n", "AUTH", "secret")
 	(&shardPair{t: t}).apply(n.harness, setApp("resetpass", hashRule("new")))
 	n.rep.works, n.rep.progress.HearsLeader = true, true
-	if n.pass(2 * time.Second); !revoked.sock.closed || kept.standing != confirmed {
+	n.pass(2 * time.Second)
+	if !revoked.sock.closed || kept.standing != confirmed {
 		t.Errorf("the revoked session is closed: %v; the other one has the standing %d",
 			revoked.sock.closed, kept.standing)
 	}

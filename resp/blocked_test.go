@@ -288,7 +288,8 @@ func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 	if free := h.srv.replyMemory.free; most > free || !a.sock.closed {
 		t.Errorf("%d bytes were buffered where %d are free; closed: %v", most, free, a.sock.closed)
 	}
-	if h.rest(); h.rep.eng.Blocked() != 0 {
+	h.rest()
+	if h.rep.eng.Blocked() != 0 {
 		t.Error("the call still waits in the engine")
 	}
 }

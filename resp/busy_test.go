@@ -81,7 +81,8 @@ func TestFunctionStatsAndKillIdentifyRunningScript(t *testing.T) {
 	other.expect(idle, "FUNCTION", "STATS")
 	suspended := 0
 	h.suspended(func() {
-		if suspended++; suspended > 1 {
+		suspended++
+		if suspended > 1 {
 			return
 		}
 		h.now.Mono += 7 * time.Millisecond

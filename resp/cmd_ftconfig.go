@@ -51,7 +51,8 @@ func cmdFtConfigGet(c *Conn, args [][]byte, r engine.Reply) {
 		if r.Proto() == 2 {
 			r.Array(2)
 		}
-		if r.Status(o.name); o.directive == "" {
+		r.Status(o.name)
+		if o.directive == "" {
 			r.BulkString(o.fixed)
 		} else {
 			r.BulkString(c.srv.cfg.Str(o.directive))

@@ -49,7 +49,8 @@ func (c cursorClient) rowsOf(result wire.Value) []wire.Value {
 // readAll returns the rows of a page and of all later pages.
 func (c cursorClient) readAll(page wire.Value) (rows []wire.Value) {
 	for ; len(page.Elems) == 2; page = c.ask("FT.CURSOR READ i", page.Elems[1].Int, "COUNT 700") {
-		if rows = append(rows, c.rowsOf(page.Elems[0])...); page.Elems[1].Int == 0 {
+		rows = append(rows, c.rowsOf(page.Elems[0])...)
+		if page.Elems[1].Int == 0 {
 			return rows
 		}
 	}
@@ -153,7 +154,8 @@ func TestCursorWhileItsPageIsLoaded(t *testing.T) {
 	c.expect("+OK\r\n", "FT.CURSOR", "DEL", "i", id)
 	c.jobs.runAll(c.h)
 	l.deliver()
-	if expectPart(t, far.got(), "-Cursor not found"); c.h.srv.cursors.Bytes() != 0 {
+	expectPart(t, far.got(), "-Cursor not found")
+	if c.h.srv.cursors.Bytes() != 0 {
 		t.Errorf("the deleted cursor holds %d bytes", c.h.srv.cursors.Bytes())
 	}
 }
@@ -164,7 +166,8 @@ func TestCursorThatRetainsTooMuchEndsWithAnError(t *testing.T) {
 	first := c.ask("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 3")
 	c.ask("FLUSHALL")
 	memory := &c.h.srv.replyMemory
-	if memory.free = 1 << 20; !memory.views.Enforce() || c.h.srv.engine().Retained(nil).Certain != 0 {
+	memory.free = 1 << 20
+	if !memory.views.Enforce() || c.h.srv.engine().Retained(nil).Certain != 0 {
 		t.Error("the view was not released")
 	}
 	expectPart(t, c.ask("FT.CURSOR READ i", first.Elems[1].Int).Str, "changed too much")

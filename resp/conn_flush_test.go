@@ -21,7 +21,8 @@ func TestUnauthenticatedClientThatNeverReadsIsClosed(t *testing.T) {
 		{"user after RESET", large + "RESET\r\n", false, false},
 	} {
 		c := h.dial()
-		if c.sock.in = []byte(test.sent); !test.reads {
+		c.sock.in = []byte(test.sent)
+		if !test.reads {
 			c.sock.room = 0
 		}
 		for range 100 {

@@ -38,7 +38,8 @@ func discardOversized(c *Conn) bool {
 	if int64(bytes)+int64(args)*input.ArgBytes <= int64(max(room, discardedSizeMin)) {
 		return false
 	}
-	if c.in.Discard(); c.held.upload != nil {
+	c.in.Discard()
+	if c.held.upload != nil {
 		c.held.upload.parsed()
 	}
 	if c.multi != nil {

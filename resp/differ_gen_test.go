@@ -115,7 +115,8 @@ func (g *gen) next() move {
 				g.client = g.r.IntN(differClients)
 			}
 		}
-		if s = (move{}); g.burst == 1 {
+		s = (move{})
+		if g.burst == 1 {
 			s = g.watched(g.client)
 		}
 		if s.words == nil {
@@ -436,7 +437,8 @@ func (g *gen) broken(w []string) []string {
 			w[i] = "x"
 		}
 	case 3:
-		if key := g.key(g.r.IntN(differClients), ""); !strings.HasPrefix(w[i], "x") { // see lexical
+		key := g.key(g.r.IntN(differClients), "")
+		if !strings.HasPrefix(w[i], "x") { // see lexical
 			w[i] = key
 		}
 	}

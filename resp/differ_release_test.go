@@ -201,7 +201,8 @@ func (r *logReplay) compareUpTo(index uint64) {
 		case got == "" && strings.HasPrefix(x.reply, "-"):
 			r.refused++
 		default:
-			if r.different++; r.different <= 3 || *differSurvey { // later ones may be consequences
+			r.different++
+			if r.different <= 3 || *differSurvey { // later ones may be consequences
 				r.t.Errorf("entry %d: %s", index, difference(x.words, got, x.reply))
 			}
 		}

@@ -234,7 +234,8 @@ func (p *product) same(words []string, g, w reply) bool {
 			w.sub = slices.Delete(w.sub, 14, 26)
 		}
 		for _, v := range []reply{g, w} {
-			if v.withoutFields("idle", "inactive"); !p.countsTrimmed() {
+			v.withoutFields("idle", "inactive")
+			if !p.countsTrimmed() {
 				v.withoutFields("entries-read", "lag")
 			}
 		}

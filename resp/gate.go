@@ -87,7 +87,8 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 		return class &^ c.srv.pauseExemption(cmd, args)
 	}
 	// A command that is only queued needs no keys yet. EXEC waits for whatever one of its commands would wait for.
-	if class &^= flow.Applying | flow.Overdue; cmd.kind == kindWrite {
+	class &^= flow.Applying | flow.Overdue
+	if cmd.kind == kindWrite {
 		class &^= flow.WritesPaused
 	}
 	for i := 0; cmd.row.Flags&runsQueued != 0 && i < len(c.multi.steps); i++ {

@@ -26,7 +26,8 @@ func TestKeyPreconditionsFollowRFC9110(t *testing.T) {
 	c, plain := h.dialHTTP(), h.dial()
 	check := func(method string, exists, matchFails, noneFails bool, lines []string) {
 		before := map[bool]string{true: "$11\r\nHello world\r\n", false: "$-1\r\n"}[exists]
-		if c.do("DELETE /kv/k", ""); exists {
+		c.do("DELETE /kv/k", "")
+		if exists {
 			c.do("PUT /kv/k", "Hello world")
 		}
 		status, after := "204", map[string]string{"PUT": "$0\r\n\r\n", "DELETE": "$-1\r\n", "GET": before}[method]
@@ -148,7 +149,8 @@ func TestHTTPSendsAuthChallengeAndDateHeaders(t *testing.T) {
 	for i, want := range []string{"Tue, 18 May 2100 03:33:20 GMT", "Tue, 18 May 2100 03:33:21 GMT"} {
 		h.now.UnixMs = 4_114_294_400_999 + int64(i)
 		c := h.dialHTTP()
-		if c.send("?"); !strings.Contains(c.sock.out.String(), "\r\nDate: "+want+"\r\n") {
+		c.send("?")
+		if !strings.Contains(c.sock.out.String(), "\r\nDate: "+want+"\r\n") {
 			t.Errorf("%q", &c.sock.out)
 		}
 	}

@@ -33,7 +33,8 @@ func (h *harness) dialHTTP() *webClient {
 // turn is one turn of the loop, and reports whether there is more to do.
 func (c *webClient) turn() (busy bool) {
 	h, s := c.h, c.sock
-	if h.srv.Begin(h.now); c.slow > 0 {
+	h.srv.Begin(h.now)
+	if c.slow > 0 {
 		s.room = c.slow
 	}
 	if s.writeOn && s.room != 0 && !s.closed {
@@ -294,7 +295,8 @@ func TestHTTPRejectsRequestsFromForeignWebPages(t *testing.T) {
 	c.expect(pong, "GET /ping", "", browser, "Sec-Fetch-Site: none")
 	c.expect(pong, "GET /ping", "", browser, "Authorization: Bearer any")
 	const byOtherName = "GET /ping HTTP/1.1\r\nHost: fox.example.org:8079\r\nAuthorization: Bearer secret\r\n\r\n"
-	if c.send(byOtherName); !fitsDots(c.response("GET"), denied) {
+	c.send(byOtherName)
+	if !fitsDots(c.response("GET"), denied) {
 		t.Error("a stranger's name leads here")
 	}
 
@@ -306,7 +308,8 @@ func TestHTTPRejectsRequestsFromForeignWebPages(t *testing.T) {
 	c = newHarness(t, "--requirepass", "secret").dialHTTP()
 	c.expect(pong, "GET /ping?_token=secret", "", "Origin: https://example.org")
 	c.expect(denied, "GET /ping", "", "Sec-Fetch-Site: cross-site", "Authorization: Basic OnNlY3JldA==")
-	if c.send(byOtherName); c.response("GET") != pong {
+	c.send(byOtherName)
+	if c.response("GET") != pong {
 		t.Error("with a password, any name is right")
 	}
 }
@@ -350,7 +353,8 @@ func TestMalformedRequestsEndTheConnection(t *testing.T) {
 		}
 	}
 	h.now.Mono += 2 * time.Second
-	if h.rest(); h.srv.Clients() > 0 {
+	h.rest()
+	if h.srv.Clients() > 0 {
 		t.Errorf("%d clients that do not close are still there", h.srv.Clients())
 	}
 	h.dial().expect(":0\r\n", "DBSIZE")
@@ -427,7 +431,8 @@ func TestUnknownOutcomeReturnsHTTPStatus(t *testing.T) {
 		c.expect("no response", line, "")
 		h.rep.queue[0].Failed(ErrUncertain)
 		h.rep.queue = nil
-		if c.send(""); !fitsDots(c.response("POST"), `504 {"error":"UNCERTAIN...`) {
+		c.send("")
+		if !fitsDots(c.response("POST"), `504 {"error":"UNCERTAIN...`) {
 			t.Error(line, "is not uncertain")
 		}
 	}
@@ -453,7 +458,8 @@ func TestShutdownDrainsHTTPConnections(t *testing.T) {
 	if got := stream.response("GET"); got != "200 data: subscribe,c,1\n\n" {
 		t.Errorf("%q", got)
 	}
-	if h.now.Mono += time.Second; idle.turn() || h.srv.Clients() > 0 || idle.sock.out.Len() > 0 {
+	h.now.Mono += time.Second
+	if idle.turn() || h.srv.Clients() > 0 || idle.sock.out.Len() > 0 {
 		t.Errorf("%d clients are left, and an idle one has got %q", h.srv.Clients(), &idle.sock.out)
 	}
 }
@@ -471,7 +477,8 @@ func TestDisconnectedHTTPClientPopsNothing(t *testing.T) {
 	}
 	waiting, other := h.dialHTTP(), h.dial()
 	waiting.send(webRequest("POST /blpop/l/0", ""))
-	if other.expect(":1\r\n", "RPUSH", "l", "x"); waiting.response("POST") != `200 {"result":["l","x"]}` {
+	other.expect(":1\r\n", "RPUSH", "l", "x")
+	if waiting.response("POST") != `200 {"result":["l","x"]}` {
 		t.Error("the one who waits has not got it")
 	}
 }

@@ -159,8 +159,10 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 		x.writes.refuseAll(x.errorOf(e))
 	}
 	// A lasting event is repeated in every turn, so a flush without news would keep the loop from ever sleeping.
-	if before := len(c.queue.All()); !c.life.Is(flow.Closed) {
-		if c.drain(); len(c.queue.All()) != before {
+	before := len(c.queue.All())
+	if !c.life.Is(flow.Closed) {
+		c.drain()
+		if len(c.queue.All()) != before {
 			c.queueFlush()
 		}
 	}
@@ -171,7 +173,8 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 // be answered, so its connection is closed.
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	cmd, ending := r.Op.cmd, r.Wait().On(e)
-	if args := c.release(); ending == flow.Drop || cmd == nil {
+	args := c.release()
+	if ending == flow.Drop || cmd == nil {
 		c.life.Advance(flow.Closing)
 	} else {
 		c.refuse(cmd, args, c.translate(x.errorOf(e)))
@@ -221,7 +224,8 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 		if call.at != nil {
 			call.at.lost()
 		}
-		if call.until = c.srv.now.Mono; call.isDropped { // The requests behind a dropped call never run.
+		call.until = c.srv.now.Mono
+		if call.isDropped { // The requests behind a dropped call never run.
 			c.life.Advance(flow.Closing)
 		}
 	case flow.Cancel:

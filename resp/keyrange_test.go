@@ -60,9 +60,11 @@ func TestRangeMergesKeysAcrossShards(t *testing.T) {
 		out, n := "", 0
 		for _, k := range keys {
 			out += fmt.Sprintf("$%d\r\n%s\r\n", len(k), k)
-			if n++; values {
+			n++
+			if values {
 				n++
-				if v := strings.TrimLeft(k[3:], "0"); k == "key0500" {
+				v := strings.TrimLeft(k[3:], "0")
+				if k == "key0500" {
 					out += "$-1\r\n"
 				} else {
 					out += fmt.Sprintf("$%d\r\n%s\r\n", max(len(v), 1), v+strings.Repeat("0", max(1-len(v), 0)))

@@ -83,7 +83,8 @@ func (a *access) permitOf(name string) *engine.Permit {
 // may be out of date, and the session stays unconfirmed until a linearizable read allows a second check.
 func (a *access) logIn(c *Conn, cr credentials, isCurrent bool) {
 	c.identity = identity{standing: confirmed, credentials: cr}
-	if c.bind(a.permitOf(cr.user)); !isCurrent {
+	c.bind(a.permitOf(cr.user))
+	if !isCurrent {
 		c.standing = unconfirmed
 		a.unconfirmed[c.id] = c
 		a.prove(&c.sinceLogin, true)
@@ -117,7 +118,8 @@ func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
 		a.logIn(c, cr, isCurrent)
 		return ""
 	}
-	if a.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(cr.user)))); isCurrent {
+	a.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(cr.user))))
+	if isCurrent {
 		return errWrongPass
 	}
 	return c.translate(errUnprovenPassword)

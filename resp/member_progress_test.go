@@ -53,7 +53,8 @@ func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 		t.Errorf("it has no leader since %v", since)
 	}
 	st.Groups[0].Leader = 2
-	if h.observe(&st, 10*time.Second); len(h.leaderless) > 0 {
+	h.observe(&st, 10*time.Second)
+	if len(h.leaderless) > 0 {
 		t.Errorf("it has one: %v", h.leaderless)
 	}
 }

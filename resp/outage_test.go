@@ -90,7 +90,8 @@ func TestRefusedSetupEndsTheConnection(t *testing.T) {
 			c.sendLines("SELECT 1", line, "SELECT 2")
 			n.failReads()
 			c.expectOutcome(want)
-			if n.pass(time.Second); c.sock.closed != strings.HasSuffix(want, "end") {
+			n.pass(time.Second)
+			if c.sock.closed != strings.HasSuffix(want, "end") {
 				t.Errorf("the socket is closed: %v", c.sock.closed)
 			}
 		})
@@ -224,7 +225,8 @@ func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
 				if kind == "directive" && want == "end" {
 					want = map[error]string{ErrDropped: down, ErrUncertain: "-UNCERTAIN"}[row.fails]
 				}
-				if c.expectOutcome(want); n.srv.stats.Errors == 0 {
+				c.expectOutcome(want)
+				if n.srv.stats.Errors == 0 {
 					t.Error("the error statistics do not count the failure")
 				}
 			})

@@ -31,7 +31,8 @@ func (p *pause) end() {
 
 // start begins a pause or prolongs the present one. The stricter mode stays, as in Redis.
 func (p *pause) start(d time.Duration, all bool) {
-	if p.gate.Set(flow.WritesPaused, true); all {
+	p.gate.Set(flow.WritesPaused, true)
+	if all {
 		p.gate.Set(flow.AllPaused, true)
 	}
 	p.until = max(p.until, p.now.Mono+d)

@@ -96,7 +96,8 @@ func TestTransactionDoesNotOvertakePendingRead(t *testing.T) {
 	h.rep.atOnce = false
 	c := h.dial()
 	c.sendAll("GET n|MULTI|GET n|EXEC|MULTI|INCR n|EXEC")
-	if h.rest(c); len(h.rep.queue) > 0 {
+	h.rest(c)
+	if len(h.rep.queue) > 0 {
 		t.Fatal("the write is proposed before the reads have run")
 	}
 	h.commitAll(c)
@@ -126,7 +127,8 @@ func TestPublishKeepsOrderWithPipelinedWrites(t *testing.T) {
 		c.sendAll("SET 1 x|PUBLISH c 2|MULTI|SET 3 x|PUBLISH c 4|EXEC|PUBLISH c 5|MULTI|GET 1|PUBLISH c 6|EXEC|SET 7 x")
 		h.rest(c, listener)
 		c.sendAll("PUBLISH c 8|SET 9 x|PUBLISH c 10")
-		if h.rest(c, listener); listener.got() != "" {
+		h.rest(c, listener)
+		if listener.got() != "" {
 			t.Fatal("a message comes before the write that was sent before it")
 		}
 		if goes {
@@ -186,7 +188,8 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 		lines = append(lines, "MULTI", "INCR a", "EXEC", "PUBLISH c m")
 		want += "+OK\r\n+QUEUED\r\n*1\r\n:" + n + "\r\n:0\r\n"
 	}
-	if s.expect(c, want, lines...); s.far.rep.index != before+1 {
+	s.expect(c, want, lines...)
+	if s.far.rep.index != before+1 {
 		t.Errorf("%d entries", s.far.rep.index-before)
 	}
 }

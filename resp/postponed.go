@@ -47,7 +47,8 @@ func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 		b.srv.memory.marks.Count()
 		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
 	}
-	if q.markedSince = 0; b.srv.memory.mayLackRoom && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
+	q.markedSince = 0
+	if b.srv.memory.mayLackRoom && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
 		q.markedSince = b.srv.engine().Applied() + 1
 		b.srv.memory.marks.Count()
 	}
@@ -85,14 +86,16 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 	o := b.ops[i]
 	q := &o.conn.queue
 	if q.postponedAt >= len(b.postponed) || b.postponed[q.postponedAt].ops[0].conn != o.conn {
-		if q.postponedAt = len(b.postponed); b.current == i+1 { // A skipped operation has not begun.
+		q.postponedAt = len(b.postponed)
+		if b.current == i+1 { // A skipped operation has not begun.
 			b.waits, b.timing = true, false
 		}
 		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
 		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
 	}
 	again := b.postponed[q.postponedAt].Batch
-	if again.limitMemory(); o.argsAt >= 0 {
+	again.limitMemory()
+	if o.argsAt >= 0 {
 		o.argsAt = int32(again.Size())
 	}
 	if b.large {
@@ -117,7 +120,8 @@ func (w *writes) takePostponed(b *Batch) {
 			if r.Op.batch != b {
 				continue
 			}
-			if r.Op.batch = p.Batch; isFirst && r.Is(flow.Logged) {
+			r.Op.batch = p.Batch
+			if isFirst && r.Is(flow.Logged) {
 				isFirst = false
 				q.Bar(r) // New writes must not overtake this one.
 				if p.wait.UsedMax != 0 {
@@ -153,7 +157,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		}
 		if r.Wait() == flow.Eviction {
 			hasRoom := !isRoomTaken && p.wait.IsOver(w.engine(), now, w.now.UnixMs)
-			if isRoomTaken = true; !hasRoom {
+			isRoomTaken = true
+			if !hasRoom {
 				return false
 			}
 			c.queue.Move(r, flow.Entry)

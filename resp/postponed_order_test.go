@@ -43,7 +43,8 @@ func (a *appender) check(t *testing.T) {
 		if strings.HasPrefix(reply, "-MASTERDOWN ") || a.added[i] < 0 && strings.HasPrefix(reply, "-OOM ") {
 			continue
 		}
-		if length += a.added[i]; reply != fmt.Sprint(":", length) {
+		length += a.added[i]
+		if reply != fmt.Sprint(":", length) {
 			t.Fatalf("reply %d for %s is %q, want %d", i, a.key, reply, length)
 		}
 	}
@@ -90,7 +91,8 @@ func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 	for i := range clients {
 		clients[i].check(t)
 	}
-	if names := leftovers(h); len(h.srv.writes.postponed) > 0 || h.srv.writes.isRetrying {
+	names := leftovers(h)
+	if len(h.srv.writes.postponed) > 0 || h.srv.writes.isRetrying {
 		t.Errorf("writes still wait: %v", names)
 	}
 }

@@ -24,7 +24,8 @@ func fullCache(t *testing.T, policy string, expiring int) (*harness, *testConn) 
 	c := h.dial()
 	c.expect(":0\r\n", "DEL", "big") // raises the level
 	for i := range 63 {
-		if addMegabyte(c, fmt.Sprint("old:", i)); i < expiring {
+		addMegabyte(c, fmt.Sprint("old:", i))
+		if i < expiring {
 			c.expect(":1\r\n", "EXPIRE", fmt.Sprint("old:", i), "1000")
 		}
 	}
@@ -258,7 +259,8 @@ func TestRoomForAnAbandonedWriteIsSoonGivenUp(t *testing.T) {
 	for i := range 10 {
 		addMegabyte(other, fmt.Sprint("new:", i))
 	}
-	if h.lead(other); before < 10 || h.rep.eng.Stats().EvictedKeys != before {
+	h.lead(other)
+	if before < 10 || h.rep.eng.Stats().EvictedKeys != before {
 		t.Errorf("the evicted keys have grown from %d to %d", before, h.rep.eng.Stats().EvictedKeys)
 	}
 }

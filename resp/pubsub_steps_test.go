@@ -35,7 +35,8 @@ func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
 	}
 	c.send(append([]string{"SUBSCRIBE"}, names...)...)
 	c.send("PING")
-	if settle("SUBSCRIBE", len(names)); c.got() != want.String()+"*2\r\n$4\r\npong\r\n$0\r\n\r\n" {
+	settle("SUBSCRIBE", len(names))
+	if c.got() != want.String()+"*2\r\n$4\r\npong\r\n$0\r\n\r\n" {
 		t.Error("the confirmations are incomplete or out of order")
 	}
 	h.srv.Reached()
@@ -44,7 +45,8 @@ func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
 	settle("UNSUBSCRIBE", 0)
 	c.send(append([]string{"SUBSCRIBE"}, names...)...)
 	settle("SUBSCRIBE", len(names))
-	if c.Closed(); hub.TopicCount(pubsub.Channel) != len(names)-input.StepArgs {
+	c.Closed()
+	if hub.TopicCount(pubsub.Channel) != len(names)-input.StepArgs {
 		t.Error("the disconnect has not taken exactly one step")
 	}
 	settle("the disconnect", 0)
@@ -75,7 +77,8 @@ func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
 	hub.OnNews = func() { most = max(most, hub.TopicCount(pubsub.Channel)) }
 	c.do("MULTI")
 	c.do(append([]string{"SUBSCRIBE"}, numbers(50_000)...)...)
-	if c.do("EXEC"); !c.sock.closed || most > 20_000 {
+	c.do("EXEC")
+	if !c.sock.closed || most > 20_000 {
 		t.Errorf("%d subscriptions were made, and the connection is closed: %v", most, c.sock.closed)
 	}
 }
@@ -140,22 +143,27 @@ func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
 		h.turn(conns...)
 		return sent[castPatience] > 0
 	}
-	if other.send("UNSUBSCRIBE"); laterTurn(other) || other.got() == "" {
+	other.send("UNSUBSCRIBE")
+	if laterTurn(other) || other.got() == "" {
 		t.Error("the UNSUBSCRIBE of a client without subscriptions was treated as long")
 	}
-	if other.send("PUBSUB", "CHANNELS", "f*"); !laterTurn(other) || other.got() != "" {
+	other.send("PUBSUB", "CHANNELS", "f*")
+	if !laterTurn(other) || other.got() != "" {
 		t.Error("PUBSUB CHANNELS was not announced one turn ahead")
 	}
-	if h.rest(other); other.got() != "*1\r\n$5\r\nfirst\r\n" {
+	h.rest(other)
+	if other.got() != "*1\r\n$5\r\nfirst\r\n" {
 		t.Error("PUBSUB CHANNELS has a wrong reply")
 	}
 	h.turn()
-	if h.srv.Reached(); !laterTurn() || sent[castSubscriptions] != 1 {
+	h.srv.Reached()
+	if !laterTurn() || sent[castSubscriptions] != 1 {
 		t.Error("the full list has not begun with an announcement and one small step")
 	}
 	c.do("MULTI")
 	c.do("UNSUBSCRIBE")
-	if c.send("EXEC"); !laterTurn(c) || hub.TopicCount(pubsub.Channel) <= input.ManyArgs {
+	c.send("EXEC")
+	if !laterTurn(c) || hub.TopicCount(pubsub.Channel) <= input.ManyArgs {
 		t.Error("the transaction was not announced one turn ahead")
 	}
 	for c.Closed(); hub.TopicCount(pubsub.Channel) > input.StepArgs; {
@@ -163,7 +171,8 @@ func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
 			t.Fatalf("the cleanup is not announced with %d channels left", hub.TopicCount(pubsub.Channel))
 		}
 	}
-	if h.rest(); laterTurn() {
+	h.rest()
+	if laterTurn() {
 		t.Error("the announcements continue after the cleanup")
 	}
 }

@@ -41,7 +41,8 @@ func (p *pushes) holdLogged(k pubsub.Kind, channel, message []byte) {
 // holdFromEngine buffers a message from the engine for the subscribers on this node and on other shards. If inStream
 // is true, other shards get the message through this shard's relay stream; otherwise the leader sends it directly.
 func (p *pushes) holdFromEngine(it pendingPush, inStream bool, channel, message []byte) {
-	if it.logged = !inStream; inStream {
+	it.logged = !inStream
+	if inStream {
 		p.holdRelayed(it, channel, message)
 	}
 	if p.isFull() || p.pubsub.Receivers(it.topic, channel) > 0 ||

@@ -61,7 +61,8 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 	s := r.streams
 	leader, leads := r.replica.Leader()
 	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.layout.places.Shards
-	if s.Own.Flush(); !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
+	s.Own.Flush()
+	if !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
 		s.Shard.Flush()
 		return turn.Idle()
 	}
@@ -117,7 +118,8 @@ func (r *relaying) recordsLog() bool {
 func (r *relaying) shardStream() *relay.Source {
 	r.streams.SetShard(r.pushes.layout.ownShard())
 	s := &r.streams.Shard
-	if s.Replaying = r.gate.Has(flow.Loading); r.unrecorded != 0 {
+	s.Replaying = r.gate.Has(flow.Loading)
+	if r.unrecorded != 0 {
 		s.Skip(r.unrecorded)
 		r.unrecorded = 0
 	}
@@ -131,7 +133,8 @@ func (r *relaying) adopt(e *engine.Engine) {
 	if e == r.state {
 		return
 	}
-	if r.state, r.unrecorded = e, 0; e.Level() >= relayLevel {
+	r.state, r.unrecorded = e, 0
+	if e.Level() >= relayLevel {
 		r.unrecorded = e.Applied()
 	}
 }
@@ -146,7 +149,8 @@ func (r *relaying) restored() {
 // watchIsolation disconnects the subscribers of a node that stays cut off. No third node can tell such a node whether
 // it misses messages.
 func (r *relaying) watchIsolation(hasLeader bool) {
-	if r.cutOff++; hasLeader || r.unreachable == nil || !r.unreachable() {
+	r.cutOff++
+	if hasLeader || r.unreachable == nil || !r.unreachable() {
 		r.cutOff = 0
 	} else if r.cutOff > relay.PatienceTicks {
 		r.cutOff = 0

@@ -15,7 +15,8 @@ func TestSnapshotDisconnectsSubscribers(t *testing.T) {
 	sub.do("PSUBSCRIBE", "a*")
 	caching.do("SUBSCRIBE", "__redis__:invalidate")
 	h.srv.Restored() // as after DEBUG RELOAD, which skips no entry
-	if h.rest(sub); sub.sock.closed {
+	h.rest(sub)
+	if sub.sock.closed {
 		t.Fatal("the subscriber is disconnected without a gap")
 	}
 	for range h.rep.index + 1 {
@@ -23,7 +24,8 @@ func TestSnapshotDisconnectsSubscribers(t *testing.T) {
 	}
 	h.rep.eng = ahead.rep.eng
 	h.srv.Restored()
-	if h.rest(sub, caching); !sub.sock.closed || caching.sock.closed {
+	h.rest(sub, caching)
+	if !sub.sock.closed || caching.sock.closed {
 		t.Errorf("closed: subscriber %v, tracking client %v; want only the first", sub.sock.closed, caching.sock.closed)
 	}
 }
@@ -37,7 +39,8 @@ func TestGapInEventsSparesOtherSubscribers(t *testing.T) {
 		c := h.dial()
 		c.do(strings.Fields(line)...)
 		h.srv.pushes.relay.Missed(relay.Events)
-		if h.rest(c); c.sock.closed != want {
+		h.rest(c)
+		if c.sock.closed != want {
 			t.Errorf("%s: closed %v, want %v", line, c.sock.closed, want)
 		}
 	}

@@ -47,7 +47,8 @@ func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
 				c.sendLines(fmt.Sprintf(kind.add, n+1))
 			}
 			h.rest(c)
-			if c.got(); i == 1 {
+			c.got()
+			if i == 1 {
 				h.srv.background = func(work, done func()) { *b = append(*b, func() { work(); done() }) }
 			}
 			add := func(n int) string { return fmt.Sprintf(kind.add, 6000+n) }
@@ -79,7 +80,8 @@ func TestManyLongReadsHoldBackWrites(t *testing.T) {
 		c.sendLines("INCR n", "SMEMBERS set")
 	}
 	c.sendLines("BLPOP none 0")
-	if h.rest(c); h.srv.backgroundReads.frozen != readsBeforeWriteMax {
+	h.rest(c)
+	if h.srv.backgroundReads.frozen != readsBeforeWriteMax {
 		t.Errorf("%d views are frozen", h.srv.backgroundReads.frozen)
 	}
 	c.Closed()
@@ -92,7 +94,8 @@ func TestLongReadInTransactionWithSessionCommands(t *testing.T) {
 	c, other := h.dial(), h.dial()
 	c.sendLines("MULTI", "ECHO a", "KEYS key:*0000", "ECHO b", "GET key:00000", "SELECT 1",
 		"GET key:00000", "EXEC", "DBSIZE")
-	if h.rest(c); len(*b) != 1 || strings.Contains(c.got(), "*") {
+	h.rest(c)
+	if len(*b) != 1 || strings.Contains(c.got(), "*") {
 		t.Fatalf("%d reads run in the background", len(*b))
 	}
 	other.expect(":1\r\n", "DEL", "key:00000")
@@ -169,7 +172,8 @@ func TestPipelineOfReadsYields(t *testing.T) {
 		if n := strings.Count(got, ":0"); n == 0 || n > 4 {
 			t.Errorf("after %s, %d reads ran in one turn", first, n)
 		}
-		if h.rest(c); strings.Count(got+c.got(), ":0") != 50 {
+		h.rest(c)
+		if strings.Count(got+c.got(), ":0") != 50 {
 			t.Errorf("after %s, some reads have no reply", first)
 		}
 	}

@@ -93,7 +93,8 @@ func TestWriteWithoutItsOptionalDestinationBypassesTheLogUnderAMemoryLimit(t *te
 		admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
 		c.expect("", strings.Fields(read)...) // As in Redis, the flag of the command decides.
 		admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
-		if h.rest(c); c.got() != member {
+		h.rest(c)
+		if c.got() != member {
 			t.Errorf("%s has a wrong reply after the pause", read)
 		}
 		h.rep.atOnce = false

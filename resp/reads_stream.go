@@ -32,7 +32,8 @@ func (j *readJob) resume() {
 	if !j.isSuspended || out.Len() > 0 && !j.run.Stopped() {
 		return
 	}
-	if j.isSuspended = false; !j.run.Stopped() {
+	j.isSuspended = false
+	if !j.run.Stopped() {
 		out.Raw(j.reply.Piece())
 		j.conn.queueFlush()
 	}

@@ -30,7 +30,8 @@ func (n *streamingNode) stall(t *testing.T, c *testConn, lines ...string) {
 	t.Helper()
 	c.sock.room = 0
 	c.sendLines(lines...)
-	if n.jobs.runAll(n.harness, c); !c.out.IsStreaming() || c.counted > 4*stream.PieceBytes {
+	n.jobs.runAll(n.harness, c)
+	if !c.out.IsStreaming() || c.counted > 4*stream.PieceBytes {
 		t.Fatalf("%.60q: streams: %v, and holds %d bytes", lines, c.out.IsStreaming(), c.counted)
 	}
 }
@@ -135,7 +136,8 @@ func TestStreamThatRetainsTooMuchIsCutOff(t *testing.T) {
 	writer.expect(":20000001\r\n", "SETRANGE", "ballast", "20000000", "x")
 	n.stall(t, c, mget(40), "PING")
 	memory := &n.srv.replyMemory
-	if memory.free = 1 << 20; !memory.views.Enforce() {
+	memory.free = 1 << 20
+	if !memory.views.Enforce() {
 		t.Fatal("a view of unchanged data was revoked")
 	}
 	writer.expect("+OK\r\n", "FLUSHALL")
@@ -164,7 +166,8 @@ func TestLargeReplyOfAnotherShardIsRelayed(t *testing.T) {
 		s.expect(c, "+OK\r\n+OK\r\n", "SELECT 3", "SET k "+streamedValue)
 		c.sock.room = 0
 		c.sendLines(mget(130), "STRLEN k")
-		if s.rest(c); !c.out.IsStreaming() || c.counted > 4*stream.PieceBytes {
+		s.rest(c)
+		if !c.out.IsStreaming() || c.counted > 4*stream.PieceBytes {
 			t.Fatalf("streams: %v, and holds %d bytes", c.out.IsStreaming(), c.counted)
 		}
 		if breaks {

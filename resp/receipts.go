@@ -225,7 +225,8 @@ func (l *receipts) reschedule() {
 
 // join adds the reports that are ready to a batch that is about to be proposed.
 func (l *receipts) join(b *Batch) {
-	if l.collect(); !l.ready.isEmpty() {
+	l.collect()
+	if !l.ready.isEmpty() {
 		l.addTo(b)
 		l.reschedule()
 	}

@@ -141,7 +141,8 @@ func TestServerStopsFollowingAReplyThatIsNeverRead(t *testing.T) {
 	a.do("BLPOP", "q", "0")
 	h.now.Mono += engine.ReceiptTimeoutMs * time.Millisecond
 	h.rest()
-	if h.hasPops(1, 0); h.srv.OwesReceipts() {
+	h.hasPops(1, 0)
+	if h.srv.OwesReceipts() {
 		t.Error("the server still follows the reply")
 	}
 }

@@ -92,7 +92,8 @@ func (a *access) prove(r *recency, isHurried bool) proof {
 // onRead is called when a linearizable read has succeeded or failed. It wakes the requests and the unconfirmed logins
 // that wait to be checked against current users.
 func (a *access) onRead() {
-	if a.gate.Wake(flow.Users); len(a.unconfirmed) > 0 {
+	a.gate.Wake(flow.Users)
+	if len(a.unconfirmed) > 0 {
 		a.bell.Ring()
 	}
 }

@@ -44,7 +44,8 @@ func TestRenamedCommandsAreDescribed(t *testing.T) {
 	c.expect("-ERR Invalid command specified\r\n", "COMMAND", "GETKEYS", "set", "a", "1")
 	all, _ := parseReply(plain.do("COMMAND"))
 	left, _ := parseReply(c.do("COMMAND"))
-	if c.expect(fmt.Sprintf(":%d\r\n", len(left.sub)), "COMMAND", "COUNT"); len(left.sub) != len(all.sub)-1 {
+	c.expect(fmt.Sprintf(":%d\r\n", len(left.sub)), "COMMAND", "COUNT")
+	if len(left.sub) != len(all.sub)-1 {
 		t.Errorf("%d of %d commands are left", len(left.sub), len(all.sub))
 	}
 }

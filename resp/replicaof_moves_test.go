@@ -32,7 +32,8 @@ func TestFailingMoveWaits(t *testing.T) {
 	if got := waiting(2 * sourceKnown); got != nil {
 		t.Errorf("after the node has become silent: %v", got)
 	}
-	if m.note(SourceLink{Shard: 2, Moves: true, DB: 3}, 0); waiting(0) != nil {
+	m.note(SourceLink{Shard: 2, Moves: true, DB: 3}, 0)
+	if waiting(0) != nil {
 		t.Errorf("after the copy has succeeded: %v", waiting(0))
 	}
 }

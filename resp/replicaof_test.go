@@ -55,11 +55,13 @@ func TestCutOverWhileTheSourceRefuses(t *testing.T) {
 	h.srv.SetSource(SourceLink{Status: "connecting"})
 	c.expect("", "REPLICAOF", "NO", "ONE")
 	h.now.Mono += heldMax
-	if h.rest(c); !strings.Contains(c.got(), "(WRONGPASS)") || h.rep.eng.Following().Ending {
+	h.rest(c)
+	if !strings.Contains(c.got(), "(WRONGPASS)") || h.rep.eng.Following().Ending {
 		t.Error("the cutover is not refused")
 	}
 	h.srv.SetSource(SourceLink{Status: "connect", Error: "connection refused", Began: began, Absent: true})
-	if c.do("REPLICAOF", "NO", "ONE"); !h.rep.eng.Following().Ending {
+	c.do("REPLICAOF", "NO", "ONE")
+	if !h.rep.eng.Following().Ending {
 		t.Error("the cutover from a source that is down does not begin")
 	}
 }

@@ -68,7 +68,8 @@ func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
 	s.expect(c, "+OK\r\n", "SET a 1")
 	s.far.srv.SetLoading(true)
 	c.send("FLUSHALL")
-	if s.rest(c); !strings.HasPrefix(c.got(), "-UNCERTAIN ") {
+	s.rest(c)
+	if !strings.HasPrefix(c.got(), "-UNCERTAIN ") {
 		t.Error("FLUSHALL is reported as not applied after it has emptied the first shard")
 	}
 	s.expect(c, "$-1\r\n", "GET a")

@@ -56,7 +56,8 @@ func TestQueryStopsWaitingForIndex(t *testing.T) {
 	c.send("FT.SEARCH", "i", "*")
 	h.rest(c)
 	other.expect("+OK\r\n", "FT.DROPINDEX", "i")
-	if h.rest(c); len(h.srv.backgroundReads.indexing) != 0 {
+	h.rest(c)
+	if len(h.srv.backgroundReads.indexing) != 0 {
 		t.Error("a query waits for an index that is gone")
 	}
 }

@@ -36,7 +36,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	listener.do("SUBSCRIBE", "+switch-master")
 	h.turn()
 	h.rep.status.Groups[0].Leader, h.rep.follows = 2, false
-	if h.turn(); listener.sock.out.Len() > 0 {
+	h.turn()
+	if listener.sock.out.Len() > 0 {
 		t.Error("the message comes before the logins that have waited for the election can finish")
 	}
 	h.now.Mono += switchDelay

@@ -59,7 +59,8 @@ func infoRaft(s *infoSource) []infoField {
 // isDown reports whether the given shard is another shard than this node's, and serves no requests.
 func (l *layout) isDown(number uint32) bool {
 	for _, shard := range l.otherShards() {
-		if reads, _ := shard.servingCauses(); shard.Number == number {
+		reads, _ := shard.servingCauses()
+		if shard.Number == number {
 			return reads != cause.None
 		}
 	}

@@ -103,7 +103,8 @@ func (v *shardView) addNode(l *layout, node nodeRecord, records []string) {
 		v.uptime = uptime
 	}
 	counts := node.leads || !v.heard
-	if v.heard, v.ops, v.replies = true, v.ops+node.ops, v.replies+1; counts {
+	v.heard, v.ops, v.replies = true, v.ops+node.ops, v.replies+1
+	if counts {
 		v.dbs = nil
 	}
 	for i := range v.Members {

@@ -263,7 +263,8 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 		loss := r.IntN(5) * r.IntN(15)
 		for _, h := range l.nodes {
 			h.srv.peers.sendTo = func(node uint64, data []byte) bool {
-				if data = bytes.Clone(data); r.IntN(100) >= loss {
+				data = bytes.Clone(data)
+				if r.IntN(100) >= loss {
 					l.sent = append(l.sent, func() { l.nodes[node-1].srv.Deliver(data) })
 				}
 				return r.IntN(100) >= loss

@@ -291,7 +291,8 @@ func (m *passwordModel) change(now int, to []string, source int) {
 func (m *passwordModel) start(now, node int, line string) {
 	hasLine, value := line != noLine, strings.TrimPrefix(line, noLine)
 	if node == len(m.nodes) { // the first start, at which only a new or restored cluster takes the value
-		if m.nodes = append(m.nodes, modelNode{value, now, hasLine}); node == 0 && hasLine {
+		m.nodes = append(m.nodes, modelNode{value, now, hasLine})
+		if node == 0 && hasLine {
 			m.change(now, []string{value}, 0)
 		}
 		if node == 0 && !m.isRestore {

@@ -55,7 +55,8 @@ func infoTLS(s *infoSource) (fields []infoField) {
 func maintenanceFields(st *Status, l *layout) (texts []string) {
 	add := func(name string, value any) { texts = append(texts, name, fmt.Sprint(value)) }
 	for _, c := range st.Certificates {
-		if add("tls_"+c.Kind+"_cert_expires_in_seconds", c.secondsLeft()); c.Due {
+		add("tls_"+c.Kind+"_cert_expires_in_seconds", c.secondsLeft())
+		if c.Due {
 			add("tls_"+c.Kind+"_cert_due", c.File)
 		}
 	}
@@ -68,7 +69,8 @@ func maintenanceFields(st *Status, l *layout) (texts []string) {
 	if len(full) > 0 {
 		add("members_disk_full", strings.Join(full, ","))
 	}
-	if add("archive_enabled", b2i(st.Archive != "")); st.Archive != "" {
+	add("archive_enabled", b2i(st.Archive != ""))
+	if st.Archive != "" {
 		add("archive", st.Archive)
 	}
 	if st.Archives {

@@ -31,7 +31,8 @@ func (l *linked) cluster(leader uint64, lastDown bool) {
 func (l *linked) status(c *testConn) []health.Node {
 	c.h.t.Helper()
 	text := c.do("RAFT", "STATUS")
-	if l.deliver(); text == "" { // the others had to reply first
+	l.deliver()
+	if text == "" { // the others had to reply first
 		text = c.got()
 	}
 	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(text)), 0)

@@ -43,7 +43,8 @@ func TestOthersAreServedWhileWritesAreHeld(t *testing.T) {
 	for range writes {
 		flood.send("SET", "flood", strings.Repeat("x", 1000))
 	}
-	if runTurns(h, all...); !h.srv.isThrottling() {
+	runTurns(h, all...)
+	if !h.srv.isThrottling() {
 		t.Fatal("the server does not throttle")
 	}
 	gathered := h.srv.writes.batch.Size()
@@ -80,7 +81,8 @@ func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 	h := newHarness(t)
 	c, held := h.dial(), holdWrites(h)
 	c.send("SET", "k", strings.Repeat("x", 5<<20))
-	if runTurns(h, c); c.got() != "" || c.in.BufferSize() > 1<<20 {
+	runTurns(h, c)
+	if c.got() != "" || c.in.BufferSize() > 1<<20 {
 		t.Fatalf("the write was received: its input has %d bytes", c.in.BufferSize())
 	}
 	held.isHeld = false
@@ -88,11 +90,13 @@ func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 		h.turn(c)
 	}
 	held.isHeld = true
-	if runTurns(h, c); c.in.Lacking() == 0 || c.got() != "" {
+	runTurns(h, c)
+	if c.in.Lacking() == 0 || c.got() != "" {
 		t.Fatal("a write that had begun was received")
 	}
 	held.isHeld = false
-	if runTurns(h, c); c.got() != "+OK\r\n" {
+	runTurns(h, c)
+	if c.got() != "+OK\r\n" {
 		t.Error("the write was not applied")
 	}
 }
@@ -106,7 +110,8 @@ func TestIdleConnectionDoesNotRetainLastValue(t *testing.T) {
 		if inTransaction {
 			c.send("MULTI")
 		}
-		if c.send("SET", "k", strings.Repeat("x", 2<<20)); inTransaction {
+		c.send("SET", "k", strings.Repeat("x", 2<<20))
+		if inTransaction {
 			c.send("EXEC")
 		}
 		runTurns(h, c)
@@ -117,7 +122,8 @@ func TestIdleConnectionDoesNotRetainLastValue(t *testing.T) {
 		clear(h.rep.queue[:1])
 		h.rep.atOnce = true
 		h.dial().expect("+OK\r\n", "SET", "k", "small")
-		if runtime.GC(); buffer.Value() != nil {
+		runtime.GC()
+		if buffer.Value() != nil {
 			t.Errorf("in a transaction: %v; the overwritten value is still in memory", inTransaction)
 		}
 		runtime.KeepAlive(c)

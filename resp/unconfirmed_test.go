@@ -33,13 +33,15 @@ func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 	n.cutOff()
 	n.pass(3 * time.Second)
 	replica, idle := n.client(Standalone), n.client(Standalone)
-	if got := n.ask(replica, "SYNC"); !replica.isReplica() {
+	got := n.ask(replica, "SYNC")
+	if !replica.isReplica() {
 		t.Fatalf("a client on the node's machine cannot start a stream: %q", got)
 	}
 	setPassword := func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }
 	(&shardPair{t: t}).apply(n.harness, setPassword)
 	n.rep.works, n.rep.progress.HearsLeader = true, true
-	if n.pass(2 * time.Second); !replica.sock.closed || idle.sock.closed {
+	n.pass(2 * time.Second)
+	if !replica.sock.closed || idle.sock.closed {
 		t.Errorf("the stream is closed: %v; the idle connection is closed: %v", replica.sock.closed, idle.sock.closed)
 	}
 }

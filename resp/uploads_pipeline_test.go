@@ -38,7 +38,8 @@ func TestPipelinesThatAreWrittenBeforeAnyReplyIsReadTakeTurns(t *testing.T) {
 		conns[i], want = writePipeline(h, 600) // Together they exceed the free memory.
 	}
 	for range 100 {
-		if runPipelines(h, input.TurnPeriod, conns...); h.srv.clients.bytes > h.srv.replyMemory.free {
+		runPipelines(h, input.TurnPeriod, conns...)
+		if h.srv.clients.bytes > h.srv.replyMemory.free {
 			t.Fatalf("the clients hold %d bytes", h.srv.clients.bytes)
 		}
 	}
@@ -56,10 +57,12 @@ func TestPipelineBeyondTheInputLimitsIsDisconnected(t *testing.T) {
 	for _, limit := range []string{"--maxmemory", "--client-query-buffer-limit"} {
 		h := newHarness(t, limit, "1mb")
 		c, _ := writePipeline(h, 1500)
-		if runPipelines(h, input.StallTime, c); c.sock.closed || len(c.sock.in) == 0 {
+		runPipelines(h, input.StallTime, c)
+		if c.sock.closed || len(c.sock.in) == 0 {
 			t.Errorf("%s: %d bytes are unread, and the connection is closed: %v", limit, len(c.sock.in), c.sock.closed)
 		}
-		if runPipelines(h, input.StallTime, c); !c.sock.closed {
+		runPipelines(h, input.StallTime, c)
+		if !c.sock.closed {
 			t.Errorf("%s: the client hangs", limit)
 		}
 	}

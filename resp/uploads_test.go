@@ -55,15 +55,18 @@ func TestEveryLargeRequestWaitsForTheBudget(t *testing.T) {
 				sock, run = web.sock, func() { web.send("") }
 			}
 			sock.in = []byte(c.request)
-			if run(); len(sock.in) < len(value)/2 || h.srv.gate.Holds(flow.Upload) != 1 {
+			run()
+			if len(sock.in) < len(value)/2 || h.srv.gate.Holds(flow.Upload) != 1 {
 				t.Fatalf("only %d bytes are unread", len(sock.in))
 			}
 			h.dial().expect(":0\r\n", "EXISTS", value[:500_000]) // A medium request overtakes.
 			holder.Closed()
-			if run(); !strings.Contains(sock.out.String(), c.reply) {
+			run()
+			if !strings.Contains(sock.out.String(), c.reply) {
 				t.Errorf("got %.200q, want %q", sock.out.String(), c.reply)
 			}
-			if passUploadTime(h, time.Second); h.srv.writes.uploads.Len() > 0 {
+			passUploadTime(h, time.Second)
+			if h.srv.writes.uploads.Len() > 0 {
 				t.Error("the request keeps its claim after its reply")
 			}
 		})
@@ -97,7 +100,8 @@ func TestOversizedHTTPBodyIsRefused(t *testing.T) {
 		webRequest("PUT /kv/k", "", "Transfer-Encoding: chunked") + "3000000\r\nx",
 	} {
 		c := newHarness(t, "--maxmemory", "1mb").dialHTTP()
-		if c.send(request); !strings.Contains(c.response("PUT"), input.ErrOversized) {
+		c.send(request)
+		if !strings.Contains(c.response("PUT"), input.ErrOversized) {
 			t.Errorf("%q was not refused", request)
 		}
 	}

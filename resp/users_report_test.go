@@ -58,7 +58,8 @@ func TestStatusNamesUsersWithoutPassword(t *testing.T) {
 	} {
 		h := newHarness(t, strings.Fields(test.flags)...)
 		h.srv.SetLoading(false)
-		if c := h.dial(); test.rules != "" {
+		c := h.dial()
+		if test.rules != "" {
 			c.expect("+OK\r\n", "AUTH", "default", "p")
 			c.expect("+OK\r\n", strings.Fields("ACL SETUSER "+test.rules)...)
 		}

@@ -49,7 +49,8 @@ func (l *linking) step() {
 func (l *linking) finish() {
 	l.t.Helper()
 	for range 1000 {
-		if l.rest(l.c); len(l.steps) > 0 {
+		l.rest(l.c)
+		if len(l.steps) > 0 {
 			l.step()
 		} else if l.now.Mono < l.srv.graphBuilder.restUntil {
 			l.now.Mono = l.srv.flushing.Due()
@@ -77,7 +78,8 @@ func TestLinkerContinuesWhileEditsAreInFlight(t *testing.T) {
 
 	index := l.rep.index
 	l.c.expect(":1\r\n", "VADD", "v", "VALUES", "3", "1", "2", "3", "late")
-	if l.finish(); l.rep.index != index+2 {
+	l.finish()
+	if l.rep.index != index+2 {
 		t.Errorf("%d entries for one vector", l.rep.index-index)
 	}
 }
@@ -167,7 +169,8 @@ func TestLinkerRunsBesideLongReads(t *testing.T) {
 	l.rest(readers...)
 	l.wantSteps(3, "after a step of the linker")
 	l.step()
-	if l.rest(readers...); l.rep.eng.Stats().LinkEdits != 1 || readers[0].got() == "" {
+	l.rest(readers...)
+	if l.rep.eng.Stats().LinkEdits != 1 || readers[0].got() == "" {
 		t.Error("the first read has not run between two steps")
 	}
 }

@@ -21,7 +21,8 @@ func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
 			before := c.begin(w, wait)
 			w.send(slices.Repeat([]string{"INCRBY total 1"}, writes)...)
 			w.sock.eof = true
-			if w.pass(2 * silenceMax); w.conn.in.Buffered() > readAheadMin {
+			w.pass(2 * silenceMax)
+			if w.conn.in.Buffered() > readAheadMin {
 				t.Errorf("%d bytes were read ahead, so TCP does not slow the client down", w.conn.in.Buffered())
 			}
 			c.end(w)
@@ -44,11 +45,13 @@ func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 				c.begin(w, wait)
 				w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
 				w.sock.eof = leaves
-				if w.pass(silenceMax + time.Second); len(w.sock.in) > 0 || w.sock.closed != leaves {
+				w.pass(silenceMax + time.Second)
+				if len(w.sock.in) > 0 || w.sock.closed != leaves {
 					t.Errorf("%d bytes are unread, and the connection is closed: %v", len(w.sock.in), w.sock.closed)
 				}
 				c.end(w)
-				if got := w.replies(); leaves {
+				got := w.replies()
+				if leaves {
 					c.checkData(w, "dropped")
 				} else if len(got) != 1+writes || got[writes] != fmt.Sprint(writes*1000) {
 					t.Errorf("%d replies, want %d", len(got), 1+writes)
@@ -65,7 +68,8 @@ func TestWaitEndsWhileTheInputBufferGrows(t *testing.T) {
 	c.begin(w, flow.Element)
 	w.stallsJobs = true
 	w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
-	if w.pass(time.Second); !w.conn.in.Growing() {
+	w.pass(time.Second)
+	if !w.conn.in.Growing() {
 		t.Fatal("the input buffer does not grow in the background")
 	}
 	c.release(w)
@@ -111,7 +115,8 @@ func TestInputOfAWaitingClientIsLimited(t *testing.T) {
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "ALL")
 	stranger.send("AUTH", "guess")
 	stranger.sock.in = append(stranger.sock.in, flood...)
-	if h.rest(stranger); stranger.in.Buffered() > 2*readAheadMin {
+	h.rest(stranger)
+	if stranger.in.Buffered() > 2*readAheadMin {
 		t.Errorf("%d bytes were read from a client that has not logged in", stranger.in.Buffered())
 	}
 }
@@ -150,10 +155,12 @@ func TestInputThatWasReadAheadIsParsedOverSeveralTurns(t *testing.T) {
 	c.sock.in = []byte(strings.Repeat("ECHO "+strings.Repeat("e", 100)+"\r\n", 40_000))
 	h.rest(c)
 	admin.send("RPUSH", "jobs", "j")
-	if h.turn(admin); c.in.Buffered() < 2*parseSizeMax {
+	h.turn(admin)
+	if c.in.Buffered() < 2*parseSizeMax {
 		t.Errorf("one turn has parsed all but %d bytes", c.in.Buffered())
 	}
-	if h.rest(c); c.in.Buffered() != 0 {
+	h.rest(c)
+	if c.in.Buffered() != 0 {
 		t.Errorf("%d bytes were never parsed", c.in.Buffered())
 	}
 }
@@ -178,10 +185,12 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 		c.sock.in = batch
 		h.turn(c)
 		h.rep.ticket++
-		if h.srv.ReadsReady(h.rep.ticket - 1); c.queue.Empty() {
+		h.srv.ReadsReady(h.rep.ticket - 1)
+		if c.queue.Empty() {
 			t.Fatal("the queue has become empty")
 		}
-		if c.sock.out.Reset(); round == rounds/10 {
+		c.sock.out.Reset()
+		if round == rounds/10 {
 			early = heap()
 		}
 	}
@@ -240,7 +249,8 @@ func TestPausedUploadKeepsItsTurn(t *testing.T) {
 		t.Errorf("the second client has an input of %d bytes", second.in.BufferSize())
 	}
 	admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
-	if runTurns(h, first, second); second.queue.Has(flow.Upload) {
+	runTurns(h, first, second)
+	if second.queue.Has(flow.Upload) {
 		t.Error("the second client still waits after the pause")
 	}
 }
@@ -253,7 +263,8 @@ func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
 	blocked.block("BLPOP", "jobs", "0")
 	blocked.sock.in = []byte(strings.Repeat("PING\r\n", size/6))
 	runTurns(h, blocked)
-	if h.rest(blocked); blocked.in.Buffered() < size {
+	h.rest(blocked)
+	if blocked.in.Buffered() < size {
 		t.Fatalf("only %d bytes were read ahead", blocked.in.Buffered())
 	}
 	for _, c := range []*testConn{first, second} {
@@ -272,7 +283,8 @@ func TestHeldArgumentCountsOnce(t *testing.T) {
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
 	c.send("SET", "k", strings.Repeat("x", 4<<20))
-	if h.rest(c); c.sock.closed || c.memory() < 4<<20 {
+	h.rest(c)
+	if c.sock.closed || c.memory() < 4<<20 {
 		t.Errorf("the client counts with %d bytes, and is closed: %v", c.memory(), c.sock.closed)
 	}
 }

@@ -235,15 +235,18 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	}
 	w.send(lines...)
 	request := w.sock.in
-	if w.sock.in = nil; w.path == pathHTTP && wait != flow.Users { // The head logs in before anything stands still.
+	w.sock.in = nil
+	if w.path == pathHTTP && wait != flow.Users { // The head logs in before anything stands still.
 		w.sock.in, request = request[:len(request)-1], request[len(request)-1:]
 	}
-	if w.pass(10 * time.Millisecond); c.stall != nil {
+	w.pass(10 * time.Millisecond)
+	if c.stall != nil {
 		c.stall(w)
 	}
 	w.stallsFar = w.stallsFar || w.path == pathBehind
 	w.sock.in, w.conn.placesSeen = request, w.here.srv.layout.changes
-	if w.pass(50 * time.Millisecond); w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
+	w.pass(50 * time.Millisecond)
+	if w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
 		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
 	}
 	w.conn.watches.delayedUntil = time.Hour // Otherwise WATCH stops waiting before the late events.
@@ -283,7 +286,8 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	isSilent := want == "dropped" || want == "closed"
 
 	by.cause(w)
-	if w.pass(10 * time.Millisecond); w.path == pathBehind && wait != flow.RemoteRead && wait != flow.RemoteWrite {
+	w.pass(10 * time.Millisecond)
+	if w.path == pathBehind && wait != flow.RemoteRead && wait != flow.RemoteWrite {
 		w.stallsFar = false
 	}
 	w.pass(by.takes + 100*time.Millisecond)
@@ -322,7 +326,8 @@ func (c waitCase) end(w *waitWorld) {
 	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsFar, w.memory.isHeld = false, false, false, false, false
 	w.here.srv.SetLoading(false)
 	w.here.srv.CaughtUp()
-	if w.pass(20 * time.Millisecond); c.release != nil {
+	w.pass(20 * time.Millisecond)
+	if c.release != nil {
 		c.release(w)
 	}
 	w.pass(500 * time.Millisecond)

@@ -147,7 +147,8 @@ func (w *waitWorld) replies() (words []string) {
 		web := webClient{h: w.here, sock: newSocket()}
 		web.sock.out.WriteString(text)
 		status, body, _ := strings.Cut(strings.TrimSuffix(web.response("POST"), " closes"), " ")
-		if text = body; status == "no" {
+		text = body
+		if status == "no" {
 			return nil
 		} else if status != "200" {
 			return []string{"HTTP"}

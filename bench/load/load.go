@@ -49,7 +49,8 @@ func (r *Result) record(d time.Duration) {
 // Add merges the request count and latencies of o into r, to combine concurrent clients or several rounds. Elapsed is
 // unchanged.
 func (r *Result) Add(o Result) {
-	if r.Ops += o.Ops; r.Latency == nil {
+	r.Ops += o.Ops
+	if r.Latency == nil {
 		r.Latency = newHistogram()
 	}
 	if o.Latency != nil {

@@ -57,7 +57,8 @@ func (l *loop) run(ctx context.Context, conns []net.Conn) error {
 	}
 	defer context.AfterFunc(ctx, func() { r.Post(func() { l.stopped = true }) })()
 	for err == nil && l.active > 0 {
-		if err = l.turn(r); l.stopped {
+		err = l.turn(r)
+		if l.stopped {
 			err = ctx.Err()
 		}
 	}
@@ -116,7 +117,8 @@ func (l *loop) receive(who *caller) error {
 		if err != nil {
 			return err
 		}
-		if p = p[used:]; whole {
+		p = p[used:]
+		if whole {
 			who.pending--
 		}
 	}

@@ -131,7 +131,8 @@ func (l *line) receive(began time.Time, skip time.Duration) {
 		if l.err = replies.Skip(); l.err != nil {
 			continue
 		}
-		if l.Ops++; due >= skip {
+		l.Ops++
+		if due >= skip {
 			l.record(time.Since(began) - due)
 		}
 	}

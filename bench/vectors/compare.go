@@ -74,7 +74,8 @@ func compare(d *data, all []*contender, rounds int) error {
 					continue
 				}
 				_, took, err := who.search(who.efforts[r])
-				if times[i][r] = append(times[i][r], took); err != nil {
+				times[i][r] = append(times[i][r], took)
+				if err != nil {
 					return fmt.Errorf("%s: %w", who.name, err)
 				}
 			}
@@ -83,7 +84,8 @@ func compare(d *data, all []*contender, rounds int) error {
 	for i, who := range all {
 		fmt.Printf("| %s | %s |", d.name, who.name)
 		for r, took := range times[i] {
-			if slices.Sort(took); len(took) == 0 {
+			slices.Sort(took)
+			if len(took) == 0 {
 				fmt.Printf(" ends at %.3f |", who.best)
 			} else {
 				fmt.Printf(" %.0f (%d) |", queries/took[len(took)/2].Seconds(), who.efforts[r])

@@ -82,7 +82,8 @@ func (d *data) write(isShared bool) error {
 		for j, z := range groups[int(float64(len(groups))*r.Float64()*r.Float64())] {
 			add(v, z+float32(0.6*r.NormFloat64()), basis[j])
 		}
-		if unit(v); isShared {
+		unit(v)
+		if isShared {
 			add(v, float32(math.Sqrt(0.7/0.3)), shared)
 			unit(v)
 		}

@@ -86,7 +86,8 @@ func (l *library) ask(verb, argument string) (numbers []int, took time.Duration,
 	}
 	for word := range strings.FieldsSeq(line) {
 		n, err := strconv.Atoi(word)
-		if numbers = append(numbers, n); err != nil {
+		numbers = append(numbers, n)
+		if err != nil {
 			return nil, 0, err
 		}
 	}

@@ -42,7 +42,8 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, opt, flag.Args())
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "vectors:", err)
 		os.Exit(1)
 	}
@@ -121,7 +122,8 @@ func compareWithFoxtail(ctx context.Context, opt options, fleet *server.Fleet, d
 		if err == nil {
 			err = floats.findEfforts(d)
 		}
-		if all = append(all, floats); err != nil {
+		all = append(all, floats)
+		if err != nil {
 			return err
 		}
 	}

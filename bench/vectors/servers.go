@@ -140,7 +140,8 @@ func similar(ctx context.Context, s *server.Server, d *data, which []int, option
 				err = fmt.Errorf("VSIM: %s", reply.Str)
 			}
 			for i := 0; i < wanted && err == nil; i++ {
-				if found = append(found, -1); i < len(reply.Elems) {
+				found = append(found, -1)
+				if i < len(reply.Elems) {
 					found[len(found)-1], err = strconv.Atoi(reply.Elems[i].Str)
 				}
 			}

@@ -35,7 +35,8 @@ func TestHowLongItTakes(t *testing.T) {
 					srv.FastForward(time.Hour)
 					turns, began = append(turns, time.Since(began)), time.Now()
 				})
-				if ends = append(ends, time.Since(began)); said != "" {
+				ends = append(ends, time.Since(began))
+				if said != "" {
 					t.Fatal(said)
 				}
 				rdb.Close()

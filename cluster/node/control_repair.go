@@ -49,7 +49,8 @@ func (db *Node) runRepair() {
 	debug.FreeOSMemory() // the previous node, the repair and this node each hold all data
 	err := r.run(db)
 	debug.FreeOSMemory()
-	if r.done <- err; err != nil {
+	r.done <- err
+	if err != nil {
 		db.log.Error("the repair of the data directory has failed", "error", err) // the client may have left
 	} else {
 		db.log.Info("the repair of the data directory is complete")

@@ -101,7 +101,8 @@ func (w *stallWatch) observe(now time.Duration, state engine.Following, stage co
 
 // failed records that an attempt to copy from the source has failed, and the reason.
 func (w *stallWatch) failed(now time.Duration, why error) {
-	if w.failures++; w.failures == 1 {
+	w.failures++
+	if w.failures == 1 {
 		w.firstAt = now
 	}
 	w.reason, w.failedIn = why.Error(), max(w.stage, stageConnecting)

@@ -21,7 +21,8 @@ const logGrace = 4 << 20
 // directives require: dir-quota limits the space, kill-loses-unsynced makes a kill lose unsynced writes, and
 // stall-fsync-file and debug-sync-delay delay fsyncs.
 func openDisk(cfg *config.Config) (disk wal.FS, err error) {
-	if disk = wal.OS; cfg.Bool("kill-loses-unsynced") {
+	disk = wal.OS
+	if cfg.Bool("kill-loses-unsynced") {
 		disk = wal.NewUnsynced(disk)
 	}
 	if path := cfg.Str("stall-fsync-file"); path != "" {

@@ -43,7 +43,8 @@ func (d *droppedWrites) add(run []cluster.Entry) {
 }
 
 func (d *droppedWrites) addCommand(e *cluster.Entry, db int, name string, keys [][]byte) {
-	if d.total++; d.total == 1 {
+	d.total++
+	if d.total == 1 {
 		d.firstMs = e.UnixMs
 	}
 	d.lastMs = e.UnixMs

@@ -29,7 +29,8 @@ func (f slowFile) Sync() error {
 func TestSyncsAreTimed(t *testing.T) {
 	told := 0
 	disk := &timedFS{FS: slowFS{wal.NewMemFS()}, tell: func(event string, d time.Duration) {
-		if told++; event != "aof-fsync-always" || d < slowSync {
+		told++
+		if event != "aof-fsync-always" || d < slowSync {
 			t.Errorf("told of %s, %v", event, d)
 		}
 	}}

@@ -147,7 +147,8 @@ func (m *machine) decided(v engine.Verdict) {
 		m.asked.limit = engine.TimeLimit{}
 	}
 	k, isWhole := &m.kill, m.asked.work.Query == 0
-	if m.isLong = false; !k.isOpen || !k.proposed || !isWhole && v != engine.Kill && v != engine.KillRest {
+	m.isLong = false
+	if !k.isOpen || !k.proposed || !isWhole && v != engine.Kill && v != engine.KillRest {
 		return
 	}
 	k.isOpen = false
@@ -163,7 +164,8 @@ func (h *heapWatch) look(work engine.LongScript, limit engine.MemoryLimit) {
 	if h.work != work {
 		*h = heapWatch{work: work, began: liveHeap()}
 	}
-	if h.looks++; h.looks%16 != 0 || h.tooLarge {
+	h.looks++
+	if h.looks%16 != 0 || h.tooLarge {
 		return
 	}
 	most := h.began + max(heapMin, stats.SystemMemory()/heapShare)
@@ -206,7 +208,8 @@ func (m *machine) proposeKill(now time.Duration) {
 	switch {
 	case k.entry == 0:
 	case k.isOpen && !k.proposed && m.isLong && m.known.Of(work) == engine.Undecided:
-		if k.proposed = true; k.entry != work.Entry {
+		k.proposed = true
+		if k.entry != work.Entry {
 			k.entry, k.at = work.Entry, now
 		}
 		m.proposeVerdict(work, engine.Kill, now, func() { k.proposed = false })

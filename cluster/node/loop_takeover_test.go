@@ -13,7 +13,8 @@ func TestLoopContinuesWhileACallStalls(t *testing.T) {
 	loops, done := 0, 0
 	over := takeover{post: func(f func()) { posted <- f }}
 	err := over.supervise(others.Go, func() error {
-		if loops++; loops > 1 {
+		loops++
+		if loops > 1 {
 			resume <- struct{}{}
 			(<-posted)()
 		}
@@ -23,7 +24,8 @@ func TestLoopContinuesWhileACallStalls(t *testing.T) {
 		}
 		return nil
 	})
-	if others.Wait(); err != nil || loops != stalls+1 || done != stalls {
+	others.Wait()
+	if err != nil || loops != stalls+1 || done != stalls {
 		t.Errorf("%d loops and %d completed calls after %d stalls: %v", loops, done, stalls, err)
 	}
 }

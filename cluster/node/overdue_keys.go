@@ -13,7 +13,8 @@ const (
 // because disks are full or stalled. unixMs is the current wall-clock time.
 func (c *Core) refuseOverdue(unixMs int64) {
 	upToMs, isFull := c.node.Overdue(unixMs)
-	if c.overdue = (engine.Overdue{UpToMs: upToMs, Fault: errOverdueStalled}); isFull {
+	c.overdue = (engine.Overdue{UpToMs: upToMs, Fault: errOverdueStalled})
+	if isFull {
 		c.overdue.Fault = errOverdueFull
 	}
 }

@@ -262,7 +262,8 @@ func (t *pipes) wakeUp() {
 // are pending.
 func (t *pipes) deliver() (more bool) {
 	for _, s := range t.full {
-		if s.isFull = false; !s.closed {
+		s.isFull = false
+		if !s.closed {
 			s.wake()
 		}
 	}
@@ -321,12 +322,14 @@ func (s *pipe) Read(p []byte) (n int, err error) {
 		return 0, errCut
 	}
 	n = copy(p, s.in[s.read:])
-	if s.read += n; s.read == len(s.in) {
+	s.read += n
+	if s.read == len(s.in) {
 		if s.in, s.read = s.in[:0], 0; cap(s.in) > pipeWindow/4 {
 			s.in = nil
 		}
 	}
-	if s.credit += n; s.credit >= pipeWindow/4 && !s.ended {
+	s.credit += n
+	if s.credit >= pipeWindow/4 && !s.ended {
 		s.of.put(s, pipeCredit, s.credit, nil)
 		s.credit = 0
 	}
@@ -366,7 +369,8 @@ func (s *pipe) IsSuperseded() bool {
 // WantRead implements resp.Socket by turning read notifications on or off. If input is already waiting, turning them
 // on wakes the owner.
 func (s *pipe) WantRead(on bool) {
-	if s.wantRead = on; on && s.hasNews() {
+	s.wantRead = on
+	if on && s.hasNews() {
 		s.wake()
 	}
 }

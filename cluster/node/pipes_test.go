@@ -12,7 +12,8 @@ func TestDataForClosedPipeNotifiesSender(t *testing.T) {
 	if len(there.sending) == 0 {
 		t.Fatal("the other node says nothing")
 	}
-	if here.receive(4, there.sending[0].data); !s.ended {
+	here.receive(4, there.sending[0].data)
+	if !s.ended {
 		t.Error("the pipe goes on")
 	}
 }
@@ -33,7 +34,8 @@ func TestPeerIsNotifiedOfClosedPipe(t *testing.T) {
 	if !o.closed || len(there.sending) == 0 {
 		t.Fatalf("closed: %v; %d to send", o.closed, len(there.sending))
 	}
-	if here.receive(4, there.sending[0].data); !s.ended {
+	here.receive(4, there.sending[0].data)
+	if !s.ended {
 		t.Error("the pipe goes on")
 	}
 }

@@ -30,7 +30,8 @@ func Serve(cfg *config.Config, version string) (err error) {
 	db := &Node{version: version, launch: started.String()}
 	defer db.closeLog()
 	defer func() {
-		if db.release(); errors.Is(err, errRestart) { // no background work may touch the files during a repair
+		db.release()
+		if errors.Is(err, errRestart) { // no background work may touch the files during a repair
 			db.Core.Close()
 			db.others.Wait()
 			if db.signalled.Load() { // a restarted node would miss the stop signal, so do not restart

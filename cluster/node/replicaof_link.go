@@ -128,7 +128,8 @@ func (l *sourceLink) close(why error) {
 func (l *sourceLink) dials(c io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.dialing = c; l.ctx.Err() != nil {
+	l.dialing = c
+	if l.ctx.Err() != nil {
 		c.Close()
 	}
 }
@@ -255,7 +256,8 @@ func (l *sourceLink) dial() (SourceConn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, _, l.full = c.Stream()
-	if l.conn = c; l.ctx.Err() != nil { // the link was closed before l.conn was set
+	l.conn = c
+	if l.ctx.Err() != nil { // the link was closed before l.conn was set
 		c.Close()
 	}
 	return c, nil
@@ -392,7 +394,8 @@ func (l *sourceLink) take() *stretch {
 	s := l.waiting[0]
 	l.waiting[0] = nil
 	l.waiting = l.waiting[1:]
-	if l.proposed++; !s.again {
+	l.proposed++
+	if !s.again {
 		s.number = l.proposed
 	}
 	return s
@@ -402,7 +405,8 @@ func (l *sourceLink) take() *stretch {
 func (l *sourceLink) done(s *stretch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.done = true; s.encode == nil {
+	s.done = true
+	if s.encode == nil {
 		l.bytes = max(l.bytes-s.Size(), 0)
 	}
 	l.mustAck = l.mustAck || s.wantsAck

@@ -100,7 +100,8 @@ func (s *stream) prepareArrival() error {
 	if isFar() {
 		return nil
 	}
-	if l.waitApplied(lagMin); isFar() {
+	l.waitApplied(lagMin)
+	if isFar() {
 		return nil
 	}
 	if !l.enoughUp.Load() {

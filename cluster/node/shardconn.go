@@ -60,7 +60,8 @@ func (s *shardConn) Readable() {
 		var piece [32 << 10]byte
 		n, err := s.sock.Read(piece[:])
 		s.in.Write(piece[:n])
-		if s.err = err; n == 0 {
+		s.err = err
+		if n == 0 {
 			break
 		}
 	}
@@ -77,7 +78,8 @@ func (s *shardConn) Writable() {
 	for len(s.out) > 0 && s.err == nil { // without a socket, s.err is set
 		n, err := s.sock.Write(s.out)
 		s.out = s.out[:copy(s.out, s.out[n:])]
-		if s.err = err; n == 0 {
+		s.err = err
+		if n == 0 {
 			break
 		}
 	}
@@ -159,7 +161,8 @@ func (s *shardConn) Close() error {
 func (s *shardConn) SetDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.deadline = t; s.timer != nil {
+	s.deadline = t
+	if s.timer != nil {
 		s.timer.Stop()
 	}
 	if !t.IsZero() {

@@ -127,7 +127,8 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	}
 	if ticks {
 		took := m.core.clock.now() - began
-		if m.core.server.RecordLatency("expire-cycle", took); isSweep {
+		m.core.server.RecordLatency("expire-cycle", took)
+		if isSweep {
 			m.sweeps.Applied(began, took)
 		}
 	}

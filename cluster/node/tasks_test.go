@@ -55,7 +55,8 @@ func TestDocListsEachFile(t *testing.T) {
 	}
 	files, err := filepath.Glob("*.go")
 	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
-	if slices.Sort(listed); err != nil || !slices.Equal(listed, files) {
+	slices.Sort(listed)
+	if err != nil || !slices.Equal(listed, files) {
 		t.Errorf("doc.go lists\n%v, and there are\n%v: %v", listed, files, err)
 	}
 }

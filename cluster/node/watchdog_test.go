@@ -61,7 +61,8 @@ func TestWatchdogReportsAtGrowingIntervals(t *testing.T) {
 		}
 	}
 	w.suspended("eval", true)
-	if w.inspect(&seen, at(80)); strings.Contains(logged(), "recover") {
+	w.inspect(&seen, at(80))
+	if strings.Contains(logged(), "recover") {
 		t.Error("an entry that only waits for a leader is no reason to drop writes")
 	}
 	w.end()
@@ -90,7 +91,8 @@ func TestNextProcessNamesTheFatalEntry(t *testing.T) {
 		c.run(killed)
 		next, logged := manualWatchdog(t, dir)
 		next.begin(e)
-		if text := logged(); c.isNamed {
+		text := logged()
+		if c.isNamed {
 			wantParts(t, text, "previous process", "index=7", "SETRANGE", "--before 7")
 		} else if text != "" {
 			t.Errorf("%s: %s", name, text)

@@ -14,7 +14,8 @@ import (
 // If the error matches ErrNoSpace, the disk is full, and none of the updates is in the log. After a *FatalError, the
 // node must stop.
 func (l *Log) Append(updates []Update) error {
-	if l.Wait(); l.failed != nil {
+	l.Wait()
+	if l.failed != nil {
 		return l.failed
 	}
 	size, urgent, err := l.measure(updates)
@@ -276,7 +277,8 @@ func (l *Log) SetMeta(group uint32, data []byte) error {
 
 // writeOne writes a single record without syncing. On a full disk, it may use the space of Options.ReserveBytes.
 func (l *Log) writeOne(h *header, payload []byte) error {
-	if l.Wait(); l.failed != nil {
+	l.Wait()
+	if l.failed != nil {
 		return l.failed
 	}
 	if l.fs == nil {

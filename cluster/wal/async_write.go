@@ -87,13 +87,15 @@ func (l *Log) StartCut(group uint32, m *raftpb.SnapshotMetadata, index uint64) *
 	compaction, compacts := g.compactRecord(index, m.GetIndex())
 	w.records = func() error {
 		return l.write(recordSize(int64(len(conf)))+recordSize(0), true, func() {
-			if l.put(&snapshot, conf); compacts {
+			l.put(&snapshot, conf)
+			if compacts {
 				l.put(&compaction, nil)
 			}
 		})
 	}
 	w.remember = func() {
-		if l.installed(g, metaOf(m), false); compacts {
+		l.installed(g, metaOf(m), false)
+		if compacts {
 			l.compact(g, index, compaction.term)
 		}
 	}
@@ -153,7 +155,8 @@ func (w *Write) Run() {
 		return
 	}
 	l := w.l
-	if w.hasRun = true; w.records != nil {
+	w.hasRun = true
+	if w.records != nil {
 		w.err = w.records()
 	} else if w.err = l.regainSpace(); w.err == nil && w.size > 0 {
 		w.err = l.writeUpdates(w.updates, w.size, w.urgent)

@@ -79,7 +79,8 @@ func BenchmarkReadBack(b *testing.B) {
 			b.Fatal(err)
 		}
 		entries += len(list)
-		if at += uint64(len(list)); at > n-1000 {
+		at += uint64(len(list))
+		if at > n-1000 {
 			at = 1
 		}
 	}

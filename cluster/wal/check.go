@@ -143,7 +143,8 @@ func (rep *Report) checkSnaps(fs FS, dir string) error {
 		if err == nil && snapName(info.Group, info.Term, info.Index) != name {
 			err = &DamageError{File: r.File, Reason: "the header is that of " + snapName(info.Group, info.Term, info.Index)}
 		}
-		if r.Err = err; err == nil {
+		r.Err = err
+		if err == nil {
 			r.Info = *info
 		}
 		if err := f.Close(); err != nil {

@@ -206,7 +206,8 @@ func readPrefix(st *SnapStore, info SnapInfo, data, buf []byte) error {
 		if !bytes.Equal(buf[:n], data[at:at+n]) {
 			return fmt.Errorf("wrong bytes were handed out before %d", at+n)
 		}
-		if at += n; err == io.EOF {
+		at += n
+		if err == io.EOF {
 			return nil
 		} else if err != nil {
 			return err

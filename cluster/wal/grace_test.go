@@ -83,7 +83,8 @@ func TestGraceTakesEntriesOnAFullDisk(t *testing.T) {
 			}
 			must(t, l.Append([]Update{{Group: 1, HardState: hard(2, 1, 1)}}))
 			quota.SetMax(0)
-			if must(t, l.StartWrite(nil, false).Finish()); l.IsLow() {
+			must(t, l.StartWrite(nil, false).Finish())
+			if l.IsLow() {
 				t.Error("the disk has space, and the log is still low")
 			}
 			must(t, appendSynced(l, last+1, data))

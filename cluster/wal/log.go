@@ -211,7 +211,8 @@ func (l *Log) fatal(op, file string, err error) error {
 // Close syncs the log, closes its files, and unlocks the directory. It appends a final marker record, so that the next
 // Open can distinguish corruption of the synced records from a torn write.
 func (l *Log) Close() error {
-	if l.Wait(); errors.Is(l.failed, ErrClosed) {
+	l.Wait()
+	if errors.Is(l.failed, ErrClosed) {
 		return nil
 	}
 	var err error

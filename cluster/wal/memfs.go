@@ -83,7 +83,8 @@ func (m *MemFS) CutPowerAfter(n int) {
 // REQUIRES: m.mu held.
 func (m *MemFS) changing() error {
 	if m.cut > 0 {
-		if m.cut--; m.cut == 0 {
+		m.cut--
+		if m.cut == 0 {
 			m.dead = true
 		}
 	}

@@ -21,7 +21,8 @@ func TestExceededQuotaActsLikeFullDisk(t *testing.T) {
 	fill := func() {
 		t.Helper()
 		for err = nil; err == nil; {
-			if n++; n > 2000 {
+			n++
+			if n > 2000 {
 				t.Fatal("the quota holds nothing back")
 			}
 			err = l.Append([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(n, 1, strings.Repeat("v", 300))}}})

@@ -25,11 +25,13 @@ func (l *Log) rotate() error {
 		l.put(&header{kind: kindNonce, index: l.opt.Rand()}, nil)
 	}
 	l.put(&header{kind: kindSeal}, payload)
-	if l.flush(); l.w.err != nil {
+	l.flush()
+	if l.w.err != nil {
 		l.broken = true
 		return l.abandon(s, l.w.err)
 	}
-	if old.used = l.w.next; l.opt.GraceBytes > 0 { // free the old segment's unused preallocated space
+	old.used = l.w.next
+	if l.opt.GraceBytes > 0 { // free the old segment's unused preallocated space
 		if err := l.cutBack(old, old.used, nil); err != nil {
 			s.file.Close()
 			return err
@@ -93,7 +95,8 @@ func (l *Log) sync() error {
 // Then pass its result to done, on the log's goroutine. Call each function exactly once. If done returns nil,
 // everything appended before StartSync is durable.
 func (l *Log) StartSync() (run func() error, done func(error) error) {
-	if l.Wait(); l.failed != nil || !l.unsynced() {
+	l.Wait()
+	if l.failed != nil || !l.unsynced() {
 		err := l.failed
 		return func() error { return nil }, func(error) error { return err }
 	}

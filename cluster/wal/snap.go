@@ -223,7 +223,8 @@ func (t *tmpFile) Write(p []byte) (int, error) {
 		return 0, fmt.Errorf("wal: write a snapshot: %w", err)
 	}
 	t.off += int64(len(p))
-	if t.unsynced += int64(len(p)); t.unsynced >= snapSyncBytes {
+	t.unsynced += int64(len(p))
+	if t.unsynced >= snapSyncBytes {
 		return len(p), t.sync()
 	}
 	return len(p), nil
@@ -240,7 +241,8 @@ func (t *tmpFile) sync() error {
 // install makes the synced file a snapshot of the store.
 func (t *tmpFile) install() (SnapInfo, error) {
 	err := t.file.Close()
-	if t.file = nil; err != nil {
+	t.file = nil
+	if err != nil {
 		return SnapInfo{}, fmt.Errorf("wal: close a snapshot: %w", err)
 	}
 	if err := t.st.install(t.name, t.info); err != nil {

@@ -36,7 +36,8 @@ func TestSnapshotsOnTheRealDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(r)
-		if r.Close(); err != nil || !bytes.Equal(got, data[:size]) {
+		r.Close()
+		if err != nil || !bytes.Equal(got, data[:size]) {
 			t.Errorf("%d bytes: read %d: %v", size, len(got), err)
 		}
 	}

@@ -167,7 +167,8 @@ func TestSnapshotIsAtomic(t *testing.T) {
 		_, old := writeSnap(t, st, 1, 1, 10, 5000)
 		left := calls
 		hook := func() error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return stopped
 			}
 			return nil

@@ -67,7 +67,8 @@ func (e *SnapEncoder) flush() {
 
 // Close writes the last block and the trailer.
 func (e *SnapEncoder) Close() error {
-	if e.flush(); e.err == nil {
+	e.flush()
+	if e.err == nil {
 		_, e.err = e.to.Write(encodeSnapTrailer(e.salt, e.blocks, uint64(e.bytes)))
 	}
 	return e.err

@@ -80,7 +80,8 @@ func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 	least, want := end, end
 	// Entries must leave the reserve free, so that the node can still record votes and terms on a full disk (W7).
 	if !urgent {
-		if least += l.opt.ReserveBytes; l.isLow {
+		least += l.opt.ReserveBytes
+		if l.isLow {
 			want = least
 		} else {
 			want = least + l.opt.GraceBytes
@@ -162,7 +163,8 @@ func (l *Log) extend(s *segment, want int64) error {
 	for s.size < want {
 		n, err := s.file.WriteAt(l.zeros[:min(int64(len(l.zeros)), want-s.size)], s.size)
 		s.size += int64(n)
-		if s.filled = s.size; err != nil {
+		s.filled = s.size
+		if err != nil {
 			return err
 		}
 	}
@@ -178,7 +180,8 @@ func (l *Log) fillAhead(s *segment, size, end int64) error {
 	s.filled = max(s.filled, s.used)
 	for to := min(s.filled+int64(len(l.zeros)), s.size); s.filled < to; {
 		n, err := s.file.WriteAt(l.zeros[:min(zerosPieceBytes-s.filled%zerosPieceBytes, to-s.filled)], s.filled)
-		if s.filled += int64(n); err != nil {
+		s.filled += int64(n)
+		if err != nil {
 			return err
 		}
 	}

@@ -470,7 +470,8 @@ func TestVoteIsNotDurableAfterFailedBackgroundSync(t *testing.T) {
 	run, done := l.StartSync()
 	failures := 1
 	m.OnSync = func(string) error {
-		if failures--; failures == 0 {
+		failures--
+		if failures == 0 {
 			return errors.New("medium error")
 		}
 		return nil

@@ -72,7 +72,8 @@ func TestUnfinishedAppendLosesNothing(t *testing.T) {
 				if rp.rec.Torn == nil {
 					continue
 				}
-				if unclear++; rp.rec.TornOffset != from || !isSparse([]byte(payload), from+recordHeader) {
+				unclear++
+				if rp.rec.TornOffset != from || !isSparse([]byte(payload), from+recordHeader) {
 					t.Fatalf("payload %.10q at %d, sectors %b of %d kept: %v may be lost", payload, from, kept, sectors, rp.rec.Torn)
 				}
 			}

@@ -75,7 +75,8 @@ func (r *Reader) ReadInto(p []byte) bool {
 		return false
 	}
 	n := copy(p, r.Rest)
-	if r.Rest = r.Rest[n:]; n < len(p) {
+	r.Rest = r.Rest[n:]
+	if n < len(p) {
 		r.more.left -= len(p) - n
 		if _, err := io.ReadFull(r.more.r, p[n:]); err != nil { // the owner of the reader knows the error
 			r.Fail()

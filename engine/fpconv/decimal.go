@@ -98,7 +98,8 @@ func AppendFixed(b []byte, f float64, decimals int) []byte {
 	whole := mantissa >> shift
 	fraction, rest := bits.Mul64(mantissa<<(64-shift), powers[decimals])
 	if rest > 1<<63 || rest == 1<<63 && fraction&1 == 1 {
-		if fraction++; fraction == powers[decimals] {
+		fraction++
+		if fraction == powers[decimals] {
 			whole, fraction = whole+1, 0
 		}
 	}

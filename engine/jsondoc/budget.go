@@ -65,7 +65,8 @@ func (b *Budget) Stop() { b.stopped = true }
 
 // progress accumulates steps toward the next call of Pause, without counting them against the limit.
 func (b *Budget) progress(steps int) {
-	if b.unpaused += steps; b.unpaused >= pauseSteps {
+	b.unpaused += steps
+	if b.unpaused >= pauseSteps {
 		if b.Pause != nil {
 			b.Pause(b.unpaused)
 		}
@@ -75,7 +76,8 @@ func (b *Budget) progress(steps int) {
 
 // yield accumulates steps toward the next call of Yield, without counting them against the limit.
 func (b *Budget) yield(steps int) {
-	if b.unyielded += steps; b.unyielded >= pauseSteps {
+	b.unyielded += steps
+	if b.unyielded >= pauseSteps {
 		if b.Yield != nil {
 			b.Yield(b.unyielded)
 		}

@@ -13,7 +13,8 @@ func TestLongStringIsAllocatedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := Printer{Budget: &Budget{Limit: stepsMax}}
-		if p.Value(doc); p.Err != nil || len(p.Text) != size+8 || cap(p.Text) > size+56<<10 {
+		p.Value(doc)
+		if p.Err != nil || len(p.Text) != size+8 || cap(p.Text) > size+56<<10 {
 			t.Errorf("a string of %d bytes: %d bytes with room for %d, %v", size, len(p.Text), cap(p.Text), p.Err)
 		}
 	}
@@ -50,7 +51,8 @@ func TestWorkWithoutStepsYields(t *testing.T) {
 	f.InnerFirst(nil)
 	expect("InnerFirst", elements/2/pauseSteps)
 	p := Printer{Budget: &budget, Indent: []byte("                ")}
-	if p.Value(doc); p.Err != nil {
+	p.Value(doc)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	expect("growth of the text", len(p.Text)/megabyte)

@@ -166,7 +166,8 @@ func (e *Editor) Replace(v Value, s Shape) error {
 // Remove removes the match. REQUIRES: it is not the root.
 func (e *Editor) Remove() error {
 	err := e.budget.Err()
-	if last := len(e.steps) - 1; err == nil {
+	last := len(e.steps) - 1
+	if err == nil {
 		e.store(last, e.with(e.parents[last], e.steps[last], remove, Value{}))
 	}
 	return err
@@ -260,7 +261,8 @@ func (e *Editor) merged(v, patch Value) Value {
 	for name, change := range patch.children {
 		s := step{name: name}
 		e.budget.progress(32)
-		if old := v.child(s); change.Kind() != Null {
+		old := v.child(s)
+		if change.Kind() != Null {
 			v = e.with(v, s, put, e.merged(old, change))
 		} else if old.exists() {
 			v = e.with(v, s, remove, Value{})

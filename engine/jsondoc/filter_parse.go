@@ -8,7 +8,8 @@ const nestingMax = 64
 // nest increments the expression depth, and reports whether parsing may continue. The caller must decrement r.depth in
 // either case.
 func (r *pathReader) nest() bool {
-	if r.depth++; r.depth > nestingMax && r.err == nil {
+	r.depth++
+	if r.depth > nestingMax && r.err == nil {
 		r.err, r.at = Error("ERR the path is nested too deeply"), len(r.text)
 	}
 	return r.err == nil

@@ -207,7 +207,8 @@ func (e *Editor) withFloat(c Value, i int, how change, v Value) Value {
 func (e *Editor) spliced(c Value, from, to int, added []byte) Value {
 	t, floats := c.floats()
 	from, to = min(from*t.width(), len(floats)), min(to*t.width(), len(floats))
-	if e.budget.Spend(len(floats) / 2048); to-from == len(floats) && added == nil {
+	e.budget.Spend(len(floats) / 2048)
+	if to-from == len(floats) && added == nil {
 		return emptyArray
 	}
 	return e.joined(c, c.content()[:2+from], added, floats[to:])
@@ -233,7 +234,8 @@ func (p *Parser) floatArray(elements []byte) Value {
 			floats = t.appendBits(floats, bits)
 			return ok
 		})
-		if p.worked(len(floats) / t.width() * floatSteps); isExact {
+		p.worked(len(floats) / t.width() * floatSteps)
+		if isExact {
 			return t.array(floats)
 		}
 	}

@@ -40,7 +40,8 @@ func (e *call) push(f *Finder, current Value) {
 		args[i] = operand{values, len(values) > 1 || isCall && inner.givesList}
 	}
 	results := e.apply(f, args)
-	if f.pop(start); f.hasRoom(len(results)) {
+	f.pop(start)
+	if f.hasRoom(len(results)) {
 		f.values = append(f.values, results...)
 	}
 }
@@ -57,7 +58,8 @@ func (f *Finder) hasRoom(values int) bool {
 // mayMake charges the budget for the given bytes of computed values and checks SizeMax. It reports whether the search
 // may continue.
 func (f *Finder) mayMake(bytes int) bool {
-	if f.made += bytes; f.made > SizeMax {
+	f.made += bytes
+	if f.made > SizeMax {
 		f.err = ErrTooLarge
 	}
 	return f.spend(bytes / 16)

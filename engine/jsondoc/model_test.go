@@ -32,7 +32,8 @@ func (p *plain) String() string {
 	}
 	var parts []string
 	for i, kid := range p.kids {
-		if parts = append(parts, kid.String()); p.kind == Object {
+		parts = append(parts, kid.String())
+		if p.kind == Object {
 			parts[i] = strconv.Quote(p.names[i]) + ":" + parts[i]
 		}
 	}
@@ -48,10 +49,12 @@ func (p *plain) clone() *plain {
 }
 
 func (p *plain) remove(i int) {
-	if last := len(p.kids) - 1; p.kind == Object && must(Parse([]byte(p.String()))).t == nil {
+	last := len(p.kids) - 1
+	if p.kind == Object && must(Parse([]byte(p.String()))).t == nil {
 		p.names[i], p.kids[i], i = p.names[last], p.kids[last], last
 	}
-	if p.kids = slices.Delete(p.kids, i, i+1); p.kind == Object {
+	p.kids = slices.Delete(p.kids, i, i+1)
+	if p.kind == Object {
 		p.names = slices.Delete(p.names, i, i+1)
 	}
 }
@@ -98,7 +101,8 @@ func (c chooser) value(depth int) *plain {
 	}
 	p := &plain{kind: Array + Kind(c.IntN(2))}
 	for range c.IntN(2 << c.IntN(5)) {
-		if name := c.name(); p.kind == Array {
+		name := c.name()
+		if p.kind == Array {
 			p.kids = append(p.kids, c.value(depth/2))
 		} else if !slices.Contains(p.names, name) {
 			p.names, p.kids = append(p.names, name), append(p.kids, c.value(depth/2))
@@ -127,7 +131,8 @@ func (c chooser) path(root *plain) (string, []spot) {
 			picks = func(p *plain, i int) bool { return p.kind == Object && p.names[i] == name }
 		default:
 			start, end = at, at+1+c.IntN(2)*c.IntN(20)
-			if picks = func(p *plain, i int) bool { return p.kind == Array && i >= start && i < end }; end == at+1 {
+			picks = func(p *plain, i int) bool { return p.kind == Array && i >= start && i < end }
+			if end == at+1 {
 				path += fmt.Sprintf("[%d]", at)
 			} else {
 				path += fmt.Sprintf("[%d:%d]", start, end)
@@ -239,7 +244,8 @@ func TestEditsFollowTheModel(t *testing.T) {
 					doc = NewDoc(must(Parse([]byte(model.String()))))
 				}
 				if c.IntN(20) == 0 {
-					if clone, cloned = doc.Clone(), model.String(); c.IntN(2) == 0 {
+					clone, cloned = doc.Clone(), model.String()
+					if c.IntN(2) == 0 {
 						clone, doc = doc, clone
 					}
 				}

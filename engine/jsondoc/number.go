@@ -50,7 +50,8 @@ func appendDecimal(dst, text []byte) []byte {
 
 func (v Value) appendDecimalText(dst []byte) []byte {
 	for _, b := range v.content() {
-		if dst = append(dst, digits[b>>4]); b&15 != 15 {
+		dst = append(dst, digits[b>>4])
+		if b&15 != 15 {
 			dst = append(dst, digits[b&15])
 		}
 	}

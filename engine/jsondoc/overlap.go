@@ -23,7 +23,8 @@ func (p *Path) IsPlain() bool {
 	names := 0
 	for i := range p.segments {
 		s := &p.segments[i]
-		if names += len(s.step.name); s.isRecursive || s.selector == selectIf || s.selector == selectUnion {
+		names += len(s.step.name)
+		if s.isRecursive || s.selector == selectIf || s.selector == selectUnion {
 			return false
 		}
 	}
@@ -101,7 +102,8 @@ func (p *Path) Repeats() int {
 	n, isNested := 1, false
 	for i := range p.segments {
 		s := &p.segments[i]
-		if n = min(n*max(len(s.union), 1), MatchesMax); s.isRecursive && isNested {
+		n = min(n*max(len(s.union), 1), MatchesMax)
+		if s.isRecursive && isNested {
 			n = min(n*DepthMax, MatchesMax)
 		}
 		isNested = isNested || s.isRecursive

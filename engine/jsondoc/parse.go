@@ -76,7 +76,8 @@ func (p *Parser) parseAt(text []byte, depth int) (Value, error) {
 	p.text, p.at, p.checked, p.err, p.members = text, 0, 0, nil, p.members[:0]
 	var v Value
 	if p.value(depth) {
-		if v = p.valueAt(start); p.skipSpace() {
+		v = p.valueAt(start)
+		if p.skipSpace() {
 			p.failAtNext("trailing characters")
 		} else if v.Size() > SizeMax {
 			p.err = ErrTooLarge
@@ -271,7 +272,8 @@ func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 			}
 			p.scratch = utf8.AppendRune(append(p.scratch, s...), r)
 			needsEscape = needsEscape || r < utf8.RuneSelf && isSpecial[r]
-			if escapes++; escapes%pauseSteps == 0 {
+			escapes++
+			if escapes%pauseSteps == 0 {
 				p.worked(pauseSteps)
 			}
 		case p.at == len(p.text):
@@ -313,7 +315,8 @@ func (p *Parser) escape() (rune, bool) {
 }
 
 func (p *Parser) hex() (rune, bool) {
-	if p.at += 4; p.at > len(p.text) {
+	p.at += 4
+	if p.at > len(p.text) {
 		p.at = len(p.text)
 		return 0, p.fail(eofInString)
 	}
@@ -322,7 +325,8 @@ func (p *Parser) hex() (rune, bool) {
 }
 
 func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
-	if p.at++; depth >= DepthMax {
+	p.at++
+	if depth >= DepthMax {
 		return p.fail("recursion limit exceeded")
 	}
 	start, members, trees := len(p.buf), len(p.members), len(p.trees)
@@ -394,7 +398,8 @@ func (p *Parser) name() bool {
 // SizeMax.
 func (p *Parser) checkpoint() bool {
 	p.worked((p.at - p.checked) / 4)
-	if p.checked = p.at; len(p.buf) > 4*SizeMax {
+	p.checked = p.at
+	if len(p.buf) > 4*SizeMax {
 		p.err = ErrTooLarge
 	}
 	return p.err == nil
@@ -430,7 +435,8 @@ func (p *Parser) replace(start, trees int, v Value) {
 func (p *Parser) arrayTree(at int) Value {
 	b := builder{limit: runMax()}
 	for n := 1; at < len(p.buf); at, n = at+valueSize(p.buf[at:]), n+1 {
-		if b.add(entry{value: p.valueAt(at)}); n%pauseSteps == 0 {
+		b.add(entry{value: p.valueAt(at)})
+		if n%pauseSteps == 0 {
 			p.worked(pauseSteps)
 		}
 	}
@@ -468,7 +474,8 @@ func (p *Parser) object(members []member) Value {
 		byName[i] = int32(i)
 	}
 	slices.SortFunc(byName, func(i, j int32) int {
-		if compared++; compared%pauseSteps == 0 {
+		compared++
+		if compared%pauseSteps == 0 {
 			p.worked(pauseSteps)
 		}
 		if order := bytes.Compare(p.nameOf(members[i]), p.nameOf(members[j])); order != 0 {

@@ -117,7 +117,8 @@ func (p *Path) Parse(text []byte) error {
 		return ErrNotUTF8
 	}
 	if p.isLegacy { // convert to JSONPath; error positions refer to the converted text
-		if p.names = append(p.names, '$'); !bytes.HasPrefix(text, []byte{'.'}) {
+		p.names = append(p.names, '$')
+		if !bytes.HasPrefix(text, []byte{'.'}) {
 			p.names = append(p.names, '.')
 		}
 		p.names = append(p.names, text...)
@@ -125,7 +126,8 @@ func (p *Path) Parse(text []byte) error {
 	}
 	r := pathReader{path: p, text: text, at: 1}
 	if text[0] == '$' {
-		if p.segments = r.segments(p.segments); r.skipSpace() == len(text) {
+		p.segments = r.segments(p.segments)
+		if r.skipSpace() == len(text) {
 			return r.err
 		}
 	}
@@ -248,7 +250,8 @@ func (r *pathReader) afterDot(s *segment) {
 		if r.at > start && r.text[r.at-1] == '~' { // at the end, it asks for the names of members
 			r.at--
 		}
-		if s.step = r.named(r.text[start:r.at]); r.at == start {
+		s.step = r.named(r.text[start:r.at])
+		if r.at == start {
 			r.fail(expectName)
 		}
 	}
@@ -275,14 +278,16 @@ func (r *pathReader) bracket(s *segment) {
 		}
 	default:
 		var hasStart bool
-		if s.step.index, hasStart = r.index(); r.take(":") {
+		s.step.index, hasStart = r.index()
+		if r.take(":") {
 			r.slice(s)
 		} else if !hasStart {
 			r.fail(expectBracket)
 		}
 		for s.selector != selectSlice && r.take(",") {
 			i, ok := r.index()
-			if s.add(step{index: i}); !ok {
+			s.add(step{index: i})
+			if !ok {
 				r.fail("'<number>'")
 			}
 		}
@@ -335,7 +340,8 @@ func (r *pathReader) quoted() []byte {
 	for start := r.at; r.at < len(r.text); r.at++ {
 		switch r.text[r.at] {
 		case quote:
-			if r.at++; unescaped == nil {
+			r.at++
+			if unescaped == nil {
 				return r.text[start : r.at-1]
 			}
 			return append(unescaped, r.text[start:r.at-1]...)

@@ -51,7 +51,8 @@ func (p *Printer) Open(opener byte) {
 
 // Close ends a container.
 func (p *Printer) Close(closer byte) {
-	if p.depth--; !p.isEmpty {
+	p.depth--
+	if !p.isEmpty {
 		p.newLine()
 	}
 	p.Text, p.isEmpty = append(p.Text, closer), false
@@ -74,7 +75,8 @@ func (p *Printer) Member(name []byte) {
 }
 
 func (p *Printer) colon() {
-	if p.Text = append(p.Text, ':'); len(p.Space) > 0 && p.pay(len(p.Space)) {
+	p.Text = append(p.Text, ':')
+	if len(p.Space) > 0 && p.pay(len(p.Space)) {
 		p.Text = append(p.Text, p.Space...)
 	}
 }
@@ -93,7 +95,8 @@ func (p *Printer) newLine() {
 func (p *Printer) pay(more int) bool {
 	if p.Budget != nil && p.Err == nil {
 		steps := (len(p.Text) + more - p.paid) / 16
-		if p.paid += steps * 16; len(p.Text)+more > TextMax {
+		p.paid += steps * 16
+		if len(p.Text)+more > TextMax {
 			p.Err = ErrLongText
 		} else if !p.Budget.Spend(steps) {
 			p.Err = ErrSteps
@@ -168,7 +171,8 @@ func appendEscaped(dst, s []byte) []byte {
 	const hex = "0123456789abcdef"
 	for {
 		n := ordinaryPrefix(s)
-		if dst = append(dst, s[:n]...); n == len(s) {
+		dst = append(dst, s[:n]...)
+		if n == len(s) {
 			return dst
 		}
 		switch ch := s[n]; {

@@ -128,7 +128,8 @@ func (t *tree) editLarge(leaf *node, e entry, how change, found bool, at int) []
 	}
 	b := builder{owner: t.owner, limit: runMax()}
 	b.add(e)
-	if b.flush(); found {
+	b.flush()
+	if found {
 		return b.leaves
 	}
 	return slices.Insert(b.leaves, 1-at, leaf)

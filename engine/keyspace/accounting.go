@@ -50,7 +50,8 @@ func (r Record) sizes() (size, heap int) {
 	from, _, end := offsets(r.b)
 	n := end - from
 	if r.x != nil {
-		if n = len(r.Key()) + len(r.Value()); r.x.obj != nil {
+		n = len(r.Key()) + len(r.Value())
+		if r.x.obj != nil {
 			size, heap = sideOverhead+r.x.bytes, footprint.ObjectOverhead+int(r.x.heap)*heapUnit
 		}
 	}

@@ -32,7 +32,8 @@ func (s *Space) Bless(key []byte, blessed bool, version uint64) bool {
 func (s *Space) setBlessed(r Record, blessed bool) {
 	s.count(r, -1)
 	s.blessed -= r.blessing()
-	if r.b[1] &^= flagBlessed >> 8; blessed {
+	r.b[1] &^= flagBlessed >> 8
+	if blessed {
 		r.b[1] |= flagBlessed >> 8
 		s.blessed++
 	}

@@ -16,7 +16,8 @@ func TestGrowingValueMovesRarely(t *testing.T) {
 		if !bytes.Equal(b, want) || s.DataBytes() != recordOverhead+len(key)+len(want) {
 			t.Fatalf("at %d bytes: other content, or %d bytes are accounted", len(want), s.DataBytes())
 		}
-		if b[len(b)-1], want[len(b)-1] = 7, 7; &b[0] != at {
+		b[len(b)-1], want[len(b)-1] = 7, 7
+		if &b[0] != at {
 			moves, at = moves+1, &b[0]
 		}
 	}

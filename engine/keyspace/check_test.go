@@ -121,7 +121,8 @@ func checkBuckets(t *testing.T, s *Space, seen map[handle]bool) {
 			t.Fatalf("bucket %d: low %.40q after %.40q, found in %d", i, b.low, u.all[i-1].low, u.find(b.low))
 		}
 		keys := b.appendKeys(nil)
-		if size += 4 * cap(b.handles); len(keys) != int(b.n) || len(b.handles) >= u.full {
+		size += 4 * cap(b.handles)
+		if len(keys) != int(b.n) || len(b.handles) >= u.full {
 			t.Fatalf("bucket %d: %d keys, counted %d, of %d handles", i, b.n, len(keys), len(b.handles))
 		}
 		for _, h := range keys {

@@ -72,7 +72,8 @@ func TestTiedDeadlinesComeByKey(t *testing.T) {
 		want = append(want, fmt.Appendf(nil, "%d:%03d", 1+i/100, i))
 	}
 	for _, i := range rand.New(rand.NewPCG(3, 4)).Perm(len(want)) {
-		if s.Set(want[i], nil, SetOptions{DeadlineMs: int64(1 + i/100)}); s.Hash(want[i]) != s.Hash(want[0]) {
+		s.Set(want[i], nil, SetOptions{DeadlineMs: int64(1 + i/100)})
+		if s.Hash(want[i]) != s.Hash(want[0]) {
 			t.Fatalf("%q has another hash", want[i])
 		}
 	}

@@ -85,7 +85,8 @@ func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
 		for untied+1 < len(items) && !items[untied].isTiedWith(items[untied+1]) {
 			untied++
 		}
-		if items = items[:untied]; untied == 0 {
+		items = items[:untied]
+		if untied == 0 {
 			items = s.appendTies(room[:0], d, rank)
 		}
 		for _, it := range items {

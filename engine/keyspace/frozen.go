@@ -43,7 +43,8 @@ func (sn *Snapshot) IsOf(s *Space) bool { return sn.space == s }
 func (sn *Snapshot) Retained() (r Retained) {
 	all := sn.space.snapshots
 	for i := len(all) - 1; i >= 0; i-- {
-		if r.Add(all[i].limbo.retained); all[i] == sn {
+		r.Add(all[i].limbo.retained)
+		if all[i] == sn {
 			return r
 		}
 	}

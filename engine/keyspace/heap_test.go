@@ -31,7 +31,8 @@ func TestHeapFollowsTheChargeWhileLargeValuesReplaceTinyKeys(t *testing.T) {
 	}
 	limit := footprint.OfSpace(s).Total()
 	for i, victim := range victims {
-		if s.Delete(key('k', victim), 2); footprint.OfSpace(s).Total() < limit {
+		s.Delete(key('k', victim), 2)
+		if footprint.OfSpace(s).Total() < limit {
 			s.Set(key('l', i), large, SetOptions{Version: 2})
 		}
 		if i%64 == 0 {

@@ -116,7 +116,8 @@ func (l leaf) indexOf(h handle) int {
 		if skipped < 0 {
 			return -1
 		}
-		if at += skipped; at%4 == 0 { // Otherwise the match consists of parts of two handles.
+		at += skipped
+		if at%4 == 0 { // Otherwise the match consists of parts of two handles.
 			return at / 4
 		}
 	}

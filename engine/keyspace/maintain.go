@@ -67,7 +67,8 @@ func (s *Space) reclaim(budget int) bool {
 	budget, s.compact.deleted = budget+3*spent, s.compact.deleted-spent
 	for budget > 0 {
 		used, more := s.compactSlice(budget)
-		if budget -= used; !more {
+		budget -= used
+		if !more {
 			return false
 		}
 	}
@@ -107,7 +108,8 @@ func (s *Space) compactSlice(budget int) (used int, more bool) {
 			c.usedAt = a.used
 			return used, false
 		}
-		if used++; used > budget {
+		used++
+		if used > budget {
 			return used, true
 		}
 		a.evacuate(c.next)

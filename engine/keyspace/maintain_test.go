@@ -17,7 +17,8 @@ func TestCompactionKeepsUpWithABusyCache(t *testing.T) {
 		s.Set(fmt.Append(nil, "old:", i), small, SetOptions{Version: 1})
 	}
 	for i := range keys {
-		if s.Delete(fmt.Append(nil, "old:", i*7919%keys), 2); i%2 == 0 {
+		s.Delete(fmt.Append(nil, "old:", i*7919%keys), 2)
+		if i%2 == 0 {
 			s.Set(fmt.Append(nil, "new:", i), large, SetOptions{Version: 2})
 		}
 		if i%64 == 0 {
@@ -44,7 +45,8 @@ func TestIndexShrinksWithTheKeys(t *testing.T) {
 		s.Set(fmt.Append(nil, i), nil, SetOptions{Version: 1})
 	}
 	for i := range keys * 3 / 4 {
-		if s.Delete(fmt.Append(nil, i), 2); s.index.slots*55/100 > s.Len() {
+		s.Delete(fmt.Append(nil, i), 2)
+		if s.index.slots*55/100 > s.Len() {
 			t.Fatalf("%d slots hold %d keys", s.index.slots, s.Len())
 		}
 	}

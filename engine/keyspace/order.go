@@ -370,7 +370,8 @@ func (s *Space) orderRemove(r Record, h handle) {
 // array when the node is next written.
 func (o *order) noteShrunkLeaf() {
 	const leavesMin = 256 // A smaller tree retains too little to justify the allocations.
-	if o.shrunk++; o.leaves >= leavesMin && o.shrunk > o.leaves/8 {
+	o.shrunk++
+	if o.leaves >= leavesMin && o.shrunk > o.leaves/8 {
 		o.tree, o.shrunk = o.tree.Copy(), 0
 	}
 }

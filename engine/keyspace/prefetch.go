@@ -134,7 +134,8 @@ type contiguous interface {
 // Done clears the references to spaces and records, so that the Prefetcher does not keep the memory of a dropped space
 // alive.
 func (a *Prefetcher) Done() {
-	if a.In[0] = nil; a.Several {
+	a.In[0] = nil
+	if a.Several {
 		clear(a.In[:])
 	}
 	clear(a.records[:])

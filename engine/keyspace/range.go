@@ -28,7 +28,8 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 			end, from, isLast = u.all[i+1].low, u.all[i+1].low, false
 		}
 		s.emptyBucket(i)
-		if s.walk(start, end, reverse, visit); isLast {
+		s.walk(start, end, reverse, visit)
+		if isLast {
 			return
 		}
 	}

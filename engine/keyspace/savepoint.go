@@ -271,7 +271,8 @@ func (t *handleSet) remove(h handle) bool {
 	if slots[h&255>>6]&bit == 0 {
 		return false
 	}
-	if slots[h&255>>6] &^= bit; slots == [4]uint64{} {
+	slots[h&255>>6] &^= bit
+	if slots == [4]uint64{} {
 		delete(t.pages, h>>8)
 	} else {
 		t.pages[h>>8] = slots

@@ -104,7 +104,8 @@ func TestLargeSavepointIsReleasedLazily(t *testing.T) {
 	outer.Release()
 	for s.Maintain(1000) {
 	}
-	if check(t, s); countValues(s, "fourth") != n || s.Memory().Limbo != 0 {
+	check(t, s)
+	if countValues(s, "fourth") != n || s.Memory().Limbo != 0 {
 		t.Fatalf("%d keys have the last value, and %d old records are kept", countValues(s, "fourth"), s.Memory().Limbo)
 	}
 }
@@ -123,7 +124,8 @@ func TestSavepointKeepsOneRecordForEachChangedKey(t *testing.T) {
 	}
 	var keys []string
 	p.Rollback(func(key []byte) { keys = append(keys, string(key)) })
-	if slices.Sort(keys); !slices.Equal(keys, []string{"key:0", "key:1", "key:2"}) {
+	slices.Sort(keys)
+	if !slices.Equal(keys, []string{"key:0", "key:1", "key:2"}) {
 		t.Errorf("the rollback has restored %q", keys)
 	}
 	p.Release()

@@ -8,7 +8,8 @@ func (s *Space) Scan(cursor uint64, count int, f func(Record)) uint64 {
 	n := 0
 	next := s.ScanRefs(cursor, count, func(r Ref) {
 		group[n] = handle(r)
-		if n++; n == len(group) {
+		n++
+		if n == len(group) {
 			s.visit(group[:], f)
 			n = 0
 		}
@@ -65,7 +66,8 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 		}
 		hash = uint32(first+span) << (32 - x.bits)
 		// A table that was bigger once may be nearly empty: a call looks at a limited part of it.
-		if visited += len(g.slots); seen >= count || visited > 16*count+1<<14 {
+		visited += len(g.slots)
+		if seen >= count || visited > 16*count+1<<14 {
 			return uint64(hash)
 		}
 	}

@@ -79,7 +79,8 @@ func (t *sideTable) add(x *side) uint32 {
 
 func (t *sideTable) release(id uint32) {
 	x := t.entries[id]
-	if x.refs--; x.refs > 0 {
+	x.refs--
+	if x.refs > 0 {
 		return
 	}
 	t.bytes -= sideOverhead + cap(x.key) + cap(x.data)

@@ -158,7 +158,8 @@ func TestCompactionFreesPagesInBoundedSteps(t *testing.T) {
 	before := s.Memory()
 	slices := 0
 	for s.Maintain(16) {
-		if slices++; slices > 100000 {
+		slices++
+		if slices > 100000 {
 			t.Fatal("compaction does not end")
 		}
 	}

@@ -46,7 +46,8 @@ func (s *Space) Expect(n int) {
 // SortLater(true) speeds up bulk loading by letting any number of new keys stay unsorted until their order is needed.
 // SortLater(false) restores the limit and inserts all unsorted keys into the ordered tree.
 func (s *Space) SortLater(yes bool) {
-	if s.unsorted.later = yes; !yes {
+	s.unsorted.later = yes
+	if !yes {
 		s.sort()
 	}
 }
@@ -59,7 +60,8 @@ func (s *Space) addUnsorted(key []byte, h handle) {
 	s.arena.setWaiting(h, true)
 	i := u.find(key)
 	b := &u.all[i]
-	if u.note(b, h, 1); len(b.handles) >= u.full {
+	u.note(b, h, 1)
+	if len(b.handles) >= u.full {
 		s.makeRoom(i)
 	}
 }
@@ -70,7 +72,8 @@ func (s *Space) removeUnsorted(key []byte, h handle) {
 	s.arena.setWaiting(h, false)
 	i := u.find(key)
 	b := &u.all[i]
-	if u.note(b, h, -1); b.n == 0 {
+	u.note(b, h, -1)
+	if b.n == 0 {
 		s.clearBucket(b)
 		u.join(i)
 	} else if len(b.handles) >= u.full {
@@ -87,7 +90,8 @@ func (u *unsorted) keysOf(b *bucket) []handle {
 // clearBucket empties bucket b. While a snapshot exists, the handle array is not reused, because the snapshot may read
 // it (K2).
 func (s *Space) clearBucket(b *bucket) {
-	if b.handles, b.n, b.draining = b.handles[:0], 0, false; len(s.snapshots) > 0 {
+	b.handles, b.n, b.draining = b.handles[:0], 0, false
+	if len(s.snapshots) > 0 {
 		s.unsorted.setHandles(b, nil)
 	}
 }
@@ -170,7 +174,8 @@ func (s *Space) sort() {
 // are appended to the tree, which needs no search and fills the leaves.
 func (s *Space) sortSome(budget int) bool {
 	u := &s.unsorted
-	if u.quiet++; u.came >= budget {
+	u.quiet++
+	if u.came >= budget {
 		u.quiet = 0
 	}
 	u.came = 0
@@ -179,7 +184,8 @@ func (s *Space) sortSome(budget int) bool {
 	}
 	for budget > 0 && len(u.all) > 1 {
 		b := &u.all[1]
-		if b.handles = b.appendKeys(b.handles[:0]); !b.draining {
+		b.handles = b.appendKeys(b.handles[:0])
+		if !b.draining {
 			for i, k := range s.sortKeys(b.handles) {
 				b.handles[len(b.handles)-1-i] = k.h
 			}
@@ -189,7 +195,8 @@ func (s *Space) sortSome(budget int) bool {
 		budget -= len(b.handles) - stay + 1
 		slices.Reverse(b.handles[stay:]) // The sort in enter is fastest for ascending keys.
 		s.enter(b.handles[stay:])
-		if b.handles, b.n = b.handles[:stay], int32(stay); stay == 0 {
+		b.handles, b.n = b.handles[:stay], int32(stay)
+		if stay == 0 {
 			u.remove(1)
 		}
 	}

@@ -27,7 +27,8 @@ func TestUnsortedKeysMatchModel(t *testing.T) {
 				deletions := m.rnd.Intn(10)
 				for range 400 {
 					m.v++
-					if k := m.nextKey(); m.rnd.Intn(10) >= deletions {
+					k := m.nextKey()
+					if m.rnd.Intn(10) >= deletions {
 						v, o := make([]byte, m.rnd.Intn(60)), m.options()
 						m.s.Set(k, v, o)
 						m.setModel(k, modelEntry{value: v}, o)
@@ -71,7 +72,8 @@ func TestKeySortingIsDeferredUntilIdle(t *testing.T) {
 	}
 	for calls, more := 0, true; more || calls <= quietCalls; calls++ {
 		before := waiting(s)
-		if more = s.Maintain(budget); before-waiting(s) > budget {
+		more = s.Maintain(budget)
+		if before-waiting(s) > budget {
 			t.Fatalf("Maintain has sorted %d keys", before-waiting(s))
 		}
 	}
@@ -105,7 +107,8 @@ func TestNestedRangeSeesUnsortedKeys(t *testing.T) {
 		if !bytes.Equal(r.Key(), []byte(keys[i])) {
 			t.Fatalf("key %d is %q, want %q", i, r.Key(), keys[i])
 		}
-		if i++; i%50 == 1 {
+		i++
+		if i%50 == 1 {
 			m.checkRange(m.s, m.m)
 		}
 		return true
@@ -135,7 +138,8 @@ func TestLeafFindsOnlyWholeHandles(t *testing.T) {
 	l.insert(0, 0, 0x0102_0000)
 	l.insert(1, 0, 0x0000_0304) // The bytes at the border to the first handle look like the third handle.
 	absent := l.indexOf(0x0304_0102)
-	if l.insert(2, 0, 0x0304_0102); absent != -1 || l.indexOf(0x0304_0102) != 2 {
+	l.insert(2, 0, 0x0304_0102)
+	if absent != -1 || l.indexOf(0x0304_0102) != 2 {
 		t.Errorf("the positions are %d and %d, want -1 and 2", absent, l.indexOf(0x0304_0102))
 	}
 }

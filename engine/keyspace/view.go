@@ -78,7 +78,8 @@ func (w *waitingKeys) pop() Record {
 		}
 	}
 	h := w.rest[0]
-	if last := len(w.rest) - 1; w.reverse {
+	last := len(w.rest) - 1
+	if w.reverse {
 		h, w.rest = w.rest[last], w.rest[:last]
 	} else {
 		w.rest = w.rest[1:]

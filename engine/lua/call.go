@@ -87,7 +87,8 @@ func (th *thread) reset() {
 		th.frame = th.frame.caller
 	}
 	for f, n := th.frame.callee, 1; f != nil && f.fn != nil; f, n = f.callee, n+1 {
-		if f.fn, f.slots, f.site, f.va = nil, nil, nil, nil; n == framesKept {
+		f.fn, f.slots, f.site, f.va = nil, nil, nil, nil
+		if n == framesKept {
 			f.callee = nil
 		}
 	}
@@ -211,7 +212,8 @@ func (vm *VM) callLua(fn *Function, args []Value) []Value {
 				slots[i] = nil
 			}
 		}
-		if f.slots = slots; p.binds {
+		f.slots = slots
+		if p.binds {
 			f.bind(args)
 		}
 		p.run(f)

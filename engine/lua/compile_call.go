@@ -38,7 +38,8 @@ func (l *exprList) values(f *frame) []Value {
 	}
 	vm.top = top
 	all := vm.push(len(out) + len(more))
-	if copy(all[len(out):], more); &all[0] != &out[0] {
+	copy(all[len(out):], more)
+	if &all[0] != &out[0] {
 		copy(all, out)
 	}
 	return all
@@ -132,7 +133,8 @@ func (s *callSite) call(f *frame) []Value {
 		}
 		return vm.call(callee, args)
 	case fn.goFn != nil:
-		if vm.step(goCallSteps(len(args))); vm.calls >= callsMax { // callGo, which Go does not inline
+		vm.step(goCallSteps(len(args)))
+		if vm.calls >= callsMax { // callGo, which Go does not inline
 			vm.throw("stack overflow")
 		}
 		vm.calls++

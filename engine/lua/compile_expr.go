@@ -68,7 +68,8 @@ func (c *compiler) expr(e expr) evalFn {
 		v := e.v
 		return func(*frame) Value { return v }
 	case *eLocal:
-		if slot := e.v.slot; e.v.captured {
+		slot := e.v.slot
+		if e.v.captured {
 			return func(f *frame) Value { return f.slots[slot].(*cell).v }
 		}
 		return c.term(e).asValue()

@@ -14,7 +14,8 @@ func (c *compiler) while(s *sWhile) execFn {
 	return func(f *frame) control {
 		for {
 			f.vm.step(cost)
-			if f.line = line; !cond(f) {
+			f.line = line
+			if !cond(f) {
 				return goOn
 			}
 			if ctl := body(f); ctl != goOn {
@@ -31,7 +32,8 @@ func (c *compiler) repeat(s *sRepeat) execFn {
 			if ctl := body(f); ctl != goOn {
 				return afterLoop(ctl)
 			}
-			if f.vm.step(cost); cond(f) {
+			f.vm.step(cost)
+			if cond(f) {
 				return goOn
 			}
 		}
@@ -60,7 +62,8 @@ func (c *compiler) numFor(s *sNumFor) execFn {
 			return f.countUp(&f.registers[v.register], i, end, by, body)
 		}
 		for ; by > 0 && i <= end || by <= 0 && i >= end; i += by {
-			if vm.step(1); v.numeric {
+			vm.step(1)
+			if v.numeric {
 				f.registers[v.register] = i
 			} else {
 				f.declare(v, vm.num(i))
@@ -129,7 +132,8 @@ func (l *iteration) generate(f *frame, next, state, key Value) control {
 		if key = first(results); key != nil {
 			f.declareAll(l.vars, results)
 		}
-		if vm.top = top; key == nil {
+		vm.top = top
+		if key == nil {
 			return goOn
 		}
 		if ctl := l.body(f); ctl != goOn {
@@ -145,10 +149,12 @@ func (l *iteration) pairs(f *frame, t *Table, key Value) control {
 	for c := (cursor{t: t, key: key, hash: hashOf(key)}); ; {
 		vm.step(1)
 		f.line, f.site = l.line, generatorSite
-		if vm.enterGo(2); !c.advance() {
+		vm.enterGo(2)
+		if !c.advance() {
 			vm.throw(errInvalidKey)
 		}
-		if vm.calls--; c.key == nil {
+		vm.calls--
+		if c.key == nil {
 			return goOn
 		}
 		l.declare(f, c.key, c.val)
@@ -167,7 +173,8 @@ func (l *iteration) ipairs(f *frame, t *Table) control {
 		f.line, f.site = l.line, generatorSite
 		vm.enterGo(2)
 		v := t.getInt(i)
-		if vm.calls--; v == nil {
+		vm.calls--
+		if v == nil {
 			return goOn
 		}
 		l.declare(f, vm.num(float64(i)), v)

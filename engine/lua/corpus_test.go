@@ -51,7 +51,8 @@ func (h meteredHost) Long()                  { h.seen.Status("long") }
 func (h meteredHost) Log(_ int, text string) { h.seen.Status(text) }
 
 func (h meteredHost) Call(args [][]byte, a *Answer) string {
-	if h.seen.Int(int64(a.vm.Steps())); string(args[0]) == "fail" {
+	h.seen.Int(int64(a.vm.Steps()))
+	if string(args[0]) == "fail" {
 		return "ERR failed"
 	}
 	return h.plainHost.Call(args, a)

@@ -28,7 +28,8 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 		at = 1
 	}
 	for i := init; ; i++ {
-		if m.level = 0; !anchor {
+		m.level = 0
+		if !anchor {
 			i = m.skip(i)
 		}
 		if e := m.match(i, at); e >= 0 {
@@ -83,7 +84,8 @@ func stringGsub(vm *VM, args []Value) []Value {
 	vm.alloc(len(s))
 	b.Grow(min(len(s), blockBytes))
 	for n < most {
-		if m.level = 0; !anchor {
+		m.level = 0
+		if !anchor {
 			next := m.skip(i)
 			b.WriteString(s[i:next])
 			i = next

@@ -112,7 +112,8 @@ func (vm *VM) buildImage(p *Program) []FunctionInfo {
 // At other times it does nothing.
 func (c *libraryCache) noteLog(level int, text string) {
 	if im := c.building; im != nil {
-		if im.bytes += len(text) + entryOverhead; im.bytes <= imageBytesMax {
+		im.bytes += len(text) + entryOverhead
+		if im.bytes <= imageBytesMax {
 			im.logged = append(im.logged, logLine{level, text})
 		}
 	}

@@ -51,7 +51,8 @@ func (p *parser) close() *proto {
 }
 
 func (p *parser) enter() {
-	if p.levels++; p.levels > levelsMax {
+	p.levels++
+	if p.levels > levelsMax {
 		p.fail("chunk has too many syntax levels", 0)
 	}
 }

@@ -14,7 +14,8 @@ const bytesPerProgress = 32 << 10
 // progress counts work without charging the script's budget, and calls Host.Pause after every sliceSteps steps of such
 // work. It is for work that is free or already charged.
 func (vm *VM) progress(steps int) {
-	if vm.unpaused += steps; vm.unpaused < sliceSteps || vm.quiet {
+	vm.unpaused += steps
+	if vm.unpaused < sliceSteps || vm.quiet {
 		return
 	}
 	vm.unpaused = 0

@@ -126,7 +126,8 @@ func TestImagesAreBounded(t *testing.T) {
 		p := compiled(t, fmt.Sprintf(library, size))
 		for range 2 {
 			var out textReply
-			if vm.Run(p, Run{Function: "f"}, plainHost{}, &out); out.String() != fmt.Sprint(size, " ") {
+			vm.Run(p, Run{Function: "f"}, plainHost{}, &out)
+			if out.String() != fmt.Sprint(size, " ") {
 				t.Fatalf("got %s, want %d", out.String(), size)
 			}
 		}
@@ -134,7 +135,8 @@ func TestImagesAreBounded(t *testing.T) {
 			t.Errorf("the VM keeps %d bytes", kept)
 		}
 	}
-	if vm.ForgetPrograms(); liveHeap()-before > 1<<20 {
+	vm.ForgetPrograms()
+	if liveHeap()-before > 1<<20 {
 		t.Error("ForgetPrograms leaves an image")
 	}
 	runtime.KeepAlive(vm)

@@ -79,7 +79,8 @@ type VM struct {
 // step charges n steps to the script's budget. It may yield to the host, or abort the script if the budget is
 // exhausted.
 func (vm *VM) step(n int) {
-	if vm.steps -= n; vm.steps < 0 {
+	vm.steps -= n
+	if vm.steps < 0 {
 		vm.exhausted(abortSteps)
 	}
 }
@@ -87,7 +88,8 @@ func (vm *VM) step(n int) {
 // alloc charges n bytes to the script's memory budget, and one step per 64 bytes for the time to fill them.
 func (vm *VM) alloc(n int) {
 	vm.steps -= n >> 6
-	if vm.bytes -= n; vm.bytes < 0 {
+	vm.bytes -= n
+	if vm.bytes < 0 {
 		vm.exhausted(abortMemory)
 	}
 }
@@ -180,7 +182,8 @@ func (vm *VM) argFail(i int, msg string) {
 		name = site.short
 	}
 	if site != nil && site.method != nil {
-		if i--; i == 0 {
+		i--
+		if i == 0 {
 			vm.fail("calling '%s' on bad self (%s)", name, msg)
 		}
 	}

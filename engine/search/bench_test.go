@@ -37,7 +37,8 @@ func (f *fixture) put(i, n int) {
 }
 
 func (f *fixture) Values(path int, into []Value) []Value {
-	if f.room = f.room[:0]; path < 3 {
+	f.room = f.room[:0]
+	if path < 3 {
 		f.room = append(f.room, 't')
 	}
 	n := [...]int{f.n % 2, f.n % 20, f.n % 100, int(scramble(-f.n) % 1000), f.n}[path]

@@ -35,7 +35,8 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	x.work.Spend(1 + len(x.fields)/16)
 	for path, change := range changes {
 		if change != Unchanged {
-			if changed++; d.uses[path].isGlobal {
+			changed++
+			if d.uses[path].isGlobal {
 				return false
 			}
 		}
@@ -106,7 +107,8 @@ func (u *indexUpdate) read() bool {
 func (u *indexUpdate) readAdded(f *Field, v *fieldValues) bool {
 	var count, size int
 	u.values, count, size = u.doc.(Growing).Added(f.PathIndex, u.values[:0])
-	if v.reset(); checkEach(f, u.values) != nil || u.readValues(f, u.values, v) != nil {
+	v.reset()
+	if checkEach(f, u.values) != nil || u.readValues(f, u.values, v) != nil {
 		return false
 	}
 	switch v.taken = 2*valueBytes*count + size; {

@@ -187,7 +187,8 @@ func (d *Definition) Field(name string) *Field {
 func (d *Definition) keep(args [][]byte) error {
 	size := 0
 	for _, arg := range args {
-		if size += len(arg) + 8; size > maxDefinition {
+		size += len(arg) + 8
+		if size > maxDefinition {
 			return fmt.Errorf("The definition of an index is limited to %d bytes", maxDefinition)
 		}
 		d.args = append(d.args, string(arg))

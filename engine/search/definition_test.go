@@ -164,7 +164,8 @@ func TestIndexFilterSelectsDocuments(t *testing.T) {
 		}
 	}
 	s := newStore(t, "i FILTER @age>9 SCHEMA n TAG", `{"age":"10"}`)
-	if s.put("a", object{"age": "1"}); s.Has([]byte("a")) {
+	s.put("a", object{"age": "1"})
+	if s.Has([]byte("a")) {
 		t.Error("a document stays that no longer passes")
 	}
 }

@@ -138,7 +138,8 @@ func (s *docSet) without(now epoch, doc uint32) *docSet {
 			c.few = slices.Clone(c.few)
 		}
 	default:
-		if c.many[low/64] &^= 1 << (low % 64); c.count <= maxFew*3/4 {
+		c.many[low/64] &^= 1 << (low % 64)
+		if c.count <= maxFew*3/4 {
 			c.few = make([]uint16, 0, c.count)
 			for n := range ones(c.many[:], 0) {
 				c.few = append(c.few, uint16(n))

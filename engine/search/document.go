@@ -221,7 +221,8 @@ func (r *extraction) readValues(f *Field, values []Value, into *fieldValues) err
 			}
 		}
 	}
-	if into.taken = r.taken - before; f.Type == TagField && len(into.strings) > 1 {
+	into.taken = r.taken - before
+	if f.Type == TagField && len(into.strings) > 1 {
 		slices.SortFunc(into.strings, func(a, b []byte) int {
 			r.work.Spend(1 + min(len(a), len(b))/pace.StepBytes)
 			return bytes.Compare(a, b)
@@ -242,7 +243,8 @@ func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 		if v.Kind == Bool {
 			text = boolTexts[bit(v.Number != 0)]
 		}
-		if r.splitTags(f, text, into); r.taken > maxReading {
+		r.splitTags(f, text, into)
+		if r.taken > maxReading {
 			return errTooMuchToRead
 		}
 	case NumericField:
@@ -262,7 +264,8 @@ func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 		}
 		into.numbers = append(into.numbers, cell)
 	case VectorField:
-		if r.taken += 8 * len(v.Elems); v.Kind == String {
+		r.taken += 8 * len(v.Elems)
+		if v.Kind == String {
 			r.taken += 8 * len(text) / int(elementBytes[f.Vector.Type])
 		}
 		if r.taken > maxReading {

@@ -28,12 +28,14 @@ func isAlphanumeric(b byte) bool { return b|0x20-'a' < 26 || b-'0' < 10 }
 // AddString counts a string, which must stay valid until Done.
 func (c *Content) AddString(text []byte) {
 	c.strings, c.size = c.strings+1, c.size+int64(len(text))
-	if c.work.Spend(1); !c.scans || c.size > maxReading { // no index takes more
+	c.work.Spend(1)
+	if !c.scans || c.size > maxReading { // no index takes more
 		return
 	}
 	c.census.Add(text, &c.work)
 	for i, b := range text {
-		if c.cuts += int64(bit(!isAlphanumeric(b))); i%pace.Piece == pace.Piece-1 {
+		c.cuts += int64(bit(!isAlphanumeric(b)))
+		if i%pace.Piece == pace.Piece-1 {
 			c.work.Spend(pace.Piece / 128)
 		}
 	}
@@ -74,7 +76,8 @@ func (c *Content) Add(o *Content, times int, areCopies bool) {
 	add(&c.size, o.size)
 	add(&c.others, o.others)
 	add(&c.cuts, o.cuts)
-	if add(&c.census.Words, o.census.Words); areCopies {
+	add(&c.census.Words, o.census.Words)
+	if areCopies {
 		times = min(times, 1)
 	}
 	add(&c.census.Distinct, o.census.Distinct)

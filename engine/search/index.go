@@ -64,7 +64,8 @@ func NewIndex(d *Definition) *Index {
 }
 
 func (x *Index) makeBare() {
-	if *x = (Index{def: x.def, now: x.now, fields: bareOf(x.def), isBare: true, work: x.work}); len(x.def.texts) > 0 {
+	*x = (Index{def: x.def, now: x.now, fields: bareOf(x.def), isBare: true, work: x.work})
+	if len(x.def.texts) > 0 {
 		x.words = noWords
 	}
 }
@@ -283,7 +284,8 @@ func (x *Index) Freeze() *Index {
 		return x
 	}
 	frozen := *x
-	if frozen.now, frozen.work = 0, (pace.Meter{}); x.isBare {
+	frozen.now, frozen.work = 0, (pace.Meter{})
+	if x.isBare {
 		return &frozen
 	}
 	frozen.fields = slices.Clone(x.fields)

@@ -79,10 +79,12 @@ func (t *keyTable) lowerFloor(now epoch, block uint32, key []byte) {
 func (t *keyTable) add(now epoch, key []byte) uint32 {
 	doc := t.numbers.take()
 	t.lowerFloor(now, doc/blockSize, key)
-	if t.names.set(now, doc, key); t.isFilling {
+	t.names.set(now, doc, key)
+	if t.isFilling {
 		return doc
 	}
-	if t.buckets++; t.buckets > 1 {
+	t.buckets++
+	if t.buckets > 1 {
 		last := t.buckets - 1
 		t.spread(now, last&^(1<<(bits.Len32(last)-1))) // the bucket that had the keys of the new one
 	}
@@ -111,7 +113,8 @@ func (t *keyTable) endFilling(now epoch, work *pace.Meter) {
 		work.Spend(int(count) / 4)
 	}
 	for bucket, head := range heads {
-		if t.heads.set(now, uint32(bucket), head); bucket%16 == 0 {
+		t.heads.set(now, uint32(bucket), head)
+		if bucket%16 == 0 {
 			work.Spend(1)
 		}
 	}

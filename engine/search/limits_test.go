@@ -25,7 +25,8 @@ func TestWhiteSpaceSeparatesWords(t *testing.T) {
 	}
 	old.Index = NewIndex(s.def.AtLevel(4))
 	old.put("a", s.objects["a"])
-	if old.expect(t, "alice", "0", "alicescore", "1 a"); old.Adopt(s.def) {
+	old.expect(t, "alice", "0", "alicescore", "1 a")
+	if old.Adopt(s.def) {
 		t.Error("an index with line breaks is kept")
 	}
 }

@@ -104,7 +104,8 @@ func TestAccountedMemoryApproximatesHeap(t *testing.T) {
 				counted += x.Bytes() + x.def.Bytes() + EmptyIndexBytes
 			}
 			used := liveHeap() - before
-			if t.Logf("%s, %s: %d bytes count as %d", s.name, when, used, counted); used > counted*6/5+noise {
+			t.Logf("%s, %s: %d bytes count as %d", s.name, when, used, counted)
+			if used > counted*6/5+noise {
 				t.Errorf("%s, %s: the heap is more than 1.2 times the counted memory", s.name, when)
 			} else if counted > 3*used+noise {
 				t.Errorf("%s, %s: the counted memory is more than 3 times the heap", s.name, when)

@@ -85,7 +85,8 @@ func (c *numberColumn) page(n uint32) *numberPage {
 func (c *numberColumn) pageOfFew() *numberPage {
 	p := &numberPage{least: math.Inf(1), greatest: math.Inf(-1)}
 	for i, o := range c.few.items {
-		if p.first[i] = o; o != 0 {
+		p.first[i] = o
+		if o != 0 {
 			p.has.add(uint32(i))
 			p.widen(o.number())
 		}
@@ -130,7 +131,8 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	if len(numbers) == 0 && !had || had && isSame(old, oldMore, numbers) {
 		return
 	}
-	if c.count += int64(len(numbers)); had {
+	c.count += int64(len(numbers))
+	if had {
 		c.count -= int64(1 + len(oldMore)/8)
 		c.more.remove(now, doc)
 	}
@@ -179,7 +181,8 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 	}
 	if p.has.isEmpty() {
 		if len(numbers) == 0 {
-			if c.pages.drop(now, doc/pageSize); doc/pageSize < c.spareAt/2 {
+			c.pages.drop(now, doc/pageSize)
+			if doc/pageSize < c.spareAt/2 {
 				c.spare = nil
 			}
 			return
@@ -224,7 +227,8 @@ func (c *numberColumn) extend(now epoch, doc uint32, numbers []float64) {
 		return
 	}
 	c.more.extend(now, doc, packNumbers(numbers))
-	if c.count += int64(len(numbers)); c.few.items == nil {
+	c.count += int64(len(numbers))
+	if c.few.items == nil {
 		p := c.writable(now, doc/pageSize)
 		p.hasMore.add(doc)
 		for _, n := range numbers {

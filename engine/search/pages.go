@@ -137,7 +137,8 @@ func (c *cells[T]) set(now epoch, n uint32, item T) {
 		c.resize(now, len(c.items))
 	}
 	var zero T
-	if c.items[n%pageSize] = item; item == zero && n < pageSize {
+	c.items[n%pageSize] = item
+	if item == zero && n < pageSize {
 		if used := c.used(); 8*used <= 3*len(c.items) {
 			c.resize(now, 1<<bits.Len(uint(used)))
 		}
@@ -196,7 +197,8 @@ func (a *array[T]) set(now epoch, n uint32, item T) {
 	if old == zero {
 		p.count++
 	} else if item == zero {
-		if p.count--; p.count == 0 {
+		p.count--
+		if p.count == 0 {
 			a.pages.drop(now, n/pageSize)
 			return
 		}

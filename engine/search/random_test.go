@@ -205,7 +205,8 @@ func (w *world) scan(t *testing.T, line string) string {
 		}
 	}
 	distances := w.distances(t, r, keys)
-	if slices.Sort(keys); r.asksNearest() {
+	slices.Sort(keys)
+	if r.asksNearest() {
 		slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(distances[a], distances[b]) })
 		keys = keys[:min(len(keys), int(r.Query.Nearest.K))]
 	}
@@ -455,7 +456,8 @@ func TestSetsEqualAMap(t *testing.T) {
 	for round := range 8 {
 		for range 20_000 {
 			doc, isIn := uint32(random.IntN(2)*3*blockSize+random.IntN(4000)), random.IntN(20) < 18-round%2*17
-			if set, model[doc] = set.put(epoch(round+1), doc, isIn), true; !isIn {
+			set, model[doc] = set.put(epoch(round+1), doc, isIn), true
+			if !isIn {
 				delete(model, doc)
 			}
 		}

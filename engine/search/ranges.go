@@ -65,7 +65,8 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 		switch count := countOnes(mask[:]); {
 		case t.fits == nil && p.least >= t.low && p.greatest <= t.high:
 		case t.fits != nil || c.more.bytes > 0 && !p.hasMore.isEmpty():
-			if c.narrowSlowly(p, page, mask, t, m); m.err != nil {
+			c.narrowSlowly(p, page, mask, t, m)
+			if m.err != nil {
 				return
 			}
 		case count > maxPicked:

@@ -79,7 +79,8 @@ func (k *ranking) best(total int64) []Hit {
 	if k.byScore || k.r.SortBy != nil && !k.r.SortBy.isSorted() {
 		for part, s := range k.searchers {
 			for page := range s.found.pages {
-				if k.visit(part, page); k.err != nil {
+				k.visit(part, page)
+				if k.err != nil {
 					return nil
 				}
 			}
@@ -140,7 +141,8 @@ func (k *ranking) visitScattered(part int) {
 		}
 		for doc := range ones(mask[:], page*pageSize) {
 			docs[n] = doc
-			if n++; n == len(docs) {
+			n++
+			if n == len(docs) {
 				flush()
 			}
 		}
@@ -228,11 +230,13 @@ func (k *ranking) bound(part int, page uint32) (v SortValue) {
 	}
 	fx := &k.searchers[part].x.fields[k.r.SortBy.position]
 	if p := fx.sorted.pages.read(page); p != nil {
-		if v = (SortValue{IsSet: true, Text: p.least}); k.r.Descending {
+		v = (SortValue{IsSet: true, Text: p.least})
+		if k.r.Descending {
 			v.Text = p.greatest
 		}
 	} else if p := fx.numbers.page(page); p != nil && k.r.SortBy.Type == NumericField {
-		if v = (SortValue{IsSet: true, Number: p.least}); k.r.Descending {
+		v = (SortValue{IsSet: true, Number: p.least})
+		if k.r.Descending {
 			v.Number = p.greatest
 		}
 	}
@@ -247,7 +251,8 @@ func (k *ranking) visit(part int, page uint32) {
 		k.dropWorse(s.x.fields[f.position].numbers.page(page), &mask)
 	}
 	for doc := range ones(mask[:], page*pageSize) {
-		if k.consider(part, doc); k.err != nil {
+		k.consider(part, doc)
+		if k.err != nil {
 			return
 		}
 	}

@@ -67,7 +67,8 @@ func (r *Request) sortsByDistance() bool { return r.SortBy != nil && r.SortBy.is
 
 // nearestNeeded returns how many of the K nearest documents can have an effect on the hits of the reply.
 func (r *Request) nearestNeeded() int64 {
-	if k := r.Query.Nearest.K; r.Count > 0 && (!r.sortsByDistance() || r.SortBy.position > 0 || r.Descending) {
+	k := r.Query.Nearest.K
+	if r.Count > 0 && (!r.sortsByDistance() || r.SortBy.position > 0 || r.Descending) {
 		return k
 	}
 	return min(r.Query.Nearest.K, int64(r.Offset+r.Count))
@@ -112,7 +113,8 @@ func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool
 			isKnown, isValid = algorithm == "SVS-VAMANA", value == "on" || value == "off" || value == "auto"
 		case "epsilon":
 			epsilon, ok := query.ParseNumber(value)
-			if isKnown, isValid = algorithm != "FLAT", ok && epsilon > 0; !asked.IsRange {
+			isKnown, isValid = algorithm != "FLAT", ok && epsilon > 0
+			if !asked.IsRange {
 				misplaced = "range query attributes were sent for a non-range query"
 			}
 		case "hybrid_policy":

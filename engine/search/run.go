@@ -91,7 +91,8 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	}
 	size := r.Offset + r.Count
 	if r.asksNearest() {
-		if result.Total = min(result.Total, r.Query.Nearest.K); env.Counts != nil {
+		result.Total = min(result.Total, r.Query.Nearest.K)
+		if env.Counts != nil {
 			size = int(min(result.Total, r.nearestNeeded())) // any of them may give way to those of another shard
 		}
 	}
@@ -106,7 +107,8 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 			result.Hits = newRanking(r, searchers, size, env.Document).best(result.Total)
 		}
 	}
-	if m.flush(); m.err != nil {
+	m.flush()
+	if m.err != nil {
 		return Result{}, m.err
 	}
 	return result, nil
@@ -156,7 +158,8 @@ func prepareSearchers(r *Request, parts []*Index, m *meter, needsWords bool) ([]
 	}
 	texts := make([]*words.Index, len(parts))
 	for i, x := range parts {
-		if texts[i] = x.words; x.words == nil {
+		texts[i] = x.words
+		if x.words == nil {
 			texts[i] = words.New()
 		}
 	}
@@ -293,7 +296,8 @@ func Explain(parts []*Index, r *Request, env Env) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if options.Work = m.spendLong; !env.OldLimits {
+	options.Work = m.spendLong
+	if !env.OldLimits {
 		options.ExplainedMax = maxExplained
 	}
 	text := searchers[0].words.Explain(options)
@@ -330,7 +334,8 @@ func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, 
 	if len(parts) > 1 && m.err == nil {
 		pace.Sort(values, m.spend)
 	}
-	if m.flush(); m.err != nil {
+	m.flush()
+	if m.err != nil {
 		return nil, m.err
 	}
 	return slices.Compact(values), nil

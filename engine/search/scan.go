@@ -131,7 +131,8 @@ func (k *scanner) reportAll(keys [][]byte) bool {
 }
 
 func (k *scanner) reportFound(s *searcher, keys [][]byte) bool {
-	if k.spend(4); len(keys) > 0 {
+	k.spend(4)
+	if len(keys) > 0 {
 		s.x.Prefetch(keys)
 	}
 	for _, key := range keys {

@@ -93,7 +93,8 @@ func TestInvalidDocumentsLeaveNoIndexEntries(t *testing.T) {
 		if key, reason := s.Failure(); string(key) != "a" || reason != c[2] || s.Stats().Failures != 1 {
 			t.Errorf("%s: got %q, want %q", c[1], reason, c[2])
 		}
-		if s.put("a", object{"t": "x"}); s.Digest() != digest {
+		s.put("a", object{"t": "x"})
+		if s.Digest() != digest {
 			t.Errorf("%s: the failure has left traces", c[1])
 		}
 	}

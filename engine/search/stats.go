@@ -146,7 +146,8 @@ func (x *Index) Digest() uint64 {
 		}
 		fx.tags.ascend("", func(value string) bool {
 			t, _ := fx.tags.find(value)
-			if noteSet('t', i, t.docs, value); t.only != 0 {
+			noteSet('t', i, t.docs, value)
+			if t.only != 0 {
 				note('t', i, t.only-1, []byte(value))
 			}
 			return true

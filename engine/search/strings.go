@@ -78,7 +78,8 @@ func (c *stringColumn) set(now epoch, doc uint32, s []byte) {
 // add stores s for a document that has no string yet. A large s is retained without being copied.
 func (c *stringColumn) add(now epoch, doc uint32, s []byte) {
 	p := c.pages.write(now, doc/pageSize)
-	if p.count++; len(s)+1 >= isLarge {
+	p.count++
+	if len(s)+1 >= isLarge {
 		p.spans.set(now, doc, uint32(len(p.large)*256+isLarge))
 		p.large = append(p.ownLarge(now), s)
 	} else {
@@ -131,7 +132,8 @@ func (c *stringColumn) remove(now epoch, doc uint32) {
 	p := c.pages.write(now, doc/pageSize)
 	span := p.spans.get(doc)
 	p.spans.set(now, doc, 0)
-	if p.count--; span%256 == isLarge {
+	p.count--
+	if span%256 == isLarge {
 		p.removeLarge(now, span/256)
 	} else {
 		p.garbage += int32(len(old))

@@ -212,7 +212,8 @@ func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
 }
 
 func (x *tagIndex) leave(now epoch, n, doc uint32) {
-	if x.records--; x.records < guessesFrom/2 {
+	x.records--
+	if x.records < guessesFrom/2 {
 		x.guesses = nil
 	}
 	x.work.Spend(2)

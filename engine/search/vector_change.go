@@ -26,7 +26,8 @@ func (x *vectorIndex) extend(now epoch, doc uint32, numbers []float64) {
 	if len(numbers) == 0 || x.outsized.has(doc) {
 		return
 	}
-	if x.docs = x.docs.put(now, doc, true); !x.add(now, doc, numbers) {
+	x.docs = x.docs.put(now, doc, true)
+	if !x.add(now, doc, numbers) {
 		x.clear(now, doc)
 		x.outsized = x.outsized.with(now, doc)
 	}

@@ -89,7 +89,8 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 		if err := r.checkClause(n); err != nil {
 			return err
 		}
-		if numbers += f.Vector.Dim; numbers > maxQueryNumbers {
+		numbers += f.Vector.Dim
+		if numbers > maxQueryNumbers {
 			return errVectorsTooLarge
 		}
 		if !searchers[i].spend(50 + int(f.Vector.Dim)) {
@@ -99,7 +100,8 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 		if err == nil && p.floats != nil {
 			err = searchers[i].vectorsOf(f).store.Prepare(&p.rounded, p.floats)
 		}
-		if m.probes[n] = p; err != nil {
+		m.probes[n] = p
+		if err != nil {
 			return err
 		}
 	}
@@ -110,7 +112,8 @@ func (s *searcher) vectorsOf(f *Field) *vectorIndex { return s.x.fields[f.positi
 
 // foresee reports an estimate of upcoming work to Env.Foresee. It returns false if the query must stop.
 func (s *searcher) foresee(steps int) bool {
-	if s.flush(); s.err == nil && s.measurer.env.Foresee != nil {
+	s.flush()
+	if s.err == nil && s.measurer.env.Foresee != nil {
 		s.err = s.measurer.env.Foresee(steps)
 	}
 	return s.err == nil

@@ -55,7 +55,8 @@ func (x *vectorIndex) set(now epoch, doc uint32, numbers []float64) {
 func (x *vectorIndex) compact(now epoch) {
 	used := uint32(x.store.Len())
 	for limit := used + used/4 + 64; x.slots.end > limit; {
-		if x.slots.trim(); x.slots.end > limit {
+		x.slots.trim()
+		if x.slots.end > limit {
 			x.moveBelow(now, x.owners.get(x.slots.end-1).doc, used)
 		}
 	}
@@ -66,7 +67,8 @@ func (x *vectorIndex) compact(now epoch) {
 func (x *vectorIndex) moveBelow(now epoch, doc, end uint32) {
 	for previous, at := uint32(0), x.firsts.get(doc); at != 0; previous, at = at, x.owners.get(at-1).next {
 		from := at - 1
-		if x.work.Spend(1); from < end {
+		x.work.Spend(1)
+		if from < end {
 			continue
 		}
 		x.work.Spend(4 + x.dim/32)
@@ -75,7 +77,8 @@ func (x *vectorIndex) moveBelow(now epoch, doc, end uint32) {
 		x.owners.set(now, to, x.owners.get(from))
 		x.owners.set(now, from, owner{})
 		x.slots.release(from)
-		if at = to + 1; previous == 0 {
+		at = to + 1
+		if previous == 0 {
 			x.firsts.set(now, doc, at)
 		} else {
 			x.owners.set(now, previous-1, owner{doc, at})
@@ -96,7 +99,8 @@ func (x *vectorIndex) add(now epoch, doc uint32, numbers []float64) bool {
 		x.work.Spend(2 + x.dim/32)
 		slot := x.slots.take()
 		x.owners.set(now, slot, owner{doc, x.firsts.get(doc)})
-		if x.firsts.set(now, doc, slot+1); x.store.Set(slot, x.scratch) != nil {
+		x.firsts.set(now, doc, slot+1)
+		if x.store.Set(slot, x.scratch) != nil {
 			return false
 		}
 	}
@@ -132,7 +136,8 @@ func (x *vectorIndex) slotsOf(docs selection) *vectors.Bitmap {
 				break
 			}
 			for at := firsts[i]; at != 0; at = x.owners.get(at - 1).next {
-				if slots.Set(at - 1); !hasSeveral {
+				slots.Set(at - 1)
+				if !hasSeveral {
 					break
 				}
 			}

@@ -12,7 +12,8 @@ func TestThinnedVectorFieldUsesLowSlots(t *testing.T) {
 	e := madeUp(count, 64, 0, 1)
 	var all, kept []int
 	for i := range count {
-		if all = append(all, i); i%10 == 9 {
+		all = append(all, i)
+		if i%10 == 9 {
 			kept = append(kept, i)
 		}
 	}

@@ -61,7 +61,8 @@ func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k
 	}
 	for _, c := range nearest {
 		s := searchers[c.part]
-		if among[c.part].add(c.doc); s.measured == nil {
+		among[c.part].add(c.doc)
+		if s.measured == nil {
 			s.measured = map[measurement]float64{}
 		}
 		s.measured[measurement{clause, c.doc}] = c.low
@@ -164,7 +165,8 @@ func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool)
 	if isExact {
 		look = x.store.Scan
 	}
-	if wanted.Count = math.MaxInt; k < docs {
+	wanted.Count = math.MaxInt
+	if k < docs {
 		wanted.Count = (k + 2) * ((x.store.Len() + docs - 1) / docs)
 	}
 	for ; s.err == nil; wanted.Count = 4 * len(m.found) {
@@ -175,7 +177,8 @@ func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool)
 			doc := x.owners.get(f.Slot).doc
 			all = append(all, candidate{f.Distance - bound, f.Distance + bound, int32(s.part), doc})
 		}
-		if s.spend(len(all)); x.store.Len() > docs {
+		s.spend(len(all))
+		if x.store.Len() > docs {
 			all = s.joinByDocument(all)
 		}
 		if len(m.found) < wanted.Count {

@@ -51,7 +51,8 @@ func distanceOf(t *testing.T, kind, metric string, value any, to ...float64) str
 	s.put("a", object{"v": value})
 	r := request(t, s.def, fmt.Sprintf("`*=>[KNN 1 @v $b]` DIALECT 2 PARAMS 2 b 0x%x", blobOf(kind, to...)))
 	result, err := Run([]*Index{s.Index}, r, s.env())
-	if _, reason := s.Failure(); err != nil {
+	_, reason := s.Failure()
+	if err != nil {
 		return err.Error()
 	} else if reason != "" {
 		return reason

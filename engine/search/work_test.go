@@ -20,7 +20,8 @@ func TestLongPartsOfQueriesReportWork(t *testing.T) {
 	} {
 		calls := 0
 		_, err := Run([]*Index{s.Index}, request(t, s.def, line), Env{Work: func(steps int) error {
-			if calls++; calls == 100 || steps > 100_000 {
+			calls++
+			if calls == 100 || steps > 100_000 {
 				return errEnough
 			}
 			return nil

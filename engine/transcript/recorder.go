@@ -33,7 +33,8 @@ func (r *Recorder) add(v Value) {
 	for len(r.open) > 0 {
 		top := &r.open[len(r.open)-1]
 		top.v.Elems = append(top.v.Elems, v)
-		if top.missing--; top.missing > 0 {
+		top.missing--
+		if top.missing > 0 {
 			return
 		}
 		v = top.v

@@ -23,7 +23,8 @@ type stalling struct {
 const stall = (slowMax - 1) * time.Second
 
 func (b *stalling) Do(conn string, args [][]byte) (Value, bool, error) {
-	if b.commands++; b.before == 0 || b.before == b.commands {
+	b.commands++
+	if b.before == 0 || b.before == b.commands {
 		if err := b.Bare.Sleep(stall); err != nil {
 			return Value{}, false, err
 		}

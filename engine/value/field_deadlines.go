@@ -94,7 +94,8 @@ func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs in
 		pos = d.list().Pos(i)
 		d.data = d.list().Delete(i)
 	} else if unixMs != 0 {
-		if pos = find(); !d.isBig() && d.outgrows(&config.Limits, field) {
+		pos = find()
+		if !d.isBig() && d.outgrows(&config.Limits, field) {
 			d.seed, d.listedBytes = &config.Seed, bigZsetBytes(0, 0)
 			for i := range d.len() {
 				d.listedBytes += d.bytesOf(d.nameAt(pack, i, &buf), 0)

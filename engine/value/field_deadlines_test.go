@@ -150,7 +150,8 @@ func TestSmallTimedHashIsUsedWithoutAllocation(t *testing.T) {
 		h.SetUntil(field, field, ms)
 		h.Stored()
 		h = hashOf(timed, nil)
-		if h.Hide(0); h.Deadline(field) != ms || !timed.isSealed() {
+		h.Hide(0)
+		if h.Deadline(field) != ms || !timed.isSealed() {
 			t.Fatal("the hash is not sealed with its deadline")
 		}
 	})

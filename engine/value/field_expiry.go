@@ -202,7 +202,8 @@ func insertDeadline(p, field []byte, unixMs int64) []byte {
 		if ms < unixMs {
 			break
 		}
-		if at = elementBefore(p, at); ms == unixMs {
+		at = elementBefore(p, at)
+		if ms == unixMs {
 			other, num, isInt, _ := decodeAt(p, at)
 			if isInt {
 				other = strconv.AppendInt(text[:0], num, 10)

@@ -17,7 +17,8 @@ const timedVersion = 2
 func (t *timedValue) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	out := flusher(flush)
 	pack, d := t.view(new(fieldDeadlines))
-	if dst = out.bytes(append(dst, timedVersion), pack); t.table != nil {
+	dst = out.bytes(append(dst, timedVersion), pack)
+	if t.table != nil {
 		dst = out.nested(dst, t.table)
 	} else {
 		dst = appendLength(dst, 0)
@@ -106,7 +107,8 @@ func (l *deadlineLoader) loadPacked(p []byte) bool {
 // loadBig loads deadlines that encodeBigDeadlines has written in the format of a large sorted set.
 func (l *deadlineLoader) loadBig(d *decoder) (keyspace.Object, error) {
 	d.version()
-	if l.deadlines.seed = d.seed(); l.table == nil {
+	l.deadlines.seed = d.seed()
+	if l.table == nil {
 		l.deadlines.listedBytes = bigZsetBytes(0, 0)
 	} else {
 		l.deadlines.order = deadlineorder.New()

@@ -52,7 +52,8 @@ func (t *timedValue) seal() bool {
 // are any. w keeps no reference to the result, so the buffers need not be returned.
 func (w *Workspace) lendParts(pack, list []byte, listedBytes int) *timedParts {
 	p := w.spareParts
-	if w.spareParts = nil; p == nil {
+	w.spareParts = nil
+	if p == nil {
 		p = &timedParts{pack: make([]byte, 0, 256)}
 	}
 	p.pack = append(p.pack[:0], pack...)
@@ -73,7 +74,8 @@ func (t *timedValue) open(w *Workspace) []byte {
 // store finishes a modification: it saves the edited listpack or table in t, and describes the result in s. kept means
 // that t is already stored under the key.
 func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTable, kept bool) {
-	if s.Timed = kept; !kept {
+	s.Timed = kept
+	if !kept {
 		s.Object = t
 	}
 	p, buf := t.timedParts, t.pack

@@ -130,7 +130,8 @@ func (t *fieldTable) set(field, value []byte) bool {
 		from := uint32(s.index[i])
 		s.forget(from)
 		to := s.put(field, value)
-		if s.index[i] = uint64(hash)<<32 | uint64(to); s.trailer > 0 {
+		s.index[i] = uint64(hash)<<32 | uint64(to)
+		if s.trailer > 0 {
 			copy(s.trailerAt(to), s.trailerAt(from))
 		}
 		s.tidy()
@@ -426,7 +427,8 @@ func (t *fieldTable) segments(f func(*segment) bool) {
 func (t *fieldTable) each(f func(field, value []byte) bool) {
 	for b, pos := t.flat.Bytes(), 0; pos < len(b); {
 		field, value, next := flatAt(b, pos)
-		if pos = next; !f(field, value) {
+		pos = next
+		if !f(field, value) {
 			return
 		}
 	}

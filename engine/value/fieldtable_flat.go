@@ -47,7 +47,8 @@ func (t *fieldTable) flatFind(field []byte) (value []byte, pos, end int) {
 		n, from := flatLength(b, pos+1)
 		size, at := flatLength(b, from+n-1)
 		// Fields of equal length usually differ in their last byte, which saves the call that compares them.
-		if end = at + size; n-1 == len(field) && (n == 1 || b[from+n-2] == field[n-2]) &&
+		end = at + size
+		if n-1 == len(field) && (n == 1 || b[from+n-2] == field[n-2]) &&
 			string(b[from:from+n-1]) == string(field) {
 			return b[at:end:end], pos, end
 		}

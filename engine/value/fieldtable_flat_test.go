@@ -69,7 +69,8 @@ func TestZsetScansLikeTable(t *testing.T) {
 	seed := testSeed(r)
 	z, table := newBigZset(seed), newFieldTable(seed)
 	for step := range 30_000 {
-		if member := fmt.Append(nil, r.IntN(2000)); step/10_000 == 1 {
+		member := fmt.Append(nil, r.IntN(2000))
+		if step/10_000 == 1 {
 			z.delete(member)
 			table.delete(member)
 		} else {

@@ -352,7 +352,8 @@ func FuzzDecodeValue(f *testing.F) {
 	for i := range 600 { // packed, then a table; and so are the deadlines
 		field := fmt.Append(nil, i)
 		h.Set(field, field)
-		if h.SetDeadline(field, int64(1000-i)); i == 9 || i == 200 || i == 599 {
+		h.SetDeadline(field, int64(1000-i))
+		if i == 9 || i == 200 || i == 599 {
 			h.Stored()
 			f.Add(encodeObject(nil, h.timed))
 			h = w.Hash(keyspace.Record{}, true, h.timed)

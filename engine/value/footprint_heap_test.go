@@ -95,7 +95,8 @@ func heapPerKey(add func(change) Stored, count, length, totalBytes int) (int, ke
 				c.obj, _ = space.Mutate(key, 1)
 			}
 			s := add(c)
-			if o := (keyspace.SetOptions{Type: uint8(s.Type), Encoding: s.Encoding}); s.Object != nil {
+			o := (keyspace.SetOptions{Type: uint8(s.Type), Encoding: s.Encoding})
+			if s.Object != nil {
 				c.obj = s.Object
 				space.SetObject(key, s.Object, o)
 			} else if s.Blob != nil {

@@ -43,7 +43,8 @@ func hllEstimate(b []byte) (count int64, ok bool) {
 	registers := 0
 	for pos := hllHead; pos < len(b); {
 		value, n, size := hllOpcode(b, pos)
-		if registers += n; size == 0 || registers > hllRegisters {
+		registers += n
+		if size == 0 || registers > hllRegisters {
 			return 0, false
 		}
 		histogram[value] += n

@@ -176,7 +176,8 @@ func (l *List) next(p ListPosition) (ListPosition, bool) {
 	if p.pos < len(blocks[p.block].buf) {
 		return p, true
 	}
-	if p.block++; p.block == len(blocks) {
+	p.block++
+	if p.block == len(blocks) {
 		return p, false
 	}
 	p.pos = blocks[p.block].head
@@ -217,7 +218,8 @@ func (l *List) Each(f func(Element) bool) {
 	for _, b := range l.blocks() {
 		for pos := b.head; pos < len(b.buf); {
 			str, num, isInt, next := decodeAt(b.buf, pos)
-			if pos = next; b.shared != nil {
+			pos = next
+			if b.shared != nil {
 				str = b.shared
 			}
 			if !f(Element{str, num, isInt}) {
@@ -245,11 +247,13 @@ func (l *List) Range(i, n int, f func(Element)) {
 	for b := blocks[p.block]; ; b = blocks[p.block] {
 		for pos := p.pos; pos < len(b.buf); {
 			str, num, isInt, next := decodeAt(b.buf, pos)
-			if pos = next; b.shared != nil {
+			pos = next
+			if b.shared != nil {
 				str = b.shared
 			}
 			f(Element{str, num, isInt})
-			if n--; n == 0 {
+			n--
+			if n == 0 {
 				return
 			}
 		}

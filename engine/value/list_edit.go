@@ -20,7 +20,8 @@ func (l *List) Set(p ListPosition, s []byte) {
 	pos := b.head + offset
 	b.buf = room.OpenGap(b.buf, pos, old, size)
 	putElement(b.buf[pos:pos+size], s)
-	if l.bytes += size - old; size < old && len(l.blocks()) > 1 {
+	l.bytes += size - old
+	if size < old && len(l.blocks()) > 1 {
 		l.fit(p.block, 0)
 	}
 }
@@ -104,7 +105,8 @@ func (l *List) remove(p ListPosition) ListPosition {
 	pos := b.head + offset
 	next := elementSkip(b.buf, pos)
 	l.removed(next-pos, 1)
-	if b.n--; b.n == 0 {
+	b.n--
+	if b.n == 0 {
 		l.dropBlock(p.block)
 		if p.block < len(l.blocks()) {
 			return ListPosition{p.block, l.blocks()[p.block].head}

@@ -114,7 +114,8 @@ func (l *List) popBack() Element {
 	str, num, isInt, _ := decodeAt(b.buf, pos)
 	l.removed(len(b.buf)-pos, 1)
 	b.buf = b.buf[:pos]
-	if b.n--; b.n == 0 {
+	b.n--
+	if b.n == 0 {
 		l.dropBlock(i)
 	}
 	return Element{str, num, isInt}
@@ -128,7 +129,8 @@ func (l *List) popFront() Element {
 	str, num, isInt, next := decodeAt(b.buf, b.head)
 	l.removed(next-b.head, 1)
 	b.head = next
-	if b.n--; b.n == 0 {
+	b.n--
+	if b.n == 0 {
 		l.dropBlock(0)
 	}
 	return Element{str, num, isInt}

@@ -39,7 +39,8 @@ func (l *List) removeForward(w wanted, most uint64) (n int) {
 			return n
 		}
 		p = l.remove(p)
-		if n++; uint64(n) == most {
+		n++
+		if uint64(n) == most {
 			return n
 		}
 	}

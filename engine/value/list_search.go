@@ -24,7 +24,8 @@ func (l *List) Search(s []byte, backward bool, limit int, f func(compared int, i
 		}
 		for end := min(compared+b.n, limit); compared < end; {
 			n, isEqual := b.passEqual(&pos, w, backward, end-compared)
-			if compared += n; !f(compared, isEqual) {
+			compared += n
+			if !f(compared, isEqual) {
 				return
 			}
 		}
@@ -42,7 +43,8 @@ func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n i
 	p, next := b.buf, *pos
 	for n < limit {
 		at := next
-		if n++; backward {
+		n++
+		if backward {
 			at = elementBefore(p, next)
 			next = at
 		}
@@ -100,7 +102,8 @@ func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed 
 	l.joinSmallBlocks()
 	for i := 1; i < len(l.blocks())-1; i++ {
 		b := l.blocks()[i]
-		if l.fit(i, 0); l.blocks()[i] != b {
+		l.fit(i, 0)
+		if l.blocks()[i] != b {
 			did(b.steps())
 		}
 	}
@@ -113,7 +116,8 @@ func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed 
 func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 	b, equal := l.blocks()[i], 0
 	for pos := b.find(b.head, w); pos >= 0; pos = b.find(elementSkip(b.buf, pos), w) {
-		if equal++; equal == most && !last {
+		equal++
+		if equal == most && !last {
 			break
 		}
 	}
@@ -130,7 +134,8 @@ func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 	to, from := b.head, b.head
 	for seen, pos := 0, b.head; seen < equal; seen++ {
 		found := packFind(b.buf, pos, 1, w)
-		if pos = elementSkip(b.buf, found); seen >= equal-n {
+		pos = elementSkip(b.buf, found)
+		if seen >= equal-n {
 			to, from = to+copy(b.buf[to:], b.buf[from:found]), pos
 		}
 	}

@@ -54,7 +54,8 @@ func TestElementsSurviveTheirEncoding(t *testing.T) {
 		}
 	}
 	for _, s := range want {
-		if before := len(p); true {
+		before := len(p)
+		if true {
 			p = packAppend(p, []byte(s))
 			if len(p)-before != elementSize([]byte(s)) {
 				t.Fatalf("element %.20q: size %d, want %d", s, elementSize([]byte(s)), len(p)-before)

@@ -22,16 +22,19 @@ func packFind(p []byte, pos, step int, w wanted) int {
 				return at
 			}
 		case c < 0x80:
-			if pos += 2; c == first {
+			pos += 2
+			if c == first {
 				return at
 			}
 		case c < 0xE0:
-			if pos += 3; int(c)<<8|int(p[at+1]) == int13 {
+			pos += 3
+			if int(c)<<8|int(p[at+1]) == int13 {
 				return at
 			}
 		default:
 			str, num, isInt, next := decodeAt(p, at)
-			if pos = next; w.equals(str, num, isInt) {
+			pos = next
+			if w.equals(str, num, isInt) {
 				return at
 			}
 		}
@@ -103,7 +106,8 @@ func (s *packSearch) find(p []byte, step int, w wanted) int {
 		s.at, s.scanned = pos, s.scanned+pos-from
 		return pos
 	}
-	if s.scanned += len(p); from > packHead {
+	s.scanned += len(p)
+	if from > packHead {
 		if pos = packFind(p[:from], packHead, step, w); pos >= 0 {
 			s.at = pos
 		}
@@ -159,7 +163,8 @@ func (x *packIndex) extend(p []byte, step int) {
 			i = (i + 1) & mask
 		}
 		x.slots[i] = uint32(x.end)<<8 | hash&0xFF
-		if x.end = next; step == 2 {
+		x.end = next
+		if step == 2 {
 			x.end = elementSkip(p, next)
 		}
 	}

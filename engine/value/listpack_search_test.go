@@ -105,7 +105,8 @@ func TestListSearchEqualsDecoding(t *testing.T) {
 			limit, last := min(1+r.IntN(400), len(all)), 0
 			var got, want []int
 			l.Search(s, backward, limit, func(compared int, isEqual bool) bool {
-				if last = compared; isEqual {
+				last = compared
+				if isEqual {
 					got = append(got, compared-1)
 				}
 				return true

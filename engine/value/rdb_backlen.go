@@ -29,7 +29,8 @@ func shortElementSizeAt(b []byte) int {
 		return -1
 	}
 	var back [4]byte
-	if putBackLen(back[:w], n); string(back[:w]) != string(b[n:n+w]) {
+	putBackLen(back[:w], n)
+	if string(back[:w]) != string(b[n:n+w]) {
 		return -1
 	}
 	return n + w

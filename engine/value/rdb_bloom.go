@@ -81,7 +81,8 @@ func (d *rdbReader) bloomFilter() (v Stored, ok bool) {
 	}
 	d.size = f.Bytes
 	for range layers {
-		if d.nextItem(); !d.bloomLayer(f, encoding) {
+		d.nextItem()
+		if !d.bloomLayer(f, encoding) {
 			return v, false
 		}
 	}
@@ -102,7 +103,8 @@ func (d *rdbReader) bloomLayer(f *bloom.Filter, encoding uint64) bool {
 	}
 	d.expect(moduleString)
 	bits := d.openString()
-	if l.Bytes = bits.size; d.Failed || f.AppendLayer(l) != nil || !d.reserve(0) {
+	l.Bytes = bits.size
+	if d.Failed || f.AppendLayer(l) != nil || !d.reserve(0) {
 		return false
 	}
 	return bits.each(func(offset int, piece []byte) { f.WriteBits(f.Layers()-1, offset, piece) }) &&

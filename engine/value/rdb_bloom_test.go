@@ -43,7 +43,8 @@ func TestBloomRoundTrips(t *testing.T) {
 		f := filledBloom(t, int64(size[0]), size[1])
 		var streamed []byte
 		flush := func(p []byte) []byte {
-			if streamed = append(streamed, p...); len(p) > 4*pieceBytes {
+			streamed = append(streamed, p...)
+			if len(p) > 4*pieceBytes {
 				t.Errorf("%v: a piece has %d bytes", size, len(p))
 			}
 			return p[:0]
@@ -65,14 +66,16 @@ func TestBloomRoundTrips(t *testing.T) {
 // oldBloom returns a value of an encoding with one layer. bits is the stored string.
 func oldBloom(encoding uint64, l bloom.Layer, bits []byte) []byte {
 	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, rdbmodule.ID(moduleBloom, encoding))
-	if p = appendModuleNumbers(p, l.Count, 1); encoding >= bloomWithFlags {
+	p = appendModuleNumbers(p, l.Count, 1)
+	if encoding >= bloomWithFlags {
 		p = appendModuleNumbers(p, 5)
 	}
 	if encoding >= bloomWithExpansion {
 		p = appendModuleNumbers(p, 3)
 	}
 	p = appendModuleDouble(appendModuleNumbers(p, l.Capacity), l.ErrorRate)
-	if p = appendModuleDouble(appendModuleNumbers(p, l.Hashes), l.BitsPerItem); encoding >= bloomWithBits {
+	p = appendModuleDouble(appendModuleNumbers(p, l.Hashes), l.BitsPerItem)
+	if encoding >= bloomWithBits {
 		p = appendModuleNumbers(p, l.Bits, l.Log2Bits)
 	}
 	return append(appendModuleNumbers(append(append(p, moduleString), bits...), l.Count), moduleEnd)

@@ -248,7 +248,8 @@ func (f *RDBFile) text() []byte {
 
 // value reads a key and its value into r. isEmpty reports an empty collection, whose key the caller must skip.
 func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
-	if r.Key = f.text(); f.d.Failed {
+	r.Key = f.text()
+	if f.d.Failed {
 		return false, f.fault(f.at())
 	}
 	from, rest := f.at(), f.d.Rest
@@ -265,7 +266,8 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 		}
 	}
 	if what := missingRDB(kind, f.Version); kind == rdbArray && what != "" {
-		if f.skipArray(); !f.d.Failed && !f.isWhole() { // only the checksum shows that the array has ended here
+		f.skipArray()
+		if !f.d.Failed && !f.isWhole() { // only the checksum shows that the array has ended here
 			f.d.Fail()
 		}
 		r.Missing = what

@@ -95,7 +95,8 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		each(text)
 	case rdbZset:
 		each(func() {
-			if text(); len(d.Rest) > 0 && d.Rest[0] >= 253 { // NaN or infinity
+			text()
+			if len(d.Rest) > 0 && d.Rest[0] >= 253 { // NaN or infinity
 				d.Byte()
 			} else {
 				d.Take(uint64(d.Byte()))
@@ -200,7 +201,8 @@ func (f *RDBFile) skipStream(kind byte) {
 		each(func() { id(); d.Take(8); d.number() })
 		each(func() { // a consumer
 			f.text()
-			if d.Take(8); kind >= rdbStream3 {
+			d.Take(8)
+			if kind >= rdbStream3 {
 				d.Take(8)
 			}
 			each(id)
@@ -209,7 +211,8 @@ func (f *RDBFile) skipStream(kind byte) {
 			each(id)
 		}
 	})
-	if numbers(2, rdbStream4); kind >= rdbStream4 {
+	numbers(2, rdbStream4)
+	if kind >= rdbStream4 {
 		each(func() {
 			f.text()
 			each(func() { f.text(); d.streamID() })

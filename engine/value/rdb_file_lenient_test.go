@@ -104,7 +104,8 @@ func TestInspectRepairsWrongCounters(t *testing.T) {
 		return ok
 	}
 	before := restores()
-	if r.Inspect(); before || !restores() || r.Note != noteMended {
+	r.Inspect()
+	if before || !restores() || r.Note != noteMended {
 		t.Errorf("before: %v, after: %v, with the note %q", before, restores(), r.Note)
 	}
 }

@@ -28,7 +28,8 @@ func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]
 		defer close(read)
 		for p := range free {
 			f.readAhead(p)
-			if read <- p; p.err != nil {
+			read <- p
+			if p.err != nil {
 				return
 			}
 		}

@@ -107,7 +107,8 @@ func TestReadAheadIsBounded(t *testing.T) {
 	}
 	seen := 0
 	err = f.EachParsed(&Config{Limits: DefaultLimits()}, func(read func()) { go read() }, func(records []RDBRecord) error {
-		if seen += len(records); len(records) > parsedBytesMax/size {
+		seen += len(records)
+		if len(records) > parsedBytesMax/size {
 			t.Errorf("%d records of %d bytes at once", len(records), size)
 		}
 		return nil

@@ -41,7 +41,8 @@ const rdbWriteBytes = 256 << 10
 // valkey selects Valkey's format, which differs from Redis' in the versions that support field deadlines.
 func NewRDBWriter(w io.Writer, version uint16, valkey bool) *RDBWriter {
 	f := &RDBWriter{w: w, buf: fmt.Appendf(nil, "REDIS%04d", version), version: version}
-	if f.takePiece = f.piece; valkey && version >= rdbVersion74 {
+	f.takePiece = f.piece
+	if valkey && version >= rdbVersion74 {
 		f.buf, f.valkey = fmt.Appendf(nil, "VALKEY%03d", rdbVersionValkey), true
 	}
 	return f
@@ -69,7 +70,8 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	var graph *hnsw.Graph
 	vectorSet, isVectorSet := rec.Object().(*VectorSet)
 	if isVectorSet {
-		if graph = f.graphFor(vectorSet); f.err != nil {
+		graph = f.graphFor(vectorSet)
+		if f.err != nil {
 			return false
 		}
 	}

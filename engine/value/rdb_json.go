@@ -92,7 +92,8 @@ func documentText(doc jsondoc.Value, work RDBWork) []byte {
 	if work != nil {
 		pause := func(steps int) { work(steps / jsonStepsPerStep) }
 		p := jsondoc.Printer{Budget: &jsondoc.Budget{Limit: math.MaxInt, Pause: pause}}
-		if p.Value(doc); p.Err == nil { // else the text is longer than a Printer with a budget allows
+		p.Value(doc)
+		if p.Err == nil { // else the text is longer than a Printer with a budget allows
 			return p.Text
 		}
 	}
@@ -114,7 +115,8 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 	switch encoding {
 	case jsonAsText:
 	case jsonAsTextAndIndex:
-		if d.expect(moduleUnsigned); d.number() > 0 {
+		d.expect(moduleUnsigned)
+		if d.number() > 0 {
 			d.moduleString()
 			d.moduleString()
 		}
@@ -125,7 +127,8 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 	default:
 		return v, false
 	}
-	if d.expect(moduleEnd); d.Failed || int64(len(text)) > textBytesMax || !d.reserve(documentBytesPerText*len(text)) {
+	d.expect(moduleEnd)
+	if d.Failed || int64(len(text)) > textBytesMax || !d.reserve(documentBytesPerText*len(text)) {
 		return v, false
 	}
 	parser := jsondoc.Parser{Pause: func(steps int) { d.did(steps / jsonStepsPerStep) }}

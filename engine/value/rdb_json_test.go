@@ -90,7 +90,8 @@ func TestFileWithDocuments(t *testing.T) {
 	}
 	got := ""
 	err = f.Each(func(r *RDBRecord) error {
-		if got += string(r.Key) + ": " + r.Missing; r.Missing == "" {
+		got += string(r.Key) + ": " + r.Missing
+		if r.Missing == "" {
 			text, _ := documentOf(r.Value[:len(r.Value)-rdbFooter], math.MaxInt32)
 			got += text
 		}

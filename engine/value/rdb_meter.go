@@ -69,7 +69,8 @@ type RDBMeter struct {
 // did records steps of decoding work, and periodically reports them and checks the memory limit. It returns false once
 // decoding has failed.
 func (d *rdbReader) did(steps int) bool {
-	if d.steps += steps; d.steps >= rdbStepsAtOnce {
+	d.steps += steps
+	if d.steps >= rdbStepsAtOnce {
 		d.meter.Work.did(d.steps)
 		d.steps = 0
 		d.reserve(0)
@@ -100,8 +101,10 @@ func (d *rdbReader) reserve(more int) bool {
 	if d.size != nil {
 		more += d.size()
 	}
-	if more += d.expanded + d.aside; more >= d.nextCheck {
-		if d.nextCheck = more + rdbGrowthAtOnce; !d.meter.Fits(more) {
+	more += d.expanded + d.aside
+	if more >= d.nextCheck {
+		d.nextCheck = more + rdbGrowthAtOnce
+		if !d.meter.Fits(more) {
 			d.Fail()
 		}
 	}

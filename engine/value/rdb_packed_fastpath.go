@@ -210,7 +210,8 @@ func (d *rdbReader) listNode(p []byte, l *List, add func(Element) bool) bool {
 	n := 0
 	for ok && len(body) > 0 {
 		size, pushed := l.pushPlain(body, rdbStepsAtOnce-1-d.steps) // stops before the next report to the meter
-		if d.steps += pushed; pushed == 0 {
+		d.steps += pushed
+		if pushed == 0 {
 			if size, _ = d.meter.packedSizeAt(body); size < 0 {
 				return false
 			}

@@ -27,7 +27,8 @@ func (p RDBPieces) cut(n int) (rest RDBPieces, end []byte) {
 	for rest = slices.Clone(p); len(end) < n && len(rest) > 0; {
 		last := &rest[len(rest)-1]
 		at := max(len(*last)-(n-len(end)), 0)
-		if end, *last = slices.Concat((*last)[at:], end), (*last)[:at]; at == 0 {
+		end, *last = slices.Concat((*last)[at:], end), (*last)[:at]
+		if at == 0 {
 			rest = rest[:len(rest)-1]
 		}
 	}

@@ -157,7 +157,8 @@ func (d *rdbReader) compressed(buffer int) []byte {
 		d.Fail()
 		return nil
 	}
-	if d.room, d.expanded = d.room-int64(size), int(size); !d.reserve(0) {
+	d.room, d.expanded = d.room-int64(size), int(size)
+	if !d.reserve(0) {
 		return nil
 	}
 	out, ok := lzfExpand(d.memoryFor(int(size), buffer), in, d.work)

@@ -151,7 +151,8 @@ func TestPayloadsAreReadAsRecorded(t *testing.T) {
 				Fits: func(bytes int) bool { fmt.Fprintln(out, "bytes", bytes); return bytes < room },
 			}
 			v, ok := meter.Read(&w, p, RDBVersion72, 1<<20)
-			if fmt.Fprintln(out, i, ok); !ok {
+			fmt.Fprintln(out, i, ok)
+			if !ok {
 				continue
 			}
 			valid++
@@ -216,7 +217,8 @@ func TestHyperLogLogIsAsRecorded(t *testing.T) {
 				}
 				ok = ok && u.Add(b)
 			}
-			if fmt.Fprintln(out, ok); ok {
+			fmt.Fprintln(out, ok)
+			if ok {
 				b, ok = u.AddTo(b, bytesMax)
 				fmt.Fprintf(out, "%d %s %t\n", u.Count(), b, ok)
 			}
@@ -244,7 +246,8 @@ func TestStreamNodesAreReadAsRecorded(t *testing.T) {
 				Work: func(steps int) { fmt.Fprintln(out, "steps", steps) },
 				Fits: func(bytes int) bool { fmt.Fprintln(out, "bytes", bytes); return i%9 != 0 },
 			}.Read(&Workspace{Config: &Config{}}, p, RDBVersion72, 1<<20)
-			if fmt.Fprintln(out, ok); ok {
+			fmt.Fprintln(out, ok)
+			if ok {
 				fmt.Fprintf(out, "%s\n", encodeObject(nil, v.Object))
 			}
 		}

@@ -22,7 +22,8 @@ func (r *plainNodeReader) int() int64 {
 		return int64(b[0])
 	}
 	pos := r.pos
-	if r.skip(1); r.failed {
+	r.skip(1)
+	if r.failed {
 		return 0
 	}
 	e, _ := elementAt(r.buf, pos)

@@ -48,7 +48,8 @@ func (s openedString) each(do func(offset int, piece []byte)) bool {
 	buf := make([]byte, min(size, rdbPieceBytes))
 	for at := 0; at < size; at += len(buf) {
 		piece := buf[:min(len(buf), size-at)]
-		if d.Advance(); !d.ReadInto(piece) || !d.did(1+len(piece)/checksumBytesPerStep) {
+		d.Advance()
+		if !d.ReadInto(piece) || !d.did(1+len(piece)/checksumBytesPerStep) {
 			return false
 		}
 		do(at, piece)

@@ -92,7 +92,8 @@ func (l *tableLoader) table(reordered int) *fieldTable {
 		t.fillFrom(l.segments)
 	}
 	clear(l.segments)
-	if l.segments = l.segments[:0]; !ok {
+	l.segments = l.segments[:0]
+	if !ok {
 		return nil
 	}
 	return t
@@ -264,7 +265,8 @@ func (d *rdbReader) plainSet(v *Set) bool {
 		set:    func(member, _ []byte) bool { return v.Add(member) },
 		setNew: func(member, _ []byte) bool { return v.add(member) },
 		spreads: func(n int, member, _ []byte) bool {
-			if longest = max(longest, len(member)); allInts {
+			longest = max(longest, len(member))
+			if allInts {
 				_, allInts = ParseInt(member)
 			}
 			if allInts {
@@ -288,7 +290,8 @@ func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
 		seed: &v.work.Config.Seed,
 		next: func() (member, score []byte, ok bool) {
 			member = d.transient(0)
-			if longest = max(longest, len(member)); kind == rdbZset {
+			longest = max(longest, len(member))
+			if kind == rdbZset {
 				score = binary.LittleEndian.AppendUint64(d.scratch.digits[1][:0], math.Float64bits(d.scoreText()))
 			} else {
 				score = d.Take(8)

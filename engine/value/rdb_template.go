@@ -26,7 +26,8 @@ func (f *RDBFile) readTemplate() {
 		return true
 	})
 	const plain = 1
-	if t.names = append([]byte{plain}, from[:len(from)-len(f.d.Rest)]...); f.templates == nil {
+	t.names = append([]byte{plain}, from[:len(from)-len(f.d.Rest)]...)
+	if f.templates == nil {
 		f.templates = map[uint64]template{}
 	}
 	f.templates[id] = t

@@ -121,7 +121,8 @@ func (d *rdbReader) times(f func() bool) bool { return d.repeat(d.number(), f) }
 // repeat calls f n times and meters each call. It stops and returns false if f returns false or reading fails.
 func (d *rdbReader) repeat(n uint64, f func() bool) bool {
 	for ; n > 0 && !d.Failed; n-- {
-		if d.nextItem(); !f() || !d.did(1) {
+		d.nextItem()
+		if !f() || !d.did(1) {
 			return false
 		}
 	}
@@ -169,7 +170,8 @@ func (d *rdbReader) set(kind byte, packed []byte, v *Set) bool {
 			return false
 		}
 		for i := range intset.Len(packed) {
-			if v.Add(d.intText(intset.At(packed, i), 1)); !d.did(1) {
+			v.Add(d.intText(intset.At(packed, i), 1))
+			if !d.did(1) {
 				return false
 			}
 		}
@@ -305,7 +307,8 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	}
 	if kind == rdbHashNames {
 		for next := one(set); len(names) > 0; {
-			if d.nextItem(); !next() || !d.did(1) {
+			d.nextItem()
+			if !next() || !d.did(1) {
 				return false
 			}
 		}

@@ -107,7 +107,8 @@ func (f *RDBWriter) graphFor(s *VectorSet) *hnsw.Graph {
 		return nil
 	}
 	return graphForRedis(s, func(steps int) bool {
-		if f.silentSteps += steps; f.silentSteps >= rdbWaitSteps {
+		f.silentSteps += steps
+		if f.silentSteps >= rdbWaitSteps {
 			f.silentSteps = 0
 			f.Note("foxtail-wait", "")
 			f.flush(0)
@@ -118,7 +119,8 @@ func (f *RDBWriter) graphFor(s *VectorSet) *hnsw.Graph {
 
 func appendModuleNumbers(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
-		if dst = append(dst, moduleUnsigned); n <= math.MaxInt32 {
+		dst = append(dst, moduleUnsigned)
+		if n <= math.MaxInt32 {
 			dst = appendRDBLen(dst, int(n))
 		} else {
 			dst = binary.BigEndian.AppendUint64(append(dst, rdbLen64), n)
@@ -150,7 +152,8 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 				}
 			}
 		}
-		if dst = out.moduleString(dst, s.Name(slot)); hasAttributes {
+		dst = out.moduleString(dst, s.Name(slot))
+		if hasAttributes {
 			dst = out.moduleString(dst, stringBytes(s.Attributes(slot)))
 		}
 		if graph == nil && x.Options().Form == vectors.Floats { // dividing by the length would cost a last digit
@@ -181,7 +184,8 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 		return dst
 	}
 	size := 4 * p.In() * p.Out()
-	if dst = appendRDBLen(append(appendModuleNumbers(dst, uint64(p.In())), moduleString), size); out.flush == nil {
+	dst = appendRDBLen(append(appendModuleNumbers(dst, uint64(p.In())), moduleString), size)
+	if out.flush == nil {
 		dst = slices.Grow(dst, size)
 	}
 	var row []float32
@@ -236,7 +240,8 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 			attributes = d.moduleString()
 		}
 		raw := vectors.Raw{Data: d.moduleString()}
-		if raw.Length, raw.Range = d.vectorNumbers(); d.Failed {
+		raw.Length, raw.Range = d.vectorNumbers()
+		if d.Failed {
 			return v, false
 		}
 		if stored.Form != vectors.Bytes {
@@ -316,7 +321,8 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 			d.Fail()
 		}
 		for n := links + version; n > 0 && !d.Failed; n-- {
-			if next(); n%elementsPerStep == 0 {
+			next()
+			if n%elementsPerStep == 0 {
 				d.did(1)
 			}
 		}

@@ -16,7 +16,8 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 		alike = o.kind == s.kind && !o.hidesSome() &&
 			(s.kind != setTable || o.table.seed == s.table.seed && !o.table.isFlat())
 	}
-	switch work.add(len(others) / 16); {
+	work.add(len(others) / 16)
+	switch {
 	case alike && s.kind == setInts:
 		more = filterInts(s.blob, others, in, &work, f)
 	case alike && s.kind == setTable:
@@ -27,7 +28,8 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 			steps := 1 + len(m.Str)/stepBytes
 			work.add(steps)
 			for i := range others {
-				if work.add(steps); others[i].Has(m, &buf) != in {
+				work.add(steps)
+				if others[i].Has(m, &buf) != in {
 					return true
 				}
 			}
@@ -46,7 +48,8 @@ type stepBatch struct {
 }
 
 func (b *stepBatch) add(steps int) {
-	if b.steps += steps; b.steps >= 64 {
+	b.steps += steps
+	if b.steps >= 64 {
 		b.did(b.steps)
 		b.steps = 0
 	}
@@ -62,7 +65,8 @@ members:
 		for j := range others {
 			o, found := &others[j], false
 			o.near, found = intset.FindNear(o.blob, v, o.near)
-			if work.add(1); found != in {
+			work.add(1)
+			if found != in {
 				continue members
 			}
 		}
@@ -86,7 +90,8 @@ func filterTable(t *fieldTable, others []Set, in bool, work *stepBatch, f func(E
 			for j := range others {
 				o := others[j].table
 				_, _, found := o.dir[o.place(hash)].find(hash, member)
-				if work.add(steps); found != in {
+				work.add(steps)
+				if found != in {
 					continue members
 				}
 			}

@@ -101,7 +101,8 @@ func TestSharedValuesGiveTheSameStream(t *testing.T) {
 			id, pairs := StreamID{Ms: i + 1}, [][]byte{values[r.IntN(2)], pick(), values[2], pick()}
 			copied.Append(id, pairs, &limits)
 			shared.AppendImmutable(id, pairs, &limits, func(v []byte) []byte { return v })
-			if id.Ms = r.Uint64N(3*i + 1); copied.Remove(id) != shared.Remove(id) ||
+			id.Ms = r.Uint64N(3*i + 1)
+			if copied.Remove(id) != shared.Remove(id) ||
 				copied.Bytes() != shared.Bytes() || copied.StepsToFind(id) != shared.StepsToFind(id) {
 				t.Fatalf("%+v, step %d: the result, the size or a price differs", limits, i)
 			}

@@ -129,7 +129,8 @@ func (s *SentIDs) remove(x *sentID) {
 	s.byAge.Delete(x)
 	s.bytes -= sentIDBytes + len(x.id)
 	p, _ := s.producers.Get(producer{name: x.producer})
-	if p.n--; p.n > 0 {
+	p.n--
+	if p.n > 0 {
 		s.producers.Set(p)
 		return
 	}

@@ -51,7 +51,8 @@ func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable
 	n := &streamNode{token: o, ID: id, last: id, nfields: len(pairs) / 2}
 	size := 64
 	for i, p := range pairs {
-		if size += 4; i%2 == 0 || immutable.shared(p) == nil {
+		size += 4
+		if i%2 == 0 || immutable.shared(p) == nil {
 			size += len(p)
 		}
 	}

@@ -74,7 +74,8 @@ func (s *Stream) TrimmedByNodes(t *StreamTrim, visit func()) (ids []StreamID) {
 		if t.ByLength && left <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
 			return false
 		}
-		if visit(); t.Refs != NoRefs || !s.IsReferenced(e.ID) {
+		visit()
+		if t.Refs != NoRefs || !s.IsReferenced(e.ID) {
 			ids = append(ids, e.ID)
 		}
 		return true

@@ -79,7 +79,8 @@ func (n *streamNode) seek(id StreamID) int {
 			if there.Before(id) {
 				break
 			}
-			if found = pos; there == id {
+			found = pos
+			if there == id {
 				break
 			}
 		}

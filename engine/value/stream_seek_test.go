@@ -15,13 +15,15 @@ func TestStreamSeekEqualsScan(t *testing.T) {
 		s, id := NewStream(), StreamID{1, 0}
 		var live, asked []StreamID
 		for range 400 {
-			if id.Seq += 1 + r.Uint64N(3); r.Uint64N(gap+1) > 1 {
+			id.Seq += 1 + r.Uint64N(3)
+			if r.Uint64N(gap+1) > 1 {
 				id = StreamID{id.Ms + 1 + r.Uint64N(gap), r.Uint64N(2)}
 			}
 			fields := [][]byte{[]byte("f"), []byte(strings.Repeat("7", r.IntN(140))), []byte("g"), nil}
 			s.Append(id, fields[:2+2*(r.IntN(9)/8)], &limits)
 			live, asked = append(live, id), append(asked, id, StreamID{id.Ms, id.Seq + 1})
-			if i := []int{0, len(live) - 1, r.IntN(len(live))}[r.IntN(3)]; r.IntN(3) == 0 && len(live) > 1 {
+			i := []int{0, len(live) - 1, r.IntN(len(live))}[r.IntN(3)]
+			if r.IntN(3) == 0 && len(live) > 1 {
 				s.Remove(live[i])
 				live = slices.Delete(live, i, i+1)
 				id, s.Last = live[len(live)-1], live[len(live)-1]

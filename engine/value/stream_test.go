@@ -89,7 +89,8 @@ func checkGroup(t *testing.T, what string, g *StreamGroup, want map[StreamID]str
 	owned := 0
 	g.Consumers.Scan(func(x StreamConsumerItem) bool {
 		x.Consumer.Pending.Scan(func(id StreamID) bool {
-			if owned++; want[id] != x.Name {
+			owned++
+			if want[id] != x.Name {
 				t.Fatalf("%s: %v is pending for %q, want %q", what, id, x.Name, want[id])
 			}
 			return true

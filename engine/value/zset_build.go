@@ -143,7 +143,8 @@ func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 	z.bytes = 0
 	z.index = scoreindex.Load(len(keys), func(i int) scoreindex.Entry {
 		m := &members[keys[i].At]
-		if z.bytes += len(m.Member) + scoreBytes; i%64 == 63 || i == len(keys)-1 {
+		z.bytes += len(m.Member) + scoreBytes
+		if i%64 == 63 || i == len(keys)-1 {
 			did(i%64 + 1 + (z.bytes-counted)/stepBytes)
 			counted = z.bytes
 		}

@@ -19,12 +19,14 @@ func TestReleasedZsetFunctions(t *testing.T) {
 		}
 		picks, r := 0, rand.New(rand.NewPCG(1, 2))
 		check := func(e ZsetEntry) {
-			if picks++; string(e.Member.Str) != fmt.Sprint("m", e.Score) {
+			picks++
+			if string(e.Member.Str) != fmt.Sprint("m", e.Score) {
 				t.Errorf("%s has the score %v", e.Member.Str, e.Score)
 			}
 		}
 		s.Random(r, check)
-		if s.RandomSome(r, 5, check); picks != 6 {
+		s.RandomSome(r, 5, check)
+		if picks != 6 {
 			t.Errorf("%d picks, want 6", picks)
 		}
 	}

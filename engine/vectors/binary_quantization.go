@@ -96,7 +96,8 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 			upToLevel -= int(m.counts[level])
 		}
 		work := min(unreported, len(levels)*8*len(own))
-		if unreported -= work; !n.work.allows(work) {
+		unreported -= work
+		if !n.work.allows(work) {
 			return 0, false
 		}
 	}

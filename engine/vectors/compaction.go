@@ -54,7 +54,8 @@ func (w *worker) pass(word func(slot uint32) uint64, do func(slot uint32)) bool 
 	t := &w.x.compaction
 	for slot := range slotsIn(t.next, w.x.slots, word) {
 		do(slot)
-		if w.passed++; w.passed >= w.vectors*passedPerVector || w.hasUsed(1) {
+		w.passed++
+		if w.passed >= w.vectors*passedPerVector || w.hasUsed(1) {
 			t.next = slot + 1
 			return false
 		}
@@ -84,7 +85,8 @@ func (w *worker) chooseStarts() {
 	lowest := -1 // level that a start must be above
 	for slot := range slotsIn(0, x.slots, x.survivorWord) {
 		if levelOf(slot) > lowest && !x.isFollower(slot) {
-			if x.offerStart(slot); len(x.starts) == maxStarts {
+			x.offerStart(slot)
+			if len(x.starts) == maxStarts {
 				lowest = levelOf(x.starts[maxStarts-1])
 			}
 		}

@@ -151,7 +151,8 @@ func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest 
 	}
 	compared, continues := 0, true
 	slices.SortFunc(found, func(a, b Found) int {
-		if compared++; compared%sortedAtOnce == 0 {
+		compared++
+		if compared%sortedAtOnce == 0 {
 			continues = continues && work.allows(sortedAtOnce*comparisonBytes)
 		}
 		if a.Distance < b.Distance {
@@ -179,7 +180,8 @@ func (s *Store) refineFloats(q *Query, found []Found) {
 	kernel.Prefetch(rows[:len(found)], min(s.floats.size, prefetchBytes))
 	squares := kernel.Dot(q.floats, q.floats)
 	for i, f := range found {
-		if v := s.floatsOf(f.Slot); s.options.Metric == Cosine {
+		v := s.floatsOf(f.Slot)
+		if s.options.Metric == Cosine {
 			found[i] = Found{Slot: f.Slot, Distance: cosineDistance(q.floats, v, squares)}
 		} else {
 			found[i] = Found{Slot: f.Slot, Distance: s.options.Metric.Distance(q.floats, v)}

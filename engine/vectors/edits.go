@@ -68,7 +68,8 @@ func decodeEdits(b []byte) (*edits, error) {
 	r := readerOf(b[1:end])
 	e := &edits{after: r.uint64(), isReset: r.flag(), compaction: r.compaction()}
 	e.starts, e.linked, e.doomed, e.freed = r.slots(), r.slots(), r.slots(), r.slots()
-	if e.changes = r.Rest; r.Failed {
+	e.changes = r.Rest
+	if r.Failed {
 		return nil, errors.New("edits are damaged")
 	}
 	return e, nil

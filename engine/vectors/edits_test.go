@@ -57,7 +57,8 @@ func TestReplicasStayEqual(t *testing.T) {
 			if err := errors.Join(leader.Apply(e), replica.Apply(e), leader.Check()); err != nil {
 				t.Fatalf("round %d: %v", round, err)
 			}
-			if stages[leader.compaction.stage] = true; linked > 0 && leader.linked.count == 0 {
+			stages[leader.compaction.stage] = true
+			if linked > 0 && leader.linked.count == 0 {
 				resets++
 			}
 		}

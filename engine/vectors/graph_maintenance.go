@@ -108,7 +108,8 @@ func (w *worker) freeAll(word func(slot uint32) uint64) {
 	left := w.vectors * freedPerVector
 	for slot := range slotsIn(0, w.x.slots, word) {
 		w.edits.freed = append(w.edits.freed, slot)
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			return
 		}
 	}

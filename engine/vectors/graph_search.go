@@ -203,7 +203,8 @@ func (w *graphSearch) walk(level, width int) {
 				if ahead[n] = lists.address(beam[i].slot()); ahead[n] == nil {
 					continue
 				}
-				if n++; n <= stride {
+				n++
+				if n <= stride {
 					beam[i] |= followed
 					at = i + 1
 				}

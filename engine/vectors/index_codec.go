@@ -36,7 +36,8 @@ func (x *Index) Encode(b []byte, flush func([]byte) []byte) []byte {
 			b = binary.LittleEndian.AppendUint64(b, set.word(first))
 		}
 		for slot := range slotsIn(first, first+64, x.used.word) {
-			if b = x.store.AppendEncoded(b, slot); x.linked.has(slot) {
+			b = x.store.AppendEncoded(b, slot)
+			if x.linked.has(slot) {
 				for layer := range layersOf(slot) {
 					list := x.layers[layer].of(slot)
 					b = appendCounted(append(b, byte(len(list))), list)
@@ -126,7 +127,8 @@ func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
 				r.Failed = true
 				return 0
 			}
-			if x.layers[layer].set(slot, 0, list); len(list) > 0 {
+			x.layers[layer].set(slot, 0, list)
+			if len(list) > 0 {
 				reached = max(reached, min(slices.Max(list), maxSlots)+1)
 			}
 		}

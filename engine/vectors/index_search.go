@@ -156,7 +156,8 @@ func (r *searcher) walkFarEnough() bool {
 		}
 		r.walk(0, size)
 		isExhausted := len(r.beam) < size
-		if r.keepMatches(wanted); len(r.beam) >= enough || r.isEnded {
+		r.keepMatches(wanted)
+		if len(r.beam) >= enough || r.isEnded {
 			return true
 		}
 		if isExhausted {
@@ -180,7 +181,8 @@ func (r *searcher) keepMatches(wanted int) {
 				kept = append(kept, newItem(it.distance(), slot))
 			}
 			if slot, isNew = x.nextTwin(slot); isNew {
-				if steps++; steps%compareBatch == 0 {
+				steps++
+				if steps%compareBatch == 0 {
 					r.charge(compareBatch)
 				}
 				isNew = r.skip(slot) && !r.isEnded
@@ -202,7 +204,8 @@ func (r *searcher) compareWaiting() {
 			continue
 		}
 		if r.visited = append(r.visited, slot); len(r.visited)%compareBatch == 0 {
-			if r.compare(); r.isEnded {
+			r.compare()
+			if r.isEnded {
 				return
 			}
 		}
@@ -215,7 +218,8 @@ func (r *searcher) compareWaiting() {
 func (r *searcher) subsetOf(word func(slot uint32) uint64) *Bitmap {
 	r.subset.Words = resized(r.subset.Words, (r.x.Slots()+63)/64)
 	for i := range r.subset.Words {
-		if r.subset.Words[i] = word(uint32(64 * i)); r.search.Within != nil {
+		r.subset.Words[i] = word(uint32(64 * i))
+		if r.search.Within != nil {
 			r.subset.Words[i] &= r.search.Within.Word(i)
 		}
 	}

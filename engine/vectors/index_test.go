@@ -269,7 +269,8 @@ func TestReplacingAllVectorsReusesSlots(t *testing.T) {
 	for range 2 {
 		for i, slot := range liveSlots(x) {
 			x.Remove(slot)
-			if mustAdd(t, x, g.next()); i%50 == 0 {
+			mustAdd(t, x, g.next())
+			if i%50 == 0 {
 				settle(t, x)
 			}
 		}

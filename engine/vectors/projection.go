@@ -81,7 +81,8 @@ func (p *Projection) ApplyWith(out, v []float32, work func(numbers int)) ([]floa
 	}
 	if p.matrix != nil {
 		for row := range slices.Chunk(p.matrix, p.in) {
-			if out = append(out, saturate(kernel.Dot(row, v))); work != nil {
+			out = append(out, saturate(kernel.Dot(row, v)))
+			if work != nil {
 				work(len(row))
 			}
 		}

@@ -175,7 +175,8 @@ func (r *rows) extend(end, callers uint32, has isLive) {
 	if r.end > 0 {
 		last, _ := r.locate(r.end - 1)
 		isShort := uint32(r.fill(last).stored) < min(r.perBlock, end-last*r.perBlock)
-		if next = last + 1; isShort && last != callers && !isPacked(r.block(last)) {
+		next = last + 1
+		if isShort && last != callers && !isPacked(r.block(last)) {
 			r.pack(last, has)
 		}
 	}

@@ -85,7 +85,8 @@ func (r *rows) pack(block uint32, has isLive) {
 			continue
 		}
 		w.places |= 1 << (place % 32)
-		if n++; isPacked(old) && packedHas(old, place) || !isPacked(old) && place < uint32(fill.stored) {
+		n++
+		if isPacked(old) && packedHas(old, place) || !isPacked(old) && place < uint32(fill.stored) {
 			copyBytes(r.packedRow(p, place), r.at(row), r.size)
 		}
 	}

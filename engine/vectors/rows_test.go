@@ -66,7 +66,8 @@ func TestStoreReturnsMemory(t *testing.T) {
 				slices.Sort(slots)
 			}
 			for _, slot := range slots {
-				if slot := uint32(slot); r.IntN(100) >= percent {
+				slot := uint32(slot)
+				if r.IntN(100) >= percent {
 					s.Clear(slot)
 					delete(want, slot)
 				} else if want[slot] = normalVector(r, o.Dim); s.Set(slot, want[slot]) != nil {

@@ -89,7 +89,8 @@ func (s *Store) newNearest(q *Query, w Wanted, found []Found) nearest {
 func (n *nearest) addWord(i int, word uint64) bool {
 	for ; word != 0; word &= word - 1 {
 		n.slots[n.pending] = uint32(64*i + bits.TrailingZeros64(word))
-		if n.pending++; n.pending == compareBatch && !n.flush() {
+		n.pending++
+		if n.pending == compareBatch && !n.flush() {
 			return false
 		}
 	}
@@ -110,7 +111,8 @@ func (n *nearest) flush() bool {
 	}
 	s.multiply(n.query.steps[:s.bodyBytes], bodies[:len(slots)], products[:])
 	for i := 0; ; i++ {
-		if i += n.skip(bodies[i:len(slots)], products[i:]); i == len(slots) {
+		i += n.skip(bodies[i:len(slots)], products[i:])
+		if i == len(slots) {
 			break
 		}
 		head := headOf(bodies[i])

@@ -124,7 +124,8 @@ func TestSignsFindTheNearestInAnySlots(t *testing.T) {
 	place := rand.New(rand.NewPCG(4, 4)).Perm(n)
 	var half, otherHalf Bitmap
 	for i := range place {
-		if place[i] = place[i]*3/2 + place[i]/1500*9000; i/20%2 == 0 {
+		place[i] = place[i]*3/2 + place[i]/1500*9000
+		if i/20%2 == 0 {
 			half.Set(uint32(i))
 			otherHalf.Set(uint32(place[i]))
 		}
@@ -162,7 +163,8 @@ func TestSignsFindTheNearestInAnySlots(t *testing.T) {
 						metric, left)
 				}
 				for _, f := range want[:min(count, len(want))] {
-					if wanted++; slices.ContainsFunc(got, func(g Found) bool { return g.Slot == f.Slot }) {
+					wanted++
+					if slices.ContainsFunc(got, func(g Found) bool { return g.Slot == f.Slot }) {
 						hits++
 					}
 				}

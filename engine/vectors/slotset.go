@@ -85,7 +85,8 @@ func (s *slotSet) without(part *slotSet) iter.Seq[uint32] {
 			}
 			for i := range all.words {
 				for w := all.words[i] &^ some.words[i]; w != 0; w &= w - 1 {
-					if left--; !yield(first + uint32(64*i+bits.TrailingZeros64(w))) {
+					left--
+					if !yield(first + uint32(64*i+bits.TrailingZeros64(w))) {
 						return
 					}
 				}

@@ -145,7 +145,8 @@ func (s *Store) word(i int, within *Bitmap) uint64 {
 func (s *Store) words(within *Bitmap, out []uint64) {
 	for i := 0; i < len(out); {
 		p, n := s.present.run(uint32(i))
-		if n = min(n, len(out)-i); p == nil {
+		n = min(n, len(out)-i)
+		if p == nil {
 			clear(out[i:][:n])
 		} else {
 			copy(out[i:], unsafe.Slice((*uint64)(p), n))
@@ -197,11 +198,13 @@ func (s *Store) Clear(slot uint32) {
 		return
 	}
 	s.count--
-	if *(*uint64)(s.present.change(slot / 64)) &^= 1 << (slot % 64); !s.hasWord(slot / 64) {
+	*(*uint64)(s.present.change(slot / 64)) &^= 1 << (slot % 64)
+	if !s.hasWord(slot / 64) {
 		s.present.remove(slot/64, s.hasWord)
 	}
 	clear(unsafe.Slice((*byte)(s.records.change(slot)), s.records.size))
-	if s.records.remove(slot, s.Has); s.options.Form == Floats {
+	s.records.remove(slot, s.Has)
+	if s.options.Form == Floats {
 		s.floats.remove(slot, s.Has)
 	}
 	s.signs.clear(s, slot)

@@ -147,7 +147,8 @@ func TestEmptySlotsAreZeros(t *testing.T) {
 	s.Clear(1)
 	s.Reserve(5000)
 	out := make([]float32, 6)
-	if s.SlotDistances(0, []uint32{0, 1, 2, 700, 2500, 4999}, out); !slices.Equal(out, []float32{0, 1, 2, 1, 1, 1}) {
+	s.SlotDistances(0, []uint32{0, 1, 2, 700, 2500, 4999}, out)
+	if !slices.Equal(out, []float32{0, 1, 2, 1, 1, 1}) {
 		t.Errorf("got %v", out)
 	}
 }

@@ -83,7 +83,8 @@ func (n *Node) At(addr string) (*Node, error) {
 		return nil, err
 	}
 	other := *n
-	if other.Addr = at.String(); n.secure != nil {
+	other.Addr = at.String()
+	if n.secure != nil {
 		other.secure = n.secure.Clone()
 		other.secure.ServerName = at.Host
 	}

@@ -88,7 +88,8 @@ func TestBufferedRequestsAreNoProgress(t *testing.T) {
 			}
 		}()
 		began := time.Now()
-		if _, err := conn.Read(make([]byte, 1)); time.Since(began) != time.Minute {
+		_, err := conn.Read(make([]byte, 1))
+		if time.Since(began) != time.Minute {
 			t.Errorf("the read ends after %v with %v, want a timeout after a minute", time.Since(began), err)
 		}
 		time.Sleep(time.Minute) // in virtual time, until the writer has ended

@@ -135,7 +135,8 @@ func (s *state) search(n int, budget *int) bool {
 	uneven, worst := 0, 0
 	for i, load := range s.loads {
 		if e := s.excess(load); e > 0 && !s.shards[i].Leaves {
-			if uneven++; uneven == 1 || e > s.excess(s.loads[worst]) {
+			uneven++
+			if uneven == 1 || e > s.excess(s.loads[worst]) {
 				worst = i
 			}
 		}
@@ -143,7 +144,8 @@ func (s *state) search(n int, budget *int) bool {
 	if uneven == 0 {
 		return true
 	}
-	if *budget--; uneven > 2*n || *budget <= 0 {
+	*budget--
+	if uneven > 2*n || *budget <= 0 {
 		return false
 	}
 	for db, from := range s.at {

@@ -121,7 +121,8 @@ func fewest(shards []Shard, dbs []Database) int {
 			return
 		}
 		for _, s := range shards {
-			if at[i].Shard = s.Number; s.Number == dbs[i].Shard {
+			at[i].Shard = s.Number
+			if s.Number == dbs[i].Shard {
 				try(i+1, moves)
 			} else {
 				try(i+1, moves+1)

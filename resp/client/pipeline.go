@@ -51,7 +51,8 @@ func (c *Client) Pipeline(ctx context.Context, commands ...[]any) ([]Result, err
 	results := make([]Result, len(steps))
 	var first error
 	for i, s := range steps {
-		if results[i] = s.Result; s.Err != ErrNotSent {
+		results[i] = s.Result
+		if s.Err != ErrNotSent {
 			first = cmp.Or(first, s.Err)
 		}
 	}
@@ -188,7 +189,8 @@ func (c *Client) encode(ctx context.Context, batch *call, steps []*step) (reques
 func (c *Client) noteReply(s *step, v Value) {
 	s.Result = Result{Value: v}
 	if !v.IsError() {
-		if s.isFinal = true; s.usesOnce {
+		s.isFinal = true
+		if s.usesOnce {
 			c.session.accepted.Store(s.name, true)
 		}
 		return

@@ -82,7 +82,8 @@ func (p *timeouts) nextLook() time.Time {
 func (p *timeouts) look() error {
 	matters := p.quiet > 0 || p.buffered > 0 && !p.end.IsZero()
 	if matters && time.Now().Before(p.excusedUntil()) && !p.isAlive() {
-		if p.buffered = 0; p.quiet > 0 {
+		p.buffered = 0
+		if p.quiet > 0 {
 			return errSilent
 		}
 	}
@@ -109,7 +110,8 @@ func (c *conn) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		var more int
 		more, err = c.move(c.Conn.Write, b[n:])
-		if n += more; c.timeouts != nil && more > 0 {
+		n += more
+		if c.timeouts != nil && more > 0 {
 			c.timeouts.moved = time.Now()
 		}
 	}

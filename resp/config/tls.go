@@ -150,7 +150,8 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		}
 		list = append(list, authoritiesIn(f, text)...)
 		ok := pool.AppendCertsFromPEM(text)
-		if found = found || ok; !ok && f == file {
+		found = found || ok
+		if !ok && f == file {
 			return nil, nil, fmt.Errorf("%s: contains no certificate in PEM format", f)
 		}
 	}

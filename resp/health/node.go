@@ -115,7 +115,8 @@ func shorten(nodes []Node) {
 		case oneHost:
 			n.Name = "node " + port
 		default:
-			if n.Name = strings.TrimSuffix(hosts[i], domain); port != "6379" {
+			n.Name = strings.TrimSuffix(hosts[i], domain)
+			if port != "6379" {
 				n.Name = net.JoinHostPort(n.Name, port)
 			}
 		}

@@ -315,7 +315,8 @@ func span(ms int64) string {
 		size      time.Duration
 		one, many string
 	}{{24 * time.Hour, "day", "days"}, {time.Hour, "hour", "hours"}, {time.Minute, "minute", "minutes"}} {
-		if n := int(d.Round(unit.size) / unit.size); d >= unit.size {
+		n := int(d.Round(unit.size) / unit.size)
+		if d >= unit.size {
 			return counted(n, unit.one, unit.many)
 		}
 	}

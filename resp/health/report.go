@@ -119,7 +119,8 @@ func (r *Report) countVotes(views []view, all *view) (unknown string) {
 		}
 	}
 	r.Faults = all.faults()
-	if r.MayFail = all.spare(); unknown != "" {
+	r.MayFail = all.spare()
+	if unknown != "" {
 		r.MayFail = -1
 	}
 	return unknown

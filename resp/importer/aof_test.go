@@ -68,7 +68,8 @@ func TestImportHandlesRealWorldAOFDirectories(t *testing.T) {
 		}
 		said := ""
 		_, err := Load(dir, c.skip, func(text string) { said += text + "\n" })
-		if said += fmt.Sprint(err); !strings.Contains(said, c.want) {
+		said += fmt.Sprint(err)
+		if !strings.Contains(said, c.want) {
 			t.Errorf("%s: %s\nwhich lacks %q", c.name, said, c.want)
 		}
 	}

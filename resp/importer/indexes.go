@@ -77,7 +77,8 @@ func (m *master) index(db int, name string) (*index, error) {
 		return nil, err
 	}
 	x, info := &index{db: db, name: name}, replies[0]
-	if text := strings.ToLower(info.Str); info.IsError() {
+	text := strings.ToLower(info.Str)
+	if info.IsError() {
 		if strings.Contains(text, "no such index") || strings.Contains(text, "unknown index") ||
 			strings.Contains(text, "not found") {
 			return nil, nil

@@ -53,7 +53,8 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 		if err == nil && sent == 0 && reply.IsError() && strings.HasPrefix(reply.Str, string(engine.ErrSyntax)) {
 			return s.sendWhole(r, io.MultiReader(bytes.NewReader(piece), payload), options)
 		}
-		if sent++; err == nil && reply.IsError() {
+		sent++
+		if err == nil && reply.IsError() {
 			return errReplied
 		}
 		return err

@@ -89,7 +89,8 @@ func (p *plan) record(r *value.RDBRecord) error {
 	if err := p.selectDB(r.DB); err != nil {
 		return err
 	}
-	if p.selected.keys++; !p.selected.isEmpty && p.selected.unknown == "" {
+	p.selected.keys++
+	if !p.selected.isEmpty && p.selected.unknown == "" {
 		p.batch = append(p.batch, []string{"EXISTS", string(r.Key)}) // one by one, as keys may be on different shards
 	}
 	if len(p.batch) < scanCount {

@@ -95,7 +95,8 @@ func sameDefinition(a, b *index) bool {
 }
 
 func (v *verifier) differ(text string) {
-	if v.differs++; v.differs <= shownMax {
+	v.differs++
+	if v.differs <= shownMax {
 		v.log(text)
 	}
 }

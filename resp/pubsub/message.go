@@ -40,7 +40,8 @@ func DecodeMessage(data []byte) (k Kind, channel, message []byte, err error) {
 		return 0, nil, nil, errors.New("message of an unknown kind")
 	}
 	in := binread.Reader{Rest: data[1:]}
-	if channel = in.Bytes(); in.Failed {
+	channel = in.Bytes()
+	if in.Failed {
 		return 0, nil, nil, errors.New("message without a whole channel name")
 	}
 	return Kind(data[0]), channel, in.Rest, nil

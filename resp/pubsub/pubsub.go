@@ -162,7 +162,8 @@ func (c *Client) Unsubscribe(k Kind, name string) {
 	if !c.Active() {
 		return
 	}
-	if c.drop(k, name); !c.Active() {
+	c.drop(k, name)
+	if !c.Active() {
 		c.hub.clients--
 		c.indexes = [kinds]map[string]int{} // an emptied map keeps its memory
 	}
@@ -198,7 +199,8 @@ func (c *Client) UnsubscribeAll() {
 	h, old := c.hub, c.subscriptions
 	c.subscriptions = &subscriptions{client: c, hub: h, to: c.to, cut: c.cut}
 	h.clients--
-	if old.cut = true; !old.dropSome() {
+	old.cut = true
+	if !old.dropSome() {
 		h.leaving = append(h.leaving, old)
 	}
 }
@@ -313,7 +315,8 @@ func (h *Hub) push(t *topic, channel, message []byte) {
 		if c.cut {
 			continue
 		}
-		if c.to.Push(b); c.client.Overflowed != nil && c.client.Overflowed() {
+		c.to.Push(b)
+		if c.client.Overflowed != nil && c.client.Overflowed() {
 			h.cutOff(c)
 		}
 	}

@@ -98,7 +98,8 @@ func (c *counts) set(k Kind, name []byte, subscribers int) {
 		t = &topic{name: string(name), kind: k}
 		c.topics[k][t.name] = t
 	}
-	if t.remote = subscribers; subscribers == 0 {
+	t.remote = subscribers
+	if subscribers == 0 {
 		delete(c.topics[k], t.name)
 		c.patterns.remove(t)
 	} else if k == Pattern {

@@ -50,7 +50,8 @@ func (h *Hub) shed(found []*topic, channel []byte) []*topic {
 		if matchWithin(readOnly(r.name), channel, &share) {
 			found = append(found, r.topic)
 		}
-		if left += max(share, 0); share < 0 {
+		left += max(share, 0)
+		if share < 0 {
 			h.cutOffAll(r.topic)
 		}
 	}

@@ -142,7 +142,8 @@ func (p *epoll) block(timeout time.Duration) (int, error) {
 func (p *epoll) wait(r *Reactor, timeout time.Duration) error {
 	p.resume(&timeout)
 	timeout = p.gather.flush(timeout)
-	if p.gather.reportUnread(r); len(r.events) > 0 {
+	p.gather.reportUnread(r)
+	if len(r.events) > 0 {
 		timeout = 0
 	}
 	var n int

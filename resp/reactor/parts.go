@@ -15,7 +15,8 @@ func (c *Conn) WriteParts(parts [3][]byte) (n int, err error) {
 			continue
 		}
 		k, err := c.s.write(p)
-		if n += k; k < len(p) || err != nil {
+		n += k
+		if k < len(p) || err != nil {
 			return n, err
 		}
 	}

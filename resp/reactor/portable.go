@@ -277,7 +277,8 @@ func (c *portableConn) stay() {
 	if c.next == nil {
 		return
 	}
-	if c.next = nil; len(c.out) > 0 || c.lastWrite {
+	c.next = nil
+	if len(c.out) > 0 || c.lastWrite {
 		c.wakeWriter()
 	}
 }

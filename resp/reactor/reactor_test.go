@@ -522,14 +522,16 @@ func TestTLSCarriesDataDespiteStalledHandshake(t *testing.T) {
 		turn(t, r, func(ev *Event) {
 			if ev.Conn == dialed {
 				n, err := dialed.Write(rest)
-				if rest = rest[n:]; err != nil {
+				rest = rest[n:]
+				if err != nil {
 					t.Error(err)
 				}
 				dialed.WantWrite(len(rest) > 0)
 				return
 			}
 			n, err := ev.Conn.Read(buf)
-			if got = append(got, buf[:n]...); err != nil {
+			got = append(got, buf[:n]...)
+			if err != nil {
 				t.Error(err)
 			}
 		}, func() bool { return len(got) == len(sent) })

@@ -66,7 +66,8 @@ func (p *epoll) adopt(r *Reactor, nc net.Conn) (*Conn, bool, error) {
 func (c *epollConn) dispatch(r *Reactor, mask uint32) {
 	if mask&unix.EPOLLOUT != 0 && len(c.gathers.unsent) > 0 {
 		c.sendRest()
-		if mask &^= unix.EPOLLOUT; mask == 0 {
+		mask &^= unix.EPOLLOUT
+		if mask == 0 {
 			return // The next Wait reports the socket as writable.
 		}
 	}
@@ -91,9 +92,11 @@ func (c *epollConn) read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	if h := &c.gathers; c.hasInput() {
+	h := &c.gathers
+	if c.hasInput() {
 		n, err := copy(p, h.input), h.inputErr
-		if h.input = h.input[n:]; n > 0 {
+		h.input = h.input[n:]
+		if n > 0 {
 			return n, nil
 		}
 		h.inputErr, h.isLast = nil, true
@@ -161,7 +164,8 @@ func writeParts(s socket, parts *[3][]byte) (n int, ok bool, err error) {
 	if !isPlain {
 		return 0, false, nil
 	}
-	if c.sendAll(); c.gathers.unsentErr != nil || len(c.gathers.unsent) > 0 {
+	c.sendAll()
+	if c.gathers.unsentErr != nil || len(c.gathers.unsent) > 0 {
 		return 0, true, c.gathers.unsentErr
 	}
 	var vectors [len(parts)]unix.Iovec
@@ -237,7 +241,8 @@ func (c *epollConn) closeWrite() error {
 
 func (c *epollConn) close() error {
 	c.name() // the owner may still print the addresses
-	if c.sendAll(); len(c.gathers.unsent) > 0 && c.p.gather.leaving.Load() < unsentConns {
+	c.sendAll()
+	if len(c.gathers.unsent) > 0 && c.p.gather.leaving.Load() < unsentConns {
 		return c.closeLater()
 	}
 	c.p.forget(c.fd)

@@ -100,7 +100,8 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 	c.holds, c.isDrained = true, false
 	for c.holds && c.readErr == nil && n < len(p) && c.allowed > 0 {
 		k, err := c.secure.Read(p[n:])
-		if n += k; k > 0 {
+		n += k
+		if k > 0 {
 			c.allowed -= recordSizeMax - k // records.Read has counted the bytes
 		}
 		if err == errNotNow {
@@ -118,7 +119,8 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 	if c.readErr == io.EOF {
 		c.gathers.isLast = true
 	}
-	if c.list(); n > 0 {
+	c.list()
+	if n > 0 {
 		return n, nil
 	}
 	return 0, c.readErr
@@ -149,14 +151,16 @@ func (c *tlsConn) write(p []byte) (n int, err error) {
 	p = p[:min(len(p), tlsWriteMax)]
 	for {
 		// Encryption cannot be undone, so encrypt more only when all earlier records have been sent.
-		if c.sendAll(); n == len(p) || len(c.gathers.unsent) > 0 || c.gathers.unsentErr != nil {
+		c.sendAll()
+		if n == len(p) || len(c.gathers.unsent) > 0 || c.gathers.unsentErr != nil {
 			return n, c.gathers.unsentErr
 		}
 		piece := p[n:min(len(p), n+tlsPieceSize)]
 		if err := c.encrypt(piece); err != nil {
 			return n, err
 		}
-		if n += len(piece); n == len(p) {
+		n += len(piece)
+		if n == len(p) {
 			return n, nil
 		}
 	}
@@ -172,7 +176,8 @@ func (c *tlsConn) encrypt(p []byte) error {
 func (c *tlsConn) send() error {
 	h, p := &c.gathers, c.r.tls.records
 	c.r.tls.records = p[:0]
-	switch c.sendAll(); {
+	c.sendAll()
+	switch {
 	case h.unsentErr != nil || len(p) == 0:
 	case len(h.unsent) > 0:
 		h.unsent = append(h.unsent, p...)

@@ -53,7 +53,8 @@ func beside(t *testing.T, r *Reactor, handle func(*Event), peer func() error) {
 		failed := peer()
 		r.Post(func() { done, err = true, failed })
 	}()
-	if turn(t, r, handle, func() bool { return done }); err != nil {
+	turn(t, r, handle, func() bool { return done })
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -179,7 +180,8 @@ func TestTLSRecordsCutAnywhere(t *testing.T) {
 			var buf [16]byte
 			n, err := ev.Conn.Read(buf[:])
 			got[ev.Conn] += string(buf[:n])
-			if ended[ev.Conn] = err == io.EOF; err != nil && err != io.EOF {
+			ended[ev.Conn] = err == io.EOF
+			if err != nil && err != io.EOF {
 				t.Fatal(err)
 			}
 		}
@@ -314,7 +316,8 @@ func TestTLSCorruptRecordIsErrorNotEOF(t *testing.T) {
 			p.wire.hold = true
 			p.peer.Write([]byte("good"))
 			p.peer.Write([]byte("bad"))
-			if last := len(p.wire.held) - 1; cut {
+			last := len(p.wire.held) - 1
+			if cut {
 				p.wire.flush(t, last)
 				p.wire.Close()
 			} else {

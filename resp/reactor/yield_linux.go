@@ -47,7 +47,8 @@ func (p *pace) next(now time.Time, rest time.Duration) (slice time.Duration, yie
 	if yields = now.Sub(p.yieldedAt) >= paceYieldMin; yields {
 		p.yieldedAt = now
 	}
-	if slice = paceYieldMax - now.Sub(p.yieldedAt); rest < 0 {
+	slice = paceYieldMax - now.Sub(p.yieldedAt)
+	if rest < 0 {
 		return slice, yields
 	}
 	return min(rest, slice), yields

@@ -61,7 +61,8 @@ func (b *body) take(in []byte) (rest []byte, f fault) {
 			b.keep(in[:n])
 		}
 		if in, b.left, b.size = in[n:], b.left-n, b.size+n; b.left == 0 {
-			if b.state = atEnd; b.head.chunked {
+			b.state = atEnd
+			if b.head.chunked {
 				b.state = atDataCR
 			}
 		}

@@ -32,14 +32,16 @@ var errLateCondition = malformed("If-Match and If-None-Match must be headers, no
 
 // frame parses one byte of the framing of a chunked body: a size line, a line ending or a trailer.
 func (b *body) frame(c byte) fault {
-	if b.line.size++; b.line.size > headMax {
+	b.line.size++
+	if b.line.size > headMax {
 		return errLongHead
 	}
 	switch {
 	case b.state < atSizeLF:
 		return b.frameSize(c)
 	case b.state == atSizeLF && c == '\n':
-		if b.state, b.line.size = inData, 0; b.left == 0 {
+		b.state, b.line.size = inData, 0
+		if b.left == 0 {
 			b.state = inTrailerName
 		}
 	case b.state == atDataLF && c == '\n':

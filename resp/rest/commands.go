@@ -36,7 +36,8 @@ func (c *commands) cut() {
 // afterwards.
 func (c *commands) add(words ...[]byte) {
 	for _, w := range words {
-		if c.count('$', len(w)); len(w) > pieceMax || c.blob.Is(w) {
+		c.count('$', len(w))
+		if len(w) > pieceMax || c.blob.Is(w) {
 			c.cut()
 			c.last = w
 			c.cut()

@@ -27,7 +27,8 @@ func (e *events) value(v *value) {
 	if v.kind == ':' || v.kind == '-' {
 		b = append(b, v.line...)
 	}
-	if e.out.body, e.afterCR = b, false; v.kind == ':' || v.kind == '-' || v.isNull() {
+	e.out.body, e.afterCR = b, false
+	if v.kind == ':' || v.kind == '-' || v.isNull() {
 		e.textEnd()
 	}
 }

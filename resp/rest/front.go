@@ -141,7 +141,8 @@ func (f *Front) Closed() {
 // the bytes just read from the socket, if any.
 func (f *Front) advance(fresh []byte) {
 	if f.phase == phaseResponded && f.hasSentAll() {
-		if f.phase = phaseHead; f.closes {
+		f.phase = phaseHead
+		if f.closes {
 			f.end()
 		}
 	}
@@ -263,7 +264,8 @@ func (f *Front) flush(complete bool) (ok bool) {
 func (f *Front) send() (ok bool) {
 	if f.sent < len(f.unsent) {
 		n, err := f.Socket.Write(f.unsent[f.sent:])
-		if f.sent += n; err != nil {
+		f.sent += n
+		if err != nil {
 			return false
 		}
 	}
@@ -303,7 +305,8 @@ func (f *Front) comment() {
 	}
 	f.site.after(commentPause, &f.site.streams, f)
 	if f.unsent == nil && f.x.reader.isBetween() {
-		if f.x.out.body = append(f.site.buffer(f.x.out.body), ":\n\n"...); !f.flush(false) {
+		f.x.out.body = append(f.site.buffer(f.x.out.body), ":\n\n"...)
+		if !f.flush(false) {
 			f.Closed()
 		}
 		f.watch(false)

@@ -21,7 +21,8 @@ func (f *Front) Read(p []byte) (n int, err error) {
 		return 0, io.EOF
 	}
 	n = x.commands.read(p[:min(len(p), x.commands.len()-x.gate)])
-	if x.hasRun = x.hasRun || n > 0; x.commands.len() == 0 {
+	x.hasRun = x.hasRun || n > 0
+	if x.commands.len() == 0 {
 		f.site.release(&x.commands.last)
 		x.commands = commands{}
 	}
@@ -49,7 +50,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	case f.unsent != nil:
 		return 0, nil
 	case f.withholdsByte:
-		if f.withholdsByte, n = false, 1; f.phase == phaseResponded {
+		f.withholdsByte, n = false, 1
+		if f.phase == phaseResponded {
 			f.wake()
 		}
 	case f.phase == phaseHead && f.session == nil: // the client is turned away
@@ -60,7 +62,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 		return len(p), nil
 	}
 	x, piece := f.x, p[n:min(len(p), pieceMax)]
-	if x.out.body = f.site.buffer(x.out.body); !x.out.begun {
+	x.out.body = f.site.buffer(x.out.body)
+	if !x.out.begun {
 		x.out.head = f.site.buffer(x.out.head)
 	}
 	wasStream := x.isStream()
@@ -78,7 +81,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	}
 	// While output is pending, report the last byte as unwritten. Otherwise the session could end in the middle of the
 	// response, and would not notice a client that does not read (H5).
-	if n += len(piece); f.unsent != nil {
+	n += len(piece)
+	if f.unsent != nil {
 		f.withholdsByte, n = true, n-1
 	}
 	f.watch(false)
@@ -93,7 +97,8 @@ func (f *Front) IsFlushed() bool {
 
 // WantRead records whether the session is ready to read commands.
 func (f *Front) WantRead(on bool) {
-	if f.asked.reads = on; f.hasMoreForSession() {
+	f.asked.reads = on
+	if f.hasMoreForSession() {
 		f.wake()
 	}
 	f.watch(false)
@@ -108,7 +113,8 @@ func (f *Front) WantWrite(on bool) {
 // CloseWrite finishes the current response and shuts down the sending side. The Front closes the connection after
 // endPause, which gives the client time to read.
 func (f *Front) CloseWrite() error {
-	if f.endResponse(); f.phase < phaseEnd {
+	f.endResponse()
+	if f.phase < phaseEnd {
 		f.Socket.CloseWrite() // if it fails, so does the next read
 		f.phase = phaseEnd
 		f.site.after(endPause, &f.site.endings, f)
@@ -121,7 +127,8 @@ func (f *Front) CloseWrite() error {
 func (f *Front) Close() error {
 	s := f.site
 	f.session, f.asked, f.isHeld = nil, interest{}, false
-	if f.endResponse(); f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
+	f.endResponse()
+	if f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
 		f.Closed()
 		return nil
 	}

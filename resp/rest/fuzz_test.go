@@ -181,7 +181,8 @@ func TestMutatedSeedsPassFuzzChecks(t *testing.T) {
 	}
 	for i := range 30_000 {
 		checkRequest(t, change(someRequests))
-		if checkCommand(t, change(someCommands)); i%20 == 0 {
+		checkCommand(t, change(someCommands))
+		if i%20 == 0 {
 			checkResult(t, change(someCommands))
 		}
 	}

@@ -94,7 +94,8 @@ func headEnd(b []byte, from int) (size int, f fault) {
 	}
 	for at := from; ; {
 		i := bytes.IndexByte(b[at:min(len(b), headMax)], '\n')
-		switch at += i + 1; {
+		at += i + 1
+		switch {
 		case i < 0 && len(b) >= headMax:
 			if bytes.IndexByte(b[:headMax], '\n') < 0 {
 				return 0, errLongTarget
@@ -227,7 +228,8 @@ func (h *head) parseFrame() fault {
 	case h.has(fieldTransferEncoding):
 		codings := bytes.Trim(h.fields[fieldTransferEncoding], ", \t")
 		last := trim(codings[bytes.LastIndexByte(codings, ',')+1:])
-		if h.chunked = true; length != nil || h.old || !engine.EqualFold(last, "chunked") {
+		h.chunked = true
+		if length != nil || h.old || !engine.EqualFold(last, "chunked") {
 			return malformed("transfer-encoding must be chunked, in HTTP/1.1 and without content-length")
 		}
 		if len(last) < len(codings) {
@@ -262,7 +264,8 @@ func isDigits(b []byte) bool {
 // decimal parses an unsigned decimal number. It returns false for empty input, other characters or overflow.
 func decimal(b []byte) (n int64, ok bool) {
 	for _, c := range b {
-		if c -= '0'; c > 9 || n > (math.MaxInt64-9)/10 {
+		c -= '0'
+		if c > 9 || n > (math.MaxInt64-9)/10 {
 			return 0, false
 		}
 		n = 10*n + int64(c)

@@ -175,7 +175,8 @@ func unquote(b []byte, from int) (_ []byte, ok bool) {
 			out, size = append(out, unescaped[b[1]]), 2
 		default:
 			r := codeUnit(b)
-			if size = len(`\u0000`); r < 0 {
+			size = len(`\u0000`)
+			if r < 0 {
 				return nil, false
 			}
 			if pair := utf16.DecodeRune(r, codeUnit(b[size:])); pair != utf8.RuneError {

@@ -71,7 +71,8 @@ func (r *planner) planPut(p *plan, h *head, key, value, ttl []byte) fault {
 	}
 	p.kind, p.digest = kindPut, digestOf(value)
 	r.word("SET")
-	if r.words = append(r.words, key, value); ttl != nil {
+	r.words = append(r.words, key, value)
+	if ttl != nil {
 		r.word("EX")
 		r.words = append(r.words, ttl)
 	}
@@ -82,7 +83,8 @@ func (r *planner) planPut(p *plan, h *head, key, value, ttl []byte) fault {
 
 func (r *planner) planDelete(p *plan, h *head, key []byte) fault {
 	option, digests, f := h.writeCondition()
-	if p.kind, p.mustExist = kindDelete, h.has(fieldIfMatch); digests == nil {
+	p.kind, p.mustExist = kindDelete, h.has(fieldIfMatch)
+	if digests == nil {
 		r.word("DEL")
 		r.words = append(r.words, key)
 		return f
@@ -136,7 +138,8 @@ func (k *keyReplies) value(v *value) {
 		k.refuse(errCondition)
 	case k.kind != kindGet:
 		// For existing clients, a PUT that creates a key also gets 204, where RFC 9110 asks for 201.
-		if k.out.begin(204, ""); k.kind == kindPut {
+		k.out.begin(204, "")
+		if k.kind == kindPut {
 			for i := range k.tag {
 				k.tag[i] = hexDigits[k.digest>>(60-4*i)&15]
 			}
@@ -167,7 +170,8 @@ func (k *keyReplies) addTag() {
 }
 
 func (k *keyReplies) text(p []byte) {
-	if k.got += copy(k.tag[k.got:], p); k.sent && !k.out.bare {
+	k.got += copy(k.tag[k.got:], p)
+	if k.sent && !k.out.bare {
 		k.out.body = append(k.out.body, p...)
 	}
 }

@@ -43,7 +43,8 @@ func (r *planner) planList(p *plan, h *head) fault {
 			after = append([]byte("("), keyOfCursor(unescape(nil, q.value, true))...)
 		case "limit":
 			n, _ := decimal(q.value)
-			if p.limit = int(n); n < 1 || n > listMax {
+			p.limit = int(n)
+			if n < 1 || n > listMax {
 				return "ERR limit must be a number from 1 to 10000"
 			}
 		default:
@@ -51,7 +52,8 @@ func (r *planner) planList(p *plan, h *head) fault {
 		}
 	}
 	c := h.conditions()
-	if p.noneMatch.any = c.noneMatch.any; c.match.present && !c.match.any {
+	p.noneMatch.any = c.noneMatch.any
+	if c.match.present && !c.match.any {
 		return errNoTag
 	}
 	from, to := append([]byte("["), prefix...), []byte("+")

@@ -122,7 +122,8 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 		}
 		return f
 	case "/pipeline":
-		if p.kind = kindPipeline; len(r.words) > 0 {
+		p.kind = kindPipeline
+		if len(r.words) > 0 {
 			return errOnce
 		}
 		return p.addAll(&json)
@@ -206,7 +207,8 @@ func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 		return f
 	}
 	p.commands.command([]byte("EXEC"))
-	if p.replies += 2; p.once {
+	p.replies += 2
+	if p.once {
 		p.replies++
 	}
 	p.gate = p.commands.len() - first
@@ -217,7 +219,8 @@ func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 // argument, followed by the query parameters.
 func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 	if h.isEvents() {
-		if p.kind, p.raw = kindEvents, false; len(r.words) > 0 {
+		p.kind, p.raw = kindEvents, false
+		if len(r.words) > 0 {
 			return errOnce
 		}
 	}
@@ -234,7 +237,8 @@ func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 			if string(q.name) == tokenParameter {
 				continue
 			}
-			if r.words = append(r.words, r.unescaped(q.name, true)); q.hasValue {
+			r.words = append(r.words, r.unescaped(q.name, true))
+			if q.hasValue {
 				r.words = append(r.words, r.unescaped(q.value, true))
 			}
 		}

@@ -52,7 +52,8 @@ func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 		case r.left > 0:
 			size = int(min(r.left, int64(len(p)-n)))
 			to.text(p[n : n+int(max(0, min(r.left-2, int64(size))))])
-			if r.left -= int64(size); r.left == 0 {
+			r.left -= int64(size)
+			if r.left == 0 {
 				whole = true
 				to.textEnd()
 			}
@@ -70,7 +71,8 @@ func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 // completes the value.
 func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 	line, _, ends := bytes.Cut(p, []byte("\n"))
-	if n = len(line); ends {
+	n = len(line)
+	if ends {
 		n++
 	}
 	if len(r.line) > 0 || !ends {
@@ -91,7 +93,8 @@ func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 	text := v.line
 	switch v.line, r.inLine = nil, !ends; {
 	case v.kind == '+':
-		if to.text(text); ends {
+		to.text(text)
+		if ends {
 			to.textEnd()
 		}
 	case v.kind == '$' && v.n >= 0:
@@ -108,8 +111,10 @@ func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 
 func (r *replyReader) restOfLine(p []byte, to sink) (n int, whole bool) {
 	line, _, ends := bytes.Cut(p, []byte("\n"))
-	if r.inLine = !ends; r.v.kind == '+' {
-		if to.text(bytes.TrimSuffix(line, []byte("\r"))); ends {
+	r.inLine = !ends
+	if r.v.kind == '+' {
+		to.text(bytes.TrimSuffix(line, []byte("\r")))
+		if ends {
 			to.textEnd()
 		}
 	}

@@ -147,7 +147,8 @@ func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 		dst = append(strconv.AppendInt(dst, int64(len(r.body)), 16), "\r\n"...)
 		dst = append(append(dst, r.body...), "\r\n"...)
 	}
-	if r.body = r.body[:0]; complete && r.chunked && !r.bare {
+	r.body = r.body[:0]
+	if complete && r.chunked && !r.bare {
 		dst = append(dst, "0\r\n\r\n"...)
 	}
 	return dst
@@ -159,7 +160,8 @@ func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
 	// Upstash libraries send this token back to read their own writes. Foxtail ignores it, because every read sees
 	// them.
 	dst = strconv.AppendUint(append(dst, "Upstash-Sync-Token: "...), s.responses, 36)
-	if r.begun = true; complete && r.length < 0 {
+	r.begun = true
+	if complete && r.length < 0 {
 		r.length = int64(len(r.body))
 	}
 	switch {

@@ -46,7 +46,8 @@ func (x *exchange) take(p []byte) (complete bool) {
 		if x.raw {
 			x.out.body = append(x.out.body, p[:n]...)
 		}
-		if p = p[n:]; ended && !x.isStream() {
+		p = p[n:]
+		if ended && !x.isStream() {
 			x.replies--
 		}
 	}
@@ -98,7 +99,8 @@ func (r *results) value(v *value) {
 		b = append(b, ',')
 	}
 	if v.depth == r.top {
-		if r.count++; v.kind != '-' {
+		r.count++
+		if v.kind != '-' {
 			b = append(b, `{"result":`...)
 		}
 	}

@@ -213,7 +213,8 @@ func (s *Site) endExchange(x *exchange) {
 	s.release(&x.commands.last)
 	s.release(&x.out.head)
 	s.release(&x.out.body)
-	if *x = (exchange{reader: replyReader{open: x.reader.open[:0]}}); len(s.exchanges) < spareMax {
+	*x = (exchange{reader: replyReader{open: x.reader.open[:0]}})
+	if len(s.exchanges) < spareMax {
 		s.exchanges = append(s.exchanges, x)
 	}
 }

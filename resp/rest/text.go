@@ -40,7 +40,8 @@ func (e *encoder) write(dst, p []byte) []byte {
 // end finishes a string by appending the encoding of any buffered bytes to dst.
 func (e *encoder) end(dst []byte) []byte {
 	rest := e.rest[:e.n]
-	if e.n = 0; e.base64 {
+	e.n = 0
+	if e.base64 {
 		return base64.StdEncoding.AppendEncode(dst, rest)
 	}
 	dst, _ = e.escape(dst, rest, true)
@@ -57,7 +58,8 @@ func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 		for n < len(p) && isPlain[p[n]] {
 			n++
 		}
-		if dst = append(dst, p[from:n]...); n == len(p) {
+		dst = append(dst, p[from:n]...)
+		if n == len(p) {
 			break
 		}
 		c, size := p[n], 1

@@ -70,7 +70,8 @@ func (s *spool) Read(p []byte) (int, error) {
 		return 0, s.err
 	}
 	n, err := s.file.ReadAt(p[:min(int64(len(p)), s.written-s.read)], s.read)
-	if s.read += int64(n); err == nil && s.read == s.written { // drained: reuse the file from its start
+	s.read += int64(n)
+	if err == nil && s.read == s.written { // drained: reuse the file from its start
 		if s.written > spoolKept {
 			err = s.file.Truncate(0)
 		}

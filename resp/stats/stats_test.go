@@ -104,7 +104,8 @@ func TestTimeOfCallsNeverDecreases(t *testing.T) {
 		}
 		last = total
 	}
-	if c.Reset(); last == 0 {
+	c.Reset()
+	if last == 0 {
 		t.Error("no time at all")
 	}
 	if total, _ := c.Usec(1); total != 0 {

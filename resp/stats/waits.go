@@ -89,7 +89,8 @@ func (w *Waits) SetArrived(at time.Duration) (before time.Duration) {
 // Replied counts the reply to a command with the given arrival time. End records its latency after the reply has been
 // sent.
 func (w *Waits) Replied(arrived time.Duration) {
-	if w.Total++; w.last.arrived == arrived {
+	w.Total++
+	if w.last.arrived == arrived {
 		w.last.n++
 		return
 	}

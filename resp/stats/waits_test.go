@@ -77,7 +77,8 @@ func TestWaitCountsAreClose(t *testing.T) {
 		w := Waits{lately: [WaitSteps]uint32{n}}
 		counts := w.Take()
 		var sum [WaitSteps]float64
-		if counts.AddTo(&sum); sum[0] < 0.96*float64(n) || sum[0] > 1.04*float64(n) {
+		counts.AddTo(&sum)
+		if sum[0] < 0.96*float64(n) || sum[0] > 1.04*float64(n) {
 			t.Errorf("%d became %v", n, sum[0])
 		}
 	}

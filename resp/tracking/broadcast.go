@@ -42,7 +42,8 @@ func (b *broadcasts) join(c *Client, name string) {
 	if p == nil {
 		p = &prefix{name: name, changed: map[string]*Client{}}
 		b.prefixes[name] = p
-		if b.counts[len(name)]++; b.counts[len(name)] == 1 {
+		b.counts[len(name)]++
+		if b.counts[len(name)] == 1 {
 			i, _ := slices.BinarySearch(b.lengths, len(name))
 			b.lengths = slices.Insert(b.lengths, i, len(name))
 		}
@@ -58,7 +59,8 @@ func (b *broadcasts) leave(c *Client, name string) {
 		return
 	}
 	delete(b.prefixes, name)
-	if b.counts[len(name)]--; b.counts[len(name)] == 0 {
+	b.counts[len(name)]--
+	if b.counts[len(name)] == 0 {
 		delete(b.counts, len(name))
 		i, _ := slices.BinarySearch(b.lengths, len(name))
 		b.lengths = slices.Delete(b.lengths, i, i+1)

@@ -43,7 +43,8 @@ func TestWakeupDuringTurnIsNotLost(t *testing.T) {
 		var turns []int
 		for i := range 3 {
 			bells = append(bells, l.Add(func(now time.Duration) Wake {
-				if turns = append(turns, i); i == 1 && now == 2 {
+				turns = append(turns, i)
+				if i == 1 && now == 2 {
 					bells[rung].Ring()
 				}
 				return Idle()
@@ -52,10 +53,12 @@ func TestWakeupDuringTurnIsNotLost(t *testing.T) {
 		l.Run(1)
 		turns = nil
 		bells[1].Ring()
-		if l.Run(2); l.Due() != due {
+		l.Run(2)
+		if l.Due() != due {
 			t.Errorf("part %d: the next turn is due at %v, want %v", rung, l.Due(), due)
 		}
-		if l.Run(3); !slices.Equal(turns, []int{1, rung}) || l.Due() != Never {
+		l.Run(3)
+		if !slices.Equal(turns, []int{1, rung}) || l.Due() != Never {
 			t.Errorf("part %d: the turns are of %v, and the next is due at %v", rung, turns, l.Due())
 		}
 	}
@@ -73,7 +76,8 @@ func TestIdlePartRunsOnlyAfterWakeup(t *testing.T) {
 	}
 	l.Run(1)
 	bell.Ring()
-	if l.Run(2); turns != 1 {
+	l.Run(2)
+	if turns != 1 {
 		t.Errorf("%d turns, want 1", turns)
 	}
 }

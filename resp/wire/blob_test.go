@@ -43,7 +43,8 @@ func TestBlobsArriveIntact(t *testing.T) {
 			}
 		}
 		in.Park()
-		if in.ReleaseBlobs(); len(want) > 0 || in.Buffered() != 0 || in.BufferSize() > ownSizeKept {
+		in.ReleaseBlobs()
+		if len(want) > 0 || in.Buffered() != 0 || in.BufferSize() > ownSizeKept {
 			t.Fatalf("seed %d: %d commands are missing, %d bytes are held", seed, len(want), in.BufferSize())
 		}
 	}

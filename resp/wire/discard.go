@@ -43,7 +43,8 @@ func (in *Input) skip(authenticated bool) ([][]byte, error) {
 		}
 		in.pos, in.bulk, in.left = in.pos+2, -1, in.left-1
 	}
-	if in.head = in.pos; in.left > 0 {
+	in.head = in.pos
+	if in.left > 0 {
 		return nil, in.err
 	}
 	name := *in.discarded

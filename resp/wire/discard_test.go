@@ -35,7 +35,8 @@ func TestDiscardedCommandIsNotBuffered(t *testing.T) {
 					break
 				}
 			}
-			if in.Park(); in.BufferSize() > 128 {
+			in.Park()
+			if in.BufferSize() > 128 {
 				t.Fatalf("pieces of %d: a buffer of %d bytes", piece, in.BufferSize())
 			}
 		}
@@ -61,7 +62,8 @@ func TestGrowthIsLinear(t *testing.T) {
 		for rest := stream; len(rest) > 0 && err == nil; {
 			n := copy(in.Space(), rest)
 			in.Filled(n)
-			if rest = rest[n:]; in.BufferSize() != last {
+			rest = rest[n:]
+			if in.BufferSize() != last {
 				last = in.BufferSize()
 				total += last
 			}

@@ -63,7 +63,8 @@ func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 				}
 			}
 		}
-		if in.Close(); !slices.Equal(got, want) {
+		in.Close()
+		if !slices.Equal(got, want) {
 			t.Fatalf("round %d, series: %.300q\nwant %.300q", round, got, want)
 		}
 	}

@@ -61,7 +61,8 @@ func (in *Input) Next(authenticated bool) ([][]byte, error) {
 		if !complete {
 			break
 		}
-		if in.consume(in.pos); in.blobs.size > 0 {
+		in.consume(in.pos)
+		if in.blobs.size > 0 {
 			in.size += in.blobs.finish()
 		}
 		if len(args) > 0 {

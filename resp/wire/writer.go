@@ -107,7 +107,8 @@ func (w *Writer) sentRef(n int) {
 // forget subtracts n bytes of ref from the writer's counts of unsent data, and refunds them to the Budget if they were
 // a copy.
 func (w *Writer) forget(ref *bulkRef, n int) {
-	if w.rest -= n; ref.owned {
+	w.rest -= n
+	if ref.owned {
 		w.owned -= n
 		w.shared.charge(-n)
 	}
@@ -131,7 +132,8 @@ func (w *Writer) addRef(data []byte, owned bool) {
 		return
 	}
 	w.refs = append(w.refs, bulkRef{len(w.buf), data, owned})
-	if w.rest += len(data); owned {
+	w.rest += len(data)
+	if owned {
 		w.owned += len(data)
 		w.setLimit()
 	}
@@ -207,7 +209,8 @@ func (w *Writer) Rollback(mark int) {
 		}
 		cut := min(n, tail)
 		w.buf = w.buf[:len(w.buf)-cut]
-		if n -= cut; n > 0 {
+		n -= cut
+		if n > 0 {
 			k := len(w.refs) - 1
 			ref := &w.refs[k]
 			cut = min(n, len(ref.data))

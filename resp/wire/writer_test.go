@@ -187,7 +187,8 @@ func TestBackgroundReplyIsChunkedInOrder(t *testing.T) {
 		t.Errorf("%d bytes that are lent count as copied", lends.Len())
 	}
 	small := NewWriter((&Scratch{Limits: Limits{UnsentMax: 1 << 20}}).Apart(), 2)
-	if fill(&small); !small.Overflowed() || small.BufferSize() > 4<<20 {
+	fill(&small)
+	if !small.Overflowed() || small.BufferSize() > 4<<20 {
 		t.Errorf("overflowed %v, holds %d bytes", small.Overflowed(), small.BufferSize())
 	}
 }

@@ -48,7 +48,8 @@ func cache(n int) DataSet {
 					c.Wait()
 				}},
 			{"page cache", "`GET` of about 20 kB or, for one in ten, `SET`", nil, func(c *drive.Client) {
-				if id := c.Rand.IntN(pages); c.Rand.IntN(10) == 0 {
+				id := c.Rand.IntN(pages)
+				if c.Rand.IntN(10) == 0 {
 					c.Do("SET page:? ? PX ?", id, text(c, pageSize), hourMs)
 				} else {
 					c.Find("GET page:?", id)
@@ -56,7 +57,8 @@ func cache(n int) DataSet {
 			}},
 			{"Zipf cache", "`GET`, and `SET` after a miss; one in twenty invalidates with `DEL`", nil,
 				func(c *drive.Client) {
-					if id := zipf(c, n); c.Rand.IntN(20) == 0 {
+					id := zipf(c, n)
+					if c.Rand.IntN(20) == 0 {
 						c.Do("DEL cache:?", id)
 					} else {
 						readThrough(c, "cache", id, 250, hourMs)

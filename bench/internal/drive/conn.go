@@ -42,7 +42,8 @@ func (c *Conn) Send(template string, args ...any) {
 		c.word = c.word[:0]
 		for {
 			before, after, hasArgument := strings.Cut(word, "?")
-			if c.word = append(c.word, before...); !hasArgument {
+			c.word = append(c.word, before...)
+			if !hasArgument {
 				break
 			}
 			if n, ok := args[0].(int); ok {

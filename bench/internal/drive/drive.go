@@ -78,7 +78,8 @@ func (p *Pool) Repeat(ctx context.Context, d time.Duration, operation func(*Clie
 			c.Untimed = false
 			operation(c)
 			end := time.Since(began)
-			if isDue = end < d; !c.Untimed {
+			isDue = end < d
+			if !c.Untimed {
 				c.Fail(r.Latency.RecordValue(int64(end - start)))
 			}
 		}
@@ -93,7 +94,8 @@ func (p *Pool) Fill(ctx context.Context, n int, send func(c *Client, i int)) err
 	return p.Each(ctx, func(c *Client) {
 		for next < n && p.err == nil {
 			next++
-			if send(c, order(next-1)); len(c.out) >= pipelineBytes {
+			send(c, order(next-1))
+			if len(c.out) >= pipelineBytes {
 				c.Wait()
 			}
 		}
@@ -156,7 +158,8 @@ func (c *Client) Fail(err error) {
 func (c *Client) Dial() *Conn {
 	p, conn := c.pool, &Conn{client: c}
 	p.reactor.DialTLS(p.addr, time.Minute, p.secure, func(socket *reactor.Conn, err error) {
-		if c.Fail(err); err == nil {
+		c.Fail(err)
+		if err == nil {
 			conn.socket, socket.Data = socket, conn
 			socket.Gather()
 		}

@@ -97,7 +97,8 @@ func TestEveryRowRuns(t *testing.T) {
 			err = errors.Join(s.exchange(s.befores, 1, 1, true), s.measured(1), s.exchange(s.afters, 1, 1, true))
 			s.serial++
 		}
-		if s.close(); err != nil {
+		s.close()
+		if err != nil {
 			t.Errorf("%s: %v", w.name, err)
 		}
 	}

@@ -101,7 +101,8 @@ func repeat(tokens []string, random *rand.Rand) (out []string) {
 		}
 		start := at + 1
 		for depth := 1; depth > 0; {
-			if at++; tokens[at] == ")" {
+			at++
+			if tokens[at] == ")" {
 				depth--
 			} else if strings.HasSuffix(tokens[at], "*(") {
 				depth++

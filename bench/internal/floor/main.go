@@ -93,7 +93,8 @@ func lead(listener int, disk *journal, addresses []string) {
 		for _, fd := range inFlight {
 			send(fd, ok)
 		}
-		if inFlight, queued = queued, inFlight[:0]; len(batch) > 0 {
+		inFlight, queued = queued, inFlight[:0]
+		if len(batch) > 0 {
 			send(followers[0], batch)
 			send(followers[1], batch)
 			disk.sync(batch)

@@ -31,7 +31,8 @@ func load(t task) error {
 		time.Sleep(time.Until(due))
 		wg.Go(func() {
 			err := loadRequest(t.ctx, c, i)
-			if took[i] = time.Since(due); err == nil {
+			took[i] = time.Since(due)
+			if err == nil {
 				written[i] = i%2 == 0
 				return
 			}

@@ -60,7 +60,8 @@ func TestCodecAgreesWithProtobuf(t *testing.T) {
 		if err != nil || !bytes.Equal(got, want) || Size(m) != len(want) {
 			t.Fatalf("%v has the size %d and the encoding %x, %v; want %x", m, Size(m), got, err, want)
 		}
-		if checkDecode(t, got); len(got) > 0 {
+		checkDecode(t, got)
+		if len(got) > 0 {
 			checkDecode(t, got[:r.IntN(len(got))])
 			got[r.IntN(len(got))] = byte(r.Int())
 			checkDecode(t, got)

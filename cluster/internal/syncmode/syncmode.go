@@ -31,7 +31,8 @@ type Chooser struct {
 
 // TookSync records the duration of an fsync.
 func (c *Chooser) TookSync(d time.Duration) {
-	if c.longSyncs = min(c.longSyncs+1, longSyncsMin); d < longSync {
+	c.longSyncs = min(c.longSyncs+1, longSyncsMin)
+	if d < longSync {
 		c.longSyncs = 0
 	}
 }

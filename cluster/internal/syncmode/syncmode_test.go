@@ -10,7 +10,8 @@ func TestFastDiskWithHiccupsSyncsOnTheLoop(t *testing.T) {
 	for tick := range uint64(100) {
 		c.NoteRead(tick)
 		for _, d := range []time.Duration{100 * time.Microsecond, 20 * time.Millisecond, time.Millisecond} {
-			if c.TookSync(d); c.WouldDelayReads(tick) {
+			c.TookSync(d)
+			if c.WouldDelayReads(tick) {
 				t.Fatalf("tick %d: fsyncs left the loop after one of %v", tick, d)
 			}
 		}
@@ -26,7 +27,8 @@ func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 		}
 		want := tick >= firstRead && tick < lastRead+readerTicks
 		for _, c := range []*Chooser{&own, &peer} {
-			if c.TookSync(2 * time.Millisecond); c.WouldDelayReads(tick) != want {
+			c.TookSync(2 * time.Millisecond)
+			if c.WouldDelayReads(tick) != want {
 				t.Fatalf("tick %d: %+v, want background fsyncs: %v", tick, *c, want)
 			}
 		}

@@ -27,7 +27,8 @@ func TestBlessedKeysMove(t *testing.T) {
 	const blessed = 100
 	for i := range 2 * blessed {
 		key := "k" + strconv.Itoa(i)
-		if do(t, c.Nodes[0], "SET", key, "v"); i < blessed {
+		do(t, c.Nodes[0], "SET", key, "v")
+		if i < blessed {
 			do(t, c.Nodes[0], "BLESS", "SET", key, "NO-EVICT")
 		}
 	}

@@ -264,7 +264,8 @@ func checkResident(t *testing.T, c *harness.Cluster, when string) {
 		}
 		most = max(most, kB<<10)
 	}
-	if t.Logf("%s, the highest resident memory is %d MB", when, most>>20); most > residentMax {
+	t.Logf("%s, the highest resident memory is %d MB", when, most>>20)
+	if most > residentMax {
 		t.Errorf("that is above %d MB", residentMax>>20)
 	}
 }

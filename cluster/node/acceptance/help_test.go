@@ -25,7 +25,8 @@ func commandLine(t *testing.T, wantCode int, line string) (stdout, stderr string
 	var out, errs strings.Builder
 	cmd := exec.CommandContext(ctx, exe, strings.Fields(line)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), &out, &errs
-	if err := cmd.Run(); cmd.ProcessState.ExitCode() != wantCode {
+	err := cmd.Run()
+	if cmd.ProcessState.ExitCode() != wantCode {
 		t.Errorf("foxtail %s: %v, want exit code %d\n%s%s", line, err, wantCode, &out, &errs)
 	}
 	return out.String(), errs.String()

@@ -158,7 +158,8 @@ func TestFullInMemoryRestartReportsDataLoss(t *testing.T) {
 		c := alike(t, 3, "--appendonly", "no")
 		if !everyone { // the first node has no --join
 			for i, n := range c.Nodes {
-				if n.Join = c.Nodes[0].Addr(); i == 0 {
+				n.Join = c.Nodes[0].Addr()
+				if i == 0 {
 					n.Join = ""
 				}
 			}

@@ -88,7 +88,8 @@ func TestRetriesRunOnce(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if calls.Add(1); sent > 1 {
+				calls.Add(1)
+				if sent > 1 {
 					again.Add(1)
 				}
 				if i%8 > 0 {

@@ -54,7 +54,8 @@ func (n restNode) must(t *testing.T, status int, method, path, body string, fiel
 	t.Helper()
 	harness.Within(t, harness.WaitMax, method+" "+path, func() error {
 		r, text, err := n.ask(method, path, strings.NewReader(body), fields...)
-		if got = text; err != nil || r.StatusCode != status && r.StatusCode < 500 {
+		got = text
+		if err != nil || r.StatusCode != status && r.StatusCode < 500 {
 			t.Fatalf("%s %s: %v %v %.200s", method, path, err, r, text)
 		} else if r.StatusCode != status {
 			return fmt.Errorf("%s", text)

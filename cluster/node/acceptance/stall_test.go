@@ -17,7 +17,8 @@ func startStallable(t *testing.T, nodes int, args ...string) *harness.Cluster {
 	for range nodes {
 		n := harness.NewNode(t, fmt.Sprint("node ", len(c.Nodes)+1), append(args, "--cluster-node-timeout", "2000")...)
 		n.Dir = filepath.Join(n.Dir, "data")
-		if n.AllowStall(); len(c.Nodes) > 0 {
+		n.AllowStall()
+		if len(c.Nodes) > 0 {
 			n.Join = c.Nodes[0].Addr()
 		}
 		c.Nodes = append(c.Nodes, n)

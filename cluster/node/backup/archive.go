@@ -77,7 +77,8 @@ func (a *Archive) Run(ctx context.Context) {
 	pause := archivePause
 	for ctx.Err() == nil {
 		err := a.step(ctx)
-		if a.report(err); err != nil {
+		a.report(err)
+		if err != nil {
 			pause = min(2*pause, pauseMax)
 		} else if a.baseErr == nil {
 			pause = archivePause
@@ -97,7 +98,8 @@ func (a *Archive) Run(ctx context.Context) {
 func (a *Archive) report(err error) {
 	before := a.Trouble()
 	if err = cmp.Or(err, a.baseErr); err == nil {
-		if a.trouble.Store(nil); before != "" && a.next != nil {
+		a.trouble.Store(nil)
+		if before != "" && a.next != nil {
 			a.log.Info("archiving has resumed", "archive", a.to)
 		}
 		return
@@ -158,13 +160,15 @@ func (a *Archive) step(ctx context.Context) error {
 		}
 		return err
 	}
-	if a.next = next; a.lacksBase {
+	a.next = next
+	if a.lacksBase {
 		return nil
 	}
 	if err := a.mark(ctx, time.UnixMilli(began)); err != nil {
 		return err
 	}
-	if a.wholeMs.Store(began); a.Completed != nil {
+	a.wholeMs.Store(began)
+	if a.Completed != nil {
 		a.Completed(time.UnixMilli(began))
 	}
 	return a.renew(ctx)
@@ -281,7 +285,8 @@ func (a *Archive) copyInBackground(ctx context.Context, f file) {
 func (a *Archive) endSnapshot() error {
 	select {
 	case err := <-a.copying:
-		if a.copying = nil; err == nil {
+		a.copying = nil
+		if err == nil {
 			a.lacksBase, a.baseErr = false, nil
 			return nil
 		}
@@ -349,7 +354,8 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 				return err
 			}
 		}
-		if a.parts = append(a.parts[:from], all); len(all.data) >= mergeBytes {
+		a.parts = append(a.parts[:from], all)
+		if len(all.data) >= mergeBytes {
 			a.parts = nil
 		}
 	}

@@ -73,7 +73,8 @@ func TestBackupsAreIncrementalAndRestorable(t *testing.T) {
 	d.write("SET", "d", "1")
 	copyAll(t, &copier{node: d, to: to})
 	c := &copier{node: d, to: to}
-	if copyAll(t, c); c.bytes != 0 {
+	copyAll(t, c)
+	if c.bytes != 0 {
 		t.Errorf("nothing is new, and %d bytes were copied", c.bytes)
 	}
 	for _, tc := range []struct {
@@ -107,7 +108,8 @@ func TestBackupsAreIncrementalAndRestorable(t *testing.T) {
 // Backups of several shards have one place, and each goes on where it was.
 func TestShardBackupsResumeIndependently(t *testing.T) {
 	first, second, to := newTestNode(t, 1, nil), newTestNode(t, 1, nil), dirStore{t.TempDir()}
-	if second.shard = 12; first.n.ClusterID != second.n.ClusterID {
+	second.shard = 12
+	if first.n.ClusterID != second.n.ClusterID {
 		t.Fatal("these are two clusters")
 	}
 	for i := range 3 {
@@ -180,7 +182,8 @@ func TestInterruptedBackupCompletesOnRetry(t *testing.T) {
 	for k := 1; ; k++ {
 		d, to := newTestNode(t, 4, func(cfg *cluster.Config) { cfg.TailEntries = 1 }), dirStore{t.TempDir()}
 		for i := range 10 {
-			if d.write("SET", fmt.Sprint(i), strings.Repeat("v", 500)); i == 5 {
+			d.write("SET", fmt.Sprint(i), strings.Repeat("v", 500))
+			if i == 5 {
 				d.compact()
 			}
 		}
@@ -360,7 +363,8 @@ func TestRestoreClearsReplicationSource(t *testing.T) {
 		var b engine.BatchWriter
 		b.Follow("redis", 6379)
 		index, _ := d.propose(&b)
-		if b.Reset(); fault != "" {
+		b.Reset()
+		if fault != "" {
 			b.StopFollowing(index, fault)
 			d.propose(&b)
 		}

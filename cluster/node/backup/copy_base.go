@@ -77,7 +77,8 @@ func firstTimedEntry(ctx context.Context, node Node, of string, after wal.End) (
 			return nil, err
 		}
 		for _, e := range entries {
-			if after = (wal.End{Term: e.GetTerm(), Index: e.GetIndex()}); cluster.EntryTime(e) != 0 {
+			after = (wal.End{Term: e.GetTerm(), Index: e.GetIndex()})
+			if cluster.EntryTime(e) != 0 {
 				return e, nil
 			}
 		}

@@ -59,7 +59,8 @@ func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration
 		if round > 0 && !moved {
 			break
 		}
-		if failed = err; round == roundsMost {
+		failed = err
+		if round == roundsMost {
 			return nil, errors.New("databases move, and the nodes drop their logs faster than these are copied: " +
 				"try again")
 		}

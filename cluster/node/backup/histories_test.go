@@ -232,7 +232,8 @@ func TestRandomHistories(t *testing.T) {
 		})
 	}
 	// Three kinds of sources, five causes of refusals, and new clusters.
-	if t.Log(results); count >= 12 && len(results) != 9 {
+	t.Log(results)
+	if count >= 12 && len(results) != 9 {
 		t.Errorf("the histories have not led to all 9 kinds of results: %v", results)
 	}
 }

@@ -125,7 +125,8 @@ func (d *testNode) compact() {
 	d.now.Mono += time.Hour
 	d.wait("a snapshot", func(done func()) {
 		d.n.Snapshot(1, func(err error) {
-			if done(); err != nil {
+			done()
+			if err != nil {
 				d.t.Error(err)
 			}
 		})
@@ -134,7 +135,8 @@ func (d *testNode) compact() {
 
 // call counts a call, which may have to fail.
 func (d *testNode) call() error {
-	if d.calls++; d.calls == d.failAt {
+	d.calls++
+	if d.calls == d.failAt {
 		return io.ErrUnexpectedEOF
 	}
 	return nil
@@ -196,7 +198,8 @@ func (d *testNode) Log(_ context.Context, of string, after wal.End) (p Piece, er
 	if errors.Is(err, cluster.ErrCompacted) || of != DataID(d.n.ClusterID, max(d.shard, 1))[:clusterChars] {
 		return p, errors.New(Compacted)
 	}
-	if p.Entries = ents; d.calls%2 == 0 {
+	p.Entries = ents
+	if d.calls%2 == 0 {
 		var b []byte
 		b, err = AppendEntries(nil, ents)
 		p = Piece{Encoded: string(b)}

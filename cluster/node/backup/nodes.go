@@ -74,13 +74,15 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 		members := slices.DeleteFunc(shards[number], func(n health.Node) bool { return n.State != health.Up })
 		node, failed := f.nodeOf(ctx, number, members, id)
 		if failed != nil {
-			if err = errors.Join(err, failed); f.pick != nil { // a restore needs all shards, so no copy is wasted
+			err = errors.Join(err, failed)
+			if f.pick != nil { // a restore needs all shards, so no copy is wasted
 				return nil, true, err
 			}
 			continue
 		}
 		hasLeader := slices.ContainsFunc(members, isLeaderUp)
-		if f.chosen[number] = node; len(shards) > 1 || f.pick != nil && !hasLeader {
+		f.chosen[number] = node
+		if len(shards) > 1 || f.pick != nil && !hasLeader {
 			if node.mayLag = !hasLeader; node.mayLag && f.pick == nil {
 				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
 			}
@@ -206,7 +208,8 @@ func (f *finder) firstReached(ctx context.Context, members []health.Node, role s
 		node := &remote{Node: at, address: n.Address}
 		soon, cancel := context.WithTimeout(ctx, reachMost)
 		id, err := node.info(soon, "raft_node_id")
-		if cancel(); err == nil && id == n.ID {
+		cancel()
+		if err == nil && id == n.ID {
 			return node
 		}
 		node.close()

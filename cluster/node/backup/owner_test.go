@@ -31,7 +31,8 @@ func TestRootRestoresForAnotherUser(t *testing.T) {
 		}
 		files := 0
 		err = filepath.Walk(top, func(path string, info fs.FileInfo, err error) error {
-			if files++; err != nil {
+			files++
+			if err != nil {
 				return err
 			}
 			if st := info.Sys().(*syscall.Stat_t); st.Uid != 1234 || st.Gid != 5678 {

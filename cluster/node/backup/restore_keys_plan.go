@@ -83,7 +83,8 @@ func (k *keyPlan) countExisting(ctx context.Context) (map[int]int, error) {
 			if err != nil {
 				return err
 			}
-			if existing[k.target.db] += int(v.Int); v.IsError() {
+			existing[k.target.db] += int(v.Int)
+			if v.IsError() {
 				refusal = (*replyError)(&v.Str)
 			}
 		}

@@ -37,7 +37,8 @@ func newLayeredStore(backup Store, address string) (*layeredStore, error) {
 		return nil, fmt.Errorf("cannot create a directory for the copy of the cluster; set TMPDIR: %w", err)
 	}
 	s := &layeredStore{dirStore: dirStore{dir}, backup: backup, hidden: map[string]bool{}}
-	if s.name = "the running cluster at " + address; backup != nil {
+	s.name = "the running cluster at " + address
+	if backup != nil {
 		s.name = fmt.Sprintf("%s and %s", backup, s.name)
 	}
 	return s, nil

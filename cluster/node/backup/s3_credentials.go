@@ -100,7 +100,8 @@ func (l *s3Credentials) lookUp(request context.Context) (v credentials.Value, re
 	switch now, old := time.Now(), *l.current.Load(); {
 	case err == nil:
 		l.tried.Store(nil)
-		if v.SignerType = credentials.SignatureV4; !v.Expiration.IsZero() {
+		v.SignerType = credentials.SignatureV4
+		if !v.Expiration.IsZero() {
 			renewAt = now.Add(max(v.Expiration.Sub(now)/5*4, s3LoginPause))
 		}
 		return v, renewAt, nil
@@ -159,7 +160,8 @@ func keysInVariables() (credentials.Value, error) {
 // empty, and another error if only one is set.
 func checkKeys(v credentials.Value, names string) (credentials.Value, error) {
 	v.AccessKeyID, v.SecretAccessKey = strings.TrimSpace(v.AccessKeyID), strings.TrimSpace(v.SecretAccessKey)
-	if v.SessionToken = strings.TrimSpace(v.SessionToken); v.AccessKeyID == "" && v.SecretAccessKey == "" {
+	v.SessionToken = strings.TrimSpace(v.SessionToken)
+	if v.AccessKeyID == "" && v.SecretAccessKey == "" {
 		return v, errNoLogin
 	}
 	if v.AccessKeyID == "" || v.SecretAccessKey == "" {

@@ -40,7 +40,8 @@ func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 	begin := func(keys ...string) {
 		for _, key := range keys {
 			id, err := c.NewMultipartUpload(ctx, "bucket", key, minio.PutObjectOptions{})
-			if ids[key] = id; err != nil {
+			ids[key] = id
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

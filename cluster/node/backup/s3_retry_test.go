@@ -142,7 +142,8 @@ func TestS3GivesUpASilentConnection(t *testing.T) {
 	if err := s.configure(200 * time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
-	if useS3(t, s, 100); !stalled.Load() {
+	useS3(t, s, 100)
+	if !stalled.Load() {
 		t.Error("no reply has stalled")
 	}
 }

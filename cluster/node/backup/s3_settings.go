@@ -102,8 +102,11 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 		}
 		if parent != "" && indent > parentIndent {
 			name = parent + "." + name
-		} else if parent, parentIndent = "", indent; value == "" {
-			parent = name
+		} else {
+			parent, parentIndent = "", indent
+			if value == "" {
+				parent = name
+			}
 		}
 		section[name] = value
 	}
@@ -161,7 +164,8 @@ func (a *awsSettings) endpointAtAWS(service string) *url.URL {
 	} else if region != "" {
 		host += "." + region
 	}
-	if host += ".amazonaws.com"; strings.HasPrefix(region, "cn-") {
+	host += ".amazonaws.com"
+	if strings.HasPrefix(region, "cn-") {
 		host += ".cn"
 	}
 	return &url.URL{Scheme: "https", Host: host}

@@ -68,7 +68,8 @@ func TestAWSSettings(t *testing.T) {
 		got := fmt.Sprint(err)
 		if err == nil {
 			u, err := a.endpoint("s3")
-			if got = fmt.Sprint(err); err == nil {
+			got = fmt.Sprint(err)
+			if err == nil {
 				got = u.String() + " " + a.region()
 			}
 		}
@@ -151,7 +152,8 @@ func TestS3FollowsTheBucketsRegion(t *testing.T) {
 		replyS3(w, r, http.StatusMovedPermanently, "PermanentRedirect", "use another endpoint")
 	})
 	t.Setenv("AWS_CONFIG_FILE", textFile(t, awsConfig))
-	if useS3(t, mustOpenS3(t), 100); wrong.Load() != 1 {
+	useS3(t, mustOpenS3(t), 100)
+	if wrong.Load() != 1 {
 		t.Errorf("%d requests to the profile's region", wrong.Load())
 	}
 }

@@ -39,7 +39,8 @@ type breaking struct {
 }
 
 func (b *breaking) Write(p []byte) (int, error) {
-	if b.left -= len(p); b.left < 0 {
+	b.left -= len(p)
+	if b.left < 0 {
 		panic(http.ErrAbortHandler)
 	}
 	return b.ResponseWriter.Write(p)

@@ -60,7 +60,8 @@ func (r *sized) fill(b []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if r.got += int64(n); r.size >= 0 && (r.got > r.size || r.ended && r.got < r.size) {
+	r.got += int64(n)
+	if r.size >= 0 && (r.got > r.size || r.ended && r.got < r.size) {
 		return nil, fmt.Errorf("%d bytes have come, and the file has %d", r.got, r.size)
 	}
 	return b[:n], nil

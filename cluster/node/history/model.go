@@ -116,7 +116,8 @@ func (k Key) model(calls []*Call) porcupine.Model {
 func (h *hints) step(s *state, c *Call) bool {
 	at := h.client[c.Client]
 	if order := h.order[c]; order > 0 {
-		if s.replied[at]++; int(s.replied[at]) != order {
+		s.replied[at]++
+		if int(s.replied[at]) != order {
 			return false
 		}
 	}

@@ -94,7 +94,8 @@ func (t *asyncClient) Writable() {
 		piece = 1 + t.rand.IntN(piece)
 	}
 	n, err := t.sock.Write(t.out[:piece])
-	if t.out = t.out[n:]; err != nil {
+	t.out = t.out[n:]
+	if err != nil {
 		t.of.dropped()
 		return
 	}

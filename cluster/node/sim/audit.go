@@ -28,7 +28,8 @@ func (w *world) runAudited() {
 	for range max(1, w.opt.Faulty/timePerAudit) {
 		f.n++
 		r := w.rng("fault", f.n)
-		if f.at = w.now; !w.opt.Skip[f.n] {
+		f.at = w.now
+		if !w.opt.Skip[f.n] {
 			f.injectAudited(r)
 		}
 		w.runFor(between(r, 300*time.Millisecond, 1500*time.Millisecond))
@@ -175,7 +176,8 @@ func (c auditedCluster) Repair(node int, remedy audit.Remedy) (changed bool, err
 
 func (c auditedCluster) setMaxmemory(node, bytes int) error {
 	set := &audit.Request{Node: node, Commands: [][]string{{"CONFIG", "SET", "maxmemory", strconv.Itoa(bytes)}}}
-	if c.Ask(giveUpAfter, []*audit.Request{set}); set.Reply.IsError() {
+	c.Ask(giveUpAfter, []*audit.Request{set})
+	if set.Reply.IsError() {
 		return errors.New(set.Reply.Str)
 	}
 	return set.Err

@@ -56,7 +56,8 @@ func (q *auditRequest) start() {
 
 func (q *auditRequest) connected(sock *socket, err error) socketHandler {
 	if err != nil || q.isDone {
-		if q.finish(respclient.Value{}, err); sock != nil {
+		q.finish(respclient.Value{}, err)
+		if sock != nil {
 			sock.abort()
 		}
 		return nil
@@ -67,7 +68,8 @@ func (q *auditRequest) connected(sock *socket, err error) socketHandler {
 }
 
 func (q *auditRequest) received(v respclient.Value) {
-	if q.replies++; q.replies == len(q.Commands) {
+	q.replies++
+	if q.replies == len(q.Commands) {
 		q.finish(v, nil)
 	}
 }

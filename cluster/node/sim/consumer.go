@@ -338,7 +338,8 @@ func (c *consumer) compare() {
 	if !known || isAfter(c.copied, c.after) {
 		return
 	}
-	if c.compared++; want != sumOf(c.keys) {
+	c.compared++
+	if want != sumOf(c.keys) {
 		c.w.failf("the copy of the consumer is not what the database was at %s of the stream: %.3000q", c.after, c.keys)
 	}
 }

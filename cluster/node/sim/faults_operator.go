@@ -46,7 +46,8 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 			p.recoverInMemory(again)
 			return
 		}
-		if p.crash(r.IntN(2) == 0); p.recover() {
+		p.crash(r.IntN(2) == 0)
+		if p.recover() {
 			p.start("")
 		}
 		again()
@@ -180,7 +181,8 @@ func (p *proc) keeps(begins bool) {
 		if !p.has(b.group) {
 			continue
 		}
-		if b.replaced.kept = nil; begins {
+		b.replaced.kept = nil
+		if begins {
 			b.replaced.kept = p
 		} else if given := p.machines[b.group].given; given < b.last {
 			b.replace(p, given)

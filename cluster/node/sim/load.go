@@ -151,7 +151,8 @@ func (l *load) next(c *client) {
 	if l.stopped {
 		return
 	}
-	if c.turns--; c.turns <= 0 || c.p == nil || c.p.node == nil || l.progress[c.p] {
+	c.turns--
+	if c.turns <= 0 || c.p == nil || c.p.node == nil || l.progress[c.p] {
 		c.turns = 1 + c.rand.IntN(40)
 		c.p = l.somewhere(c.rand)
 	}
@@ -370,7 +371,8 @@ func (l *load) lastReads() {
 			l.send(o)
 		}
 	}
-	if s := (&session{l: l, id: clientsCount, rand: l.w.rng("session", clientsCount), fixed: fixed}); len(fixed) > 0 {
+	s := (&session{l: l, id: clientsCount, rand: l.w.rng("session", clientsCount), fixed: fixed})
+	if len(fixed) > 0 {
 		l.looking = s
 		s.next()
 	}

@@ -158,7 +158,8 @@ func (l *lockers) forget(k *lock, lost time.Duration) {
 // client's node. In the weaker fsync modes it sometimes cuts the power, to test that the lock survives.
 func (l *lockers) relies(c *locker) {
 	k := c.on
-	if k.toldAt = l.w.now; c.p.core == nil {
+	k.toldAt = l.w.now
+	if c.p.core == nil {
 		return // the node has died since it replied
 	}
 	e := c.p.core.State()
@@ -294,7 +295,8 @@ func (c *locker) time() string {
 // hold performs a lock holder's next step. The holder first writes to the guarded store a few times, and then extends,
 // releases or abandons the lock.
 func (c *locker) hold() {
-	if c.writes--; c.writes >= 0 {
+	c.writes--
+	if c.writes >= 0 {
 		c.store()
 		c.again(500 * time.Millisecond)
 		return
@@ -345,7 +347,8 @@ func (c *locker) ask(args ...string) {
 	c.asked = args[0]
 	c.out = respclient.AppendCommand(c.out, args...)
 	c.Writable()
-	if patience := giveUpAfter + between(c.rand, 0, 2*time.Second); c.l.w.calm == 0 || c.asked != "LOCK" {
+	patience := giveUpAfter + between(c.rand, 0, 2*time.Second)
+	if c.l.w.calm == 0 || c.asked != "LOCK" {
 		// A LOCK sent after the faults have ended gets no timeout, because it must be answered.
 		c.then(patience, c.drop)
 	} else {
@@ -419,7 +422,8 @@ func (c *locker) drop() {
 // Writable implements socketHandler.
 func (c *locker) Writable() {
 	n, err := c.sock.Write(c.out)
-	if c.out = c.out[n:]; err != nil {
+	c.out = c.out[n:]
+	if err != nil {
 		c.drop()
 		return
 	}

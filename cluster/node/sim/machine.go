@@ -198,7 +198,8 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 
 // Unload implements cluster.Unloader.
 func (m *machine) Unload() {
-	if m.p.w.trace.add(m.p.i, "unload", "group %d", m.group); m.behind != nil {
+	m.p.w.trace.add(m.p.i, "unload", "group %d", m.group)
+	if m.behind != nil {
 		m.behind.(cluster.Unloader).Unload()
 	} else {
 		m.engine.DropData()
@@ -260,7 +261,8 @@ func (p *proc) relay(q *cluster.Proposal) {
 	p.w.load.proposedIn(q.Data, inProposal{b, t.id})
 	room := max(len(q.Buffer)-len(q.Data), 0) // for the entry's header; a Buffer must end with Data
 	buffer := append(binary.LittleEndian.AppendUint64(make([]byte, room), t.id), q.Data...)
-	if q.Data = buffer[room:]; q.Buffer != nil {
+	q.Data = buffer[room:]
+	if q.Buffer != nil {
 		q.Buffer = buffer
 	}
 	q.Proposer = t

@@ -29,7 +29,8 @@ func TestSnapshotDuringEachKindOfOpenEntry(t *testing.T) {
 				c.send(commands...)
 				s.until("the follower begins the entry", time.Second, level.core.IsBehind)
 				leader.crash(false)
-				if s.runFor(time.Second); !level.core.IsBehind() {
+				s.runFor(time.Second)
+				if !level.core.IsBehind() {
 					s.failf("the entry has ended without the lagging follower")
 				}
 				s.requireService(level, behind)

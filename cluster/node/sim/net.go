@@ -156,7 +156,8 @@ func (n *network) setBandwidth(from, to *proc, bytesPerS int64) {
 		at := n.w.now + n.delay(from, to)
 		for i := range s.arriving {
 			queued := &s.arriving[i]
-			if at += k.transmissionTime(len(queued.data)); at < queued.at {
+			at += k.transmissionTime(len(queued.data))
+			if at < queued.at {
 				queued.at = at
 				n.w.at(at, s.arrives)
 			}
@@ -496,14 +497,16 @@ func (s *socket) CloseWrite() error {
 }
 
 func (s *socket) WantRead(v bool) {
-	if s.deaf = !v; s.readyToRead() {
+	s.deaf = !v
+	if s.readyToRead() {
 		s.news()
 	}
 }
 
 // WantWrite is level-triggered, as epoll is: if there is room, the event comes at once.
 func (s *socket) WantWrite(v bool) {
-	if s.full = v; v && s.room() > 0 {
+	s.full = v
+	if v && s.room() > 0 {
 		s.news()
 	}
 }

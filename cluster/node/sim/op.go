@@ -171,7 +171,8 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		parts++
 		out = strings.Replace(out, fmt.Sprintf("*%d %s", len(cmds)+1, history.OK), fmt.Sprintf("*%d", len(cmds)), 1)
 	}
-	if o.replies++; multi && o.replies < parts {
+	o.replies++
+	if multi && o.replies < parts {
 		if want := map[bool]string{true: history.OK, false: "+QUEUED"}[o.replies == 1]; out != want && !sure {
 			w.failf("node %d answers %q to part %d of %v, want %q", o.p.i, out, o.replies, o, want)
 		}
@@ -276,7 +277,8 @@ func (o *op) never() {
 }
 
 func (o *op) over(at time.Duration) {
-	if o.load.open--; o.onEnd != nil {
+	o.load.open--
+	if o.onEnd != nil {
 		o.onEnd()
 	}
 	if c := o.client; c != nil && c.cur == o {

@@ -193,7 +193,8 @@ func (x *podRun) scale(size int) {
 	surplus := x.pods[size:max(size, before)]
 	for _, p := range surplus {
 		delete(x.kept, p.stats.NodeID)
-		if p.used = false; size > before/2 && x.r.IntN(2) == 0 {
+		p.used = false
+		if size > before/2 && x.r.IntN(2) == 0 {
 			x.delete(p, false)
 		}
 	}
@@ -219,14 +220,17 @@ func (x *podRun) restartStale(p *pod, size int) {
 // checkStaysOut checks that a removed pod does not join again, also after a restart with its stale size.
 func (x *podRun) checkStaysOut(p *pod) {
 	number := p.stats.Number
-	if x.w.runFor(podDelay); p.node.Number != number {
+	x.w.runFor(podDelay)
+	if p.node.Number != number {
 		x.w.failf("the removed %s has given up its data", p.name)
 	}
-	if p.crash(false); x.r.IntN(4) == 0 {
+	p.crash(false)
+	if x.r.IntN(4) == 0 {
 		p.newDisk()
 	}
 	p.start("")
-	if x.w.runFor(time.Second); p.node.Number > number {
+	x.w.runFor(time.Second)
+	if p.node.Number > number {
 		x.w.failf("the removed %s has joined again", p.name)
 	}
 	x.delete(p, false)

@@ -114,7 +114,8 @@ func (c *probe) callGroup() {
 }
 
 func (c *probe) connected(sock *socket, err error) socketHandler {
-	if c.sock = sock; err != nil || c.set.isStopped {
+	c.sock = sock
+	if err != nil || c.set.isStopped {
 		c.dropped()
 		return nil
 	}

@@ -129,7 +129,8 @@ func (x *queues) check() {
 		case deliveries > 1 && j.isCalm && !w.shards: // A move returns the pops that have no receipt yet.
 			w.failf("%s is delivered twice without any fault", j.name)
 		case j.acknowledged && j.isProtected:
-			if protected++; !j.isWritten && !queued[j.name] {
+			protected++
+			if !j.isWritten && !queued[j.name] {
 				w.failf("%s is lost: it was acknowledged, and is neither written to a worker nor in its queue", j.name)
 			}
 		}

@@ -116,7 +116,8 @@ const mildRoundTrip = 250 * time.Millisecond
 
 // watchPaths samples the round trips of the nodes outside the quorum.
 func (q *quorum) watchPaths() {
-	if q.looks++; q.slowLooks == nil {
+	q.looks++
+	if q.slowLooks == nil {
 		q.slowLooks = map[[2]*proc]int{}
 	}
 	for _, p := range q.rest {

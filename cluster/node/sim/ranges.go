@@ -50,7 +50,8 @@ func (w *world) keys() map[string]string {
 			var out answer
 			e.View(0, engine.Lookup([]byte("keys")), bytesOf("KEYS", "*"), 0, &out, 0)
 			for _, key := range out.parts[1:] {
-				if keys[key] = unseen; view(e, "TYPE", key) == "+string" {
+				keys[key] = unseen
+				if view(e, "TYPE", key) == "+string" {
 					keys[key] = view(e, "GET", key)
 				}
 			}

@@ -30,12 +30,14 @@ func TestRecoveries(t *testing.T) {
 	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(tier.Sample(4, 24), 144, 144))
 	for s := *seed; s < *seed+uint64(runs); s++ {
 		outcome, r := runRecovery(s)
-		if outcomes[outcome]++; r.Err != nil {
+		outcomes[outcome]++
+		if r.Err != nil {
 			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
 				"-run TestRecoveries -recoveries 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err)
 		}
 	}
-	if t.Log(outcomes); runs >= 24 && len(outcomes) < 3 {
+	t.Log(outcomes)
+	if runs >= 24 && len(outcomes) < 3 {
 		t.Errorf("the runs ended with %v, want a rejoin and a choice of each side", outcomes)
 	}
 }
@@ -225,7 +227,8 @@ func (x *recoveryRun) strike() (kept, dropped []uint64) {
 	w, survivor := x.w, x.nodes[0]
 	x.rest()
 	kept, open := x.acknowledged(func(*recoveryWrite) bool { return true }), cluster.OpenSurvivor
-	if before, since := survivor.of(1).Applied+1, w.now; x.dropsWrites {
+	before, since := survivor.of(1).Applied+1, w.now
+	if x.dropsWrites {
 		w.runFor(200 * time.Millisecond)
 		x.rest()
 		dropped = x.acknowledged(func(t *recoveryWrite) bool { return t.began >= since })
@@ -418,7 +421,8 @@ func (x *recoveryRun) checkBackup() {
 	err := errors.New("no reply")
 	p.post(func() {
 		p.node.OpenSnapshot(1, func(opened wal.SnapInfo, _ int64, e error) {
-			if info = opened; e != nil {
+			info = opened
+			if e != nil {
 				err = e
 				return
 			}

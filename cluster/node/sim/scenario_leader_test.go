@@ -129,7 +129,8 @@ func TestLeaderWithOneNarrowAndOneDelayedLinkServesItsQuorum(t *testing.T) {
 		narrow.bytesPerS, narrow.segments = 8<<10, true
 		s.net.path(leader, followers[2]).slow = 48 * time.Millisecond
 		q := quorum{w: s.world, healed: followers[1:], rest: []*proc{leader, followers[0]}}
-		if q.watchPaths(); len(q.rightfulLeaders()) == 0 {
+		q.watchPaths()
+		if len(q.rightfulLeaders()) == 0 {
 			s.failf("the liveness phase does not accept the leader")
 		}
 		s.requireService(leader, followers[2], followers[3])

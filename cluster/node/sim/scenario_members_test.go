@@ -73,7 +73,8 @@ func TestNoStopWithoutAConnectedRest(t *testing.T) {
 			s.runFor(100 * time.Millisecond)
 		}
 		for range 30 {
-			if ask(); request == nil || signal == nil {
+			ask()
+			if request == nil || signal == nil {
 				s.failf("C27: the leader may stop without a connected rest: %v after a request, %v after a signal", request, signal)
 			}
 		}

@@ -82,7 +82,8 @@ func (s scenario) streamPostponedWrites(round int) map[string]int {
 				c.send([]string{"RPUSH", key, number})
 			}
 		}
-		if s.runFor(time.Duration(random.IntN(6000)) * time.Microsecond); n == faultAt {
+		s.runFor(time.Duration(random.IntN(6000)) * time.Microsecond)
+		if n == faultAt {
 			faultsDuringEviction[round].inject(s, leader, follower)
 		}
 	}

@@ -113,7 +113,8 @@ func (s scenario) requireRate(faulty *proc, value string, inject func(scenario, 
 		if since == time.Minute {
 			least = 0.9
 		}
-		if shares = append(shares, share); !(share >= least) {
+		shares = append(shares, share)
+		if !(share >= least) {
 			s.failf("C28: the other nodes have %.2f of their %.0f writes per second in periods of %v, want %.1f\n%s",
 				shares, normal, period, least, s.describe())
 		}

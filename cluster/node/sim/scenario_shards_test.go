@@ -64,7 +64,8 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 
 		sent, answered := 1, 1
 		c.onReply = func(v respclient.Value) {
-			if answered++; history.ReplyText(v) != strconv.Itoa(answered) {
+			answered++
+			if history.ReplyText(v) != strconv.Itoa(answered) {
 				s.failf("INCR number %d replies %s", answered, history.ReplyText(v))
 			}
 		}
@@ -79,7 +80,8 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 		normal := sent - answered
 		s.lead(otherShard, former)
 		s.faults.slowLinks(next, 200*time.Millisecond, 0)
-		if s.runFor(3 * time.Second); sent-answered > 3*normal {
+		s.runFor(3 * time.Second)
+		if sent-answered > 3*normal {
 			s.failf("C28: %d requests wait for their replies, and %d is normal", sent-answered, normal)
 		}
 	})
@@ -163,7 +165,8 @@ func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
 		x, y, z := s.voters(otherShard)
 		s.faults.cutPaths(isolated, true, false, x, y, z)
 		s.runFor(3 * time.Second) // The nodes give up their silent links.
-		if s.audit(z); s.stats.Audits.Failing != 1 {
+		s.audit(z)
+		if s.stats.Audits.Failing != 1 {
 			s.failf("no request has failed: nothing was tested")
 		}
 	})
@@ -183,7 +186,8 @@ func TestStatusDoesNotVouchForAShardBehindALongQueue(t *testing.T) {
 			c.send([]string{"SET", "key", strings.Repeat("x", 4<<10)})
 			s.runFor(10 * time.Millisecond) // Each write becomes a message of its own, which pings can overtake.
 		}
-		if s.audit(sender); s.stats.Audits.Failing != 1 || s.stats.Audits.Steps != 1 {
+		s.audit(sender)
+		if s.stats.Audits.Failing != 1 || s.stats.Audits.Steps != 1 {
 			s.failf("the audit has the result %+v, want a failure that one step ends", s.stats.Audits)
 		}
 	})

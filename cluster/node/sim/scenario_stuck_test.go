@@ -212,10 +212,12 @@ func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
 			lagging.look()
 			return lagging.of(1).SnapshotError != nil
 		})
-		if s.audit(leader); s.stats.Audits.Steps != 1 {
+		s.audit(leader)
+		if s.stats.Audits.Steps != 1 {
 			s.failf("the audit has carried out %d steps, want 1", s.stats.Audits.Steps)
 		}
-		if lagging.look(); lagging.of(1).SnapshotError != nil {
+		lagging.look()
+		if lagging.of(1).SnapshotError != nil {
 			s.failf("the error remains after the follower has caught up")
 		}
 	})
@@ -231,7 +233,8 @@ func TestQuorumCannotSpareLearnersThatAreBeingPromoted(t *testing.T) {
 		}
 		q := &quorum{w: s.world, healed: []*proc{leader}, rest: []*proc{a, b}}
 		s.until("the quorum can spare the learners", healLimit, func() bool { return q.canSpare(a) })
-		if s.promote(); q.canSpare(a) {
+		s.promote()
+		if q.canSpare(a) {
 			s.failf("a node that is about to become a voter may be killed")
 		}
 		s.until("the learners are voters", healLimit, func() bool { return len(s.votersOf(1)) == 3 })
@@ -269,7 +272,8 @@ func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
 		}
 		s.cutOff(isolated)
 		for i, c := range clients {
-			if s.until("the connection closes", healLimit, func() bool { return c.sock == nil }); len(c.replies) != 1 {
+			s.until("the connection closes", healLimit, func() bool { return c.sock == nil })
+			if len(c.replies) != 1 {
 				s.failf("%q and SET get %q, want only the end of the connection", setups[i], c.replies)
 			}
 		}
@@ -312,7 +316,8 @@ func TestAdviceEndsThreeFaultsOfOneNode(t *testing.T) {
 			}
 		}
 		p.pause(0)
-		if s.audit(p); s.stats.Audits.Steps != 3 {
+		s.audit(p)
+		if s.stats.Audits.Steps != 3 {
 			s.failf("the audit has carried out %d steps, want 3", s.stats.Audits.Steps)
 		}
 	})

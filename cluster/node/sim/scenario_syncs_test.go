@@ -92,7 +92,8 @@ func TestRepliesLeaveBeforeTheNextSync(t *testing.T) {
 		measure := s.startWriters("v", slices.Repeat([]*proc{leader}, writers)...)
 		s.runFor(200 * time.Millisecond) // the logins count as reads, which move fsyncs to the background
 		syncs := writers / measure(time.Second) / syncTime.Seconds()
-		if t.Logf("a write takes as long as %.2f fsyncs", syncs); syncs < 1 || syncs > 2.3 {
+		t.Logf("a write takes as long as %.2f fsyncs", syncs)
+		if syncs < 1 || syncs > 2.3 {
 			t.Error("want 1 to 2.3 fsyncs")
 		}
 		// Writers that pause keep the disk busy at all times, so each reply meets a following fsync.
@@ -103,7 +104,8 @@ func TestRepliesLeaveBeforeTheNextSync(t *testing.T) {
 		s.runFor(2 * time.Second)
 		slices.Sort(times)
 		median := times[len(times)/2]
-		if t.Logf("the median write of clients that pause takes %v", median); median > 2*syncTime {
+		t.Logf("the median write of clients that pause takes %v", median)
+		if median > 2*syncTime {
 			t.Errorf("want at most %v", 2*syncTime)
 		}
 	})

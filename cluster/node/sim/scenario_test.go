@@ -39,7 +39,8 @@ func newScenarioWorld(l layout) *world {
 	if *follow {
 		w.opt.Trace, w.opt.Debug = os.Stdout, true
 	}
-	if w.addMachines(); l.shards {
+	w.addMachines()
+	if l.shards {
 		w.addShard()
 	}
 	w.load, w.lockers, w.faults = newLoad(w), &lockers{w: w}, newFaults(w)
@@ -69,7 +70,8 @@ func playIn(t *testing.T, w *world, script func(s scenario)) {
 // nodesOf returns the nodes of a data group that have a role.
 func (s scenario) nodesOf(group uint32, role string) (nodes []*proc) {
 	for _, p := range s.load.procs() {
-		if p.look(); p.of(group).Role == role {
+		p.look()
+		if p.of(group).Role == role {
 			nodes = append(nodes, p)
 		}
 	}
@@ -87,7 +89,8 @@ func (s scenario) cutOff(p *proc) { s.faults.cutPaths(p, true, true, s.faults.ot
 // requireService applies the check of the liveness phase to these nodes.
 func (s scenario) requireService(healthy ...*proc) {
 	q := &quorum{w: s.world, healed: healthy, rest: s.faults.others(healthy...)}
-	if q.awaitService(); len(q.healed) > len(healthy) {
+	q.awaitService()
+	if len(q.healed) > len(healthy) {
 		s.failf("nodes %v are no quorum\n%s", numbersOf(healthy), s.describe())
 	}
 }
@@ -110,7 +113,8 @@ func (s scenario) connect(p *proc) *scriptedClient {
 
 func (c *scriptedClient) dial(then func()) {
 	c.w.net.connect(c.w.outside, c.p, c.p.acceptClient, func(sock *socket, err error) socketHandler {
-		if c.sock = sock; err != nil {
+		c.sock = sock
+		if err != nil {
 			c.w.failf("node %d accepts no client: %v", c.p.i, err)
 		}
 		c.then(0, then)

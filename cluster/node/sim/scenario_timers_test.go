@@ -104,7 +104,8 @@ func TestTimersOfWorkersShareEntries(t *testing.T) {
 			c.send([]string{"BRPOP", "queue", "2"})
 			s.runFor(10 * time.Millisecond)
 		}
-		if s.runFor(2100 * time.Millisecond); len(ended) > 13 || s.state().Blocked() > 0 {
+		s.runFor(2100 * time.Millisecond)
+		if len(ended) > 13 || s.state().Blocked() > 0 {
 			s.failf("C30: %d entries have ended the calls, and %d calls are left", len(ended), s.state().Blocked())
 		}
 	})
@@ -164,7 +165,8 @@ func TestTimersInvalidateCachesOnTime(t *testing.T) {
 		for _, p := range s.load.procs() {
 			c := s.connect(p)
 			c.pipeline("HELLO 3;CLIENT TRACKING ON;SET k v PX 20;GET k")
-			if s.runFor(20*time.Millisecond + commitTime); len(c.replies) != 1 {
+			s.runFor(20*time.Millisecond + commitTime)
+			if len(c.replies) != 1 {
 				s.failf("C30: node %d has sent %q after the TTL, want an invalidation", p.i, c.replies)
 			}
 		}

@@ -16,7 +16,8 @@ func TestWatchAtDeposedLeaderBeginsEarly(t *testing.T) {
 		c.expect(history.OK, "SET", "key", "first")
 		transact := func(want string, isDeposed bool) {
 			began := s.now
-			if c.expect(history.OK, "WATCH", "key"); old.deposedAt >= began != isDeposed {
+			c.expect(history.OK, "WATCH", "key")
+			if old.deposedAt >= began != isDeposed {
 				s.failf("WATCH began at %v, and the node last led as a deposed leader at %v", began, old.deposedAt)
 			}
 			s.faults.endAll()

@@ -120,7 +120,8 @@ func (c *searcher) ask(r *documents.Request) {
 // received implements replyHandler.
 func (c *searcher) received(v respclient.Value) {
 	r := c.asked
-	if c.before--; c.before >= 0 {
+	c.before--
+	if c.before >= 0 {
 		// After a refused MULTI, the commands run individually. They affect only loose keys (see package documents).
 		if v.IsError() {
 			c.dropped()
@@ -137,7 +138,8 @@ func (c *searcher) received(v respclient.Value) {
 		c.asked = r
 		c.hangUp()
 	case r.Continues(v, c.w.now):
-		if c.asked = r; c.rand.IntN(3) == 0 {
+		c.asked = r
+		if c.rand.IntN(3) == 0 {
 			c.hangUp()
 		}
 	case r.HasCursor() && strings.HasPrefix(v.Str, "Cursor not found"): // its node or a page was lost
@@ -150,7 +152,8 @@ func (c *searcher) received(v respclient.Value) {
 		}
 	case code == "-UNCERTAIN":
 	case c.w.updates && strings.HasPrefix(v.Str, "ERR unknown command"):
-		if r.Refused(); c.isLast {
+		r.Refused()
+		if c.isLast {
 			c.lastAnswered++
 		}
 	case isRefusal("-" + v.Str), strings.HasPrefix(v.Str, "TRYAGAIN The cursor was not opened"): // a shard was lost
@@ -164,7 +167,8 @@ func (c *searcher) received(v respclient.Value) {
 // dropped handles a broken connection. The outcome of the pending request stays unknown, except that a cursor read is
 // retried, as client libraries do.
 func (c *searcher) dropped() {
-	if c.hangUp(); c.asked != nil && !c.asked.HasCursor() {
+	c.hangUp()
+	if c.asked != nil && !c.asked.HasCursor() {
 		c.asked = nil
 	}
 	c.again()

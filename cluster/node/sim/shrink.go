@@ -27,7 +27,8 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 			for _, id := range left[from:to] {
 				try.Skip[id] = true
 			}
-			if runs--; runs < 0 {
+			runs--
+			if runs < 0 {
 				return opt, failed
 			}
 			res := Run(try)

@@ -107,7 +107,8 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	f.awaitOthers(dies, f.w.now+claimLimit, says, func() {
 		f.changing--
 		f.changedAt, f.alone = f.w.now, f.w.now
-		if f.w.load.progress = nil; r.IntN(2) == 0 && f.w.mode != Memory {
+		f.w.load.progress = nil
+		if r.IntN(2) == 0 && f.w.mode != Memory {
 			dies.wipe()
 		} else {
 			dies.start("join")

@@ -71,7 +71,8 @@ func (x *stopRun) ask() {
 	for _, p := range x.nodes {
 		if p.node != nil {
 			p.post(func() {
-				if p.node.MayServe(); slices.Contains(x.asking, p) && p.node.Serving().AskToStop(false) == nil {
+				p.node.MayServe()
+				if slices.Contains(x.asking, p) && p.node.Serving().AskToStop(false) == nil {
 					x.restart(p)
 				}
 			})
@@ -99,7 +100,8 @@ func (x *stopRun) restart(p *proc) {
 	if x.holder != nil {
 		x.w.failf("C27: nodes %d and %d have permission to stop at the same time", x.holder.i, p.i)
 	}
-	if x.away++; x.away > len(x.nodes)/2 {
+	x.away++
+	if x.away > len(x.nodes)/2 {
 		x.w.failf("C27: the quorum depends on node %d, which has permission to stop\n%s", p.i, x.w.describe())
 	}
 	x.holder, x.asking = p, slices.DeleteFunc(x.asking, func(o *proc) bool { return o == p })

@@ -66,7 +66,8 @@ func (p *proc) wakeTasks() {
 	}
 	p.tasks.due = true
 	p.w.after(10*time.Microsecond, func() {
-		if p.tasks.due = false; p.paused == 0 {
+		p.tasks.due = false
+		if p.paused == 0 {
 			p.runTasks()
 		}
 	})

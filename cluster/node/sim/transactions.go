@@ -80,7 +80,8 @@ func (x *transactions) keys(r *rand.Rand) (keys []string) {
 		some = x.tags[:2]
 	}
 	for _, t := range some {
-		if t.used++; t.used > perLists*len(some) {
+		t.used++
+		if t.used > perLists*len(some) {
 			x.renew(t)
 		}
 		keys = append(keys, t.keys...)
@@ -288,7 +289,8 @@ func (c *transactor) received(v respclient.Value) {
 		c.w.failf("node %d replies to nothing: %v", c.p.i, v)
 	}
 	t, text := c.queue[0], history.ReplyText(v)
-	if t.replies++; t.replies < len(t.commands) {
+	t.replies++
+	if t.replies < len(t.commands) {
 		if want := map[bool]string{true: history.OK, false: "+QUEUED"}[t.replies == 1]; text != want && !isRefusal(text) {
 			c.w.failf("node %d replies %q to %q, want %q", c.p.i, text, t.commands[t.replies-1], want)
 		}
@@ -330,7 +332,8 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 	}
 	switch refused := isRefusal(text); {
 	case t.once != nil && (strings.HasPrefix(text, "-UNCERTAIN") || refused && t.doubted):
-		if t.doubted = true; !refused || !c.x.stopped { // at the end, give up: the memory may stay full
+		t.doubted = true
+		if !refused || !c.x.stopped { // at the end, give up: the memory may stay full
 			c.lost = append(c.lost, t)
 			return
 		}

@@ -91,7 +91,8 @@ func oldCopies(s *step, _ int) error {
 		s.rng.Shuffle(len(order), func(i, k int) { order[i], order[k] = order[k], order[i] })
 		for k, i := range order {
 			var err error
-			if n := s.nodes[i]; k < intact {
+			n := s.nodes[i]
+			if k < intact {
 				err = os.RemoveAll(saved(i))
 			} else if err = os.RemoveAll(n.Dir); err == nil {
 				err = os.Rename(saved(i), n.Dir)

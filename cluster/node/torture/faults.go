@@ -351,7 +351,8 @@ func slow(s *step, _ int) error {
 	c := network.Condition{Delay: s.ms(2, 62)}
 	i := s.rng.IntN(2 * len(s.nodes))
 	all := i >= len(s.nodes)
-	if s.note("by %v", c.Delay); !all {
+	s.note("by %v", c.Delay)
+	if !all {
 		s.note("node %d", i+1)
 	}
 	s.link(c, func(from, to int) bool { return all || from == i || to == i })

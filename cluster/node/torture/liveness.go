@@ -86,7 +86,8 @@ func (s *step) checkLiveness(ctx context.Context, faulty int, normal time.Durati
 	}
 	for local := time.Duration(0); ctx.Err() == nil; sleep(ctx, probePause) {
 		for p, client := range clients {
-			if sent := time.Now(); p.do("ECHO", "") == nil {
+			sent := time.Now()
+			if p.do("ECHO", "") == nil {
 				local += (time.Since(sent) - local) / 4
 			}
 			mean := latencyFloor + slowdownMax*normal + localRequests*local

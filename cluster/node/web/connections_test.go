@@ -90,7 +90,8 @@ func TestIdleConnectionsAreEvictedFirst(t *testing.T) {
 		track(7, http.StateClosed)
 		began := time.Now()
 		for i, want := range []time.Duration{0, 0, 0, evictionAgeMin} {
-			if track(connsMax+i, http.StateNew); time.Since(began) != want {
+			track(connsMax+i, http.StateNew)
+			if time.Since(began) != want {
 				t.Errorf("new connection %d was admitted after %v, want %v", i, time.Since(began), want)
 			}
 		}

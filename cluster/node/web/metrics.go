@@ -266,7 +266,8 @@ func (e emitter) raft(info map[string]string) {
 		}
 		e.emit("foxtail_serving", "1 if requests of this kind (reads or writes) succeed at this node.", gauge,
 			truth(cause == "ok"), "kind", kind)
-		if seconds, _ := number(info["serving_"+kind+"_seconds"]); cause != "ok" {
+		seconds, _ := number(info["serving_"+kind+"_seconds"])
+		if cause != "ok" {
 			e.emit("foxtail_not_serving_seconds", "Time for which requests of this kind have failed at this node, "+
 				"with the cause. Absent while they succeed.", gauge, seconds, "kind", kind, "cause", cause)
 		}

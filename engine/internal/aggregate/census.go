@@ -57,11 +57,13 @@ func (c *census) add(w *window, ref, row *Row) {
 	} else if c.high != nil && w.compare(ref, c.high) > 0 {
 		return
 	}
-	if ref.outcome = rowUnknown; c.evaluates() {
+	ref.outcome = rowUnknown
+	if c.evaluates() {
 		ref.outcome = w.run.tryLastStage(row)
 		c.isOverLimit = c.inside.rows() >= c.limit
 	}
-	if counts[ref.outcome]++; counts == &c.inside {
+	counts[ref.outcome]++
+	if counts == &c.inside {
 		c.offer(w.meter, ref)
 	}
 }
@@ -153,12 +155,14 @@ func (page Page) countLeading(w *window, n int) (t tally, isKnown bool, err erro
 
 // tryLastStage evaluates the pipeline's last stage for the row that a scan is adding.
 func (r *Run) tryLastStage(row *Row) outcome {
-	if l := &r.loader; len(r.p.lateInputs) > 0 {
+	l := &r.loader
+	if len(r.p.lateInputs) > 0 {
 		// The late fields need another buffer, because the row still refers to the texts of the early fields.
 		earlyTexts := l.texts
 		l.texts, r.taken = r.lateTexts, 0
 		err := l.load(r.p.lateInputs, late, row, r.stored)
-		if l.texts, r.lateTexts = earlyTexts, l.texts; err != nil {
+		l.texts, r.lateTexts = earlyTexts, l.texts
+		if err != nil {
 			return rowUnknown
 		}
 	}

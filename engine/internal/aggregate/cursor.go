@@ -191,7 +191,8 @@ func (c *Cursor) findReferences(page Page, counts *census) (*window, error) {
 	}
 	run := w.run
 	c.references = w.rows()
-	if c.bytes = w.bytes; !c.isStarted {
+	c.bytes = w.bytes
+	if !c.isStarted {
 		c.isStarted, c.total, c.end = true, run.passed, min(run.passed, order.offset+order.count)
 		if order.setsTotal {
 			c.total = c.end

@@ -163,7 +163,8 @@ func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
 		var text []byte
 		l.hash.Each(func(name, content value.Element) bool {
 			text = name.Append(text[:0])
-			if items = append(items, l.keep(text)); content.IsInt {
+			items = append(items, l.keep(text))
+			if content.IsInt {
 				content.Str = content.Append(text[:0])
 			}
 			items = append(items, l.keep(content.Str))
@@ -233,7 +234,8 @@ func (l *loader) print(asArray bool, values ...jsondoc.Value) []byte {
 			p.Text = append(p.Text, separator)
 		}
 		from := len(p.Text)
-		if p.Value(values[i]); p.Err != nil {
+		p.Value(values[i])
+		if p.Err != nil {
 			l.taken = rowBytesMax + 1
 		}
 		l.Take(len(p.Text) - from)

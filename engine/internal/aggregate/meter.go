@@ -53,7 +53,8 @@ type meter struct {
 
 // spend counts units of work, and reports whether the run may continue.
 func (m *meter) spend(units int) bool {
-	if m.units += units; m.units >= batchUnits && m.err == nil {
+	m.units += units
+	if m.units >= batchUnits && m.err == nil {
 		m.err, m.units = m.work(m.units/unitsPerStep), 0
 	}
 	return m.err == nil
@@ -68,7 +69,8 @@ func (m *meter) Take(bytes int) bool {
 
 // hold counts memory that is about to be kept, and reports whether the run may continue.
 func (m *meter) hold(bytes int) bool {
-	if m.held += bytes; m.held > m.limit && m.err == nil {
+	m.held += bytes
+	if m.held > m.limit && m.err == nil {
 		m.err = tooLarge(m.limit)
 	}
 	return m.spend(bytes / unitBytes)

@@ -109,7 +109,8 @@ type compiler struct {
 func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	r := in.Request
 	if r != nil {
-		if in.Given = slices.Clone(r.Distances); r.WithScores {
+		in.Given = slices.Clone(r.Distances)
+		if r.WithScores {
 			in.Given = append(in.Given, "__score")
 		}
 	}
@@ -192,7 +193,8 @@ func (c *compiler) chooseOutput() {
 // rows. A nil f is ignored.
 func (c *compiler) use(f *field) {
 	if f != nil && f.need == unused {
-		if f.need = late; len(c.stages) == 1 {
+		f.need = late
+		if len(c.stages) == 1 {
 			f.need = early
 		}
 	}

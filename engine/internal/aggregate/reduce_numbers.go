@@ -54,7 +54,8 @@ func (s *moments) add(m *meter, r *reducer, row *Row) {
 	for i := range values {
 		if n, ok := m.number(&values[i]); ok {
 			s.count++
-			if s.sum.add(m, n); s.squares != nil {
+			s.sum.add(m, n)
+			if s.squares != nil {
 				s.squares.addSquare(m, n)
 			}
 		}
@@ -75,7 +76,8 @@ func (s *moments) result(m *meter, r *reducer) expression.Value {
 }
 
 func (s *moments) append(dst []byte) []byte {
-	if dst = s.sum.append(appendInt(dst, s.count)); s.squares != nil {
+	dst = s.sum.append(appendInt(dst, s.count))
+	if s.squares != nil {
 		dst = s.squares.append(dst)
 	}
 	return dst
@@ -83,7 +85,8 @@ func (s *moments) append(dst []byte) []byte {
 
 func (s *moments) read(_ *meter, in *reader) {
 	s.count = readInt(in)
-	if s.sum.read(in); s.squares != nil {
+	s.sum.read(in)
+	if s.squares != nil {
 		s.squares.read(in)
 	}
 }

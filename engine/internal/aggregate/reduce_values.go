@@ -53,7 +53,8 @@ func (s *valueSet) contains(member []byte) (found bool) {
 }
 
 func (s *valueSet) insert(member string) {
-	if s.members = append(s.members, member); s.has != nil {
+	s.members = append(s.members, member)
+	if s.has != nil {
 		s.has[member] = struct{}{}
 	} else if len(s.members) > fewMembers {
 		s.has = map[string]struct{}{}
@@ -106,7 +107,8 @@ func (l *leastHashes) add(m *meter, r *reducer, row *Row) {
 		return
 	}
 	if at, found := slices.BinarySearch(l.hashes, hash); !found {
-		if m.spend(8); len(l.hashes) < hashesMax {
+		m.spend(8)
+		if len(l.hashes) < hashesMax {
 			m.hold(16)
 		}
 		l.hashes = slices.Insert(l.hashes[:min(len(l.hashes), hashesMax-1)], at, hash)

@@ -74,10 +74,12 @@ func (p *Pipeline) readOptional(in *reader) *Row {
 
 func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	w := newWindow(run, nil, readInt(in), min(readInt(in), page.Room))
-	if w.after = run.p.readOptional(in); in.Left() > 0 {
+	w.after = run.p.readOptional(in)
+	if in.Left() > 0 {
 		w.census = run.p.readCensus(in)
 	}
-	if run.collector = w; in.Failed {
+	run.collector = w
+	if in.Failed {
 		return nil, errRemote
 	}
 	if err := page.Scan(run); err != nil {
@@ -106,7 +108,8 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
 	}
 	in := &reader{Rest: answer}
 	r.passed += readInt(in)
-	if r.readFailure(in); w.census != nil {
+	r.readFailure(in)
+	if w.census != nil {
 		w.census.merge(r, in)
 	}
 	var ref *Row
@@ -115,7 +118,8 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
 		ref.shard = shard
 		w.addReference(ref)
 	}
-	if isCut := in.Byte() != 0; in.Failed {
+	isCut := in.Byte() != 0
+	if in.Failed {
 		return cmp.Or(r.err, errRemote)
 	} else if isCut && ref != nil { // The rows that the shard has left out may precede any row behind its last one.
 		w.endAt(ref)
@@ -165,7 +169,8 @@ type resolver struct {
 // refs. wanted is an estimate of the number of rows that the caller still needs.
 func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err error) {
 	shard := refs[0].shard
-	if s.resolved++; shard == 0 {
+	s.resolved++
+	if shard == 0 {
 		return s.run.resolve(refs[0])
 	}
 	in := &s.loaded[shard-1]
@@ -173,7 +178,8 @@ func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err e
 		// The batches grow, so that a FILTER that drops most rows does not cause a round trip for each few rows.
 		question := []byte{remoteVersion, askRows}
 		for i := 0; i < min(len(refs), max(wanted, s.resolved)) && len(question) < questionBytes; i++ {
-			if s.run.spend(1); refs[i].shard == shard {
+			s.run.spend(1)
+			if refs[i].shard == shard {
 				question = appendReference(question, refs[i])
 			}
 		}

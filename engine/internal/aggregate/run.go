@@ -193,7 +193,8 @@ func (r *Run) completeRows(isLast bool) error {
 	}
 	s.trim()
 	rows, held := s.kept, r.held
-	if r.held = 0; isLast {
+	r.held = 0
+	if isLast {
 		rows = s.rows()
 	}
 	for i := 0; i < len(rows) && r.spend(len(r.p.fields)); i++ {
@@ -244,7 +245,8 @@ func (r *Run) Restore(state []byte) error {
 	version := in.Byte()
 	r.passed, r.held = readInt(in), readInt(in)
 	r.readFailure(in)
-	if r.collector.read(in); r.err == nil && (version != stateVersion || in.Failed || in.Left() > 0) {
+	r.collector.read(in)
+	if r.err == nil && (version != stateVersion || in.Failed || in.Left() > 0) {
 		return errors.New("The state of the aggregation from another shard is damaged or of an unknown version")
 	}
 	return r.err
@@ -259,10 +261,12 @@ func (r *Run) Finish() (*Result, error) {
 	total, collector := r.passed, r.collector
 	for i, s := range r.p.stages[1:] {
 		before := r.p.stages[i]
-		if rows = collector.rows(); before.grouping != nil || before.sorting.setsTotal {
+		rows = collector.rows()
+		if before.grouping != nil || before.sorting.setsTotal {
 			total = len(rows)
 		}
-		if r.held, collector = 0, nil; s.sorting != nil || s.grouping != nil {
+		r.held, collector = 0, nil
+		if s.sorting != nil || s.grouping != nil {
 			collector = r.newCollector(s)
 		}
 		if s.normalizes {
@@ -286,7 +290,8 @@ func (r *Run) Finish() (*Result, error) {
 		}
 	}
 	result := r.resultOf(rows, total)
-	if r.spend(batchUnits); r.err != nil {
+	r.spend(batchUnits)
+	if r.err != nil {
 		return nil, r.err
 	}
 	return result, nil

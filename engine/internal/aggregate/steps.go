@@ -121,7 +121,8 @@ func (w *words) text() (string, error) {
 	}
 	word := w.rest[0]
 	w.rest = w.rest[1:]
-	if w.steps.args, w.steps.bytes = w.steps.args+1, w.steps.bytes+len(word); w.steps.isTooLong() {
+	w.steps.args, w.steps.bytes = w.steps.args+1, w.steps.bytes+len(word)
+	if w.steps.isTooLong() {
 		w.rest = nil
 		return "", errTooLong
 	}
@@ -169,7 +170,8 @@ func badArguments(option string, err error) error {
 
 func (s *Steps) parseLoad(w *words) (err error) {
 	load := &loadStep{isAll: w.take("*")}
-	if s.list = append(s.list, load); !load.isAll {
+	s.list = append(s.list, load)
+	if !load.isAll {
 		load.names, err = w.list()
 	}
 	if err == errConvert {
@@ -184,7 +186,8 @@ func (s *Steps) parseApply(w *words, isFilter bool) error {
 		return badArguments("APPLY/FILTER", err)
 	}
 	apply := &applyStep{text: text, alias: text, isFilter: isFilter}
-	if s.list = append(s.list, apply); !isFilter && w.take("AS") {
+	s.list = append(s.list, apply)
+	if !isFilter && w.take("AS") {
 		if apply.alias, err = w.text(); err != nil {
 			return errors.New("AS needs argument")
 		}

@@ -58,7 +58,8 @@ func (c *Copy) Each(f func(element []byte, score float64)) bool {
 	for len(in.Rest) > 0 && !in.Failed {
 		element, score := in.Take(in.Uvarint()), 0.0
 		if c.Source == SortedSet {
-			if bits := in.Take(8); !in.Failed {
+			bits := in.Take(8)
+			if !in.Failed {
 				score = math.Float64frombits(binary.LittleEndian.Uint64(bits))
 			}
 		}

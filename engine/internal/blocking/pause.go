@@ -24,7 +24,8 @@ func (p Pause) Before(i int) {
 func (p Pause) Over(keys [][]byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for i, key := range keys {
-			if p.Before(i); !yield(key) {
+			p.Before(i)
+			if !yield(key) {
 				return
 			}
 		}

@@ -35,7 +35,8 @@ func (f *Filter) AppendHeader(dst []byte) []byte {
 // FromHeader returns the filter that a header describes, with all bits zero, or nil if the header is invalid.
 func FromHeader(header []byte) *Filter {
 	r := binread.Reader{Rest: header}
-	if f := readHeader(&r); r.Left() == 0 {
+	f := readHeader(&r)
+	if r.Left() == 0 {
 		return f
 	}
 	return nil

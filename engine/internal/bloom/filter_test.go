@@ -58,7 +58,8 @@ func TestHashFunctionsMatchSMHasherValues(t *testing.T) {
 	for i := range 256 {
 		h32, h64 := murmur32(key, uint32(256-i)), murmur64(key, uint64(256-i))
 		for n := range 8 {
-			if sums64 = append(sums64, byte(h64>>(8*n))); n < 4 {
+			sums64 = append(sums64, byte(h64>>(8*n)))
+			if n < 4 {
 				sums32 = append(sums32, byte(h32>>(8*n)))
 			}
 		}
@@ -171,7 +172,8 @@ func TestEncodingIgnoresAllocatedZeros(t *testing.T) {
 	if got := f.AppendBits(nil, 0, pageBytes-2, 4); !bytes.Equal(got, []byte{0, 1, 2, 0}) {
 		t.Errorf("got %v", got)
 	}
-	if f.WriteBits(0, pageBytes-1, []byte{0, 0}); !bytes.Equal(encoded(f), want) {
+	f.WriteBits(0, pageBytes-1, []byte{0, 0})
+	if !bytes.Equal(encoded(f), want) {
 		t.Error("pages of zeros are encoded")
 	}
 }
@@ -189,7 +191,8 @@ func TestInvalidLayersAreRejected(t *testing.T) {
 		"huge capacity":  func(l *Layer) { l.Capacity = math.MaxUint64 },
 	} {
 		l, _ := planLayer(100, 0.01, flagExactSize)
-		if change(&l); WithoutLayers(0, 2).AppendLayer(l) == nil {
+		change(&l)
+		if WithoutLayers(0, 2).AppendLayer(l) == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
@@ -208,7 +211,8 @@ func TestCorruptEncodingsAreRejectedOrRoundTrip(t *testing.T) {
 			data[i] = b
 			r := binread.Reader{Rest: data}
 			if f := Decode(&r); f != nil && r.Left() == 0 {
-				if accepted++; !bytes.Equal(encoded(f), data) {
+				accepted++
+				if !bytes.Equal(encoded(f), data) {
 					t.Errorf("byte %d is %#x: the filter encodes differently", i, b)
 				}
 				if _, err := f.Add([]byte("new")); err == nil && !f.Contains([]byte("new")) {

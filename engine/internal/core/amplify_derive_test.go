@@ -96,7 +96,8 @@ func (d derivation) candidates(name string, syntax []cmdsyntax.Arg) iter.Seq[[][
 	return func(yield func([][]byte) bool) {
 		for d.choice = range valueChoices {
 			d.args = args(strings.ReplaceAll(name, "|", " "))
-			if d.sequence(syntax, 1); !yield(d.args) {
+			d.sequence(syntax, 1)
+			if !yield(d.args) {
 				return
 			}
 		}

@@ -77,7 +77,8 @@ func applyAll(t testing.TB, e *Engine, db int, commands ...[][]byte) {
 		b.Command(db, command)
 	}
 	reply := &clientReply{copied: clientBytesMax}
-	if applyBatch(t, e, &b, reply); reply.err != "" {
+	applyBatch(t, e, &b, reply)
+	if reply.err != "" {
 		t.Fatalf("%s, or a command after it: %s", describe(commands[0]), reply.err)
 	}
 }

@@ -150,7 +150,8 @@ func (p *probe) lookAtHeap() {
 		now = heapBytes()
 		grown, p.collected = max(grown, now-p.base), now
 	}
-	if p.last, p.lookedAt = now, p.spent; grown > p.heap {
+	p.last, p.lookedAt = now, p.spent
+	if grown > p.heap {
 		panic(finding{escapesMemory, fmt.Sprintf("by %d MB, where %d MB are allowed", grown>>20, p.heap>>20)})
 	}
 }
@@ -185,7 +186,8 @@ func (p *probe) kill() {
 // stops is the function for ReadView.OnPause.
 func (p *probe) stops() bool {
 	p.undecided = true
-	if p.yield(false); p.spent > p.patience {
+	p.yield(false)
+	if p.spent > p.patience {
 		p.kill()
 	}
 	return p.killed

@@ -182,7 +182,8 @@ func (tr *trial) measure(r request, m mode) (outcome, finding) {
 	for range rounds {
 		warms = warms || found.escape == escapesYield
 		out, found = tr.attempt(r, m, true, warms)
-		if votes[found.escape]++; votes[found.escape] > rounds/2 {
+		votes[found.escape]++
+		if votes[found.escape] > rounds/2 {
 			return out, found // The remaining rounds cannot change the majority.
 		}
 	}

@@ -30,7 +30,8 @@ func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []by
 // nil if the batch has outgrown buf. REQUIRES: encode adds an operation, and the batch is then not extended or reused.
 func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
 	b.data = append(buf[room:room], b.data...)
-	if encode(); &b.data[0] != &buf[room] {
+	encode()
+	if &b.data[0] != &buf[room] {
 		return nil
 	}
 	return buf[: room+len(b.data) : room+len(b.data)]

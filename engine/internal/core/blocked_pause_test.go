@@ -17,7 +17,8 @@ func TestBlockedCallWithManyKeysIsAddedAndRemovedInSteps(t *testing.T) {
 	}{{"BLPOP other 0", 1}, {"BLPOP list" + manyKeys(keys, "") + " 0", keys + 2}, {"RPUSH list x", 1}} {
 		n.batch.Command(0, args(step.line))
 		n.apply()
-		if observe(true); last != step.want || longest > keys/4 {
+		observe(true)
+		if last != step.want || longest > keys/4 {
 			t.Errorf("%.12s: %d keys, want %d; %d keys changed without a pause", step.line, last, step.want, longest)
 		}
 	}

@@ -177,7 +177,8 @@ func TestUnblockEndsBlockedCalls(t *testing.T) {
 	}
 	c.answered(a, "*-1 ")
 	c.answered(b, "-UNBLOCKED client unblocked via CLIENT UNBLOCK ")
-	if c.do(1, "RPUSH q 1"); c.e.Blocked() != 0 || c.e.MemoryUsed() > 1000 {
+	c.do(1, "RPUSH q 1")
+	if c.e.Blocked() != 0 || c.e.MemoryUsed() > 1000 {
 		t.Errorf("%d calls wait, %d bytes used", c.e.Blocked(), c.e.MemoryUsed())
 	}
 }
@@ -262,7 +263,8 @@ func (m *waitModel) take(key string, front bool) string {
 	} else {
 		v, l = l[len(l)-1], l[:len(l)-1]
 	}
-	if m.lists[key] = l; len(l) == 0 {
+	m.lists[key] = l
+	if len(l) == 0 {
 		delete(m.lists, key)
 	}
 	return v

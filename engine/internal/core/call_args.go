@@ -105,7 +105,8 @@ func (c *Call) ReplyElement(e value.Element) {
 		c.Bulk(c.Workspace().Text(&e))
 		return
 	}
-	if c.Bulk(e.Str); len(e.Str) >= largeElement {
+	c.Bulk(e.Str)
+	if len(e.Str) >= largeElement {
 		CountServingSteps(c, StepsFor(len(e.Str)))
 	}
 }

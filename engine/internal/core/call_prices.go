@@ -17,7 +17,8 @@ const largeElement = 4 << 10
 // CountServingSteps reports work as Call.CountSteps does, for loops that also run when a blocked call is served. While
 // such a call is served, Apply can yield only if the call's reply is being buffered.
 func CountServingSteps(c *Call, steps int) {
-	if c.CountSteps(steps); c.serving != nil && pausesOf(c) != nil {
+	c.CountSteps(steps)
+	if c.serving != nil && pausesOf(c) != nil {
 		c.e.pauses.ifDue(false)
 	}
 }
@@ -108,7 +109,8 @@ func (t *Tally) Add(steps int) bool {
 func (t *Tally) AddRepeatedly(steps, n int) bool {
 	for n > 0 {
 		some := min(n, max((PriceMin-t.unpaid+steps-1)/steps, 1))
-		if n -= some; !t.Add(some * steps) {
+		n -= some
+		if !t.Add(some * steps) {
 			return false
 		}
 	}

@@ -16,7 +16,8 @@ func (n *node) cutOff(entries int, clockMs int64, marked bool) *node {
 			n.t.Fatal(err)
 		}
 	}
-	if m.nowMs = clockMs; marked {
+	m.nowMs = clockMs
+	if marked {
 		m.gap()
 	}
 	return m

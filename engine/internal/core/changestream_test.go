@@ -81,7 +81,8 @@ func (f *consumer) check(t *testing.T, after string) (entries []string) {
 	t.Helper()
 	entries = f.readOn()
 	got := f.keys
-	if f.copyAll(); fmt.Sprint(got) != fmt.Sprint(f.keys) {
+	f.copyAll()
+	if fmt.Sprint(got) != fmt.Sprint(f.keys) {
 		t.Fatalf("after %s, with the entries %q\n the copy has %.2000q\nthe database has %.2000q", after, entries, got,
 			f.keys)
 	}
@@ -164,7 +165,8 @@ func TestRecordingEndsUnlessKeyHoldsChangeStream(t *testing.T) {
 			if now < recording {
 				ended++
 			}
-			if recording = now; i%100 == 99 {
+			recording = now
+			if i%100 == 99 {
 				n.restore()
 			}
 		}
@@ -208,7 +210,8 @@ func TestKilledScriptIsNotRecorded(t *testing.T) {
 		t.Errorf("after the script\n got %s\nwant %s", got, want)
 	}
 	n.in(0, "SET k1 b")
-	if f.check(t, "SET"); f.keys["k1"] != "b" {
+	f.check(t, "SET")
+	if f.keys["k1"] != "b" {
 		t.Errorf("the copy has %q", f.keys)
 	}
 }
@@ -227,7 +230,8 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 		n.e.Evict(&n.batch, Eviction{By: EvictRandom}, 1<<20, 1, n.nowMs)
 		n.apply()
 	}
-	if f.check(t, "eviction"); len(f.keys) != 0 || n.changes().Length != 100 {
+	f.check(t, "eviction")
+	if len(f.keys) != 0 || n.changes().Length != 100 {
 		t.Errorf("the copy has %d keys, the stream %d entries", len(f.keys), n.changes().Length)
 	}
 }
@@ -317,7 +321,8 @@ func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 		t.Error(got)
 	}
 	n.source(1100, 1200, "DEL k4", "SET k5 1", "FLUSHALL", "SET k6 1", "SWAPDB 0 1", "SWAPDB 0 1")
-	if f.check(t, "more of them"); n.e.Following().Fault != "" || len(f.keys) != 1 {
+	f.check(t, "more of them")
+	if n.e.Following().Fault != "" || len(f.keys) != 1 {
 		t.Errorf("%+v, and the copy has %q", n.e.Following(), f.keys)
 	}
 	n.leave()

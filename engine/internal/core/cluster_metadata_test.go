@@ -69,7 +69,8 @@ func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	}
 	other.reply.out = other.reply.out[:0]
 	other.batch.DelUsers([]string{"alice"})
-	if other.apply(); string(other.reply.out) != "-"+string(ErrShared)+"\r\n" {
+	other.apply()
+	if string(other.reply.out) != "-"+string(ErrShared)+"\r\n" {
 		t.Errorf("a user is removed on another shard: %q", other.reply.out)
 	}
 	check(other)
@@ -147,7 +148,8 @@ func TestRestoredClusterForgetsTheOldTerms(t *testing.T) {
 	if err := n.e.Apply(entry, oneReply{Discard}); err != nil {
 		t.Fatal(err)
 	}
-	if n.e.Detach(); n.e.shared.position() != 900 {
+	n.e.Detach()
+	if n.e.shared.position() != 900 {
 		t.Errorf("the restored state is at position %d, want 900", n.e.shared.position())
 	}
 }

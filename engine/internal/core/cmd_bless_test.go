@@ -13,7 +13,8 @@ func TestBlessRequiresLevel4(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("BLESS GET k"))
 	n.batch.SetLevel(3)
-	if n.apply(); !strings.HasPrefix(string(n.reply.out), "-ERR unknown command") {
+	n.apply()
+	if !strings.HasPrefix(string(n.reply.out), "-ERR unknown command") {
 		t.Errorf("level 3: %q", n.reply.out)
 	}
 }
@@ -31,7 +32,8 @@ func TestBlessedKeysInRDBFiles(t *testing.T) {
 		n.want("BLESS SET plain NO-EVICT", ":1")
 		var file bytes.Buffer
 		_, err := s.WriteRDB(&file, false)
-		if s.Release(); err != nil {
+		s.Release()
+		if err != nil {
 			t.Fatal(err)
 		}
 		f, err := value.NewRDBFile(file.Bytes())
@@ -77,7 +79,8 @@ func TestChangeStreamKeepsItsBlessing(t *testing.T) {
 func TestBlessScanFindsAllKeysDuringSplit(t *testing.T) {
 	n := newNode(t)
 	for i := range 300 {
-		if n.do(args(fmt.Sprintf("SET k%d v", i))); i%10 == 0 {
+		n.do(args(fmt.Sprintf("SET k%d v", i)))
+		if i%10 == 0 {
 			n.want(fmt.Sprintf("BLESS SET k%d NO-EVICT", i), ":1")
 		}
 	}

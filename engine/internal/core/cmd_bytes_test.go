@@ -89,7 +89,8 @@ func TestLcsEqualsTheFullTable(t *testing.T) {
 		var lengths [201][201]uint8
 		for i := range a {
 			for j := range b {
-				if lengths[i+1][j+1] = max(lengths[i][j+1], lengths[i+1][j]); a[i] == b[j] {
+				lengths[i+1][j+1] = max(lengths[i][j+1], lengths[i+1][j])
+				if a[i] == b[j] {
 					lengths[i+1][j+1] = lengths[i][j] + 1
 				}
 			}

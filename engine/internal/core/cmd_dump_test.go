@@ -569,7 +569,8 @@ func TestRDBHashTemplatesAreExpanded(t *testing.T) {
 		t.Errorf("without the template: %v", err)
 	}
 	for end := range len(keys) {
-		if n = newNode(t); load(template, keys[:end]) == nil {
+		n = newNode(t)
+		if load(template, keys[:end]) == nil {
 			t.Errorf("a file that ends after %d bytes of its keys is read", end)
 		}
 	}

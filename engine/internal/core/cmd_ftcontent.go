@@ -82,7 +82,8 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed 
 	}
 	loaded = make([]loadedHit, 0, size)
 	for i := 0; i < len(hits) && l.err == nil; i++ {
-		if l.loadHit(&hits[i]); i < size && (!isStreamed || l.bytes < replies.StreamedMin) {
+		l.loadHit(&hits[i])
+		if i < size && (!isStreamed || l.bytes < replies.StreamedMin) {
 			loaded = append(loaded, l.hit)
 		}
 	}
@@ -104,7 +105,8 @@ func (l *contentLoader) chooseFields() {
 	l.distances = make([][]byte, len(l.request.Distances))
 	for i, name := range l.request.Distances {
 		isNamed := func(r search.Returned) bool { return r.Name == name }
-		if l.count(len(l.request.Return)); l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
+		l.count(len(l.request.Return))
+		if l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
 			l.distances[i] = []byte(name)
 		}
 	}
@@ -127,7 +129,8 @@ func (l *contentLoader) chooseFields() {
 		case r.Field != nil:
 			f.path = l.def.paths[r.Field.PathIndex]
 		case len(r.Path) > 0 && r.Path[0] == '$':
-			if parsed += len(r.Path); parsed > parsedPathsMax {
+			parsed += len(r.Path)
+			if parsed > parsedPathsMax {
 				f.isUnparsed = true
 			} else {
 				f.path = l.parsePath(r.Path)
@@ -265,7 +268,8 @@ func (l *contentLoader) addField(f *returnedField) {
 	}
 	if path != nil {
 		matches, err := l.doc.find(path)
-		if l.count(len(matches) + l.doc.json.Size()/8); err != nil && l.err == nil {
+		l.count(len(matches) + l.doc.json.Size()/8)
+		if err != nil && l.err == nil {
 			l.err = err
 		}
 		l.addMatches(f.name, matches)
@@ -327,14 +331,16 @@ func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 	if v.Size() <= scratchBytesMax {
 		return v.AppendText(dst)
 	}
-	if l.count(v.Size()); l.err != nil {
+	l.count(v.Size())
+	if l.err != nil {
 		return dst
 	}
 	budget := jsondoc.Budget{Limit: math.MaxInt, Pause: func(steps int) {
 		l.count(min(steps, ShortRead) / JsonStepsPerElement * BytesPerStep)
 	}}
 	p := jsondoc.Printer{Text: dst, Budget: &budget}
-	if p.Value(v); p.Err != nil && l.err == nil { // the printer's size limit equals contentBytesMax
+	p.Value(v)
+	if p.Err != nil && l.err == nil { // the printer's size limit equals contentBytesMax
 		l.err = errContentTooLarge
 	}
 	return p.Text
@@ -349,7 +355,8 @@ func (l *contentLoader) add(name, text []byte) {
 // keep returns a copy of text, and counts its size against the result limit. The copy is nil only after an error.
 func (l *contentLoader) keep(text []byte) []byte {
 	l.bytes += len(text) + contentOverhead
-	if l.count(len(text)); l.err != nil {
+	l.count(len(text))
+	if l.err != nil {
 		return nil
 	}
 	if len(text) >= len(l.room) {
@@ -357,7 +364,8 @@ func (l *contentLoader) keep(text []byte) []byte {
 	}
 	kept := l.room[:len(text):len(text)]
 	for at := 0; at < len(text); at += scratchBytesMax {
-		if copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))]); at > 0 {
+		copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))])
+		if at > 0 {
 			l.c.CountSteps(scratchBytesMax / 512)
 		}
 	}

@@ -47,7 +47,8 @@ func compareFloatArrays(t *testing.T, r *rand.Rand, packed, plain *node, count i
 	}
 	size := packed.do(args("MEMORY USAGE k"))
 	mustBeIndexed(t, packed.e)
-	if packed.restore(); packed.do(args("MEMORY USAGE k")) != size {
+	packed.restore()
+	if packed.do(args("MEMORY USAGE k")) != size {
 		t.Error("a restart changes the size")
 	}
 }

@@ -53,7 +53,8 @@ func TestDocumentsAreSmallerThanTheirText(t *testing.T) {
 	} {
 		var used int
 		fmt.Sscanf(jsonNode(t, text).doWords("MEMORY", "USAGE", "d"), ":%d", &used)
-		if t.Logf("%s: %d bytes for a text of %d", name, used, len(text)); used == 0 || used >= len(text) {
+		t.Logf("%s: %d bytes for a text of %d", name, used, len(text))
+		if used == 0 || used >= len(text) {
 			t.Fail()
 		}
 	}
@@ -110,7 +111,8 @@ func TestLongJSONCommandsDoNotBlockEventLoop(t *testing.T) {
 				pauses++
 			}
 		})
-		if n.doWords(words...); pauses < 2 {
+		n.doWords(words...)
+		if pauses < 2 {
 			t.Errorf("%s could be suspended %d times", words[0], pauses)
 		}
 	}

@@ -95,7 +95,8 @@ func TestEvictionSparesLocks(t *testing.T) {
 		n.e.TrackUse(true)
 		n.want("SWAPDB 0 1", "+OK")
 		for i := 0; n.e.CanEvict(policy); i++ {
-			if n.e.Evict(&n.batch, policy, 1<<20, 10, n.nowMs); i == 1000 {
+			n.e.Evict(&n.batch, policy, 1<<20, 10, n.nowMs)
+			if i == 1000 {
 				break
 			}
 			n.apply()
@@ -202,7 +203,8 @@ func TestEveryChangeOfALocksDeadlineWaitsForAnFsync(t *testing.T) {
 		c.do(1, "SET other 1 PX 1000")
 		got := 0
 		c.e.OnPromise(func(bool) { got++ })
-		if c.do(1, command); got != want {
+		c.do(1, command)
+		if got != want {
 			t.Errorf("%s held its reply back %d times, want %d", command, got, want)
 		}
 	}

@@ -75,7 +75,8 @@ func pieceOf(c *Call) (p restorePiece, fault Error) {
 	var numbers [pieceArgs - 1]int64
 	for i, arg := range c.Args[len(c.Args)-len(numbers):] {
 		n, ok := value.ParseInt(arg)
-		if numbers[i] = n; !ok || n < 0 {
+		numbers[i] = n
+		if !ok || n < 0 {
 			return p, errPieceRange
 		}
 	}
@@ -134,7 +135,8 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 		t.add(piece)
 		c.CountSteps(1 + len(piece)/BytesPerStep)
 	}
-	if t.lastMs = c.e.entry.clockMs; t.received < t.size {
+	t.lastMs = c.e.entry.clockMs
+	if t.received < t.size {
 		ts.put(t)
 		c.OK()
 	} else if v, ok := readTransfer(c, &t); ok {
@@ -154,7 +156,8 @@ func affordsString(c *Call, size int) bool {
 func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 	price := payloadPrice{c: c}
 	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.e.source.obeys)
-	if clear(t.pieces); !ok {
+	clear(t.pieces)
+	if !ok {
 		c.Err(errPayloadChecksum)
 		return v, false
 	}

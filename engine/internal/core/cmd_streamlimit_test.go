@@ -8,7 +8,8 @@ func TestXreadLimitsComeAtLevel4(t *testing.T) {
 		n.reply.out = nil
 		n.batch.Command(0, args(line))
 		n.batch.SetLevel(3)
-		if n.apply(); string(n.reply.out) != "-ERR syntax error\r\n" {
+		n.apply()
+		if string(n.reply.out) != "-ERR syntax error\r\n" {
 			t.Errorf("level 3: %s: %q", line, n.reply.out)
 		}
 	}

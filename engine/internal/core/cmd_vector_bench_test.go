@@ -22,7 +22,8 @@ func BenchmarkVectorSet(b *testing.B) {
 		add := argsOf("VADD", "v", "FP32", fp32(randomVector(r, dim)...), "")
 		for i := 0; b.Loop(); i++ {
 			add[4] = strconv.AppendInt(add[4][:0], int64(r.IntN(1_000_000)), 10)
-			if n.batch.Command(0, add); i%100 == 0 {
+			n.batch.Command(0, add)
+			if i%100 == 0 {
 				n.apply()
 				n.log, n.reply.out = nil, n.reply.out[:0]
 			}

@@ -130,7 +130,8 @@ func TestDumpAndRestoreAreMetered(t *testing.T) {
 		n.apply()
 		_, payload, _ := bytes.Cut(bytes.Clone(n.reply.out[len("*1\r\n"):len(n.reply.out)-2]), []byte("\r\n"))
 		dumping := pauses
-		if n.do(restoreOf("copy", payload)); dumping < 4 || pauses-dumping < 4 ||
+		n.do(restoreOf("copy", payload))
+		if dumping < 4 || pauses-dumping < 4 ||
 			n.do(args("EXISTS copy")) != ":1\r\n" {
 			t.Errorf("%s: DUMP has paused %d times, and RESTORE %d times", form, dumping, pauses-dumping)
 		}

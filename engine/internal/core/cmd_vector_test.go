@@ -98,7 +98,8 @@ func TestVectorSetEqualsAMap(t *testing.T) {
 				reply = n.doWords("VREM", "v", name)
 				delete(model, name)
 			case 1:
-				if reply, e.group = n.doWords("VSETATTR", "v", name, attributes), group; existed {
+				reply, e.group = n.doWords("VSETATTR", "v", name, attributes), group
+				if existed {
 					model[name] = e
 				}
 			default:
@@ -115,7 +116,8 @@ func TestVectorSetEqualsAMap(t *testing.T) {
 		}
 		seen := wireReply{proto: 2}
 		view.View(0, Lookup(command[0]), command, n.nowMs, &seen)
-		if view.Release(); !slices.Equal(bulksOf(string(seen.out)), want) {
+		view.Release()
+		if !slices.Equal(bulksOf(string(seen.out)), want) {
 			t.Fatalf("the view finds %q, want %v", seen.out, want)
 		}
 		if round%2 == 0 {
@@ -191,7 +193,8 @@ func TestRandomElementsAreDistinctAndUniform(t *testing.T) {
 		times := map[string]int{}
 		for range rounds {
 			names := bulksOf(n.doWords("VRANDMEMBER", "v", strconv.Itoa(count)))
-			if slices.Sort(names); len(slices.Compact(names)) != count {
+			slices.Sort(names)
+			if len(slices.Compact(names)) != count {
 				t.Fatalf("%d different elements are %v", count, names)
 			}
 			for _, name := range names {
@@ -227,7 +230,8 @@ func TestDigestOfAVectorSetHasOnlyItsContents(t *testing.T) {
 	if digest("a") == digest("b") {
 		t.Error("other vectors give the same digest")
 	}
-	if n.do(args("VADD b VALUES 2 3 1 y")); digest("a") != digest("b") {
+	n.do(args("VADD b VALUES 2 3 1 y"))
+	if digest("a") != digest("b") {
 		t.Error("the same elements give another digest")
 	}
 }
@@ -274,7 +278,8 @@ func TestLargeVectorSet(t *testing.T) {
 		defer n.e.OnPause(0, nil)
 		n.reply.out = n.reply.out[:0]
 		n.batch.Exec(0, nil, []Queued{{0, search}})
-		if n.apply(); pauses < 10 || string(n.reply.out) != "*1\r\n*1\r\n$1\r\n7\r\n" {
+		n.apply()
+		if pauses < 10 || string(n.reply.out) != "*1\r\n*1\r\n$1\r\n7\r\n" {
 			t.Errorf("%d pauses, and the reply %q", pauses, n.reply.out)
 		}
 	})
@@ -284,7 +289,8 @@ func TestLargeVectorSet(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		n.want("VREM v 9", ":1")
-		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > count*dim/10 {
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc > count*dim/10 {
 			t.Errorf("%d bytes", after.TotalAlloc-before.TotalAlloc)
 		}
 	})
@@ -340,7 +346,8 @@ func TestVsimDoesNotAllocate(t *testing.T) {
 		for i := range counts {
 			counts[i] = testing.AllocsPerRun(1, view)
 		}
-		if slices.Sort(counts); counts[len(counts)/2] != 0 {
+		slices.Sort(counts)
+		if counts[len(counts)/2] != 0 {
 			t.Errorf("%s allocates %v times, want a median of 0", line, counts)
 		}
 	}

@@ -7,7 +7,8 @@ func (b *Bounds) DropData() {
 	m := &b.memory
 	for i := range m.data.dbs {
 		d := &m.data.dbs[i]
-		if d.indexes = (keyspaceIndexes{}); d.space != nil {
+		d.indexes = (keyspaceIndexes{})
+		if d.space != nil {
 			d.space.Drop()
 		}
 	}

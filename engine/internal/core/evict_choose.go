@@ -26,7 +26,8 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 	// Most keys of the last step changed before they could be evicted. Skip the check for changes, or writers could
 	// outrun eviction (V3).
 	if ev.chooser.MostStayed() && ev.entry.level >= 4 {
-		if since = evictAny; p.Volatile {
+		since = evictAny
+		if p.Volatile {
 			since = evictExpiring
 		}
 	}

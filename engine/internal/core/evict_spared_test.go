@@ -149,7 +149,8 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 					for i := range values.perTurn {
 						c.add(0, "SET key:%d:%d %s PX 1000000", turn, i, value)
 					}
-					if c.turn(); c.e.MemoryUsed() > limit*13/10 {
+					c.turn()
+					if c.e.MemoryUsed() > limit*13/10 {
 						t.Fatalf("%s: %d bytes are used after %d turns", what, c.e.MemoryUsed(), turn)
 					}
 				}
@@ -193,7 +194,8 @@ func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 		for range 50 {
 			c.add(0, "RPUSH list %s", strings.Repeat("x", limit/10))
 			c.add(0, "PEXPIRE list 1000000")
-			if c.turn(); c.e.MemoryUsed() > limit*13/10 {
+			c.turn()
+			if c.e.MemoryUsed() > limit*13/10 {
 				t.Fatalf("%d bytes are used", c.e.MemoryUsed())
 			}
 		}

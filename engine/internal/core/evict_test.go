@@ -160,7 +160,8 @@ func TestEvictionStepsGrowWithWriteRate(t *testing.T) {
 				if turn%period == 0 {
 					c.add(0, "SET large:%d %s PX 2000000", turn, strings.Repeat("x", burst))
 				}
-				if c.turn(); c.e.MemoryUsed() > c.limit+3*burst {
+				c.turn()
+				if c.e.MemoryUsed() > c.limit+3*burst {
 					t.Fatalf("%+v: %d bytes too many after %d turns", policy, c.e.MemoryUsed()-c.limit, turn)
 				}
 			}

@@ -21,7 +21,8 @@ type LFU struct {
 
 // SetLFU applies the LFU settings to eviction and OBJECT FREQ. Call it after TrackUse.
 func SetLFU(e *Engine, lfu LFU) {
-	if e.eviction.showsCounts = lfu.Selected; e.eviction.use != nil {
+	e.eviction.showsCounts = lfu.Selected
+	if e.eviction.use != nil {
 		e.eviction.use.Tune(lfu.LogFactor, lfu.DecayMinutes)
 	}
 }

@@ -19,14 +19,16 @@ func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {
 		}
 		n.batch.SetLevel(tt.level)
 		n.apply()
-		if n.nowMs += 10; tt.sweep > 0 {
+		n.nowMs += 10
+		if tt.sweep > 0 {
 			n.batch.data = n.e.expiry.SweepEntry(tt.sweep)
 		}
 		n.apply()
 		view := n.e.ReadView(0)
 		stored := n.e.data.lenOf(0)
 		live, frozen := stored-n.e.expiry.unremoved(0), stored-view.e.expiry.unremoved(0)
-		if view.Release(); keys-stored != tt.removed || live != tt.shown || frozen != tt.shown {
+		view.Release()
+		if keys-stored != tt.removed || live != tt.shown || frozen != tt.shown {
 			t.Errorf("%+v: %d keys were removed; DBSIZE is %d, and %d on a view", tt, keys-stored, live, frozen)
 		}
 	}
@@ -44,7 +46,8 @@ func TestLeaseEndsAheadOfAnExpiryBacklog(t *testing.T) {
 		blocked  int
 	}{{0, 1}, {19, 1}, {1, 0}} {
 		n.nowMs += tt.passedMs
-		if n.apply(); n.e.Blocked() != tt.blocked {
+		n.apply()
+		if n.e.Blocked() != tt.blocked {
 			t.Fatalf("%+v: %d calls are blocked", tt, n.e.Blocked())
 		}
 	}

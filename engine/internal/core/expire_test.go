@@ -140,7 +140,8 @@ func TestKeysExpireInAnyDatabase(t *testing.T) {
 		for _, restored := range []bool{false, true} {
 			n := newNode(t)
 			n.in(0, "SET a 1 PX 100")
-			if n.in(0, line); restored {
+			n.in(0, line)
+			if restored {
 				n.restore()
 			}
 			ms, ok := n.e.Deadline()

@@ -42,7 +42,8 @@ func TestFeedFlagsCommandsThatNeedJSONModule(t *testing.T) {
 		{"JSON.SET k $ [3] NX", false}, {"DEL k", false},
 	} {
 		before := log.Last()
-		if n.do(args(step.line)); log.NeedsModuleAfter(ModuleJSON, before) != step.has {
+		n.do(args(step.line))
+		if log.NeedsModuleAfter(ModuleJSON, before) != step.has {
 			t.Errorf("%s: the feed has %q, and says %v", step.line, log.After(before), !step.has)
 		}
 	}

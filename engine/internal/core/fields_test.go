@@ -153,7 +153,8 @@ func TestHashFieldExpiryMatchesModel(t *testing.T) {
 			t.Fatalf("command %d: the engines differ", i)
 		}
 	}
-	if held.Release(); n.e.data.dbs[0].len() != len(m.hashes) {
+	held.Release()
+	if n.e.data.dbs[0].len() != len(m.hashes) {
 		t.Errorf("%d keys, want %d", n.e.data.dbs[0].len(), len(m.hashes))
 	}
 }

@@ -99,7 +99,8 @@ func (g *Gate) renew() {
 // check tests a command of the current operation against the user's current permissions. REQUIRES: g.renewed != nil.
 func (g *Gate) check(db int, args [][]byte) Refusal {
 	// The user may have had no restrictions at admission. Then the operation does not name a user for its scripts.
-	if g.entry.user = ""; g.renewed.Limits == nil {
+	g.entry.user = ""
+	if g.renewed.Limits == nil {
 		return Refusal{}
 	}
 	g.entry.user = g.renewed.User
@@ -146,7 +147,8 @@ func (g *Gate) refusesExec(queued []Queued, reply Reply) bool {
 func (g *Gate) skipRefused(r *batchReader, kind byte, sink Sink, op int) {
 	refused := g.refused
 	g.refused = Refusal{}
-	if r.changes(kind); r.err == nil {
+	r.changes(kind)
+	if r.err == nil {
 		g.refuse(refused, sink.Reply(op), kind == opExec)
 	}
 }
@@ -174,7 +176,8 @@ func (g *Gate) usersChanged(sink Sink) (steps int) {
 	var calls []*blocking.Call
 	var refusals []Refusal
 	g.blocked.calls.Scan(func(call *blocking.Call) bool {
-		if steps++; call.User == "" {
+		steps++
+		if call.User == "" {
 			return true
 		}
 		p := g.Permit(Identity{call.User, call.Born})

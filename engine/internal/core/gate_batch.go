@@ -47,7 +47,8 @@ func (b *BatchWriter) changePermit(p *Permit) {
 	if len(b.data) == 0 {
 		b.data = append(b.data, Level)
 	}
-	if b.permit = p; p != nil && p.note != nil {
+	b.permit = p
+	if p != nil && p.note != nil {
 		b.data = append(b.data, p.note...)
 	} else {
 		b.data = p.appendNote(b.data)

@@ -69,7 +69,8 @@ func (n *gateNode) restart() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	if n.e = e; !bytes.Equal(n.snapshot(), before) {
+	n.e = e
+	if !bytes.Equal(n.snapshot(), before) {
 		n.t.Error("the restored engine has another snapshot")
 	}
 }
@@ -274,7 +275,8 @@ func TestEachChangeInAnEntryHasItsOwnRevision(t *testing.T) {
 		t.Errorf("the revision is %d after two changes in entry %d", got, first)
 	}
 	before := n.e.UsersChanged()
-	if n.setUser("app", "-del"); n.e.UsersChanged() <= before {
+	n.setUser("app", "-del")
+	if n.e.UsersChanged() <= before {
 		t.Errorf("the revision goes from %d to %d", before, n.e.UsersChanged())
 	}
 }

@@ -26,7 +26,8 @@ func TestLargePolygonSearchIsBoundedBackgroundWork(t *testing.T) {
 	view := n.e.ReadView(0)
 	defer view.Release()
 	reply := wireReply{proto: 2}
-	if view.View(0, Lookup(a[0]), a, n.nowMs, &reply); string(reply.out) != "*1\r\n$1\r\n0\r\n" {
+	view.View(0, Lookup(a[0]), a, n.nowMs, &reply)
+	if string(reply.out) != "*1\r\n$1\r\n0\r\n" {
 		t.Errorf("in the background: %q", reply.out)
 	}
 }

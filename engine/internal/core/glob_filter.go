@@ -17,7 +17,8 @@ func NewGlobFilter(c *Call, pattern []byte) globFilter { return globFilter{NewTa
 // Keeps reports whether a name matches the pattern. No name matches a pattern after the Tally has reached the
 // command's work limit.
 func (f *globFilter) Keeps(name []byte) bool {
-	if f.c.CountSteps(1); f.pattern == nil {
+	f.c.CountSteps(1)
+	if f.pattern == nil {
 		return true
 	}
 	return f.Add((len(name)+len(f.pattern))/BytesPerStep) && glob.MatchReporting(f.pattern, name, f.Add)

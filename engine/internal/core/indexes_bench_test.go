@@ -35,7 +35,8 @@ func articles(b *testing.B, index string) (n *node, hset func(i int)) {
 		n.batch.Command(0, a)
 	}
 	for i := range articleCount {
-		if hset(i); i%1000 == 999 {
+		hset(i)
+		if i%1000 == 999 {
 			n.apply()
 		}
 	}
@@ -64,7 +65,8 @@ func BenchmarkChangeArticles(b *testing.B) {
 			n, hset := articles(b, index[1])
 			r := rand.New(rand.NewPCG(3, 4))
 			for i := 1; b.Loop(); i++ {
-				if hset(r.IntN(articleCount)); i%64 == 0 {
+				hset(r.IntN(articleCount))
+				if i%64 == 0 {
 					n.apply()
 					n.e.MemoryUsed()
 				}

@@ -69,7 +69,8 @@ func (ch *keyChange) describe(c *Call, kind changeKind) {
 			ch.describeJSON(c, jsonPathOf(c))
 		}
 	case namesFields(c.cmd):
-		if ch.kind, ch.names, ch.stride = kind, c.Args[2:], 1; c.cmd.Has(SetsFields) {
+		ch.kind, ch.names, ch.stride = kind, c.Args[2:], 1
+		if c.cmd.Has(SetsFields) {
 			ch.stride = 2
 		}
 	}
@@ -94,10 +95,12 @@ func jsonPathOf(c *Call) []byte {
 }
 
 func (ch *keyChange) describeJSON(c *Call, path []byte) {
-	if ch.kind = changedAnything; ch.path.Parse(path) != nil || ch.path.Computes() {
+	ch.kind = changedAnything
+	if ch.path.Parse(path) != nil || ch.path.Computes() {
 		return // the command has failed, and changed nothing
 	}
-	if ch.kind = changedPath; c.cmd.Name == "json.merge" {
+	ch.kind = changedPath
+	if c.cmd.Name == "json.merge" {
 		var err error
 		if ch.merged, err = ch.parser.Parse(c.Args[3]); err == nil {
 			ch.patch = &ch.merged
@@ -151,10 +154,12 @@ func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
 func (ch *keyChange) markPaths(doc *document) {
 	isAppend := ch.appended > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appended)
 	for i, read := range doc.def.paths {
-		if doc.countSteps(1); read == nil || !ch.touches(read, doc.json.Size()) {
+		doc.countSteps(1)
+		if read == nil || !ch.touches(read, doc.json.Size()) {
 			continue
 		}
-		if ch.changes[i] = search.Replaced; !isAppend || !read.IsPlain() {
+		ch.changes[i] = search.Replaced
+		if !isAppend || !read.IsPlain() {
 			continue
 		}
 		switch itself, elements := ch.path.ReadsArray(read); {
@@ -169,7 +174,8 @@ func (ch *keyChange) markPaths(doc *document) {
 // followMset reindexes each key and path in the arguments of JSON.MSET, whose events do not identify the path.
 func (ix *indexes) followMset(c *Call) {
 	for args := range slices.Chunk(c.Args[1:], 3) {
-		if ix.work(1); ix.covers(c.db, args[0]) {
+		ix.work(1)
+		if ix.covers(c.db, args[0]) {
 			ix.changed.describe(nil, changedAnything)
 			ix.changed.describeJSON(c, args[1])
 			ix.update(c.db, args[0], &ix.changed)
@@ -191,7 +197,8 @@ type fieldWatch struct {
 }
 
 func (w *fieldWatch) add(field []byte) {
-	if w.fields++; !w.ix.used || w.isRead || w.fields > expiredFieldsMax {
+	w.fields++
+	if !w.ix.used || w.isRead || w.fields > expiredFieldsMax {
 		w.isRead = true
 		return
 	}

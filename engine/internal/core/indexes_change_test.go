@@ -169,7 +169,8 @@ func TestPrefixTableFindsAllDefinitions(t *testing.T) {
 		count, a := 1+r.IntN(3)+i%4/3*300, args(fmt.Sprint("FT.CREATE i", i, " PREFIX"))
 		a = append(a, fmt.Append(nil, count))
 		for range count {
-			if prefix := text(6); count < 300 {
+			prefix := text(6)
+			if count < 300 {
 				a = append(a, []byte(prefix))
 			} else {
 				a = append(a, fmt.Appendf(nil, "%b%09b", i%3, r.IntN(512)))
@@ -198,7 +199,8 @@ func TestIndexMaintenanceIsSuspended(t *testing.T) {
 		`JSON.SET j $ {"n":[` + strings.Repeat("1,", 10_000) + "1]}",
 	} {
 		pauses = 0
-		if n.do(args(line)); pauses < 20 {
+		n.do(args(line))
+		if pauses < 20 {
 			t.Errorf("%.20s was suspended %d times", line, pauses)
 		}
 	}
@@ -207,7 +209,8 @@ func TestIndexMaintenanceIsSuspended(t *testing.T) {
 	}
 	n.apply()
 	n.nowMs, pauses = n.nowMs+20, 0
-	if n.apply(); pauses < 20 || n.e.data.lenOf(0) != 2 {
+	n.apply()
+	if pauses < 20 || n.e.data.lenOf(0) != 2 {
 		t.Errorf("expiry was suspended %d times, and has left %d keys", pauses, n.e.data.lenOf(0))
 	}
 	mustBeIndexed(t, n.e)

@@ -51,7 +51,8 @@ func (g *growth) ofMset() {
 	args := g.c.Args[1:]
 	var written map[string]int // bytes of the values so far, by key
 	for args := range slices.Chunk(args[:len(args)-len(args)%3], 3) {
-		if g.ix.work(1); !g.ix.covers(g.c.db, args[0]) {
+		g.ix.work(1)
+		if !g.ix.covers(g.c.db, args[0]) {
 			continue
 		}
 		if written == nil {
@@ -67,18 +68,22 @@ func (g *growth) ofMset() {
 // number of bytes that the same command has already written to the key.
 func (g *growth) ofJSONWrite(key, path []byte, added int) {
 	w := &g.json
-	if w.places = 0; !g.begin(g.c.db, key, value.TypeJSON) {
+	w.places = 0
+	if !g.begin(g.c.db, key, value.TypeJSON) {
 		return
 	}
 	defer g.endJSON()
 	g.openOld(key)
 	w.change.parser.Pause, w.parser.Pause, w.doc.work = g.ix.jsonWork, g.ix.jsonWork, g.ix.work
 	w.change.patch = nil
-	if w.change.describeJSON(g.c, path); w.change.kind != changedPath || !g.hasOld && !w.creates {
+	w.change.describeJSON(g.c, path)
+	if w.change.kind != changedPath || !g.hasOld && !w.creates {
 		return
 	}
-	if w.places = 1; !w.change.path.IsStatic() && len(w.texts) > 0 {
-		if w.places += added; g.hasOld {
+	w.places = 1
+	if !w.change.path.IsStatic() && len(w.texts) > 0 {
+		w.places += added
+		if g.hasOld {
 			matches, _ := g.old.find(&w.change.path) // after an error, the command fails as well
 			w.places += len(matches)
 		}
@@ -108,7 +113,8 @@ func (g *growth) ofJSONIndex(def *definition, key []byte) {
 	w, replaces, admits := &g.json, g.replaces(), false
 	isAppend := w.inserts && !w.shifts
 	for path, read := range def.paths {
-		if g.ix.work(1); read == nil || !w.change.touches(read, 0) {
+		g.ix.work(1)
+		if read == nil || !w.change.touches(read, 0) {
 			continue
 		}
 		g.addContent(def, path, 0, func(c *search.Content) { g.countWritten(c, def, path) })
@@ -127,7 +133,8 @@ func (g *growth) ofJSONIndex(def *definition, key []byte) {
 func (w *jsonGrowth) parse() []jsondoc.Value {
 	for i := 0; !w.isParsed && i < len(w.texts); i++ {
 		v, err := w.parser.Parse(w.texts[i])
-		if w.values = append(w.values, v); err != nil {
+		w.values = append(w.values, v)
+		if err != nil {
 			w.values = w.values[:0]
 			break
 		}

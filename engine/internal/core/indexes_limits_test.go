@@ -49,7 +49,8 @@ func (n *node) forTenants(line string, from, to int) {
 	for i := from; i < to; i++ {
 		a := args(strings.ReplaceAll(line, "#", fmt.Sprint(i)))
 		reply := n.limited(MemoryLimit{Bytes: 1 << 30}, func(b *BatchWriter) { b.Command(0, a) })
-		if n.log = nil; reply == "" || reply[0] == '-' {
+		n.log = nil
+		if reply == "" || reply[0] == '-' {
 			n.t.Fatalf("%s: %s", a, reply)
 		}
 		n.e.Maintain(16)

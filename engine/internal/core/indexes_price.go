@@ -30,7 +30,8 @@ func indexingPrice(c *Call) int {
 			covering += 1 + len(def.Fields)/fieldsPerReader
 			return true
 		})
-		if readers = max(readers, covering); covering > 0 || isMove {
+		readers = max(readers, covering)
+		if covering > 0 || isMove {
 			if rec, found := c.Peek(key); found {
 				size += rec.Size()
 			}

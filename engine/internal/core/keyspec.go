@@ -84,7 +84,8 @@ func (c *Command) keysAt(level int) *Command {
 	old := *c
 	old.Keys = slices.Clone(c.Keys)
 	for i := range old.Keys {
-		if old.Keys[i].ReadsValue = nil; level < 4 {
+		old.Keys[i].ReadsValue = nil
+		if level < 4 {
 			old.Keys[i].begins = nil
 		}
 	}

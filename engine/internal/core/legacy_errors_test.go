@@ -30,7 +30,8 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 			reply := wireReply{proto: 2}
 			c := Call{Reply: &reply, e: New(Options{})}
 			c.e.entry.level = level
-			if c.Err(Error(start + r.now)); string(reply.out) != "-"+start+want+"\r\n" {
+			c.Err(Error(start + r.now))
+			if string(reply.out) != "-"+start+want+"\r\n" {
 				t.Errorf("level %d: got %q, want %q", level, reply.out, start+want)
 			}
 		}

@@ -16,7 +16,8 @@ func ReadLineage(r io.Reader) (Lineage, error) {
 	e, b := New(DefaultOptions()), &blockReader{r: r}
 	b.magic()
 	b.next()
-	if e.restoreHeader(b); b.err != nil || e.config.Seed == [4]uint64{} {
+	e.restoreHeader(b)
+	if b.err != nil || e.config.Seed == [4]uint64{} {
 		return Lineage{}, b.err
 	}
 	var seed []byte // the key of the hash tables, which is not to be shown

@@ -72,7 +72,8 @@ func TestLoadErrorStopsReadAhead(t *testing.T) {
 				ended <- true
 			}()
 		}, func(*value.RDBRecord) (bool, error) {
-			if seen++; seen == last {
+			seen++
+			if seen == last {
 				return false, full
 			}
 			return true, nil

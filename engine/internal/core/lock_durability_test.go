@@ -10,17 +10,20 @@ func TestSharedChangesAreSynced(t *testing.T) {
 		"nothing":  (*BatchWriter).Sync,
 	} {
 		var b BatchWriter
-		if add(&b); !MustSync(b.Bytes()) {
+		add(&b)
+		if !MustSync(b.Bytes()) {
 			t.Errorf("%s: not synced", name)
 		}
 		e := New(DefaultOptions())
 		if err := e.Apply(Entry{Index: 1, UnixMs: 1, Data: b.Bytes()}, NoClients); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if b.SetLevel(2); !MustSync(b.Bytes()) || b.Bytes()[0]&^flagSync != 2 {
+		b.SetLevel(2)
+		if !MustSync(b.Bytes()) || b.Bytes()[0]&^flagSync != 2 {
 			t.Errorf("%s: at level 2 it begins with %x", name, b.Bytes()[0])
 		}
-		if b.SetLevel(1); b.Bytes()[0] != 1 {
+		b.SetLevel(1)
+		if b.Bytes()[0] != 1 {
 			t.Errorf("%s: at level 1 it begins with %x", name, b.Bytes()[0])
 		}
 	}

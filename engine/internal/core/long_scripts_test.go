@@ -27,7 +27,8 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 	t.Helper()
 	n := newNode(t)
 	n.e.OnLong(repeats(2_000_000, 0), func(s LongScript, ended bool) Verdict {
-		if asks--; asks >= 0 && !ended {
+		asks--
+		if asks >= 0 && !ended {
 			return Undecided
 		}
 		if want := (LongScript{Entry: n.e.Applied() + 1}); s != want {

@@ -64,7 +64,8 @@ func (m *membersModel) step(r *rand.Rand) (line, reply string) {
 		delete(s, member)
 		return fmt.Sprintf("SREM %s %s", key, member), is[has]
 	case kind < 200:
-		if delete(s, member); has {
+		delete(s, member)
+		if has {
 			m.put(other, member, ms)
 		}
 		return fmt.Sprintf("SMOVE %s %s %s", key, other, member), is[has]
@@ -117,7 +118,8 @@ func TestSetMemberExpiryMatchesModel(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if n.log = n.log[:0]; i%1000 != 999 {
+		n.log = n.log[:0]
+		if i%1000 != 999 {
 			continue
 		}
 		if held != nil {
@@ -216,7 +218,8 @@ func TestSetMemberExpiryEmitsEvents(t *testing.T) {
 		{"", "sexpired s"}, // time passes
 		{"", "sexpired s,del s"},
 	} {
-		if got = nil; test.line != "" {
+		got = nil
+		if test.line != "" {
 			n.do(args(test.line))
 		} else {
 			n.nowMs, _ = n.e.Deadline()

@@ -62,7 +62,8 @@ func TestAccountedMemoryApproximatesLiveHeap(t *testing.T) {
 				}
 			}
 			charged := n.e.MemoryUsed()
-			if n.restore(); n.e.MemoryUsed() != charged {
+			n.restore()
+			if n.e.MemoryUsed() != charged {
 				t.Errorf("%d bytes are charged, and %d after a restart", charged, n.e.MemoryUsed())
 			}
 		})
@@ -73,10 +74,12 @@ func TestOlderLevelsKeepTheirMemoryAccounting(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("SET key:000000000001 "+strings.Repeat("x", 100)))
 	n.batch.SetLevel(5)
-	if n.apply(); n.e.MemoryUsed() != 204 {
+	n.apply()
+	if n.e.MemoryUsed() != 204 {
 		t.Errorf("level 5 charges %d bytes", n.e.MemoryUsed())
 	}
-	if n.do(args("DEL other")); n.e.MemoryUsed() != 157 {
+	n.do(args("DEL other"))
+	if n.e.MemoryUsed() != 157 {
 		t.Errorf("level 6 charges %d bytes", n.e.MemoryUsed())
 	}
 }

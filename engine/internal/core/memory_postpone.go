@@ -142,7 +142,8 @@ func (p *postponer) report(r *batchReader, s sender, sink Sink, op int) {
 			b.data, b.ops = append(b.data, a.note...), b.ops-1
 		}
 		s.since = 0 // The node retries the operation only after all earlier writes have their replies.
-		if b.sender(s); r.synced {
+		b.sender(s)
+		if r.synced {
 			b.sync()
 		}
 		b.data, b.ops = appendLarge(b.data, r.data[s.end:r.pos]), b.ops+1

@@ -25,13 +25,15 @@ func (h *scriptHost) skipsWrite(written []byte) bool {
 		return false
 	}
 	// If eviction cannot help the first write, the script must get the command's error, which it may handle.
-	if p.need.EndCommand(written); p.need.Exceeds(e.entry.limit.Bytes, p.taken()) || !h.hadWritten && !p.plan(0) {
+	p.need.EndCommand(written)
+	if p.need.Exceeds(e.entry.limit.Bytes, p.taken()) || !h.hadWritten && !p.plan(0) {
 		return false
 	}
 	if h.saved == nil { // The skipped write has had no effect, so only earlier writes precede this savepoint.
 		h.saved, h.wroteBefore = e.save(), h.hadWritten
 	}
-	if m := h.caller.machine(); h.trialEnd == 0 {
+	m := h.caller.machine()
+	if h.trialEnd == 0 {
 		h.trialEnd, m.reply.Reply = m.vm.Steps()+trialStepsMax, Discard
 	}
 	e.memory.refused = false
@@ -63,7 +65,8 @@ func (h *scriptHost) checkMemory(cmd *Command) {
 // that the operation had taken at the script's end.
 func (h *scriptHost) undoForMemory(taken int) {
 	c, p := h.caller, &h.caller.e.memory.postponer
-	if h.wroteBefore = h.wroteBefore && h.trialEnd == 0; h.saved != nil {
+	h.wroteBefore = h.wroteBefore && h.trialEnd == 0
+	if h.saved != nil {
 		c.e.restore(h.saved)
 	}
 	if h.trialEnd == 0 && !h.hasFailed { // The script's own reply was already sent.
@@ -71,7 +74,8 @@ func (h *scriptHost) undoForMemory(taken int) {
 	}
 	if h.mayWait(true) {
 		p.need.EndScript(taken-p.taken(), !h.hasFailed && !h.hasMeasuredTooLong())
-		if p.noteKeys(c.db, c.cmd, c.Args); !p.isTransaction && p.decide(p.taken()) {
+		p.noteKeys(c.db, c.cmd, c.Args)
+		if !p.isTransaction && p.decide(p.taken()) {
 			return
 		}
 	}

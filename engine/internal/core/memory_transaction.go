@@ -42,7 +42,8 @@ func (t transaction) plan() (p plan) {
 		restorable = restorable && (cmd.Flags&NoScript == 0 || cmd.Flags&CatScripting != 0)
 		c.reset(e, q.DB, cmd, q.Args, Discard)
 		p.guarded = p.guarded || cmd.runs != 0 && !e.entry.soon || cmd.mayMultiply != nil && cmd.mayMultiply(c)
-		if growth += changeStreamGrowth(c); m.indexes.used && cmd.Flags&Write != 0 {
+		growth += changeStreamGrowth(c)
+		if m.indexes.used && cmd.Flags&Write != 0 {
 			growth += indexGrowth(c)
 		}
 	}
@@ -77,10 +78,12 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 		e.pauses.ifDue(false)
 		hasOutgrown := !m.refused && needsMemory && m.retained > GrowthStep && m.room() < 0
 		// The commands after a refusal still run, so that the need of the whole transaction becomes known.
-		if isRefused = isRefused || m.refused || hasOutgrown; m.refused && p.isAllowed {
+		isRefused = isRefused || m.refused || hasOutgrown
+		if m.refused && p.isAllowed {
 			p.need.EndCommand(t.noteKeys(q))
 		}
-		if p.need.BeginCommand(); hasOutgrown || isRefused && !p.isAllowed {
+		p.need.BeginCommand()
+		if hasOutgrown || isRefused && !p.isAllowed {
 			break
 		}
 	}

@@ -25,7 +25,8 @@ func newJudged(t *testing.T, asks int, verdict func(s LongScript) Verdict) *judg
 		if !slices.Contains(n.asked, s) {
 			n.asked, left = append(n.asked, s), asks
 		}
-		if left--; left >= 0 && !ended {
+		left--
+		if left >= 0 && !ended {
 			return Undecided
 		}
 		return verdict(s)
@@ -110,7 +111,8 @@ func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 			if got := n.entry(tt.fill); got != tt.want || len(n.asked) == 0 {
 				t.Errorf("%s, after %d questions about %v:\n got %s\nwant %s", tt.name, asks, n.asked, got, tt.want)
 			}
-			if state := snapshotBytes(t, n.e); first == nil {
+			state := snapshotBytes(t, n.e)
+			if first == nil {
 				first = state
 			} else if !bytes.Equal(state, first) {
 				t.Errorf("%s: the state differs when the verdict arrives after %d questions", tt.name, asks)
@@ -248,7 +250,8 @@ func TestFirstVerdictCounts(t *testing.T) {
 			t.Errorf("%v has the verdict %d, want %d", s, got, want)
 		}
 	}
-	if vs.Forget(7); vs.Of(LongScript{Entry: 7}) != Undecided || vs.Final(LongScript{Entry: 7}, true) != Keep {
+	vs.Forget(7)
+	if vs.Of(LongScript{Entry: 7}) != Undecided || vs.Final(LongScript{Entry: 7}, true) != Keep {
 		t.Error("a verdict is still known after Forget")
 	}
 }

@@ -75,7 +75,8 @@ func (m *model) do(a []string) string {
 			return number(0)
 		}
 		ms, _ := strconv.ParseInt(a[2], 10, 64)
-		if old.deadline = m.nowMs + ms; ms <= 0 {
+		old.deadline = m.nowMs + ms
+		if ms <= 0 {
 			delete(m.keys, key)
 		} else {
 			m.keys[key] = old
@@ -168,7 +169,8 @@ func TestRandomCommandsMatchMapModel(t *testing.T) {
 		if r.IntN(5000) == 0 {
 			n.e = mustRestore(t, snapshotBytes(t, n.e))
 		}
-		if n.e.Maintain(5); len(m.keys) != n.e.data.dbs[0].len() {
+		n.e.Maintain(5)
+		if len(m.keys) != n.e.data.dbs[0].len() {
 			t.Fatalf("command %d: %d keys, want %d", i, n.e.data.dbs[0].len(), len(m.keys))
 		}
 	}

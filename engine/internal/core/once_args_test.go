@@ -65,7 +65,8 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 	for i := range 3000 {
 		e.entry.index = uint64(1 + i/7)
 		call := onceCall{session: newSessionID(r.Int64N(5), 1), number: r.Uint64N(2000)}
-		if call.reply = make([]byte, r.IntN(300)); i%500 == 0 {
+		call.reply = make([]byte, r.IntN(300))
+		if i%500 == 0 {
 			call.reply = make([]byte, onceReplyMax)
 		}
 		e.once.keep(&call)

@@ -24,7 +24,8 @@ type onceSnapshot struct {
 
 func (o *once) snapshot() (s onceSnapshot) {
 	o.storeLatest()
-	if s.once = *o; o.calls != nil {
+	s.once = *o
+	if o.calls != nil {
 		s.frozenCalls, s.frozenSessions = o.calls.Snapshot(), o.sessions.Snapshot()
 	}
 	return s
@@ -42,7 +43,8 @@ func (s *onceSnapshot) write(b *blockWriter) (keys uint64) {
 		return 0
 	}
 	head := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(s.last)), uint64(s.newest))
-	if head = append(head, s.ended[:]...); s.frozenCalls == nil {
+	head = append(head, s.ended[:]...)
+	if s.frozenCalls == nil {
 		b.block(blockOnce, head, nil)
 		return 0
 	}
@@ -93,7 +95,8 @@ func (o *once) restore(b *blockReader) (keys uint64) {
 	copy(o.ended[:], d.take(len(o.ended)))
 	hasKept := d.left() > 0 && d.uint() != 0
 	d.done()
-	if b.next(); !hasKept {
+	b.next()
+	if !hasKept {
 		return 0
 	}
 	var calls *keyspace.Space

@@ -198,7 +198,8 @@ func (r *batchReader) popIDs(ids []uint64) []uint64 {
 func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	ids := r.popIDs(p.ids)
 	sent := len(ids)
-	if ids = r.popIDs(ids); r.err != nil {
+	ids = r.popIDs(ids)
+	if r.err != nil {
 		return
 	}
 	sink.Reply(op).OK()

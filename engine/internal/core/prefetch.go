@@ -42,7 +42,8 @@ func (p *prefetched) pop() (db int, args [][]byte) {
 func (p *prefetched) popped() {
 	if !p.waiting() {
 		const argsKept = 16 << 10 // growing the list again would take a tenth of a command with many elements
-		if clear(p.args); cap(p.args) > argsKept {
+		clear(p.args)
+		if cap(p.args) > argsKept {
 			p.args = nil
 		}
 		p.commands, p.next, p.args = p.commands[:0], 0, p.args[:0]
@@ -120,7 +121,8 @@ func (p *prefetched) decode(r *batchReader, most int) {
 func (p *prefetched) loadAhead(r *batchReader, from, db int) {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for _, x := range p.commands {
-		if args, _ := SplitOnce(p.args[x.from:x.to]); x.db == db {
+		args, _ := SplitOnce(p.args[x.from:x.to])
+		if x.db == db {
 			p.noteCommand(args)
 		}
 	}
@@ -200,7 +202,8 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 		var first [4][]byte
 		in, n := r.db(), r.count()
 		for i := range min(n, argsMax) {
-			if arg := r.bytes(); i < len(first) {
+			arg := r.bytes()
+			if i < len(first) {
 				first[i] = arg
 			}
 		}

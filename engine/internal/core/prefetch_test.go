@@ -98,7 +98,8 @@ func TestPrefetchSpansScriptsTransactionsAndCommands(t *testing.T) {
 	// Looking ahead must leave the reader as it is, also if the entry is cut off.
 	for size := 1; size <= b.Size(); size++ {
 		r = batchReader{data: b.Bytes()[:size], pos: 1}
-		if p.loadAhead(&r, 1, 0); r.pos != 1 || r.err != nil || (r.prefetchedTo == end) != (size >= end) {
+		p.loadAhead(&r, 1, 0)
+		if r.pos != 1 || r.err != nil || (r.prefetchedTo == end) != (size >= end) {
 			t.Fatalf("with %d bytes: position %d, error %v, prefetched to %d", size, r.pos, r.err, r.prefetchedTo)
 		}
 	}

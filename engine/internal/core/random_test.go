@@ -67,7 +67,8 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	}
 	const collections = CatSet | CatHash | CatList | CatSortedSet | CatVectorSet
 	if c.Flags&collections != 0 && c.Flags&CatDangerous == 0 && r.IntN(2) == 0 {
-		if bySyntax(r, c.Doc().Args, add); c.ArityOK(len(a)) {
+		bySyntax(r, c.Doc().Args, add)
+		if c.ArityOK(len(a)) {
 			return a
 		}
 		a = a[:strings.Count(c.Name, "|")+1]

@@ -31,7 +31,8 @@ const (
 // depend only on the arguments and the logical state.
 func (c *Call) TooSlow(steps int) bool {
 	c.long = c.budget > 0 && steps > c.budget
-	if c.Charge(steps); steps > ShortRead && (c.applying || c.e.pauses.stops != nil) {
+	c.Charge(steps)
+	if steps > ShortRead && (c.applying || c.e.pauses.stops != nil) {
 		c.Reply = &pausingReply{c.Reply, c}
 	}
 	return c.long

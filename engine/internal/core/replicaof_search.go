@@ -34,7 +34,8 @@ func IndexCommandFor(args [][]byte) ([][]byte, error) {
 		if len(args) > 2 {
 			deletes = EqualFold(args[2], "dd")
 		}
-		if verb, args = []byte("DROPINDEX"), args[:2]; deletes {
+		verb, args = []byte("DROPINDEX"), args[:2]
+		if deletes {
 			args = append(args, []byte("DD"))
 		}
 	}

@@ -35,7 +35,8 @@ func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
 		return f.on
 	}
 	r := &f.repeated
-	if r.bytes += nameBytes; r.bytes <= repeatedMax {
+	r.bytes += nameBytes
+	if r.bytes <= repeatedMax {
 		return true
 	}
 	if n := len(r.keys); n == 0 || !bytes.Equal(r.keys[n-1], key) {

@@ -153,7 +153,8 @@ func (r *feedReader) number(kind byte) int {
 		n = 10*n + int64(c-'0')
 		r.failed = c < '0' || c > '9' || n > r.log.last-r.at
 	}
-	if r.expect('\n'); r.failed || n > r.log.last-r.at {
+	r.expect('\n')
+	if r.failed || n > r.log.last-r.at {
 		r.failed = true
 		return 0
 	}

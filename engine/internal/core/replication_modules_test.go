@@ -73,7 +73,8 @@ func TestOnlyFeedsForRedisHaveLinks(t *testing.T) {
 		n.do(args("VADD k VALUES 2 1 0 a"))
 		n.do(args("VADD k VALUES 2 0 1 b"))
 		want := value.AppendRDBVectorSet(nil, vectorSetIn(n, "k"), links, nil)
-		if n.do(args("MOVE k 1")); !bytes.Contains(n.e.FeedLog().After(0), want) {
+		n.do(args("MOVE k 1"))
+		if !bytes.Contains(n.e.FeedLog().After(0), want) {
 			t.Errorf("the feed for %q has %q", wish, n.e.FeedLog().After(0))
 		}
 	}

@@ -90,7 +90,8 @@ func (s *shape) each(n *node, form string, wanted func(item int) bool) {
 			}
 			command = append(command, []byte(word))
 		}
-		if n.batch.Command(0, command); n.batch.Size() > 64<<10 {
+		n.batch.Command(0, command)
+		if n.batch.Size() > 64<<10 {
 			n.settle()
 		}
 	}

@@ -51,10 +51,12 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 			whole, n := newNode(t), newNode(t)
 			n.wantOK(half...)
 			used := n.e.MemoryUsed()
-			if n.want("DBSIZE", ":0"); used < len(payload)/3 {
+			n.want("DBSIZE", ":0")
+			if used < len(payload)/3 {
 				t.Errorf("half of %d bytes count as %d", len(payload), used)
 			}
-			if n.restore(); n.e.MemoryUsed() != used {
+			n.restore()
+			if n.e.MemoryUsed() != used {
 				t.Errorf("%d bytes count as %d after a restart", used, n.e.MemoryUsed())
 			}
 			before, s := snapshotBytes(t, n.e), n.e.Snapshot()
@@ -111,7 +113,8 @@ func TestInvalidRestoreChunksAreRejected(t *testing.T) {
 			t.Errorf("in %s: %q", what, reply)
 		}
 	}
-	if n.wantOK(pieces[0]); !strings.Contains(n.do(pieces[2]), string(errPieceOrder)) || n.e.MemoryUsed() > 1000 {
+	n.wantOK(pieces[0])
+	if !strings.Contains(n.do(pieces[2]), string(errPieceOrder)) || n.e.MemoryUsed() > 1000 {
 		t.Errorf("after a gap, %d bytes are used", n.e.MemoryUsed())
 	}
 	reply := n.limited(testLimit, pipelineOf("RESTORE k 0 \x00abc PIECE 1 0 100000000"))
@@ -136,7 +139,8 @@ func TestAbandonedTransfersEnd(t *testing.T) {
 			t.Fatalf("%s: the deadline is %d, %v, with %d bytes", what, ms, ok, n.e.MemoryUsed())
 		}
 		n.nowMs = atMs
-		if n.do(args("DEL none")); len(n.e.data.transfers.list) > 0 || n.e.MemoryUsed() > 1000 {
+		n.do(args("DEL none"))
+		if len(n.e.data.transfers.list) > 0 || n.e.MemoryUsed() > 1000 {
 			t.Fatalf("%s: %d bytes are still used", what, n.e.MemoryUsed())
 		}
 	}
@@ -193,7 +197,8 @@ func TestLongPayloadsOfAFile(t *testing.T) {
 	f.LongFrom, f.Evict = 1<<20, func(part []byte) { evicted += len(part) }
 	err = f.Each(func(r *value.RDBRecord) error {
 		return EachCommandFor(r, 1, func(a [][]byte) error {
-			if commands++; len(a[3]) > PieceBytes || n.do(a)[0] == '-' {
+			commands++
+			if len(a[3]) > PieceBytes || n.do(a)[0] == '-' {
 				return fmt.Errorf("%d bytes: %q", len(a[3]), n.reply.out)
 			}
 			return nil

@@ -68,7 +68,8 @@ func TestKilledScriptLeavesNoKeyInAnIndexThatItDropped(t *testing.T) {
 // killAtPoll makes the next script end when it asks for its verdict for the given time.
 func (n *node) killAtPoll(polls int) {
 	n.e.OnLong(1000, func(_ LongScript, ended bool) Verdict {
-		if polls--; polls <= 0 || ended {
+		polls--
+		if polls <= 0 || ended {
 			return Kill
 		}
 		return Undecided
@@ -138,7 +139,8 @@ func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 				n.batch.Exec(0, nil, []Queued{{0, args(indexedChange(r))}, {r.IntN(2), killableScript(lines...)}})
 			}
 			n.nowMs += int64(r.IntN(200))
-			if n.apply(); r.IntN(3) == 0 {
+			n.apply()
+			if r.IntN(3) == 0 {
 				continue
 			}
 			for n.e.Maintain(16) {
@@ -146,7 +148,8 @@ func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 			if err := CheckIndexes(n.e); err != nil {
 				t.Fatalf("after %q: %v", lines, err)
 			}
-			if before := n.e.indexes.bytes(); r.IntN(3) == 0 {
+			before := n.e.indexes.bytes()
+			if r.IntN(3) == 0 {
 				for n.e.indexes.resetAll(); n.e.Maintain(16); {
 				}
 				if rebuilt := n.e.indexes.bytes(); rebuilt != before {

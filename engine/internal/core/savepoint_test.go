@@ -102,8 +102,10 @@ func savingAndRestoring(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 	return func(op int) {
 		for len(points) > 0 && (op < 0 || r.IntN(4) == 0) {
 			p := points[len(points)-1]
-			if points = points[:len(points)-1]; r.IntN(2) == 0 {
-				if e.restore(p.savepoint); !bytes.Equal(state(), p.state) || e.Stats().DataBytes != p.bytes {
+			points = points[:len(points)-1]
+			if r.IntN(2) == 0 {
+				e.restore(p.savepoint)
+				if !bytes.Equal(state(), p.state) || e.Stats().DataBytes != p.bytes {
 					t.Fatalf("entry %d: the state differs from that of the savepoint", e.Begun())
 				}
 			}

@@ -27,7 +27,8 @@ func TestScriptTakesTheNumberOfReceiversFromTheLog(t *testing.T) {
 	if got, want := string(n.reply.out), "*3\r\n:3\r\n:2\r\n:0\r\n*3\r\n:0\r\n:0\r\n:0\r\n"; got != want {
 		t.Errorf("the replies are %q, want %q", got, want)
 	}
-	if n.batch.NoteReceivers(&receivers); n.batch.Size() != 0 {
+	n.batch.NoteReceivers(&receivers)
+	if n.batch.Size() != 0 {
 		t.Error("a script without subscribers has a note")
 	}
 }

@@ -50,12 +50,14 @@ func (s *scriptStore) beforeChange(sha string) {
 	}
 	var script, previous *storedScript
 	if el := s.bySHA[sha]; el != nil {
-		if script = el.Value.(*storedScript); el.Prev() != nil {
+		script = el.Value.(*storedScript)
+		if el.Prev() != nil {
 			previous = el.Prev().Value.(*storedScript)
 		}
 	}
 	s.journal.undo = append(s.journal.undo, func() {
-		if s.remove(sha); script != nil {
+		s.remove(sha)
+		if script != nil {
 			s.insertAfter(script, previous)
 		}
 	})

@@ -41,7 +41,8 @@ func TestShardedAggregationsMatchSingleShard(t *testing.T) {
 			s.writeDocument()
 			line := s.aggregation()
 			s.proto = 2 + s.rnd.IntN(2)
-			if s.compareReply(line, true); len(s.run(s.whole, 0, words(line)).Elems) > 1 {
+			s.compareReply(line, true)
+			if len(s.run(s.whole, 0, words(line)).Elems) > 1 {
 				answered++
 			}
 		}

@@ -105,7 +105,8 @@ func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Res
 func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,
 	each func(*search.Hit, search.Stored) error) error {
 	env := s.env()
-	if env.Counts = counts; s.c.applying || s.c.inScript { // only a ReadView lacks a hash table of the keys
+	env.Counts = counts
+	if s.c.applying || s.c.inScript { // only a ReadView lacks a hash table of the keys
 		return search.Scan(s.parts, r, env, nil, each)
 	}
 	return search.Scan(s.parts, r, env, func(part, found int, prefix []byte, visit func([][]byte) bool) bool {

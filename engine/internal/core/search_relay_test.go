@@ -112,7 +112,8 @@ func (s *searching) step() {
 
 func (s *searching) begin(db int, to *engine.Engine) {
 	from := s.all[slices.IndexFunc(s.all[:], func(e *engine.Engine) bool { return e.IsHere(db) })]
-	if s.moves++; from != to {
+	s.moves++
+	if from != to {
 		s.move = &move{shards: s.shards, number: s.moves, db: db, from: from, to: to}
 	}
 }

@@ -22,7 +22,8 @@ func visitInfo(c *Call, v *visit) bool {
 	if !ok || !c.readFound(v, func(d *payload) { readFigures(d, &before) }) {
 		return false
 	}
-	if sum.Join(before); v.isLast {
+	sum.Join(before)
+	if v.isLast {
 		replyInfo(c.Reply, v.def, sum)
 		return false
 	}
@@ -59,7 +60,8 @@ func (c *Call) readFound(v *visit, read func(d *payload)) bool {
 	}
 	d := payloadOf(v.found)
 	read(d)
-	if d.done(); d.b.err != nil {
+	d.done()
+	if d.b.err != nil {
 		c.Err(errRelay)
 	}
 	return d.b.err == nil
@@ -75,7 +77,8 @@ func visitTagvals(c *Call, v *visit) bool {
 		return false
 	}
 	slices.Sort(tags)
-	if tags = slices.Compact(tags); v.isLast {
+	tags = slices.Compact(tags)
+	if v.isLast {
 		c.Set(len(tags))
 		for _, tag := range tags {
 			c.BulkString(tag)
@@ -143,7 +146,8 @@ func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error
 	if err != nil {
 		return err
 	}
-	if f.result = request.Merge(f.result, own); isLast {
+	f.result = request.Merge(f.result, own)
+	if isLast {
 		f.result.Hits = request.Page(f.result.Hits)
 	}
 	here := slices.DeleteFunc(slices.Clone(f.result.Hits), func(h search.Hit) bool { return h.Part < 0 })
@@ -158,10 +162,13 @@ func (f *searched) content(i int) (l *loadedHit) {
 	hit := &f.result.Hits[i]
 	if hit.Part < 0 {
 		l = &f.loaded[-1-hit.Part]
-	} else if f.taken++; f.taken <= len(f.own) {
-		l = &f.own[f.taken-1]
 	} else {
-		l = f.reload(f.taken - 1)
+		f.taken++
+		if f.taken <= len(f.own) {
+			l = &f.own[f.taken-1]
+		} else {
+			l = f.reload(f.taken - 1)
+		}
 	}
 	l.score = hit.Score
 	return l
@@ -223,7 +230,8 @@ func (f *searched) read(d *payload, request *search.Request) {
 
 // appendOrNull appends a byte string in an encoding that distinguishes nil from empty.
 func appendOrNull(dst, text []byte) []byte {
-	if dst = appendBool(dst, text != nil); text == nil {
+	dst = appendBool(dst, text != nil)
+	if text == nil {
 		return dst
 	}
 	return appendBytes(dst, text)

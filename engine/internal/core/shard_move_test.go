@@ -38,7 +38,8 @@ func (s *shards) apply(e *engine.Engine, fill func(b *engine.BatchWriter)) engin
 func (s *shards) applyAt(index uint64, e *engine.Engine, fill func(b *engine.BatchWriter)) engine.Error {
 	s.t.Helper()
 	var b engine.BatchWriter
-	if fill(&b); s.level != 0 {
+	fill(&b)
+	if s.level != 0 {
 		b.SetLevel(s.level)
 	}
 	s.reply.failed = ""

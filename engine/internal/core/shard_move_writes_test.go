@@ -108,7 +108,8 @@ func TestEveryWriteArrivesAtAnotherShard(t *testing.T) {
 		if got, want := s.keysOf(m.arrived(), keys), s.keysOf(home, keys); !maps.Equal(got, want) {
 			t.Fatalf("after %s, the other shard has %s", sample, firstDifference(got, want))
 		}
-		if s.nowMs++; changesIndexes { // their definitions arrive at the end of the move
+		s.nowMs++
+		if changesIndexes { // their definitions arrive at the end of the move
 			want := s.indexes(home)
 			for !m.step(false) {
 			}

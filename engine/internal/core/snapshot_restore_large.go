@@ -24,14 +24,17 @@ func (b *blockReader) readPayload(p []byte) {
 	unread := b.unread - uint64(len(p))
 	b.unread = 0 // there is nothing to skip if reading fails
 	b.read(p)
-	if b.crc = crc32.Update(b.crc, castagnoli, p); b.err != nil {
+	b.crc = crc32.Update(b.crc, castagnoli, p)
+	if b.err != nil {
 		return
 	}
-	if b.unread = unread; unread > 0 {
+	b.unread = unread
+	if unread > 0 {
 		return
 	}
 	var sum [4]byte
-	if b.read(sum[:]); b.err == nil && b.crc != binary.LittleEndian.Uint32(sum[:]) {
+	b.read(sum[:])
+	if b.err == nil && b.crc != binary.LittleEndian.Uint32(sum[:]) {
 		b.fail("its checksum does not match")
 	}
 }
@@ -72,7 +75,8 @@ func (d *payload) load(n int) {
 func (d *payload) refill(n int) {
 	b, rest := d.b, slices.Clone(d.in.Rest)
 	b.payload = b.appendPayload(rest, min(uint64(max(n-len(rest), restoreWindowBytes)), b.unread))
-	if d.in.Rest = b.payload; b.err != nil {
+	d.in.Rest = b.payload
+	if b.err != nil {
 		d.in.Fail()
 	}
 }

@@ -15,7 +15,8 @@ type multiRoom struct {
 // block before it runs the first command.
 func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	start := r.pos - 1 // the offset of the opcode
-	if db := r.db(); start >= r.prefetchedTo {
+	db := r.db()
+	if start >= r.prefetchedTo {
 		e.prefetched.loadAhead(r, start, db)
 	}
 	e.multi.isLoaded = start < r.prefetchedTo

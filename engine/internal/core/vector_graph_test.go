@@ -143,7 +143,8 @@ func TestGraphEditsDoNotCountAsKeyWrites(t *testing.T) {
 	}
 	n.reply.out = n.reply.out[:0]
 	n.batch.Exec(0, []Watch{{Key: []byte("v"), Index: watched}}, []Queued{{Args: args("VCARD v")}})
-	if n.apply(); string(n.reply.out) != "*1\r\n:30\r\n" {
+	n.apply()
+	if string(n.reply.out) != "*1\r\n:30\r\n" {
 		t.Errorf("EXEC replies %q", n.reply.out)
 	}
 
@@ -157,7 +158,8 @@ func TestGraphEditsDoNotCountAsKeyWrites(t *testing.T) {
 		t.Error("the log gives another state")
 	}
 	used := n.e.MemoryUsed()
-	if n.restore(); n.e.MemoryUsed() != used {
+	n.restore()
+	if n.e.MemoryUsed() != used {
 		t.Errorf("%d bytes are used, and %d after a restart", used, n.e.MemoryUsed())
 	}
 }
@@ -172,11 +174,13 @@ func TestLinkJobsRotateAmongVectorSets(t *testing.T) {
 	var keys []string
 	for range 4 {
 		job := n.e.Links.NextJob()
-		if keys = append(keys, string(job.key)); !n.e.Links.HasRivals(job) {
+		keys = append(keys, string(job.key))
+		if !n.e.Links.HasRivals(job) {
 			t.Errorf("%s has no rivals", job.key)
 		}
 	}
-	if slices.Sort(keys); !slices.Equal(keys, []string{"v", "w", "x", "x"}) {
+	slices.Sort(keys)
+	if !slices.Equal(keys, []string{"v", "w", "x", "x"}) {
 		t.Errorf("the jobs are for %v", keys)
 	}
 }
@@ -185,7 +189,8 @@ func TestLinkingStopsAfterDatabaseMoves(t *testing.T) {
 	n := newLinkNode(t)
 	job := n.e.Links.NextJob()
 	n.batch.Leave(1, 0)
-	if n.apply(); n.e.Links.NeedWork() || n.e.Links.IsWanted(job) || n.applyEdits(job, job.Work()) {
+	n.apply()
+	if n.e.Links.NeedWork() || n.e.Links.IsWanted(job) || n.applyEdits(job, job.Work()) {
 		t.Error("the work goes on")
 	}
 }

@@ -43,16 +43,20 @@ func (c *Call) CountSteps(n int) {
 	p := &c.e.pauses
 	switch {
 	case c.applying:
-		if p.work += n; p.work >= p.workMax && c.serving == nil {
-			if p.ifDue(false); c.metered {
+		p.work += n
+		if p.work >= p.workMax && c.serving == nil {
+			p.ifDue(false)
+			if c.metered {
 				c.e.meter.poll(c)
 			}
 		}
 	case c.metered:
 		c.e.meter.workOutsideLog(n)
 	case p.stops != nil:
-		if p.work += n; p.work >= ShortRead {
-			if p.work = 0; p.stops() {
+		p.work += n
+		if p.work >= ShortRead {
+			p.work = 0
+			if p.stops() {
 				panic(unwinding{Kill})
 			}
 		}

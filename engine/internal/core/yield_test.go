@@ -26,7 +26,8 @@ func TestLongCommandsYield(t *testing.T) {
 			}
 		})
 		n.do(args(line))
-		if n.e.OnPause(0, nil); pauses < 2 {
+		n.e.OnPause(0, nil)
+		if pauses < 2 {
 			t.Errorf("%.20s: could be suspended %d times", line, pauses)
 		}
 	}
@@ -60,7 +61,8 @@ func TestLongReadsInScriptsAndTransactionsYield(t *testing.T) {
 		})
 		script := "return #redis.call('" + strings.ReplaceAll(read, " ", "', '") + "')"
 		n.do([][]byte{[]byte("EVAL"), []byte(script), []byte("0")})
-		if n.e.OnPause(0, nil); pauses < 2*ShortRead/50 {
+		n.e.OnPause(0, nil)
+		if pauses < 2*ShortRead/50 {
 			t.Errorf("%s: could be suspended %d times", read, pauses)
 		}
 	}

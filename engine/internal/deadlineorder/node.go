@@ -116,7 +116,8 @@ func (n *node) deleteAt(i int) {
 		n.long[binary.LittleEndian.Uint16(e[1:])] = nil
 	}
 	n.items = append(n.items[:i], n.items[i+1:]...)
-	if n.dead += len(e); 3*n.dead > len(n.text)+room.Negligible {
+	n.dead += len(e)
+	if 3*n.dead > len(n.text)+room.Negligible {
 		old := *n
 		*n = node{generation: n.generation}
 		n.take(&old, 0, len(old.items))

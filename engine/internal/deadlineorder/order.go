@@ -89,7 +89,8 @@ func (o *Order) insertInto(n *node, unixMs int64, name []byte) {
 	i = max(i-1, 0)
 	kid := o.mutable(&n.kids[i])
 	o.insertInto(kid, unixMs, name)
-	if n.items[i] = kid.items[0]; len(kid.items) >= widthMax {
+	n.items[i] = kid.items[0]
+	if len(kid.items) >= widthMax {
 		o.split(n, i)
 	}
 }
@@ -115,7 +116,8 @@ func (o *Order) deleteFrom(n *node, unixMs int64, name []byte) {
 	}
 	kid := o.mutable(&n.kids[i])
 	o.deleteFrom(kid, unixMs, name)
-	if n.items[i] = kid.items[0]; len(kid.items) < widthMin {
+	n.items[i] = kid.items[0]
+	if len(kid.items) < widthMin {
 		o.merge(n, min(i, len(n.kids)-2))
 	}
 }

@@ -124,7 +124,8 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 			break
 		}
 	}
-	if c.pace.end(s.Excess, chosen); cap(c.sample) > sampleKeptMax {
+	c.pace.end(s.Excess, chosen)
+	if cap(c.sample) > sampleKeptMax {
 		c.sample = nil
 	}
 	slices.SortFunc(victims, func(a, b Victim) int { return a.DB - b.DB })

@@ -63,7 +63,8 @@ type Demands struct {
 
 // Add opens a demand.
 func (ds *Demands) Add(d Demand) {
-	if ds.expire(d.SinceMs); len(ds.list) < demandsMax {
+	ds.expire(d.SinceMs)
+	if len(ds.list) < demandsMax {
 		ds.list, ds.hashes = append(ds.list, d), nil
 	}
 }

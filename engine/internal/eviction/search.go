@@ -51,7 +51,8 @@ func (s *Search) search(data Keys, p Policy, random *rand.Rand) bool {
 	for db := 0; db < data.Databases() && s.key == nil; db++ {
 		space, keys, _ := data.Permitted(db, p)
 		eachCandidate(space, p, random.Uint64(), keys, func(r keyspace.Ref) bool {
-			if looked++; !data.Spares(db, space.At(r)) {
+			looked++
+			if !data.Spares(db, space.At(r)) {
 				s.db, s.key = db, append([]byte{}, space.At(r).Key()...)
 			}
 			return s.key == nil

@@ -27,7 +27,8 @@ func floorMod(a, b int64) int64 { return (a%b + b) % b }
 // daysOf returns the number of days from 1970-01-01 to the given date. The formula lets years begin in March, so that
 // a leap day is the last day of a year.
 func daysOf(year, month, day int64) int64 {
-	if month -= 3; month < 0 {
+	month -= 3
+	if month < 0 {
 		year, month = year-1, month+12
 	}
 	leaps := floorDiv(year, 4) - floorDiv(year, 100) + floorDiv(year, 400)
@@ -214,7 +215,8 @@ func parseTime(ev *Evaluator, args []Value) Value {
 		return Value{Kind: Null}
 	}
 	if r.isHalfDay {
-		if r.hour %= 12; r.isPM {
+		r.hour %= 12
+		if r.isPM {
 			r.hour += 12
 		}
 	}

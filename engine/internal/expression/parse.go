@@ -58,7 +58,8 @@ func Parse(text string, use Use) (*Node, error) {
 	}
 	p := &parser{text: text, use: use}
 	e := p.parse(0)
-	if p.skipSpaces(); p.at < len(text) {
+	p.skipSpaces()
+	if p.at < len(text) {
 		p.failHere()
 	}
 	return e, p.err
@@ -94,7 +95,8 @@ func (p *parser) take(token string) bool {
 // count counts one syntax tree node and fails the parse if the node limit is exceeded. That limit also bounds the
 // recursion depth.
 func (p *parser) count() {
-	if p.nodes++; p.nodes > limits[p.use].nodes {
+	p.nodes++
+	if p.nodes > limits[p.use].nodes {
 		p.fail("%s is limited to %d values and operators", limits[p.use].subject, limits[p.use].nodes)
 	}
 }

@@ -89,7 +89,8 @@ func (v *Value) Size() int {
 
 // Clone returns a copy that shares no bytes with v.
 func (v Value) Clone() Value {
-	if v.Text = bytes.Clone(v.Text); v.more != nil {
+	v.Text = bytes.Clone(v.Text)
+	if v.more != nil {
 		v.more = &more{items: slices.Clone(v.more.items), shown: bytes.Clone(v.more.shown), size: v.more.size}
 		for i, item := range v.more.items {
 			v.more.items[i] = item.Clone()

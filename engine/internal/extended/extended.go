@@ -37,7 +37,8 @@ func Parse(f *big.Float, b []byte) bool {
 		over, tenfold := bits.Mul64(low, 10)
 		var carry uint64
 		low, carry = bits.Add64(tenfold, uint64(c-'0'), 0)
-		if high = high*10 + over + carry; decimals >= 0 {
+		high = high*10 + over + carry
+		if decimals >= 0 {
 			decimals, divisor = decimals+1, divisor*5
 		}
 	}
@@ -45,7 +46,8 @@ func Parse(f *big.Float, b []byte) bool {
 		return false
 	}
 	mantissa, exp := quotient(high, low, divisor)
-	if f.SetMantExp(f.SetUint64(mantissa), exp-max(decimals, 0)); negative {
+	f.SetMantExp(f.SetUint64(mantissa), exp-max(decimals, 0))
+	if negative {
 		f.Neg(f)
 	}
 	return true
@@ -63,7 +65,8 @@ func quotient(high, low, divisor uint64) (mantissa uint64, exp int) {
 	}
 	mantissa, rest := bits.Div64(high, low, divisor)
 	if rest > divisor-rest || rest == divisor-rest && mantissa&1 == 1 {
-		if mantissa++; mantissa == 0 {
+		mantissa++
+		if mantissa == 0 {
 			return 1 << 63, exp + 1
 		}
 	}

@@ -46,7 +46,8 @@ func TestAppend17EqualsBigFloat(t *testing.T) {
 		}
 		exp := r.IntN(130) - 60
 		f := new(big.Float).SetUint64(mantissa)
-		if f.SetMantExp(f, exp-64); i%2 == 0 {
+		f.SetMantExp(f, exp-64)
+		if i%2 == 0 {
 			f.Neg(f)
 		}
 		got, ok := Append17([]byte("x"), f)

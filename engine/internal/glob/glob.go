@@ -46,7 +46,8 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			tried = 0
 		}
 		if p < len(pattern) && pattern[p] == '*' {
-			if p++; p == len(pattern) {
+			p++
+			if p == len(pattern) {
 				return true, tried
 			}
 			star, from = p, i
@@ -59,7 +60,8 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			}
 		} else if p < len(pattern) {
 			next, ok := matchOne(pattern, p, s[i])
-			if tried += next - p - 1; ok {
+			tried += next - p - 1
+			if ok {
 				p, i = next, i+1
 				continue
 			}

@@ -37,7 +37,8 @@ func Search(spaces iter.Seq2[int, *keyspace.Space], nowMs int64, r *rand.Rand) (
 	for _, space := range spaces {
 		space.Prefix(nil, func(rec keyspace.Record) bool {
 			if isLive(rec, nowMs) {
-				if live++; r.IntN(live) == 0 { // reservoir sampling
+				live++
+				if r.IntN(live) == 0 { // reservoir sampling
 					key = rec.Key()
 				}
 			}

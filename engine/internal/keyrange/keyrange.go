@@ -70,10 +70,13 @@ func (r *keyRun) fill() bool {
 	})
 	if n := len(r.keys); n < keyRunMax {
 		r.ended = true
-	} else if last := r.keys[n-1].Key(); r.reverse {
-		r.to = last
 	} else {
-		r.from = after(last)
+		last := r.keys[n-1].Key()
+		if r.reverse {
+			r.to = last
+		} else {
+			r.from = after(last)
+		}
 	}
 	return len(r.keys) > 0
 }

@@ -66,7 +66,8 @@ func TestTableShrinksInStepsAndKeepsItsRecords(t *testing.T) {
 			expect(asked, tick)
 		}
 	}
-	if u.MakeRoom(2000, 0); steps != 512 || len(u.ticks) != 1<<22 || u.larger != nil {
+	u.MakeRoom(2000, 0)
+	if steps != 512 || len(u.ticks) != 1<<22 || u.larger != nil {
 		t.Errorf("the table has %d buckets after %d steps", len(u.ticks), steps)
 	}
 	expect(early, tick)

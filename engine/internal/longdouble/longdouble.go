@@ -112,7 +112,8 @@ func (x *Float) IsFinite() bool { return x.F.MantExp(nil) <= longDoubleExpMax }
 func Extreme(negative bool) *Float {
 	x := new(Float)
 	x.F.SetPrec(Bits).SetUint64(1<<Bits - 1)
-	if x.F.SetMantExp(&x.F, longDoubleExpMax-Bits); negative {
+	x.F.SetMantExp(&x.F, longDoubleExpMax-Bits)
+	if negative {
 		x.F.Neg(&x.F)
 	}
 	return x

@@ -7,7 +7,8 @@ func Decode(out []byte, op, outStop int, in []byte, inStop int) (inEnd, outEnd i
 	ip := 0
 	for ip < inStop && op < outStop {
 		ctrl := int(in[ip])
-		if ip++; ctrl < LiteralsMax { // ctrl+1 literals
+		ip++
+		if ctrl < LiteralsMax { // ctrl+1 literals
 			n := ctrl + 1
 			switch {
 			case ip+LiteralsMax <= len(in) && op+LiteralsMax <= len(out):
@@ -30,7 +31,8 @@ func Decode(out []byte, op, outStop int, in []byte, inStop int) (inEnd, outEnd i
 			return 0, 0, false
 		}
 		from := op - (ctrl&31)<<8 - int(in[ip]) - 1
-		if ip++; from < 0 || op+n > len(out) {
+		ip++
+		if from < 0 || op+n > len(out) {
 			return 0, 0, false
 		}
 		if n <= 16 && from+n <= op && op+16 <= len(out) {

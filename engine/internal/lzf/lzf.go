@@ -71,7 +71,8 @@ func (z *Compressor) Compress(in []byte) []byte {
 		}
 		op = putReference(out, op, off, n) + 1 // for the length of the next run of literals
 		lit = 0
-		if ip += n; ip >= len(in)-2 {
+		ip += n
+		if ip >= len(in)-2 {
 			break
 		}
 		four := fourAt(in, ip-2)

@@ -16,7 +16,8 @@ func TestOutputNeverChanges(t *testing.T) {
 		in := make([]byte, below([]int{40, 400, 20_000}[i%3]))
 		letters, repeats := 1+below(1+below(256)), below(4)
 		for at := range in {
-			if in[at] = byte(below(letters)); at > 9 && below(4) < repeats {
+			in[at] = byte(below(letters))
+			if at > 9 && below(4) < repeats {
 				in[at] = in[at-9]
 			}
 		}

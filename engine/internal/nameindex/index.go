@@ -162,7 +162,8 @@ func (x *Index) insertBelow(n *nameNode, name []byte, slot uint32) (right nameCh
 		i := n.childOf(name)
 		child := &n.children[i]
 		half := x.insertBelow(x.own(&child.node), name, slot)
-		if child.count += 1 - half.count; half.node != nil {
+		child.count += 1 - half.count
+		if half.node != nil {
 			n.children = slices.Insert(n.children, i+1, half)
 		}
 	}
@@ -218,7 +219,8 @@ func (x *Index) removeBelow(n *nameNode, name []byte) {
 	i := n.childOf(name)
 	child := &n.children[i]
 	x.removeBelow(x.own(&child.node), name)
-	if child.count--; child.count == 0 {
+	child.count--
+	if child.count == 0 {
 		n.children = slices.Delete(n.children, i, i+1)
 	} else if len(n.children) > 1 {
 		x.joinIfSmall(n, max(i-1, 0))

@@ -64,7 +64,8 @@ func (t *slotNames) set(owner *cowToken, slot uint32, name []byte) {
 		}
 		b.long[i], name = bytes.Clone(name), nil
 	} else if b.long != nil {
-		if b.long[i] = nil; !slices.ContainsFunc(b.long[:], func(name []byte) bool { return name != nil }) {
+		b.long[i] = nil
+		if !slices.ContainsFunc(b.long[:], func(name []byte) bool { return name != nil }) {
 			b.long = nil
 		}
 	}

@@ -37,7 +37,8 @@ func (h *Hasher) Add(db int, args [][]byte) {
 // Sum returns the hash of the commands that were added since the last call.
 func (h *Hasher) Sum() uint64 {
 	pending, streaming := h.pending, h.streaming
-	if h.pending, h.streaming = pending[:0], false; !streaming {
+	h.pending, h.streaming = pending[:0], false
+	if !streaming {
 		return xxh3.Hash(pending)
 	}
 	_, _ = h.stream.Write(pending)

@@ -257,7 +257,8 @@ func (l *Log) Each(f func(Record)) { l.each(func(_ position, r Record) { f(r) })
 // copying all remaining records.
 func (l *Log) DeleteFunc(goes func(Record) bool) {
 	found := false
-	if l.Each(func(r Record) { found = found || goes(r) }); !found {
+	l.Each(func(r Record) { found = found || goes(r) })
+	if !found {
 		return
 	}
 	rest := New(l.seed)

@@ -144,7 +144,8 @@ func diff(a, b *node, f func(string, any, any)) {
 	switch {
 	case a == b:
 	case a != nil && b != nil && a.key == b.key:
-		if diff(a.left, b.left, f); a.value != b.value {
+		diff(a.left, b.left, f)
+		if a.value != b.value {
 			f(a.key, a.value, b.value)
 		}
 		diff(a.right, b.right, f)

@@ -36,7 +36,8 @@ func TestMapsEqualAModel(t *testing.T) {
 			if before == after || patched[k] != before {
 				t.Fatalf("%q has not changed from %v to %v", k, before, after)
 			}
-			if patched[k] = after; after == nil {
+			patched[k] = after
+			if after == nil {
 				delete(patched, k)
 			}
 		})
@@ -65,7 +66,8 @@ func TestGroupsFindAllPrefixes(t *testing.T) {
 			}
 		}
 		slices.Sort(want)
-		if slices.Reverse(got); !slices.Equal(got, want) {
+		slices.Reverse(got)
+		if !slices.Equal(got, want) {
 			t.Fatalf("%q: got %q, want %q", text, got, want)
 		}
 	}

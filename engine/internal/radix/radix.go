@@ -47,7 +47,8 @@ func Keys(n int, key func(i int) uint64, did func(int)) []Key {
 	}
 	both := make([]Key, 2*n)
 	for i := range n {
-		if both[i] = (Key{key(i), i}); i%chunk == chunk-1 {
+		both[i] = (Key{key(i), i})
+		if i%chunk == chunk-1 {
 			did(chunk)
 		}
 	}
@@ -72,7 +73,8 @@ func distribute(keys, spare []Key, did func(int)) {
 	next := room[:(high-low)>>shift+1]
 	for i, k := range keys {
 		spare[i] = k
-		if next[(k.Bits-low)>>shift]++; i%chunk == chunk-1 {
+		next[(k.Bits-low)>>shift]++
+		if i%chunk == chunk-1 {
 			did(chunk)
 		}
 	}
@@ -83,7 +85,8 @@ func distribute(keys, spare []Key, did func(int)) {
 	for i, k := range spare[:len(keys)] {
 		at := &next[(k.Bits-low)>>shift]
 		keys[*at] = k
-		if *at++; i%chunk == chunk-1 {
+		*at++
+		if i%chunk == chunk-1 {
 			did(chunk)
 		}
 	}
@@ -120,7 +123,8 @@ func Arrange[T any](items []T, keys []Key, did func(int)) {
 		for from := keys[to].At; from != i; from = keys[to].At {
 			items[to], keys[to].At = items[from], to
 			to = from
-			if moves++; moves%chunk == 0 {
+			moves++
+			if moves%chunk == 0 {
 				did(chunk)
 			}
 		}

@@ -29,7 +29,8 @@ func (o *TextOrder) Sort(keys, spare []Key) { o.sort(keys, spare, 0) }
 // sort orders keys by Key.Bits, and breaks ties by the items' texts, starting at the byte offset.
 func (o *TextOrder) sort(keys, spare []Key, offset int) {
 	for i := 0; i < len(keys) && o.Descending; i++ {
-		if keys[i].Bits = ^keys[i].Bits; i%chunk == chunk-1 {
+		keys[i].Bits = ^keys[i].Bits
+		if i%chunk == chunk-1 {
 			o.CountSteps(chunk)
 		}
 	}
@@ -62,7 +63,8 @@ func (o *TextOrder) sortTexts(keys, spare []Key, offset int) {
 	}
 	slices.SortFunc(keys, func(a, b Key) int {
 		x, y := o.Text(a.At), o.Text(b.At)
-		if o.CountSteps(1 + min(len(x), len(y))/compareBytes); o.Descending {
+		o.CountSteps(1 + min(len(x), len(y))/compareBytes)
+		if o.Descending {
 			x, y = y, x
 		}
 		switch {

@@ -27,7 +27,8 @@ func (r *reader) module() int {
 func (r *reader) moduleStrings() (count, bytes int) {
 	const opEnd, opUnsigned, opDouble, opString = 0, 2, 4, 5
 	for op := r.number(); op != opEnd && !r.Failed; op = r.number() {
-		switch r.work(1); op {
+		r.work(1)
+		switch op {
 		case opUnsigned:
 			r.number()
 		case opDouble:

@@ -22,7 +22,8 @@ type Recorder struct {
 // hasRoom reports whether n more bytes can be recorded. On the first overflow, it sets TooLong and calls OnOverflow.
 func (r *Recorder) hasRoom(n int) bool {
 	if !r.TooLong && len(r.Recorded)+n > r.BytesMax {
-		if r.TooLong = true; r.OnOverflow != nil {
+		r.TooLong = true
+		if r.OnOverflow != nil {
 			r.OnOverflow()
 		}
 	}

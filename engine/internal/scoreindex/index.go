@@ -100,7 +100,8 @@ func (x *Index) Insert(at Spot, member string, score float64) {
 	b.entries = b.entries[:len(b.entries)+1]
 	copy(b.entries[at.i+1:], b.entries[at.i:])
 	b.entries[at.i] = NewEntry(at.hash, member, score)
-	if x.count++; x.count > loadMax*len(x.buckets) {
+	x.count++
+	if x.count > loadMax*len(x.buckets) {
 		x.split()
 	}
 }
@@ -114,7 +115,8 @@ func (x *Index) Delete(at Spot) {
 	if b.entries = b.entries[:last]; cap(b.entries) > last+last/2+8 {
 		x.replace(int(at.place), b.entries, 1)
 	}
-	if x.count--; x.count < loadMin*(len(x.buckets)-1) {
+	x.count--
+	if x.count < loadMin*(len(x.buckets)-1) {
 		x.join()
 	}
 }

@@ -49,7 +49,8 @@ func Decode(r *binread.Reader) (keyspace.Object, error) {
 		r.Advance()
 		text, score := r.OwnBytes(), math.Float32frombits(r.Uint32())
 		// The length does not grow if the text is a duplicate or is invalid.
-		if d.Add(text, score, false, r.Text()); r.Failed || d.Len() != i+1 {
+		d.Add(text, score, false, r.Text())
+		if r.Failed || d.Len() != i+1 {
 			return nil, errMalformed
 		}
 	}

@@ -71,7 +71,8 @@ func keyOf(arg []byte) (key string, ok bool) {
 
 func suggestionOf(key string, value any) (s Suggestion) {
 	folded, text, _ := strings.Cut(key, separator)
-	if s.Text = text; text == "" {
+	s.Text = text
+	if text == "" {
 		s.Text = folded
 	}
 	switch v := value.(type) {

@@ -46,12 +46,14 @@ func TestCompletionsEqualThoseOfAFullScan(t *testing.T) {
 		}
 		all, _ := d.Complete(r)
 		for i, s := range all {
-			if got = append(got, s.Text); i > 0 && !isWorse(s, all[i-1]) {
+			got = append(got, s.Text)
+			if i > 0 && !isWorse(s, all[i-1]) {
 				t.Fatalf("%q: %v follows %v", r.Prefix, s, all[i-1])
 			}
 		}
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) {
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
 			t.Fatalf("%q with %d edits: got %q, want %q", r.Prefix, edits, got, want)
 		}
 		r.Max = 3
@@ -106,7 +108,8 @@ func TestCloneSurvivesChangesAndAStreamedSnapshot(t *testing.T) {
 	d.Delete([]byte("Item 2"))
 	var out bytes.Buffer
 	out.Write(clone.EncodePieces(nil, func(piece []byte) []byte {
-		if out.Write(piece); len(piece) > 2*pieceBytes {
+		out.Write(piece)
+		if len(piece) > 2*pieceBytes {
 			t.Errorf("a piece has %d bytes", len(piece))
 		}
 		return piece[:0]

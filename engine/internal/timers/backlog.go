@@ -26,7 +26,8 @@ func (w *Walk) Step(dbs int, spaceOf func(db int) *keyspace.Space, stateMs int64
 	}
 	work := 0
 	count := func(rec keyspace.Record) bool {
-		if work += 1 + len(rec.Key())/bytesPerWork; visit(rec.Key()) {
+		work += 1 + len(rec.Key())/bytesPerWork
+		if visit(rec.Key()) {
 			work += noticeWork
 		}
 		return work < stepWork

@@ -71,10 +71,12 @@ func EntryAt(keys Keys, calls *blocking.Index, stateMs, firedMs int64) int64 {
 	if keys.HasBacklog {
 		at = min(at, stateMs+HoldMs)
 	}
-	if seen := 0; calls.Len() > 0 {
+	seen := 0
+	if calls.Len() > 0 {
 		calls.ScanDeadlines(func(call *blocking.Call) bool {
 			delay := min(int64(call.SlackMs), max(heldUntil-call.DeadlineMs, 0))
-			if seen++; seen == scanMax {
+			seen++
+			if seen == scanMax {
 				delay = 0
 			}
 			at = min(at, call.DeadlineMs+delay)

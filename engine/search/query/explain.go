@@ -32,7 +32,8 @@ func (e *explainer) begin(depth int, m Mask) {
 	if e.isFull() {
 		return
 	}
-	if e.indent(depth); m == AllFields {
+	e.indent(depth)
+	if m == AllFields {
 		return
 	}
 	e.did(len(e.Fields) / 64)

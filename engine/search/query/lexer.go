@@ -71,7 +71,8 @@ func (l *lexer) next() token {
 	for l.at < len(l.text) {
 		t, n := l.scan(l.text[l.at:])
 		t.offset += l.at
-		if l.at += n; l.work != nil && (l.at-n)/1024 != l.at/1024 {
+		l.at += n
+		if l.work != nil && (l.at-n)/1024 != l.at/1024 {
 			l.work(256 + n/16)
 		}
 		if t.kind == tokSkipped {

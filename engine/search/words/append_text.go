@@ -70,7 +70,8 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 		c.read(Text{field, value}, follows || i > 0)
 	}
 	o := &overlay{field: math.MaxInt}
-	if o.words, o.size = r.counts(); r.over != nil {
+	o.words, o.size = r.counts()
+	if r.over != nil {
 		*o = *r.over
 	}
 	if hasLater && !s.NoOffsets {
@@ -98,7 +99,8 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 func (c *collector) includeLater(l *list, o *overlay, field int) {
 	later := laterThan(field)
 	for i := range o.changed {
-		if c.x.work.Spend(1); o.changed[i].isIn(later) {
+		c.x.work.Spend(1)
+		if o.changed[i].isIn(later) {
 			c.include(o.changed[i].word)
 		}
 	}
@@ -164,7 +166,8 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 			o.size -= u.size()
 		}
 		u.fields[0], u.fields[1] = u.fields[0]|f.fields[0], u.fields[1]|f.fields[1]
-		if u.count = addUpTo(u.count, f.count); !c.schema.NoOffsets {
+		u.count = addUpTo(u.count, f.count)
+		if !c.schema.NoOffsets {
 			u.splitAt(cut, x.work)
 			u.insert(f, c.position-cut, x.work)
 		}
@@ -232,7 +235,8 @@ func (r *record) merge(stayFrom int, work *pace.Meter) {
 	top := list{entries: make([]entry, 0, len(o.changed))}
 	var stay []changed
 	for _, u := range o.changed {
-		if top.data = u.appendHead(top.data); len(u.positions)+len(u.later) >= stayFrom {
+		top.data = u.appendHead(top.data)
+		if len(u.positions)+len(u.later) >= stayFrom {
 			stay = append(stay, u)
 		} else {
 			top.data = pace.Append(work, pace.Append(work, top.data, u.positions), u.later)
@@ -241,7 +245,8 @@ func (r *record) merge(stayFrom int, work *pace.Meter) {
 		work.Spend(1)
 	}
 	r.list, r.over = r.merged(&top, len(o.ends), work), nil
-	if r.data = append(r.data, o.ends...); stay != nil {
+	r.data = append(r.data, o.ends...)
+	if stay != nil {
 		r.over = &overlay{
 			changed: stay, ends: o.ends, words: o.words, size: o.size, field: math.MaxInt, needed: len(stay),
 		}

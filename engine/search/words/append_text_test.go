@@ -70,7 +70,8 @@ func TestExtendEqualsPut(t *testing.T) {
 				t.Fatalf("value %d has changed a frozen copy", i)
 			}
 		}
-		if x.Remove(0); x.Stats() != (Stats{}) || x.Memory() != 0 {
+		x.Remove(0)
+		if x.Stats() != (Stats{}) || x.Memory() != 0 {
 			t.Errorf("%+v is left", x.Stats())
 		}
 	}
@@ -93,7 +94,8 @@ func TestExtendIsNotQuadratic(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		allocated[round] = after.TotalAlloc - before.TotalAlloc
 	}
-	if t.Log(allocated); allocated[9] > 4*allocated[1] {
+	t.Log(allocated)
+	if allocated[9] > 4*allocated[1] {
 		t.Errorf("2,000 values allocate %d bytes behind 2,000 others, and %d behind 18,000", allocated[1], allocated[9])
 	}
 }

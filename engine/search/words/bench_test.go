@@ -81,7 +81,8 @@ func BenchmarkQuery(b *testing.B) {
 					_, err = scorer.Score(doc, 1)
 					return err == nil
 				})
-				if matches = docs.GetCardinality(); err != nil {
+				matches = docs.GetCardinality()
+				if err != nil {
 					b.Fatal(err)
 				}
 			}

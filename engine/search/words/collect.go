@@ -75,7 +75,8 @@ func (c *collector) read(text Text, follows bool) {
 	if f.Weight > 1 {
 		weight = uint32(min(f.Weight, math.MaxUint32))
 	}
-	if x.work.Spend(1); len(text.Value) == 0 {
+	x.work.Spend(1)
+	if len(text.Value) == 0 {
 		c.position = addUpTo(c.position, 1)
 		if f.IndexesEmpty {
 			c.length = addUpTo(c.length, weight)
@@ -113,7 +114,8 @@ func (c *collector) noteStem(w *word, field int, weight uint32) {
 		return
 	}
 	text := c.note(x.number(w.stem), field, weight).text
-	if c.positions++; isNew { // the words with one stem share its bytes
+	c.positions++
+	if isNew { // the words with one stem share its bytes
 		x.word(c.at(slot - 1).word).stem = text
 	}
 }
@@ -169,7 +171,8 @@ func (c *collector) inOrder(yield func(*found) bool) {
 		return true
 	})
 	for _, pair := range c.order {
-		if work.Spend(1); !yield(c.at(uint32(pair))) {
+		work.Spend(1)
+		if !yield(c.at(uint32(pair))) {
 			return
 		}
 	}
@@ -184,7 +187,8 @@ func (c *collector) record() record {
 		if c.schema.NoFreqs {
 			f.count = 1
 		}
-		if c.encoded = f.appendHead(c.encoded); !c.schema.NoOffsets {
+		c.encoded = f.appendHead(c.encoded)
+		if !c.schema.NoOffsets {
 			c.encoded = pace.Append(c.x.work, c.encoded, f.positions)
 		}
 		r.entries = append(r.entries, entry{f.word, uint32(len(c.encoded))})

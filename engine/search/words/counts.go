@@ -69,7 +69,8 @@ func (c *Counts) Add(o Counts) {
 func (c *Counts) Check() error {
 	words := map[int]int{}
 	for key := range c.having {
-		if words[key.step]++; words[key.step] > query.MaxExpansions {
+		words[key.step]++
+		if words[key.step] > query.MaxExpansions {
 			return query.ErrTooManyExpansions
 		}
 	}

@@ -111,7 +111,8 @@ func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work fun
 	k := &marking{Style: s, text: text, meter: Query{Options: Options{Work: work}}, seenIn: map[int]int{}}
 	k.breaks = m.schema.breaksFor(l)
 	k.pace.Report = func(steps int) { k.meter.spend(16 * steps) }
-	if m.find(k, field, l); k.meter.settle() != nil {
+	m.find(k, field, l)
+	if k.meter.settle() != nil {
 		return b, k.meter.err
 	}
 	switch {
@@ -193,7 +194,8 @@ func (k *marking) add(start, end, position, node int) {
 			k.begun++
 		}
 		f := &k.fragments[len(k.fragments)-1]
-		if f.end, f.last, f.words = end, position, f.words+1; k.seenIn[node] != k.begun {
+		f.end, f.last, f.words = end, position, f.words+1
+		if k.seenIn[node] != k.begun {
 			k.seenIn[node] = k.begun
 			f.nodes++
 		}
@@ -310,7 +312,8 @@ func (k *marking) characterEnd(at int) int {
 func (k *marking) squeeze(b []byte, from int) []byte {
 	out := b[:from]
 	for i, c := range b[from:] {
-		if k.tick(i); !isSpace(c) {
+		k.tick(i)
+		if !isSpace(c) {
 			out = append(out, c)
 		} else if len(out) == from || out[len(out)-1] != ' ' {
 			out = append(out, ' ')

@@ -44,7 +44,8 @@ func (s *Search) invert(st *step) {
 			u.common = append(u.common, uint32(i))
 			continue
 		}
-		if s.pairs += n; n > 0 {
+		s.pairs += n
+		if n > 0 {
 			docs.Iterate(func(doc uint32) bool {
 				u.pairs = append(u.pairs, uint64(doc)<<32|uint64(i))
 				return s.spend(1)

@@ -41,7 +41,8 @@ func (l *lookup) find(x *Index, text string, hash uint32) (number uint32, ok boo
 }
 
 func (l *lookup) add(hash, number uint32, work *pace.Meter) {
-	if l.count++; 4*l.count > 3*len(l.slots) {
+	l.count++
+	if 4*l.count > 3*len(l.slots) {
 		l.resize(work)
 	}
 	l.insert(uint64(hash)<<32 | uint64(number+1))
@@ -68,7 +69,8 @@ func (l *lookup) remove(hash, number uint32, work *pace.Meter) {
 		}
 	}
 	l.slots[gap] = 0
-	if l.count--; 3*l.count+8 < len(l.slots) {
+	l.count--
+	if 3*l.count+8 < len(l.slots) {
 		l.resize(work)
 	}
 }

@@ -52,7 +52,8 @@ func (c *Census) Add(text []byte, work *pace.Meter) {
 	t, chinese := tokenizer{work: work}, tokenizer{work: work, breaks: atHan}
 	for t.reset(text); t.skip(); work.Spend(1) {
 		word := t.text[t.start:t.end]
-		if c.addWord(word); !t.sawWide {
+		c.addWord(word)
+		if !t.sawWide {
 			continue
 		}
 		t.sawWide = false
@@ -63,7 +64,8 @@ func (c *Census) Add(text []byte, work *pace.Meter) {
 }
 
 func (c *Census) addWord(word []byte) {
-	if c.Words++; c.Words > censusFrom && len(word) <= maxStemmed {
+	c.Words++
+	if c.Words > censusFrom && len(word) <= maxStemmed {
 		if size := min(c.Words, censusSlots); int64(len(c.recent)) < size {
 			c.recent = make([][]byte, min(8*size, censusSlots))
 		}

@@ -61,7 +61,8 @@ func (p *postings) edit(doc uint32, now epoch) (r *run, i, at int) {
 
 // add inserts a posting. Its document must not be in p already.
 func (p *postings) add(e posting, now epoch) {
-	if p.count++; p.count == 1 {
+	p.count++
+	if p.count == 1 {
 		p.runs, p.epoch = []run{{[]posting{e}, now}}, now
 		return
 	}

@@ -13,7 +13,8 @@ const maxHeld = maxKeptBytes / 4
 
 // hold counts positions that were read, and reports whether the query continues.
 func (s *Search) hold(positions int) bool {
-	if s.held += positions; s.held > maxHeld {
+	s.held += positions
+	if s.held > maxHeld {
 		s.held = maxHeld + 1
 		s.fail(errTooLarge)
 	}
@@ -75,7 +76,8 @@ func (s *Search) positionsOf(st *step) [][]uint32 {
 		if s.err != nil {
 			return nil
 		}
-		if state.positions[i] = list; len(list) > 0 {
+		state.positions[i] = list
+		if len(list) > 0 {
 			pace.Sort(list, func(comparisons int) bool { return s.spend(comparisons / 4) })
 			state.cursors = append(state.cursors, list)
 		}
@@ -136,7 +138,8 @@ func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
 	for s.spend(1 + len(lists)/8) {
 		lowest, high := 0, uint32(0)
 		for i, list := range lists {
-			if high = max(high, list[0]); list[0] < lists[lowest][0] {
+			high = max(high, list[0])
+			if list[0] < lists[lowest][0] {
 				lowest = i
 			}
 		}

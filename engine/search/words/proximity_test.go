@@ -21,7 +21,8 @@ func matchNested(t *testing.T, levels int, oldLimits bool) (matches uint64, step
 	q, err := Prepare(root, []*Index{x}, Options{
 		Schema: schema, InOrder: true, Slop: -1, Mask: query.AllFields, OldLimits: oldLimits,
 		Work: func(n int) error {
-			if steps += n; steps > 1e6 {
+			steps += n
+			if steps > 1e6 {
 				t.Fatalf("%d levels take more than a million steps", levels)
 			}
 			return nil

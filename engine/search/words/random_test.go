@@ -78,7 +78,8 @@ func scan(n *query.Node, number uint32, doc []occurrence, isVerbatim bool) (posi
 	count := 0
 	for _, c := range n.Children {
 		if list, ok := scan(c, number, doc, isVerbatim || n.Verbatim); ok {
-			if count++; len(list) > 0 {
+			count++
+			if len(list) > 0 {
 				positions, lists = append(positions, list...), append(lists, list)
 			}
 		}
@@ -139,7 +140,8 @@ func tryAll(lists [][]int, chosen []int, slop int, inOrder bool) bool {
 
 func change(r *rand.Rand, x *Index, docs map[uint32]string, limit uint32, times int) {
 	for range times {
-		if doc := r.Uint32N(limit); r.IntN(4) == 0 {
+		doc := r.Uint32N(limit)
+		if r.IntN(4) == 0 {
 			x.Remove(doc)
 			delete(docs, doc)
 		} else {

@@ -43,7 +43,8 @@ func (e fieldEnds) all(yield func(field int, end uint32) bool) {
 	for len(e) > 0 {
 		field, n := binary.Uvarint(e)
 		end, m := binary.Uvarint(e[n:])
-		if e = e[n+m:]; !yield(int(field), uint32(end)) {
+		e = e[n+m:]
+		if !yield(int(field), uint32(end)) {
 			return
 		}
 	}
@@ -120,7 +121,8 @@ func (l *list) merged(top *list, extra int, work *pace.Meter) (m list) {
 		i, has := l.find(e.word)
 		m.take(l, next, i, work)
 		m.take(top, j, j+1, work)
-		if next = i; has {
+		next = i
+		if has {
 			next++
 		}
 	}

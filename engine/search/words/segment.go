@@ -37,7 +37,8 @@ func (g *Segmenter) Segment(root *query.Node) error {
 }
 
 func (g *Segmenter) segment(n *query.Node) {
-	switch g.Work(1 + len(n.Text)/64); {
+	g.Work(1 + len(n.Text)/64)
+	switch {
 	case n.Kind == query.Word:
 		g.splitWord(n)
 	case n.Kind.IsText():
@@ -57,7 +58,8 @@ func (g *Segmenter) segmentPhrase(n *query.Node) {
 	var all []*query.Node
 	for _, c := range n.Children {
 		wasWord := c.Kind == query.Word
-		switch g.segment(c); {
+		g.segment(c)
+		switch {
 		case wasWord && c.Kind == query.None:
 		case wasWord && c.Kind == query.And:
 			for _, part := range c.Children {
@@ -72,14 +74,16 @@ func (g *Segmenter) segmentPhrase(n *query.Node) {
 			all = append(all, c)
 		}
 	}
-	if n.Children = all; len(all) == 0 {
+	n.Children = all
+	if len(all) == 0 {
 		n.Kind = query.None
 	}
 }
 
 // part returns a new node for a part of n.
 func (g *Segmenter) part(n *query.Node, kind query.Kind, text []byte) *query.Node {
-	if g.made++; g.made > query.MaxParts {
+	g.made++
+	if g.made > query.MaxParts {
 		g.err = errTooManyWords
 	}
 	g.Work(1)
@@ -88,7 +92,8 @@ func (g *Segmenter) part(n *query.Node, kind query.Kind, text []byte) *query.Nod
 
 // become makes n the And or Or of parts.
 func become(n *query.Node, kind query.Kind, parts ...*query.Node) {
-	if n.Kind, n.Text, n.Children = kind, "", parts; len(parts) == 0 {
+	n.Kind, n.Text, n.Children = kind, "", parts
+	if len(parts) == 0 {
 		n.Kind = query.None
 	}
 }
@@ -105,7 +110,8 @@ func (g *Segmenter) splitWord(n *query.Node) {
 	for at := 0; at < len(text) && g.err == nil; {
 		word, separator := b.cut(text[at:])
 		end := at + word
-		if at = end + separator; start == 0 && end == len(text) {
+		at = end + separator
+		if start == 0 && end == len(text) {
 			break
 		}
 		if separator > 0 || at == len(text) {

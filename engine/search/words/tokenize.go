@@ -35,7 +35,8 @@ func (t *tokenizer) skip() bool {
 	for ; at < len(text); at++ {
 		c := text[at]
 		length, isWord := 0, false
-		if t.tick(at); mayBreak[c] {
+		t.tick(at)
+		if mayBreak[c] {
 			length, isWord = t.breakAt(at)
 		} else if !isEscaped && query.IsSeparator(c) {
 			length = 1
@@ -62,7 +63,8 @@ func (t *tokenizer) skip() bool {
 }
 
 func (t *tokenizer) breakAt(at int) (length int, isWord bool) {
-	if t.sawWide = t.sawWide || t.text[at] > '\r'; t.breaks == atNoOthers && !t.sawBreak {
+	t.sawWide = t.sawWide || t.text[at] > '\r'
+	if t.breaks == atNoOthers && !t.sawBreak {
 		length, _ = atSpaces.at(t.text[at:])
 		t.sawBreak = length > 0
 	}

@@ -276,7 +276,8 @@ func TestWorkCallbackCanAbortQuery(t *testing.T) {
 			if steps > 1000 {
 				t.Errorf("%s goes on", text)
 			}
-			if steps += n; steps > 1000 {
+			steps += n
+			if steps > 1000 {
 				return stop
 			}
 			return nil

@@ -93,7 +93,8 @@ func skipBrackets(json string, at int, closing byte) int {
 		case opening:
 			depth++
 		case closing:
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return at + 1
 			}
 		}
@@ -162,7 +163,8 @@ func listEnd(json string, at int) int {
 			return -1
 		}
 		for at = skipSpaces(json, at); byteAt(json, at) == ']'; at = skipSpaces(json, at+1) {
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return at + 1
 			}
 		}

@@ -128,7 +128,8 @@ func (w *writer) addFields(json string) (complete bool) {
 			return len(seen) < textFieldsMax
 		}
 		repeated := slices.Contains(seen, name)
-		if seen = append(seen, name); repeated || name == "" || skip(name, 0, isNameByte) < len(name) {
+		seen = append(seen, name)
+		if repeated || name == "" || skip(name, 0, isNameByte) < len(name) {
 			return true
 		}
 		v, end := readValue(json, at)
@@ -157,7 +158,8 @@ func (w *writer) addField(name string, v value) {
 	}
 	f.slots |= w.bit
 	c := w.own(f)
-	if w.addValue(&c.values, v); v.kind != kindList {
+	w.addValue(&c.values, v)
+	if v.kind != kindList {
 		return
 	}
 	if c.members == nil {
@@ -228,7 +230,8 @@ func (w *writer) remove() {
 	if b.partial&w.bit != 0 {
 		w.totals.partialBytes -= size
 	}
-	if i := b.rank(w.place); len(b.texts) <= cap(b.texts)/4+1 {
+	i := b.rank(w.place)
+	if len(b.texts) <= cap(b.texts)/4+1 {
 		b.texts = slices.Concat(b.texts[:i], b.texts[i+1:])
 	} else {
 		b.texts = slices.Delete(b.texts, i, i+1)
@@ -241,13 +244,16 @@ func (w *writer) remove() {
 			continue
 		}
 		c := w.own(f)
-		if w.removeValues(&c.values); c.members != nil {
-			if w.removeValues(c.members); c.lists == 0 {
+		w.removeValues(&c.values)
+		if c.members != nil {
+			w.removeValues(c.members)
+			if c.lists == 0 {
 				c.members = nil
 				w.totals.columnBytes -= membersBytes
 			}
 		}
-		if f.slots &^= w.bit; f.slots == 0 {
+		f.slots &^= w.bit
+		if f.slots == 0 {
 			w.totals.columnBytes -= columnBytes + int64(len(c.name))
 			b.fields = without(b.fields, i)
 		}
@@ -258,13 +264,15 @@ func (w *writer) removeValues(from *values) {
 	from.nulls &^= w.bit
 	from.lists &^= w.bit
 	for i := len(from.numbers) - 1; i >= 0; i-- {
-		if from.numbers[i].slots &^= w.bit; from.numbers[i].slots == 0 {
+		from.numbers[i].slots &^= w.bit
+		if from.numbers[i].slots == 0 {
 			from.numbers = without(from.numbers, i)
 			w.totals.columnBytes -= numberBytes
 		}
 	}
 	for i := len(from.strings) - 1; i >= 0; i-- {
-		if from.strings[i].slots &^= w.bit; from.strings[i].slots == 0 {
+		from.strings[i].slots &^= w.bit
+		if from.strings[i].slots == 0 {
 			from.strings = without(from.strings, i)
 			w.totals.columnBytes -= stringBytes
 		}

@@ -26,7 +26,8 @@ type meter struct {
 
 // spend counts work before it is done, and returns whether to do it.
 func (m *meter) spend(ns int) bool {
-	if m.unreported += ns; m.unreported >= reportEvery {
+	m.unreported += ns
+	if m.unreported >= reportEvery {
 		m.flush()
 	}
 	return !m.ended

@@ -111,7 +111,8 @@ func TestWorkCallbackCanAbortMatch(t *testing.T) {
 	calls := 0
 	e := mustParse(t, strings.Repeat(".s in .s and ", 1000)+"1")
 	found := c.Match(e, func(ns int) bool {
-		if calls++; ns > 100_000 {
+		calls++
+		if ns > 100_000 {
 			t.Errorf("one piece takes %d ns", ns)
 		}
 		return calls < 3
@@ -231,7 +232,8 @@ func TestColumnsMatchAttributesAfterWrites(t *testing.T) {
 			text := randomExpression(r, 1+r.IntN(3))
 			e, work := mustParse(t, text), 0
 			found := s.columns.Match(e, func(ns int) bool { work += ns; return true })
-			if fresh.Match(e, func(ns int) bool { work -= ns; return true }); work != 0 {
+			fresh.Match(e, func(ns int) bool { work -= ns; return true })
+			if work != 0 {
 				t.Errorf("%s: the work depends on the order of writes", text)
 			}
 			for i, json := range s.texts {
@@ -288,7 +290,8 @@ func FuzzMatch(f *testing.F) {
 			}
 		}
 		c.Clear(0)
-		if c.Clear(1); c.totals != (totals{}) {
+		c.Clear(1)
+		if c.totals != (totals{}) {
 			t.Errorf("empty columns count %+v", c.totals)
 		}
 	})

@@ -33,7 +33,8 @@ func (c *Columns) Match(e *Expr, work func(ns int) bool) *vectors.Bitmap {
 			}
 		}
 	}
-	if m.flush(); m.ended {
+	m.flush()
+	if m.ended {
 		return nil
 	}
 	return &vectors.Bitmap{Words: words}
@@ -163,7 +164,8 @@ func (m *matcher) truth(n *node, among uint64) uint64 {
 		m.spend(nodeCost)
 		return among &^ m.truth(n.left, among)
 	case n.op == opConstant:
-		if m.spend(nodeCost); n.constant.isTrue() {
+		m.spend(nodeCost)
+		if n.constant.isTrue() {
 			return among
 		}
 		return 0
@@ -201,7 +203,8 @@ func (m *matcher) numberOf(v value) float64 {
 func (m *matcher) truthOfEach(n *node, among uint64) (matches uint64) {
 	m.spread(n)
 	for ; among != 0 && !m.ended; among &= among - 1 {
-		if m.place = bits.TrailingZeros64(among); m.eval(n).isTrue() {
+		m.place = bits.TrailingZeros64(among)
+		if m.eval(n).isTrue() {
 			matches |= 1 << m.place
 		}
 	}
@@ -312,7 +315,8 @@ func (m *matcher) equal(v *values, w value) (slots uint64) {
 // containing returns the slots whose value in c is a list with part as a member, or a string with part as a substring.
 // Slots outside the mask among may be omitted.
 func (m *matcher) containing(c *column, part value, among uint64) (slots uint64) {
-	if m.visit(&c.values); c.members != nil {
+	m.visit(&c.values)
+	if c.members != nil {
 		slots = m.equal(c.members, part)
 	}
 	if part.kind == kindString {

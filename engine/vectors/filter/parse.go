@@ -118,7 +118,8 @@ func tree(tokens []node) *node {
 		case opOpen, opNot:
 			s.operators = append(s.operators, n)
 		case opClose:
-			if s.reduce(opOr.precedence()); len(s.operators) == 0 {
+			s.reduce(opOr.precedence())
+			if len(s.operators) == 0 {
 				return nil
 			}
 			s.operators = s.operators[:len(s.operators)-1]
@@ -130,7 +131,8 @@ func tree(tokens []node) *node {
 			s.operators = append(s.operators, n)
 		}
 	}
-	if s.reduce(opOr.precedence()); s.failed || len(s.operators) > 0 || len(s.operands) != 1 {
+	s.reduce(opOr.precedence())
+	if s.failed || len(s.operators) > 0 || len(s.operands) != 1 {
 		return nil
 	}
 	return s.operands[0]
@@ -144,7 +146,8 @@ func (s *stacks) reduce(precedence int) {
 		if n.op != opNot {
 			n.right = s.operand()
 		}
-		if n.left = s.operand(); !s.failed {
+		n.left = s.operand()
+		if !s.failed {
 			n.simplify()
 		}
 		s.operands = append(s.operands, n)

@@ -138,7 +138,8 @@ func (s *scanner) list() (*list, bool) {
 		}
 		members = append(members, v)
 		s.members++
-		if s.at = skipSpaces(s.text, s.at); s.peek(0) == ']' {
+		s.at = skipSpaces(s.text, s.at)
+		if s.peek(0) == ']' {
 			s.at++
 			return newList(members), true
 		} else if s.peek(0) != ',' {

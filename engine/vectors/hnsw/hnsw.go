@@ -86,7 +86,8 @@ func Build(s Source) *Graph {
 		l := layer{edges: make([][]edge, size), degree: min(degree, size)}
 		room := make([]edge, size*l.degree)
 		for i := range l.edges {
-			if l.edges[i] = room[i*l.degree:][:0:l.degree]; i%1024 == 1023 {
+			l.edges[i] = room[i*l.degree:][:0:l.degree]
+			if i%1024 == 1023 {
 				b.count(64) // it takes about as long
 			}
 		}
@@ -98,7 +99,8 @@ func Build(s Source) *Graph {
 			b.insert(uint32(node))
 		}
 	}
-	if b.joinParts(); b.ended {
+	b.joinParts()
+	if b.ended {
 		return nil
 	}
 	return &Graph{b.slots, b.layers}
@@ -192,7 +194,8 @@ func (b *builder) insert(node uint32) {
 	b.beam = append(b.beam[:0], candidate{edge: edge{0, b.measure(node, b.nodes)[0]}})
 	own := b.Level(int(node))
 	for level := len(b.layers) - 1; level >= 0; level-- {
-		if l := &b.layers[level]; level > own {
+		l := &b.layers[level]
+		if level > own {
 			b.approach(l, node, beamSize/8)
 		} else {
 			b.approach(l, node, beamSize)
@@ -211,7 +214,8 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 	}
 	for next := 0; next < len(b.beam); {
 		c := &b.beam[next]
-		if next++; c.followed {
+		next++
+		if c.followed {
 			continue
 		}
 		c.followed, b.nodes = true, b.nodes[:0]

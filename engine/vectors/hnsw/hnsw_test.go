@@ -60,7 +60,8 @@ func check(t *testing.T, s Source, g *Graph) {
 			if level == 0 {
 				most = 2*s.M + 2
 			}
-			if slices.Sort(links); len(links) > most || len(slices.Compact(slices.Clone(links))) < len(links) {
+			slices.Sort(links)
+			if len(links) > most || len(slices.Compact(slices.Clone(links))) < len(links) {
 				t.Fatalf("node %d has the links %v on level %d", node, links, level)
 			}
 			for _, to := range links {
@@ -110,7 +111,8 @@ func TestGraphsAreWhatRedisLoads(t *testing.T) {
 			for _, spread := range []float32{0, 0.3} {
 				s := source(t, n, m, spread)
 				g := Build(s)
-				if check(t, s, g); !reflect.DeepEqual(g, Build(s)) {
+				check(t, s, g)
+				if !reflect.DeepEqual(g, Build(s)) {
 					t.Errorf("two graphs of the same %d vectors differ", n)
 				}
 			}
@@ -125,7 +127,8 @@ func TestKnownLinksSpareSearches(t *testing.T) {
 		s.Compared = func(n int) bool { compared[i] += n; return true }
 		g := Build(s)
 		s.Compared = nil
-		if check(t, s, g); recall(s, g) < 0.98 {
+		check(t, s, g)
+		if recall(s, g) < 0.98 {
 			t.Errorf("with known links %v, recall is %.3f", s.Links != nil, recall(s, g))
 		}
 		s.Links = func(slot uint32, links []uint32) []uint32 {

@@ -67,7 +67,8 @@ func Hammings(q []uint64, at []unsafe.Pointer, out []int32) {
 func Dot(a, b []float32) float64 {
 	var sums [Width]float64
 	whole := len(a) &^ (Width - 1)
-	if b = b[:len(a)]; whole > 0 {
+	b = b[:len(a)]
+	if whole > 0 {
 		products(a[:whole], b, &sums)
 	}
 	productsGo(a[whole:], b[whole:], &sums)
@@ -78,7 +79,8 @@ func Dot(a, b []float32) float64 {
 func SquaredDistance(a, b []float32) float64 {
 	var sums [Width]float64
 	whole := len(a) &^ (Width - 1)
-	if b = b[:len(a)]; whole > 0 {
+	b = b[:len(a)]
+	if whole > 0 {
 		differences(a[:whole], b, &sums)
 	}
 	differencesGo(a[whole:], b[whole:], &sums)
@@ -109,7 +111,8 @@ func Top(v []float32) (top float32, isFinite bool) {
 // to the residual in units of 1/RestsPerStep. No product may round to more than MaxStep.
 func Round(v []float32, factor float32, steps, rests []int8) {
 	whole := len(v) &^ (Width - 1)
-	if steps, rests = steps[:len(v)], rests[:len(v)]; whole > 0 {
+	steps, rests = steps[:len(v)], rests[:len(v)]
+	if whole > 0 {
 		round(v[:whole], factor, steps, rests)
 	}
 	roundGo(v[whole:], factor, steps[whole:], rests[whole:])

@@ -80,7 +80,8 @@ func (f *Filter) Parse(args [][]byte, badID engine.Error, databases int, isUser 
 		default:
 			test, e = testOf(name, args[1])
 		}
-		if args = args[1+taken:]; e != "" {
+		args = args[1+taken:]
+		if e != "" {
 			return e
 		}
 		if test != nil {

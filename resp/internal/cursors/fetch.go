@@ -89,16 +89,20 @@ func (s *Store) OpenView(p *Page, view View, now time.Duration, w Writer) {
 	c := s.adopt(p, view)
 	if p.isPinned && p.fault == "" {
 		s.pin(c, p, now, w)
-	} else if c.take(p); p.fault != "" {
-		w.Err(p.fault)
 	} else {
-		s.open(c, p.total, now, w)
+		c.take(p)
+		if p.fault != "" {
+			w.Err(p.fault)
+		} else {
+			s.open(c, p.total, now, w)
+		}
 	}
 }
 
 // take gives the cursor the rows of a page, and the position behind them.
 func (c *cursor) take(p *Page) {
-	if c.rows, c.position, c.heldBytes = p.rows, p.position, p.bytes; !p.isComplete || p.position == nil {
+	c.rows, c.position, c.heldBytes = p.rows, p.position, p.bytes
+	if !p.isComplete || p.position == nil {
 		c.dropView()
 	}
 }
@@ -180,7 +184,8 @@ func (s *Store) step(f *fetch) {
 			return
 		}
 		s.fetches = slices.DeleteFunc(s.fetches, func(other *fetch) bool { return other == f })
-		if f.cursor.fetch = nil; f.job.Stopped() {
+		f.cursor.fetch = nil
+		if f.job.Stopped() {
 			f.cursor.dropView()
 		}
 		now, _ := s.Now()

@@ -24,7 +24,8 @@ func (s *Store) AddCounts(reply []byte, db int, index []byte, w Writer) {
 		if id != c.next || c.isPinned() || c.endReason != "" || now >= c.until {
 			continue
 		}
-		if total++; c.fetch == nil {
+		total++
+		if c.fetch == nil {
 			idle++
 		}
 		if c.owner.DB == db && (c.Index == string(index) || c.Index == string(name)) {

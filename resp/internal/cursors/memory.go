@@ -56,7 +56,8 @@ func (s *Store) markRead(c *cursor) {
 // abort ends a cursor, but keeps its IDs, so that the next read learns the reason.
 func (s *Store) abort(c *cursor, reason string) {
 	c.endReason = reason
-	if c.dropView(); s.byID[c.next] != c { // The cursor is removed or not yet open, and only waits for its fetch.
+	c.dropView()
+	if s.byID[c.next] != c { // The cursor is removed or not yet open, and only waits for its fetch.
 		return
 	}
 	s.markRead(c)

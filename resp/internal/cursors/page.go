@@ -112,7 +112,8 @@ func (p *Page) Join(views []uint64) (canAsk bool) {
 // is suspended meanwhile, and occupies neither a CPU nor a thread.
 func (p *Page) Ask(view uint64, question []byte) (answer []byte, err error) {
 	p.message = question
-	if p.suspend(view); p.message == nil {
+	p.suspend(view)
+	if p.message == nil {
 		return nil, errNoAnswer
 	}
 	return p.message, nil

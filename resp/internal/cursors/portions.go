@@ -68,7 +68,8 @@ func (s *Store) portion(id uint64, offset []byte, now time.Duration) []string {
 		return nil
 	}
 	to := min(from+portionBytes, len(p.text))
-	if p.until = now + parkedIdleMax; to == len(p.text) {
+	p.until = now + parkedIdleMax
+	if to == len(p.text) {
 		s.unpark(id)
 	}
 	return splitAnswer(p.text[from:to])
@@ -113,7 +114,8 @@ func (s *Store) Receive(answer []string, done func(reply string)) {
 func (s *Store) fetchPortions(id uint64, size int, reply *strings.Builder, done func(reply string)) {
 	s.send(id, verbPortion, []byte(strconv.Itoa(reply.Len())), func(answer []string) {
 		portion := joinAnswer(answer)
-		switch reply.WriteString(portion); {
+		reply.WriteString(portion)
+		switch {
 		case portion == "" || reply.Len() > size:
 			done("")
 		case reply.Len() == size:

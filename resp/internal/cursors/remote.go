@@ -47,7 +47,8 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 		return
 	}
 	from := Client{User: string(words[2]), Rights: string(words[3]), Connection: string(words[4]), IsRemote: true}
-	if from.Proto = 2; string(words[5]) == "3" {
+	from.Proto = 2
+	if string(words[5]) == "3" {
 		from.Proto = 3
 	}
 	r, fault := Parse(words[questionHead-1:], from)

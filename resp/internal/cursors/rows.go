@@ -41,13 +41,15 @@ type rows struct {
 // readRows finds the rows and the total in the engine's reply, without scanning the rows. ok is false if the reply has
 // no cursor, or if another node has opened the cursor already.
 func readRows(reply []byte) (r rows, total int, ok bool) {
-	if r.width = 1; !bytes.HasSuffix(reply, []byte("\r\n:0\r\n")) {
+	r.width = 1
+	if !bytes.HasSuffix(reply, []byte("\r\n:0\r\n")) {
 		return r, 0, false
 	}
 	if rest, is := bytes.CutPrefix(reply, []byte("*2\r\n*")); is {
 		r.left, rest = number(rest)
 		total, r.encoded = number(bytes.TrimPrefix(rest, []byte(":")))
-		if r.left--; r.left >= 2 && r.encoded[0] == '$' && r.encoded[sizeOf(r.encoded, 1)] == '*' {
+		r.left--
+		if r.left >= 2 && r.encoded[0] == '$' && r.encoded[sizeOf(r.encoded, 1)] == '*' {
 			r.left, r.width = r.left/2, 2 // a score and the properties
 		}
 		return r, total, r.left >= 0

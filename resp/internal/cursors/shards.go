@@ -104,7 +104,8 @@ func (s *Store) tellPinned(c *cursor, verb string) {
 func (s *Store) askPinned(f *fetch, id uint64) {
 	p := f.page
 	resume := func(reply string) {
-		if p.message = nil; reply == "" {
+		p.message = nil
+		if reply == "" {
 			f.cursor.endReason = cmp.Or(f.cursor.endReason, reasonShard)
 		} else if fault, isFault := strings.CutPrefix(reply, "-"); isFault {
 			p.fault = engine.Error(fault)
@@ -134,7 +135,8 @@ func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAli
 		s.restartIdleTime(c, now)
 	case verb == verbAsk:
 		s.load(&fetch{cursor: c, question: words[2], keepAlive: keepAlive, finish: func(p *Page, now time.Duration) {
-			switch s.restartIdleTime(c, now); {
+			s.restartIdleTime(c, now)
+			switch {
 			case c.run == nil:
 				send(nil)
 			case !p.isComplete || !s.canSend(1+len(p.message)):

@@ -197,7 +197,8 @@ func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer, wait fu
 	if r.count > 0 {
 		c.Count = min(r.count, math.MaxInt32)
 	}
-	if s.markRead(c); c.rows.left > 0 || c.run == nil {
+	s.markRead(c)
+	if c.rows.left > 0 || c.run == nil {
 		s.advance(c, r, now)(w)
 		return
 	}
@@ -214,7 +215,8 @@ func (s *Store) advance(c *cursor, r *Request, now time.Duration) (reply func(w 
 	switch {
 	case r.IsRemote && !s.canSend(len(page.encoded)):
 		// The row stays for a read at this node, so its memory counts.
-		if c.heldBytes = max(c.heldBytes, len(page.encoded)); s.charge(c) != "" {
+		c.heldBytes = max(c.heldBytes, len(page.encoded))
+		if s.charge(c) != "" {
 			s.remove(c)
 			return func(w Writer) { w.Err(errTooLarge) }
 		}

@@ -190,7 +190,8 @@ func TestIdleCursorsEnd(t *testing.T) {
 		f.now = max(f.now, f.tasks.Due())
 		f.tasks.Run(f.now)
 	}
-	if f.expectEmpty(); f.now != idleMax {
+	f.expectEmpty()
+	if f.now != idleMax {
 		t.Errorf("the last cursor ended after %v", f.now)
 	}
 }

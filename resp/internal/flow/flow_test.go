@@ -93,7 +93,8 @@ func TestAnsweredRequestCannotBeLoggedAgain(t *testing.T) {
 func TestPhaseOnlyAdvances(t *testing.T) {
 	var l Life
 	l.Advance(Closing)
-	if l.Advance(InputEnded); !l.Is(Closing) || !l.Reached(InputEnded) || l.Reached(Closed) {
+	l.Advance(InputEnded)
+	if !l.Is(Closing) || !l.Reached(InputEnded) || l.Reached(Closed) {
 		t.Errorf("the phase is %d, want Closing", l.phase)
 	}
 }

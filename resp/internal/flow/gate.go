@@ -109,7 +109,8 @@ type waiter[Conn any] struct {
 // Hold adds a connection to the waiting list for w, and stores the entry's handle in p. The wait Order has no list,
 // because the connection's own queue ends that wait.
 func (g *Gate[Conn]) Hold(c Conn, p *Place, w Wait) {
-	if p.Leave(); w != Order {
+	p.Leave()
+	if w != Order {
 		*p = Place{&g.held[w], g.held[w].PushBack(waiter[Conn]{c, p})}
 	}
 }

@@ -155,10 +155,12 @@ func (t *Tracker) Note(log int, cmd *engine.Command, amount int64, args [][]byte
 	if s.slots != nil && (len(keys) == 0 || !s.slots[engine.SlotOf(keys[0])]) {
 		return
 	}
-	if m.selected += amount; s.sampleRatio > 1 && t.Rand.Int64N(s.sampleRatio) > 0 {
+	m.selected += amount
+	if s.sampleRatio > 1 && t.Rand.Int64N(s.sampleRatio) > 0 {
 		return
 	}
-	if m.sampled += amount; isWanted {
+	m.sampled += amount
+	if isWanted {
 		for _, key := range keys {
 			m.keys.Add(key, amount/int64(len(keys)))
 		}

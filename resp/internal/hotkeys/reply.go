@@ -69,7 +69,8 @@ func (s *session) replySlots(r engine.Reply) {
 	r.Array(len(ranges))
 	for _, x := range ranges {
 		r.Array(min(x.last-x.first+1, 2))
-		if r.Int(int64(x.first)); x.last > x.first {
+		r.Int(int64(x.first))
+		if x.last > x.first {
 			r.Int(int64(x.last))
 		}
 	}

@@ -65,7 +65,8 @@ func (b *Budget) Ask(c *Claim, size, room int) bool {
 
 // Release returns the memory of a claim, and takes the claim out of the queue.
 func (b *Budget) Release(c *Claim) {
-	if b.endWait(c); c.isHolder {
+	b.endWait(c)
+	if c.isHolder {
 		b.holders, b.held = without(b.holders, c), b.held-c.size
 	} else {
 		b.reserved -= c.size

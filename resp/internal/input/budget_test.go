@@ -22,7 +22,8 @@ func TestGrowingClaimsNeitherDeadlockNorExceedTheBudget(t *testing.T) {
 				if sizes[i] == 0 || !b.Ask(c, min(c.size+step, sizes[i]), room) {
 					continue
 				}
-				if hasMoved = true; b.held > room+sizeMax || b.reserved > reserveBytes {
+				hasMoved = true
+				if b.held > room+sizeMax || b.reserved > reserveBytes {
 					t.Fatalf("seed %d: %d bytes are held, and %d reserved", seed, b.held, b.reserved)
 				}
 				if c.size == sizes[i] {
@@ -45,7 +46,8 @@ func TestForwardedUploadDoesNotWaitForTheNodesOwnClients(t *testing.T) {
 	l.Self = func() (shard, node uint64, isAlone bool) { return 1, 1, true }
 	for i, c := range []struct{ isForwarded, want bool }{{false, true}, {false, false}, {true, true}, {true, false}} {
 		u := &Upload{Request: Request{Memory: 20 << 20}}
-		if l.Begin(u, nil, c.isForwarded); l.Admits(u, Conditions{Free: 32 << 20}) != c.want {
+		l.Begin(u, nil, c.isForwarded)
+		if l.Admits(u, Conditions{Free: 32 << 20}) != c.want {
 			t.Errorf("upload %d: admitted is not %v", i, c.want)
 		}
 	}

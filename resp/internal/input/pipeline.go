@@ -73,8 +73,11 @@ func (l *Uploads) Widen(u *Upload, buffered int, c Conditions) {
 func (l *Uploads) watchPipeline(u *Upload, elapsed time.Duration) (isDeadlocked bool) {
 	if !u.client.IsBackedUp() {
 		u.NoteSent(0)
-	} else if u.deaf += elapsed; u.deaf >= deafAfter+elapsed { // The first period may have had progress.
-		u.isDeaf = true
+	} else {
+		u.deaf += elapsed
+		if u.deaf >= deafAfter+elapsed { // The first period may have had progress.
+			u.isDeaf = true
+		}
 	}
 	if !u.isDeaf {
 		u.budget.endWait(&u.claim)

@@ -87,7 +87,8 @@ func (ts *Tickets) Learn(message []byte, now time.Duration) error {
 	ts.foreign = slices.DeleteFunc(ts.foreign, func(f ticket) bool {
 		return f.node == t.node && f.number == t.number || now >= f.since+ticketLife
 	})
-	if ts.last = max(ts.last, t.number); !hasEnded {
+	ts.last = max(ts.last, t.number)
+	if !hasEnded {
 		ts.foreign = append(ts.foreign, t)
 	}
 	return nil

@@ -64,7 +64,8 @@ const TurnPeriod = 100 * time.Millisecond
 
 // Begin adds an upload, which has no memory yet.
 func (l *Uploads) Begin(u *Upload, c Client, isForwarded bool) {
-	if u.client, u.budget = c, &l.own; isForwarded {
+	u.client, u.budget = c, &l.own
+	if isForwarded {
 		u.budget = &l.forwarded
 	}
 	l.list = append(l.list, u)
@@ -113,7 +114,8 @@ func (l *Uploads) Turn(c Conditions) (next time.Duration) {
 		case u.client == nil:
 		case !u.waits:
 			l.Announce(u.Args, now)
-			if level, awaits := u.client.Progress(); l.watchPipeline(u, elapsed) {
+			level, awaits := u.client.Progress()
+			if l.watchPipeline(u, elapsed) {
 				u.client.Evict("that reads no replies, and whose pipeline exceeds client-query-buffer-limit or the " +
 					"memory that maxmemory leaves for input")
 			} else if awaits && !u.claim.waits && u.budget.IsStalled(&u.claim, level-u.sent, elapsed) {

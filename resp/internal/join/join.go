@@ -57,7 +57,8 @@ func joinRanges(args [][]byte, a, b []byte) (joined []byte) {
 		size := len(bulkHead(*from)) + len(bulkIn(*from)) + 2
 		if o.Values {
 			value := (*from)[size:]
-			if size += len(bulkHead(value)); !isNull(value) {
+			size += len(bulkHead(value))
+			if !isNull(value) {
 				size += len(bulkIn(value)) + 2
 			}
 		}

@@ -103,7 +103,8 @@ func (t *Ticker) propose() {
 	before := t.Node.StateMs()
 	t.Node.Propose(func(failed bool) {
 		now, _ := t.Node.Now()
-		if t.ended++; !failed {
+		t.ended++
+		if !failed {
 			t.offsetMs = min(t.offsetMs, t.Node.StateMs()-proposedMs)
 		}
 		if failed || t.Node.StateMs() == before {

@@ -17,7 +17,8 @@ func TestPurgesDuringACollectionShareOneMoreCollection(t *testing.T) {
 			started++
 		}
 	}
-	if close(mayEnd); started != 1 {
+	close(mayEnd)
+	if started != 1 {
 		t.Fatalf("1000 requests started %d goroutines, want 1", started)
 	}
 	<-began

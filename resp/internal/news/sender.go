@@ -98,7 +98,8 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 		s.topicsMax, s.bulkAt = max(s.topicsMax, topics, s.announced), now
 		s.Patience.Announce(s.topicsMax, now)
 	}
-	if s.announced, s.announcing = s.announcing, 0; s.hasWork() {
+	s.announced, s.announcing = s.announcing, 0
+	if s.hasWork() {
 		return turn.Each(now + input.StepPeriod)
 	}
 	return turn.Idle()

@@ -100,7 +100,8 @@ func TestSlowPeerGetsOneWindowAndDelaysNoOtherPeer(t *testing.T) {
 	slow.isPaused = true
 	w.subscribe(10)
 	w.run(10, windowPeriod)
-	if w.expect(10, 1); len(slow.inbox) != 2 {
+	w.expect(10, 1)
+	if len(slow.inbox) != 2 {
 		t.Fatalf("%d messages are in flight, want one window and its request", len(slow.inbox))
 	}
 	w.client.UnsubscribeAll()

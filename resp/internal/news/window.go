@@ -58,7 +58,8 @@ func (s *Sender) updatePeers() {
 	for _, node := range s.Others.Nodes() {
 		p := s.peer(node)
 		if p == nil {
-			if p = (&peer{node: node}); s.isTargeted {
+			p = (&peer{node: node})
+			if s.isTargeted {
 				s.Reached() // The new peer has received only the broadcasts.
 			}
 		}
@@ -96,7 +97,8 @@ func (s *Sender) drain(p *peer, now time.Duration) (bytes int) {
 
 // noteSent counts the bytes sent to p, and requests an acknowledgement if the flow control window is full.
 func (s *Sender) noteSent(p *peer, bytes int, now time.Duration) {
-	if p.sentBytes += bytes; p.sentBytes >= windowBytes {
+	p.sentBytes += bytes
+	if p.sentBytes >= windowBytes {
 		s.requests++
 		p.sentBytes, p.awaited, p.requestedAt = 0, s.requests, now
 		s.signal(p.node, kindRequest, s.requests)
@@ -118,7 +120,8 @@ func (s *Sender) OnReceipt(body []byte) error {
 	case kind == kindRequest:
 		s.signal(node, kindReceipt, number)
 	case kind == kindReceipt && p != nil:
-		if p.confirms = true; number == p.awaited {
+		p.confirms = true
+		if number == p.awaited {
 			p.awaited = 0
 			s.Wake()
 		}

@@ -64,7 +64,8 @@ func Decode(text string, fields []any) bool {
 			break
 		}
 		if added, ok := v.(AddedInt); ok {
-			if v = added.Value; i == len(texts) {
+			v = added.Value
+			if i == len(texts) {
 				break
 			}
 		}

@@ -61,7 +61,8 @@ func (f *frame) decode(b []byte) (records []byte, err error) {
 	for _, field := range f.fields() {
 		*field = in.Uvarint()
 	}
-	if b = in.Rest; in.Failed {
+	b = in.Rest
+	if in.Failed {
 		return nil, errTruncated
 	}
 	if f.kind > kindCopy {
@@ -88,7 +89,8 @@ func eachRecord(records []byte, after uint64, f func(message []byte)) (position 
 		if in.Failed {
 			return position, false
 		}
-		if position += step; position > after {
+		position += step
+		if position > after {
 			f(message)
 		}
 	}

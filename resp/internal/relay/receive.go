@@ -55,7 +55,8 @@ func (r *Relay) receive(f *frame, records []byte) {
 		s = &stream{id: f.stream, originSilent: originTicks}
 		r.streams[f.stream] = s
 	}
-	if s.unmentioned = 0; f.kind == kindOrigin {
+	s.unmentioned = 0
+	if f.kind == kindOrigin {
 		r.checkHistory(s, f)
 		s.originSilent = 0
 	}
@@ -107,10 +108,12 @@ func (r *Relay) request(s *stream) {
 
 // chase repeats the request for missing messages, and finally reports them as a gap.
 func (r *Relay) chase(s *stream) {
-	if s.originSilent++; s.wanted.position <= s.head {
+	s.originSilent++
+	if s.wanted.position <= s.head {
 		return
 	}
-	switch s.stalled++; {
+	s.stalled++
+	switch {
 	case s.stalled > PatienceTicks:
 		r.host.Missed(Any)
 		s.drop(s.wanted, Any)

@@ -100,14 +100,16 @@ func (r *Relay) Tick() {
 	r.Shard.expire(now)
 	for _, id := range r.streamIDs() {
 		s := r.streams[id]
-		if s.unmentioned++; s.unmentioned > forgetTicks {
+		s.unmentioned++
+		if s.unmentioned > forgetTicks {
 			delete(r.streams, id)
 			continue
 		}
 		s.expire(now)
 		r.chase(s)
 	}
-	if r.ticks++; r.ticks%announceTicks == 0 {
+	r.ticks++
+	if r.ticks%announceTicks == 0 {
 		maps.DeleteFunc(r.resent, func(_ resending, m mark) bool { return now-m.at >= resendPause })
 		r.announce()
 	} else if r.Shard.announced != r.Shard.head {

@@ -138,10 +138,12 @@ func TestCutBeyondTheBacklogIsAGap(t *testing.T) {
 		t.Errorf("the backlogs have %d and %d bytes", a.Own.size, copied)
 	}
 	w.isolate(3, false)
-	if a.publish("end"); c.missed != Any || c.got[len(c.got)-1] != "end" {
+	a.publish("end")
+	if c.missed != Any || c.got[len(c.got)-1] != "end" {
 		t.Errorf("missed class %d, got %q", c.missed, c.got)
 	}
-	if w.run(int(backlogAgeMax/TickPeriod) + 1); a.Own.size != 0 {
+	w.run(int(backlogAgeMax/TickPeriod) + 1)
+	if a.Own.size != 0 {
 		t.Errorf("%d bytes stay in an idle backlog", a.Own.size)
 	}
 }

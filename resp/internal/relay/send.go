@@ -44,7 +44,8 @@ func (s *Source) Add(index uint64, class Class, message []byte) {
 	position, b := s.next(index), &s.open
 	b.records = binary.AppendUvarint(b.records, position-b.position)
 	b.records = append(binary.AppendUvarint(b.records, uint64(len(message))), message...)
-	if b.position, b.class = position, max(b.class, class); len(b.records) >= batchBytes {
+	b.position, b.class = position, max(b.class, class)
+	if len(b.records) >= batchBytes {
 		s.Flush()
 	}
 }
@@ -61,7 +62,8 @@ func (s *Source) Flush() {
 	}
 	b.at, b.replayed = r.host.Now(), s.Replaying
 	s.keep(b, limit)
-	if s.open = (batch{}); cap(b.records) <= bufferKept {
+	s.open = (batch{})
+	if cap(b.records) <= bufferKept {
 		s.open.records = b.records[:0]
 	}
 	s.broadcast(from, b.records)
@@ -78,7 +80,8 @@ func (s *Source) Lose(index uint64, class Class, count int) {
 // Skip advances the stream past the log entries up to index, whose messages are unknown, for example after a snapshot
 // was restored. The skipped range counts as a possible gap.
 func (s *Source) Skip(index uint64) {
-	if s.Flush(); endOf(index) > s.head {
+	s.Flush()
+	if endOf(index) > s.head {
 		s.head = endOf(index)
 		s.last = mark{s.head, s.relay.host.Now()}
 		s.unknown = s.last
@@ -94,7 +97,8 @@ func (s *Source) Advance(index uint64) {
 // Lead makes this node the sender of its shard's stream. lastIndex is the end of its log.
 func (s *Source) Lead(term, lastIndex uint64) {
 	isNew := !s.sends || term != s.term
-	if s.sends, s.term, s.limit = true, term, endOf(lastIndex); isNew {
+	s.sends, s.term, s.limit = true, term, endOf(lastIndex)
+	if isNew {
 		s.announce()
 	}
 }
@@ -109,7 +113,8 @@ func (s *Source) Leads() bool { return s.sends }
 func (s *Source) announce() { s.broadcast(s.head, nil) }
 
 func (s *Source) broadcast(from uint64, records []byte) {
-	if r := s.relay; s.sends && s.head != 0 {
+	r := s.relay
+	if s.sends && s.head != 0 {
 		f := s.header()
 		f.from, s.announced = from, s.head
 		r.host.Broadcast(r.encode(&f, records))
@@ -143,7 +148,8 @@ func (r *Relay) answer(request *frame) {
 	}
 	f.resumes, f.lost, f.to = 1, uint64(lost), from
 	for _, b := range batches {
-		if f.from, f.to = f.to, b.position; !r.host.SendTo(request.node, r.encode(&f, b.records)) {
+		f.from, f.to = f.to, b.position
+		if !r.host.SendTo(request.node, r.encode(&f, b.records)) {
 			return
 		}
 		f.resumes, f.lost = 0, 0

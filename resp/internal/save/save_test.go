@@ -30,11 +30,13 @@ func TestScheduledFileWaitsForALongEntry(t *testing.T) {
 	}, &tasks)
 	var outcomes []error
 	saver.Schedule(func(err error) { outcomes = append(outcomes, err) })
-	if tasks.Run(0); len(outcomes) > 0 {
+	tasks.Run(0)
+	if len(outcomes) > 0 {
 		t.Fatalf("a file was written in the middle of an entry: %v", outcomes)
 	}
 	isBusy = false
-	if tasks.Run(0); len(outcomes) != 1 || outcomes[0] != nil {
+	tasks.Run(0)
+	if len(outcomes) != 1 || outcomes[0] != nil {
 		t.Fatalf("got the outcomes %v, want one success", outcomes)
 	}
 	if _, err := os.Stat(cfg.RDBFile()); err != nil {

@@ -11,7 +11,8 @@ func TestShortJobPassesLongOnes(t *testing.T) {
 	var long [3]Job
 	var started, ended sync.WaitGroup
 	slice := func() {
-		if inside++; inside != 1 {
+		inside++
+		if inside != 1 {
 			t.Errorf("%d jobs run on one CPU", inside)
 		}
 		inside--

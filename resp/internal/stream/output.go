@@ -23,7 +23,8 @@ func (o *Output) Sendable() *wire.Writer {
 // BeginStream begins a streamed reply behind the present output. The caller appends the pieces to Sendable.
 func (o *Output) BeginStream(scratch *wire.Scratch) {
 	o.pieces = new(o.Writer)
-	if o.Writer = wire.NewWriter(scratch, o.Proto()); o.pieces.Overflowed() {
+	o.Writer = wire.NewWriter(scratch, o.Proto())
+	if o.pieces.Overflowed() {
 		o.Overflow()
 	}
 }

@@ -57,10 +57,12 @@ func (r *Relay) scan(p []byte) int {
 		return n
 	}
 	line, _, isWhole := bytes.Cut(p, lineEnd[1:])
-	if r.line = append(r.line, line[:min(len(line), headerMax-len(r.line))]...); !isWhole {
+	r.line = append(r.line, line[:min(len(line), headerMax-len(r.line))]...)
+	if !isWhole {
 		return len(p)
 	}
-	switch r.values--; r.line[0] {
+	r.values--
+	switch r.line[0] {
 	case '$', '=', '!':
 		if n := r.length(); n >= 0 {
 			r.body = n + len(lineEnd)

@@ -90,7 +90,8 @@ func (r *Reply) Size() int { return r.measured }
 func (r *Reply) run(success State) State {
 	r.size, r.encoder = 0, wire.NewWriter(&wire.Scratch{}, r.read.Buffer.Proto())
 	r.read.Write(r)
-	switch r.flush(); {
+	r.flush()
+	switch {
 	case r.isTooLarge():
 		return TooLarge
 	case r.isCanceled:
@@ -126,10 +127,14 @@ func (r *Reply) emit(p []byte) {
 			continue
 		}
 		n := min(len(p), PieceBytes-r.size%PieceBytes)
-		if r.size += n; r.suspend != nil {
+		r.size += n
+		if r.suspend != nil {
 			r.piece = append(r.piece, p[:n]...)
-		} else if r.read.Buffer.Raw(p[:n]); r.size%PieceBytes == 0 {
-			r.Pause()
+		} else {
+			r.read.Buffer.Raw(p[:n])
+			if r.size%PieceBytes == 0 {
+				r.Pause()
+			}
 		}
 		p = p[n:]
 	}

@@ -26,7 +26,8 @@ func (r *Reply) next() *wire.Writer {
 // write is not called.
 func (r *Reply) BulkInPieces(size int, write func(emit func(piece []byte))) {
 	r.encoder.Raw(fmt.Appendf(nil, "$%d\r\n", size))
-	if r.flush(); r.read.Buffer.LimitExceeded() {
+	r.flush()
+	if r.read.Buffer.LimitExceeded() {
 		r.size += size
 	} else if !r.IsStopped() {
 		write(r.emit)

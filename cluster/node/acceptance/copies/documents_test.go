@@ -191,7 +191,8 @@ func TestReplicaGetsDocumentsByDirective(t *testing.T) {
 		t.Helper()
 		for piece := make([]byte, 4096); !strings.Contains(string(got), text); {
 			size, err := conn.Read(piece)
-			if got = append(got, piece[:size]...); err != nil {
+			got = append(got, piece[:size]...)
+			if err != nil {
 				t.Fatalf("no %q in %q: %v", text, got, err)
 			}
 		}

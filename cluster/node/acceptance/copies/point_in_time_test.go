@@ -48,7 +48,8 @@ func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 		}
 		reader.WaitFor("a look", func() error {
 			v, err := conn.Do("EVAL", "redis.call('incr', KEYS[1]) "+contentsScript, "1", fmt.Sprint("look:", i, ":"))
-			if states[i] = v.Str; err == nil && v.IsError() {
+			states[i] = v.Str
+			if err == nil && v.IsError() {
 				err = errors.New(v.Str)
 			}
 			return err

@@ -198,7 +198,8 @@ func TestCheckRejectsLocationsWithoutData(t *testing.T) {
 	for _, file := range []string{"", "LOCK", "letter.txt", "snapshot-1.unfinished"} {
 		dir, want := t.TempDir(), 0
 		if file != "" {
-			if want++; os.WriteFile(filepath.Join(dir, file), nil, 0o600) != nil {
+			want++
+			if os.WriteFile(filepath.Join(dir, file), nil, 0o600) != nil {
 				t.Fatal("no file can be written")
 			}
 		}

@@ -210,7 +210,8 @@ func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
 	for code, commands := range byExitCode {
 		for _, command := range commands {
 			out := foxtail(t, code, append(strings.Fields(command), "redis://:hunter2@127.0.0.1:1")...)
-			if wantTexts(t, out, "--from"); strings.Contains(out, "hunter2") {
+			wantTexts(t, out, "--from")
+			if strings.Contains(out, "hunter2") {
 				t.Errorf("foxtail %s prints the password: %s", command, out)
 			}
 		}
@@ -249,7 +250,8 @@ func TestBackupOfAnotherClusterDoesNotReplaceTheRunningOne(t *testing.T) {
 	before := pointInTime(t, other, n)
 	foxtail(t, 0, "backup", "--from", other.Addr(), dest)
 	out := foxtail(t, 1, "restore", dest, "--from", n.Addr(), "--at", before, "--keys", "*", "--to", n.Addr())
-	if wantTexts(t, out, "choose one with --cluster"); do(t, n, "GET", "k") != "own" {
+	wantTexts(t, out, "choose one with --cluster")
+	if do(t, n, "GET", "k") != "own" {
 		t.Error("the refused restore has changed the key")
 	}
 }

@@ -133,7 +133,8 @@ func (b *balanced) waitHealthy(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if reached[nodeOf(v.Str)] = true; len(reached) < len(b.nodes) {
+		reached[nodeOf(v.Str)] = true
+		if len(reached) < len(b.nodes) {
 			return fmt.Errorf("only %v were reached", reached)
 		}
 		return nil
@@ -195,7 +196,8 @@ func (b *balanced) startHAProxy(t *testing.T) {
 	must(t, cmd.Start())
 	t.Cleanup(func() {
 		killErr := cmd.Process.Kill()
-		if waitErr := cmd.Wait(); t.Failed() {
+		waitErr := cmd.Wait()
+		if t.Failed() {
 			t.Logf("HAProxy (%v, %v):\n%s", killErr, waitErr, &log)
 		}
 	})

@@ -106,7 +106,8 @@ func TestChartHasThisVersion(t *testing.T) {
 	var got struct {
 		App string `yaml:"appVersion"`
 	}
-	if readYAML(t, chart+"/Chart.yaml", &got); got.App != node.Version {
+	readYAML(t, chart+"/Chart.yaml", &got)
+	if got.App != node.Version {
 		t.Errorf("the chart's appVersion is %s, want %s", got.App, node.Version)
 	}
 }

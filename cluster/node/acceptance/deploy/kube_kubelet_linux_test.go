@@ -91,7 +91,8 @@ func (p *pod) keepRunning() (phase string) {
 		}
 		err := p.runContainer()
 		p.note(fmt.Sprint("the container has exited: ", err))
-		if phase = "Failed"; err == nil {
+		phase = "Failed"
+		if err == nil {
 			phase = "Succeeded"
 		}
 		if p.Spec.RestartPolicy == "Never" || p.wanted.Err() != nil {
@@ -188,7 +189,8 @@ func (p *pod) probe(ctx context.Context, spec *probeSpec, ok bool, changed func(
 	ask := page(at, "ok", seconds(spec.TimeoutSeconds))
 	for failures := 0; pause(ctx, seconds(spec.PeriodSeconds)); {
 		err := ask()
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		}
 		if ok && failures == spec.FailureThreshold || !ok && err == nil {

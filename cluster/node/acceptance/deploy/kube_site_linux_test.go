@@ -52,7 +52,8 @@ func newSite(t *testing.T, k *controlPlane, images map[string]*container) *site 
 		"labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}}, nil))
 	eventually(t, "the controller manager", func() error { return s.get("serviceaccounts/default", nil) })
 	t.Cleanup(func() {
-		if s.tasks.Wait(); t.Failed() {
+		s.tasks.Wait()
+		if t.Failed() {
 			t.Logf("the events and the logs of all pods:\n%s", &s.journal)
 		}
 	})
@@ -138,7 +139,8 @@ func (s *site) note(source string, event any) {
 
 // check fails the scenario after an error of a stand-in. Any goroutine may call check.
 func (s *site) check(err error) (ok bool) {
-	if s.t.Helper(); err != nil {
+	s.t.Helper()
+	if err != nil {
 		s.t.Error(err)
 	}
 	return err == nil

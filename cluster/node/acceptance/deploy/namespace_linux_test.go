@@ -45,7 +45,8 @@ func isIsolated(t *testing.T, preparations ...func(*testing.T)) bool {
 	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$/"+subtests)
 	cmd.Env = append(os.Environ(), stagesVariable+"="+scratch, "TMPDIR="+t.TempDir())
 	out := output(t, cmd)
-	if t.Log(out); strings.Contains(out, "--- SKIP") {
+	t.Log(out)
+	if strings.Contains(out, "--- SKIP") {
 		t.SkipNow()
 	}
 	return false
@@ -103,7 +104,8 @@ func start(t *testing.T, cmd *exec.Cmd) {
 	must(t, cmd.Start())
 	t.Cleanup(func() {
 		must(t, cmd.Process.Kill())
-		if err := cmd.Wait(); t.Failed() {
+		err := cmd.Wait()
+		if t.Failed() {
 			t.Logf("%v: %v\n%s", cmd, err, &log)
 		}
 	})

@@ -84,7 +84,8 @@ func TestFamilyBoundaryIsDocumented(t *testing.T) {
 				name, fields = fn.Name.Name, fn.Recv
 			}
 			if slices.ContainsFunc(fields.List, isCall) {
-				if checked++; !slices.Contains(listed, name) {
+				checked++
+				if !slices.Contains(listed, name) {
 					t.Errorf("%s/doc.go does not list %s", familiesDir, name)
 				}
 			}

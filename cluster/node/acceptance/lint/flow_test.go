@@ -65,7 +65,8 @@ func TestOnlyFlowAssignsStatesAndPhases(t *testing.T) {
 				}
 			case *ast.Ident:
 				name := methodName(info.Uses[n])
-				if used[name] = true; onlyIn[name] != nil && !slices.Contains(onlyIn[name], file) {
+				used[name] = true
+				if onlyIn[name] != nil && !slices.Contains(onlyIn[name], file) {
 					t.Errorf("%s uses %s, which belongs to %v", fset.Position(n.Pos()), name, onlyIn[name])
 				}
 			}

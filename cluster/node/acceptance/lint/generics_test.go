@@ -17,7 +17,8 @@ func TestGenericBTreesAreUnreachableByImporters(t *testing.T) {
 		if name == "" || strings.HasSuffix(path, "_test.go") {
 			continue
 		}
-		if checked++; name == "." {
+		checked++
+		if name == "." {
 			t.Errorf("%s: a dot import hides the uses of package btree from this test", path)
 		}
 		for _, d := range f.Decls {

@@ -59,7 +59,8 @@ func TestMapOrderDoesNotMatter(t *testing.T) {
 			for _, d := range f.Decls {
 				place := strings.TrimPrefix(dir, "engine/") + " " + declarationName(d)
 				for _, loop := range mapWalks(d, info) {
-					if found[place]++; found[place] > len(unorderedLoops[place]) {
+					found[place]++
+					if found[place] > len(unorderedLoops[place]) {
 						t.Errorf("%s walks a map: sort the keys, or give a reason for %q in unorderedLoops",
 							fset.Position(loop.Pos()), place)
 					}

@@ -30,7 +30,8 @@ func TestNoDeferOnTheStackOfADiskCall(t *testing.T) {
 			if seen[names[0]] {
 				continue
 			}
-			if seen[names[0]] = true; names[0] == stack.to {
+			seen[names[0]] = true
+			if names[0] == stack.to {
 				continue
 			}
 			for _, fn := range callers[stack.dir+" "+names[0]] {

@@ -28,7 +28,8 @@ func (p page) anchors() map[string]bool {
 		}
 		title := strings.ToLower(link.ReplaceAllString(m[1], "$1"))
 		anchor := strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
-		if seen[anchor]++; seen[anchor] > 1 {
+		seen[anchor]++
+		if seen[anchor] > 1 {
 			anchor = fmt.Sprint(anchor, "-", seen[anchor]-1)
 		}
 		all[anchor] = true

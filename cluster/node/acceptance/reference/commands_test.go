@@ -121,7 +121,8 @@ func TestSearchOptionsAreDocumented(t *testing.T) {
 		}
 		for _, e := range words {
 			if word := keyword.FindString(literal(e)); word != "" {
-				if found++; !regexp.MustCompile(`\b` + word + `\b`).MatchString(help) {
+				found++
+				if !regexp.MustCompile(`\b` + word + `\b`).MatchString(help) {
 					t.Errorf("%s reads the option %s, which engine/internal/cmddocs/commands.txt lacks", path, word)
 				}
 			}

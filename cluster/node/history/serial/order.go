@@ -201,7 +201,8 @@ func (h *history) smallest(g *graph, component []int) (cycle []int) {
 				return []int{n, m}
 			}
 		}
-		if starts++; starts > startsMax {
+		starts++
+		if starts > startsMax {
 			continue
 		}
 		if c := h.shorten(g.cycle(n, inside)); cycle == nil || len(c) < len(cycle) {
@@ -223,7 +224,8 @@ func (g *graph) cycle(start int, inside map[int]bool) (cycle []int) {
 				continue
 			}
 			from[m] = n
-			if queue = append(queue, m); m != start {
+			queue = append(queue, m)
+			if m != start {
 				continue
 			}
 			for at := n; ; at = from[at] {

@@ -115,7 +115,8 @@ func random(r *rand.Rand, n, clients int, mistake func(model, *Transaction) (mad
 		case 0:
 			t.Outcome = Refused
 		case 1:
-			if t.Outcome, t.End = Unknown, Never; r.IntN(2) == 0 {
+			t.Outcome, t.End = Unknown, Never
+			if r.IntN(2) == 0 {
 				m.apply(t)
 			}
 			t.Ops = slices.DeleteFunc(t.Ops, func(op Op) bool { return op.Append == "" })
@@ -219,7 +220,8 @@ func spoil(r *rand.Rand, all []*Transaction) {
 	t := all[r.IntN(len(all))]
 	if r.IntN(4) == 0 {
 		by := time.Duration(r.IntN(100) - 50)
-		if t.Begin += by; t.End < Never-1 {
+		t.Begin += by
+		if t.End < Never-1 {
 			t.End += by
 		}
 		return

@@ -160,7 +160,8 @@ func (r *Request) Done(v respclient.Value, now time.Duration) error {
 	if q == nil {
 		return nil
 	}
-	if q.end = now; len(v.Elems)%3 != 0 || len(v.Elems) > 3*q.count {
+	q.end = now
+	if len(v.Elems)%3 != 0 || len(v.Elems) > 3*q.count {
 		return fmt.Errorf("%v: the reply has %d parts", q, len(v.Elems))
 	}
 	for parts := v.Elems; len(parts) > 0; parts = parts[3:] {
@@ -168,7 +169,8 @@ func (r *Request) Done(v respclient.Value, now time.Duration) error {
 			return fmt.Errorf("%v, and then %s %s %s: %w", q, parts[0].Str, parts[1].Str, parts[2].Str, err)
 		}
 	}
-	if h.queries = append(h.queries, q); len(q.hits) > 0 {
+	h.queries = append(h.queries, q)
+	if len(q.hits) > 0 {
 		h.Answered++
 	}
 	return nil

@@ -67,7 +67,8 @@ func (a *auditor) observe() (seen observation, err error) {
 		if seen.statements, err = interview(a, before.nodes); err != nil {
 			return seen, err
 		}
-		if seen.outcomes = try(a); !seen.equal(before) {
+		seen.outcomes = try(a)
+		if !seen.equal(before) {
 			since, rounds = a.Now(), 0
 			continue
 		}
@@ -75,7 +76,8 @@ func (a *auditor) observe() (seen observation, err error) {
 		if seen.isStable = err == nil; seen.isStable {
 			return seen, checkOneCluster(a, seen.outcomes)
 		}
-		if rounds++; rounds >= roundsMin && a.Now()-since >= a.opt.Patience {
+		rounds++
+		if rounds >= roundsMin && a.Now()-since >= a.opt.Patience {
 			return seen, fmt.Errorf("%w%s%v", err, a.history(), seen.outcomes)
 		}
 		a.Sleep(roundPause)

@@ -101,7 +101,8 @@ func checkOneCluster(c Cluster, o outcomes) error {
 		if write == nil {
 			continue
 		}
-		if c.Ask(requestTimeout, []*Request{write}); !write.succeeded() {
+		c.Ask(requestTimeout, []*Request{write})
+		if !write.succeeded() {
 			continue
 		}
 		c.Ask(requestTimeout, reads)

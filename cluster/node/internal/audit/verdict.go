@@ -81,7 +81,8 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		if outage.Reads == health.Unplaced { // it concerns only some databases, so it implies nothing for this access
 			return nil
 		}
-		if isMentioned = true; outage.Shard == "" || outage.Shard == strconv.Itoa(a.shard) {
+		isMentioned = true
+		if outage.Shard == "" || outage.Shard == strconv.Itoa(a.shard) {
 			readsFail, writesFail = readsFail || outage.Reads != "", writesFail || outage.Writes != ""
 		}
 	}

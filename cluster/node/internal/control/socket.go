@@ -115,7 +115,8 @@ func serve(conn net.Conn, handle Handler) error {
 	var r Request
 	late := time.AfterFunc(ioTimeout, func() { conn.Close() })
 	err := json.NewDecoder(io.LimitReader(conn, requestBytesMax)).Decode(&r)
-	if late.Stop(); err != nil {
+	late.Stop()
+	if err != nil {
 		return fmt.Errorf("cannot read the request: %w", err)
 	}
 	if r.Version != version {

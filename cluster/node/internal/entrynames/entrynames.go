@@ -43,7 +43,8 @@ func (c *Counts) Add(name string) {
 	if c.counts == nil {
 		c.counts = map[string]int{}
 	}
-	if c.counts[name]++; c.counts[name] == 1 {
+	c.counts[name]++
+	if c.counts[name] == 1 {
 		c.names = append(c.names, name)
 	}
 }

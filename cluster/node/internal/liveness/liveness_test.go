@@ -35,7 +35,8 @@ func TestOnlyNormalServicePasses(t *testing.T) {
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
-		if client.Sent(now); w.Check(now+time.Minute) == nil {
+		client.Sent(now)
+		if w.Check(now+time.Minute) == nil {
 			t.Errorf("%+v: a request without a reply passes", c)
 		}
 	}

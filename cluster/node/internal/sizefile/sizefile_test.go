@@ -22,7 +22,8 @@ func TestOnlyAValidSizeCounts(t *testing.T) {
 		if err := os.WriteFile(path, []byte(step.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if f.refresh(); f.Size() != step.want {
+		f.refresh()
+		if f.Size() != step.want {
 			t.Errorf("after %q: size %d, want %d", step.text, f.Size(), step.want)
 		}
 	}

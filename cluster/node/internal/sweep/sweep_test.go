@@ -46,10 +46,12 @@ func TestSweepsKeepUpWithNewKeys(t *testing.T) {
 
 func TestOneSweepIsInFlightAndAFailurePauses(t *testing.T) {
 	var p Pacer
-	if p.Begin(0, 1); p.IsDue(time.Hour, true) {
+	p.Begin(0, 1)
+	if p.IsDue(time.Hour, true) {
 		t.Error("a second sweep is due")
 	}
-	if p.Failed(nil); p.IsDue(retryPause-1, true) || !p.IsDue(retryPause, true) {
+	p.Failed(nil)
+	if p.IsDue(retryPause-1, true) || !p.IsDue(retryPause, true) {
 		t.Error("the next sweep is not due exactly after the pause")
 	}
 }

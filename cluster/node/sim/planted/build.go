@@ -91,7 +91,8 @@ func plant(root string, mistakes []Mistake) (map[string]string, error) {
 // that one mistake makes to a function go into the same copy.
 func (c change) plant(dir, mistake string, bodies, changed map[string]string) error {
 	receiver, name, isMethod := strings.Cut(c.function, ".")
-	if receiver = `\(\w+ \*?` + receiver + `(?:\[\w+\])?\) `; !isMethod {
+	receiver = `\(\w+ \*?` + receiver + `(?:\[\w+\])?\) `
+	if !isMethod {
 		receiver, name = "", c.function
 	}
 	function := regexp.MustCompile(`(?s)(\nfunc ` + receiver + name + `\([^\n]*\{\n)(.*?\n)\}\n`)

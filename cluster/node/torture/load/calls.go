@@ -162,7 +162,8 @@ func (l *Load) readAt(id, node int) {
 func (l *Load) writeLedger(c *client, value string) {
 	k := history.Key{Type: history.Register, Name: "{ledger:" + value + "}"}
 	_, o := c.do("SET", k.Name, value)
-	if l.count(true, o); o == done {
+	l.count(true, o)
+	if o == done {
 		l.settle(settledKey{k, value})
 	}
 }
@@ -182,7 +183,8 @@ func (l *Load) readLedger(c *client) {
 	k := l.settled[n-1-back]
 	l.mu.Unlock()
 	v, o := c.do(k.read()...)
-	if l.count(false, o); o == done {
+	l.count(false, o)
+	if o == done {
 		l.compareOne(k, v)
 	}
 }
@@ -190,7 +192,8 @@ func (l *Load) readLedger(c *client) {
 // countTotal increments the counter that all clients share (L3).
 func (l *Load) countTotal(c *client) {
 	_, o := c.do("INCR", "total")
-	switch l.count(true, o); o {
+	l.count(true, o)
+	switch o {
 	case done:
 		l.plus(&l.totalDone)
 	case unknown:

@@ -64,7 +64,8 @@ func (l *Load) compareChanges(c *client, total int) {
 	if l.opt.Moves || l.follower.last < 0 {
 		return
 	}
-	if l.nextChanges(c, "1"); l.follower.last != total {
+	l.nextChanges(c, "1")
+	if l.follower.last != total {
 		l.problem("L7: the counter is %d, and its last change was %d", total, l.follower.last)
 	}
 }

@@ -29,7 +29,8 @@ func (l *Load) search(id int) {
 		s.mu.Lock()
 		r := s.history.Next(c.rng, l.now())
 		s.mu.Unlock()
-		if l.ask(c, r); c.rng.IntN(50) == 0 {
+		l.ask(c, r)
+		if c.rng.IntN(50) == 0 {
 			c.close() // the next request picks a node again
 		}
 		l.pause(time.Duration(c.rng.Int64N(every)))

@@ -53,7 +53,8 @@ func (l *Load) produce(id int) {
 			command = append(command, strconv.Itoa(n))
 		}
 		_, o := c.do(command...)
-		if l.count(true, o); o == done {
+		l.count(true, o)
+		if o == done {
 			l.jobs.acknowledge(first)
 		}
 	}

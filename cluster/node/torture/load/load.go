@@ -112,7 +112,8 @@ func Start(opt Options) *Load {
 	many(subscribers, subscriberID, l.subscribe)
 	many(transactors, transactorID, l.transact)
 	many(len(opt.Addrs)*readersPerNode, readerID, func(id int) { l.readAt(id, id%len(opt.Addrs)) })
-	if l.searched.history.Cut = opt.Moves; opt.Searches {
+	l.searched.history.Cut = opt.Moves
+	if opt.Searches {
 		many(searchers, searcherID, l.search)
 		many(vectorClients, vectorsID, l.useVectors)
 	}
@@ -195,7 +196,8 @@ func (l *Load) plus(n *int) {
 func (l *Load) problem(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.report.ProblemsCount++; len(l.report.Problems) < problemsMax {
+	l.report.ProblemsCount++
+	if len(l.report.Problems) < problemsMax {
 		l.report.Problems = append(l.report.Problems, fmt.Sprintf("%.3fs ", l.now().Seconds())+fmt.Sprintf(format, args...))
 	}
 }

@@ -41,7 +41,8 @@ func TestSubscriberEndsWithTheLoad(t *testing.T) {
 	}
 	began := time.Now()
 	time.AfterFunc(20*time.Millisecond, func() { close(l.stop) })
-	if l.listen(c); time.Since(began) >= silenceMax {
+	l.listen(c)
+	if time.Since(began) >= silenceMax {
 		t.Error("it has waited for a message after the end")
 	}
 }

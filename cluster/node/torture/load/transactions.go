@@ -215,7 +215,8 @@ func (l *Load) watched(c *client, s *set, name string) {
 		read := &transaction{Transaction: &serial.Transaction{Ops: []serial.Op{{Key: key}}}, form: serial.Single}
 		l.sent(c, s, read)
 		v, o := c.exchange(read.Commands(read.form, nil))
-		if l.ended(s, read, v, o); o != done {
+		l.ended(s, read, v, o)
+		if o != done {
 			c.close() // a new connection would watch nothing
 			return
 		}

@@ -151,7 +151,8 @@ func (a *aggregation) reply(c *core.Call, total int64, rows int, writeRows func(
 	} else if !a.withCount {
 		total = a.pipeline.StreamedTotal(total, rows, c.Proto())
 	}
-	if a.form.WriteResult(c, total, rows, writeRows); a.withCursor {
+	a.form.WriteResult(c, total, rows, writeRows)
+	if a.withCursor {
 		c.Int(0)
 	}
 }
@@ -193,7 +194,8 @@ func (p *progress) read(found []byte) (err error) {
 	for n := packed >> 1; n > 0 && !in.Failed; n-- {
 		p.views = append(p.views, in.Uvarint())
 	}
-	if p.run = in.Rest; in.Failed {
+	p.run = in.Rest
+	if in.Failed {
 		return errors.New("The state of the aggregation from another shard is incomplete")
 	}
 	return err

@@ -75,7 +75,8 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	case "SLOP", "LANGUAGE", "EXPANDER", "PAYLOAD", "TIMEOUT", "DIALECT", "FORMAT":
 		used = min(2, len(rest))
 	case "PARAMS", "INKEYS", "INFIELDS":
-		if used = len(rest); len(rest) > 1 {
+		used = len(rest)
+		if len(rest) > 1 {
 			if count, err := aggregate.ParseCount(rest[1], 0); err == nil {
 				used = int(min(2+count, int64(used)))
 			}
@@ -104,7 +105,8 @@ func parseCursor(args [][]byte) (used int, err error) {
 		if option != "COUNT" && option != "MAXIDLE" {
 			break
 		}
-		if err = errors.New("Expected an argument, but none provided"); used+1 < len(args) {
+		err = errors.New("Expected an argument, but none provided")
+		if used+1 < len(args) {
 			_, err = aggregate.ParseCount(args[used+1], 1)
 		}
 		if err != nil {

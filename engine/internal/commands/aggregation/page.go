@@ -73,7 +73,8 @@ func (a *aggregation) visitPage(page pageReply, c *core.Call, v *core.Visit) err
 	source := a.source()
 	_, _, _, source.Room = page.BeginPage()
 	answer, err := source.Answer(question)
-	if a.hasAnswered = true; err == nil {
+	a.hasAnswered = true
+	if err == nil {
 		page.Answer(answer)
 	}
 	return err

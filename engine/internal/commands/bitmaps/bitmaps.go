@@ -279,7 +279,8 @@ func findBit(b []byte, bit, from, to int64) (int64, bool) {
 	at := from >> 3
 	matches := (b[at] ^ skip) & (0xff >> (from & 7))
 	if matches == 0 {
-		if at += 1 + int64(bytekernel.Span(b[at+1:to>>3+1], skip)); at > to>>3 {
+		at += 1 + int64(bytekernel.Span(b[at+1:to>>3+1], skip))
+		if at > to>>3 {
 			return 0, false
 		}
 		matches = b[at] ^ skip
@@ -329,7 +330,8 @@ var bitopMemories = sync.Pool{New: func() any { return new(bitopMemory) }}
 func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byte) []byte {
 	result := m.result
 	if cap(result) < size {
-		if result = make([]byte, size); size <= bitopResultMax {
+		result = make([]byte, size)
+		if size <= bitopResultMax {
 			m.result = result
 		}
 	}
@@ -361,7 +363,8 @@ func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []b
 		next = 1
 	}
 	first := source(next)
-	switch next++; {
+	next++
+	switch {
 	case op.name == "not":
 		bytekernel.Combine(bytekernel.Nor, result, first, first)
 	case next == n:

@@ -10,14 +10,16 @@ func TestBitRangesEqualSingleBits(t *testing.T) {
 	for round := range 3000 {
 		b, bit := make([]byte, 1+r.IntN(1<<r.IntN(9))), int64(round%2)
 		for i := range b {
-			if b[i] = byte(bit - 1); r.IntN(len(b)) == 0 {
+			b[i] = byte(bit - 1)
+			if r.IntN(len(b)) == 0 {
 				b[i] ^= 1 << r.IntN(8)
 			}
 		}
 		from := r.Int64N(8 * int64(len(b)))
 		to, ones, first := from+r.Int64N(8*int64(len(b))-from), int64(0), int64(-1)
 		for i := to; i >= from; i-- {
-			if ones += bitAt(b, i); bitAt(b, i) == bit {
+			ones += bitAt(b, i)
+			if bitAt(b, i) == bit {
 				first = i
 			}
 		}
@@ -40,7 +42,8 @@ func TestBitFieldsEqualSingleBits(t *testing.T) {
 			val := int64(r.Uint64())
 			short, want := old[:r.IntN(len(old)+1)], int64(0)
 			for i := range width {
-				if want = want<<1 | bitAt(short, offset+i); i == 0 && f.signed {
+				want = want<<1 | bitAt(short, offset+i)
+				if i == 0 && f.signed {
 					want = -want
 				}
 			}
@@ -50,7 +53,8 @@ func TestBitFieldsEqualSingleBits(t *testing.T) {
 			b := append([]byte(nil), old...)
 			f.write(b, val)
 			for i := range 8 * int64(len(b)) {
-				if want = bitAt(old, i); i >= offset && i < offset+width {
+				want = bitAt(old, i)
+				if i >= offset && i < offset+width {
 					want = val >> (offset + width - 1 - i) & 1
 				}
 				if bitAt(b, i) != want {

@@ -106,7 +106,8 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 		if !tally.Add(steps) || draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
 			return nil, nil
 		}
-		if outcomes = append(outcomes, o); o == full {
+		outcomes = append(outcomes, o)
+		if o == full {
 			break
 		}
 	}
@@ -124,7 +125,8 @@ func addInPlace(c *core.Call, f *bloom.Filter, items [][]byte, outcomes []outcom
 			f, isEditing = edit(c), true
 		}
 		o := addItem(f, item)
-		if outcomes = append(outcomes, o); o == full {
+		outcomes = append(outcomes, o)
+		if o == full {
 			break
 		}
 	}

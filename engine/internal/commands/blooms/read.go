@@ -88,7 +88,8 @@ func cmdInfo(c *core.Call) {
 			c.Err("Invalid information value")
 			return
 		}
-		if fields = fields[i : i+1]; c.Proto() == 2 {
+		fields = fields[i : i+1]
+		if c.Proto() == 2 {
 			c.Array(1)
 			fields[0].reply(c, f)
 			return

@@ -239,7 +239,8 @@ func emptied[T any](s []T, most int) []T {
 // open looks up key and makes its document the current one (j.key and j.doc). A key of another type is an error.
 func (j *jsonCall) open(key []byte) (found bool, err error) {
 	rec, found := j.Lookup(key)
-	if j.key = key; !found {
+	j.key = key
+	if !found {
 		return false, nil
 	}
 	if value.TypeOf(rec) != value.TypeJSON {

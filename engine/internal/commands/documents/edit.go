@@ -74,7 +74,8 @@ var _ = jsonCommand("json.toggle", 3, core.Write, cmdJSONToggle,
 
 func cmdJSONToggle(j *jsonCall) error {
 	last, err := j.changeEach(j.Args[2], jsondoc.Bool, func(v jsondoc.Value, r *jsonResult) error {
-		if r.set(1); v.Bool() {
+		r.set(1)
+		if v.Bool() {
 			r.set(0)
 		}
 		return j.editor.Replace(jsondoc.BoolValue(!v.Bool()), jsondoc.Shape{})

@@ -91,7 +91,8 @@ func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, er
 		case j.Proto() == 2 && len(paths) == 0:
 			return nil, 0, jsondoc.Error("ERR FORMAT argument is not supported on RESP2")
 		}
-		if i++; i == len(j.Args) {
+		i++
+		if i == len(j.Args) {
 			return nil, 0, j.errArity()
 		}
 		if option != nil {
@@ -196,7 +197,8 @@ func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
 // set.
 func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 	j.settled = true
-	if j.CountSteps(core.StepsFor(r.to - r.from)); !r.isSet {
+	j.CountSteps(core.StepsFor(r.to - r.from))
+	if !r.isSet {
 		j.Null()
 		return
 	}
@@ -230,7 +232,8 @@ func (j *jsonCall) replyScalar(v jsondoc.Value) {
 }
 
 func (j *jsonCall) replyExpanded(v jsondoc.Value) {
-	switch j.CountSteps(1); v.Kind() {
+	j.CountSteps(1)
+	switch v.Kind() {
 	case jsondoc.Array:
 		j.Array(v.Len())
 		for element := range v.Elements() {
@@ -286,7 +289,8 @@ func cmdJSONMget(j *jsonCall) error {
 			return err
 		}
 		if isStreamed && len(j.printer.Text) >= replies.StreamedMin {
-			if dropText(); dropped > jsondoc.TextMax {
+			dropText()
+			if dropped > jsondoc.TextMax {
 				return jsondoc.ErrLongText
 			}
 		}

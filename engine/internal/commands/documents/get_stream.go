@@ -26,7 +26,8 @@ func (j *jsonCall) streamGet(s replies.Streamer, paths [][]byte, onlyFirst bool)
 	budget, size := j.budget, 0
 	var kept []byte
 	err := j.printInPieces(paths, onlyFirst, func(piece []byte) {
-		if size += len(piece); size < replies.StreamedMin {
+		size += len(piece)
+		if size < replies.StreamedMin {
 			kept = append(kept, piece...)
 		} else if size > jsondoc.TextMax {
 			j.printer.Err = jsondoc.ErrLongText
@@ -51,7 +52,8 @@ func (j *jsonCall) streamGet(s replies.Streamer, paths [][]byte, onlyFirst bool)
 func (j *jsonCall) printInPieces(paths [][]byte, onlyFirst bool, emit func(piece []byte)) error {
 	p := &j.printer
 	j.flush = func(piece []byte) []byte {
-		if emit(piece); !j.budget.Spend(len(piece) / textBytesPerStep) {
+		emit(piece)
+		if !j.budget.Spend(len(piece) / textBytesPerStep) {
 			p.Err = jsondoc.ErrSteps
 		}
 		return piece[:0]
@@ -90,7 +92,8 @@ func (j *jsonCall) printContainer(v jsondoc.Value) {
 		p.Open('[')
 		for element := range v.Elements() {
 			p.Element()
-			if j.printValue(element); p.Err != nil {
+			j.printValue(element)
+			if p.Err != nil {
 				return
 			}
 		}
@@ -100,7 +103,8 @@ func (j *jsonCall) printContainer(v jsondoc.Value) {
 	p.Open('{')
 	for name, member := range v.Members() {
 		p.Member(name)
-		if j.printValue(member); p.Err != nil {
+		j.printValue(member)
+		if p.Err != nil {
 			return
 		}
 	}

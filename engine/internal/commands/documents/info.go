@@ -83,7 +83,8 @@ func replyJSONInt(j *jsonCall, _ jsondoc.Value, r *jsonResult) { j.Int(int64(r.n
 // count stores the length of the string, array or object v in r.n.
 func (j *jsonCall) count(v jsondoc.Value, r *jsonResult) {
 	j.budget.Spend(v.StepsToEnter())
-	if r.n = v.Len(); v.Kind() == jsondoc.String {
+	r.n = v.Len()
+	if v.Kind() == jsondoc.String {
 		r.n = len(v.Str())
 	}
 }
@@ -195,7 +196,8 @@ func cmdJSONResp(j *jsonCall) error {
 }
 
 func replyJSONResp(j *jsonCall, v jsondoc.Value, _ *jsonResult) {
-	switch j.CountSteps(1); v.Kind() {
+	j.CountSteps(1)
+	switch v.Kind() {
 	case jsondoc.Bool:
 		j.Status(strconv.FormatBool(v.Bool()))
 	case jsondoc.Array:

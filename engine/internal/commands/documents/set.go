@@ -44,7 +44,8 @@ func (j *jsonCall) setOptions(w *jsonWrite) error {
 		case i+1 == len(j.Args):
 			return j.errArity()
 		case isFormat:
-			if i++; string(j.Args[i]) != "JSON" && string(j.Args[i]) != "STRING" {
+			i++
+			if string(j.Args[i]) != "JSON" && string(j.Args[i]) != "STRING" {
 				return jsondoc.Error("ERR wrong format")
 			}
 		default:
@@ -198,7 +199,8 @@ func (j *jsonCall) msetAll() error {
 	j.draftsOnly = true
 	for i, v := range j.values {
 		key, path := j.Args[1+3*i], j.Args[2+3*i]
-		if j.CountSteps(1); !isJSONRoot(path) {
+		j.CountSteps(1)
+		if !isJSONRoot(path) {
 			// An error skips only this write. The null reply tells the client that some write was skipped.
 			done, err := j.draftOf(key, drafts)
 			if done {
@@ -209,7 +211,8 @@ func (j *jsonCall) msetAll() error {
 			if isChanged = isChanged && err == nil; isChanged {
 				v, j.grown = draft.Detached(), j.grown+j.draftGrowth()
 			}
-			if j.editor.Reset(); !isChanged {
+			j.editor.Reset()
+			if !isChanged {
 				continue
 			}
 		}
@@ -234,7 +237,8 @@ func (j *jsonCall) msetAll() error {
 		}
 	}
 	for _, at := range written {
-		if j.CountSteps(1); j.Level() >= 5 {
+		j.CountSteps(1)
+		if j.Level() >= 5 {
 			j.Replicate("JSON.SET", j.Args[at:at+3]...)
 		}
 	}

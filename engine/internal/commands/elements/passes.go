@@ -100,7 +100,8 @@ func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
 // item is given by bits (its encoded Number), e (its Text) and at (its position in the input).
 func (s *PassSorter) compare(bits uint64, e *value.Element, at int, b *bound) int {
 	order := cmp.Compare(bits, b.bits)
-	if text := e.Str; order == 0 {
+	text := e.Str
+	if order == 0 {
 		if e.IsInt {
 			text = e.Append(s.digits[:0])
 		}

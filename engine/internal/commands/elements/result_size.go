@@ -24,7 +24,8 @@ func (g *ResultSize) IsPriced() bool { return g.c != nil }
 
 // Add counts bytes that the result is about to take, and reports whether the handler may continue.
 func (g *ResultSize) Add(bytes int) bool {
-	if g.bytes += bytes; g.bytes-g.checked >= core.GrowthStep {
+	g.bytes += bytes
+	if g.bytes-g.checked >= core.GrowthStep {
 		g.check(false)
 	}
 	return !g.Refused
@@ -38,7 +39,8 @@ func (g *ResultSize) Fits() bool {
 }
 
 func (g *ResultSize) check(isComplete bool) {
-	if g.checked = g.bytes; g.Refused || g.c == nil {
+	g.checked = g.bytes
+	if g.Refused || g.c == nil {
 		return
 	}
 	switch lacks := core.NeedOf(g.c).Lacks(g.bytes); {

@@ -74,7 +74,8 @@ func (f *geoFinder) search(from, to float64) (more bool) {
 		if len(run) == 0 {
 			return true
 		}
-		if rank += len(run); f.byTime && run[len(run)-1].Score < to && f.misses(run) {
+		rank += len(run)
+		if f.byTime && run[len(run)-1].Score < to && f.misses(run) {
 			if !f.did(1) {
 				return false
 			}
@@ -169,13 +170,15 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 	keys := radix.Keys(len(hits), func(i int) uint64 { return radix.FloatBits(hits[i].metres) ^ flip }, c.CountSteps)
 	from, apart := 0, false // keys[from:to] have nearly equal distances. apart is true if their positions differ.
 	for to := 1; to <= len(keys); to++ {
-		if c.CountSteps(1); to < len(keys) {
+		c.CountSteps(1)
+		if to < len(keys) {
 			if a, b := &hits[keys[to-1].At], &hits[keys[to].At]; isNear(a.metres, b.metres) {
 				apart = apart || a.score != b.score
 				continue
 			}
 		}
-		if ties := keys[from:to]; apart {
+		ties := keys[from:to]
+		if apart {
 			for i, k := range ties {
 				c.CountSteps(placeSteps)
 				ties[i].Bits = radix.FloatBits(g.exactMetres(&hits[k.At])) ^ flip
@@ -198,7 +201,8 @@ func (g *geoSearch) sortExactly(c *core.Call, hits []geoHit) {
 		hits[i].metres = g.exactMetres(&hits[i])
 	}
 	slices.SortStableFunc(hits, func(a, b geoHit) int {
-		if c.CountSteps(1); g.descending {
+		c.CountSteps(1)
+		if g.descending {
 			a, b = b, a
 		}
 		switch {

@@ -261,7 +261,8 @@ func geoFind(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) {
 		}
 		return
 	}
-	if g.steps = placeSteps; g.by == "bypolygon" && !affordsPolygon(c, g, s) {
+	g.steps = placeSteps
+	if g.by == "bypolygon" && !affordsPolygon(c, g, s) {
 		return
 	}
 	switch hits, ok := g.find(c, s); {

@@ -43,7 +43,8 @@ func withCall(t *testing.T, e *core.Engine, f func(c *core.Call)) {
 		ran = true
 		f(c)
 	}}
-	if e.View(0, probe, [][]byte{[]byte("probe")}, 0, core.Discard, 0); !ran {
+	e.View(0, probe, [][]byte{[]byte("probe")}, 0, core.Discard, 0)
+	if !ran {
 		t.Fatal("the handler did not run")
 	}
 }

@@ -339,7 +339,8 @@ func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 			o.fnx, o.fxx = c.ArgIs(i, "fnx"), c.ArgIs(i, "fxx")
 		default:
 			n := elements.ArgNewDeadline(c, i, &o.NewDeadline)
-			if i += n - 1; n == 0 {
+			i += n - 1
+			if n == 0 {
 				return o, nil, false
 			}
 		}

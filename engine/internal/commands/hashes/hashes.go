@@ -61,7 +61,8 @@ func hset(c *core.Call) (added int64, ok bool) {
 		h.StartAsTable()
 	}
 	// Repeated fields have left the hash small enough for the compact encoding, so the hash is rebuilt.
-	if added = setFields(c, &h); expectsTable && !h.IsTooMany(h.Len()) {
+	added = setFields(c, &h)
+	if expectsTable && !h.IsTooMany(h.Len()) {
 		h = c.EditHash(key, rec, false)
 		setFields(c, &h)
 	}
@@ -214,7 +215,8 @@ func cmdHincrby(c *core.Call) {
 	n := int64(0)
 	if val, has := h.Get(c.Args[2]); has {
 		isInt := val.IsInt
-		if n = val.Num; !isInt {
+		n = val.Num
+		if !isInt {
 			n, isInt = value.ParseInt(val.Str)
 		}
 		if !isInt {
@@ -349,14 +351,16 @@ func cmdHscan(c *core.Call) {
 	matcher := core.NewGlobFilter(c, o.Pattern)
 	keep := func(field, val value.Element) bool {
 		if matcher.Keeps(c.Workspace().Text(&field)) {
-			if hits = value.Collect(hits, &field); !o.NoValues {
+			hits = value.Collect(hits, &field)
+			if !o.NoValues {
 				hits = value.Collect(hits, &val)
 			}
 		}
 		return true
 	}
 	scan := func(position uint64, count int) uint64 { return h.Scan(position, count, keep) }
-	if next := elements.Scan(c, cursor, o.Count, scan); !matcher.Stopped {
+	next := elements.Scan(c, cursor, o.Count, scan)
+	if !matcher.Stopped {
 		elements.ReplyScan(c, next, hits)
 	}
 	c.Workspace().KeepElements(hits)

@@ -120,7 +120,8 @@ func (o options) number(name string, least, most float64, to *float64) error {
 		return nil
 	}
 	f, err := strconv.ParseFloat(shown(o[name]), 64)
-	if *to = f; err != nil || len(o[name]) > keywordMax || !(least <= f && f <= most) {
+	*to = f
+	if err != nil || len(o[name]) > keywordMax || !(least <= f && f <= most) {
 		return fmt.Errorf("Invalid %s value", name)
 	}
 	return nil

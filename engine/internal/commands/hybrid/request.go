@@ -74,7 +74,8 @@ func parse(a arguments) (*request, error) {
 }
 
 func (r *request) parseSearch(a *arguments) (err error) {
-	if a.take("2"); !a.take("SEARCH") { // 2 is the number of subqueries
+	a.take("2")
+	if !a.take("SEARCH") { // 2 is the number of subqueries
 		return errors.New("SEARCH keyword is required, and FT.HYBRID supports only two subqueries")
 	}
 	if len(*a) == 0 {

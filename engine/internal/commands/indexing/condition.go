@@ -29,7 +29,8 @@ func meetsCondition(c *core.Call, d *search.Definition, h *value.Hash, text []by
 	root, err := expression.Parse(string(text), expression.InQuery)
 	if err == nil {
 		err = root.Bind(func(name string) (int, error) {
-			if doc.fields = append(doc.fields, d.Field(name)); d.Field(name) == nil {
+			doc.fields = append(doc.fields, d.Field(name))
+			if d.Field(name) == nil {
 				return 0, fmt.Errorf("Property `%s` not loaded nor in schema", expression.Shown(name))
 			}
 			return len(doc.fields) - 1, nil

@@ -125,7 +125,8 @@ func (a *addition) parse(c *core.Call, d *search.Definition) core.Error {
 func (a *addition) parseOptions(c *core.Call) core.Error {
 	for i := 4; i < len(c.Args); i++ {
 		option := "" // the name of an option that takes a value
-		switch c.CountSteps(1); {
+		c.CountSteps(1)
+		switch {
 		case c.ArgIs(i, "fields"):
 			a.pairs = c.Args[i+1:]
 			return ""
@@ -146,7 +147,8 @@ func (a *addition) parseOptions(c *core.Call) core.Error {
 			return core.Error(core.OneLine(fmt.Sprintf("Unknown keyword `%.128s` provided", c.Args[i])))
 		}
 		if option != "" {
-			if i++; i == len(c.Args) {
+			i++
+			if i == len(c.Args) {
 				return core.Error(option + ": Expected an argument, but none provided")
 			}
 		}

@@ -128,7 +128,8 @@ func popMany(c *core.Call, key []byte, rec core.Record, front bool, count int64)
 		l.Shrink()
 		c.Save(key, c.Workspace().StoredList(l))
 		core.CountServingSteps(c, some)
-		if left -= some; left == 0 {
+		left -= some
+		if left == 0 {
 			return
 		}
 		rec, _ = c.Lookup(key)

@@ -93,12 +93,14 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 	const memberBytes, checkPeriod = 512, 1024 // The size includes the garbage of the growing slice, in both runs.
 	all, n := c.Workspace().Elements(), 0
 	eachInResult(op, c, sets, func(m value.Element) bool {
-		if n++; n == len(all)+1 && (n%checkPeriod != 0 || !elements.ExceedsRoom(c, n*memberBytes)) {
+		n++
+		if n == len(all)+1 && (n%checkPeriod != 0 || !elements.ExceedsRoom(c, n*memberBytes)) {
 			all = value.Collect(all, &m)
 		}
 		return true
 	})
-	if c.Set(n); n > len(all) {
+	c.Set(n)
+	if n > len(all) {
 		eachInResult(op, c, sets, func(m value.Element) bool {
 			c.ReplyElement(m)
 			return true

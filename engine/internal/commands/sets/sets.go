@@ -171,7 +171,8 @@ func cmdSmismember(c *core.Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
-		if c.CountSteps(core.StepsFor(len(m))); s.Has(value.Element{Str: m}, nil) {
+		c.CountSteps(core.StepsFor(len(m)))
+		if s.Has(value.Element{Str: m}, nil) {
 			c.Int(1)
 		} else {
 			c.Int(0)
@@ -248,13 +249,15 @@ func cmdSpop(c *core.Call) {
 		}
 		s = c.EditSet(key, rec, true)
 		s.PopRandom(c.Rand(), some, func(member []byte) {
-			if c.ReplyElement(value.Element{Str: member}); c.HasReplicas() {
+			c.ReplyElement(value.Element{Str: member})
+			if c.HasReplicas() {
 				gone = append(gone, bytes.Clone(member))
 			}
 		})
 		c.Save(key, s.Stored())
 		c.CountSteps(some)
-		if left -= some; left > 0 {
+		left -= some
+		if left > 0 {
 			rec, _ = c.Lookup(key)
 		}
 	}
@@ -327,7 +330,8 @@ func cmdSscan(c *core.Call) {
 		return true
 	}
 	scan := func(position uint64, count int) uint64 { return s.Scan(position, count, keep) }
-	if next := elements.Scan(c, cursor, o.Count, scan); !matcher.Stopped {
+	next := elements.Scan(c, cursor, o.Count, scan)
+	if !matcher.Stopped {
 		elements.ReplyScan(c, next, hits)
 	}
 	c.Workspace().KeepElements(hits)

@@ -27,7 +27,8 @@ func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 			case o.alpha && !found:
 				item.Text = value.Element{}
 			case o.alpha:
-				if item.Text = weight; weight.Str == nil { // Only a missing weight may sort before the empty string.
+				item.Text = weight
+				if weight.Str == nil { // Only a missing weight may sort before the empty string.
 					item.Text.Str = []byte{}
 				}
 			case !found:

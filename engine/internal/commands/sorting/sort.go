@@ -143,7 +143,8 @@ func isSortable(rec core.Record) bool {
 
 // limits returns the range of ranks that LIMIT selects from n elements.
 func (o *sortOptions) limits(n int) (start, end int) {
-	if start = int(min(max(o.offset, 0), int64(n))); o.count < 0 {
+	start = int(min(max(o.offset, 0), int64(n)))
+	if o.count < 0 {
 		return start, n
 	}
 	return start, start + int(min(o.count, int64(n-start)))
@@ -263,7 +264,8 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	items.elements = slices.Grow(items.elements, value.Len(rec))
 	items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
 	add := func(e value.Element) bool {
-		if c.CountSteps(core.StepsFor(len(e.Str))); looksUp {
+		c.CountSteps(core.StepsFor(len(e.Str)))
+		if looksUp {
 			e.Str, e.IsInt = items.texts.Copy(e), false
 		}
 		items.order = append(items.order, radix.Key{At: len(items.elements)})
@@ -332,7 +334,8 @@ func sortNumber(weight value.Element) (float64, bool) {
 // byPattern looks up the value that a BY or GET pattern names for element. The element replaces the first "*" to form
 // a key name. The result is that key's string value or, with "->", a field of its hash.
 func byPattern(c *core.Call, p *sortPattern, element []byte, names *value.Texts) (val value.Element, found bool) {
-	if c.CountSteps(core.StepsFor(len(p.head) + len(element) + len(p.tail) + len(p.field))); !p.hasStar {
+	c.CountSteps(core.StepsFor(len(p.head) + len(element) + len(p.tail) + len(p.field)))
+	if !p.hasStar {
 		return val, false
 	}
 	rec, found := c.Lookup(names.Join(p.head, element, p.tail))
@@ -355,7 +358,8 @@ func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byt
 	if o.gets == nil {
 		for _, key := range items.order {
 			val := work.Text(&items.elements[key.At])
-			if c.CountSteps(core.StepsFor(len(val))); !f(val, true) {
+			c.CountSteps(core.StepsFor(len(val)))
+			if !f(val, true) {
 				return
 			}
 		}

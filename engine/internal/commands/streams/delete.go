@@ -23,7 +23,8 @@ type deletion struct {
 // parse reads the options from argument i on, in any order. If parse returns false, it has replied with an error.
 func (d *deletion) parse(c *core.Call, i int) bool {
 	for hasRefs := false; i < len(c.Args); i++ {
-		switch c.CountSteps(1); {
+		c.CountSteps(1)
+		switch {
 		case !hasRefs && isRefs(c, i):
 			d.refs, hasRefs = parseRefs(c.Args[i])
 		case c.ArgIs(i, "ids") && i+1 < len(c.Args):

@@ -91,7 +91,8 @@ func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadR
 			}
 			return
 		}
-		if after = g.Last; o.claim {
+		after = g.Last
+		if o.claim {
 			more = 2 * headBytes(0)
 			most := min(room.entries, max(room.bytes, 0)/more+1)
 			if o.count > 0 {

@@ -102,7 +102,8 @@ func pendingSummary(c *core.Call, g *value.StreamGroup) {
 	c.ReplyStreamID(last.ID)
 	busy := 0
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
-		if c.CountSteps(1); x.Consumer.Pending.Len() > 0 {
+		c.CountSteps(1)
+		if x.Consumer.Pending.Len() > 0 {
 			busy++
 		}
 		return true
@@ -295,7 +296,8 @@ func cmdXclaim(c *core.Call) {
 
 // forgetPending acknowledges a pending entry that is no longer in the stream.
 func forgetPending(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup, id value.StreamID) {
-	if s.Acknowledge(g, id); core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
+	s.Acknowledge(g, id)
+	if core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
 		c.Replicate("XACK", key, []byte(g.Name), id.Append(nil))
 	}
 }
@@ -355,7 +357,8 @@ func cmdXautoclaim(c *core.Call) {
 		return
 	}
 	work := core.NewTally(c)
-	if list, cursor := idlePending(&work, s, g, from, c.NowMs()-max(idleMs, 0), count); !work.Stopped {
+	list, cursor := idlePending(&work, s, g, from, c.NowMs()-max(idleMs, 0), count)
+	if !work.Stopped {
 		autoclaim(c, list, cursor, justID)
 	}
 }

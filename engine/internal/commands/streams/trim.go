@@ -75,7 +75,8 @@ func trimByNodes(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	var ids []value.StreamID
 	eachTrimmed(s, t, s.Length, func(id value.StreamID, goes bool) bool {
-		if c.CountSteps(1 + s.Groups.Len()); goes {
+		c.CountSteps(1 + s.Groups.Len())
+		if goes {
 			ids = append(ids, id)
 		}
 		return true

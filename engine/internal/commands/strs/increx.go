@@ -116,7 +116,8 @@ func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 // replyLongDouble replies with all digits of x. Scripts that use RESP3 get a Lua number, and so the nearest double.
 func replyLongDouble(c *core.Call, x *longdouble.Float) {
 	var room [48]byte
-	if text := x.AppendTo(room[:0]); c.Level() >= 5 {
+	text := x.AppendTo(room[:0])
+	if c.Level() >= 5 {
 		longdouble.ReplyDigits(c.Reply, string(text))
 	} else {
 		f, _ := strconv.ParseFloat(string(text), 64) // The text is a valid number, and excess digits are rounded.
@@ -268,7 +269,8 @@ func (v *increxNumber) parse(b []byte, isFloat bool) (ok bool) {
 		return ok
 	}
 	v.x = new(longdouble.Float)
-	if ok = v.x.Parse(b); v.x.Inf {
+	ok = v.x.Parse(b)
+	if v.x.Inf {
 		v.x.F.SetInf(b[0] == '-')
 	}
 	return ok

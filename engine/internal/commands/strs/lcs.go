@@ -130,7 +130,8 @@ func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 			var sum uint64
 			above := row[w]
 			sum, carry = bits.Add64(above, above&match, carry)
-			if row[w] = sum | above&^match; !needsWay {
+			row[w] = sum | above&^match
+			if !needsWay {
 				continue
 			}
 			skips := ^row[w]

@@ -340,7 +340,8 @@ func cmdMsetnx(c *core.Call) {
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {
-		if c.CountSteps(1); c.Exists(c.Args[i]) {
+		c.CountSteps(1)
+		if c.Exists(c.Args[i]) {
 			c.Int(0)
 			return
 		}

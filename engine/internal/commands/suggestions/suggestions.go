@@ -68,7 +68,8 @@ func cmdAdd(c *core.Call) {
 	if found {
 		d = c.Mutate(c.Args[1]).(*suggest.Dictionary)
 	}
-	if d.Add(c.Args[2], float32(score), increments, string(payload)); !found {
+	d.Add(c.Args[2], float32(score), increments, string(payload))
+	if !found {
 		c.PutObject(c.Args[1], suggest.Type, 0, d)
 	}
 	changed(c)
@@ -107,7 +108,8 @@ func cmdDel(c *core.Call) {
 	if found && (before == 0 || d.Has(c.Args[2])) {
 		d = c.Mutate(key).(*suggest.Dictionary)
 		d.Delete(c.Args[2])
-		if changed(c); d.Len() == 0 {
+		changed(c)
+		if d.Len() == 0 {
 			c.Delete(key)
 			c.Notify(core.NotifyGeneric, "del", key)
 		}
@@ -173,7 +175,8 @@ func (r *getRequest) reply(c *core.Call, matches []suggest.Suggestion) {
 	}
 	c.Array(width * len(matches))
 	for _, m := range matches {
-		if c.BulkString(m.Text); r.withScores {
+		c.BulkString(m.Text)
+		if r.withScores {
 			c.Double(float64(m.Score))
 		}
 		if r.withPayloads && m.Payload == "" {

@@ -113,7 +113,8 @@ func (v *vectorCall) replyRaw(s *value.VectorSet, slot uint32) {
 	}
 	v.Status(vectorFormNames[form])
 	v.Bulk(raw.Data)
-	if v.Double(float64(raw.Length)); form == vectors.Bytes {
+	v.Double(float64(raw.Length))
+	if form == vectors.Bytes {
 		v.Double(float64(raw.Range))
 	}
 }
@@ -218,7 +219,8 @@ func rangeBytes(s *value.VectorSet, first, n int) (bytes int) {
 		return s.NameBytes()
 	}
 	for slot := range s.From(first) {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			break
 		}
 		bytes += len(s.Name(slot))
@@ -260,7 +262,8 @@ func cmdVrange(v *vectorCall) core.Error {
 	}
 	v.Array(n)
 	for slot := range s.From(first) {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			break
 		}
 		v.Call.ReplyElement(value.Element{Str: s.Name(slot)})

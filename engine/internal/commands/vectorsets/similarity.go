@@ -66,7 +66,8 @@ func (x *vectorSearch) prepareSlot(s *value.VectorSet, slot uint32) {
 // begin resets the work counter for a new search by the command c, and returns the callback to which the search
 // reports its work.
 func (x *vectorSearch) begin(c *core.Call) vectors.Meter {
-	if x.c, x.compared = c, 0; x.meter == nil {
+	x.c, x.compared = c, 0
+	if x.meter == nil {
 		x.meter = x.onWork
 	}
 	return x.meter
@@ -97,7 +98,8 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 	}
 	// A calling script is charged the estimate, which depends only on the replicated state.
 	price := bytes/comparedPerStep + search.Count
-	if c.SetSpent(price); c.TooSlowSearch(price) {
+	c.SetSpent(price)
+	if c.TooSlowSearch(price) {
 		return nil, false
 	}
 	if c.IsApplying() {
@@ -213,7 +215,8 @@ func (v *vectorCall) readQuery(s *value.VectorSet) (rest [][]byte, fault core.Er
 			return nil, fault
 		}
 	}
-	if v.search.known = v.search.known[:0]; s.Index().Store().Prepare(&v.search.query, vector) != nil {
+	v.search.known = v.search.known[:0]
+	if s.Index().Store().Prepare(&v.search.query, vector) != nil {
 		return nil, errVector
 	}
 	return rest, ""
@@ -284,7 +287,8 @@ func replySteps(s *value.VectorSet, found []vectors.Found, o *vectorSim) int {
 	}
 	bytes := 0
 	for _, f := range found {
-		if bytes += len(s.Name(f.Slot)); o.withAttributes {
+		bytes += len(s.Name(f.Slot))
+		if o.withAttributes {
 			bytes += len(s.Attributes(f.Slot))
 		}
 	}
@@ -305,7 +309,8 @@ func (v *vectorCall) replyFound(s *value.VectorSet, found []vectors.Found, o *ve
 		v.Array(len(found))
 	}
 	for _, f := range found {
-		if v.Call.ReplyElement(value.Element{Str: s.Name(f.Slot)}); withPairs {
+		v.Call.ReplyElement(value.Element{Str: s.Name(f.Slot)})
+		if withPairs {
 			v.Array(2)
 		}
 		if o.withScores {
@@ -337,7 +342,8 @@ func cmdVlinks(v *vectorCall) core.Error {
 	}
 	v.search.prepareSlot(s, slot)
 	found, ok := v.search.linked(v.Call, s, links)
-	if m := s.Index().Options().M; ok && len(found) == 0 {
+	m := s.Index().Options().M
+	if ok && len(found) == 0 {
 		o.count = m + 1
 		found, ok = v.search.run(v.Call, s, &o)
 		found = slices.DeleteFunc(found, func(f vectors.Found) bool { return f.Slot == slot })

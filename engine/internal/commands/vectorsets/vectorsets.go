@@ -272,7 +272,8 @@ func cmdVadd(v *vectorCall) core.Error {
 	}
 	steps := len(v.vector)/componentsPerStep + len(o.attributes)/core.ElementBytes
 	moved := keptAttributeBytes(s, o.name) / core.ElementBytes
-	if v.Charge(moved); !v.Fits(columnGrowth(o.attributes)) {
+	v.Charge(moved)
+	if !v.Fits(columnGrowth(o.attributes)) {
 		return ""
 	}
 	if !isNewKey {
@@ -334,12 +335,14 @@ func cmdVrem(v *vectorCall) core.Error {
 	if fault != "" {
 		return fault
 	}
-	if key := v.Args[1]; s != nil {
+	key := v.Args[1]
+	if s != nil {
 		isLast := s.Len() == 1
 		if !isLast {
 			v.edit().Remove(v.Args[2])
 		}
-		if v.Notify(core.NotifyModule, "vrem", key); isLast {
+		v.Notify(core.NotifyModule, "vrem", key)
+		if isLast {
 			v.Save(key, value.Stored{})
 		}
 	}

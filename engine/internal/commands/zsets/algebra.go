@@ -50,7 +50,8 @@ func (s *zsource) each(f func(value.Scored) bool) {
 	for view, rank, n := s.zset.View(), 0, s.zset.Len(); rank < n; {
 		run := view.From(rank)
 		for _, m := range run {
-			if m.Score = s.weigh(m.Score); !f(m) {
+			m.Score = s.weigh(m.Score)
+			if !f(m) {
 				return
 			}
 		}
@@ -166,7 +167,8 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 	count := false
 	for i < len(c.Args) {
 		left := len(c.Args) - i
-		switch c.CountSteps(1); {
+		c.CountSteps(1)
+		switch {
 		case !diff && left > len(o.sources) && c.ArgIs(i, "weights"):
 			i++
 			for j := range o.sources {
@@ -310,7 +312,8 @@ func zopStore(c *core.Call, op zsetOp, diff bool, event string) {
 		return
 	}
 	o.size = elements.NewResultSize(c)
-	if members := op.members(c, &o); o.size.Fits() {
+	members := op.members(c, &o)
+	if o.size.Fits() {
 		Store(c, c.Args[1], members, event, false)
 	}
 }

@@ -56,7 +56,8 @@ func eachInUnion(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
 	for i, continues := 0, true; i < len(o.sources) && continues; i++ {
 		o.sources[i].each(func(m value.Scored) bool {
 			for j := range o.sources {
-				if c.CountSteps(core.StepsFor(len(m.Member))); j == i {
+				c.CountSteps(core.StepsFor(len(m.Member)))
+				if j == i {
 					continue
 				}
 				switch score, has := o.sources[j].find(m.Bytes()); {

@@ -26,7 +26,8 @@ type Meter struct {
 // Spend records steps of work. When a batch is full it calls Report, which may block for a long time.
 func (m *Meter) Spend(steps int) {
 	if m != nil {
-		if m.steps += steps; m.steps >= batch {
+		m.steps += steps
+		if m.steps >= batch {
 			m.flush()
 		}
 	}
@@ -34,7 +35,8 @@ func (m *Meter) Spend(steps int) {
 
 func (m *Meter) flush() {
 	steps := m.steps
-	if m.steps = 0; m.Report != nil {
+	m.steps = 0
+	if m.Report != nil {
 		m.Report(steps)
 	}
 }
@@ -76,7 +78,8 @@ func SortFunc[T any](list []T, compare func(a, b T) int, spend func(comparisons 
 	}
 	compared, continues := 0, true
 	slices.SortFunc(list, func(a, b T) int {
-		if compared++; continues && compared%1024 == 0 {
+		compared++
+		if continues && compared%1024 == 0 {
 			continues = spend(1024)
 		}
 		if !continues {

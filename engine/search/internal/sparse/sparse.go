@@ -109,7 +109,8 @@ func (a *Array[T]) Delete(now uint64, i uint32) {
 	a.Edit(now, i)
 	g := &a.groups[i/groupSize]
 	leaf, _ := g.leaves.edit(now, i/width, 1)
-	if leaf.remove(i); leaf.mask == 0 {
+	leaf.remove(i)
+	if leaf.mask == 0 {
 		g.leaves.remove(i / width)
 	}
 	g.count--

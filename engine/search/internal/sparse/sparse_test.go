@@ -34,7 +34,8 @@ func TestArrayMatchesMapAndCopiesAreIndependent(t *testing.T) {
 			}
 		}
 		for range r.IntN(4 * size >> (3 - now%4) >> (3 - now%4)) {
-			if i := r.Uint32N(size); r.IntN(50) == 0 {
+			i := r.Uint32N(size)
+			if r.IntN(50) == 0 {
 				*a.Edit(now, i), want[i] = -int(now), -int(now)
 			} else {
 				a.Delete(now, i)

@@ -60,7 +60,8 @@ func Boot(t *testing.T, o Options) *Machine {
 	must(t, cmd.Start())
 	t.Cleanup(func() {
 		must(t, cmd.Process.Kill())
-		if err := cmd.Wait(); t.Failed() && log.Len() > 0 {
+		err := cmd.Wait()
+		if t.Failed() && log.Len() > 0 {
 			t.Logf("the machine's console (%v):\n%s", err, &log)
 		}
 	})

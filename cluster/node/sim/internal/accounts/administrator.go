@@ -154,7 +154,8 @@ func (x *Administrator) received(v client.Value) {
 	if a.last().Acknowledged == Never {
 		a.last().Acknowledged = x.cluster.Now()
 	}
-	switch x.replies--; {
+	x.replies--
+	switch {
 	case x.replies > 0:
 	case !a.last().Exists && x.rand.IntN(3) > 0:
 		x.change(a)
