@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // writeRate keeps two writes of a size in flight at a node for some time, and returns the applied writes per second.

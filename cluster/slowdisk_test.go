@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func (d *testNode) slowDisk(sync time.Duration) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // joinFilled returns a cluster whose first node has so many bytes of data and has begun to send them to a second one.

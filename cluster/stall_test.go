@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // stallable returns a cluster with fast disks, whose writes and syncs all wait while testNode.delay is set.

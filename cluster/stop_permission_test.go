@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // stopTest is a cluster whose nodes ask for permission to stop, as foxtail control does.

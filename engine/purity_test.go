@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // TestEngineUsesNoClockIOOrRandomness holds E1 as far as it shows in the source: the engine and

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/redistest"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/clearance"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // usersChange is a change of users, with the user and the password that the client presents.

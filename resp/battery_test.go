@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // attack is one way to harm others. The oracle is the same for all: the server

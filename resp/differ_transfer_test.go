@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	nodes "github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/internal/input"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 

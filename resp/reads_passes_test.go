@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // On a full node, these reads visit their input several times instead of building their results.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // streamingNode is a node with so little free memory that it streams replies of more than 1 MB.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // Two special values of requirepass in these tests. noPassword also stands for a user that needs no password.

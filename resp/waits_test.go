@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/cause"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
 )
 
 // waitCase brings a request into one wait, and says how the request must end. The expected replies are written down

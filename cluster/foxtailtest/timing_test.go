@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/laurocaetano/foxtail/cluster/foxtailtest"
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // TEST_LONG=1 go test -tags integration ./cluster/foxtailtest -run TestHowLong -v

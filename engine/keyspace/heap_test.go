@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/footprint"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // Resident memory follows the spans of Go's allocator, including the free parts of spans that are still in use.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // list is a test object: copied on Clone. The last item says when an element of it expires; there are few such times,

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // checksum reads everything of a snapshot.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // waiting returns the number of keys that are in no leaf.

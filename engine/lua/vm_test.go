@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // plainHost answers every command with its arguments.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // shape is a kind of index, of which the heap is measured.

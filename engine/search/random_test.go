@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func seeds() uint64 { return tier.Size(tier.Sample[uint64](2, 4), 16, 200) }

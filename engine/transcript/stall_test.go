@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // stalling is a bare engine that is slow as a server on a busy machine is: time passes before some commands.

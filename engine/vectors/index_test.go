@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // groups makes vectors that lie around centres.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // seed is fixed, as the bounds of these tests hold for nearly all loads and not for all: with 64 equal parts on ten

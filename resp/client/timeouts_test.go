@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestBlockingTimeoutIsParsedFromCommand(t *testing.T) {

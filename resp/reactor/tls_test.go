@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/resp/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // listenTLS listens with a certificate that no client checks.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // workers returns the names of the workers that CLIENT LIST shows, as a job queue counts them, and checks that

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // In a full memory, keys that no node uses go, on all nodes alike. What is read at any node stays.

@@ -3,8 +3,8 @@ package acceptance
 import (
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // Tests that hurt no node take turns on one cluster. Each finds it empty.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // doomedMark is the variable that makes this program the test binary that is killed.

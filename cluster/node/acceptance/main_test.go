@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }

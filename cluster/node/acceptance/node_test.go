@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // One, two, three: nodes join under load.

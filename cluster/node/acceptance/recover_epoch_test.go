@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // withOldMembers runs a test with old members of this version and of version 0.6, which keeps serving if it has later

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // A script without an end stops no node: another leader takes over while it runs, and SCRIPT KILL at any

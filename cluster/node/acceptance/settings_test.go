@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // CONFIG SET of what replies and events depend on holds for all nodes, and after their restart. A node

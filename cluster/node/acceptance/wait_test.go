@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // WAIT and WAITAOF tell, at any node, how many others hold a write: all while

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
 )

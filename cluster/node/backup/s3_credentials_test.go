@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // startLogins starts what gives logins: an agent of containers, metadata and STS. Their keys name them.

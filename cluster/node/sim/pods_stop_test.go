@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // terminate runs the chart's preStop hook, and deletes the pod when the hook ends.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // TestLeaderPrioritiesCauseHandover is one short run. TestSeeds makes more with -priorities.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // faultsOfOneNode must not cost the other nodes their write rate. The links are slow enough for a leader to hand over.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 var stops = flag.Int("stops", 0, "how many seeds TestStopPermissions runs, from -seed on; 0: the tier decides")

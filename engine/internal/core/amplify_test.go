@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // TestAmplification sends requests that make much work or memory out of few bytes, for every row of the command table.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // crowd is an engine with clients of several processes, whose late answers it

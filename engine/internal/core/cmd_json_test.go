@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func (n *node) doWords(words ...string) string {

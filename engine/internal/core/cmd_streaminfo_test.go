@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // The lag is the number of entries that a group will still get, and entries-read that of all that were added up to its

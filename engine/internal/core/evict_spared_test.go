@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/eviction"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // eachPolicy runs a test with each maxmemory-policy that evicts.

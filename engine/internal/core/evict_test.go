@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/eviction"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // newCache returns a node that notes the use of keys. Its hashes are as well mixed as in production.

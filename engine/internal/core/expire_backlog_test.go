@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // newBacklog runs commands that are separated by semicolons, and lets 20 ms pass. By then the given number of other

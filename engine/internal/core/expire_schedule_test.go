@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {

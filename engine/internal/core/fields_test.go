@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // modelField is a field of the plain model of hashes.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // touches is a listener that has the keys of all events, and those of events that are changes.

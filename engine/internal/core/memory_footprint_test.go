@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // chargedShapes has each type in several sizes. Every shape takes a few megabytes, so that the fixed memory of an

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // shape is a way to fill a database, and to remove most of it again.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/engine/transcript/writesamples"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 

@@ -10,7 +10,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func snapshotBytes(t testing.TB, e *Engine) []byte {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/redistest"
-	"github.com/laurocaetano/foxtail/engine/internal/testhelp/tier"
 )
 
 // onPurpose finds what is a mistake in Redis: two negations in a row, null before a sign, escapes in an expression.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // redis-server follows a node while clients change data of all kinds, by commands whose outcome depends on the moment.

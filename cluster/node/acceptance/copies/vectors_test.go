@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // vectorSets has the options of VADD before and after the vector, by key.

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // series has a value each minute for three hours, as promtool reads them: 5x9 is ten times 5, 5+1x9 counts up from 5,

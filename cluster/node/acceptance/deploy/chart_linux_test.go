@@ -13,9 +13,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 var update = flag.Bool("update", false, "generate cluster/deploy/kubernetes.yaml from the chart")

@@ -19,8 +19,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // stagesVariable tells the test binary that it runs in namespaces, and where the stages of the image are.

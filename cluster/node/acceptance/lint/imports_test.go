@@ -23,7 +23,6 @@ var importRules = []struct {
 	// runs sessions against any server
 	{"engine/transcript", []string{"/cluster", "/bench"}, nil},
 	{"resp", []string{"/cluster", "/bench", "go.etcd.io/"}, nil},
-	{"resp/internal/tier", []string{"/engine", "/bench"}, nil}, // only for tests
 	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
 	// Users import the client.
 	{"resp/client", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "/resp/reactor", "tidwall/"}, nil},

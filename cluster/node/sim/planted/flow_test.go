@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // inFlow has a mistake in each state machine of requests. The tests of package resp catch these, not the simulator, so

@@ -1,5 +1,4 @@
-// Package tier has shorthands for [testmain.IsLong], for the tests below engine/. The same functions are in
-// cluster/internal/tier and resp/internal/tier, because the trees cannot share an internal package.
+// Package tier selects tests and their sizes by the tier that the variable TEST_LONG names. See also [testmain.IsLong].
 package tier
 
 import (
