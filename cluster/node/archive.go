@@ -26,7 +26,8 @@ func (db *Node) startArchive() (stop func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("archive: %w", err)
 	}
-	a.Address, db.archive = cluster.Addr(db.cfg.Announce()).Client(), a
+	a.Address = cluster.Addr(db.cfg.Announce()).Client()
+	db.archive = a
 	a.Completed = func(at time.Time) { // only a leader completes the archive, so the node is open
 		db.reactor.Post(func() {
 			db.node.ArchiveTracker().Completed(at.UnixMilli() + db.clockOffset + db.forwardedMs)

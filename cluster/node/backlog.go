@@ -190,7 +190,8 @@ func (m *machine) isSliceOver(between bool) bool {
 	if m.core.clock.read == nil {
 		return false
 	}
-	now, limit := m.core.clock.read(), sliceMax
+	now := m.core.clock.read()
+	limit := sliceMax
 	if between {
 		limit = quickRunsMax
 	}
@@ -233,7 +234,8 @@ func (m *machine) catchUp() error {
 		}
 	}
 	if !m.isBehind() {
-		m.items, m.kill = nil, killRequest{}
+		m.items = nil
+		m.kill = killRequest{}
 		m.core.server.CaughtUp()
 	}
 	return nil
@@ -271,7 +273,9 @@ func (m *machine) endEntry() {
 // Their clients are told that the outcome is unknown, and queued reads run.
 func (m *machine) drop() {
 	m.endEntry()
-	wasBehind, suspended, items := m.isBehind(), m.entry, m.items
+	wasBehind := m.isBehind()
+	suspended := m.entry
+	items := m.items
 	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget}
 	if !wasBehind {
 		return

@@ -78,7 +78,8 @@ func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writ
 			done(errors.New("the node has not loaded its data: see its log"))
 			return
 		}
-		dir, isDurable = db.cfg.Str("dir"), db.cfg.Bool("appendonly")
+		dir = db.cfg.Str("dir")
+		isDurable = db.cfg.Bool("appendonly")
 		cluster.CheckRecovery(db.node, askAll, func(r cluster.SurvivorState, err error) {
 			report = describe(r, db.machine.engine, time.Now())
 			done(err)

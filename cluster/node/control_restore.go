@@ -60,7 +60,8 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 		return nil
 	}
 	used := make(chan struct{})
-	state.State, state.Commit = data.Snapshot(), func() {
+	state.State = data.Snapshot()
+	state.Commit = func() {
 		db.server.SetStart(db.node.Started, db.node.SaveStart) // the record now says that requirepass applies
 		db.machine.use(data)
 		db.log.Info("the cluster was bootstrapped from a backup", "source", r.Source)

@@ -105,7 +105,8 @@ func (w *stallWatch) failed(now time.Duration, why error) {
 	if w.failures == 1 {
 		w.firstAt = now
 	}
-	w.reason, w.failedIn = why.Error(), max(w.stage, stageConnecting)
+	w.reason = why.Error()
+	w.failedIn = max(w.stage, stageConnecting)
 }
 
 // report returns the reason why the data transfer of a database move or of REPLICAOF makes no progress, or the zero

@@ -24,7 +24,8 @@ func (db *Node) diskFree() int64 {
 	s := &db.space
 	if now := db.now().Mono; db.cfg.Bool("appendonly") && now >= s.next && !s.measuring.Swap(true) {
 		s.next = now + spacePause
-		dir, quota := db.cfg.Str("dir"), db.cfg.Int("dir-quota")
+		dir := db.cfg.Str("dir")
+		quota := db.cfg.Int("dir-quota")
 		db.others.Go(func() {
 			free, err := db.disk.FreeBytes(dir)
 			var size int64

@@ -65,7 +65,8 @@ func Embed(cfg *config.Config, host Host) (*Embedded, error) {
 	db.disk.FS = e.files
 	e.waitsBell = db.afterTurn.Add(e.turn)
 	nodeCfg := db.nodeConfig()
-	nodeCfg.Hurry, nodeCfg.Forwarded = host.Hurry, func() int64 { return db.forwardedMs }
+	nodeCfg.Hurry = host.Hurry
+	nodeCfg.Forwarded = func() int64 { return db.forwardedMs }
 	if nodeCfg.InMemory {
 		nodeCfg.FS = host.Notes
 	}

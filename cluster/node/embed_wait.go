@@ -145,6 +145,9 @@ type logMark struct {
 }
 
 // Failed implements cluster.Proposer by recording the error and that the proposal is no longer in flight.
-func (m *logMark) Failed(err error) { m.isProposed, m.err = false, err }
+func (m *logMark) Failed(err error) {
+	m.isProposed = false
+	m.err = err
+}
 
 func (m *logMark) applied(uint64) { m.isApplied = true }

@@ -17,7 +17,8 @@ import (
 // declareMembership copies the directives node-name and cluster-seed into cfg. If a seed is set, it also starts to
 // watch the file that holds the desired number of nodes.
 func (db *Node) declareMembership(cfg *cluster.Config) {
-	cfg.Name, cfg.Seed = db.cfg.Str("node-name"), db.cfg.Str("cluster-seed")
+	cfg.Name = db.cfg.Str("node-name")
+	cfg.Seed = db.cfg.Str("cluster-seed")
 	if cfg.Seed != "" {
 		file := sizefile.Open(db.cfg.Str("cluster-size-file"), db.log)
 		cfg.Size = file.Size
@@ -34,9 +35,11 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 		password = db.cfg.Str("requirepass")
 	}
 	return func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
-		limit, login, secret := 3*time.Second, user, password
+		limit := 3 * time.Second
+		login, secret := user, password
 		if q == cluster.Who {
-			limit, login, secret = time.Second, "", ""
+			limit = time.Second
+			login, secret = "", ""
 		}
 		secure := db.security.dialPeers()
 		var reply []byte

@@ -47,7 +47,8 @@ func (n *logFileWatch) note(name string) {
 		if err != nil {
 			return // without a working directory, relative names can't be looked up later
 		}
-		n.dir, n.files = dir, map[string]os.FileInfo{}
+		n.dir = dir
+		n.files = map[string]os.FileInfo{}
 	}
 	if info, err := os.Stat(name); err == nil {
 		n.files[filepath.Base(name)] = info

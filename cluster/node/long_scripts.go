@@ -146,7 +146,8 @@ func (m *machine) decided(v engine.Verdict) {
 		m.queryTime += m.core.clock.turn - m.asked.since
 		m.asked.limit = engine.TimeLimit{}
 	}
-	k, isWhole := &m.kill, m.asked.work.Query == 0
+	k := &m.kill
+	isWhole := m.asked.work.Query == 0
 	m.isLong = false
 	if !k.isOpen || !k.proposed || !isWhole && v != engine.Kill && v != engine.KillRest {
 		return
@@ -204,7 +205,8 @@ func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 // proposeKill acts on a pending SCRIPT KILL request. It proposes to kill the running script or command or, after
 // killGrace, all remaining expensive work of the entry.
 func (m *machine) proposeKill(now time.Duration) {
-	k, work := &m.kill, m.asked.work.Whole()
+	k := &m.kill
+	work := m.asked.work.Whole()
 	switch {
 	case k.entry == 0:
 	case k.isOpen && !k.proposed && m.isLong && m.known.Of(work) == engine.Undecided:
@@ -230,10 +232,12 @@ func (m *machine) proposeAsLeader(now time.Duration) {
 	if _, leads := m.core.node.Leads(m.core.node.DataGroup()); !leads {
 		return
 	}
-	work, v := q.work, engine.Keep
+	work := q.work
+	v := engine.Keep
 	switch {
 	case m.waits && m.isTooLarge():
-		work, v = work.Whole(), engine.KillMemory
+		work = work.Whole()
+		v = engine.KillMemory
 	case m.waits:
 	case q.limit.Ms > 0 && now-q.since > m.timeLeft(q.limit):
 		v = engine.Timeout
@@ -292,7 +296,10 @@ func (c *Core) KillScript() (running bool) {
 	if !k.wantsRest {
 		k.at = c.clock.turn
 	}
-	k.script, k.isOpen, k.proposed, k.wantsRest = script, true, false, true
+	k.script = script
+	k.isOpen = true
+	k.proposed = false
+	k.wantsRest = true
 	m.ringVerdicts()
 	return true
 }

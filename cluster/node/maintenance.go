@@ -19,7 +19,8 @@ func (r replica) addMaintenance(s *resp.Status) {
 		return
 	}
 	if a := archiveStatus(r); r.archive != nil && a.leads() {
-		s.Archives, s.ArchiveError = true, r.archive.Trouble()
+		s.Archives = true
+		s.ArchiveError = r.archive.Trouble()
 		s.ArchiveLag = r.node.ArchiveTracker().Lag(r.clock.unixMs)
 	}
 	if at := r.node.BackupMs; at != 0 {

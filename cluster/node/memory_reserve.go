@@ -31,7 +31,8 @@ func (m *machine) dataLimit() int64 {
 // During one copy of the state, clients can therefore overwrite the unused part of the limit, plus about 6.5 % of the
 // limit and 22 MB (in memory, 4.4 % and 15 MB), before writes slow down.
 func (m *machine) memoryBudget() cluster.MemoryBudget {
-	limit, used := m.dataLimit(), int64(m.engine.MemoryUsed())
+	limit := m.dataLimit()
+	used := int64(m.engine.MemoryUsed())
 	if limit <= 0 {
 		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2), Unlimited: true}
 	}
@@ -46,7 +47,8 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 // Without a limit, the room is unknown. An in-memory node then assumes that it has room, because its state may be the
 // last copy. A durable node loses nothing by releasing its state, and so does not risk running out of memory.
 func (m *machine) HasRoomFor(snapshotBytes int64) bool {
-	spare, needed := m.memoryBudget(), max(2*snapshotBytes, int64(m.engine.MemoryUsed()))
+	spare := m.memoryBudget()
+	needed := max(2*snapshotBytes, int64(m.engine.MemoryUsed()))
 	if spare.Unlimited {
 		return !m.core.cfg.Bool("appendonly")
 	}

@@ -34,7 +34,8 @@ const divideKeys = 1000
 // turn proposes the next step of partitioning database 0. It must be woken when the leader or the cluster metadata
 // changes.
 func (d *partitioner) turn(now time.Duration) turn.Wake {
-	e, node := d.machine.engine, d.node
+	e := d.machine.engine
+	node := d.node
 	wanted, divided := node.Places().Cut()
 	switch {
 	case !wanted || divided || d.underWay || node.Places().ShardOf(0) != node.DataGroup() || !leadsAmongShards(node):
@@ -77,6 +78,7 @@ func (d *partitioner) applied(uint64) {
 func (d *partitioner) Failed(error) { d.ended(againPause) }
 
 func (d *partitioner) ended(pause time.Duration) {
-	d.underWay, d.nextAt = false, d.clock.now()+pause
+	d.underWay = false
+	d.nextAt = d.clock.now() + pause
 	d.bell.Ring()
 }

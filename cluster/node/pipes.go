@@ -93,7 +93,8 @@ type pipe struct {
 func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.SocketOwner) *pipe {
 	t.last++
 	s := t.add(pipeID{peer, true, t.last})
-	s.owner, s.shard = owner, shard
+	s.owner = owner
+	s.shard = shard
 	t.put(s, pipeOpen, len(greeting), greeting)
 	return s
 }
@@ -169,7 +170,9 @@ func (t *pipes) roomFor(peer uint64) int {
 // receive decodes the records in a message from another node, and dispatches each record to its pipe.
 func (t *pipes) receive(from uint64, b []byte) {
 	for len(b) >= pipeHead {
-		kind, number, size := pipeKind(b[0]), binary.LittleEndian.Uint64(b[1:]), int(binary.LittleEndian.Uint32(b[9:]))
+		kind := pipeKind(b[0])
+		number := binary.LittleEndian.Uint64(b[1:])
+		size := int(binary.LittleEndian.Uint32(b[9:]))
 		b = b[pipeHead:]
 		id := pipeID{from, kind&byReceiver != 0, number}
 		kind &^= byReceiver
@@ -187,7 +190,8 @@ func (t *pipes) receive(from uint64, b []byte) {
 			t.put(&pipe{pipeID: id}, pipeEnd, 0, nil)
 		case s == nil:
 		case kind == pipeData:
-			s.in, s.read = append(s.in[:copy(s.in, s.in[s.read:])], data...), 0
+			s.in = append(s.in[:copy(s.in, s.in[s.read:])], data...)
+			s.read = 0
 			s.wake()
 		case kind == pipeCredit:
 			s.room += size

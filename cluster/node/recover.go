@@ -66,7 +66,8 @@ func Recover(args []string) int {
 	if code >= 0 {
 		return code
 	}
-	dir, confirm := words[0], func(question string) bool { return *yes || confirmed(os.Stdin, question) }
+	dir := words[0]
+	confirm := func(question string) bool { return *yes || confirmed(os.Stdin, question) }
 	var err error
 	if *resets {
 		err = requestUserReset(dir, confirm)

@@ -197,7 +197,9 @@ func eachRecord(data []byte, values value.RDBValues, longFrom int,
 	if err != nil {
 		return "", err
 	}
-	file.Values, file.LongFrom, file.Evict = values, longFrom, source.EvictMapped
+	file.Values = values
+	file.LongFrom = longFrom
+	file.Evict = source.EvictMapped
 	err = file.Each(f)
 	return file.Unread(), err
 }

@@ -84,7 +84,8 @@ func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax
 		s := f.shardSource(l)
-		l.source, l.addr = s, fmt.Sprint("shard ", s.shard)
+		l.source = s
+		l.addr = fmt.Sprint("shard ", s.shard)
 		l.mayLeave.Store(from.MustArrive)
 	} else {
 		l.addr = net.JoinHostPort(from.Host, strconv.Itoa(from.Port))
@@ -179,7 +180,8 @@ func (l *sourceLink) count() {
 			l.grewMs.Store(l.f.clock.unixMs)
 		}
 		l.f.server.CountSource(bytes-l.counted, l.full && !l.isCounted, !l.full && !l.isCounted)
-		l.isCounted, l.counted = true, bytes
+		l.isCounted = true
+		l.counted = bytes
 	}
 }
 
@@ -337,7 +339,9 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 		encode(&s.BatchWriter)
 	}
 	l.bytes += s.Size() - before
-	s.after, s.db, s.wantsAck = to, db, s.wantsAck || wantsAck
+	s.after = to
+	s.db = db
+	s.wantsAck = s.wantsAck || wantsAck
 	return nil
 }
 
@@ -438,7 +442,8 @@ func (l *sourceLink) acknowledge(c SourceConn) {
 			l.f.sources.Wait(l.changed)
 		}
 		findsEnd := l.finishing && !l.endKnown
-		l.mustAck, l.endKnown = false, l.finishing
+		l.mustAck = false
+		l.endKnown = l.finishing
 		l.mu.Unlock()
 		if l.ctx.Err() != nil {
 			return

@@ -33,7 +33,8 @@ func (s shardSource) Dial(_ context.Context, id string, offset int64) (SourceCon
 	if err != nil {
 		return nil, err
 	}
-	l.Go, l.Wait = s.link.f.sources.Go, s.link.f.sources.Wait
+	l.Go = s.link.f.sources.Go
+	l.Wait = s.link.f.sources.Wait
 	return movingConn{serverConn{l}, s}, nil
 }
 

@@ -165,7 +165,8 @@ func (s *stream) translate(args *[][]byte) bool {
 // take processes one command of the replication stream, and queues its effect for the Raft log. The arguments from and
 // to are the stream offsets before and after the command.
 func (s *stream) take(from, to int64, args [][]byte) error {
-	l, name := s.link, args[0]
+	l := s.link
+	name := args[0]
 	is := func(word string) bool { return engine.EqualFold(name, word) }
 	wantsAck := false
 	var encode func(b *engine.BatchWriter)
@@ -186,10 +187,15 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 		}
 		s.db = db
 	case is("multi"):
-		s.inside, s.begins, s.queued, s.bytes, s.then = true, from, nil, 0, nil
+		s.inside = true
+		s.begins = from
+		s.queued = nil
+		s.bytes = 0
+		s.then = nil
 		return nil
 	case is("exec"):
-		s.inside, from = false, s.begins
+		s.inside = false
+		from = s.begins
 		if len(s.queued)+len(s.then) == 0 {
 			break
 		}
@@ -224,7 +230,8 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 // takeWrite queues an ordinary write command from the replication stream for the Raft log, or adds it to the open
 // transaction. It stops replication if the write is too large for a log entry.
 func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
-	l, db := s.link, s.link.into(s.db)
+	l := s.link
+	db := s.link.into(s.db)
 	if s.inside {
 		from = s.begins
 	} else {

@@ -42,7 +42,8 @@ func firstState(shard uint32, level int) *engine.Engine {
 // database.
 func (m *machine) options(noDatabases bool) engine.Options {
 	opt := m.sizes
-	opt.Level, opt.NoDatabases = m.level, noDatabases
+	opt.Level = m.level
+	opt.NoDatabases = noDatabases
 	return opt
 }
 

@@ -26,7 +26,8 @@ type supervisor struct {
 const statusPause = time.Second
 
 func (db *Node) startSupervisor() {
-	s, wanted := &supervisor{state: db.systemdState, log: db.log}, db.cfg.Str("supervised")
+	s := &supervisor{state: db.systemdState, log: db.log}
+	wanted := db.cfg.Str("supervised")
 	db.systemdBell = db.afterTurn.Add(s.turn)
 	s.on = (wanted == "systemd" || wanted == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
 	if wanted == "systemd" && !s.on {
@@ -36,7 +37,8 @@ func (db *Node) startSupervisor() {
 	if err != nil {
 		db.log.Warn("cannot send keep-alive notifications to the systemd watchdog", "error", err)
 	}
-	s.watch, s.every = every > 0, statusPause
+	s.watch = every > 0
+	s.every = statusPause
 	if s.watch {
 		s.every = min(every/3, statusPause)
 	}

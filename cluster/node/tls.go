@@ -19,7 +19,8 @@ type security struct {
 
 // configure loads the TLS configuration from cfg, and arranges to reload it whenever a TLS directive changes.
 func (s *security) configure(cfg *config.Config) error {
-	s.cfg, s.peers = cfg, cfg.PeersUseTLS()
+	s.cfg = cfg
+	s.peers = cfg.PeersUseTLS()
 	for _, name := range config.TLSDirectives {
 		cfg.OnChange(name, func(string) error { return s.read() })
 	}
@@ -50,7 +51,8 @@ func (s *security) reread(log *slog.Logger) {
 // watch checks the certificate files at each tick, and calls changed if they were modified. It also logs certificates
 // that are due for renewal. It returns when done is closed.
 func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed func(), log *slog.Logger) {
-	tried, expiry := "", expiryLog{log: log}
+	tried := ""
+	expiry := expiryLog{log: log}
 	for {
 		expiry.check(s.certificates(time.Now()), time.Now())
 		select {

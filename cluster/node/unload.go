@@ -10,7 +10,8 @@ import (
 // (invariant M1 in backlog.go).
 func (m *machine) Unload() {
 	m.endEntry()
-	suspended, items := m.entry, m.items
+	suspended := m.entry
+	items := m.items
 	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget, unloaded: true}
 	m.core.server.Abandon()
 	resp.Reload{Server: m.core.server}.Begin()
@@ -27,8 +28,10 @@ func (m *machine) Unload() {
 
 // reloaded installs e as the state after Unload has freed the previous state, and resumes serving clients.
 func (m *machine) reloaded(e *engine.Engine) {
-	wentBack, items := e.Applied() < m.engine.Applied(), m.items
-	m.engine, m.backlog = e, backlog{mustStop: m.mustStop, budget: m.budget}
+	wentBack := e.Applied() < m.engine.Applied()
+	items := m.items
+	m.engine = e
+	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget}
 	m.core.server.Restored()
 	if m.core.serves {
 		m.core.server.SetLoading(false)

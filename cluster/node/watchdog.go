@@ -70,7 +70,8 @@ func startWatchdog(log *slog.Logger, dir string, marker entryMarker) *watchdog {
 
 // startNodeWatchdog starts the watchdog of a node with this configuration.
 func startNodeWatchdog(cfg *config.Config, log *slog.Logger) *watchdog {
-	dir, marker := "", entryMarker{}
+	dir := ""
+	marker := entryMarker{}
 	if cfg.Bool("appendonly") {
 		dir = cfg.Str("dir")
 		marker = newEntryMarker(dir, log)
@@ -112,7 +113,8 @@ func (w *watchdog) begin(e *cluster.Entry) {
 		return
 	}
 	w.mu.Lock()
-	w.index, w.data, w.running = e.Index, e.Data, true
+	w.index, w.data = e.Index, e.Data
+	w.running = true
 	if w.asleep {
 		w.asleep = false
 		w.wake <- struct{}{}
@@ -145,7 +147,10 @@ func (w *watchdog) end() {
 		return
 	}
 	w.mu.Lock()
-	w.running, w.data, w.command, w.waits = false, nil, "", false
+	w.running = false
+	w.data = nil
+	w.command = ""
+	w.waits = false
 	if w.marker.index != 0 {
 		w.marker.set(0)
 	}
@@ -224,19 +229,22 @@ func (w *watchdog) run() {
 // inspect performs one watchdog check: it logs a warning if the entry in seen is still running and a report is due,
 // and updates seen. It returns true if no entry is running and none has begun since the last check.
 func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
-	before, age := *seen, now.Sub(seen.since)
+	before := *seen
+	age := now.Sub(seen.since)
 	due := max(time.Duration(w.threshold.Load()), seen.reported+min(seen.reported, reportPauseMax))
 	var attrs []any
 
 	w.mu.Lock()
-	isSame, waits := w.index == seen.index, w.waits
+	isSame := w.index == seen.index
+	waits := w.waits
 	isRunning := isSame && w.running
 	idle = isSame && !w.running
 	w.asleep = idle
 	if isRunning {
 		w.marker.set(w.index)
 		if age >= due {
-			attrs, seen.reported = append(w.describe(), "for", age.Round(time.Second)), age
+			attrs = append(w.describe(), "for", age.Round(time.Second))
+			seen.reported = age
 		}
 	} else {
 		*seen = sighting{index: w.index, since: now}

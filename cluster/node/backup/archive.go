@@ -136,7 +136,8 @@ func (a *Archive) Lag() (lag time.Duration, ok bool) {
 func (a *Archive) step(ctx context.Context) error {
 	began := time.Now().UnixMilli()
 	if !a.leads(ctx) {
-		a.next, a.baseErr = nil, nil
+		a.next = nil
+		a.baseErr = nil
 		a.wholeMs.Store(0)
 		return nil
 	}
@@ -184,7 +185,8 @@ func (a *Archive) mark(ctx context.Context, at time.Time) error {
 	if a.copying == nil {
 		in, err := a.to.Open(ctx, a.newest.name())
 		if err != nil {
-			a.next, a.baseErr = nil, fmt.Errorf("its last snapshot: %w", err)
+			a.next = nil
+			a.baseErr = fmt.Errorf("its last snapshot: %w", err)
 			return a.baseErr
 		}
 		in.Close()
@@ -194,7 +196,8 @@ func (a *Archive) mark(ctx context.Context, at time.Time) error {
 		a.next = nil // makes the next pass list the store's marker files again
 		return err
 	}
-	a.marks, a.markAt = []file{mark}, at.Add(markPause)
+	a.marks = []file{mark}
+	a.markAt = at.Add(markPause)
 	return nil
 }
 
@@ -220,14 +223,17 @@ func (a *Archive) begin(ctx context.Context) error {
 		a.next = newLogFile(h.cluster, last.end, last.endMs)
 		a.newest = h.snapshots[len(h.snapshots)-1]
 		a.logged = h.loggedSince(a.newest)
-		a.marks, a.lacksBase, a.baseErr = h.marksOf(last), false, nil
+		a.marks = h.marksOf(last)
+		a.lacksBase = false
+		a.baseErr = nil
 		a.log.Info("archiving", "archive", a.to, "after", last.end.Index)
 		return nil
 	}
 	if err := a.beginHistory(ctx, list); err != nil {
 		return err
 	}
-	a.marks, a.lacksBase = nil, true
+	a.marks = nil
+	a.lacksBase = true
 	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
 		a.marks = list[i].marksOf(span{base: a.newest})
 	}
@@ -256,7 +262,8 @@ func (a *Archive) beginHistory(ctx context.Context, stored []*history) error {
 	if err := a.beginSnapshot(ctx); err != nil {
 		return err
 	}
-	a.next, a.parts = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs), nil
+	a.next = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs)
+	a.parts = nil
 	return nil
 }
 
@@ -276,8 +283,10 @@ func (a *Archive) beginSnapshot(ctx context.Context) error {
 
 // copyInBackground copies an open snapshot. endSnapshot takes the result.
 func (a *Archive) copyInBackground(ctx context.Context, f file) {
-	done, c := make(chan error, 1), copier{node: a.node, to: a.to}
-	a.newest, a.copying = f, done
+	done := make(chan error, 1)
+	c := copier{node: a.node, to: a.to}
+	a.newest = f
+	a.copying = done
 	go func() { done <- c.copyOpened(ctx, &f) }()
 }
 
@@ -287,10 +296,12 @@ func (a *Archive) endSnapshot() error {
 	case err := <-a.copying:
 		a.copying = nil
 		if err == nil {
-			a.lacksBase, a.baseErr = false, nil
+			a.lacksBase = false
+			a.baseErr = nil
 			return nil
 		}
-		a.next, err = nil, fmt.Errorf("snapshot: %w", err)
+		a.next = nil
+		err = fmt.Errorf("snapshot: %w", err)
 		if a.lacksBase {
 			a.baseErr = err
 		}
@@ -336,7 +347,9 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 		}
 		list := a.parts[from:]
 		all := newLogFile(written.cluster, list[0].before, 0)
-		all.fromMs, all.last, all.toMs, all.merged = list[0].fromMs, written.last, written.toMs, list[0].merged+1
+		all.fromMs = list[0].fromMs
+		all.last, all.toMs = written.last, written.toMs
+		all.merged = list[0].merged + 1
 		size := 0
 		for _, p := range list {
 			size += len(p.data)

@@ -55,7 +55,8 @@ func openBase(ctx context.Context, node Node) (b base, err error) {
 	// whose first snapshot has the time of the old data, although the old cluster had other states after that time.
 	data, err := cluster.WholeBatch(first)
 	if b.Size == 0 || bytes.Equal(data, engine.GapBatch()) {
-		b.toMs, b.startIndex = cluster.EntryTime(first), first.GetIndex()
+		b.toMs = cluster.EntryTime(first)
+		b.startIndex = first.GetIndex()
 	}
 	return b, err
 }

@@ -78,10 +78,14 @@ func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration
 			}
 			i := slices.IndexFunc(copies, func(s *shardCopy) bool { return s.node == node })
 			if i < 0 {
-				i, copies = len(copies), append(copies, &shardCopy{node: node, copier: c})
+				i = len(copies)
+				copies = append(copies, &shardCopy{node: node, copier: c})
 			}
 			s := copies[i]
-			s.history, s.whole, s.bytes, s.took = h, began, s.bytes+c.bytes, s.took+time.Since(start)
+			s.history = h
+			s.whole = began
+			s.bytes = s.bytes + c.bytes
+			s.took = s.took + time.Since(start)
 			again = again || c.snapshots > 0
 		}
 	}

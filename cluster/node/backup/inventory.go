@@ -66,7 +66,8 @@ func hasExpired(rec keyspace.Record, nowMs int64) bool {
 // takeInventory lists the search indexes and function libraries in data, and counts the keys for which isSelected
 // returns true.
 func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inventory, error) {
-	frozen, nowMs := data.engine.Snapshot(), time.Now().UnixMilli()
+	frozen := data.engine.Snapshot()
+	nowMs := time.Now().UnixMilli()
 	defer frozen.Release()
 	inv := &inventory{keys: map[int]int{}}
 	frozen.EachKey(func(db int, rec keyspace.Record) bool {

@@ -164,7 +164,9 @@ const largeMs = 60_000
 // skipUntil removes from s the log files that end before the Unix time ms, and reports whether it removed any.
 func (s *span) skipUntil(ms int64) (skipped bool) {
 	for len(s.logs) > 0 && s.logs[0].toMs < ms {
-		s.base.last, s.logs, skipped = s.logs[0].last, s.logs[1:], true
+		s.base.last = s.logs[0].last
+		s.logs = s.logs[1:]
+		skipped = true
 	}
 	return skipped
 }

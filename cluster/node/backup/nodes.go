@@ -66,7 +66,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if f.pick == nil { // the present state says nothing about a point in the past
 		err = missingData(nodes)
 	}
-	shards, moves := byShard(nodes), map[int64]int64{}
+	shards := byShard(nodes)
+	moves := map[int64]int64{}
 	for _, number := range slices.Sorted(maps.Keys(shards)) {
 		if f.only != 0 && number != f.only {
 			continue
@@ -99,7 +100,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 		}
 		list = append(list, node)
 	}
-	moved, f.moves = moved || !maps.Equal(moves, f.moves), moves
+	moved = moved || !maps.Equal(moves, f.moves)
+	f.moves = moves
 	return list, moved, err
 }
 

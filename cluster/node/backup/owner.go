@@ -28,7 +28,8 @@ func ownerFor(dir, name string) (o owner, ok bool, err error) {
 	}
 	info, err := os.Stat(o.top)
 	for above := o.top; errors.Is(err, fs.ErrNotExist); {
-		o.top, above = above, filepath.Dir(above)
+		o.top = above
+		above = filepath.Dir(above)
 		info, err = os.Stat(above)
 	}
 	if err != nil {

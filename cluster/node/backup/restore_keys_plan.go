@@ -67,7 +67,8 @@ func isReply(err error) bool { return errors.As(err, new(*replyError)) }
 
 // countExisting returns how many of the selected keys the target has, by database.
 func (k *keyPlan) countExisting(ctx context.Context) (map[int]int, error) {
-	existing, to := map[int]int{}, k.target.to
+	existing := map[int]int{}
+	to := k.target.to
 	var commands []byte
 	var pending int
 	flush := func() (refusal error) {
@@ -157,7 +158,8 @@ func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
 	frozen.EachKey(func(db int, rec keyspace.Record) bool {
 		if db == x.db && x.Covers(rec.Key()) {
 			matches := k.filter.match(rec.Key())
-			some, all = some || matches, all && matches
+			some = some || matches
+			all = all && matches
 		}
 		return !some || all
 	})

@@ -159,7 +159,8 @@ func keysInVariables() (credentials.Value, error) {
 // checkKeys trims and validates credentials. It returns errNoLogin if both the access key ID and the secret key are
 // empty, and another error if only one is set.
 func checkKeys(v credentials.Value, names string) (credentials.Value, error) {
-	v.AccessKeyID, v.SecretAccessKey = strings.TrimSpace(v.AccessKeyID), strings.TrimSpace(v.SecretAccessKey)
+	v.AccessKeyID = strings.TrimSpace(v.AccessKeyID)
+	v.SecretAccessKey = strings.TrimSpace(v.SecretAccessKey)
 	v.SessionToken = strings.TrimSpace(v.SessionToken)
 	if v.AccessKeyID == "" && v.SecretAccessKey == "" {
 		return v, errNoLogin
@@ -237,7 +238,8 @@ func (s *loginSearch) ofWebIdentity(file string, p awsSection) (credentials.Valu
 		return credentials.Value{}, err
 	}
 	iam := &credentials.IAM{Endpoint: sts.String()}
-	iam.EKSIdentity.TokenFile, iam.EKSIdentity.RoleARN = file, p["role_arn"]
+	iam.EKSIdentity.TokenFile = file
+	iam.EKSIdentity.RoleARN = p["role_arn"]
 	iam.EKSIdentity.RoleSessionName = p["role_session_name"]
 	return s.ask("the web identity "+file+" at "+sts.String(), iam, s.transport)
 }
@@ -258,7 +260,8 @@ func containerAgent() string {
 func containerProvider(ctx context.Context) (*credentials.IAM, error) {
 	iam := &credentials.IAM{}
 	if path := os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"); path != "" {
-		iam.Endpoint, iam.Container.CredentialsRelativeURI = credentials.DefaultECSRoleEndpoint+path, path
+		iam.Endpoint = credentials.DefaultECSRoleEndpoint + path
+		iam.Container.CredentialsRelativeURI = path
 		return iam, nil
 	}
 	iam.Endpoint = os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
@@ -284,7 +287,8 @@ func containerProvider(ctx context.Context) (*credentials.IAM, error) {
 // EC2 instance metadata service.
 func (s *loginSearch) ofMachine() (credentials.Value, error) {
 	direct := s.transport.Clone()
-	direct.Proxy, direct.DisableKeepAlives = nil, true
+	direct.Proxy = nil
+	direct.DisableKeepAlives = true
 	if agent := containerAgent(); agent != "" {
 		iam, err := containerProvider(s.ctx)
 		if err != nil {

@@ -23,7 +23,8 @@ type rateLimit struct{ nextMs atomic.Int64 }
 // isDue reports whether the rate-limited action may run now. After it has returned true, it returns false to all
 // callers for the duration pause.
 func (s *rateLimit) isDue(pause time.Duration) bool {
-	now, next := time.Now(), s.nextMs.Load()
+	now := time.Now()
+	next := s.nextMs.Load()
 	return now.UnixMilli() >= next && s.nextMs.CompareAndSwap(next, now.Add(pause).UnixMilli())
 }
 

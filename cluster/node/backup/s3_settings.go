@@ -39,9 +39,11 @@ func readAWS() (*awsSettings, error) {
 		case err == nil:
 			err = a.add(path, string(text), f[1] == "credentials")
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-			path, err = path+" (not there)", nil
+			path = path + " (not there)"
+			err = nil
 		case errors.Is(err, fs.ErrPermission) && named == "": // services are often kept out of home directories
-			path, err = path+" (not readable)", nil
+			path = path + " (not readable)"
+			err = nil
 		}
 		if err != nil {
 			return nil, err
@@ -86,7 +88,8 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 			if name == "default" || isCredentials {
 				name = "profile " + name
 			}
-			section, parent = awsSection{}, ""
+			section = awsSection{}
+			parent = ""
 			maps.Copy(section, a.sections[name])
 			a.sections[name] = section
 			continue
@@ -134,8 +137,10 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 	if a.isOn("ignore_configured_endpoint_urls") {
 		return a.endpointAtAWS(service), nil
 	}
-	profile, variable := a.profile(), "AWS_ENDPOINT_URL_"+strings.ToUpper(service)
-	services, nested := "services "+profile["services"], service+".endpoint_url"
+	profile := a.profile()
+	variable := "AWS_ENDPOINT_URL_" + strings.ToUpper(service)
+	services := "services " + profile["services"]
+	nested := service + ".endpoint_url"
 	if profile["services"] != "" && a.sections[services] == nil {
 		return nil, a.lacks("section [" + services + "]")
 	}
@@ -158,7 +163,8 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 }
 
 func (a *awsSettings) endpointAtAWS(service string) *url.URL {
-	host, region := service, a.region()
+	host := service
+	region := a.region()
 	if a.isOn("use_fips_endpoint") {
 		host += "-fips." + cmp.Or(region, "us-east-1")
 	} else if region != "" {

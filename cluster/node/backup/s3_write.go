@@ -77,7 +77,8 @@ func (s *s3Store) writeWhole(ctx context.Context, key string, from *sized) error
 	if err != nil {
 		return err
 	}
-	sum, opt := contentMD5(data), minio.PutObjectOptions{DisableContentSha256: true}
+	sum := contentMD5(data)
+	opt := minio.PutObjectOptions{DisableContentSha256: true}
 	return s.retry(ctx, func(c *minio.Core) error {
 		_, err := c.PutObject(ctx, s.bucket, key, bytes.NewReader(data), from.size, sum, "", opt)
 		return err

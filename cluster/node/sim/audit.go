@@ -92,7 +92,8 @@ func (f *faults) awaitEnd() {
 // simulated operator reads the status at the given node.
 func (w *world) audit(operator *proc) {
 	f := w.faults
-	f.holding, w.auditing = true, true
+	f.holding = true
+	w.auditing = true
 	nodes := auditedCluster{w, f.others()}
 	result, err := audit.Run(nodes, audit.Options{
 		Operator: slices.Index(nodes.procs, operator), Patience: auditPatience, ServiceLimit: 2 * healLimit,
@@ -146,7 +147,8 @@ func (c auditedCluster) Nodes() (nodes []audit.Node) {
 }
 
 func (c auditedCluster) Repair(node int, remedy audit.Remedy) (changed bool, err error) {
-	f, p := c.w.faults, c.procs[node]
+	f := c.w.faults
+	p := c.procs[node]
 	switch remedy {
 	case audit.Start:
 		if changed = p.node == nil; changed {

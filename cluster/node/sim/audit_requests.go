@@ -78,7 +78,8 @@ func (q *auditRequest) dropped() { q.finish(respclient.Value{}, io.EOF) }
 
 func (q *auditRequest) finish(reply respclient.Value, err error) {
 	if !q.isDone {
-		q.isDone, q.Reply, q.Err = true, reply, err
+		q.isDone = true
+		q.Reply, q.Err = reply, err
 		q.hangUp()
 	}
 }

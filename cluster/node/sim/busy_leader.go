@@ -23,7 +23,8 @@ func (w *world) beginWithBusyLeader() {
 // checkBusyLeader saturates the leader of the sessions' group for some time, and fails the run if any group changes its
 // term. One request of each client takes the leader the CPU time round.
 func (w *world) checkBusyLeader(round, span time.Duration) {
-	nodes, usualCost := w.faults.others(), w.cfg.requestCost
+	nodes := w.faults.others()
+	usualCost := w.cfg.requestCost
 	w.runFor(lookEvery) // The status of each node now names the leaders.
 	terms := termsAt(nodes)
 	w.trace.add(0, "busy", "rounds of %v", round)

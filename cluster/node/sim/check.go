@@ -45,7 +45,8 @@ func (k *key) check() {
 	for _, o := range k.ops {
 		c := o.Call
 		in, entry := k.entryOf(o)
-		c.Client, c.Unknown = o.by(), o.state == unknown
+		c.Client = o.by()
+		c.Unknown = o.state == unknown
 		c.Watches = o.client != nil && k.Type == history.Register && c.Kind == history.Read
 		unchanged := c.Reply == history.Null && c.Kind != history.Pop
 		switch {

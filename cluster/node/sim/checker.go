@@ -100,7 +100,8 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 	}
 	if b.w.forgets() && b.isStray(p, e, got) {
 		if e.Own != nil {
-			b.proposals[got.proposal-1].outcome, b.proposals[got.proposal-1].lost = acknowledged, true
+			b.proposals[got.proposal-1].outcome = acknowledged
+			b.proposals[got.proposal-1].lost = true
 		}
 		return
 	}
@@ -125,7 +126,8 @@ func (b *stateChecker) noteVerdict(data []byte) {
 		return
 	}
 	if b.verdicts == nil {
-		b.verdicts, b.undone = map[engine.LongScript]engine.Verdict{}, map[uint64]bool{}
+		b.verdicts = map[engine.LongScript]engine.Verdict{}
+		b.undone = map[uint64]bool{}
 	}
 	b.verdicts[s] = v
 	b.undone[s.Entry] = b.undone[s.Entry] || v != engine.Keep

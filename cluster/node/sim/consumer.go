@@ -171,7 +171,8 @@ func (c *consumer) next() {
 func (c *consumer) ask(words ...string) {
 	c.attempt++
 	attempt := c.attempt
-	c.asked, c.in = words, nil
+	c.asked = words
+	c.in = nil
 	c.w.after(giveUpAfter, func() {
 		if c.attempt == attempt {
 			c.Closed()
@@ -281,7 +282,9 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 		}
 		return false
 	case name == "FOXTAIL" && c.after == "":
-		c.after, c.cursor, c.keys = v.Str, "0", map[string]string{}
+		c.after = v.Str
+		c.cursor = "0"
+		c.keys = map[string]string{}
 	case name == "FOXTAIL":
 		if c.copied = v.Str; c.copied == c.after { // no change was made or lost during the copy
 			c.compare()

@@ -57,7 +57,8 @@ func (x *transactions) add(t *sentTransaction) {
 		t.era.Last = append(t.era.Last, t.Transaction)
 	case t.Writes():
 		unsure := *t.Transaction
-		unsure.Ops, unsure.Watched = slices.Clone(t.Ops[t.Watched:]), 0
+		unsure.Ops = slices.Clone(t.Ops[t.Watched:])
+		unsure.Watched = 0
 		for i := range unsure.Ops {
 			unsure.Ops[i].Len = 0
 		}

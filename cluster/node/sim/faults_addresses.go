@@ -39,7 +39,8 @@ func (w *world) startWithJoinList() {
 
 // ask simulates a request from one node to another node's client port, and passes the reply or error to done.
 func (n *network) ask(from *proc, addr string, q cluster.Question, body []byte, done func([]byte, error)) {
-	generation, over := from.generation, false
+	generation := from.generation
+	over := false
 	finish := func(reply []byte, err error) {
 		if !over && from.generation == generation {
 			over = true
@@ -118,7 +119,8 @@ func restartEach(f *faults, r *rand.Rand) bool {
 func (f *faults) restartNext(left []*proc) {
 	if len(left) == 0 || f.stopped || left[0].node == nil {
 		f.changing--
-		f.changedAt, f.restarting = f.w.now, false
+		f.changedAt = f.w.now
+		f.restarting = false
 		return
 	}
 	p := left[0]
@@ -146,7 +148,8 @@ func restartVoters(f *faults, r *rand.Rand) bool {
 	}
 	f.whenCalm(func() {
 		f.changing++
-		f.restarting, f.changedAt = true, f.w.now
+		f.restarting = true
+		f.changedAt = f.w.now
 		f.blockFaultsWhile(func() bool { return f.restarting })
 		all := f.others()
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -157,7 +160,8 @@ func restartVoters(f *faults, r *rand.Rand) bool {
 
 // demote demotes one voter at a time until at most two remain, and then starts a rolling restart of the given nodes.
 func (f *faults) demote(all []*proc) {
-	l, voters := f.w.leader(1), f.w.voters()
+	l := f.w.leader(1)
+	voters := f.w.voters()
 	i := slices.IndexFunc(all, func(p *proc) bool { return slices.Contains(voters, p.stats.Number) })
 	if f.stopped || l != nil && len(voters) <= 2 {
 		f.restartNext(all)

@@ -51,7 +51,8 @@ func (p *proc) copyDisk() *copied {
 // lacksSince returns the earliest time at which the cluster applied an entry that this node's log lacks. It returns
 // the constant never if the log is complete.
 func (p *proc) lacksSince() time.Duration {
-	now, since := p.stats, never
+	now := p.stats
+	since := never
 	if p.node != nil {
 		now = p.node.Status()
 	}
@@ -98,7 +99,8 @@ func (p *proc) putBack(c *copied) {
 // oldCopy rolls one node's disk back to a recent copy, whose log sometimes ends with entries that were never
 // committed. As for the loss of a disk, the fault waits until the other nodes have all entries.
 func oldCopy(f *faults, r *rand.Rand) bool {
-	p, wait := f.likelyLeader(r), time.Duration(0)
+	p := f.likelyLeader(r)
+	wait := time.Duration(0)
 	if f.w.mode == Memory || !p.member() {
 		return false
 	}

@@ -113,7 +113,8 @@ func fallBehind(f *faults, r *rand.Rand) bool {
 		return false
 	}
 	path := f.w.net.path(l, p)
-	path.bytesPerS, path.segments = int64(8<<10+r.IntN(8<<10)), true
+	path.bytesPerS = int64(8<<10 + r.IntN(8<<10))
+	path.segments = true
 	f.w.load.large = f.w.now + time.Second
 	f.lasts(faultDuration(r), func() { f.w.net.fast(l, p) }).endsBy(audit.FixNetwork, l, p)
 	return true
@@ -171,7 +172,8 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	disks := map[*proc]*wal.MemFS{}
 	for _, p := range f.others(survivor) {
 		p.recordRollback(diskLoss, always)
-		p.off, disks[p] = false, p.fs
+		p.off = false
+		disks[p] = p.fs
 	}
 	survivor.recoverWith(cluster.OpenCopy)
 	survivor.start("")

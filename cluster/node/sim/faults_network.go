@@ -42,7 +42,9 @@ func stallOneWay(f *faults, r *rand.Rand) bool {
 }
 
 func isolateOneWay(f *faults, r *rand.Rand) bool {
-	p, in, d := f.likelyLeader(r), r.IntN(2) == 0, faultDuration(r)
+	p := f.likelyLeader(r)
+	in := r.IntN(2) == 0
+	d := faultDuration(r)
 	for _, o := range f.others(p) {
 		if in {
 			f.stallFor(o, p, d)

@@ -16,7 +16,8 @@ func init() { kinds = append(kinds, openEntryKind) }
 func cutLeaderInScript(f *faults, r *rand.Rand) bool {
 	const patience = 4 * time.Second
 	l := f.w.leader(sessionsGroup)
-	lagging, end := f.follower(r, l), f.w.now+patience
+	lagging := f.follower(r, l)
+	end := f.w.now + patience
 	if lagging == nil || !f.w.sessions || f.under > 0 {
 		return false
 	}

@@ -63,7 +63,8 @@ func (p *proc) recover() bool { return p.recoverWith(cluster.OpenSurvivor) }
 func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.SurvivorState, error)) bool {
 	cfg := p.begin("")
 	cfg.Background = func(work, done func()) { work(); done() }
-	cfg.Ask, cfg.UnixMs = p.askNow, p.instant().UnixMs
+	cfg.Ask = p.askNow
+	cfg.UnixMs = p.instant().UnixMs
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
 		opt := p.engineOptions()
 		opt.NoDatabases = group > 1 && p.w.shards
@@ -77,7 +78,8 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 			err = n.Close()
 		}
 	}
-	p.busyUntil, p.inTurn = p.localNow(), false
+	p.busyUntil = p.localNow()
+	p.inTurn = false
 	p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)
 	if err != nil {
 		p.w.failf("node %d can't be recovered: %v", p.i, err)
@@ -135,7 +137,8 @@ func (p *proc) refill() bool {
 		return false
 	}
 	p.recordRollback(diskLoss, always)
-	p.disk.damaged, p.level = false, engine.Level
+	p.disk.damaged = false
+	p.level = engine.Level
 	p.start("join")
 	return true
 }

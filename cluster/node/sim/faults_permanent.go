@@ -70,7 +70,8 @@ func (f *faults) slowLinks(p *proc, delayMax time.Duration, bytesPerS int64) {
 	for _, o := range f.others(p) {
 		for _, ends := range [][2]*proc{{p, o}, {o, p}} {
 			path := f.w.net.path(ends[0], ends[1])
-			path.slow, path.segments = delayMax, bytesPerS > 0
+			path.slow = delayMax
+			path.segments = bytesPerS > 0
 			f.w.net.setBandwidth(ends[0], ends[1], bytesPerS)
 			f.lasts(0, func() { f.w.net.fast(ends[0], ends[1]) }).endsBy(audit.FixNetwork, p)
 		}

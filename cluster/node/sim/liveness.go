@@ -26,7 +26,8 @@ func (w *world) normalService() liveness.Bounds {
 }
 
 func (w *world) checkLiveness() {
-	f, r := w.faults, w.rng("liveness", 0)
+	f := w.faults
+	r := w.rng("liveness", 0)
 	f.stopped, f.holding = true, true
 	w.promote() // The operator's promotions must be known before the phase decides which nodes it can spare.
 	for _, l := range f.lasting {
@@ -70,7 +71,8 @@ func (q *quorum) awaitService() time.Duration {
 		}
 		if voters := q.voters(); !slices.Equal(voters, served) {
 			probes.stop()
-			served, probes = voters, w.startProbes(voters)
+			served = voters
+			probes = w.startProbes(voters)
 		}
 		if now := termsAt(served); !slices.Equal(now, terms) || slices.Contains(now, 0) {
 			probes.Disturb(w.now, "elections do not end: the terms with a leader were %v, and are %v", terms, now)

@@ -283,7 +283,8 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 		}
 	}
 	if of == history.Expiring {
-		o.TTL, o.Arg = time.Duration(20+r.IntN(3000))*time.Millisecond, strings.Repeat("x", l.size(r))
+		o.TTL = time.Duration(20+r.IntN(3000)) * time.Millisecond
+		o.Arg = strings.Repeat("x", l.size(r))
 	}
 	return l.named(o)
 }
@@ -291,7 +292,8 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 // named embeds a unique nine-digit number in the request's argument, so that proposedIn can find the request in a
 // proposal's data. It returns o.
 func (l *load) named(o *op) *op {
-	o.load, o.hasNumber = l, true
+	o.load = l
+	o.hasNumber = true
 	l.numbered = append(l.numbered, o)
 	number := strconv.Itoa(firstNumber + len(l.numbered) - 1)
 	switch o.Kind {

@@ -102,18 +102,21 @@ func (l *lockers) end() {
 // look checks the locks after an entry is applied: a lock must not change its holder before it is released or expires,
 // and its fencing tokens must increase.
 func (l *lockers) look(m *machine) {
-	e, i := m.state(), m.group-1
+	e := m.state()
+	i := m.group - 1
 	if len(l.all) == 0 || m.stray {
 		return
 	}
-	seen, lost := l.seen[i], len(m.checker.replaced.all) != l.replaced[i]
+	seen := l.seen[i]
+	lost := len(m.checker.replaced.all) != l.replaced[i]
 	if lost { // skip the older states of nodes that are still replaying the surviving entries
 		seen = m.checker.replaced.last().to
 	}
 	if e.Applied() <= seen {
 		return
 	}
-	l.seen[i], l.replaced[i] = e.Applied(), len(m.checker.replaced.all)
+	l.seen[i] = e.Applied()
+	l.replaced[i] = len(m.checker.replaced.all)
 	for _, k := range l.locks {
 		token, here := l.read(e, "GET", k.name)
 		if !here {
@@ -134,7 +137,9 @@ func (l *lockers) look(m *machine) {
 			l.w.failf("after entry %d of group %d, %s has token %d after %d", e.Applied(), m.group, k.name, token,
 				k.highest)
 		}
-		k.token, k.highest, k.lookedAt = token, max(k.highest, token), l.w.now
+		k.token = token
+		k.highest = max(k.highest, token)
+		k.lookedAt = l.w.now
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
 		k.untilMs = int64(until)
 	}
@@ -167,7 +172,8 @@ func (l *lockers) relies(c *locker) {
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
 		k.relied, k.reliedMs = token, int64(until)
 		if k.token == token && !l.w.shards { // with shards, the database may move before the next check
-			k.untilMs, k.released[token] = k.reliedMs, k.undecided[token] > 0
+			k.untilMs = k.reliedMs
+			k.released[token] = k.undecided[token] > 0
 		}
 	}
 	if l.w.mode.loses() && c.rand.IntN(10) == 0 {
@@ -404,8 +410,10 @@ func (c *locker) got(text string) {
 		c.l.w.failf("node %d gives client %d token %d for %s, which client %d has", c.p.i, c.id, token, c.on.name,
 			other)
 	}
-	c.on.owners[token], c.on.told = c.id, max(c.on.told, token)
-	c.token, c.writes = token, c.rand.IntN(4)
+	c.on.owners[token] = c.id
+	c.on.told = max(c.on.told, token)
+	c.token = token
+	c.writes = c.rand.IntN(4)
 	c.l.given++
 	c.l.relies(c)
 }
@@ -415,7 +423,8 @@ func (c *locker) drop() {
 	if c.sock != nil {
 		c.sock.Close()
 	}
-	c.sock, c.in, c.out, c.asked = nil, nil, nil, ""
+	c.sock, c.in, c.out = nil, nil, nil
+	c.asked = ""
 	c.again(300 * time.Millisecond)
 }
 

@@ -41,7 +41,10 @@ const proposalIDBytes = 8
 // connect installs the simulator's state machines and read callbacks in cfg. In runs with RESP clients, calls for the
 // node's own shard are passed on to node.Core.
 func (p *proc) connect(cfg *cluster.Config) {
-	core, behind, ready, failed := p.core, cfg.NewStateMachine, cfg.ReadsReady, cfg.ReadsFailed
+	core := p.core
+	behind := cfg.NewStateMachine
+	ready := cfg.ReadsReady
+	failed := cfg.ReadsFailed
 	p.limitReserve(cfg)
 	cfg.MustSync = func(data []byte) bool { return engine.MustSync(data[min(proposalIDBytes, len(data)):]) }
 	if isWrite := cfg.IsClientWrite; isWrite != nil {
@@ -92,7 +95,8 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		data := e.Data
 		m.checker.applied(m.p, e)
 		m.p.chargeRequests(1)
-		m.given, m.givenBytes = e.Index, m.givenBytes+int64(len(data))
+		m.given = e.Index
+		m.givenBytes = m.givenBytes + int64(len(data))
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]
 		}

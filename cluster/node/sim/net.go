@@ -210,7 +210,9 @@ func (d *dialing) knock() {
 	}
 	a := &socket{net: n, p: d.from, generation: d.generation}
 	b := &socket{net: n, p: d.to, generation: d.to.generation, other: a}
-	a.other, a.arrives, b.arrives = b, a.arrive, b.arrive
+	a.other = b
+	a.arrives = a.arrive
+	b.arrives = b.arrive
 	n.sockets = append(n.sockets, a, b)
 	d.to.post(func() { b.user = d.accept(b); b.news() })
 	n.w.after(n.delay(d.to, d.from), func() { d.ended = false; d.finish(a, nil) })
@@ -374,7 +376,8 @@ func (s *socket) arrive() {
 		}
 		s.eof = s.eof || k.fin
 		if k.rst {
-			s.reset, s.readable = true, nil
+			s.reset = true
+			s.readable = nil
 		}
 		s.news()
 	}
@@ -423,7 +426,8 @@ func (s *socket) tell() {
 // abort closes the socket as the kernel does for a dead process. The peer gets a reset, unless this machine has no
 // power.
 func (s *socket) abort() {
-	s.closed, s.readable = true, nil
+	s.closed = true
+	s.readable = nil
 	if s.p.off {
 		s.ghost = true
 	} else {

@@ -31,7 +31,8 @@ func (s *session) askAgain() {
 		return
 	}
 	for _, o := range s.once.again {
-		o.p, o.replies = s.p, 0
+		o.p = s.p
+		o.replies = 0
 		s.queue = append(s.queue, o)
 		s.out = o.request(s.out)
 	}

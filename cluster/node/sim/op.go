@@ -180,12 +180,14 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	}
 	sure = o.session.abortsAfterWatch(o, v, multi) || sure
 	if o.begins && !v.IsError() {
-		o.session.once.id, o.session.once.number, o.Arg = out, 0, out
+		o.session.once.id, o.session.once.number = out, 0
+		o.Arg = out
 	}
 	switch {
 	case o.once != nil && (askedAgain[code] || code == "-EXECABORT" && !strings.Contains(out, "OOM") || sure && o.Seq == 0):
 		if sure && o.load.stopped { // stop retrying, because the memory may stay full
-			o.once, o.refused = nil, true
+			o.once = nil
+			o.refused = true
 			o.failed(false, at)
 			break
 		}
@@ -211,7 +213,9 @@ func (o *op) answered(out string, at time.Duration) {
 	if o.state == done || o.state == void {
 		w.failf("node %d answers %v twice", o.p.i, o)
 	}
-	o.state, o.Reply, o.End = done, out, at
+	o.state = done
+	o.Reply = out
+	o.End = at
 	w.trace.text(out)
 	if o.reads() {
 		if o.key != nil {

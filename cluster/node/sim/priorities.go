@@ -56,7 +56,8 @@ func (w *world) priorities() *priorities {
 // prefer configures the node's leader priority in cfg, if the run uses priorities.
 func (p *proc) prefer(cfg *cluster.Config) {
 	if x := p.w.priorities(); x != nil {
-		cfg.Priority, cfg.StableTicks = func() int { return x.of[p] }, stableTicks
+		cfg.Priority = func() int { return x.of[p] }
+		cfg.StableTicks = stableTicks
 	}
 }
 
@@ -118,7 +119,8 @@ func (w *world) checkPriorities() {
 // areObeyed reports whether each group has a leader, and no voter with a higher priority.
 func (x *priorities) areObeyed() bool {
 	for group := range x.w.groups + 1 {
-		leader, voters := x.w.leader(group), x.w.votersOf(group)
+		leader := x.w.leader(group)
+		voters := x.w.votersOf(group)
 		if leader == nil || slices.ContainsFunc(x.w.procs, func(p *proc) bool {
 			return p.member() && slices.Contains(voters, p.stats.Number) && x.of[p] > x.of[leader]
 		}) {

@@ -60,7 +60,8 @@ func (w *world) startProbes(nodes []*proc) *probes {
 
 func (s *probes) start(p *proc, c *probe, target string) {
 	c.asyncClient = asyncClient{w: p.w, rand: p.w.rng("probe", len(s.all)), of: c, p: p}
-	c.set, c.record = s, s.Add(p.w.now, fmt.Sprintf("the client of %s at node %d", target, p.i))
+	c.set = s
+	c.record = s.Add(p.w.now, fmt.Sprintf("the client of %s at node %d", target, p.i))
 	s.all = append(s.all, c)
 	c.then(between(c.rand, 0, probePause), c.next)
 }
@@ -103,7 +104,8 @@ func (c *probe) callGroup() {
 		o.Kind, o.Arg = history.Write, probeValue
 		l.named(o)
 	}
-	o.p, o.onEnd = c.p, func() {
+	o.p = c.p
+	o.onEnd = func() {
 		if o.state != done {
 			c.finish(fmt.Errorf("%v has no result", o))
 			return

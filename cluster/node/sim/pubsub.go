@@ -108,10 +108,13 @@ func (c *publisher) publish() {
 	text := fmt.Sprint("message ", m.number)
 	command := []string{"EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", "0", audienceChannel, text}
 	if !c.byScript {
-		m.before, m.origin, m.generation = c.last, c.p, c.sock.other.generation
+		m.before = c.last
+		m.origin, m.generation = c.p, c.sock.other.generation
 		command = []string{"PUBLISH", audienceChannel, text}
 	}
-	c.x.messages, c.x.byText[text], c.last = append(c.x.messages, m), m, m
+	c.x.messages = append(c.x.messages, m)
+	c.x.byText[text] = m
+	c.last = m
 	c.then(giveUpAfter, c.dropped)
 	c.send(command)
 }
@@ -164,7 +167,8 @@ func (c *subscriber) received(v respclient.Value) {
 		return
 	}
 	if v.Elems[0].Str == "subscribe" {
-		c.got, c.from = map[*published]bool{}, len(c.x.messages)
+		c.got = map[*published]bool{}
+		c.from = len(c.x.messages)
 		return
 	}
 	switch m := c.x.byText[v.Elems[2].Str]; {

@@ -31,7 +31,8 @@ func init() {
 		x.producer.of = x.producer
 		for i := range 4 {
 			c := &worker{x: x, asyncClient: asyncClient{w: w, rand: w.rng("worker", i)}}
-			c.of, c.accept = c, x.acceptWorker
+			c.of = c
+			c.accept = x.acceptWorker
 			x.workers = append(x.workers, c)
 		}
 		return x
@@ -95,7 +96,9 @@ func keepsPops(p *proc) bool {
 
 // check waits until all copies are confirmed or returned, and then looks for lost and for repeated jobs.
 func (x *queues) check() {
-	w, queued, isPostponed := x.w, map[string]bool{}, false
+	w := x.w
+	queued := map[string]bool{}
+	isPostponed := false
 	w.until("all popped jobs are confirmed or have returned", settleLimit, func() bool {
 		clear(queued)
 		for _, b := range w.withSessions() {

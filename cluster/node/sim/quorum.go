@@ -62,7 +62,9 @@ func (q *quorum) heal() {
 		}
 	}
 	for _, p := range q.healed {
-		p.disk.slow, p.disk.stall, p.disk.failSync = 0, 0, false
+		p.disk.slow = 0
+		p.disk.stall = 0
+		p.disk.failSync = false
 		p.revive()
 	}
 }
@@ -142,11 +144,14 @@ func (q *quorum) isUsable(p, o *proc) bool {
 func (q *quorum) rightfulLeaders() (numbers []uint64) {
 	w := q.w
 	for group := range w.groups + 1 {
-		l, voters := w.leader(group), w.votersOf(group)
+		l := w.leader(group)
+		voters := w.votersOf(group)
 		if !slices.Contains(q.rest, l) || w.net.areGood(l, q.healed...) {
 			continue
 		}
-		good, isSlow, hasSuccessor := 0, false, false
+		good := 0
+		isSlow := false
+		hasSuccessor := false
 		for _, p := range w.load.procs() {
 			isHealed := slices.Contains(q.healed, p)
 			isSlow = isSlow || isHealed && (w.net.path(l, p).isSlow() || w.net.path(p, l).isSlow())
@@ -169,7 +174,8 @@ func (q *quorum) correctClocks() (wasWrong bool) {
 	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
 	for _, p := range q.healed {
 		if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
-			p.skew, wasWrong = median, true
+			p.skew = median
+			wasWrong = true
 		}
 	}
 	return wasWrong

@@ -74,8 +74,10 @@ func (c *ranger) ask() {
 // compare checks the RANGE reply against the keys that existed before and after the request. The two sets differ if a
 // key expired meanwhile.
 func (c *ranger) compare(before, after map[string]string) {
-	reverse, count := c.args[1] == "+", 0
-	last, seen := "", map[string]bool{}
+	reverse := c.args[1] == "+"
+	count := 0
+	last := ""
+	seen := map[string]bool{}
 	for i := 0; i+1 < len(c.reply.Elems); i += 2 {
 		key, value := c.reply.Elems[i].Str, c.reply.Elems[i+1].Str
 		if c.reply.Elems[i+1].Null {
@@ -86,7 +88,8 @@ func (c *ranger) compare(before, after map[string]string) {
 		if was, known := before[key]; !known || was != value || count > 0 && (key > last) == reverse {
 			c.w.failf("node %d replies to %q with %q after %q, which is not so", c.p.i, c.args, key, last)
 		}
-		last, seen[key] = key, true
+		last = key
+		seen[key] = true
 		count++
 	}
 	limit, _ := strconv.Atoi(c.args[5])

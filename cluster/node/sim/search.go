@@ -107,7 +107,8 @@ func (c *searcher) next() {
 }
 
 func (c *searcher) ask(r *documents.Request) {
-	c.asked, c.before = r, 0
+	c.asked = r
+	c.before = 0
 	c.then(giveUpAfter+between(c.rand, 0, time.Second), c.dropped)
 	if len(r.Commands) == 1 {
 		c.send(r.Commands...)

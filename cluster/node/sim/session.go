@@ -29,7 +29,8 @@ func newCore(p *proc) *node.Core {
 		var background func(work, done func())
 		batchMax := 4 * partBytes
 		if p.w.shards { // database moves need background tasks, and batches encoded there must be large
-			background, batchMax = p.inTask, 0
+			background = p.inTask
+			batchMax = 0
 		}
 		c, err = node.NewCore(node.CoreOptions{
 			Background: background, Wait: p.Wait, Simulated: true,
@@ -125,7 +126,8 @@ func (s *session) connect() {
 			s.again(time.Millisecond)
 			return nil
 		}
-		s.p, s.sock, s.turns = p, sock, 1+s.rand.IntN(40)
+		s.p, s.sock = p, sock
+		s.turns = 1 + s.rand.IntN(40)
 		if s.id%2 == 1 && s.fixed == nil { // In an outage, a library gets closes where other clients get errors.
 			s.out = respclient.AppendCommand(s.out, "CLIENT", "REPLY", "SKIP")
 			s.out = respclient.AppendCommand(s.out, "CLIENT", "SETINFO", "LIB-NAME", "sim")
@@ -166,7 +168,8 @@ func (s *session) talk() {
 			}
 		})
 	}
-	since, waited := s.l.w.now, false
+	since := s.l.w.now
+	waited := false
 	// Sample before the timeout too, because the reply to a blocked call may be in flight at the timeout.
 	s.l.w.after(giveUpAfter-time.Second/2, func() { waited = s.l.w.callsWait(-time.Second) })
 	s.l.w.after(giveUpAfter, func() {
@@ -196,7 +199,9 @@ func (s *session) ask(first, n int) {
 	}
 	for i := range n {
 		o := s.compose(first + i)
-		o.p, o.session, o.Begin = s.p, s, s.l.w.now
+		o.p = s.p
+		o.session = s
+		o.Begin = s.l.w.now
 		s.seq++
 		o.Seq = s.seq
 		s.l.open++
@@ -315,7 +320,9 @@ func (s *session) drop() {
 	if s.sock != nil {
 		s.sock.Close()
 	}
-	s.sock, s.out, s.in, s.watch, s.refusedWatch, s.earlyWatch = nil, nil, nil, nil, false, false
+	s.sock, s.out, s.in = nil, nil, nil
+	s.watch = nil
+	s.refusedWatch, s.earlyWatch = false, false
 	queue := s.queue
 	s.queue = nil
 	for _, o := range queue {

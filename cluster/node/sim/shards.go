@@ -25,7 +25,8 @@ func (w *world) drawShard() {
 
 // addShard makes the machines of a second shard.
 func (w *world) addShard() {
-	w.shards, w.lists = true, false
+	w.shards = true
+	w.lists = false
 	for w.groups = otherShard; len(w.checkers) < int(w.groups); {
 		w.checkers = append(w.checkers, newChecker(w, uint32(len(w.checkers)+1)))
 	}
@@ -108,7 +109,8 @@ func (w *world) startMoves() {
 			return
 		}
 		if via := w.member(nil); via != nil && w.now >= w.hung && !w.faults.striking && !w.load.isQuiet {
-			cuts, part := w.cuts && w.now >= cutAt, engine.PartOf(engine.SlotOf([]byte(strconv.Itoa(r.IntN(tagsMax)))))
+			cuts := w.cuts && w.now >= cutAt
+			part := engine.PartOf(engine.SlotOf([]byte(strconv.Itoa(r.IntN(tagsMax)))))
 			via.post(func() { w.change(via, cuts, part) })
 		}
 		w.after(between(r, 20*time.Millisecond, pick(r, 300*time.Millisecond, 3*time.Second)), next)

@@ -42,7 +42,10 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 					left = append(left, id)
 				}
 			}
-			opt, failed, skip, fewer = try, res, try.Skip, true
+			opt = try
+			failed = res
+			skip = try.Skip
+			fewer = true
 			left = append(left[:from:from], left[to:]...)
 		}
 		if part == 1 && !fewer {

@@ -70,7 +70,8 @@ func newSource(w *world) *source {
 // begin starts a new replication history with a new ID and an empty backlog, as after a restart of Redis.
 func (s *source) begin() {
 	s.history++
-	s.stream, s.offset = nil, s.rand.Int64N(1000)
+	s.stream = nil
+	s.offset = s.rand.Int64N(1000)
 	s.rename()
 	s.note()
 }
@@ -204,7 +205,8 @@ func (s *source) fault() {
 // breakConns breaks all replication connections. A random prefix of the commands in flight still arrives.
 func (s *source) breakConns() {
 	for _, c := range s.conns {
-		c.arriving, c.broken = c.arriving[:s.rand.IntN(len(c.arriving)+1)], true
+		c.arriving = c.arriving[:s.rand.IntN(len(c.arriving)+1)]
+		c.broken = true
 		c.p.wakeTasks()
 	}
 	s.conns = nil
@@ -259,7 +261,9 @@ func (w *world) follow() {
 	w.order("REPLICAOF", "source", "6379")
 	w.runFor(w.opt.Faulty / 2)
 	w.faults.stop()
-	s.steady, s.stalled, s.quiet = true, 0, true
+	s.steady = true
+	s.stalled = 0
+	s.quiet = true
 	w.until("all have caught up", settleLimit, w.settled)
 	if w.mode.loses() {
 		w.order("REPLICAOF", "source", "6379")
@@ -329,7 +333,8 @@ func (o *order) ask() {
 			o.w.after(50*time.Millisecond, again)
 			return nil
 		}
-		o.sock, o.reply = s, nil
+		o.sock = s
+		o.reply = nil
 		if _, err := s.Write(respclient.AppendCommand(nil, o.words...)); err != nil {
 			o.w.after(50*time.Millisecond, again)
 		}
@@ -402,7 +407,9 @@ func (s *source) dial(p *proc, id string, offset int64) *sourceConn {
 		if _, err := state.WriteRDB(&file, false); err != nil {
 			s.w.failf("the source: %v", err)
 		}
-		c.full, c.file, c.offset = true, file.Bytes(), s.offset
+		c.full = true
+		c.file = file.Bytes()
+		c.offset = s.offset
 		if s.db != 0 { // after a full resynchronization, the stream starts in database 0
 			s.db = 0
 			s.send([]string{"SELECT", "0"})

@@ -103,10 +103,12 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	f.changing++ // prevents faults that lose data while the node is down
 	f.w.trace.add(dies.i, "claim", "node %d says: %s, %s", by.i, says.Headline, says.Votes)
 	dies.crash(r.IntN(2) == 0)
-	f.w.load.since, f.w.load.progress = f.w.now, map[*proc]bool{}
+	f.w.load.since = f.w.now
+	f.w.load.progress = map[*proc]bool{}
 	f.awaitOthers(dies, f.w.now+claimLimit, says, func() {
 		f.changing--
-		f.changedAt, f.alone = f.w.now, f.w.now
+		f.changedAt = f.w.now
+		f.alone = f.w.now
 		f.w.load.progress = nil
 		if r.IntN(2) == 0 && f.w.mode != Memory {
 			dies.wipe()

@@ -30,7 +30,9 @@ type line struct {
 const tailLines = 400
 
 func (t *trace) init(w *world) {
-	t.w, t.hash, t.lines = w, 14695981039346656037, make([]line, tailLines)
+	t.w = w
+	t.hash = 14695981039346656037
+	t.lines = make([]line, tailLines)
 }
 
 func (t *trace) String(l line) string {

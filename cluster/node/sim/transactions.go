@@ -230,10 +230,12 @@ func (c *transactor) transact(n int) {
 	keys := c.x.keys(c.rand) // a partitioned database keeps pipeline order only within one part
 	for range n {
 		t := &sentTransaction{Transaction: serial.Draw(c.rand, keys, c.name()), era: c.x.era}
-		t.form, t.Line = t.DrawForm(c.rand), line
+		t.form = t.DrawForm(c.rand)
+		t.Line = line
 		if t.Writes() && c.session != "" && c.rand.IntN(3) == 0 {
 			c.number++
-			t.once, t.Line = []string{"ONCE", c.session, strconv.Itoa(c.number)}, 0
+			t.once = []string{"ONCE", c.session, strconv.Itoa(c.number)}
+			t.Line = 0
 		}
 		c.begin(t)
 	}
@@ -246,7 +248,9 @@ func (c *transactor) name() string {
 
 // begin sends a transaction for the first time.
 func (c *transactor) begin(t *sentTransaction) {
-	t.Client, t.Begin, t.commands = c.id, c.w.now, t.Commands(t.form, t.once)
+	t.Client = c.id
+	t.Begin = c.w.now
+	t.commands = t.Commands(t.form, t.once)
 	c.ask(t)
 }
 
@@ -255,7 +259,8 @@ func (c *transactor) begin(t *sentTransaction) {
 func (c *transactor) watch() {
 	keys := c.x.keys(c.rand)
 	keys = keys[c.rand.IntN(len(keys)):]
-	c.watched, c.era = []serial.Op{}, c.x.era
+	c.watched = []serial.Op{}
+	c.era = c.x.era
 	c.ask(&sentTransaction{commands: [][]string{append([]string{"WATCH"}, keys...)}})
 	for _, key := range keys {
 		c.begin(&sentTransaction{Transaction: &serial.Transaction{Ops: []serial.Op{{Key: key}}}, form: serial.Single, era: c.era})
@@ -288,7 +293,8 @@ func (c *transactor) received(v respclient.Value) {
 	if len(c.queue) == 0 {
 		c.w.failf("node %d replies to nothing: %v", c.p.i, v)
 	}
-	t, text := c.queue[0], history.ReplyText(v)
+	t := c.queue[0]
+	text := history.ReplyText(v)
 	t.replies++
 	if t.replies < len(t.commands) {
 		if want := map[bool]string{true: history.OK, false: "+QUEUED"}[t.replies == 1]; text != want && !isRefusal(text) {
@@ -360,16 +366,19 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 // dropKilled removes the killed commands from a transaction and from the reply to its EXEC, if others have run.
 // SCRIPT KILL undoes only the long command, like any other error inside EXEC.
 func (t *sentTransaction) dropKilled(v *respclient.Value) (dropped bool) {
-	ops, replies := slices.Clone(t.Ops[:t.Watched]), []respclient.Value(nil)
+	ops := slices.Clone(t.Ops[:t.Watched])
+	replies := []respclient.Value(nil)
 	for i, reply := range v.Elems {
 		if !reply.IsError() || !strings.Contains(reply.Str, killedScript) {
-			ops, replies = append(ops, t.Ops[t.Watched+i]), append(replies, reply)
+			ops = append(ops, t.Ops[t.Watched+i])
+			replies = append(replies, reply)
 		}
 	}
 	if len(replies) == 0 || len(replies) == len(v.Elems) {
 		return false
 	}
-	t.Ops, v.Elems = ops, replies
+	t.Ops = ops
+	v.Elems = replies
 	return true
 }
 
@@ -397,6 +406,8 @@ func (c *transactor) dropped() {
 			c.over(t)
 		}
 	}
-	c.queue, c.watched, c.last = nil, nil, nil
+	c.queue = nil
+	c.watched = nil
+	c.last = nil
 	c.again(0)
 }

@@ -72,7 +72,8 @@ func (w *world) update(r *rand.Rand) {
 	lowest := w.lowestLevel(p)
 	if p.level < lowest && r.IntN(2) == 0 && f.mayLose(p) {
 		// The feature level must rise once this last old node has left all groups.
-		via, id := f.any(r), p.stats.NodeID
+		via := f.any(r)
+		id := p.stats.NodeID
 		f.change(via, func(done func(error)) { via.node.RemoveMember(id, done) })
 		return
 	}

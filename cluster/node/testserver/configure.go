@@ -44,7 +44,8 @@ func (s *Server) configure(nodes int, directives []string) error {
 			return fmt.Errorf("%w: %w", ErrOptions, err)
 		}
 		at := n.cfg.Announce()
-		n.announced, s.durable = net.JoinHostPort(at.Host, strconv.Itoa(at.Port)), n.cfg.Bool("appendonly")
+		n.announced = net.JoinHostPort(at.Host, strconv.Itoa(at.Port))
+		s.durable = n.cfg.Bool("appendonly")
 		if at.Port == 0 {
 			return fmt.Errorf("%w: a node needs a port or a tls-port; the value free chooses one", ErrOptions)
 		}

@@ -126,7 +126,8 @@ func (n *Node) start(ctx context.Context) error {
 		if err == nil {
 			n.life.Store(e)
 			if err = e.AwaitOpen(ctx); errors.Is(err, node.ErrEnded) {
-				err, n.buried = errors.Join(err, e.Wait()), e
+				err = errors.Join(err, e.Wait())
+				n.buried = e
 			}
 		}
 		if err != nil {

@@ -191,7 +191,8 @@ func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
-	now, hasMajority := s.Now(), len(s.running()) > len(s.nodes)/2
+	now := s.Now()
+	hasMajority := len(s.running()) > len(s.nodes)/2
 	return s.each(func(_ *Node, e *node.Embedded) error { return e.AwaitTime(ctx, now, hasMajority) })
 }
 

@@ -228,7 +228,8 @@ func (s *step) flip(n *process.Node) (name string, at int, err error) {
 		if err != nil {
 			return "", 0, err
 		}
-		at, bit := s.rng.IntN(max(len(b)>>s.rng.IntN(12), 1)), byte(1)<<s.rng.IntN(8)
+		at := s.rng.IntN(max(len(b)>>s.rng.IntN(12), 1))
+		bit := byte(1) << s.rng.IntN(8)
 		b[at] ^= bit
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			return "", 0, err

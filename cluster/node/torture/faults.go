@@ -327,7 +327,8 @@ func cutSome(s *step, _ int) error {
 
 func bridge(s *step, _ int) error {
 	order := s.rng.Perm(len(s.nodes))
-	middle, half := order[0], len(order)/2
+	middle := order[0]
+	half := len(order) / 2
 	s.note("node %d between %s and %s", middle+1, numbers(order[1:half+1]), numbers(order[half+1:]))
 	left := func(i int) bool { return slices.Index(order, i) <= half }
 	s.link(cut, func(from, to int) bool { return from != middle && to != middle && left(from) != left(to) })

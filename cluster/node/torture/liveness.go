@@ -67,7 +67,8 @@ func (p *prober) writeAndRead() error {
 // normalLatency returns the time of a write and a read at the slowest node. REQUIRES: no fault holds.
 func (r *run) normalLatency() (slowest time.Duration, err error) {
 	for _, n := range r.allNodes() {
-		p, began := prober{node: n}, time.Now()
+		p := prober{node: n}
+		began := time.Now()
 		err = errors.Join(err, n.WaitFor("a write and a read", p.writeAndRead))
 		slowest = max(slowest, time.Since(began))
 		p.close()
@@ -78,7 +79,8 @@ func (r *run) normalLatency() (slowest time.Duration, err error) {
 // checkLiveness waits for a window of normal service at all nodes but the faulty one.
 func (s *step) checkLiveness(ctx context.Context, faulty int, normal time.Duration) error {
 	began := time.Now()
-	watch, clients := liveness.Watch{}, map[*prober]*liveness.Client{}
+	watch := liveness.Watch{}
+	clients := map[*prober]*liveness.Client{}
 	for _, n := range slices.Delete(s.allNodes(), faulty, faulty+1) {
 		p := &prober{node: n}
 		defer p.close()

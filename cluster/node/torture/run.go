@@ -240,7 +240,8 @@ func (r *run) connect() error {
 		}
 		r.links, r.packets = s, s
 		for i, n := range r.nodes {
-			n.Host, n.Starter = s.Addr(i), func(cmd *exec.Cmd) error { return s.Start(i, cmd) }
+			n.Host = s.Addr(i)
+			n.Starter = func(cmd *exec.Cmd) error { return s.Start(i, cmd) }
 		}
 		return nil
 	}
@@ -265,7 +266,8 @@ func (r *run) torture(ctx context.Context, faults []fault) error {
 	var bag []fault
 	for n := uint64(1); (n == 1 || time.Since(r.begin) < r.opt.Time) && ctx.Err() == nil; n++ {
 		s := &step{run: r, rng: rand.New(rand.NewPCG(r.opt.Seed, n))}
-		s.formerAddrs, s.remedies = r.clientAddrs(), map[remedyAt]func() error{}
+		s.formerAddrs = r.clientAddrs()
+		s.remedies = map[remedyAt]func() error{}
 		if len(bag) == 0 {
 			bag = slices.Clone(faults)
 			s.rng.Shuffle(len(bag), func(i, k int) { bag[i], bag[k] = bag[k], bag[i] })

@@ -115,7 +115,8 @@ func (e emitter) emit(name, help string, kind prometheus.ValueType, v float64, l
 
 func split(labels []string) (names, values []string) {
 	for i := 0; i < len(labels); i += 2 {
-		names, values = append(names, labels[i]), append(values, strings.ToValidUTF8(labels[i+1], "?"))
+		names = append(names, labels[i])
+		values = append(values, strings.ToValidUTF8(labels[i+1], "?"))
 	}
 	return names, values
 }
@@ -238,7 +239,8 @@ func (e emitter) slowlog(exec client.Value) {
 	}
 	var id, usec int64
 	if calls := exec.Elems[1].Elems; len(calls) > 0 && len(calls[0].Elems) > 2 {
-		id, usec = calls[0].Elems[0].Int, calls[0].Elems[2].Int
+		id = calls[0].Elems[0].Int
+		usec = calls[0].Elems[2].Int
 	}
 	e.emit("redis_slowlog_length", "Entries in the slow log of this node.", gauge, float64(exec.Elems[0].Int))
 	e.emit("redis_slowlog_last_id", "ID of the last entry in the slow log.", gauge, float64(id))

@@ -58,14 +58,16 @@ func (q *query) readRows(rows []client.Value) {
 func (q *query) readGroups(groups []client.Value, written []*write) (fault string) {
 	colors := map[string]bool{}
 	for _, group := range groups {
-		color, ids := group.Field("color").Str, group.Field("ids").Elems
+		color := group.Field("color").Str
+		ids := group.Field("ids").Elems
 		sum, most := 0, 0
 		for _, id := range ids {
 			i := slices.IndexFunc(written, func(w *write) bool { return w.ID == id.Str })
 			if i < 0 || written[i].Color != color {
 				return fmt.Sprintf("the group %q has the document %q", color, id.Str)
 			}
-			sum, most = sum+written[i].N, max(most, written[i].N)
+			sum = sum + written[i].N
+			most = max(most, written[i].N)
 			q.hits = append(q.hits, hit{written[i].key, written[i].document})
 		}
 		got := fmt.Sprint(group.Field("count").Str, " ", group.Field("sum").Str, " ", group.Field("max").Str)
@@ -104,7 +106,8 @@ func (q *query) addPage(v client.Value, now time.Duration) {
 	case len(v.Elems) != 2 || len(v.Elems[0].Elems) == 0:
 		q.pages = nil // makes the reply count as malformed
 	case q.pages == nil:
-		q.pages, q.end = v.Elems[0].Elems, now
+		q.pages = v.Elems[0].Elems
+		q.end = now
 	default:
 		q.pages = append(q.pages, v.Elems[0].Elems[1:]...)
 	}

@@ -154,7 +154,8 @@ func (t timeline) haveMoment(keys []string, q *query) bool {
 	for i, key := range keys {
 		for _, p := range t.during(key, q) {
 			if q.allows(key, p.document) {
-				fitting[i], moments = append(fitting[i], p), append(moments, max(p.from, q.begin))
+				fitting[i] = append(fitting[i], p)
+				moments = append(moments, max(p.from, q.begin))
 			}
 		}
 	}

@@ -120,11 +120,13 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 		return &Request{Commands: h.changeLoose(r, k), history: h}
 	}
 	q := &query{kind: k, index: index, begin: now, least: 1 + r.IntN(3), most: numberMax - r.IntN(3), limit: 100}
-	q.color, q.word = pick(r, "", pick(r, colors...)), pick(r, "", "", pick(r, words...))
+	q.color = pick(r, "", pick(r, colors...))
+	q.word = pick(r, "", "", pick(r, words...))
 	if q.sorted = r.IntN(3) > 0; q.sorted {
 		q.limit = pick(r, 2, 5, 100)
 	}
-	q.byRadius, q.nearest = r.IntN(4) == 0, q.sorted && r.IntN(3) == 0
+	q.byRadius = r.IntN(4) == 0
+	q.nearest = q.sorted && r.IntN(3) == 0
 	if q.scans = !h.Cut && r.IntN(3) == 0; q.scans && q.sorted {
 		q.offset = r.IntN(3)
 	}
@@ -132,7 +134,9 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 		q.form = pick(r, bySearch, bySearch, byRows, byCursor, byGroups)
 	}
 	if q.form == byGroups {
-		q.sorted, q.nearest, q.offset, q.limit = false, false, 0, 100
+		q.sorted = false
+		q.nearest = false
+		q.offset, q.limit = 0, 100
 	}
 	return &Request{Commands: q.commands(), history: h, query: q}
 }
@@ -182,7 +186,8 @@ func (k kind) set(key string, d document) []string {
 }
 
 func (h *History) changeLoose(r *rand.Rand, k kind) [][]string {
-	key, ms := k.loose(r.IntN(looseKeys)), strconv.Itoa(1+r.IntN(300))
+	key := k.loose(r.IntN(looseKeys))
+	ms := strconv.Itoa(1 + r.IntN(300))
 	switch r.IntN(8) {
 	case 0:
 		return [][]string{{"RENAME", key, pick(r, hashes, jsons).loose(r.IntN(looseKeys))}}
@@ -237,7 +242,8 @@ func (q *query) commands() [][]string {
 	}
 	by := "n"
 	if q.nearest {
-		text, by = fmt.Sprintf("(%s)=>[KNN %d @v $zero AS distance]", text, q.offset+q.limit), "distance"
+		text = fmt.Sprintf("(%s)=>[KNN %d @v $zero AS distance]", text, q.offset+q.limit)
+		by = "distance"
 	}
 	all := [][]string{{"FT.SEARCH", q.index, text, "LIMIT", strconv.Itoa(q.offset), strconv.Itoa(q.limit)}}
 	if q.form != bySearch {

@@ -111,7 +111,8 @@ func (t *Transaction) Commands(form Form, once []string) (commands [][]string) {
 // Replied stores the results of a successful transaction in its operations. v is the reply to the last command from
 // Commands. Replied fails if v is malformed.
 func (t *Transaction) Replied(form Form, once []string, v client.Value) error {
-	ops, replies := t.Ops[t.Watched:], v.Elems
+	ops := t.Ops[t.Watched:]
+	replies := v.Elems
 	if form == Single {
 		replies = []client.Value{v}
 	} else if form == Block && len(once) > 0 && len(replies) > 0 {

@@ -69,7 +69,8 @@ func (h *history) linkReads(g *graph) {
 	after := map[*versions]int{} // nodes that come after the longest reads
 	following := map[*versions][]int{}
 	for _, k := range h.keys {
-		next, at := -1, make([]int, len(k.order)+1)
+		next := -1
+		at := make([]int, len(k.order)+1)
 		for i := len(k.order); i >= 0; i-- {
 			if i < len(k.order) && k.order[i] != nil {
 				next = k.order[i].by
@@ -93,7 +94,8 @@ func (h *history) linkReads(g *graph) {
 			if op.Append != "" || !h.happened[i] {
 				continue
 			}
-			k, n := h.keys[op.Key], len(op.List)
+			k := h.keys[op.Key]
+			n := len(op.List)
 			if n > 0 {
 				g.link(k.order[n-1].by, i)
 			}
@@ -119,7 +121,8 @@ func (h *history) linkTimes(g *graph) {
 				g.link(moment, next)
 			}
 			g.link(ends[0], next)
-			moment, ends = next, ends[1:]
+			moment = next
+			ends = ends[1:]
 		}
 		if moment >= 0 {
 			g.link(moment, i)

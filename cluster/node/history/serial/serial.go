@@ -120,7 +120,8 @@ func (h *history) collect() error {
 			k := h.key(op.Key)
 			if op.Append == "" {
 				if t.Outcome != Refused && len(op.List) > len(longest[k]) {
-					longest[k], k.by = op.List, i
+					longest[k] = op.List
+					k.by = i
 				}
 				continue
 			}
@@ -161,7 +162,8 @@ func (h *history) arrange() error {
 			if op.Append == "" || !h.happened[i] {
 				continue
 			}
-			a, k := h.appends[op.Append], h.keys[op.Key]
+			a := h.appends[op.Append]
+			k := h.keys[op.Key]
 			switch at := op.Len - 1; {
 			case op.Len > len(h.appends):
 				return fmt.Errorf("%s has %d elements, more than were ever appended:\n%s", k.name, op.Len, h.describe(i))

@@ -73,7 +73,8 @@ func (q *query) addHit(h *History, name, scoreText, attrs string) error {
 	case len(q.hits) > 0 && score > q.least:
 		return errors.New("it is nearer than the one before")
 	}
-	q.hits, q.least = append(q.hits, w), score
+	q.hits = append(q.hits, w)
+	q.least = score
 	return nil
 }
 

@@ -64,7 +64,9 @@ func (v vector) words() []string {
 func (v vector) score(w vector) float64 {
 	var vw, vv, ww int
 	for i := range v {
-		vw, vv, ww = vw+v[i]*w[i], vv+v[i]*v[i], ww+w[i]*w[i]
+		vw = vw + v[i]*w[i]
+		vv = vv + v[i]*v[i]
+		ww = ww + w[i]*w[i]
 	}
 	return (1 + float64(vw)/math.Sqrt(float64(vv*ww))) / 2
 }
@@ -91,7 +93,8 @@ var copies = []string{
 // Next generates a random request, and records now as the time at which it is sent.
 func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	set := r.IntN(len(Keys))
-	key, at := Keys[set], place{set, r.IntN(elements)}
+	key := Keys[set]
+	at := place{set, r.IntN(elements)}
 	switch n := r.IntN(100); {
 	case n < 6:
 		return &Request{Command: []string{"EVAL", copies[n/5], "2", key, key + "copy"}, history: h}
@@ -156,7 +159,8 @@ func (r *Request) Done(v respclient.Value, now time.Duration) error {
 	if r.write != nil {
 		r.write.end = now
 	}
-	q, h := r.query, r.history
+	q := r.query
+	h := r.history
 	if q == nil {
 		return nil
 	}

@@ -50,7 +50,8 @@ func Run(c Cluster, opt Options) (Result, error) {
 	a := &auditor{Cluster: c, opt: opt}
 	seen, err := a.observe()
 	if err == nil && seen.isStable {
-		a.result.Compared, a.result.Failing = true, !seen.isServed()
+		a.result.Compared = true
+		a.result.Failing = !seen.isServed()
 		err = a.followAdvice(seen)
 	}
 	return a.result, err

@@ -43,7 +43,8 @@ func try(c Cluster) outcomes {
 	for i := range o.nodes {
 		for shard := 1; shard <= shardCount(o.nodes); shard++ {
 			a := access{i, shard, inShard(i, shard, "GET", "audit"), inShard(i, shard, "SET", "audit", "1")}
-			o.all, requests = append(o.all, a), append(requests, a.get, a.set)
+			o.all = append(o.all, a)
+			requests = append(requests, a.get, a.set)
 		}
 	}
 	c.Ask(requestTimeout, requests)

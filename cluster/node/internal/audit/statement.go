@@ -28,7 +28,8 @@ func interview(c Cluster, nodes []Node) ([]statement, error) {
 	var requests []*Request
 	for i := range all {
 		s := &all[i]
-		s.ping, s.readyz = &Request{Node: i, Commands: [][]string{{"PING"}}}, &Request{Node: i}
+		s.ping = &Request{Node: i, Commands: [][]string{{"PING"}}}
+		s.readyz = &Request{Node: i}
 		s.status = &Request{Node: i, Commands: [][]string{{"RAFT", "STATUS", "PROBE"}}}
 		requests = append(requests, s.ping, s.readyz, s.status)
 	}
@@ -77,7 +78,8 @@ func contradiction(o outcomes, statements []statement) error {
 // checkReadiness checks that a node's PING and /readyz agree with each other, and with the results of GET and SET
 // there (invariant A1).
 func checkReadiness(o outcomes, node int, s statement) error {
-	own, isReady := o.own(node), s.ping.succeeded()
+	own := o.own(node)
+	isReady := s.ping.succeeded()
 	othersWrite := slices.ContainsFunc(o.all, func(a access) bool {
 		return a.shard == own.shard && o.nodes[a.node].Shard == own.shard && a.set.succeeded()
 	})

@@ -73,7 +73,8 @@ func isSilentShard(members []health.Node, shard int) (isSilent bool) {
 
 // checkAccess checks that the status report r correctly says whether GET and SET work for one shard at one member.
 func checkAccess(r *health.Report, member *health.Node, a access) error {
-	isMentioned, readsFail, writesFail := slices.Contains(r.Serving, member.ID), false, false
+	isMentioned := slices.Contains(r.Serving, member.ID)
+	readsFail, writesFail := false, false
 	for _, outage := range r.Outages {
 		if !slices.Contains(outage.Nodes, member.ID) {
 			continue
@@ -83,7 +84,8 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		}
 		isMentioned = true
 		if outage.Shard == "" || outage.Shard == strconv.Itoa(a.shard) {
-			readsFail, writesFail = readsFail || outage.Reads != "", writesFail || outage.Writes != ""
+			readsFail = readsFail || outage.Reads != ""
+			writesFail = writesFail || outage.Writes != ""
 		}
 	}
 	// A node that is starting, stopping or removed counts like a stopped node, unless the status was requested there.

@@ -49,7 +49,8 @@ func (w *Watch) Add(now time.Duration, name string) *Client {
 // Disturb records an interruption of normal service with a formatted reason, and restarts the period for which service
 // must be normal.
 func (w *Watch) Disturb(now time.Duration, format string, args ...any) {
-	w.since, w.cause = now, fmt.Errorf(format, args...)
+	w.since = now
+	w.cause = fmt.Errorf(format, args...)
 	for _, c := range w.clients {
 		c.replies, c.total = 0, 0
 	}
@@ -83,7 +84,9 @@ func (c *Client) Sent(now time.Duration) { c.waits, c.sentAt = true, now }
 // Done notes the outcome of the request that was sent last.
 func (c *Client) Done(now time.Duration, err error) {
 	took := now - c.sentAt
-	c.waits, c.replies, c.total = false, c.replies+1, c.total+took
+	c.waits = false
+	c.replies = c.replies + 1
+	c.total = c.total + took
 	switch w := c.watch; {
 	case err != nil:
 		w.Disturb(now, "a request of %s failed: %w", c.name, err)

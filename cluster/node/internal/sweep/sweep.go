@@ -32,7 +32,8 @@ type Pacer struct {
 // IsDue reports whether a sweep should be proposed now.
 func (p *Pacer) IsDue(now time.Duration, hasBacklog bool) bool {
 	if !hasBacklog {
-		p.size, p.isDiskFull = 0, false // forget the size, because the next backlog may take longer per key
+		p.size = 0 // forget the size, because the next backlog may take longer per key
+		p.isDiskFull = false
 	}
 	return hasBacklog && p.inFlight == 0 && now >= p.retryAt
 }
@@ -42,10 +43,12 @@ func (p *Pacer) IsDue(now time.Duration, hasBacklog bool) bool {
 // expired keys would otherwise fill the memory.
 func (p *Pacer) Begin(now time.Duration, expiring int) int {
 	if p.size == 0 {
-		p.size, p.fewest = sizeFirst, expiring
+		p.size = sizeFirst
+		p.fewest = expiring
 	}
 	p.fewest = min(p.fewest, expiring)
-	p.inFlight, p.proposedAt = min(p.size+expiring-p.fewest, sizeMax), now
+	p.inFlight = min(p.size+expiring-p.fewest, sizeMax)
+	p.proposedAt = now
 	if p.isDiskFull {
 		p.inFlight = sizeMax
 	}
@@ -66,12 +69,15 @@ func (p *Pacer) Applied(began, took time.Duration) {
 		// On a busy machine, the duration may include a preemption, so one slow sweep lowers the size only a little.
 		p.size = max(min(fits, p.size+p.size/2, sizeMax), p.size-p.size/4, sizeMin)
 	}
-	p.inFlight, p.isDiskFull = 0, false
+	p.inFlight = 0
+	p.isDiskFull = false
 }
 
 // Failed implements cluster.Proposer. The backlog remains whatever the error is, so the sweep is tried again later.
 func (p *Pacer) Failed(err error) {
-	p.inFlight, p.retryAt, p.isDiskFull = 0, p.proposedAt+retryPause, errors.Is(err, cluster.ErrNoSpace)
+	p.inFlight = 0
+	p.retryAt = p.proposedAt + retryPause
+	p.isDiskFull = errors.Is(err, cluster.ErrNoSpace)
 }
 
 // Timers is the part of engine.Timers that a leader needs (engine/internal/core/expire_schedule.go).

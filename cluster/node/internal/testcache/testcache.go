@@ -35,7 +35,8 @@ func DependOn(dir string, listArgs ...string) error {
 	const fields = "-json=Dir,Module,GoFiles,IgnoredGoFiles,SFiles,HFiles,EmbedFiles"
 	var complaints bytes.Buffer
 	cmd := exec.Command("go", append([]string{"list", "-deps", fields}, listArgs...)...)
-	cmd.Dir, cmd.Stderr = dir, &complaints
+	cmd.Dir = dir
+	cmd.Stderr = &complaints
 	out, err := cmd.Output()
 	if err != nil {
 		return fmt.Errorf("%v: %w\n%s", cmd, err, &complaints)

@@ -37,14 +37,16 @@ func build(t testing.TB, mistakes []Mistake, pkg string, command ...string) stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, replace := t.TempDir(), map[string]string{}
+	dir := t.TempDir()
+	replace := map[string]string{}
 	for path, text := range sources {
 		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), "-", filepath.Base(path)))
 		if err := os.WriteFile(replace[path], []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	overlay, bin := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted")
+	overlay := filepath.Join(dir, "overlay.json")
+	bin := filepath.Join(dir, "planted")
 	text, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		t.Fatal(err)

@@ -84,13 +84,16 @@ func (l *Load) call(c *client, k *key, in history.Call) (*history.Call, outcome)
 		}
 		commands = [][]string{{"EXEC"}}
 	}
-	in.Client, in.Begin = c.id, l.now()
+	in.Client = c.id
+	in.Begin = l.now()
 	do := c.do
 	if !multi && onceKinds[in.Kind] && c.rng.IntN(3) == 0 {
 		do = c.once
 	}
 	v, o := do(commands[0]...)
-	in.End, in.Reply, in.Unknown = l.now(), history.ReplyText(v), o == unknown
+	in.End = l.now()
+	in.Reply = history.ReplyText(v)
+	in.Unknown = o == unknown
 	if in.Unknown {
 		in.End = history.Never
 	}

@@ -53,7 +53,8 @@ func (l *Load) nextChanges(c *client, blockMs string) outcome {
 		if err != nil || f.last >= 0 && n != f.last+1 {
 			l.problem("L7: the change %s of the counter is %q, and the last one was %d", entry.Elems[0].Str, strings.Join(fields, " "), f.last)
 		}
-		f.after, f.last = entry.Elems[0].Str, n
+		f.after = entry.Elems[0].Str
+		f.last = n
 		l.plus(&l.report.Changes)
 	}
 	return o

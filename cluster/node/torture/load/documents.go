@@ -22,7 +22,8 @@ type searched struct {
 
 // search writes documents, creates and drops indexes, and queries them.
 func (l *Load) search(id int) {
-	c, s := l.newClient(id), &l.searched
+	c := l.newClient(id)
+	s := &l.searched
 	defer c.close()
 	every := 2 * int64(time.Second) * searchers * perSearchOfRate / int64(l.opt.Rate)
 	for !l.stopped() {

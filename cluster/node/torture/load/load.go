@@ -239,7 +239,8 @@ func (l *Load) Stop() {
 func (l *Load) Verify(addr string) error {
 	c := l.newClient(verifierID)
 	defer c.close()
-	c.addrs, c.timeout = []string{addr}, time.Minute
+	c.addrs = []string{addr}
+	c.timeout = time.Minute
 	if !c.connect() {
 		return fmt.Errorf("%s does not accept connections", addr)
 	}

@@ -32,7 +32,8 @@ func (l *Load) lock(id int) {
 		k.mu.Lock()
 		least := k.told
 		k.mu.Unlock()
-		asked, ms := time.Now(), 100+c.rng.IntN(lockMaxMs)
+		asked := time.Now()
+		ms := 100 + c.rng.IntN(lockMaxMs)
 		v, o := c.do("LOCK", k.name, strconv.Itoa(ms), "BLOCK", "1000")
 		if o != done {
 			l.pause(10 * time.Millisecond)

@@ -45,7 +45,8 @@ func (l *Load) noteRefusal(v respclient.Value) {
 // listen receives messages for some time, or until Stop, and closes the connection.
 func (l *Load) listen(c *client) {
 	defer c.close()
-	conn, ended := c.conn, make(chan struct{})
+	conn := c.conn
+	ended := make(chan struct{})
 	defer close(ended)
 	go func() {
 		select {

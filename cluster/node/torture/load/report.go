@@ -34,8 +34,10 @@ func (l *Load) Report() Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.report
-	r.Queries, r.VectorQueries = l.searched.history.Answered, vectorQueries
-	r.Errors, r.Problems = maps.Clone(r.Errors), slices.Clone(r.Problems)
+	r.Queries = l.searched.history.Answered
+	r.VectorQueries = vectorQueries
+	r.Errors = maps.Clone(r.Errors)
+	r.Problems = slices.Clone(r.Problems)
 	return r
 }
 

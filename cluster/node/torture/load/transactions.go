@@ -97,7 +97,8 @@ func (l *Load) sent(c *client, s *set, t *transaction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.begun++
-	t.Client, t.Begin = c.id, l.now()
+	t.Client = c.id
+	t.Begin = l.now()
 }
 
 // ended records a finished transaction, with its outcome and final reply, in the history of the key set.
@@ -189,7 +190,8 @@ func (l *Load) pipeline(c *client, s *set, name string) int {
 			break
 		}
 		t := &transaction{Transaction: serial.Draw(c.rng, s.keys, fmt.Sprint(name, "-", i))}
-		t.form, t.Line = t.DrawForm(c.rng), number
+		t.form = t.DrawForm(c.rng)
+		t.Line = number
 		l.sent(c, s, t)
 		c.send(t.Commands(t.form, nil))
 		all = append(all, t)

@@ -22,7 +22,8 @@ type vectors struct {
 
 // useVectors adds, replaces and removes vectors, and asks for the nearest ones.
 func (l *Load) useVectors(id int) {
-	c, s := l.newClient(id), &l.vectors
+	c := l.newClient(id)
+	s := &l.vectors
 	defer c.close()
 	every := 2 * int64(time.Second) * vectorClients * perVectorOfRate / int64(l.opt.Rate)
 	for !l.stopped() {

@@ -51,7 +51,8 @@ func (n *Proxies) Accept(node int) error {
 	if err != nil {
 		return err
 	}
-	n.listeners[node], n.refusing[node] = l, false
+	n.listeners[node] = l
+	n.refusing[node] = false
 	go n.accept(node, l)
 	return nil
 }

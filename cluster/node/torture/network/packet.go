@@ -43,7 +43,8 @@ func tcp(p []byte) []byte {
 // reset turns a packet into a reset of its connection if Break asks for one.
 // REQUIRES: n.mu held.
 func (n *Switch) reset(w way, p []byte) {
-	breaks, t := n.breaks[w], tcp(p)
+	breaks := n.breaks[w]
+	t := tcp(p)
 	if breaks == 0 || t == nil {
 		return
 	}

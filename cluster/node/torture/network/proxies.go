@@ -79,7 +79,9 @@ func (n *Proxies) Move(node, port int) (int, error) {
 	if old := n.listeners[node]; old != nil {
 		old.Close()
 	}
-	n.ports[node], n.listeners[node], n.announced[portOf(l)] = port, l, node
+	n.ports[node] = port
+	n.listeners[node] = l
+	n.announced[portOf(l)] = node
 	go n.accept(node, l)
 	return portOf(l), nil
 }
@@ -177,7 +179,8 @@ func (n *Proxies) serve(node int, dialler net.Conn) {
 // connection just as it holds back data.
 func (n *Proxies) pump(c *conn, from int) {
 	defer c.close()
-	b, known := make([]byte, pieceBytes), from == 1
+	b := make([]byte, pieceBytes)
+	known := from == 1
 	for {
 		k, err := c.ends[from].Read(b)
 		if !known {
@@ -202,7 +205,8 @@ func (n *Proxies) pass(c *conn, from int) bool {
 	delayed := false
 	for {
 		n.mu.Lock()
-		link, changed := n.links[way{c.nodes[from], c.nodes[1-from]}], n.changed
+		link := n.links[way{c.nodes[from], c.nodes[1-from]}]
+		changed := n.changed
 		n.mu.Unlock()
 		var wait <-chan time.Time
 		if !link.Cut {
@@ -213,7 +217,9 @@ func (n *Proxies) pass(c *conn, from int) bool {
 			if delayed || d == 0 {
 				return true
 			}
-			delayed, changed, wait = true, nil, time.After(d)
+			delayed = true
+			changed = nil
+			wait = time.After(d)
 		}
 		select {
 		case <-changed:
@@ -265,7 +271,8 @@ func (n *Proxies) identify(c *conn, b []byte) (done bool) {
 	if from < 0 && err == nil {
 		return false
 	}
-	c.nodes[0], c.head = from, nil
+	c.nodes[0] = from
+	c.head = nil
 	if err != nil {
 		n.err = fmt.Errorf("network: who dials node %d? %w", c.nodes[1], err)
 	}

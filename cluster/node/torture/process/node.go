@@ -99,7 +99,8 @@ func (n *Node) Launch() error {
 		return err
 	}
 	defer log.Close() // the process has its own descriptor
-	cmd, exited := n.Command(), make(chan struct{})
+	cmd := n.Command()
+	exited := make(chan struct{})
 	cmd.Stdout, cmd.Stderr = log, log
 	start := cmd.Start
 	if n.Starter != nil {

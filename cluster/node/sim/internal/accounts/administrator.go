@@ -103,7 +103,8 @@ func (x *Administrator) account() *account {
 		}
 	}
 	a := &account{isOld: isOld}
-	a.Name, a.Versions = fmt.Sprint("user", len(x.accounts)), []Version{{}}
+	a.Name = fmt.Sprint("user", len(x.accounts))
+	a.Versions = []Version{{}}
 	x.accounts = append(x.accounts, a)
 	return a
 }
@@ -112,7 +113,8 @@ func (a *account) last() *Version { return &a.Versions[len(a.Versions)-1] }
 
 // change sends the next version of a user.
 func (x *Administrator) change(a *account) {
-	v, n := *a.last(), len(a.Versions)
+	v := *a.last()
+	n := len(a.Versions)
 	v.Sent, v.Acknowledged = x.cluster.Now(), Never
 	switch kind := x.rand.IntN(4); {
 	case n == 1 || v.Exists && kind == 0:
@@ -136,7 +138,8 @@ func (x *Administrator) change(a *account) {
 	if a.last().Exists && x.rand.IntN(2) == 0 { // wakes BLPOP calls that blocked before the change
 		commands = append(commands, []string{"RPUSH", a.last().Prefix + "jobs", fmt.Sprint(n)})
 	}
-	a.Versions, x.replies = append(a.Versions, v), len(commands)
+	a.Versions = append(a.Versions, v)
+	x.replies = len(commands)
 	x.Then(giveUpAfter, x.dropped)
 	x.Send(commands...)
 }

@@ -87,7 +87,8 @@ func (c *tenant) ask() {
 
 // write sends an RPUSH, either alone, in a transaction, or in a script.
 func (c *tenant) write(prefix string) {
-	key, element := prefix+"list", fmt.Sprint("element", len(c.account.pushes))
+	key := prefix + "list"
+	element := fmt.Sprint("element", len(c.account.pushes))
 	commands := [][]string{{"RPUSH", key, element}}
 	switch c.rand.IntN(4) {
 	case 0:
@@ -95,7 +96,8 @@ func (c *tenant) write(prefix string) {
 	case 1:
 		commands[0] = []string{"EVAL", "return redis.call('RPUSH', KEYS[1], ARGV[1])", "1", key, element}
 	}
-	a, p := c.account, &push{Request: c.newRequest("RPUSH", prefix), element: element}
+	a := c.account
+	p := &push{Request: c.newRequest("RPUSH", prefix), element: element}
 	a.pushes = append(a.pushes, p)
 	c.begin("RPUSH", prefix, commands...)
 	c.push = p
@@ -107,7 +109,9 @@ func (c *tenant) newRequest(command, prefix string) Request {
 }
 
 func (c *tenant) begin(command, prefix string, commands ...[]string) {
-	c.request, c.push, c.replies = c.newRequest(command, prefix), nil, len(commands)
+	c.request = c.newRequest(command, prefix)
+	c.push = nil
+	c.replies = len(commands)
 	c.Then(giveUpAfter, c.dropped)
 	c.Send(commands...)
 }
@@ -157,6 +161,7 @@ func isDenial(v client.Value) bool {
 // dropped closes the connection, and schedules a reconnect.
 func (c *tenant) dropped() {
 	c.HangUp()
-	c.account, c.replies = nil, 0
+	c.account = nil
+	c.replies = 0
 	c.Then(c.within(100*time.Millisecond), c.next)
 }
