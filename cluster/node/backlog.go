@@ -208,7 +208,7 @@ func (m *machine) catchUp() error {
 		return nil
 	}
 	m.beginSlice()
-	defer m.countSlice(m.core.clock.now())
+	defer m.countSlice(m.core.clock.Now())
 	if m.running {
 		if err := m.resumeEntry(); err != nil {
 			return err

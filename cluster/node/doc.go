@@ -72,13 +72,6 @@
 //	move_steps.go          the proposals of these two tasks
 //	partition.go           partitioning database 0 into slot ranges, which can be on several shards
 //	replicaof.go           the cluster as a replica of Redis
-//	replicaof_link.go      the connection to the primary
-//	replicaof_fullsync.go  the full synchronization
-//	replicaof_errors.go    why connections to the primary fail
-//	replicaof_stream.go    log operations from the replication stream
-//	replicaof_settings.go  adopting the primary's settings that change replicated commands
-//	replicaof_shard.go     another shard as the primary, for a move
-//	shardconn.go           a pipe as the net.Conn to that shard
 //
 // The process:
 //
@@ -97,7 +90,6 @@
 //	join.go              how the cluster asks other nodes for their identity and address
 //	tls.go               certificates
 //	tls_expiry.go        certificates that are due for renewal
-//	copy_progress.go     moves and REPLICAOF that make no progress
 //	maintenance.go       the status of those, and of the archive
 //	file_limit.go        the limit of open files
 //	disk.go              the file system, with a quota

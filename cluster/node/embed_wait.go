@@ -150,4 +150,5 @@ func (m *logMark) Failed(err error) {
 	m.err = err
 }
 
-func (m *logMark) applied(uint64) { m.isApplied = true }
+// Applied implements appliedListener.
+func (m *logMark) Applied(uint64) { m.isApplied = true }

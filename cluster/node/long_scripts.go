@@ -202,6 +202,9 @@ func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 	return turn.Each(turn.Never)
 }
 
+// killRestLevel is the first feature level with the verdict engine.KillRest.
+const killRestLevel = 5
+
 // proposeKill acts on a pending SCRIPT KILL request. It proposes to kill the running script or command or, after
 // killGrace, all remaining expensive work of the entry.
 func (m *machine) proposeKill(now time.Duration) {
@@ -216,7 +219,7 @@ func (m *machine) proposeKill(now time.Duration) {
 		}
 		m.proposeVerdict(work, engine.Kill, now, func() { k.proposed = false })
 	case k.wantsRest && !k.restProposed && now >= k.at+killGrace && !(k.isOpen && k.proposed) &&
-		k.entry == m.engine.Begun() && m.engine.Level() >= 5:
+		k.entry == m.engine.Begun() && m.engine.Level() >= killRestLevel:
 		k.restProposed = true
 		m.proposeVerdict(engine.RestOf(k.entry), engine.KillRest, now, func() { k.restProposed = false })
 	}

@@ -29,7 +29,7 @@ func (r replica) addMaintenance(s *resp.Status) {
 	if r.node.HasShards() {
 		s.Shards = len(r.node.Shards())
 	}
-	s.Stuck = r.replicator.stuck()
+	s.Stuck = r.replicator.Stuck()
 }
 
 // archiveStatus connects the archive to the node's cluster.ArchiveTracker. REQUIRES: the node is open.

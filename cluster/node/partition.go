@@ -61,8 +61,8 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	return turn.Idle()
 }
 
-// applied schedules the next step of partitioning after the entry of the previous step has been applied.
-func (d *partitioner) applied(uint64) {
+// Applied schedules the next step of partitioning after the entry of the previous step has been applied.
+func (d *partitioner) Applied(uint64) {
 	if e := d.machine.engine; !e.IsCut() { // it has had no effect
 		if stream, has := e.ChangeStream(0); has {
 			d.log.Warn("cannot partition database 0 while it has a change stream; delete the stream",
@@ -71,14 +71,17 @@ func (d *partitioner) applied(uint64) {
 		d.ended(moveAgain)
 		return
 	}
-	d.ended(d.pauseAfter(d.clock.now() - d.began))
+	d.ended(d.pauseAfter(d.clock.Now() - d.began))
 }
 
-// Failed implements cluster.Proposer by ending the current attempt, so that the next one can start after againPause.
-func (d *partitioner) Failed(error) { d.ended(againPause) }
+// partitionRetryPause is the delay before a step of partitioning is proposed again after a failure.
+const partitionRetryPause = 100 * time.Millisecond
+
+// Failed implements cluster.Proposer by ending the current attempt, so that the next one can start after a pause.
+func (d *partitioner) Failed(error) { d.ended(partitionRetryPause) }
 
 func (d *partitioner) ended(pause time.Duration) {
 	d.underWay = false
-	d.nextAt = d.clock.now() + pause
+	d.nextAt = d.clock.Now() + pause
 	d.bell.Ring()
 }

@@ -51,7 +51,7 @@ func (m *machine) options(noDatabases bool) engine.Options {
 // unfinished, the remaining entries are queued for later.
 func (m *machine) Apply(run []cluster.Entry) error {
 	m.beginSlice()
-	defer m.countSlice(m.core.clock.now())
+	defer m.countSlice(m.core.clock.Now())
 	for i := range run {
 		if m.isBehind() {
 			m.add(run[i:])
@@ -66,7 +66,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 
 // countSlice adds the time elapsed since began to the total time spent applying entries. Without a clock, as in the
 // simulator, it adds 0.
-func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.now() - began }
+func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.Now() - began }
 
 // ApplyTime returns the total time spent applying entries. Package cluster uses it to estimate how long replaying the
 // log would take after a restart.
@@ -94,6 +94,9 @@ func (m *machine) ExtraTimeout(now time.Duration) time.Duration {
 	return m.extraTimeout
 }
 
+// appliedListener is a cluster.Proposer that wants to know when its entry has been applied.
+type appliedListener interface{ Applied(index uint64) }
+
 // applyNow applies e to the engine, and routes the results to the proposer if this node proposed the entry. It runs in
 // the coroutine, so it can be suspended.
 func (m *machine) applyNow(e *cluster.Entry) error {
@@ -116,18 +119,18 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	ticks := isSweep || len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
 	var began time.Duration
 	if ticks {
-		began = m.core.clock.now()
+		began = m.core.clock.Now()
 	}
 	if err := m.engine.Apply(engineEntry(e), sink); err != nil {
 		return err
 	}
 	if e.Own != nil {
-		if p, wantsToKnow := e.Own.Proposer.(interface{ applied(index uint64) }); wantsToKnow {
-			p.applied(e.Index)
+		if p, wantsToKnow := e.Own.Proposer.(appliedListener); wantsToKnow {
+			p.Applied(e.Index)
 		}
 	}
 	if ticks {
-		took := m.core.clock.now() - began
+		took := m.core.clock.Now() - began
 		m.core.server.RecordLatency("expire-cycle", took)
 		if isSweep {
 			m.sweeps.Applied(began, took)

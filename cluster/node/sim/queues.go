@@ -85,13 +85,16 @@ func (x *queues) cut(uint32, uint64) {
 	}
 }
 
+// popDeliveryLevel is the first feature level at which the directive pop-delivery has an effect.
+const popDeliveryLevel = 7
+
 // keepsPops reports whether a node's engine keeps copies of popped elements.
 func keepsPops(p *proc) bool {
 	if p.core == nil {
 		return false
 	}
 	settings, _ := p.core.State().Settings()
-	return settings["pop-delivery"] == "at-least-once" && p.core.State().Level() >= 7
+	return settings["pop-delivery"] == "at-least-once" && p.core.State().Level() >= popDeliveryLevel
 }
 
 // check waits until all copies are confirmed or returned, and then looks for lost and for repeated jobs.

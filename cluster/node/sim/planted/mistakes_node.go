@@ -8,7 +8,7 @@ var inNode = []Mistake{
 
 	// Deliberate bugs in sharding.
 	{"part-lacks-transactions", false, "is not linearizable", []change{
-		{"cluster/node", "stream.isForOthers", `from.Move != 0 && (`,
+		{"cluster/node/internal/replicaof", "stream.isForOthers", `from.Move != 0 && (`,
 			`from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
 	}},
 

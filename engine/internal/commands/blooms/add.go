@@ -176,7 +176,7 @@ const errFullOnlyHere core.Error = "ERR non scaling filter is full, and the prim
 // cluster's defaults may have limited the filter, and the primary has not reported the same defaults. A filter that
 // does not scale gets its limit from the defaults if bf-expansion-factor is 0, or by BF.INSERT without CAPACITY.
 func isFullAtPrimary(c *core.Call, in insertion) bool {
-	// Package primarysettings in cluster/node stores the values that the primary has reported.
+	// Package cluster/node/internal/replicaof stores the values that the primary has reported.
 	isReported := func(name string) bool {
 		value := core.Setting(c, "primary:"+name)
 		return value != "" && value == core.Setting(c, name)

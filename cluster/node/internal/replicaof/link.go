@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/source"
@@ -21,7 +20,7 @@ import (
 // goroutine receives and queues data for the event loop to propose, and pauses while too much of that data is
 // unapplied.
 type sourceLink struct {
-	f       *replicator
+	f       *Replicator
 	addr    string
 	source  Source
 	from    engine.Following // the replication state when the link was created
@@ -77,10 +76,10 @@ type sourceLink struct {
 // sourceBytesMax is the number of received but unapplied bytes above which a replication connection stops reading.
 const sourceBytesMax = 16 << 20
 
-func newSourceLink(f *replicator, from engine.Following) *sourceLink {
+func newSourceLink(f *Replicator, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
-	l.inPieces = f.node.Level() >= engine.PiecesLevel
-	l.databases = int(f.cfg.Int("databases"))
+	l.inPieces = f.Node.Level() >= engine.PiecesLevel
+	l.databases = int(f.Config.Int("databases"))
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax
 		s := f.shardSource(l)
@@ -96,7 +95,7 @@ func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	l.state.Store("connecting")
 	l.noteSettings()
 	l.applied.Store(-1)
-	l.grewMs.Store(f.clock.unixMs)
+	l.grewMs.Store(f.Clock.UnixMs())
 	return l
 }
 
@@ -177,9 +176,9 @@ func (l *sourceLink) count() {
 	if l.conn != nil {
 		bytes := l.conn.Received()
 		if bytes != l.counted {
-			l.grewMs.Store(l.f.clock.unixMs)
+			l.grewMs.Store(l.f.Clock.UnixMs())
 		}
-		l.f.server.CountSource(bytes-l.counted, l.full && !l.isCounted, !l.full && !l.isCounted)
+		l.f.Server.CountSource(bytes-l.counted, l.full && !l.isCounted, !l.full && !l.isCounted)
 		l.isCounted = true
 		l.counted = bytes
 	}
@@ -242,7 +241,7 @@ func (l *sourceLink) follow() error {
 // valid only for the offset that this connection requested.
 func (l *sourceLink) continueAs(id string) error {
 	return l.step(func(b *engine.BatchWriter, began uint64) {
-		if l.f.node.Level() >= engine.ContinueAtLevel {
+		if l.f.Node.Level() >= engine.ContinueAtLevel {
 			b.ContinueAt(began, l.from.Offset, id)
 		} else {
 			b.ContinueAs(began, id)
@@ -356,65 +355,14 @@ func (l *sourceLink) waitApplied(but int) {
 	}
 }
 
-// canPropose reports whether the next queued entry may be proposed now. A large entry must be the only one in flight,
-// because smaller entries could overtake it.
-func (l *sourceLink) canPropose() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.waiting) == 0 || len(l.failed) > 0 || l.largeInFlight || l.ctx.Err() != nil {
-		return false
+// sendKeepAlives acknowledges to the source once a second. While this node is behind in applying entries, it also
+// announces the connection to the other nodes, because a leader that hears of no connection restarts the full
+// synchronization.
+func (l *sourceLink) sendKeepAlives(now time.Duration) {
+	l.acknowledgeEach(now, time.Second)
+	if l.f.Machine.IsBehind() {
+		l.f.tell(l.status())
 	}
-	if l.isBraked() {
-		return false
-	}
-	if l.copiesShard() && (l.inFlight > 0 || l.f.clock.turn < l.nextAt) {
-		return false
-	}
-	size := l.waiting[0].Size()
-	return l.inFlight == 0 || size <= 2*stretchMax &&
-		(l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
-}
-
-// isBraked reports whether data from the replication source must wait because the cluster is throttling writes. The
-// final phase of a database move is exempt, because little data remains and the database's clients are blocked until
-// the move completes.
-func (l *sourceLink) isBraked() bool {
-	node := l.f.node
-	return !l.mayLeave.Load() && node.InFlight(node.DataGroup()) == cluster.WritesHeld
-}
-
-// copiesShard reports whether the link is loading the initial copy of a database that moves from another shard. That
-// copy proceeds in small entries, with pauses while clients are active.
-//
-// The pauses protect the clients, who keep 0.85 of their normal throughput during the copy. That share falls to
-// between 0.6 and 0.7 if the pauses are shortened by a third, and are skipped on nodes whose clients use only other
-// shards.
-func (l *sourceLink) copiesShard() bool { return l.from.Move != 0 && l.state.Load() == "sync" }
-
-// take removes the next entry to propose from the queue, and returns it. REQUIRES: canPropose returned true.
-func (l *sourceLink) take() *stretch {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := l.waiting[0]
-	l.waiting[0] = nil
-	l.waiting = l.waiting[1:]
-	l.proposed++
-	if !s.again {
-		s.number = l.proposed
-	}
-	return s
-}
-
-// done records that the entry s took effect, and wakes the goroutines that wait for the entry or for queue space.
-func (l *sourceLink) done(s *stretch) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s.done = true
-	if s.encode == nil {
-		l.bytes = max(l.bytes-s.Size(), 0)
-	}
-	l.mustAck = l.mustAck || s.wantsAck
-	l.changed.Broadcast()
 }
 
 // acknowledgeEach triggers an acknowledgement to the source if interval has passed since the last periodic one. The

@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ func TestSearchWritesOfAPrimaryAreSkippedUntilTheLevelRises(t *testing.T) {
 	for _, line := range []string{"FT.SUGADD d text 1", "FT.SUGDEL d text", "FT.SYNUPDATE i g a", "_FT.SYNUPDATE i g a",
 		"FT.ADD i k 1 FIELDS f v", "FT.DEL i k"} {
 		var log bytes.Buffer
-		link := &sourceLink{f: new(replicator)}
+		link := &sourceLink{f: new(Replicator)}
 		link.f.log = slog.New(slog.NewTextHandler(&log, nil))
 		s, args := stream{link: link, inside: true}, bytes.Fields([]byte(line))
 		for queued, level := range []int64{5, 6} {

@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"context"
@@ -15,10 +15,10 @@ type shardSource struct {
 	link  *sourceLink
 }
 
-func (f *replicator) shardSource(l *sourceLink) shardSource {
+func (f *Replicator) shardSource(l *sourceLink) shardSource {
 	from := l.from
-	s := shardSource{shard: f.node.Places().ShardOf(from.Into), from: from, link: l}
-	if move := f.mover.wanted(from.Move); move != nil {
+	s := shardSource{shard: f.Node.Places().ShardOf(from.Into), from: from, link: l}
+	if move := f.WantedMove(from.Move); move != nil {
 		s.shard = move.From
 	}
 	return s
@@ -35,7 +35,7 @@ func (s shardSource) Dial(_ context.Context, id string, offset int64) (SourceCon
 	}
 	l.Go = s.link.f.sources.Go
 	l.Wait = s.link.f.sources.Wait
-	return movingConn{serverConn{l}, s}, nil
+	return movingConn{redisConn{l}, s}, nil
 }
 
 // End implements Source. It always fails, because only REPLICAOF NO ONE calls it, and that command does not apply to
@@ -46,7 +46,7 @@ func (s shardSource) End(context.Context) (offset int64, err error) {
 
 // movingConn is the replication connection to the source shard of a database move.
 type movingConn struct {
-	serverConn
+	redisConn
 	source shardSource
 }
 

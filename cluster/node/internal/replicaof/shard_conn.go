@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"bytes"
@@ -35,11 +35,11 @@ var errNoNode = errors.New("no node of the shard can be reached")
 
 // dialShard connects to a node of another shard: the leader if possible. If there is none, Read and Write fail. Any
 // goroutine may call it.
-func (f *replicator) dialShard(shard uint32) net.Conn {
+func (f *Replicator) dialShard(shard uint32) net.Conn {
 	s := &shardConn{sources: f.sources}
 	s.changed = sync.NewCond(&s.mu)
 	s.sources.Post(func() {
-		if s.sock = f.openSession(shard, []byte(`{"proto":2}`), s); s.sock == nil {
+		if s.sock = f.OpenSession(shard, []byte(`{"proto":2}`), s); s.sock == nil {
 			s.end(errNoNode)
 		}
 	})

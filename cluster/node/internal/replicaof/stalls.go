@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"errors"
@@ -128,22 +128,22 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 	return resp.StuckCopy{}
 }
 
-// stuck returns the reason why an incoming database move or REPLICAOF makes no progress, or the zero value if nothing
+// Stuck returns the reason why an incoming database move or REPLICAOF makes no progress, or the zero value if nothing
 // is stuck.
-func (f *replicator) stuck() resp.StuckCopy {
-	state := f.machine.engine.Followed()
-	if _, leads := f.node.Leads(f.node.DataGroup()); state.Began == 0 || !leads && f.link == nil {
+func (f *Replicator) Stuck() resp.StuckCopy {
+	state := f.Machine.State().Followed()
+	if _, leads := f.Node.Leads(f.Node.DataGroup()); state.Began == 0 || !leads && f.link == nil {
 		return resp.StuckCopy{}
 	}
-	stuck := f.stall.report(f.clock.turn)
+	stuck := f.stall.report(f.Clock.TurnBegan())
 	if stuck.Reason == "" || state.Move == 0 {
 		return stuck
 	}
-	move := f.mover.wanted(state.Move)
+	move := f.WantedMove(state.Move)
 	if move == nil {
 		return resp.StuckCopy{}
 	}
-	if why := f.node.Awaits(*move); why != "" && stuck.Failures == 0 {
+	if why := f.Node.Awaits(*move); why != "" && stuck.Failures == 0 {
 		stuck.Reason = fmt.Sprint("the move ", why)
 	}
 	stuck.DB, stuck.From = move.DB, move.From

@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"errors"
@@ -17,12 +17,18 @@ import (
 // thereby keeps its data, which a Redis replica would lose.
 var errEmpty = errors.New("the primary has lost all its data")
 
+// These are the first feature levels with Bloom filters and with suggestion dictionaries.
+const (
+	bloomLevel       = 5
+	suggestionsLevel = 6
+)
+
 // newerTypes maps the names of recently added data types to the feature level that they require. A cluster cannot load
 // such a type until its upgrade has reached that level.
 var newerTypes = map[string]struct {
 	level int
 	noun  string
-}{"MBbloom--": {5, "a Bloom filter"}, "trietype0": {6, "a suggestion dictionary"}}
+}{"MBbloom--": {bloomLevel, "a Bloom filter"}, "trietype0": {suggestionsLevel, "a suggestion dictionary"}}
 
 // checkLoadable returns why the cluster cannot load a record, or nil.
 func (l *sourceLink) checkLoadable(r *value.RDBRecord) error {
@@ -81,7 +87,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	}
 	err = l.step(
 		func(b *engine.BatchWriter, began uint64) {
-			if f := l.f.machine.engine.Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
+			if f := l.f.Machine.State().Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
 				f.Copying != l.from.Copying {
 				l.close(errOtherCopies)
 			}
@@ -91,7 +97,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 			b.BeginCopy(began)
 		},
 		func(f engine.Following, index uint64) bool {
-			l.copyAt = l.f.clock.turn
+			l.copyAt = l.f.Clock.TurnBegan()
 			return f.Began == index
 		})
 	if err != nil {
@@ -106,7 +112,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 		func(f engine.Following, _ uint64) bool {
 			l.f.log.Info("full synchronization from the Redis primary is complete", "source", l.addr, "bytes",
 				len(data), "keys", keys,
-				"took", (l.f.clock.turn - l.copyAt).Round(time.Millisecond))
+				"took", (l.f.Clock.TurnBegan() - l.copyAt).Round(time.Millisecond))
 			return !f.Copying && f.ID == id && f.Offset == offset
 		})
 	return db, err

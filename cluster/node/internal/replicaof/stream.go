@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"encoding/binary"
@@ -105,7 +105,7 @@ func (s *stream) prepareArrival() error {
 		return nil
 	}
 	if !l.enoughUp.Load() {
-		l.waitsUp.Store(true) // replicator.work reconnects once enough nodes are up
+		l.waitsUp.Store(true) // Replicator.work reconnects once enough nodes are up
 		return nil
 	}
 	// The intent is committed before the source shard is asked, so that a later leader of this shard knows that the
@@ -125,23 +125,25 @@ func (s *stream) arrive(from, to, unixMs int64) error {
 	if err == nil {
 		err = l.step(func(b *engine.BatchWriter, began uint64) { b.Arrive(began, to, unixMs) },
 			func(f engine.Following, _ uint64) bool {
-				return l.f.machine.engine.LastMove(l.from.Into) == l.from.Move
+				return l.f.Machine.State().LastMove(l.from.Into) == l.from.Move
 			})
 	}
 	s.arrived = err == nil
 	return err
 }
 
-// searchWritesOfLevel6 lists the search commands that REPLICAOF applies only from feature level 6 on. Version 0.5
-// skipped them in the replication stream of a primary.
-var searchWritesOfLevel6 = []string{"ft.add", "ft.del", "ft.sugadd", "ft.sugdel", "ft.synupdate"}
+// searchWritesLevel is the first feature level at which REPLICAOF applies searchWrites. Version 0.5 skipped these
+// commands in the replication stream of a primary.
+const searchWritesLevel = 6
+
+var searchWrites = []string{"ft.add", "ft.del", "ft.sugadd", "ft.sugdel", "ft.synupdate"}
 
 // isTooNew reports whether the named command from a primary must be skipped, because it is a search command that the
 // cluster's feature level does not support. Applying such a command would stop replication. The result is always false
 // for a database that moves between shards, because that database must arrive complete.
 func (s *stream) isTooNew(name []byte) bool {
-	return s.link.level.Load() < 6 && s.link.from.Move == 0 &&
-		slices.ContainsFunc(searchWritesOfLevel6, func(n string) bool { return engine.EqualFold(name, n) })
+	return s.link.level.Load() < searchWritesLevel && s.link.from.Move == 0 &&
+		slices.ContainsFunc(searchWrites, func(n string) bool { return engine.EqualFold(name, n) })
 }
 
 // translate replaces a search index command from the primary with Foxtail's equivalent, and reports whether one
@@ -272,7 +274,7 @@ func (s *stream) sendAhead(offset int64, db int, piece [][]byte) error {
 	return l.step(func(b *engine.BatchWriter, began uint64) {
 		b.FromSource()
 		b.Command(db, piece)
-		b.Leads(began, offset, offset, l.f.machine.engine.Followed().DB)
+		b.Leads(began, offset, offset, l.f.Machine.State().Followed().DB)
 	}, func(f engine.Following, _ uint64) bool {
 		return f.Began == l.began && f.Fault == "" && f.Offset == offset
 	})

@@ -1,4 +1,4 @@
-package node
+package replicaof
 
 import (
 	"github.com/laurocaetano/foxtail/engine"
@@ -47,6 +47,6 @@ func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.So
 }
 
 // tell publishes the status of the replication connection to all nodes.
-func (f *replicator) tell(l resp.SourceLink) {
-	f.server.SetSource(f.failures.describe(l, f.machine.engine.Followed()))
+func (f *Replicator) tell(l resp.SourceLink) {
+	f.Server.SetSource(f.failures.describe(l, f.Machine.State().Followed()))
 }
