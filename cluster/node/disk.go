@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/slowfs"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
@@ -26,10 +25,10 @@ func openDisk(cfg *config.Config) (disk wal.FS, err error) {
 		disk = wal.NewUnsynced(disk)
 	}
 	if path := cfg.Str("stall-fsync-file"); path != "" {
-		disk = slowfs.Stalled(disk, path)
+		disk = stallSyncs(disk, path)
 	}
 	if usec := cfg.Int("debug-sync-delay"); usec > 0 {
-		disk = slowfs.Delayed(disk, time.Duration(usec)*time.Microsecond)
+		disk = delaySyncs(disk, time.Duration(usec)*time.Microsecond)
 	}
 	const directive = "dir-quota"
 	bytes := cfg.Int(directive)

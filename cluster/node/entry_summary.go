@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
-	"github.com/laurocaetano/foxtail/cluster/node/internal/entrynames"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
@@ -15,16 +14,88 @@ import (
 // Summaries of log entries for operators. They name commands and keys, and never contain a value.
 
 const (
+	summaryNames    = 12 // different command names that commandsIn lists
 	summaryLines    = 50 // commands that the report of a recovery lists one by one
 	summaryKeys     = 4  // keys that are listed for one command
 	summaryKeyBytes = 64
 )
 
+// describeChange returns the name of a change, and its keys. The name comes from the command table, not from the client.
+func describeChange(c *engine.Change) (name string, keys [][]byte) {
+	switch {
+	case len(c.Args) == 0:
+		return "(empty command)", nil
+	case c.Links:
+		return "(vector graph update)", c.Args[:1]
+	}
+	args, _ := engine.SplitOnce(c.Args)
+	cmd := engine.Lookup(args[0])
+	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {
+		args, _ = engine.Relayed(args)
+		cmd = engine.Lookup(args[0])
+	}
+	if cmd == nil {
+		return "(unknown command)", nil
+	}
+	keys, _ = cmd.KeysOf(args, nil) // a command with invalid arguments has no keys
+	return strings.ToUpper(cmd.Name), keys
+}
+
+// commandCounts counts commands by name, in the order of their first appearance.
+type commandCounts struct {
+	names  []string
+	counts map[string]int
+}
+
+// add counts one command.
+func (c *commandCounts) add(name string) {
+	if c.counts == nil {
+		c.counts = map[string]int{}
+	}
+	c.counts[name]++
+	if c.counts[name] == 1 {
+		c.names = append(c.names, name)
+	}
+}
+
+// list returns up to limit names, such as "SET (3), EVAL".
+func (c *commandCounts) list(limit int) string {
+	var parts []string
+	for i, name := range c.names {
+		if i == limit {
+			parts = append(parts, fmt.Sprintf("and %d others", len(c.names)-i))
+			break
+		}
+		if n := c.counts[name]; n > 1 {
+			name = fmt.Sprintf("%s (%d)", name, n)
+		}
+		parts = append(parts, name)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// commandsIn names the commands in an entry's data. It omits their keys, which can be secrets such as session IDs.
+func commandsIn(data []byte) string {
+	changes, err := engine.Changes(data)
+	var counts commandCounts
+	for i := range changes {
+		name, _ := describeChange(&changes[i])
+		counts.add(name)
+	}
+	if err != nil {
+		counts.add("(unreadable operation)")
+	}
+	if len(counts.names) == 0 {
+		return "(no command: expiry or other internal work)"
+	}
+	return counts.list(summaryNames)
+}
+
 // droppedWrites is the report of the entries that a recovery drops.
 type droppedWrites struct {
 	total           int
 	firstMs, lastMs int64
-	counts          entrynames.Counts
+	counts          commandCounts
 	lines           []string
 }
 
@@ -33,7 +104,7 @@ func (d *droppedWrites) add(run []cluster.Entry) {
 		e := &run[i]
 		changes, err := engine.Changes(e.Data)
 		for j := range changes {
-			name, keys := entrynames.Of(&changes[j])
+			name, keys := describeChange(&changes[j])
 			d.addCommand(e, changes[j].DB, name, keys)
 		}
 		if err != nil {
@@ -48,7 +119,7 @@ func (d *droppedWrites) addCommand(e *cluster.Entry, db int, name string, keys [
 		d.firstMs = e.UnixMs
 	}
 	d.lastMs = e.UnixMs
-	d.counts.Add(name)
+	d.counts.add(name)
 	if len(d.lines) == summaryLines {
 		return
 	}
@@ -76,7 +147,7 @@ func (d *droppedWrites) String() string {
 		noun = "command"
 	}
 	text := fmt.Sprintf("%d %s from %s to %s: %s\n%s\n", d.total, noun, utcTime(d.firstMs), utcTime(d.lastMs),
-		d.counts.List(d.total), strings.Join(d.lines, "\n"))
+		d.counts.list(d.total), strings.Join(d.lines, "\n"))
 	if more := d.total - len(d.lines); more > 0 {
 		text += fmt.Sprintf("  and %d more, which foxtail log lists\n", more)
 	}

@@ -9,26 +9,11 @@ import (
 
 const slowSync = 2 * time.Millisecond
 
-// slowFS is a disk whose syncs take their time.
-type slowFS struct{ wal.FS }
-
-type slowFile struct{ wal.File }
-
-func (f slowFS) Create(name string) (wal.File, error) {
-	file, err := f.FS.Create(name)
-	return slowFile{file}, err
-}
-
-func (f slowFile) Sync() error {
-	time.Sleep(slowSync)
-	return f.File.Sync()
-}
-
 // Syncs of the log are measured, and reported if they are slow and the threshold is set.
 // Those of snapshots, which delay no turn, are not.
 func TestSyncsAreTimed(t *testing.T) {
 	told := 0
-	disk := &timedFS{FS: slowFS{wal.NewMemFS()}, tell: func(event string, d time.Duration) {
+	disk := &timedFS{FS: delaySyncs(wal.NewMemFS(), slowSync), tell: func(event string, d time.Duration) {
 		told++
 		if event != "aof-fsync-always" || d < slowSync {
 			t.Errorf("told of %s, %v", event, d)

@@ -5,11 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
-	"github.com/laurocaetano/foxtail/cluster/node/internal/sizefile"
+	"github.com/laurocaetano/foxtail/cluster/internal/ordinal"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -20,9 +25,9 @@ func (db *Node) declareMembership(cfg *cluster.Config) {
 	cfg.Name = db.cfg.Str("node-name")
 	cfg.Seed = db.cfg.Str("cluster-seed")
 	if cfg.Seed != "" {
-		file := sizefile.Open(db.cfg.Str("cluster-size-file"), db.log)
-		cfg.Size = file.Size
-		db.others.Go(func() { file.Watch(db.life) })
+		file := openSizeFile(db.cfg.Str("cluster-size-file"), db.log)
+		cfg.Size = file.lastSize
+		db.others.Go(func() { file.watch(db.life) })
 	}
 }
 
@@ -61,4 +66,70 @@ func explainHangUp(q cluster.Question, err error) error {
 		return err
 	}
 	return fmt.Errorf("%w (join needs the client port of a node, not its cluster-port, and matching TLS settings)", err)
+}
+
+// sizeFile tracks the desired number of nodes in the cluster, which it reads from the file that the directive
+// cluster-size-file names. The file contains one number.
+type sizeFile struct {
+	path    string
+	log     *slog.Logger
+	size    atomic.Int64
+	problem string // the last logged error, so that it is not logged repeatedly
+}
+
+// openSizeFile reads the file for the first time. A bad file is only logged, because a member can run without it.
+func openSizeFile(path string, log *slog.Logger) *sizeFile {
+	f := &sizeFile{path: path, log: log}
+	f.refresh()
+	return f
+}
+
+// lastSize returns the last size above 0 that the file had, or 0. It may be called on any goroutine.
+func (f *sizeFile) lastSize() int { return int(f.size.Load()) }
+
+// watch reads the file every second until ctx ends.
+func (f *sizeFile) watch(ctx context.Context) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			f.refresh()
+		}
+	}
+}
+
+func (f *sizeFile) refresh() {
+	size, err := readSizeFile(f.path)
+	if err != nil {
+		if err.Error() != f.problem {
+			f.log.Warn("cannot use cluster-size-file; the cluster size stays unchanged", "error", err)
+		}
+		f.problem = err.Error()
+		return
+	}
+	f.problem = ""
+	if size != 0 && f.size.Swap(size) != size { // scaling to zero stops the nodes, and must remove no member
+		f.log.Info("read the wanted cluster size", "size", size)
+	}
+}
+
+func readSizeFile(path string) (int64, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	const limit = 64
+	text, err := io.ReadAll(io.LimitReader(file, limit))
+	if err != nil {
+		return 0, err
+	}
+	size, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	if err != nil || len(text) == limit || size < 0 || size > ordinal.MaxSize {
+		return 0, fmt.Errorf("%s must contain one number from 0 to %d", path, ordinal.MaxSize)
+	}
+	return size, nil
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
-	"github.com/laurocaetano/foxtail/cluster/node/internal/entrynames"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -125,7 +124,7 @@ func (w *watchdog) begin(e *cluster.Entry) {
 	w.mu.Unlock()
 	if e.Index == w.suspect {
 		w.log.Warn("the previous process ended while it was applying a log entry, which is now applied again",
-			"index", e.Index, "commands", entrynames.In(e.Data),
+			"index", e.Index, "commands", commandsIn(e.Data),
 			"next", "if the node runs out of memory or hangs in this entry again, "+w.lastResort(e.Index))
 	}
 }
@@ -190,7 +189,7 @@ func (w *watchdog) describe() []any {
 type commandsOf []byte
 
 // LogValue implements slog.LogValuer by listing the names of the commands in the entry.
-func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(entrynames.In(data)) }
+func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(commandsIn(data)) }
 
 // lastResort returns instructions for the operator on getting past the entry at index, if that entry keeps hanging or
 // crashing the node.

@@ -20,7 +20,7 @@
 //
 // # What is simulated
 //
-// One queue of events (package events) drives everything. Each process runs on its own machine. A turn, which is one
+// One queue of events (events.go) drives everything. Each process runs on its own machine. A turn, which is one
 // iteration of a node's event loop, takes as much virtual time as its fsyncs and requests (proc.go). Connections are
 // ordered streams that stall, slow down or break at any byte (net.go). Disks lose or tear unsynced writes, fill up,
 // stall, and fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of package history, mostly just

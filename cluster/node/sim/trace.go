@@ -1,12 +1,12 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
-
-	"github.com/laurocaetano/foxtail/cluster/node/sim/internal/linelog"
 )
 
 // trace keeps a hash of everything that has happened, and the last lines as text. Two runs
@@ -83,5 +83,38 @@ func (t *trace) tail() (out []string) {
 
 // logger returns a node's logger, which adds lines but does not change the hash.
 func (t *trace) logger(node int) *slog.Logger {
-	return linelog.New(t.w.opt.Debug, func(text string) { t.keep(line{t.w.now, node, "log", "%s", []any{text}}) })
+	add := func(text string) { t.keep(line{t.w.now, node, "log", "%s", []any{text}}) }
+	return slog.New(lineHandler{withDebug: t.w.opt.Debug, add: add})
 }
+
+// lineHandler turns the log records of a simulated node into single lines without a wall-clock time, so that the same
+// seed always yields the same lines. It passes each line to add, and leaves out debug records unless withDebug is set.
+type lineHandler struct {
+	withDebug bool
+	add       func(line string)
+	attrs     []slog.Attr
+}
+
+func (h lineHandler) Enabled(_ context.Context, l slog.Level) bool {
+	return l > slog.LevelDebug || h.withDebug
+}
+
+func (h lineHandler) Handle(_ context.Context, r slog.Record) error {
+	var b strings.Builder
+	b.WriteString(r.Message)
+	for _, a := range h.attrs {
+		fmt.Fprintf(&b, " %s=%v", a.Key, a.Value)
+	}
+	for a := range r.Attrs {
+		fmt.Fprintf(&b, " %s=%v", a.Key, a.Value)
+	}
+	h.add(b.String())
+	return nil
+}
+
+func (h lineHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	h.attrs = slices.Concat(h.attrs, attrs)
+	return h
+}
+
+func (h lineHandler) WithGroup(string) slog.Handler { return h }

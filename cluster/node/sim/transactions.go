@@ -70,7 +70,7 @@ func (x *transactions) renew(t *tag) {
 		x.made++
 		t.keys = append(t.keys, fmt.Sprintf("{%s}list%d", t.name, x.made))
 	}
-	x.era.Keys = append(x.era.Keys, t.keys...)
+	x.era.keys = append(x.era.keys, t.keys...)
 }
 
 // keys returns the keys of current lists that a single transaction may use together.
@@ -111,8 +111,8 @@ func (x *transactions) end() {
 func (x *transactions) check() {
 	made := 0
 	for _, e := range x.eras {
-		made += len(e.History)
-		if err := e.Check(); err != nil {
+		made += len(e.history)
+		if err := e.check(); err != nil {
 			x.w.failf("the history of transactions is not linearizable: %v", err)
 		}
 	}
@@ -127,7 +127,7 @@ func (x *transactions) lastReads() (all []*sentTransaction) {
 	for _, e := range x.eras {
 		for _, t := range x.tags {
 			read := &sentTransaction{Transaction: &serial.Transaction{}, era: e, isLast: true}
-			for _, key := range e.Keys {
+			for _, key := range e.keys {
 				if strings.HasPrefix(key, "{"+t.name+"}") {
 					read.Ops = append(read.Ops, serial.Op{Key: key})
 				}

@@ -1,4 +1,4 @@
-package slowfs
+package node
 
 import (
 	"path/filepath"
@@ -10,7 +10,7 @@ import (
 
 func TestDelayLengthensEachSync(t *testing.T) {
 	const delay = 20 * time.Millisecond
-	file, err := Delayed(wal.OS, delay).Create(filepath.Join(t.TempDir(), "log"))
+	file, err := delaySyncs(wal.OS, delay).Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
 		t.Fatal(err)
 	}

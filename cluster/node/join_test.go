@@ -1,4 +1,4 @@
-package sizefile
+package node
 
 import (
 	"log/slog"
@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-func TestOnlyAValidSizeCounts(t *testing.T) {
+func TestOnlyAValidClusterSizeCounts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "size")
 	var log strings.Builder
-	f := Open(path, slog.New(slog.NewTextHandler(&log, nil)))
+	f := openSizeFile(path, slog.New(slog.NewTextHandler(&log, nil)))
 	for _, step := range []struct {
 		text string
 		want int
@@ -23,8 +23,8 @@ func TestOnlyAValidSizeCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.refresh()
-		if f.Size() != step.want {
-			t.Errorf("after %q: size %d, want %d", step.text, f.Size(), step.want)
+		if f.lastSize() != step.want {
+			t.Errorf("after %q: size %d, want %d", step.text, f.lastSize(), step.want)
 		}
 	}
 	if strings.Count(log.String(), "WARN") != 2 {

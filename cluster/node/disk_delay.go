@@ -1,4 +1,4 @@
-package slowfs
+package node
 
 import (
 	"os"
@@ -7,14 +7,17 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// Delayed wraps disk in a file system that adds the given delay to every fsync.
-func Delayed(disk wal.FS, delay time.Duration) wal.FS {
+// The directives debug-sync-delay and stall-fsync-file make fsyncs slower, so that tests and benchmarks can imitate a
+// network disk or a stalled disk on any machine.
+
+// delaySyncs wraps disk in a file system that adds the given delay to every fsync.
+func delaySyncs(disk wal.FS, delay time.Duration) wal.FS {
 	return slowFS{disk, func() { blockThread(delay) }}
 }
 
-// Stalled wraps disk in a file system in which every fsync blocks for as long as a file exists at path. A file
+// stallSyncs wraps disk in a file system in which every fsync blocks for as long as a file exists at path. A file
 // controls the stall instead of a command, because the event loop may itself be blocked in the fsync.
-func Stalled(disk wal.FS, path string) wal.FS {
+func stallSyncs(disk wal.FS, path string) wal.FS {
 	const pollInterval = 5 * time.Millisecond
 	return slowFS{disk, func() {
 		for {

@@ -1,4 +1,4 @@
-package slowfs
+package node
 
 import (
 	"syscall"

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package slowfs
+package node
 
 import "time"
 
