@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // startArchive starts a goroutine that continuously copies the Raft log to the destination in the "archive" directive,
@@ -123,4 +123,17 @@ func (a archiveSource) ReadSnapshot(ctx context.Context, last wal.End, offset in
 		op.ReadSnapshot(last.Term, last.Index, offset, done)
 	})
 	return string(piece), err
+}
+
+// archiveStatus connects the archive to the node's cluster.ArchiveTracker. REQUIRES: the node is open.
+type archiveStatus struct{ *Core }
+
+func (a archiveStatus) leads() bool {
+	_, leads := a.node.Leads(a.node.DataGroup())
+	return leads
+}
+
+func (a archiveStatus) turn(now time.Duration) turn.Wake {
+	a.node.ArchiveTracker().Update(a.clock.unixMs, a.leads() && a.archive.Trouble() != "")
+	return turn.At(now + time.Second)
 }

@@ -25,7 +25,7 @@ type backlog struct {
 	items []backlogItem
 	size  int
 
-	// unloaded is set while the state has been freed to make room for a snapshot that is being loaded (unload.go).
+	// unloaded is set while the state has been freed to make room for a snapshot (see Unload).
 	unloaded bool
 
 	entry     cluster.Entry // the entry that the coroutine is applying

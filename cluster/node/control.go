@@ -1,14 +1,18 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/control"
 )
 
@@ -119,4 +123,171 @@ func (db *Node) awaitStopPermission(ctx context.Context, withAll bool, out io.Wr
 		}
 	}
 	return ctx.Err()
+}
+
+// repair is a recovery or refill of the data directory, which requires the Raft log to be closed. The node restarts
+// inside its process, so that its container keeps running, and runs the repair before it reopens the log. Health
+// probes are answered meanwhile.
+type repair struct {
+	run  func(next *Node) error
+	done chan error
+}
+
+// errRestart is the fatal error that stops a node so that it restarts inside the same process. See MustRestart.
+var errRestart = errors.New("the node restarts for foxtail control")
+
+// restartFor restarts the node inside its process, and schedules the function run to repair the data directory before
+// the log is reopened.
+func (db *Node) restartFor(run func(next *Node) error) (*repair, error) {
+	r := &repair{run, make(chan error, 1)}
+	return r, db.callOnLoop(func() error {
+		if db.stopBy != 0 || db.fatal != nil {
+			return errNodeEnded
+		}
+		db.log.Warn("an operator has requested a repair of the data directory; the node restarts")
+		controlled.repair.Store(r)
+		db.fatal = errRestart
+		return nil
+	})
+}
+
+// runRepair runs the repair of the data directory that restartFor scheduled before the restart, if any. If the repair
+// fails, the node starts from the directory as it is.
+func (db *Node) runRepair() {
+	r := controlled.repair.Swap(nil)
+	if r == nil {
+		return
+	}
+	debug.FreeOSMemory() // the previous node, the repair and this node each hold all data
+	err := r.run(db)
+	debug.FreeOSMemory()
+	r.done <- err
+	if err != nil {
+		db.log.Error("the repair of the data directory has failed", "error", err) // the client may have left
+	} else {
+		db.log.Info("the repair of the data directory is complete")
+	}
+}
+
+// beginRefill handles "foxtail control refill". It restarts a node that has found corrupted files, so that the node
+// sets them aside and fetches the data from the other nodes.
+func (db *Node) beginRefill(out io.Writer) (*repair, error) {
+	if !db.awaitsRefill.Load() {
+		return nil, errors.New("the node has not found corrupted files, and does not wait for a refill")
+	}
+	return db.restartFor(func(next *Node) error { return refill(next.cfg, out) })
+}
+
+// beginRecovery handles "foxtail control recover". A durable node restarts and returns the pending repair of its
+// directory. An in-memory node is recovered without a restart, and returns a nil repair.
+func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writer) (*repair, error) {
+	var report, dir string
+	var isDurable bool
+	secure := db.security.dialPeers()
+	askAll := func(addrs []cluster.Addr) askFunc { return askBefore(addrs, secure) }
+	err := db.awaitLoop(func(done func(error)) {
+		if db.node == nil {
+			done(errors.New("the node has not loaded its data: see its log"))
+			return
+		}
+		dir = db.cfg.Str("dir")
+		isDurable = db.cfg.Bool("appendonly")
+		cluster.CheckRecovery(db.node, askAll, func(r cluster.SurvivorState, err error) {
+			report = describe(r, db.machine.engine, time.Now())
+			done(err)
+		})
+	})
+	switch err = cmp.Or(err, ctx.Err()); {
+	case err != nil:
+		return nil, err
+	case !isConfirmed:
+		fmt.Fprint(out, report)
+		return nil, control.ErrNotConfirmed
+	case isDurable:
+		return db.restartFor(func(*Node) error { return recoverUnattended(dir, secure, out) })
+	}
+	err = db.awaitLoop(func(done func(error)) {
+		operator{db.Core}.RecoverCluster(func(said []byte, err error) {
+			report = string(said)
+			done(err)
+		})
+	})
+	if err == nil {
+		fmt.Fprintln(out, report)
+	}
+	return nil, err
+}
+
+// restoreWait is how long a restore, after loading the backup, waits for the other nodes to agree that this node
+// bootstraps the cluster.
+const restoreWait = time.Minute
+
+// awaitRestore changes cfg so that the node never bootstraps an empty cluster, but waits until restoreBackup supplies
+// a backup as the initial state.
+func (db *Node) awaitRestore(cfg *cluster.Config) {
+	db.log.Info("await-restore is set: this node bootstraps a cluster only by foxtail control restore")
+	cfg.HasBackup = func() bool { return db.offeredBackup.Load() != nil }
+	cfg.Begin = func(uint32) (*cluster.InitialState, error) {
+		if state := db.offeredBackup.Swap(nil); state != nil {
+			return state, nil
+		}
+		return nil, errRestart // the request was withdrawn during the vote, and the cluster must not begin empty
+	}
+}
+
+// mayRestore returns an error unless the node was started with await-restore and belongs to no cluster yet. It must
+// run on the event loop.
+func (db *Node) mayRestore() error {
+	switch {
+	case db.node == nil:
+		return errors.New("the node has not opened its data directory: see its log")
+	case db.node.Number != 0:
+		return errors.New("the node is a member of a cluster, and a restore never replaces data: " +
+			"start all nodes with empty directories and with await-restore")
+	case !db.cfg.Bool("await-restore"):
+		return errors.New("the node does not wait for a backup: start all nodes with await-restore")
+	}
+	return nil
+}
+
+// restoreBackup handles "foxtail control restore": it loads a backup and waits until the node has bootstrapped a
+// cluster from it. If the request ends before the bootstrap begins, the backup is discarded.
+func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Writer) error {
+	if err := db.callOnLoop(db.mayRestore); err != nil {
+		return err
+	}
+	data, state, err := backup.Load(ctx, r.Source, r.At, r.Cluster, r.Shard, r.AllowPartial, out)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	if r.DryRun {
+		fmt.Fprintln(out, "nothing was changed, because of --dry-run")
+		return nil
+	}
+	used := make(chan struct{})
+	state.State = data.Snapshot()
+	state.Commit = func() {
+		db.server.SetStart(db.node.Started, db.node.SaveStart) // the record now says that requirepass applies
+		db.machine.use(data)
+		db.log.Info("the cluster was bootstrapped from a backup", "source", r.Source)
+		close(used)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, restoreWait, errors.New("nothing was restored, because this node "+
+		"cannot bootstrap the cluster: its log names the nodes that it waits for"))
+	defer cancel()
+	for db.offeredBackup.Store(state); db.offeredBackup.Load() != nil; time.Sleep(controlPoll) {
+		err := cmp.Or(db.callOnLoop(db.mayRestore), context.Cause(ctx))
+		// The bootstrap takes the backup with Swap too, so the state is never released while the bootstrap uses it.
+		if err != nil && db.offeredBackup.Swap(nil) != nil {
+			state.State.Release()
+			return err
+		}
+	}
+	select {
+	case <-used:
+		fmt.Fprintln(out, "done: this node has bootstrapped a cluster from the backup, and the other nodes can join")
+		return nil
+	case <-db.life.Done():
+		return errNodeEnded
+	}
 }

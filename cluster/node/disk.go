@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -59,4 +60,99 @@ func bootID(cfg *config.Config) string {
 		}
 	}
 	return rand.Text()
+}
+
+// spacePause is the interval between measurements of the free disk space.
+const spacePause = 10 * time.Second
+
+// diskSpace caches the free and total space of the disk. A background goroutine measures them, so that a slow disk
+// does not block the event loop.
+type diskSpace struct {
+	next      time.Duration // time of the next measurement; used only by the event loop
+	measuring atomic.Bool
+	free      atomic.Int64 // free bytes plus 1, so that 0 means unknown
+	size      atomic.Int64 // bytes of the disk, or of dir-quota if that is less; 0: unknown
+}
+
+// diskFree returns the free bytes on the disk, as of some seconds ago, or -1 if they are not known.
+func (db *Node) diskFree() int64 {
+	s := &db.space
+	if now := db.now().Mono; db.cfg.Bool("appendonly") && now >= s.next && !s.measuring.Swap(true) {
+		s.next = now + spacePause
+		dir := db.cfg.Str("dir")
+		quota := db.cfg.Int("dir-quota")
+		db.others.Go(func() {
+			free, err := db.disk.FreeBytes(dir)
+			var size int64
+			if err == nil {
+				size, err = wal.DiskBytes(dir)
+			}
+			if err != nil {
+				db.log.Debug("the free space of the disk is unknown", "error", err)
+				free = -1
+			}
+			if quota > 0 {
+				size = min(size, quota)
+			}
+			s.size.Store(size)
+			s.free.Store(free + 1)
+			s.measuring.Store(false)
+		})
+	}
+	return s.free.Load() - 1
+}
+
+// timedFS wraps the node's file system to measure the fsyncs of the Raft log, and to detect log files that are deleted
+// or renamed while the node runs. It is safe for concurrent use.
+type timedFS struct {
+	wal.FS
+	logFileWatch logFileWatch
+	syncUsec     atomic.Uint64
+	slow         atomic.Int64 // latency-monitor-threshold in ns; 0: off
+	// tell reports an fsync that reached the latency threshold. It may be called on any goroutine.
+	tell func(event string, d time.Duration)
+}
+
+func (f *timedFS) Open(name string) (wal.File, error) { return f.timed(name)(f.FS.Open(name)) }
+
+func (f *timedFS) timed(name string) func(wal.File, error) (wal.File, error) {
+	return func(file wal.File, err error) (wal.File, error) {
+		if err != nil || !isLogFile(name) {
+			return file, err
+		}
+		f.logFileWatch.note(name)
+		return timedFile{file, f}, nil
+	}
+}
+
+type timedFile struct {
+	wal.File
+	fs *timedFS
+}
+
+func (f timedFile) Sync() error {
+	began := time.Now()
+	err := f.File.Sync()
+	took := time.Since(began)
+	f.fs.syncUsec.Add(uint64(took.Microseconds()))
+	if slow := f.fs.slow.Load(); slow > 0 && took >= time.Duration(slow) {
+		f.fs.tell("aof-fsync-always", took)
+	}
+	return err
+}
+
+// Allocate implements wal.Allocator by preallocating the byte range in the wrapped file.
+func (f timedFile) Allocate(from, to int64) error { return wal.Allocate(f.File, from, to) }
+
+// timeSyncs measures the log's syncs, for LATENCY and INFO.
+func (db *Node) timeSyncs() {
+	db.disk.tell = func(event string, d time.Duration) {
+		db.reactor.Post(func() { db.server.RecordLatency(event, d) })
+	}
+	update := func(string) error {
+		db.disk.slow.Store(int64(time.Duration(db.cfg.Int("latency-monitor-threshold")) * time.Millisecond))
+		return nil
+	}
+	db.cfg.OnChange("latency-monitor-threshold", update)
+	_ = update("") // it never fails
 }

@@ -51,64 +51,52 @@
 // The core, which the simulator drives too:
 //
 //	core.go            sessions, groups and state, and the order of a turn
-//	tasks.go           the list of tasks, and what wakes them
+//	tasks.go           the list of tasks, what wakes them, and the loop's clock
 //	state_machine.go   the engine as the replicated state machine
 //	backlog.go         the entries that wait while one entry takes long
-//	unload.go          dropping the state to make room for a snapshot
-//	memory_reserve.go  the memory for catching up and for snapshots
-//	overdue_keys.go    reads of keys whose expiry cannot commit
-//	replica.go         the node as the sessions see it
-//	serving.go         the facts from which the sessions derive the serving state
+//	expiry.go          the entries that expire keys, and reads of keys whose expiry cannot commit
+//	memory_reserve.go  the memory for catching up and for snapshots, and dropping the state to make room for one
+//	replica.go         the node as the sessions see it: their writes, their reads, and the leader
+//	status.go          the facts that the sessions report in INFO and in the status, and readiness
 //	operator.go        operators' requests to the cluster
 //	shards.go          operators' requests about shards
 //	deprecated.go      names of released versions
 //
 // Its tasks:
 //
-//	long_scripts.go        decisions to keep or to end long scripts, commands and queries
-//	pipes.go               sessions at nodes of other shards
-//	move.go                moving databases to other shards
-//	move_reconcile.go      a shard and group 0 agree on the placement of databases
-//	move_steps.go          the proposals of these two tasks
-//	partition.go           partitioning database 0 into slot ranges, which can be on several shards
-//	replicaof.go           the cluster as a replica of Redis
+//	long_scripts.go    decisions to keep or to end long scripts, commands and queries
+//	pipes.go           sessions at nodes of other shards
+//	move.go            moving databases to other shards
+//	move_reconcile.go  a shard and group 0 agree on the placement of databases
+//	partition.go       partitioning database 0 into slot ranges, which can be on several shards
+//	replicaof.go       the network for internal/replicaof, which copies from a Redis primary or from another shard
 //
 // The process:
 //
-//	serve.go             ports, startup and shutdown
+//	serve.go             startup: from the directives to ports, the Core and the configuration of package cluster
+//	shutdown.go          the graceful shutdown
 //	process.go           a node with a process of its own: signals, the garbage collector
-//	control.go           requests of foxtail control, and permission to stop
-//	control_repair.go    recovering and refilling a node whose process keeps running
-//	control_restore.go   bootstrapping a cluster from a backup
 //	embed.go             a node in the process of another program, as package testserver starts it
-//	embed_wait.go        the states for which that program can wait
-//	embed_disk.go        closing the files that an embedded node leaves open
 //	loop.go              the event loop: sockets with events, then the turn
 //	loop_takeover.go     the loop continues on another goroutine while the disk stalls
+//	control.go           requests of foxtail control: permission to stop, recovery, refill, and restoring a backup
 //	bootstrap_import.go  bootstrapping a cluster from the files of Redis
 //	savepoints.go        a directory with both a log and an RDB file
-//	join.go              how the cluster asks other nodes for their identity and address
-//	tls.go               certificates
-//	tls_expiry.go        certificates that are due for renewal
-//	maintenance.go       the status of those, and of the archive
-//	file_limit.go        the limit of open files
-//	disk.go              the file system, with a quota
-//	disk_space.go        free disk space
-//	fsync_timing.go      the duration of fsyncs
+//	join.go              the declared members, and how the cluster asks other nodes for their identity and address
+//	tls.go               certificates, their renewal and their expiry
+//	disk.go              the file system: its quota, its free space, and the duration of fsyncs
+//	disk_delay.go        slow and stalled fsyncs for tests, with disk_delay_linux.go and disk_delay_other.go
 //	log_files.go         log files that are removed while the node runs
 //	systemd.go           notifications to systemd
 //	watchdog.go          reports of entries that hang, panic or kill the process
-//	entry_marker.go      the file that names such an entry for the next process
 //	entry_summary.go     the commands of entries, without their values
 //	pprof.go             profiles for operators
 //	http.go              how monitoring (package web) queries the loop
-//	archive.go           how the archive (package backup) queries the loop
+//	archive.go           how the archive (package backup) queries the loop, and the archive's status
 //
 // Commands for a stopped node:
 //
-//	directory.go       foxtail check and foxtail refill
-//	recover.go         foxtail recover: a surviving node continues without the others
-//	recover_before.go  a recovery that drops an entry and all later ones
-//	recover_probe.go   checking first which other members are reachable
-//	recover_users.go   resetting the user default when its password is lost
+//	directory.go   foxtail check and foxtail refill
+//	recover.go     foxtail recover: a surviving node continues without the others, or without the end of its log
+//	user_reset.go  resetting the user default when its password is lost
 package node

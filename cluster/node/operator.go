@@ -6,12 +6,11 @@ import (
 	"strings"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // operator implements resp.Operator by carrying out administrative commands, such as membership changes and snapshots,
@@ -26,12 +25,6 @@ func (r replica) Operator() resp.Operator {
 	}
 	return operator(r)
 }
-
-// Shutdown implements resp.Replica by beginning to stop the node for the SHUTDOWN command.
-func (r replica) Shutdown(now bool) { r.shutdown.stop("SHUTDOWN", now) }
-
-// AbortShutdown implements resp.Replica by cancelling a pending shutdown.
-func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 
 const errStillVotes resp.Refusal = "UNCERTAIN the change has begun, but the quorum may still need the node: keep the " +
 	"node running, check the other voters with foxtail status, and repeat the command until it replies OK"

@@ -1,6 +1,9 @@
 package node
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // A node may have closed a pipe when it lost the link, while the other end has seen a new link only. It must learn that
 // nobody replies.
@@ -38,4 +41,20 @@ func TestPeerIsNotifiedOfClosedPipe(t *testing.T) {
 	if !s.ended {
 		t.Error("the pipe goes on")
 	}
+}
+
+type reader struct {
+	owner
+	hasNews bool
+}
+
+func (r *reader) Readable() { r.hasNews = true }
+
+func TestPipesWakeUp(t *testing.T) {
+	l, r := newLone(t), &reader{}
+	l.until("the pipes sleep", time.Second, func() bool { return l.pipes.isAsleep })
+	if _, err := l.pipes.open(1, l.node.Number, []byte(`{"proto":2}`), r).Write([]byte("PING\r\n")); err != nil {
+		t.Fatal(err)
+	}
+	l.until("there is a reply", time.Second, func() bool { return r.hasNews })
 }

@@ -1,29 +1,14 @@
 package node
 
-import (
-	"log/slog"
-	"testing"
-	"time"
+import "testing"
 
-	"github.com/laurocaetano/foxtail/resp/config"
-)
-
-func TestShutdownIsAborted(t *testing.T) {
-	db := &Node{Core: &Core{cfg: config.New()}, log: slog.New(slog.DiscardHandler), started: time.Now()}
-	if err := db.abortStop(); err == nil {
-		t.Error("nothing to abort, and no error")
-	}
-	db.signalled.Store(true)
-	db.stop("test", false)
-	if err := db.abortStop(); err != nil {
-		t.Fatal(err)
-	}
-	if db.mayStop() || db.leaving || db.signalled.Load() {
-		t.Error("it ends all the same, or at the next signal")
-	}
-	db.stop("test", true)
-	db.leaving = true
-	if err := db.abortStop(); err == nil {
-		t.Error("its ports are closed, and there is no error")
+func TestReplyThreadNeedsFourCoresUnlessForced(t *testing.T) {
+	for _, c := range []struct {
+		mode        string
+		cores, want int
+	}{{"auto", 3, 0}, {"auto", 4, 16}, {"yes", 1, 2}, {"no", 64, 0}} {
+		if got := replyThreadFrom(c.mode, c.cores); got != c.want {
+			t.Errorf("reply-thread %s on %d cores starts at %d replies, want %d", c.mode, c.cores, got, c.want)
+		}
 	}
 }

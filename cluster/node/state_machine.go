@@ -80,11 +80,6 @@ func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
 // and whether that is likely. Package cluster uses the result to decide whether to take a checkpoint first.
 func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) { return m.engine.Forecast(data) }
 
-// ExtendTimeout lengthens this node's Raft election timeout by extra until the given time.
-func (r replica) ExtendTimeout(extra, until time.Duration) {
-	r.machine.extraTimeout, r.machine.extraUntil = extra, until
-}
-
 // ExtraTimeout returns the temporary extension of the election timeout that ExtendTimeout has set (see
 // cluster/patience.go).
 func (m *machine) ExtraTimeout(now time.Duration) time.Duration {

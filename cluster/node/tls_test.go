@@ -2,14 +2,18 @@ package node
 
 import (
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"log/slog"
 	"math/big"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,4 +77,75 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 	if n := changes.Load(); n != 1 {
 		t.Errorf("one change is noticed %d times", n)
 	}
+}
+
+const day = 24 * time.Hour
+
+// pemOf returns a self-signed certificate and its key. The name determines the key.
+func pemOf(t *testing.T, name string, serial int64, from, until time.Time) string {
+	t.Helper()
+	key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%32s", name))
+	cert := &x509.Certificate{
+		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, NotBefore: from, NotAfter: until,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) +
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+}
+
+func TestCertificateExpiry(t *testing.T) {
+	dir, now := t.TempDir(), time.Now().Truncate(time.Second)
+	write := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	cert := func(name string, serial int64, age, left time.Duration) string {
+		return pemOf(t, name, serial, now.Add(-age), now.Add(left))
+	}
+	server := write("server", cert("server", 1, day, 300*day)+cert("intermediate", 2, 900*day, 20*day))
+	client := write("client", cert("client", 3, 16*time.Hour, 8*time.Hour))
+	ca := write("ca", cert("renewed", 4, 900*day, -day)+cert("renewed", 5, day, 900*day)+cert("other", 26, day, 99*day))
+	cfg, err := config.Load([]string{"--tls-port", "1", "--tls-cert-file", server, "--tls-key-file", server,
+		"--tls-client-cert-file", client, "--tls-client-key-file", client, "--tls-ca-cert-file", ca}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var s security
+	if err := s.configure(cfg); err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	expiry := expiryLog{log: slog.New(slog.NewTextHandler(&text, nil))}
+	expect := func(after time.Duration, want string, warnings, errors int) {
+		t.Helper()
+		list, got := s.certificates(now.Add(after)), ""
+		for _, c := range list {
+			got += fmt.Sprintf("%s %s %vh %v, ", c.Kind, c.Serial, c.Left.Hours(), c.Due)
+		}
+		text.Reset()
+		expiry.check(list, now.Add(after))
+		if got != want || strings.Count(text.String(), "level=WARN") != warnings ||
+			strings.Count(text.String(), "level=ERROR") != errors {
+			t.Errorf("after %v: %q, want %q; the log has\n%s", after, got, want, &text)
+		}
+	}
+	expect(0, "server 02 480h true, client 03 8h false, ca 1A 2376h false, ", 1, 0)
+	expect(time.Hour, "server 02 479h true, client 03 7h false, ca 1A 2375h false, ", 0, 0)
+	expect(3*time.Hour, "server 02 477h true, client 03 5h true, ca 1A 2373h false, ", 1, 0)
+	expect(day, "server 02 456h true, client 03 0h true, ca 1A 2352h false, ", 1, 1)
+
+	write("server", cert("server", 6, 0, 301*day))
+	write("client", cert("client", 7, 0, 2*day))
+	s.reread(slog.New(slog.DiscardHandler))
+	expect(day, "server 06 7200h false, client 07 24h false, ca 1A 2352h false, ", 0, 0)
 }

@@ -130,14 +130,3 @@ func TestApplyReadsClockTwicePerSlice(t *testing.T) {
 		t.Errorf("three slices of one second took %v", m.ApplyTime())
 	}
 }
-
-func TestReportOfDroppedWrites(t *testing.T) {
-	var d droppedWrites
-	d.add([]cluster.Entry{*entryOf(7, "MSET a hidden b hidden c hidden d hidden e hidden", "GET")})
-	for i := range uint64(60) {
-		d.add([]cluster.Entry{*entryOf(8+i, "HSET h hidden hidden")})
-	}
-	wantParts(t, d.String(),
-		"62 commands from 1970-01-01 00:00:07 UTC to 1970-01-01 00:01:07 UTC: MSET, GET, HSET (60)",
-		`entry 7  1970-01-01 00:00:07 UTC  db 0  MSET "a" "b" "c" "d" and 1 more keys`, "and 12 more")
-}

@@ -1,0 +1,119 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// Stopper starts or cancels the shutdown of the node's process. Its methods are called on the event loop.
+type Stopper interface {
+	// stop begins a graceful shutdown. If now is true, the shutdown does not wait for other nodes.
+	stop(why string, now bool)
+	// abortStop cancels a pending shutdown. It fails if the node has already begun to hand over its work.
+	abortStop() error
+}
+
+// Shutdown implements resp.Replica by beginning to stop the node for the SHUTDOWN command.
+func (r replica) Shutdown(now bool) { r.shutdown.stop("SHUTDOWN", now) }
+
+// AbortShutdown implements resp.Replica by cancelling a pending shutdown.
+func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
+
+// stop begins a graceful shutdown. Unless now is true, the node keeps serving for a limited time while the quorum
+// depends on it.
+func (db *Node) stop(why string, now bool) {
+	if db.stopBy == 0 {
+		db.prepareStop(why)
+	}
+	if now {
+		db.stayBy = 0
+	}
+}
+
+func (db *Node) prepareStop(why string) {
+	db.log.Info("stopping", "because", why)
+	timeout := time.Duration(db.cfg.Int("shutdown-timeout")) * time.Second
+	now := db.now().Mono
+	db.sayAt = now + shutdownNoticeDelay
+	db.stayBy = now + timeout*3/4
+	db.stopBy = now + timeout
+	if db.node != nil {
+		db.node.PrepareStop()
+	}
+}
+
+// abortStop implements Stopper by cancelling a pending shutdown. It fails once the node has closed its client ports.
+func (db *Node) abortStop() error {
+	switch {
+	case db.stopBy == 0:
+		return errors.New("No shutdown in progress.")
+	case db.leaving:
+		return errors.New("The shutdown can't be aborted any more.")
+	}
+	db.log.Info("the shutdown was aborted")
+	db.stopBy = 0
+	db.signalled.Store(false)
+	if db.node != nil {
+		db.node.AbortStop()
+	}
+	return nil
+}
+
+const shutdownNoticeDelay = 300 * time.Millisecond
+
+func (db *Node) mayLeave() bool {
+	return db.node == nil || db.node.MayStop() || db.now().Mono >= db.stayBy
+}
+
+// mayStop reports whether the shutdown is done, or has taken too long.
+func (db *Node) mayStop() bool {
+	if db.stopBy == 0 {
+		return false
+	}
+	switch {
+	case db.leaving:
+	case !db.mayLeave():
+		if db.sayAt != 0 && db.now().Mono > db.sayAt {
+			db.sayAt = 0
+			db.log.Info("delaying the shutdown", "because", db.node.Serving().StopObstacle())
+		}
+	default:
+		for l := range db.clients {
+			l.Close()
+		}
+		db.BeginShutdown()
+		db.systemdBell.Ring()
+	}
+	return db.ShutdownDone() || db.now().Mono >= db.stopBy
+}
+
+// BeginShutdown begins a graceful shutdown. Clients are served until another node leads.
+// Then they get the replies to what they have sent, and their connections are closed.
+func (c *Core) BeginShutdown() {
+	c.leaving = true
+	if c.node != nil {
+		c.leaveBell.Ring()
+		c.node.Shutdown()
+	}
+}
+
+// ShutdownDone reports whether a graceful shutdown has finished: leadership is transferred, and the clients are gone.
+// It does not wait for clients while a long script keeps the server busy.
+func (c *Core) ShutdownDone() bool {
+	return c.leaving && (c.node == nil || c.node.LeadershipTransferred() &&
+		(c.server.IsBusy() || c.server.Clients() == 0 && !c.server.OwesReceipts() && c.node.Idle()))
+}
+
+// leave is the task that closes the client sessions during a shutdown, as soon as leadership has passed to another
+// node.
+func (c *Core) leave(time.Duration) turn.Wake {
+	if !c.leaving {
+		return turn.Idle()
+	}
+	if c.node.LeadershipTransferred() {
+		c.server.BeginShutdown()
+	}
+	return turn.Each(turn.Never)
+}

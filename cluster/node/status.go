@@ -1,0 +1,186 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/resp"
+)
+
+var (
+	_ resp.Observer   = replica{}
+	_ resp.Leadership = replica{}
+)
+
+// Status implements resp.Replica by collecting the node's identity and its Raft and disk status. Until the log is
+// open, the status has only local information.
+func (r replica) Status() resp.Status {
+	if r.node == nil {
+		s := resp.Status{AppendOnly: r.cfg.Bool("appendonly"), DiskFree: r.diskFree()}
+		r.addMaintenance(&s)
+		return s
+	}
+	always := r.cfg.Bool("appendonly") && r.cfg.Str("appendfsync") == "always"
+	n := r.node.Status()
+	s := resp.Status{NodeID: n.NodeID, ClusterID: n.ClusterID, Number: n.Number, Level: n.Level, Ready: n.Ready, AppendOnly: r.cfg.Bool("appendonly"), SyncsAlways: always, Fsyncs: n.Log.Syncs,
+		FsyncUsec: r.syncUsec(), DiskSlow: n.SlowDisk, SyncMean: n.SyncMean, SyncWorst: n.SyncWorst, DiskFree: r.diskFree(), Clocks: resp.Clocks(n.Clocks)}
+	s.Stopping = n.Stopping
+	s.Unserved = r.Unserved()
+	s.LostShards = r.node.LostShards()
+	s.JoinTrouble = n.JoinTrouble
+	s.Rivals = n.Rivals
+	s.IsRival = n.IsRival
+	for _, l := range n.Losses {
+		s.Losses = append(s.Losses, fmt.Sprintf("%s:%d:%d", l.Kind, l.Shard, l.UnixMs))
+	}
+	s.NextLevel, s.LevelWaits = r.node.WaitingLevel()
+	for _, a := range n.Asides {
+		s.Asides = append(s.Asides, resp.QuarantinedLog{Dir: a.Dir, First: a.First, Last: a.Last})
+	}
+	known := map[uint64]resp.MemberStatus{}
+	for i := range n.Members {
+		known[n.Members[i].Number] = member(&n.Members[i])
+	}
+	for i := range n.Leaving {
+		m := member(&n.Leaving[i])
+		m.Former = true
+		m.Replaced = n.Leaving[i].Replaced
+		m.Memory = 0 // the container of a former member must not limit the data
+		known[m.Number] = m
+	}
+	s.Groups = slices.Grow(s.Groups, len(n.Groups))
+	r.addMaintenance(&s)
+	s.Files = n.Files
+	if n.NoSpace || n.Files != "" {
+		s.DiskError = cmp.Or(n.Files, "no space left for the log")
+	}
+	for _, g := range n.Groups {
+		s.LogBytes += g.LogBytes
+		if g.Group != 0 {
+			s.SnapshotInProgress = g.SnapshotTaking
+			s.SnapshotLastUnixMs = g.SnapshotUnixMs
+			if g.SnapshotError != nil {
+				s.SnapshotLastError = g.SnapshotError.Error()
+			}
+		}
+		out := resp.GroupStatus{
+			Group: g.Group, Role: g.Role, Term: g.Term, Leader: g.Leader, Commit: g.Commit, Applied: g.Applied, FirstIndex: g.First, LastIndex: g.Last,
+			LastTerm: g.LastTerm, Durable: g.Durable, MayLack: g.MayLack,
+			StateChecks: g.State.Checks, StateCheckIndex: g.State.Index, StateDiffers: g.State.Differ,
+			BrakeCause: g.BrakeCause, BrakeMember: g.BrakeMember, BrakeTimes: g.BrakeTimes,
+		}
+		for _, m := range g.Members {
+			member := known[m.Number] // the zero value if the cluster metadata does not list the member yet
+			member.Number = m.Number
+			member.Voter = m.Voter
+			member.Leaves = m.Leaves
+			member.Joins = m.Joins
+			member.Match = m.Match
+			member.Lag = m.Lag
+			member.Active = m.Active
+			member.Silent = m.Silent
+			member.Other = m.Other
+			out.Members = append(out.Members, member)
+			if m.Outpaced {
+				out.Outpaced = append(out.Outpaced, m.Number)
+			}
+		}
+		s.Groups = append(s.Groups, out)
+	}
+	return s
+}
+
+// addMaintenance adds the state of the certificates, the archive, moves and REPLICAOF to a status.
+func (r replica) addMaintenance(s *resp.Status) {
+	if r.certificates != nil {
+		s.Certificates = r.certificates()
+	}
+	if r.archive != nil {
+		s.Archive = r.archive.Destination()
+	}
+	if r.node == nil {
+		return
+	}
+	if a := archiveStatus(r); r.archive != nil && a.leads() {
+		s.Archives = true
+		s.ArchiveError = r.archive.Trouble()
+		s.ArchiveLag = r.node.ArchiveTracker().Lag(r.clock.unixMs)
+	}
+	if at := r.node.BackupMs; at != 0 {
+		s.BackupAge = time.Duration(max(r.clock.unixMs-at, 1)) * time.Millisecond
+	}
+	if r.node.HasShards() {
+		s.Shards = len(r.node.Shards())
+	}
+	s.Stuck = r.replicator.Stuck()
+}
+
+// ProbeRead implements resp.Observer by starting a linearizable read that tests whether this node can serve reads.
+func (r replica) ProbeRead() (ticket uint64, now bool) {
+	if r.node == nil {
+		return 0, false
+	}
+	return r.node.Serving().ProbeRead()
+}
+
+// Progress implements resp.Observer by returning the node's replication and disk status, which is zero until the Raft
+// log is open.
+func (r replica) Progress() resp.Progress {
+	if r.node == nil {
+		return resp.Progress{}
+	}
+	p := r.node.Serving().Progress()
+	return resp.Progress{
+		Applied: p.Applied, Removed: p.Removed, Leads: p.Leads, HearsLeader: p.HearsLeader, Behind: p.Behind,
+		Pending: p.Pending, DiskStalled: p.DiskStalled, DiskFull: p.DiskFull, QuorumLacksSpace: p.QuorumLacksSpace,
+		OthersHaveRoom: p.OthersHaveRoom, TimedOut: r.timedOut, LacksDatabase: len(r.Unserved()) > 0,
+		AwaitsDisks: p.AwaitsDisks, LeaderServes: p.LeaderServes,
+	}
+}
+
+// Announce implements resp.Observer by telling the other nodes whether this node is serving clients.
+func (r replica) Announce(state resp.ServingState) {
+	if r.node != nil && r.node.Serving().Announce(cluster.ServingState(state)) {
+		r.Core.unsent = true
+	}
+}
+
+// GiveUp implements resp.Observer by failing all of this node's pending proposals to the data group, as if they had
+// timed out.
+func (r replica) GiveUp() {
+	if r.node != nil {
+		r.node.Serving().GiveUp()
+	}
+}
+
+// LeadsAndIsLevel implements resp.Leadership by reporting whether this node believes that it is the leader and has
+// applied all committed entries.
+func (r replica) LeadsAndIsLevel() bool { return r.node != nil && r.node.Serving().LeadsAndIsLevel() }
+
+// RoundTrip implements resp.Leadership. It returns how long recent ReadIndex rounds have taken, or 0 if the node is
+// not open yet.
+func (r replica) RoundTrip() time.Duration {
+	if r.node == nil {
+		return 0
+	}
+	return r.node.Serving().RoundTrip()
+}
+
+// IsCutOff implements resp.Replica by reporting whether the server's readiness check fails. The duration is ignored.
+func (r replica) IsCutOff(time.Duration) bool { return r.server.Ready() != nil }
+
+// Readiness returns nil if the node can serve clients, or else the reason why they should use another node. The result
+// determines the answer of /readyz, and agrees with the reply to PING.
+func (c *Core) Readiness() error {
+	if c.node == nil {
+		return errors.New("the node is reading its log")
+	}
+	if c.node.Joining() {
+		return errors.New("the node has not joined its cluster yet")
+	}
+	return c.server.Ready()
+}
