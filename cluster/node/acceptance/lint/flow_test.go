@@ -4,10 +4,7 @@ package lint
 
 import (
 	"go/ast"
-	"go/importer"
 	"go/types"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -38,22 +35,11 @@ var connFlags = []string{"inExec", "unparsed", "flushQueued", "missedInvalidatio
 // The compiler keeps other packages from assigning the private fields of package flow. This test closes the other ways:
 // an exported field, the assignment of a whole state machine, and a flag beside the states.
 func TestOnlyFlowAssignsStatesAndPhases(t *testing.T) {
-	fset, files := goFiles(t)
-	packages, exports := listPackages(t, "./resp")
-	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(exports[path])
-	})}
-	var sources []*ast.File
-	for _, name := range packages[len(packages)-1].GoFiles { // go list names a package after its dependencies.
-		sources = append(sources, files[filepath.Join("resp", name)])
-	}
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
-	resp, err := config.Check(modulePath+"/resp", fset, sources, info)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fset, packages := typedPackages(t, "./resp")
+	resp := packages[0]
+	info := resp.info
 	used := map[string]bool{}
-	for _, f := range sources {
+	for _, f := range resp.sources {
 		file := filepath.Base(fset.Position(f.Pos()).Filename)
 		for n := range ast.Preorder(f) {
 			switch n := n.(type) {

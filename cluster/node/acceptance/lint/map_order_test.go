@@ -3,15 +3,8 @@
 package lint
 
 import (
-	"bytes"
-	"encoding/json"
 	"go/ast"
-	"go/importer"
 	"go/types"
-	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -35,30 +28,16 @@ var unorderedLoops = map[string][]string{
 // TestMapOrderDoesNotMatter finds the loops whose order differs between replicas. The test needs the types of all
 // packages below engine, which take some seconds to load.
 func TestMapOrderDoesNotMatter(t *testing.T) {
-	fset, files := goFiles(t)
-	packages, exports := listPackages(t, "./engine/...")
-	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(exports[path])
-	})}
+	fset, packages := typedPackages(t, "./engine/...")
 	found := map[string]int{}
 	for _, p := range packages {
-		dir := strings.TrimPrefix(p.ImportPath, modulePath+"/")
-		isTool := below(dir, "engine/transcript", "engine/internal/testhelp", "engine/internal/treegen")
-		if !below(dir, "engine") || isTool {
+		if below(p.dir, "engine/transcript", "engine/internal/testhelp", "engine/internal/treegen") {
 			continue
 		}
-		var sources []*ast.File
-		for _, name := range p.GoFiles {
-			sources = append(sources, files[filepath.Join(dir, name)])
-		}
-		info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
-		if _, err := config.Check(p.ImportPath, fset, sources, info); err != nil {
-			t.Fatal(err)
-		}
-		for _, f := range sources {
+		for _, f := range p.sources {
 			for _, d := range f.Decls {
-				place := strings.TrimPrefix(dir, "engine/") + " " + declarationName(d)
-				for _, loop := range mapWalks(d, info) {
+				place := strings.TrimPrefix(p.dir, "engine/") + " " + declarationName(d)
+				for _, loop := range mapWalks(d, p.info) {
 					found[place]++
 					if found[place] > len(unorderedLoops[place]) {
 						t.Errorf("%s walks a map: sort the keys, or give a reason for %q in unorderedLoops",
@@ -73,44 +52,6 @@ func TestMapOrderDoesNotMatter(t *testing.T) {
 			t.Errorf("%s walks only %d maps: delete a reason from unorderedLoops", place, found[place])
 		}
 	}
-}
-
-type listedPackage struct {
-	ImportPath, Export string
-	GoFiles            []string
-}
-
-// listPackages returns the packages of a pattern with their dependencies, and the file of compiled types for each path.
-func listPackages(t *testing.T, pattern string) (packages []listedPackage, exports map[string]string) {
-	t.Helper()
-	var stderr strings.Builder
-	list := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export,GoFiles", pattern)
-	list.Stderr = &stderr
-	out, err := list.Output()
-	if err != nil {
-		t.Fatalf("%v: %v\n%s", list, err, &stderr)
-	}
-	exports = map[string]string{}
-	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
-		var p listedPackage
-		if err := decoder.Decode(&p); err != nil {
-			t.Fatal(err)
-		}
-		packages, exports[p.ImportPath] = append(packages, p), p.Export
-	}
-	return packages, exports
-}
-
-// declarationName returns "function", "Type.method", or "var" for the initial value of a variable.
-func declarationName(d ast.Decl) string {
-	fn, isFunc := d.(*ast.FuncDecl)
-	switch {
-	case !isFunc:
-		return "var"
-	case fn.Recv == nil:
-		return fn.Name.Name
-	}
-	return strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + fn.Name.Name
 }
 
 // mapWalks returns the range statements over a map, and the uses of package maps that expose the order. Keys or values
