@@ -169,31 +169,6 @@ func (m *machine) use(e *engine.Engine) {
 	}
 }
 
-// Deadline implements cluster.StateMachine. It returns the time at which the leader must propose a log entry, so that
-// keys expire or blocked calls time out. ok is false if nothing is scheduled, and while the engine still has entries
-// to finish.
-func (m *machine) Deadline() (unixMs int64, ok bool) {
-	if m.isBehind() {
-		return 0, false
-	}
-	return m.timers().NextEntry()
-}
-
-func (m *machine) timers() sweep.Timers { return engine.Timers(m.engine).(sweep.Timers) }
-
-// sweep proposes a log entry that removes expired keys, if ordinary entries have left a backlog of such keys. It
-// reports whether it proposed an entry. The leader calls sweep once per iteration of the event loop, so that no
-// iteration applies several such entries.
-func (m *machine) sweep(now time.Duration) bool {
-	expiring, hasBacklog := m.timers().Backlog()
-	if !m.sweeps.IsDue(now, hasBacklog) {
-		return false
-	}
-	data := m.timers().SweepEntry(m.sweeps.Begin(now, expiring))
-	m.core.propose(&cluster.Proposal{Data: data, Unblocks: m.sweeps.UsesReserve(), Proposer: &m.sweeps})
-	return true
-}
-
 // maintain does a bounded amount of the engine's housekeeping between entries, such as reclaiming memory and building
 // indexes. It reports whether the event loop should run again at once.
 func (m *machine) maintain() (more bool) {
