@@ -21,9 +21,9 @@ var components = map[string]componentSet{
 // componentSet lists the components of one package.
 type componentSet struct {
 	names []string
-	// constructor is a function, such as "parent.connect", that initializes all of the components. In addition, the
+	// constructors are the functions, such as "parent.connect", that initialize several components. In addition, the
 	// function newThing counts as a constructor of the type thing.
-	constructor string
+	constructors []string
 }
 
 func TestOnlyAComponentAssignsItsFields(t *testing.T) {
@@ -51,10 +51,16 @@ func (s componentSet) missing(p typedPackage) (names []string) {
 			names = append(names, "struct "+name)
 		}
 	}
-	isConstructor := func(d ast.Decl) bool { return declarationName(d) == s.constructor }
-	hasConstructor := func(f *ast.File) bool { return slices.ContainsFunc(f.Decls, isConstructor) }
-	if s.constructor != "" && !slices.ContainsFunc(p.sources, hasConstructor) {
-		names = append(names, "function "+s.constructor)
+	declared := map[string]bool{}
+	for _, f := range p.sources {
+		for _, d := range f.Decls {
+			declared[declarationName(d)] = true
+		}
+	}
+	for _, name := range s.constructors {
+		if !declared[name] {
+			names = append(names, "function "+name)
+		}
 	}
 	return names
 }
@@ -94,7 +100,8 @@ func (s componentSet) foreignWrites(p typedPackage) (writes []foreignWrite) {
 // belongsTo reports whether a declaration is a method or a constructor of the component.
 func (s componentSet) belongsTo(d ast.Decl, component string) bool {
 	name := declarationName(d)
-	return strings.HasPrefix(name, component+".") || strings.EqualFold(name, "new"+component) || name == s.constructor
+	return strings.HasPrefix(name, component+".") || strings.EqualFold(name, "new"+component) ||
+		slices.Contains(s.constructors, name)
 }
 
 // changedTypes returns the types of the values that a statement or an expression overwrites, and of the structs in
@@ -277,7 +284,7 @@ func TestComponentLintFindsEachKindOfAssignment(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := checkTypes(t, types.Config{}, fset, "sample", []*ast.File{file})
-	set := componentSet{names: []string{"part"}, constructor: "parent.connect"}
+	set := componentSet{names: []string{"part"}, constructors: []string{"parent.connect"}}
 	reported := map[int]bool{}
 	for _, w := range set.foreignWrites(p) {
 		reported[fset.Position(w.at).Line] = true
@@ -291,7 +298,7 @@ func TestComponentLintFindsEachKindOfAssignment(t *testing.T) {
 	if names := set.missing(p); names != nil {
 		t.Errorf("%q count as missing", names)
 	}
-	outdated := componentSet{names: []string{"part", "renamed", "newPart"}, constructor: "parent.start"}
+	outdated := componentSet{names: []string{"part", "renamed", "newPart"}, constructors: []string{"parent.start"}}
 	want := []string{"struct renamed", "struct newPart", "function parent.start"}
 	if names := outdated.missing(p); !slices.Equal(names, want) {
 		t.Errorf("%q count as missing, want %q", names, want)
