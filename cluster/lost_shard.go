@@ -132,7 +132,7 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	}
 	if len(with) > 0 {
 		return "", fmt.Errorf("%w: %s may have data of shard %d. If the shard has lost quorum, "+
-			"stop that node and run foxtail recover on its directory", ErrRefused, strings.Join(with, " and "), shard)
+			"recover that node as foxtail status advises", ErrRefused, strings.Join(with, " and "), shard)
 	}
 	return founder, nil
 }

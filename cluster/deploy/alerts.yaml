@@ -53,14 +53,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not reply"
-          description: Start it with its usual arguments. If its machine is lost, start a new node and then send RAFT SERVER REMOVE ID. `foxtail status` says whether the others have quorum.
+          description: Start it with its usual arguments. If its machine is lost, start an empty node with the same node-name. `foxtail status` says whether the others have quorum.
       - alert: FoxtailMemberIsMissing
         expr: max by (job, peer) (foxtail_raft_peer_connected) == 0 unless on (job) up == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: No node reaches the member {{ $labels.peer }}
-          description: The member still counts toward the quorum. `foxtail status` says why it is missing. If it is permanently lost, send RAFT SERVER REMOVE ID.
+          description: The member still counts toward the quorum. `foxtail status` says why it is missing. If it is permanently lost, start an empty node with the same node-name, or send RAFT SERVER REMOVE ID.
       - alert: FoxtailRestartsOften
         expr: resets(redis_uptime_in_seconds{job=~"foxtail.*"}[30m]) > 3
         labels: {severity: warning}
@@ -78,7 +78,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The data of a node has diverged from the majority
-          description: That node has stopped by itself, and its log says so. Start it with `foxtail refill` and its usual arguments, and check its memory and disk.
+          description: That node has stopped by itself, and its log says so. Check its memory and disk. Then run `foxtail control refill` there, in the form that `foxtail status` prints.
       - alert: FoxtailDiskIsFull
         expr: redis_aof_last_write_status{job=~"foxtail.*"} == 0
         for: 10s

@@ -8,11 +8,10 @@
 x-node: &node
   build: {context: ../.., dockerfile: cluster/deploy/Dockerfile}
   image: foxtail
-  command: [--join, "fox1:6379,fox2:6379,fox3:6379"]
   environment:
+    FOXTAIL_JOIN: fox1:6379,fox2:6379,fox3:6379
     FOXTAIL_REQUIREPASS: ${PASSWORD:?give the nodes a password}
     FOXTAIL_REST_PORT: "8079"
-    FOXTAIL_CONTROL_SOCKET: /tmp/control.sock # for: docker compose exec fox1 foxtail control may-stop
     REDISCLI_AUTH: ${PASSWORD} # for: docker compose exec fox1 foxtail status
   restart: unless-stopped
   stop_grace_period: 30s
@@ -20,14 +19,17 @@ x-node: &node
 services:
   fox1:
     <<: *node
+    command: [--node-name, fox1]
     ports: ["127.0.0.1:6379:6379", "127.0.0.1:9121:9121", "127.0.0.1:8079:8079"]
     volumes: ["fox1:/data"]
   fox2:
     <<: *node
+    command: [--node-name, fox2]
     ports: ["127.0.0.1:6380:6379", "127.0.0.1:9122:9121", "127.0.0.1:8080:8079"]
     volumes: ["fox2:/data"]
   fox3:
     <<: *node
+    command: [--node-name, fox3]
     ports: ["127.0.0.1:6381:6379", "127.0.0.1:9123:9121", "127.0.0.1:8081:8079"]
     volumes: ["fox3:/data"]
 

@@ -75,13 +75,19 @@ func Check(args []string) int {
 	}
 	fmt.Print(d)
 	if d.Damaged() {
-		fmt.Println("DAMAGED:", advice)
+		fmt.Println("DAMAGED:", checkAdvice)
 		return 1
 	}
 	fmt.Println("good")
 	return 0
 }
 
+// checkAdvice is the advice of foxtail check, which cannot know whether the node has await-refill.
+const checkAdvice = "no node will serve the data in this directory. If other members of the cluster are running, " +
+	"start this node, and run the command that its log names, normally \"foxtail control refill\". " +
+	"A single node must be restored from a backup."
+
+// advice is the advice of a node that exits, and that foxtail control therefore cannot reach.
 const advice = "no node will serve the data in this directory. If other members of the cluster are running, start " +
 	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
 	"from the others. A single node must be restored from a backup."

@@ -27,7 +27,11 @@ func Serve(cfg *config.Config, version string) (err error) {
 	defer signal.Stop(asked)
 	started := launch.Detect(cfg.Str("dir"))
 	started.TLS = cfg.PeersUseTLS()
-	db := &Node{version: version, launch: started.String()}
+	socket := controlSocket(cfg)
+	if socket != "" {
+		started.SetControl(socket, cfg.Bool("await-refill"))
+	}
+	db := &Node{version: version, launch: started.String(), mayAwaitRefill: started.AwaitsRefill}
 	defer db.closeLog()
 	defer func() {
 		db.release()
@@ -42,7 +46,7 @@ func Serve(cfg *config.Config, version string) (err error) {
 	if err := db.prepare(cfg, os.Stderr); err != nil {
 		return err
 	}
-	if err := db.serveControl(); err != nil {
+	if err := db.serveControl(socket); err != nil {
 		return err
 	}
 	if cfg.Str("pprof-bind") == "" {

@@ -5,9 +5,9 @@ const Usage = `Foxtail is a Redis-compatible, Raft-replicated database.
 
 Run a node:
   foxtail                                    durable, on 127.0.0.1:6379, data in ./foxtail-data
-  foxtail --appendonly no                    in memory only
+  foxtail --appendonly no --save ""          in memory only
   foxtail --bind 0.0.0.0 --requirepass X     reachable from other machines, with a password
-  foxtail --join HOST:PORT                   joins the cluster of the node at HOST:PORT
+  foxtail --node-name NAME --join HOST:PORT  joins the cluster of the node at HOST:PORT
   foxtail FILE.conf                          reads directives from a file in redis.conf format
 
 Try a cluster on this machine:

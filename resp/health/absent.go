@@ -208,6 +208,9 @@ func nodeDown(v *view) []finding {
 		switch {
 		case !n.Voter:
 			steps = append(steps, step(RemoveNode, lost+"remove it", remove, n))
+		case len(learners) == 0 && n.Fields["name"] != "":
+			steps = append(steps, step(AddNode, lost+"start an empty node with the node-name "+n.Name+
+				", which replaces the member at any address", "", n))
 		case len(learners) == 0:
 			steps = append(steps, step(RemoveNode, lost+"add a new node with --join, and then remove "+n.Name, remove,
 				n))

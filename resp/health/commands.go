@@ -91,40 +91,61 @@ func checkPeers(from *Node, nodes ...*Node) Step {
 	return step(CheckNetwork, text, cli(from.Address, "RAFT INFO 'raft_peer*'"), nodes...)
 }
 
-// controlPod returns the kubectl command that runs foxtail control in the node's pod, or "" outside Kubernetes.
-// Repairs need this command there, because a pod cannot be kept stopped or started with other arguments.
-func controlPod(l launch.Launch, action string) string {
-	if l.By != launch.Kubernetes || l.Name == "" {
+// controlOf is launchOf for the steps that use foxtail control. Version 0.6 does not report its control socket, but its
+// Helm chart sets one, together with await-refill.
+func (v *view) controlOf(n *Node) launch.Launch {
+	l := v.launchOf(n)
+	if l.By == launch.Kubernetes && l.Control == "" {
+		l.Control = "control"
+		l.AwaitsRefill = true
+	}
+	return l
+}
+
+// whereToControl returns the end of a step's text, which says where the operator runs foxtail control.
+func whereToControl(l launch.Launch) string {
+	switch {
+	case l.IsContainer() && l.Name == "":
+		return ". Run this command in its container"
+	case l.By == launch.Kubernetes:
 		return ""
+	case l.By == launch.Systemd:
+		return ". Run this command as root on its machine"
 	}
-	pod := launch.Quote(l.Name)
-	if l.Namespace != "" {
-		pod = "-n " + launch.Quote(l.Namespace) + " " + pod
-	}
-	return "kubectl exec " + pod + " -- foxtail control " + action
+	return ". Run this command on its machine"
 }
 
-// refill returns the step that resynchronizes a node from the others.
-func (v *view) refill(text string, n *Node) Step {
-	if command := cmp.Or(controlPod(v.launchOf(n), "refill"), v.launchOf(n).Refill()); command != "" {
-		return step(RefillNode, text, command, n)
+// refill returns the steps that resynchronize a node from the others. They name the command of the runbook, unless the
+// node was started without the directives which that command needs.
+func (v *view) refill(text string, n *Node) []Step {
+	l := v.controlOf(n)
+	if !l.AwaitsRefill {
+		if command := l.Refill(); command != "" {
+			return []Step{step(RefillNode, text, command, n)}
+		}
+		return []Step{step(RefillNode, text+", with its usual arguments", "foxtail refill", n)}
 	}
-	return step(RefillNode, text+", with its usual arguments", "foxtail refill", n)
+	refill := step(RefillNode, text+whereToControl(l), l.ControlCommand("refill"), n)
+	if l.By == launch.Systemd || l.By == launch.Kubernetes { // both restart the node, which then waits
+		return []Step{refill}
+	}
+	return append(v.start("Unless "+n.Name+" has restarted, ", n), refill)
 }
 
-// recoverAt returns the step that makes a surviving node the only voter after quorum is lost. An in-memory node is
-// recovered while it runs, because stopping it would lose its data.
+// recoverAt returns the step that makes a surviving node the only voter after quorum is lost. It names the command of
+// the runbook, unless the node has no control socket. An in-memory node is always recovered while it runs, because
+// stopping it would lose its data.
 func (v *view) recoverAt(when string, n *Node) Step {
-	if command := controlPod(v.launchOf(n), "recover"); command != "" {
-		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not delete that pod",
-			command, n)
+	l := v.controlOf(n)
+	running := when + "force a new quorum with the data of " + n.Name + ", and do not stop that node"
+	if command := l.ControlCommand("recover --yes"); command != "" {
+		return step(Recover, running+whereToControl(l), command, n)
 	}
 	if n.mode() == inMemory {
-		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not stop that node",
-			cli(n.Address, "RAFT RECOVER"), n)
+		return step(Recover, running, cli(n.Address, "RAFT RECOVER"), n)
 	}
 	return step(Recover, when+"stop "+n.Name+", force a new quorum with the data in its directory, and start it again",
-		cmp.Or(v.launchOf(n).OnDir("recover"), "foxtail recover DIR"), n)
+		cmp.Or(l.OnDir("recover"), "foxtail recover DIR"), n)
 }
 
 // cli returns the redis-cli command line that sends a command to the node at address.

@@ -98,7 +98,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			"redis-cli -h fox1.example.org RAFT RECOVER"},
 		"no quorum, in a pod": {lines(leaderless+pod, down, down), Failure,
 			"The quorum is lost. Reads and writes fail on fox1",
-			"kubectl exec fox-0 -- foxtail control recover"},
+			"kubectl exec fox-0 -- foxtail control recover --yes"},
 		"full, asked without a leader": {lines(leaderless, up+oom, up+oom), Failure,
 			"Reads and writes fail on fox1; writes fail on fox2 and fox3",
 			"redis-cli -h fox2.example.org CONFIG SET maxmemory "},

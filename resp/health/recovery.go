@@ -32,7 +32,7 @@ func recoveryConflict(v *view) []finding {
 			step(RejoinNode, "To keep the recovered data, stop "+names(old)+". Move each stopped node's data directory "+
 				"away, and start the node with --join and the address of a recovered node", "", old...),
 			v.recoverAt("To keep the data of the old members, stop the nodes that have the recovered data until "+
-				newest.Name+" runs again. Then ", newest),
+				newest.Name+" is recovered. Then ", newest),
 		},
 	}}
 }

@@ -64,7 +64,7 @@ func stateDiffers(v *view) []finding {
 		Kind: "state-differs", Headline: names(differ) + " stopped after a failed consistency check",
 		Detail: "The data diverged from that of the other nodes, because of a fault in a disk, in memory or in " +
 			"Foxtail. Please keep a copy of the directory, and report the divergence.",
-		Nodes: ids(differ), Steps: []Step{v.refill("Resynchronize "+differ[0].Name+" from the other nodes", differ[0])},
+		Nodes: ids(differ), Steps: v.refill("Resynchronize "+differ[0].Name+" from the other nodes", differ[0]),
 	}}
 }
 

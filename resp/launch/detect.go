@@ -63,6 +63,22 @@ func (p *process) detect(dir string) (l Launch) {
 	return l
 }
 
+// SetControl records that this process listens on a control socket, and whether it has await-refill.
+func (l *Launch) SetControl(socket string, awaitsRefill bool) {
+	found := ServiceSocket
+	if l.IsContainer() { // a command that runs in a container gets the variables of the container
+		found = cmp.Or(os.Getenv("FOXTAIL_CONTROL_SOCKET"), found)
+	}
+	if absolute, err := filepath.Abs(socket); err == nil {
+		socket = absolute
+	}
+	l.Control = "control"
+	if socket != found {
+		l.Control += " --socket " + Quote(socket)
+	}
+	l.AwaitsRefill = awaitsRefill
+}
+
 func (p *process) absolute(name string) string {
 	if filepath.IsAbs(name) {
 		return name

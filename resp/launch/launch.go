@@ -4,6 +4,7 @@
 package launch
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -40,7 +41,16 @@ type Launch struct {
 
 	Dir string `json:"dir,omitempty"` // the data directory, shell-quoted
 	TLS bool   `json:"tls,omitempty"` // the node's advertised address uses TLS
+
+	// Control holds the shell-quoted arguments with which foxtail reaches the node's control socket, such as
+	// "control --socket /s". It is empty if the node has no socket, or has a version before 0.7.
+	Control      string `json:"control,omitempty"`
+	AwaitsRefill bool   `json:"awaits_refill,omitempty"` // with corrupted files, the node waits instead of exiting
 }
+
+// ServiceSocket is the control-socket of the systemd unit. Unless a flag or FOXTAIL_CONTROL_SOCKET names another
+// socket, foxtail control connects to this one.
+const ServiceSocket = "/run/foxtail/control.sock"
 
 // String encodes l as JSON, for Parse.
 func (l Launch) String() string {
@@ -62,8 +72,12 @@ func (l Launch) Sibling(host string) Launch {
 	switch pod, _, _ := strings.Cut(host, "."); {
 	case l.isService() && !strings.Contains(l.Name, "@"):
 		other.Name = l.Name
+		other.Control = l.Control
+		other.AwaitsRefill = l.AwaitsRefill
 	case l.By == Kubernetes && ordinal.MatchString(pod):
 		other.Name = pod
+		other.Control = l.Control
+		other.AwaitsRefill = l.AwaitsRefill
 	}
 	return other
 }
@@ -128,6 +142,22 @@ func (l Launch) OnDir(verb string) string {
 		return ""
 	}
 	return l.asUser() + l.Program + " " + verb + " " + l.Dir
+}
+
+// ControlCommand returns the command that sends an action, such as "refill", to the node's control socket. It returns
+// "" if the node has no socket. If the name of the node's container is unknown, the command must run inside it.
+func (l Launch) ControlCommand(action string) string {
+	if l.Control == "" {
+		return ""
+	}
+	command := cmp.Or(l.Program, "foxtail") + " " + l.Control + " " + action
+	switch {
+	case l.Name == "" || !l.IsContainer():
+		return command
+	case l.By == Kubernetes:
+		return l.kubectl("exec") + " -- " + command
+	}
+	return l.manage("exec") + " " + command
 }
 
 // manage returns a command for systemd, Docker or Podman.

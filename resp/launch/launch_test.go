@@ -65,6 +65,30 @@ func TestCommandsFitTheInstallation(t *testing.T) {
 	}
 }
 
+func TestControlCommandReachesTheSocket(t *testing.T) {
+	t.Setenv("FOXTAIL_CONTROL_SOCKET", "/tmp/s")
+	for _, c := range []struct {
+		launch       Launch
+		socket, want string
+	}{
+		{Launch{By: Systemd, Name: "foxtail", Program: "foxtail"}, ServiceSocket, "foxtail control refill"},
+		{Launch{By: Hand, Program: "/bin/f"}, "/tmp/s", "/bin/f control --socket /tmp/s refill"},
+		{Launch{By: Docker, Name: "c0ffee"}, "/tmp/s", "docker exec c0ffee foxtail control refill"},
+		{Launch{By: Podman, Name: "c0ffee"}, "/my s", "podman exec c0ffee foxtail control --socket '/my s' refill"},
+		{Launch{By: Container}, "/tmp/s", "foxtail control refill"},
+		{Launch{By: Kubernetes, Name: "fox-1", Namespace: "shop"}, "/tmp/s",
+			"kubectl -n shop exec fox-1 -- foxtail control refill"},
+	} {
+		if got := c.launch.ControlCommand("refill"); got != "" {
+			t.Errorf("without a socket, the command is %q", got)
+		}
+		c.launch.SetControl(c.socket, true)
+		if got := Parse(c.launch.String()).ControlCommand("refill"); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
 func TestSecretsAreOmittedFromCommandLine(t *testing.T) {
 	for _, args := range [][]string{
 		{"--requirepass", "sesame"}, {"--REQUIREPASS", "--sesame"}, {"--requirepass=sesame"}, {"--requirepass sesame"},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 const usage = `foxtail control ACTION sends a request to the node that runs on this machine or in this container,
@@ -31,9 +32,6 @@ Exit codes: 0 done, 1 refused or failed, 2 --yes is missing.
 
 `
 
-// serviceSocket is the control-socket of the systemd service.
-const serviceSocket = "/run/foxtail/control.sock"
-
 // flagsOf has the flags that each action accepts beside --socket.
 var flagsOf = map[string][]string{
 	MayStop: {"unless-all-stop", "min-wait", "timeout"},
@@ -47,7 +45,7 @@ func Command(args []string) int {
 	var r Request
 	flags := flag.NewFlagSet("foxtail control", flag.ContinueOnError)
 	socket := flags.String("socket", "",
-		"`path` of the node's control-socket (default: $FOXTAIL_CONTROL_SOCKET, or "+serviceSocket+")")
+		"`path` of the node's control-socket (default: $FOXTAIL_CONTROL_SOCKET, or "+launch.ServiceSocket+")")
 	flags.BoolVar(&r.UnlessAllStop, "unless-all-stop", false,
 		"may-stop: give up the quorum if all running nodes ask with this flag, as in an uninstall")
 	minWait := flags.Duration("min-wait", 0, "may-stop: wait this long before asking, for load balancers")
@@ -68,7 +66,8 @@ func Command(args []string) int {
 		return access.ExitUsage
 	}
 	time.Sleep(*minWait) // before the request, so that the permission is fresh when the command ends
-	last, err := call(cmp.Or(*socket, os.Getenv("FOXTAIL_CONTROL_SOCKET"), serviceSocket), r, *timeout, os.Stdout)
+	path := cmp.Or(*socket, os.Getenv("FOXTAIL_CONTROL_SOCKET"), launch.ServiceSocket)
+	last, err := call(path, r, *timeout, os.Stdout)
 	if err != nil {
 		last = lastReply(err)
 	}

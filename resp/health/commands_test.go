@@ -1,0 +1,40 @@
+package health
+
+import (
+	"strings"
+	"testing"
+)
+
+// The commands are those of the runbooks in docs/operate wherever the node has the directives for them.
+func TestRepairsNameTheCommandOfTheRunbook(t *testing.T) {
+	const (
+		controlled = `"control":"control","awaits_refill":true} `
+		unit       = `launch={"by":"systemd","name":"foxtail",` + controlled
+		image      = `launch={"by":"docker","name":"c0ffee",` + controlled
+		onlySocket = `launch={"by":"hand","program":"/bin/f","control":"control~--socket~/s"} `
+		differs    = up + "raft_state_differs=id3 "
+	)
+	for _, c := range []struct {
+		lines      []string
+		has, lacks string // parts between |
+	}{
+		{[]string{up + unit, down, down}, "as root on its machine| foxtail control recover --yes", "stop fox1"},
+		{[]string{up + unit + "aof_enabled=0", down, down}, " foxtail control recover --yes", "RAFT RECOVER"},
+		{[]string{up + image, down, down}, "docker exec c0ffee foxtail control recover --yes", "stop fox1"},
+		{[]string{up + onlySocket, down, down}, "/bin/f control --socket /s recover --yes", "stop fox1"},
+		{[]string{differs + unit, up, down}, " foxtail control refill", "systemctl start"},
+		{[]string{differs, up, down + image}, "docker start c0ffee|docker exec c0ffee foxtail control refill", "usual"},
+		{[]string{differs, up, down + onlySocket}, "/bin/f refill", "control"},
+		{[]string{up, up, down + "name=c"}, "start an empty node with the node-name c,", "REMOVE"},
+	} {
+		got := said(t, Reader{}, c.lines...)
+		for part := range strings.SplitSeq(c.has, "|") {
+			if !strings.Contains(got, part) {
+				t.Errorf("%q is not in: %s", part, got)
+			}
+		}
+		if strings.Contains(got, c.lacks) {
+			t.Errorf("%q is in: %s", c.lacks, got)
+		}
+	}
+}
