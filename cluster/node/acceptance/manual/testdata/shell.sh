@@ -45,7 +45,7 @@ install_service() {
 start_node() {
 	install_service &&
 		printf '%s\n' 'bind 0.0.0.0' 'requirepass change-me' 'join fox1:6379,fox2:6379,fox3:6379' 'save ""' \
-			'http-port 9121' "$@" >/etc/foxtail.conf &&
+			'http-port 9121' "node-name $(hostname -s)" "$@" >/etc/foxtail.conf &&
 		systemctl start foxtail &&
 		export REDISCLI_AUTH=change-me
 }
