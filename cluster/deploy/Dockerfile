@@ -22,8 +22,6 @@ COPY --from=files --chown=65532:65532 /out/writable/ /
 ENV PATH=/:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # As in Redis' image, anyone who can reach the container may connect. Set FOXTAIL_REQUIREPASS before publishing a port.
 ENV FOXTAIL_DIR=/data FOXTAIL_BIND="* -::*" FOXTAIL_PROTECTED_MODE=no FOXTAIL_HTTP_PORT=9121 FOXTAIL_HTTP_BIND="* -::*"
-# For: docker exec CONTAINER foxtail control. A node with corrupted files waits, because exec needs a running container.
-ENV FOXTAIL_CONTROL_SOCKET=/tmp/control.sock FOXTAIL_AWAIT_REFILL=yes
 USER 65532:65532
 VOLUME /data
 # Clients, other nodes, metrics with the console, and data by HTTP. The last needs FOXTAIL_REST_PORT=8079, best with a

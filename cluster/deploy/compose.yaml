@@ -12,6 +12,8 @@ x-node: &node
     FOXTAIL_JOIN: fox1:6379,fox2:6379,fox3:6379
     FOXTAIL_REQUIREPASS: ${PASSWORD:?give the nodes a password}
     FOXTAIL_REST_PORT: "8079"
+    FOXTAIL_CONTROL_SOCKET: /tmp/control.sock # for: docker compose exec fox1 foxtail control may-stop
+    FOXTAIL_AWAIT_REFILL: "yes" # a node with corrupted files waits, because exec needs a running container
     REDISCLI_AUTH: ${PASSWORD} # for: docker compose exec fox1 foxtail status
   restart: unless-stopped
   stop_grace_period: 30s

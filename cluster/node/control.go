@@ -6,17 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/control"
-	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // Control runs foxtail control and returns the exit code.
@@ -36,28 +33,10 @@ const controlPoll = 50 * time.Millisecond
 
 var errNodeEnded = errors.New("the node has stopped or is restarting: its log has the reason")
 
-// controlSocket returns the path at which the node listens for "foxtail control", or "" if there is none. A path on a
-// read-only file system counts as none: the image sets a path in /tmp, and must also run in a read-only container.
-func controlSocket(cfg *config.Config) string {
-	const writable = 2 // W_OK
-	path := cfg.Str("control-socket")
-	if path == "" || errors.Is(syscall.Access(filepath.Dir(path), writable), syscall.EROFS) {
-		return ""
-	}
-	return path
-}
-
-// serveControl listens for "foxtail control" requests at the result of controlSocket. The socket is closed when the
-// node stops.
-func (db *Node) serveControl(path string) error {
-	if wanted := db.cfg.Str("control-socket"); path != wanted {
-		if db.cfg.Bool("await-restore") {
-			return fmt.Errorf("await-restore requires control-socket, but %s is on a read-only file system", wanted)
-		}
-		db.log.Warn("foxtail control and await-refill are not available, because control-socket is on a read-only "+
-			"file system; mount a writable directory there", "path", wanted)
-		return nil
-	}
+// serveControl listens for "foxtail control" requests on the socket in the control-socket directive, if it is set. The
+// socket is closed when the node stops.
+func (db *Node) serveControl() error {
+	path := db.cfg.Str("control-socket")
 	if path == "" {
 		if db.cfg.Bool("await-restore") || db.cfg.Bool("await-refill") {
 			return errors.New("await-restore and await-refill require control-socket")

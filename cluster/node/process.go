@@ -27,11 +27,10 @@ func Serve(cfg *config.Config, version string) (err error) {
 	defer signal.Stop(asked)
 	started := launch.Detect(cfg.Str("dir"))
 	started.TLS = cfg.PeersUseTLS()
-	socket := controlSocket(cfg)
-	if socket != "" {
+	if socket := cfg.Str("control-socket"); socket != "" {
 		started.SetControl(socket, cfg.Bool("await-refill"))
 	}
-	db := &Node{version: version, launch: started.String(), mayAwaitRefill: started.AwaitsRefill}
+	db := &Node{version: version, launch: started.String()}
 	defer db.closeLog()
 	defer func() {
 		db.release()
@@ -46,7 +45,7 @@ func Serve(cfg *config.Config, version string) (err error) {
 	if err := db.prepare(cfg, os.Stderr); err != nil {
 		return err
 	}
-	if err := db.serveControl(socket); err != nil {
+	if err := db.serveControl(); err != nil {
 		return err
 	}
 	if cfg.Str("pprof-bind") == "" {

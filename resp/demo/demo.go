@@ -173,8 +173,6 @@ func (c *cluster) start(port int) error {
 		"--loglevel", "warning"}
 	n.httpPort, n.restPort = ifFree(port+httpOffset), ifFree(port+restOffset)
 	args = append(args, "--http-port", strconv.Itoa(n.httpPort), "--rest-port", strconv.Itoa(n.restPort))
-	// The image names one control socket in its environment, and the nodes cannot share a socket.
-	args = append(args, "--control-socket=", "--await-refill", "no")
 	if i := len(c.nodes); i > 0 {
 		args = append(args, "--join", c.nodes[0].addr())
 		if shard := c.shard(i); shard > 1 {

@@ -162,8 +162,6 @@ func (r *run) draw() (chosen []fault, err error) {
 func (r *run) start() error {
 	args := []string{"--enable-debug-command", "local", "--dir-quota", noQuota}
 	args = append(args, "--vector-set-links-from", fmt.Sprint(vectorsets.LinksFrom))
-	// The image names one control socket in its environment, and the nodes cannot share a socket.
-	args = append(args, "--control-socket=", "--await-refill", "no")
 	if r.opt.Netns {
 		args = append(args, "--enable-debug-command", "yes", "--protected-mode", "no") // the clients have another address
 	}

@@ -125,25 +125,3 @@ func nameNodes(containers []*container, names []string) (hosts string) {
 	}
 	return hosts
 }
-
-// The runbooks need the control socket without any setting.
-func TestImageHasAControlSocket(t *testing.T) {
-	if !isIsolated(t) {
-		return
-	}
-	c := newContainer(t)
-	c.run()
-	c.waitHealthy()
-	succeeds(t, "may stop", func() *exec.Cmd { return c.command("foxtail", "control", "may-stop") })
-}
-
-// With docker run --read-only, the node cannot create its control socket, and must serve nevertheless.
-func TestImageRunsWithAReadOnlyTmp(t *testing.T) {
-	if !isIsolated(t) {
-		return
-	}
-	c := newContainer(t)
-	mount(t, "tmpfs", c.root+"/tmp", "tmpfs", syscall.MS_RDONLY)
-	c.run()
-	c.waitHealthy()
-}
