@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strconv"
+	"time"
 
 	"github.com/laurocaetano/foxtail/bench/internal/applications"
 	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/bench/server"
 )
 
 // deployment is a way to run Foxtail and Redis for the application workloads.
@@ -22,9 +25,9 @@ type deployment struct {
 // measureApplications compares the CPU time of application workloads with Redis', on one node and on three. A failed
 // workload makes the program exit with an error, after the other workloads have run.
 //
-// Two costs limit the ratios of one node. Short exchanges are mostly kernel work, which both servers need: two thirds
-// of the time for string sessions. And replacing a value that has a TTL updates the ordered indexes of keys and of
-// expiry times, which Redis lacks: over a quarter of the time for recently written keys.
+// The figures are those of a steady state. All servers have a maxmemory, and the workloads of a data set run one after
+// another on the same servers, so that garbage and the log accumulate. A figure is a total over all rounds, because a
+// median would drop the round that has a snapshot.
 func measureApplications(ctx context.Context, b *bench) (err error) {
 	defer func() { b.failed = errors.Join(b.failed, err) }()
 	chosen, err := regexp.Compile(b.everything.rows)
@@ -78,29 +81,121 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 		}
 		if all == nil {
 			var err error
-			all, err = d.start(ctx, copies[0].Directives...)
-			if err == nil {
-				err = inParallel(all, func(who contender) error {
-					return errors.Join(copies[0].Load(ctx, who.addr), quiesce(ctx, who))
-				})
-			}
-			if err != nil {
+			if all, err = b.startLoaded(ctx, d, copies[0]); err != nil {
 				return nil, fmt.Errorf("preparing %s: %w", name, err)
 			}
-			b.say("    the data is loaded; Foxtail is process %d", all[0].processes[0].PID())
 		}
+		leader, err := leaderOf(ctx, all[0].servers)
+		if err != nil {
+			return rows, errors.Join(failures, err)
+		}
+		all[0].addr = leader.Addr
 		var sides []side
 		for j, who := range all {
 			own := copies[j].Workloads[i]
-			sides = append(sides, side{contender: who, prepare: own.Prepare, operation: own.Operation})
+			sides = append(sides, side{
+				contender: who, prepare: own.Prepare, operation: own.Operation, background: watchBackground(ctx, who),
+			})
 		}
 		out, err := b.repeat(ctx, name, applications.Clients, sides...)
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
-		rows = append(rows, out.cpuRow(name, d.rowGoal, sides...))
-		b.row(rows[len(rows)-1])
+		row := out.cpuRow(name, d.rowGoal, sides...)
+		ourRate, ourCPU := out.overall(all[0])
+		row.Value = ourCPU / 1000
+		if len(all) > 1 {
+			theirRate, theirCPU := out.overall(all[1])
+			row.Value = theirCPU / ourCPU
+			b.sample(name, foxtail, metric{"CPU ratio", "", row.Value},
+				metric{"throughput ratio", "", ourRate / theirRate})
+		}
+		rows = append(rows, row)
+		b.row(row)
 	}
 	return rows, failures
+}
+
+// startLoaded starts the servers of a deployment, loads a data set, and records the size of the data.
+func (b *bench) startLoaded(ctx context.Context, d deployment, set applications.DataSet) ([]contender, error) {
+	began := time.Now()
+	all, err := d.start(ctx, set.Directives()...)
+	if err != nil {
+		return nil, err
+	}
+	err = inParallel(all, func(who contender) error { return errors.Join(set.Load(ctx, who.addr), quiesce(ctx, who)) })
+	if err != nil {
+		return nil, err
+	}
+	used, err := countedMemory(ctx, all[0].servers[0])
+	if err != nil {
+		return nil, err
+	}
+	b.sample(d.name+": "+set.Name, foxtail, metric{"data", "MB", float64(used) / megabyte},
+		metric{"maxmemory", "MB", float64(set.MaxMemory) / megabyte})
+	b.say("    %s: %.0f MB loaded in %s; Foxtail is process %d", set.Name, float64(used)/megabyte,
+		time.Since(began).Round(time.Second), all[0].processes[0].PID())
+	return all, nil
+}
+
+// overall returns the operations per second and the CPU time per operation of all rounds together, which have the same
+// length.
+func (r readings) overall(who contender) (rate, cpu float64) {
+	rates := r.of(who, throughput)
+	for i, perOperation := range r.of(who, serverCPU) {
+		rate += rates[i]
+		cpu += rates[i] * perOperation
+	}
+	return rate / float64(len(rates)), cpu / rate
+}
+
+// watchBackground returns a function that counts the garbage collections and the snapshots of all servers of a
+// contender since the function's previous call. For Redis, the snapshots are rewrites of the AOF.
+func watchBackground(ctx context.Context, who contender) func() ([]metric, error) {
+	// Foxtail does not count its snapshots, so a server counts once if the field has changed.
+	snapshotField := "rdb_last_save_time"
+	if who.name == redis {
+		snapshotField = "aof_rewrites"
+	}
+	lastSnapshot := make([]int64, len(who.servers))
+	lastCollections := make([]int, len(who.servers))
+	return func() ([]metric, error) {
+		var snapshots, collections int
+		for i, s := range who.servers {
+			snapshot, err := infoNumber(ctx, s, "persistence", snapshotField)
+			if err != nil {
+				return nil, err
+			}
+			if snapshot != lastSnapshot[i] {
+				snapshots++
+			}
+			lastSnapshot[i] = snapshot
+			if who.name == redis {
+				continue
+			}
+			total, err := garbageCollections(ctx, s)
+			if err != nil {
+				return nil, err
+			}
+			collections += total - lastCollections[i]
+			lastCollections[i] = total
+		}
+		return []metric{{"snapshots", "", float64(snapshots)}, {"collections", "", float64(collections)}}, nil
+	}
+}
+
+var collectionCount = regexp.MustCompile(`collections (\d+)`)
+
+// garbageCollections returns the number of garbage collections since the start of a node.
+func garbageCollections(ctx context.Context, node *server.Server) (int, error) {
+	text, err := node.Ask(ctx, "MEMORY", "MALLOC-STATS")
+	if err != nil {
+		return 0, err
+	}
+	match := collectionCount.FindStringSubmatch(text)
+	if match == nil {
+		return 0, fmt.Errorf("MEMORY MALLOC-STATS lacks the number of collections: %q", text)
+	}
+	return strconv.Atoi(match[1])
 }

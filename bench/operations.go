@@ -18,15 +18,18 @@ type side struct {
 	prepare   func(*drive.Client) // runs once for each client; may be nil
 	operation func(*drive.Client)
 
+	// background, if not nil, returns metrics of the server's own work since the previous call. It is called before
+	// and after each sample.
+	background func() ([]metric, error)
+
 	// run generates load for about the given time. It is set instead of operation if the server does not speak RESP.
 	run func(time.Duration) (load.Result, error)
 }
 
-// repeat connects the clients, warms up each side, and measures the sides in alternating rounds. The metrics are the
-// throughput, the servers' CPU time per operation, and the latencies p50 and p99.
+// repeat connects the clients, warms up each side, and measures the sides in alternating rounds.
 func (b *bench) repeat(ctx context.Context, cell string, clients int, sides ...side) (readings, error) {
 	var all []contender
-	runs := map[string]func(time.Duration) (load.Result, error){}
+	connected := map[string]side{}
 	for _, s := range sides {
 		if s.run == nil {
 			pool, err := drive.Open(ctx, s.addr, s.secure, clients)
@@ -41,26 +44,47 @@ func (b *bench) repeat(ctx context.Context, cell string, clients int, sides ...s
 			}
 			s.run = func(d time.Duration) (load.Result, error) { return pool.Repeat(ctx, d, s.operation) }
 		}
-		if _, err := s.run(b.reading / 3); err != nil {
+		if s.background == nil {
+			s.background = func() ([]metric, error) { return nil, nil }
+		}
+		_, err := s.run(b.reading / 3)
+		if err == nil && s.settle != nil {
+			err = s.settle()
+		}
+		if err != nil {
 			return readings{}, fmt.Errorf("%s: %w", s.name, err)
 		}
-		all, runs[s.name] = append(all, s.contender), s.run
+		all = append(all, s.contender)
+		connected[s.name] = s
 	}
 	return b.alternate(ctx, cell, all, func(who contender) ([]metric, error) {
-		before, err := who.settledCPU()
-		if err != nil {
-			return nil, err
-		}
-		r, err := runs[who.name](b.reading)
-		if err != nil {
-			return nil, err
-		}
-		after, err := who.settledCPU()
-		return []metric{
-			{throughput, "1/s", r.PerSecond()}, {serverCPU, "ns/op", float64(after-before) / float64(r.Ops)},
-			{"p50", "ms", millis(r.P(50))}, {"p99", "ms", millis(r.P(99))},
-		}, err
+		return connected[who.name].sample(b.reading)
 	})
+}
+
+// sample generates load for the duration d. The metrics are the throughput, the servers' CPU time per operation, the
+// latencies p50 and p99, and those of the background work.
+func (s side) sample(d time.Duration) ([]metric, error) {
+	before, err := s.settledCPU()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := s.background(); err != nil {
+		return nil, err
+	}
+	r, err := s.run(d)
+	if err != nil {
+		return nil, err
+	}
+	after, err := s.settledCPU()
+	if err != nil {
+		return nil, err
+	}
+	work, err := s.background()
+	return append([]metric{
+		{throughput, "1/s", r.PerSecond()}, {serverCPU, "ns/op", float64(after-before) / float64(r.Ops)},
+		{"p50", "ms", millis(r.P(50))}, {"p99", "ms", millis(r.P(99))},
+	}, work...), err
 }
 
 // describe summarizes the results that repeat has measured for one contender.

@@ -47,20 +47,22 @@ func (b *bench) singles(ctx context.Context, directives ...string) ([]contender,
 	return []contender{at(foxtail, node), at(redis, other)}, nil
 }
 
-// triples starts three durable nodes, and a reference server with two replicas, all of which sync every write. The
-// second contender is absent if the run has no reference server.
+// triples starts three durable nodes, and a reference server with two replicas, all of which sync every write and
+// compact their logs. The second contender is absent if the run has no reference server.
 func (b *bench) triples(ctx context.Context, directives ...string) ([]contender, error) {
 	nodes, err := b.fleet.StartThree(ctx, directives...)
 	if err != nil {
 		return nil, err
 	}
+	ours := at(foxtail, nodes...)
+	ours.settle = func() error { return awaitCompactions(ctx, nodes) }
 	if !b.hasReference() {
-		return []contender{at(foxtail, nodes...)}, nil
+		return []contender{ours}, nil
 	}
-	// An AOF rewrite or a full resynchronization would run in a child process, whose CPU time is not counted, and would
-	// continue during the samples of other servers.
+	// The minimum size for a rewrite is Foxtail's default, which is higher than Redis'. A full resynchronization would
+	// skip work that is to be measured.
 	directives = slices.Concat(directives, []string{
-		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0",
+		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-min-size", "256mb",
 		"--client-output-buffer-limit", "replica 0 0 0", "--repl-diskless-sync-delay", "0",
 	})
 	var servers []*server.Server
@@ -76,8 +78,33 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 		}
 	}
 	theirs := at(redis, servers...)
-	theirs.settle = func() error { return servers[0].Replicated(ctx, 2) }
-	return []contender{at(foxtail, nodes...), theirs}, theirs.settle()
+	theirs.settle = func() error {
+		if err := servers[0].Replicated(ctx, 2); err != nil {
+			return err
+		}
+		return awaitCompactions(ctx, servers)
+	}
+	return []contender{ours, theirs}, theirs.settle()
+}
+
+// awaitCompactions waits until no server writes a snapshot or rewrites its AOF. Otherwise that work would not count as
+// the server's CPU time, and would slow the sample of the next contender.
+func awaitCompactions(ctx context.Context, servers []*server.Server) error {
+	for _, s := range servers {
+		for {
+			running, err := infoNumber(ctx, s, "persistence", "aof_rewrite_in_progress")
+			if err != nil {
+				return err
+			}
+			if running == 0 {
+				break
+			}
+			if err := pause(ctx, 50*time.Millisecond); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // settledCPU waits for the work that follows the replies, such as replication and garbage collection, and returns the

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,10 +11,35 @@ import (
 	"time"
 )
 
-// CPU is the time that all threads of the process have run.
+// CPU is the time that all threads of the process and its finished children have run. Redis rewrites its AOF in a
+// child.
 func (p *Process) CPU() (time.Duration, error) {
 	ran, _, err := threads(p.PID())
-	return ran, err
+	if err != nil {
+		return 0, err
+	}
+	children, err := childrenCPU(p.PID())
+	return ran + children, err
+}
+
+// clockTick is the unit of the times in /proc/stat and /proc/PID/stat.
+const clockTick = 10 * time.Millisecond
+
+// childrenCPU returns the CPU time of the children that a process has waited for.
+func childrenCPU(pid int) (time.Duration, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	// The fields are counted from the end of the program's name, which can contain spaces.
+	const cutime, cstime = 13, 14
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	if len(fields) <= cstime {
+		return 0, fmt.Errorf("/proc/%d/stat lacks the times of the children: %q", pid, text)
+	}
+	user, errUser := strconv.Atoi(fields[cutime])
+	system, errSystem := strconv.Atoi(fields[cstime])
+	return time.Duration(user+system) * clockTick, errors.Join(errUser, errSystem)
 }
 
 // SettledCPU waits up to 100 ms for all threads of the process to sleep, and then returns its CPU time. Waiting

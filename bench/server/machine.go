@@ -69,7 +69,6 @@ func (m *Meter) read() (t times, err error) {
 		return t, err
 	}
 	line, _, _ := strings.Cut(string(text), "\n")
-	const tick = 10 * time.Millisecond
 	for i, word := range strings.Fields(line)[1:] {
 		n, err := strconv.ParseInt(word, 10, 64)
 		if err != nil {
@@ -77,9 +76,9 @@ func (m *Meter) read() (t times, err error) {
 		}
 		switch i { // user nice system idle iowait irq softirq steal guest guest_nice
 		case 0, 1, 2, 5, 6:
-			t.busy += time.Duration(n) * tick
+			t.busy += time.Duration(n) * clockTick
 		case 7:
-			t.steal = time.Duration(n) * tick
+			t.steal = time.Duration(n) * clockTick
 		}
 	}
 	if t.ours, err = CPU(m.ours); err != nil {

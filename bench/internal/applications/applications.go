@@ -1,5 +1,5 @@
 // Package applications defines workloads that imitate the requests of common libraries and application patterns. The
-// libraries themselves do not run. Each file has one data set with its workloads.
+// libraries themselves do not run. Each file has one kind of data with its workloads.
 package applications
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/laurocaetano/foxtail/bench/internal/drive"
 )
@@ -18,12 +19,20 @@ const Clients = 50
 
 // DataSet is the initial content of a server, with the workloads that use the content.
 type DataSet struct {
-	Directives []string // server arguments that Foxtail and Redis both accept
-	Workloads  []Workload
+	Name      string
+	MaxMemory int    // in bytes
+	Policy    string // the value of maxmemory-policy
+	Workloads []Workload
 
-	items   int
-	fill    func(c *drive.Client, item int) // queues the requests that create one item
-	scripts []string
+	parts []part
+}
+
+// part is one kind of data in a DataSet. The keys of different parts have different names.
+type part struct {
+	items     int
+	fill      func(c *drive.Client, item int) // queues the requests that create one item
+	scripts   []string
+	workloads []Workload
 }
 
 // Workload is one row of the benchmark.
@@ -34,14 +43,36 @@ type Workload struct {
 	Operation func(*drive.Client)
 }
 
-// DataSets returns all data sets. At a scale of a million, each data set takes about 100 MB or more. The workloads
-// keep state, such as the next job number, so each server needs the result of a separate call.
+// DataSets returns all data sets. The workloads keep state, such as the next job number, so each server needs the
+// result of a separate call.
 func DataSets(scale int) []DataSet {
-	scale = max(scale, 1000)
-	return []DataSet{
-		jobs(scale / 4), sessions(scale / 5), cache(scale / 3), fullCache(scale / 5), limits(scale / 3),
-		community(scale / 10),
+	scale = max(scale, scaleMin)
+	return []DataSet{Mixed(scale), fullCache(scale / 8), fullHashCache(scale / 3)}
+}
+
+// scaleMin gives every part at least one item of each kind.
+const scaleMin = 2000
+
+// Mixed returns the data of several applications that share a server. Each workload therefore runs beside the data of
+// the others, whose hashes and TTLs make work for the garbage collector and for snapshots. The data takes about 300
+// bytes for each unit of scale, and stays well below maxmemory.
+func Mixed(scale int) DataSet {
+	scale = max(scale, scaleMin)
+	return newDataSet("mixed data", max(1000*scale, 256e6), "noeviction",
+		jobs(scale/8), sessions(scale/8), cache(scale/6), limits(scale/8), community(scale/20))
+}
+
+func newDataSet(name string, maxMemory int, policy string, parts ...part) DataSet {
+	d := DataSet{Name: name, MaxMemory: maxMemory, Policy: policy, parts: parts}
+	for _, p := range parts {
+		d.Workloads = append(d.Workloads, p.workloads...)
 	}
+	return d
+}
+
+// Directives returns the server arguments for the data set, which Foxtail, Redis and Valkey all accept.
+func (d DataSet) Directives() []string {
+	return []string{"--maxmemory", strconv.Itoa(d.MaxMemory), "--maxmemory-policy", d.Policy}
 }
 
 // Load writes the data set to an empty server.
@@ -50,9 +81,14 @@ func (d DataSet) Load(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	err = pool.Fill(ctx, len(d.scripts), func(c *drive.Client, i int) { c.Send("SCRIPT LOAD ?", d.scripts[i]) })
-	if err == nil {
-		err = pool.Fill(ctx, d.items, d.fill)
+	for _, p := range d.parts {
+		err = pool.Fill(ctx, len(p.scripts), func(c *drive.Client, i int) { c.Send("SCRIPT LOAD ?", p.scripts[i]) })
+		if err == nil {
+			err = pool.Fill(ctx, p.items, p.fill)
+		}
+		if err != nil {
+			break
+		}
 	}
 	return errors.Join(err, pool.Close())
 }

@@ -1,7 +1,6 @@
 package applications
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/bench/internal/drive"
@@ -16,12 +15,12 @@ func readThrough(c *drive.Client, prefix string, id, size, ttlMs int) {
 
 const hourMs = 3_600_000
 
-// cache has n small entries and n/200 pages, without a memory limit.
-func cache(n int) DataSet {
+// cache has n small entries and n/200 pages, which are never evicted.
+func cache(n int) part {
 	const batch, pageSize = 20, 20_000
 	pages, getMany := n/200, "MGET"+strings.Repeat(" cache:?", batch)
 	var recent [64]int
-	return DataSet{
+	return part{
 		items: n,
 		fill: func(c *drive.Client, i int) {
 			c.Send("SET cache:? ? PX ?", i, text(c, 250), hourMs)
@@ -29,7 +28,7 @@ func cache(n int) DataSet {
 				c.Send("SET page:? ? PX ?", i, text(c, pageSize), hourMs)
 			}
 		},
-		Workloads: []Workload{
+		workloads: []Workload{
 			{"batched cache reads", "`MGET` of 20 Zipf keys", nil, func(c *drive.Client) {
 				var ids [batch]any
 				for i := range ids {
@@ -44,6 +43,13 @@ func cache(n int) DataSet {
 						recent[id%len(recent)] = id
 						c.Send("SET cache:? ? PX ?", id, text(c, 250), hourMs)
 						c.Send("GET cache:?", recent[c.Rand.IntN(len(recent))])
+					}
+					c.Wait()
+				}},
+			{"pipelined SET with TTL", "A pipeline of 16 `SET`s that replace values and TTLs", nil,
+				func(c *drive.Client) {
+					for range 16 {
+						c.Send("SET cache:? ? PX ?", c.Rand.IntN(n), text(c, 250), hourMs+c.Rand.IntN(hourMs))
 					}
 					c.Wait()
 				}},
@@ -70,16 +76,47 @@ func cache(n int) DataSet {
 	}
 }
 
-// fullCache is loaded with n entries. The values alone reach the memory limit, so every later miss causes eviction.
+// sessionBytes is the mean size of the long value of a cached hash.
+const sessionBytes = 200
+
+func storeSession(c *drive.Client, id int) {
+	c.Send("HSET session:? user ? created ? context ?", id, id, nowMs(), text(c, sessionBytes))
+	c.Send("PEXPIRE session:? ?", id, hourMs)
+}
+
+// cacheLimitMin leaves room for the buffers of clients and replicas, which Redis counts towards the limit.
+const cacheLimitMin = 16 << 20
+
+// fullCache is loaded with n strings and n hashes. The values alone reach the memory limit, so every later miss causes
+// eviction.
 func fullCache(n int) DataSet {
-	const size, limitMin = 600, 16 << 20 // Redis counts the buffers of clients and replicas towards the limit
-	return DataSet{
-		Directives: []string{"--maxmemory", strconv.Itoa(max(n*size, limitMin)), "--maxmemory-policy", "allkeys-lru"},
-		items:      n,
-		fill:       func(c *drive.Client, i int) { c.Send("SET cache:? ? PX ?", i, text(c, size), hourMs) },
-		Workloads: []Workload{
+	const size = 600
+	return newDataSet("full cache", max(n*(size+sessionBytes), cacheLimitMin), "allkeys-lru", part{
+		items: n,
+		fill: func(c *drive.Client, i int) {
+			c.Send("SET cache:? ? PX ?", i, text(c, size), hourMs)
+			storeSession(c, i)
+		},
+		workloads: []Workload{
 			{"cache with eviction", "`GET` of a Zipf key, and `SET` after a miss, at `maxmemory` with LRU", nil,
 				func(c *drive.Client) { readThrough(c, "cache", zipf(c, 20*n), size, hourMs) }},
 		},
-	}
+	})
+}
+
+// fullHashCache is loaded with n hashes, which exceed the memory limit with their names and overhead.
+func fullHashCache(n int) DataSet {
+	return newDataSet("cached hashes", max(n*(sessionBytes+100), cacheLimitMin), "allkeys-lru", part{
+		items: n,
+		fill:  storeSession,
+		workloads: []Workload{
+			{"full cache of hashes", "A pipeline that stores eight hashes with TTLs, at `maxmemory` with LRU", nil,
+				func(c *drive.Client) {
+					for range 8 {
+						storeSession(c, c.Rand.IntN(20*n))
+					}
+					c.Wait()
+				}},
+		},
+	})
 }

@@ -7,10 +7,10 @@ import (
 )
 
 // community has n posts, n feeds of 20 posts, and four leaderboards of n players.
-func community(n int) DataSet {
+func community(n int) part {
 	const boards, feedLength, subscribers = 4, 20, 5
 	fillFeed := "RPUSH feed:?" + strings.Repeat(" ?", feedLength)
-	return DataSet{
+	return part{
 		items: n,
 		fill: func(c *drive.Client, i int) {
 			c.Send("HSET post:? author ? likes 0 body ?", i, c.Rand.IntN(n), text(c, 300))
@@ -23,7 +23,7 @@ func community(n int) DataSet {
 				c.Send("ZADD board:? ? player:?", board, c.Rand.IntN(1e6), i)
 			}
 		},
-		Workloads: []Workload{
+		workloads: []Workload{
 			{"leaderboard", "`ZINCRBY`, then `ZREVRANK` and the top ten in a pipeline", nil, func(c *drive.Client) {
 				board, player := c.Rand.IntN(boards), c.Rand.IntN(n)
 				c.Do("ZINCRBY board:? ? player:?", board, c.Rand.IntN(1000), player)

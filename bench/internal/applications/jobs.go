@@ -50,9 +50,9 @@ func block(c *drive.Client, template string, args ...any) *drive.Conn {
 }
 
 // jobs has n stored results and n scheduled jobs.
-func jobs(n int) DataSet {
+func jobs(n int) part {
 	popDue, clock := evalSHA(popDueJob, "1 schedule ?"), n
-	return DataSet{
+	return part{
 		items: n, scripts: []string{addJob, startJob, finishJob, popDueJob},
 		fill: func(c *drive.Client, i int) {
 			c.Send("SET result:? ? EX 86400", i, text(c, 200))
@@ -61,7 +61,7 @@ func jobs(n int) DataSet {
 				c.Send("XGROUP CREATE stream:? workers $ MKSTREAM", i)
 			}
 		},
-		Workloads: []Workload{
+		workloads: []Workload{
 			{"list queue", "`SADD` and `LPUSH` in a transaction, `BRPOP`, and a stored result", connectWorker,
 				func(c *drive.Client) {
 					worker := block(c, "BRPOP queue:urgent queue:? 60", c.ID%queues)

@@ -15,17 +15,17 @@ return {allowed and 1 or 0, math.floor(tokens)}`
 const unlock = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end`
 
 // limits has a counter, a request log and a token bucket for each of n users.
-func limits(n int) DataSet {
+func limits(n int) part {
 	take, release := evalSHA(takeToken, "1 bucket:? ? 10 100"), evalSHA(unlock, "1 lock:? ?")
 	clock := 3 * n // counts requests, so that the length of a request log does not depend on the server's speed
-	return DataSet{
+	return part{
 		items: n, scripts: []string{takeToken, unlock},
 		fill: func(c *drive.Client, i int) {
 			c.Send("SET count:? 1 EX 3600", i)
 			c.Send("ZADD window:? ? first ? second ? third", i, i, n+i, 2*n+i)
 			c.Send("HSET bucket:? tokens 100 at ?", i, nowMs())
 		},
-		Workloads: []Workload{
+		workloads: []Workload{
 			{"fixed-window limiter", "`INCR` and `EXPIRE` in a transaction", nil, func(c *drive.Client) {
 				user := c.Rand.IntN(n)
 				c.Send("MULTI")

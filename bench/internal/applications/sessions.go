@@ -3,15 +3,15 @@ package applications
 import "github.com/laurocaetano/foxtail/bench/internal/drive"
 
 // sessions has n sessions in strings and n sessions in hashes, all with a TTL.
-func sessions(n int) DataSet {
-	return DataSet{
+func sessions(n int) part {
+	return part{
 		items: n,
 		fill: func(c *drive.Client, i int) {
 			c.Send("SET sess:? ? EX 1800", i, text(c, 400))
 			c.Send("HSET session:? user ? created ? seen 0 context ?", i, i, nowMs(), text(c, 150))
 			c.Send("EXPIRE session:? 1800", i)
 		},
-		Workloads: []Workload{
+		workloads: []Workload{
 			{"string sessions", "`GET`, then `EXPIRE` or, for one in five, `SET` with a TTL", nil,
 				func(c *drive.Client) {
 					id := c.Rand.IntN(n)

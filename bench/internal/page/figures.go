@@ -108,6 +108,9 @@ func (g group) Cells() (names []string) {
 	return slices.Compact(names)
 }
 
+// Has reports whether the named workload was measured.
+func (g group) Has(cell string) bool { return slices.Contains(g.Cells(), cell) }
+
 // Values returns the value of a metric in each round.
 func (g group) Values(cell, who, metric string) (values []float64) {
 	for _, s := range g {
