@@ -247,18 +247,6 @@ func (l *lifecycle) awaitSnapshots(ctx context.Context, m *member, count int) er
 	return errors.Join(err, errLog)
 }
 
-// awaitApplied waits until a member has applied the entries that another member knows to be committed now.
-func (l *lifecycle) awaitApplied(ctx context.Context, m, other *member) error {
-	committed, err := infoNumber(ctx, &other.Server, "raft", "raft_commit_index")
-	if err != nil {
-		return err
-	}
-	return l.await(ctx, m.name+" to catch up", func() bool {
-		applied, err := infoNumber(ctx, &m.Server, "raft", "raft_applied_index")
-		return err == nil && applied >= committed // an error is expected while the member loads
-	})
-}
-
 // killLeader kills the leader while it sends a snapshot to a new node, which then replaces the leader. The receiver is
 // a fourth node because three in-memory nodes do not tolerate the loss of the leader while one of them has no data.
 func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {

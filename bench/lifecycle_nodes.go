@@ -151,9 +151,25 @@ func (c *testCluster) healthy(ctx context.Context) error {
 	return c.await(ctx, fmt.Sprintf("%d voters that serve clients", len(c.running)), func() bool {
 		return !slices.ContainsFunc(c.running, func(m *member) bool {
 			r := m.Raft(ctx)
-			return r["serving_ready"] != "1" || r["serving_reads"] != "ok" || r["role"] == "learner" ||
-				r["voters"] != strconv.Itoa(len(c.running))
+			return !isServing(r) || r["role"] == "learner" || r["voters"] != strconv.Itoa(len(c.running))
 		})
+	})
+}
+
+// isServing reports whether a node serves clients, from the fields of its INFO raft.
+func isServing(raft map[string]string) bool {
+	return raft["serving_ready"] == "1" && raft["serving_reads"] == "ok"
+}
+
+// awaitApplied waits until a member has applied the entries that another member knows to be committed now.
+func (c *testCluster) awaitApplied(ctx context.Context, m, other *member) error {
+	committed, err := infoNumber(ctx, &other.Server, "raft", "raft_commit_index")
+	if err != nil {
+		return err
+	}
+	return c.await(ctx, m.name+" to catch up", func() bool {
+		applied, err := infoNumber(ctx, &m.Server, "raft", "raft_applied_index")
+		return err == nil && applied >= committed // an error is expected while the member loads
 	})
 }
 

@@ -41,7 +41,8 @@ func TestWorkloadsRunWithoutErrors(t *testing.T) {
 		t.Skip("slow tier")
 	}
 	rows := map[string]int{
-		"applications": 46, "replicated": 10, "slow-disk": 3, "floor": 2, "exporter": 4, "handshakes": 2,
+		"applications": 50, "replicated": 10, "slow-disk": 3, "floor": 2, "exporter": 4, "handshakes": 2,
+		"per-gigabyte": 4,
 	}
 	opt := smallest(t)
 	opt.everything.keys = opt.keys
