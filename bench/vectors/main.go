@@ -3,7 +3,16 @@
 //	go run ./bench/vectors -redis redis-server 100000x128 100000x768s
 //
 // Each argument names a data set as COUNTxDIMENSIONS. With the suffix "s", the vectors share a common component. The
-// program needs g++ and hnswlib's headers. docs/reference/benchmarks.md explains the figures.
+// program needs g++ and hnswlib's headers.
+//
+// hnswlib is a library that stores floats, and Redis stores 8-bit values (Q8). All graphs are built with M 16 and
+// EF 200. The vectors are synthetic, in 500 clusters. With the suffix "s", their mean cosine similarity is 0.7, like
+// that of the embeddings of many models. Recall is measured on the 10 nearest neighbours of 1,000 queries, and each
+// system uses the lowest EF that reaches the recall.
+//
+// Quantization limits the recall of Q8, so the highest recall can need NOQUANT, which takes more memory than hnswlib,
+// because Foxtail also stores the 8-bit values. Small sets can take more resident memory than in Redis, because the log
+// and uncollected garbage count too. BenchmarkNearest in engine/search measures vector fields.
 //
 //	data.go         the vectors
 //	hnswlib.go      the library, in a process of its own
