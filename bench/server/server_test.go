@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	"os"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 )
@@ -112,5 +114,20 @@ func TestProcessExitErrorIncludesOutput(t *testing.T) {
 	err := p.waitFor(t.Context(), 10*time.Second, func(context.Context) bool { return false })
 	if err == nil || err.Error() != "sh ended: no disk here\n" {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestCPUTimeIncludesFinishedChildren(t *testing.T) {
+	// The limit of one second of CPU time ends the child, however busy the machine is.
+	_, parent := started(t, "/bin/sh", "-c", "(ulimit -t 1; while :; do :; done); echo ended; exec sleep 1000")
+	err := parent.waitFor(t.Context(), 5*time.Minute, func(context.Context) bool {
+		text, err := os.ReadFile(parent.log)
+		return err == nil && strings.Contains(string(text), "ended")
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if used, err := parent.CPU(); err != nil || used < 500*time.Millisecond || used > 2*time.Second {
+		t.Errorf("got %s, %v, want about a second", used, err)
 	}
 }
