@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"time"
@@ -120,7 +121,7 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 // startLoaded starts the servers of a deployment, loads a data set, and records the size of the data.
 func (b *bench) startLoaded(ctx context.Context, d deployment, set applications.DataSet) ([]contender, error) {
 	began := time.Now()
-	all, err := d.start(ctx, set.Directives()...)
+	all, err := d.start(ctx, append(set.Directives(), patientElections...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -153,24 +154,26 @@ func (r readings) overall(who contender) (rate, cpu float64) {
 // watchBackground returns a function that counts the garbage collections and the snapshots of all servers of a
 // contender since the function's previous call. For Redis, the snapshots are rewrites of the AOF.
 func watchBackground(ctx context.Context, who contender) func() ([]metric, error) {
-	// Foxtail does not count its snapshots, so a server counts once if the field has changed.
-	snapshotField := "rdb_last_save_time"
+	// Foxtail's INFO does not count snapshots, but each snapshot is a file with a new name.
+	pattern := "snap-*[0-9a-f]" // an unfinished file has a suffix
 	if who.name == redis {
-		snapshotField = "aof_rewrites"
+		pattern = "appendonlydir/*.base.*"
 	}
-	lastSnapshot := make([]int64, len(who.servers))
+	seen := map[string]bool{}
 	lastCollections := make([]int, len(who.servers))
 	return func() ([]metric, error) {
 		var snapshots, collections int
 		for i, s := range who.servers {
-			snapshot, err := infoNumber(ctx, s, "persistence", snapshotField)
+			files, err := filepath.Glob(filepath.Join(s.Dir(), pattern))
 			if err != nil {
 				return nil, err
 			}
-			if snapshot != lastSnapshot[i] {
-				snapshots++
+			for _, file := range files {
+				if !seen[file] {
+					snapshots++
+				}
+				seen[file] = true
 			}
-			lastSnapshot[i] = snapshot
 			if who.name == redis {
 				continue
 			}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"testing"
-	"time"
 
 	"github.com/laurocaetano/foxtail/bench/server"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
@@ -40,10 +39,6 @@ func TestSnapshotsAreCounted(t *testing.T) {
 		return metrics[0].value
 	}
 	snapshots()
-	// The time of the last snapshot has a resolution of one second, and is at first the time of the start.
-	started, err := infoNumber(ctx, node, "persistence", "rdb_last_save_time")
-	must(err)
-	must(pause(ctx, time.Until(time.Unix(started+1, 0))))
 	_, err = node.Ask(ctx, "SET", "key", "value")
 	must(err)
 	if got := snapshots(); got != 0 {

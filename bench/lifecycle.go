@@ -57,10 +57,8 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 	}
 	peaks, stopPeaks := startPeaks()
 	defer stopPeaks()
-	l.testCluster = testCluster{fleet: b.fleet, peaks: peaks, directives: []string{
-		"--maxmemory", strconv.FormatInt(maxmemory, 10),
-		"--cluster-node-timeout", "2000", // all nodes and clients share the cores, which must not cause elections
-	}}
+	l.testCluster = testCluster{fleet: b.fleet, peaks: peaks, directives: slices.Concat(
+		[]string{"--maxmemory", strconv.FormatInt(maxmemory, 10)}, patientElections)}
 	if !durable {
 		l.directives = append(l.directives, "--appendonly", "no")
 	}

@@ -149,6 +149,7 @@ func (t *copyTimes) restore(ctx context.Context) error {
 
 // startEmptyCluster replaces the running nodes by three empty ones, of which the first is the leader.
 func (t *copyTimes) startEmptyCluster(ctx context.Context) error {
+	t.directives = append(t.directives, patientElections...)
 	err := t.destroy()
 	if err == nil {
 		_, err = t.add()

@@ -15,6 +15,10 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
+// patientElections are the directives for heavy loads. All nodes and clients share the cores, which must not cause
+// elections.
+var patientElections = []string{"--cluster-node-timeout", "2000"}
+
 // hasReference reports whether the run compares Foxtail with a Redis server.
 func (b *bench) hasReference() bool { return !b.alone && (b.redis || b.everything.reference != "") }
 
