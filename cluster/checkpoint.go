@@ -102,9 +102,10 @@ func (k *checkpoint) Retained() int64 {
 	return k.Measured.Retained()
 }
 
-func (c *checkpoints) connect(g *group) {
-	c.g = g
-	if c.machine, _ = g.sm.(checkpointMachine); c.machine != nil {
+// watchMachine asks the state machine to announce each entry before the entry begins, if the machine can do that.
+func (c *checkpoints) watchMachine() {
+	c.machine, _ = c.g.sm.(checkpointMachine)
+	if c.machine != nil {
 		c.machine.BeforeEntry(c.beforeEntry)
 	}
 }
@@ -230,6 +231,9 @@ func (c *checkpoints) tick() {
 		}
 	}
 }
+
+// membersChanged assumes that a member lags, because a new member has not reported how far its log reaches.
+func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 
 // measureLag computes lagIndex and lagBytes, the thresholds beyond which the slowest member may need a snapshot. It
 // uses the log ends that the members have reported (highwater.go). An outdated report only lowers the thresholds.
