@@ -81,7 +81,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 		p.nextAt = 0 // it is alive: dial it now
 	}
 	for _, g := range n.groups.all {
-		g.interruptOutgoing(p) // its last reply about a snapshot may be lost with the old link
+		g.sender.interrupt(p) // its last reply about a snapshot may be lost with the old link
 	}
 }
 
@@ -124,7 +124,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 	}
 	for _, g := range n.groups.all {
 		g.unreachable(p.number)
-		g.interruptOutgoing(p)
+		g.sender.interrupt(p)
 	}
 }
 

@@ -37,7 +37,7 @@ func (o *outbox) sendRaft(g *group, m *pb.Message) {
 	p := o.peers.byNumber[m.GetTo()]
 	switch {
 	case m.GetType() == pb.MsgSnap:
-		g.sendSnapshot(p, m)
+		g.sender.begin(p, m)
 	case p == nil || !p.up() || p.link.unsent > unsentBytesMax:
 		// While a big message is being sent, raft must not send it again. The
 		// follower will notice that this message is missing, and say so.

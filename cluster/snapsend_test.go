@@ -32,7 +32,7 @@ func TestSnapshotSaturatesHighLatencyLink(t *testing.T) {
 	})
 	began, most := c.net.now, int64(0)
 	c.until("it has arrived", 10*time.Second, func() bool {
-		if o := l.outgoing[f.n.Number]; o != nil {
+		if o := l.sender.outgoing[f.n.Number]; o != nil {
 			most = max(most, o.off-o.acked)
 		}
 		return f.applied > 0
@@ -81,7 +81,7 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 // Version 0.4 sends no flags. It accepts a small window only, and forgets a transfer when its link breaks.
 func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
 	c, l, f := joinFilled(t, 4<<20, nil, func(*testCluster) {})
-	o, p := l.outgoing[f.n.Number], l.n.peers.byNumber[f.n.Number]
+	o, p := l.sender.outgoing[f.n.Number], l.n.peers.byNumber[f.n.Number]
 	c.node(2).paused = true
 	c.net.room = 32 << 20
 	c.run(5 * time.Millisecond)

@@ -136,10 +136,10 @@ func (c *testCluster) fallBehind() (leader, follower *testNode) {
 func TestReplicationRecoversFromLostSnapshotAck(t *testing.T) {
 	c := newTestCluster(t, 62, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
-	c.until("a snapshot is sent", 10*time.Second, func() bool { return l.n.groups.all[1].outgoing[f.n.Number] != nil })
+	c.until("a snapshot is sent", 10*time.Second, func() bool { return l.n.groups.all[1].sender.outgoing[f.n.Number] != nil })
 	was := f.n.groups.all[1].snapIndex
 	c.until("it is installed", 10*time.Second, func() bool { return f.n.groups.all[1].snapIndex > was })
-	if l.n.groups.all[1].outgoing[f.n.Number] == nil {
+	if l.n.groups.all[1].sender.outgoing[f.n.Number] == nil {
 		t.Fatal("the answer has arrived already")
 	}
 	c.breakLink(f, l)

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"go.etcd.io/raft/v3"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -197,6 +194,9 @@ func (g *group) offer() *viewFile {
 	return g.offered
 }
 
+// takeOffer hands the virtual snapshot file to a transfer or a backup, which must close the file.
+func (g *group) takeOffer() { g.offered = nil }
+
 // withdrawOffer closes the virtual snapshot file that no transfer or backup has taken, unless its size is still being
 // measured.
 func (g *group) withdrawOffer() {
@@ -211,13 +211,7 @@ func (g *group) giveUp(f *viewFile) {
 	if f == g.offered {
 		g.withdrawOffer()
 	}
-	for _, to := range slices.Sorted(maps.Keys(g.outgoing)) {
-		if o := g.outgoing[to]; o.file == snapFile(f) {
-			g.n.cfg.Log.Warn("giving up a snapshot transfer that is too slow, to stay within the memory limit",
-				"group", groupName(g.id), "to", g.n.memberLog.address(to))
-			g.endSnapshot(o, raft.SnapshotFailure)
-		}
-	}
+	g.sender.giveUp(f)
 	at := wal.End{Term: f.info.Term, Index: f.info.Index}
 	if x := g.exports[at]; x != nil && x.file == snapFile(f) && x.reading == 0 {
 		if !f.isRead() {
