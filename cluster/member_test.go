@@ -43,7 +43,7 @@ func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	c.load(3 * time.Second)
 	c.restart(behind.i)
 	behind.delay = true
-	c.until("it gets a snapshot", 5*time.Second, func() bool { return behind.n.groups.byID(1).incoming != nil })
+	c.until("it gets a snapshot", 5*time.Second, func() bool { return behind.n.groups.byID(1).receiver.incoming != nil })
 	hasEnded := false
 	l.n.Demote(demoted.n.NodeID, func(err error) { hasEnded = err == nil })
 	c.run(time.Second)

@@ -32,7 +32,7 @@ func cutOffAndBack(t *testing.T, inMemory bool, options ...func(*Config)) (c *te
 	}
 	c.net.rate = 1 << 20
 	clear(c.net.cuts)
-	c.until("a transfer begins", 20*time.Second, func() bool { return f.n.groups.all[1].incoming != nil })
+	c.until("a transfer begins", 20*time.Second, func() bool { return f.n.groups.all[1].receiver.incoming != nil })
 	return c, l, f
 }
 
@@ -41,10 +41,12 @@ var reloadSteps = []struct {
 	name    string
 	reached func(g *group) bool
 }{
-	{"begun", func(g *group) bool { return g.incoming != nil }},
-	{"half", func(g *group) bool { return g.incoming != nil && g.incoming.written > g.incoming.size/2 }},
-	{"arrived", func(g *group) bool { return g.incoming != nil && g.incoming.last }},
-	{"accepted", func(g *group) bool { return g.incoming == nil && g.snapIndex > 20 }},
+	{"begun", func(g *group) bool { return g.receiver.incoming != nil }},
+	{"half", func(g *group) bool {
+		return g.receiver.incoming != nil && g.receiver.incoming.written > g.receiver.incoming.size/2
+	}},
+	{"arrived", func(g *group) bool { return g.receiver.incoming != nil && g.receiver.incoming.last }},
+	{"accepted", func(g *group) bool { return g.receiver.incoming == nil && g.snapIndex > 20 }},
 }
 
 // The two nodes that are left elect a leader, and nothing is lost.
@@ -78,10 +80,10 @@ func TestSnapshotCorruptedInTransitIsResent(t *testing.T) {
 			t.Run(fmt.Sprint(offset, " inMemory=", inMemory), func(t *testing.T) {
 				c, _, f := cutOffAndBack(t, inMemory)
 				g := f.n.groups.all[1]
-				in := g.incoming
+				in := g.receiver.incoming
 				in.sink = &corruptingSink{snapSink: in.sink, at: (offset + in.size) % in.size}
-				c.until("the transfer ends", 5*time.Second, func() bool { return g.incoming != in })
-				if g.prepared != nil || g.acceptedStream == in.stream || g.unloaded != inMemory {
+				c.until("the transfer ends", 5*time.Second, func() bool { return g.receiver.incoming != in })
+				if g.prepared != nil || g.receiver.acceptedStream == in.stream || g.unloaded != inMemory {
 					t.Fatalf("prepared %v, unloaded %v", g.prepared, g.unloaded)
 				}
 				c.until("settled", 10*time.Second, c.settled)
@@ -111,7 +113,7 @@ func loadingFollower(t *testing.T) (c *testCluster, leader, follower *testNode) 
 	t.Helper()
 	c, l, f := cutOffAndBack(t, false)
 	g := f.n.groups.all[1]
-	c.until("it has arrived", 5*time.Second, func() bool { return g.incoming != nil && g.incoming.last })
+	c.until("it has arrived", 5*time.Second, func() bool { return g.receiver.incoming != nil && g.receiver.incoming.last })
 	f.delay = true
 	c.until("it is unloaded", time.Second, func() bool { return g.unloaded })
 	return c, l, f
@@ -180,10 +182,10 @@ func TestRefusedSnapshotsAreRepeatedRarely(t *testing.T) {
 	c, _, f := cutOffAndBack(t, false)
 	g, transfers := f.n.groups.all[1], 0
 	for range 2000 {
-		if in := g.incoming; in != nil && !in.last {
+		if in := g.receiver.incoming; in != nil && !in.last {
 			transfers++
-			g.dropIncoming(in)
-			g.ackSnapshot(in, snapFailed)
+			g.receiver.drop(in)
+			g.receiver.ack(in, snapFailed)
 		}
 		c.run(5 * time.Millisecond)
 	}

@@ -21,7 +21,7 @@ func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testC
 	prepare(c)
 	c.join(c.addNode().i, 1)
 	l, f = c.node(1).n.groups.all[1], c.node(2).n.groups.all[1]
-	c.until("a transfer begins", 20*time.Second, func() bool { return f.incoming != nil })
+	c.until("a transfer begins", 20*time.Second, func() bool { return f.receiver.incoming != nil })
 	return c, l, f
 }
 
@@ -60,7 +60,7 @@ func TestSnapshotLeavesRoomForHeartbeats(t *testing.T) {
 
 func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 	c, l, f := joinFilled(t, 2<<20, nil, func(c *testCluster) { c.net.rate = 2 << 20 })
-	in, leader, follower := f.incoming, c.node(1), c.node(2)
+	in, leader, follower := f.receiver.incoming, c.node(1), c.node(2)
 	for i := int64(1); i <= 4; i++ {
 		c.until("the transfer advances", 5*time.Second, func() bool {
 			return in.written > i*400<<10 && l.n.peers.active(f.n.Number) && f.n.peers.active(l.n.Number)
@@ -72,7 +72,7 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 		}
 	}
 	c.until("settled", 5*time.Second, c.settled)
-	if f.acceptedStream != in.stream {
+	if f.receiver.acceptedStream != in.stream {
 		t.Error("the snapshot was sent again from its start")
 	}
 	checkLogs(t, c)

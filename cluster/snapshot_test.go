@@ -42,14 +42,14 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			clear(c.net.cuts)
 			c.until("a stream begins", 20*time.Second, func() bool {
 				write()
-				return f.n.groups.all[1].incoming != nil && f.n.groups.all[1].incoming.got > 1<<20
+				return f.n.groups.all[1].receiver.incoming != nil && f.n.groups.all[1].receiver.incoming.got > 1<<20
 			})
 			for _, s := range c.net.socks {
 				if s.host == f.addr.Bus() {
 					s.reset, s.other.reset = true, true
 				}
 			}
-			in := f.n.groups.all[1].incoming
+			in := f.n.groups.all[1].receiver.incoming
 			worst := time.Duration(0)
 			c.until("caught up", 30*time.Second, func() bool {
 				at := c.net.now
@@ -60,7 +60,7 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			if worst > 100*time.Millisecond {
 				t.Errorf("a write took %v while a snapshot was sent", worst)
 			}
-			if f.n.groups.all[1].acceptedStream != in.stream {
+			if f.n.groups.all[1].receiver.acceptedStream != in.stream {
 				t.Error("the transfer was not resumed")
 			}
 			if f.n.groups.all[1].snapIndex < 100 {
@@ -181,9 +181,9 @@ func TestSnapshotsAreReceivedOneByOne(t *testing.T) {
 	begin := func() bool {
 		m := &pb.Message{Type: pb.MsgSnap.Enum(), Term: new(g.term), Snapshot: &pb.Snapshot{Metadata: &pb.SnapshotMetadata{
 			Index: new(g.applied + 100), Term: new(g.term), ConfState: g.conf}}}
-		g.beginIncoming(g.n.peers.byNumber[l.n.Number], 1, 1000, m)
-		defer func() { g.incoming = nil }()
-		return g.incoming != nil
+		g.receiver.begin(g.n.peers.byNumber[l.n.Number], 1, 1000, m)
+		defer func() { g.receiver.incoming = nil }()
+		return g.receiver.incoming != nil
 	}
 	if !begin() {
 		t.Fatal("a snapshot is refused")
@@ -200,9 +200,9 @@ func TestStaleTermSnapshotDoesNotBlockNextSnapshot(t *testing.T) {
 	c := newTestCluster(t, 63, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
 	g := f.n.groups.all[1]
-	c.until("all of a snapshot has arrived", 10*time.Second, func() bool { return g.incoming != nil && g.incoming.got == g.incoming.size })
+	c.until("all of a snapshot has arrived", 10*time.Second, func() bool { return g.receiver.incoming != nil && g.receiver.incoming.got == g.receiver.incoming.size })
 	g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(l.n.Number), To: new(f.n.Number), Term: new(g.term + 5)})
-	c.until("it is refused", time.Second, func() bool { return g.incoming == nil })
+	c.until("it is refused", time.Second, func() bool { return g.receiver.incoming == nil })
 	if g.prepared != nil {
 		t.Error("a state that raft refused waits to be installed")
 	}

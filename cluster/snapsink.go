@@ -21,7 +21,8 @@ type snapSink interface {
 
 // newSink returns the destination for an incoming snapshot of the given size: a file, or a streaming decoder on an
 // in-memory node.
-func (g *group) newSink(meta *pb.SnapshotMetadata, size int64) (snapSink, error) {
+func (r *snapshotReceiver) newSink(meta *pb.SnapshotMetadata, size int64) (snapSink, error) {
+	g := r.g
 	if g.n.cfg.InMemory {
 		want := wal.SnapInfo{Group: g.id, Term: meta.GetTerm(), Index: meta.GetIndex(), FileBytes: size}
 		return &decodingSink{sm: g.sm, result: preparedSnapshot{info: want}}, nil
