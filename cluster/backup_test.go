@@ -207,11 +207,11 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	if got := d.entriesAfter(early); len(got) != 15 {
 		t.Errorf("a snapshot has taken entries from a backup: %d of 15 are left", len(got))
 	}
-	c.until("the file is closed", time.Minute, func() bool { return len(g.exports) == 0 })
+	c.until("the file is closed", time.Minute, func() bool { return len(g.backups.exports) == 0 })
 	done := false
 	d.n.ReadSnapshot(1, last, 0, 10, func(_ []byte, err error) { done = errors.Is(err, ErrCompacted) })
 	c.until("an error", time.Second, func() bool { return done })
-	g.readAt -= backupPatience
+	g.backups.readAt -= backupPatience
 	d.propose("late")
 	c.run(100 * time.Millisecond)
 	d.openSnapshot()

@@ -212,12 +212,5 @@ func (g *group) giveUp(f *viewFile) {
 		g.withdrawOffer()
 	}
 	g.sender.giveUp(f)
-	at := wal.End{Term: f.info.Term, Index: f.info.Index}
-	if x := g.exports[at]; x != nil && x.file == snapFile(f) && x.reading == 0 {
-		if !f.isRead() {
-			g.n.cfg.Log.Warn("giving up a backup that is too slow, to stay within the memory limit",
-				"group", groupName(g.id))
-		}
-		g.closeExport(at)
-	}
+	g.backups.giveUp(f)
 }
