@@ -273,7 +273,7 @@ func TestForwardedProposalsKeepOrderAfterReconnect(t *testing.T) {
 	c.breakLink(f, l)
 	broken := f.n.peers.byNumber[l.n.Number].link
 	c.until("another link is up, and no leader known", time.Second, func() bool {
-		f.n.groups.all[1].forgetLeader()
+		f.n.groups.all[1].election.forgetLeader()
 		p := f.n.peers.byNumber[l.n.Number]
 		return p.link != broken && p.up()
 	})

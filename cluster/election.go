@@ -16,6 +16,8 @@ import (
 // vote for another node. After a further random time, the node campaigns. Until the leader is forgotten, raft's "in
 // lease" check rejects vote requests, as it would with the library's own timer.
 type election struct {
+	g *group
+
 	elapsed int // ticks since a leader was heard, a vote was given or a campaign began
 	timeout int // ticks after which to campaign
 
@@ -29,11 +31,18 @@ type election struct {
 // first attempts may fail, as other nodes may not have noticed it yet.
 const fastTries = 6
 
-func (g *group) resetTimeout() {
-	e := g.n.cfg.ElectionTicks
-	g.elapsed, g.timeout = 0, e+g.n.cfg.Rand.IntN(e)
+// reset forgets all campaigns, and starts the timer again.
+func (e *election) reset() {
+	*e = election{g: e.g}
+	e.resetTimeout()
 }
 
+func (e *election) resetTimeout() {
+	ticks := e.g.n.cfg.ElectionTicks
+	e.elapsed, e.timeout = 0, ticks+e.g.n.cfg.Rand.IntN(ticks)
+}
+
+// tick advances raft's timers on a leader, and the election timer on any other node.
 func (g *group) tick() {
 	if g.isLeader() {
 		patience{g}.excuseSilentVoters()
@@ -41,27 +50,36 @@ func (g *group) tick() {
 		g.refresh()
 		return
 	}
-	g.elapsed++
-	silence := g.elapsed - max(g.busyTicks(), patience{g}.extraTicks())
+	g.election.tick()
+}
+
+// tick advances the timer of a node that does not lead.
+func (e *election) tick() {
+	g := e.g
+	e.elapsed++
+	silence := e.elapsed - max(g.busyTicks(), patience{g}.extraTicks())
 	if g.lead != raft.None && silence >= g.n.cfg.ElectionTicks {
-		g.forgetLeader()
+		e.forgetLeader()
 	}
-	if silence >= g.timeout {
-		g.campaign()
+	if silence >= e.timeout {
+		e.campaign()
 	}
 }
 
-func (g *group) forgetLeader() {
-	_ = g.rn.ForgetLeader()
-	g.refresh()
+func (e *election) forgetLeader() {
+	_ = e.g.rn.ForgetLeader()
+	e.g.refresh()
 }
 
 // campaign begins an election, if this node may be elected.
-func (g *group) campaign() {
-	e := g.n.cfg.ElectionTicks
-	g.elapsed, g.timeout = 0, e/2+1+g.n.cfg.Rand.IntN(e)
+func (e *election) campaign() {
+	g := e.g
+	ticks := g.n.cfg.ElectionTicks
+	e.elapsed, e.timeout = 0, ticks/2+1+g.n.cfg.Rand.IntN(ticks)
+	// A sole voter's disk may be an old copy that lacks later voters, and leading alone would then split the cluster
+	// (mayLeadAlone). A restarted voter abstains (I4). A log that has lost entries must not win (L1, R1).
 	if !g.isVoter() || g.removed || g.isSoleVoter() && !g.mayLeadAlone() ||
-		!g.isSoleVoter() && (g.n.proc.muteTicks > 0 || g.yieldsToOthers()) || !g.mayElect(g.n.Number, g.end()) {
+		!g.isSoleVoter() && (g.n.proc.muteTicks > 0 || e.yieldsToOthers()) || !g.mayElect(g.n.Number, g.end()) {
 		return
 	}
 	defer g.guard("campaign")
@@ -72,20 +90,22 @@ func (g *group) campaign() {
 // yieldsToOthers reports whether this node should skip a campaign, so that another node can win. A node does so if its
 // clock is wrong or if it is stopping. The node skips at most yieldsMax campaigns, because it may be the only node
 // that has all entries. That limit does not apply if all voters are stopping, because no leader is needed then.
-func (g *group) yieldsToOthers() bool {
+func (e *election) yieldsToOthers() bool {
+	g := e.g
 	const yieldsMax = 4
 	if g.n.clocks.aheadMs == 0 && !g.n.proc.stopping {
 		return false
 	}
-	g.yielded++
-	return g.yielded <= yieldsMax || g.n.proc.stopping && !g.n.peers.anyStays(g.conf.GetVoters())
+	e.yielded++
+	return e.yielded <= yieldsMax || g.n.proc.stopping && !g.n.peers.anyStays(g.conf.GetVoters())
 }
 
 // campaignAlone elects a sole voter without a timeout. All committed entries must be
 // applied first, as one of them may add a voter.
-func (g *group) campaignAlone() {
+func (e *election) campaignAlone() {
+	g := e.g
 	if g.role == raft.StateFollower && g.lead == raft.None && g.applied == g.commit && g.isSoleVoter() {
-		g.campaign()
+		e.campaign()
 	}
 }
 
@@ -97,7 +117,8 @@ func (g *group) campaignAlone() {
 //
 // A node that is gone gets no vote, because it may not know of its removal, and would then lead forever. A leaving
 // member is not gone yet (invariant M1).
-func (g *group) muted(m *pb.Message) bool {
+func (e *election) muted(m *pb.Message) bool {
+	g := e.g
 	switch m.GetType() {
 	case pb.MsgTimeoutNow:
 		return g.n.proc.stopping || g.removed || g.n.clocks.aheadMs != 0 || !g.mayElect(g.n.Number, g.end())
@@ -109,16 +130,17 @@ func (g *group) muted(m *pb.Message) bool {
 }
 
 // heard restarts the election timer if m came from the leader, or got this node's vote.
-func (g *group) heard(m *pb.Message) {
+func (e *election) heard(m *pb.Message) {
+	g := e.g
 	switch m.GetType() {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
 		if m.GetTerm() == g.term && g.lead == m.GetFrom() {
-			g.resetTimeout()
-			g.fastAt, g.fastTry, g.yielded = 0, 0, 0
+			e.resetTimeout()
+			e.fastAt, e.fastTry, e.yielded = 0, 0, 0
 		}
 	case pb.MsgVote:
 		if m.GetTerm() == g.term && g.vote == m.GetFrom() {
-			g.resetTimeout()
+			e.resetTimeout()
 		}
 	case pb.MsgHeartbeatResp:
 		if g.isLeader() {
@@ -129,31 +151,33 @@ func (g *group) heard(m *pb.Message) {
 
 // leaderDied lets the node campaign soon: the leader's port refuses connections, so
 // its process is gone. PreVote keeps a wrong guess harmless.
-func (g *group) leaderDied() {
-	if g.isLeader() || g.n.cfg.NoFastFailover {
+func (e *election) leaderDied() {
+	if e.g.isLeader() || e.g.n.cfg.NoFastFailover {
 		return
 	}
-	g.forgetLeader()
-	g.fastTry = 0
-	g.fastAfter(3)
+	e.forgetLeader()
+	e.fastTry = 0
+	e.fastAfter(3)
 }
 
-func (g *group) fastAfter(ticks int) {
+func (e *election) fastAfter(ticks int) {
+	g := e.g
 	d := time.Duration(g.n.cfg.TickMs) * time.Millisecond
-	g.fastAt = g.n.proc.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
+	e.fastAt = g.n.proc.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
 }
 
-func (g *group) fastFailover() {
-	if g.fastAt == 0 || g.n.proc.now.Mono < g.fastAt {
+func (e *election) fastFailover() {
+	g := e.g
+	if e.fastAt == 0 || g.n.proc.now.Mono < e.fastAt {
 		return
 	}
-	g.fastAt = 0
+	e.fastAt = 0
 	if g.lead != raft.None || g.role == raft.StateCandidate {
 		return
 	}
-	g.campaign()
-	g.fastTry++
-	if g.fastTry < fastTries && g.isVoter() {
-		g.fastAfter(4)
+	e.campaign()
+	e.fastTry++
+	if e.fastTry < fastTries && g.isVoter() {
+		e.fastAfter(4)
 	}
 }

@@ -133,7 +133,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 func (n *Node) onDied(p *peer) {
 	for _, g := range n.groups.all {
 		if g.lead == p.number {
-			g.leaderDied()
+			g.election.leaderDied()
 		}
 	}
 }
