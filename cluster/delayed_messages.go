@@ -85,7 +85,7 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 // is called when the message of a new request is about to be delayed.
 func (e groupMessage) isAwaited() bool {
 	if e.m.GetType() == pb.MsgHeartbeat {
-		return e.g.inFlight != 1 // a single read round in flight belongs to the new request
+		return e.g.reads.inFlight != 1 // a single read round in flight belongs to the new request
 	}
 	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
 }

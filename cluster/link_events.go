@@ -225,7 +225,7 @@ func (n *Node) receivedRaft(p *peer, g *group, f binread.Reader) error {
 		if isForClients(m) {
 			n.outbox.clientsWait(p)
 		}
-		g.receivedRead(m)
+		g.reads.onRequest(m)
 		return nil
 	}
 	g.step(m)

@@ -16,6 +16,8 @@ import (
 // Several rounds may be under way, so that a read does not wait for the round trip of earlier reads. A reply to any
 // attempt of a round confirms that round and all earlier ones, since all their reads began before the attempt.
 type reads struct {
+	g *group
+
 	gather      uint64 // number of the next round
 	waiting     bool   // the next round has reads
 	nextIsProbe bool   // only Serving.ProbeRead waits for the next round
@@ -62,7 +64,7 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 	if g == nil || g.removed {
 		ticket := uint64(0)
 		if g != nil {
-			ticket = g.gather
+			ticket = g.reads.gather
 		}
 		n.proc.nextTurn(func() { n.cfg.ReadsFailed(group, ticket, ErrNotMember) })
 		return ticket, false
@@ -73,8 +75,7 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 	if g.readable() {
 		return 0, true
 	}
-	g.waiting, g.nextIsProbe = true, false
-	return g.gather, false
+	return g.reads.join(), false
 }
 
 // readable reports whether a local read is linearizable without a ReadIndex request: this node is the leader and the
@@ -85,6 +86,26 @@ func (g *group) readable() bool { return g.leadsAndIsLevel() && g.isSoleVoter() 
 func (g *group) leadsAndIsLevel() bool {
 	return g.leaderReady() && g.applied == g.commit && !g.isBehind()
 }
+
+// join adds a client's read to the next round, and returns the read's ticket. The read must not join a round that is
+// under way, because the leader may have confirmed that round before the read arrived (I7).
+func (r *reads) join() (ticket uint64) {
+	r.waiting = true
+	r.nextIsProbe = false
+	return r.gather
+}
+
+// joinAsProbe is join for a health check. The round counts as a probe only as long as no client's read has joined.
+func (r *reads) joinAsProbe() (ticket uint64) {
+	if !r.waiting {
+		r.waiting = true
+		r.nextIsProbe = true
+	}
+	return r.gather
+}
+
+// isIdle reports whether no read of this node or of a follower is waiting.
+func (r *reads) isIdle() bool { return !r.waiting && r.inFlight == 0 && len(r.early) == 0 }
 
 // nextRoundAt returns the earliest time at which the next ReadIndex request may start. ok is false if no request
 // should start, for example because no read is waiting or roundsMax requests are in flight.
@@ -102,28 +123,31 @@ func (r *reads) nextRoundAt() (at time.Duration, ok bool) {
 	return last.begun + max(roundGapMin, r.roundTrip/roundsPerTrip), true
 }
 
-// startRead begins a ReadIndex round for the waiting reads, or repeats the request of the newest unconfirmed round.
-func (g *group) startRead() {
-	g.answerEarly()
+// startRound begins a ReadIndex round for the waiting reads, or repeats the request of the newest unconfirmed round.
+func (r *reads) startRound() {
+	g := r.g
+	r.answerEarly()
 	now := g.n.proc.now.Mono
-	if at, ok := g.nextRoundAt(); ok && now >= at {
-		g.rounds[g.inFlight] = readRound{number: g.gather, begun: now, asked: -1, isProbe: g.nextIsProbe}
-		g.inFlight, g.gather, g.waiting = g.inFlight+1, g.gather+1, false
+	if at, ok := r.nextRoundAt(); ok && now >= at {
+		r.rounds[r.inFlight] = readRound{number: r.gather, begun: now, asked: -1, isProbe: r.nextIsProbe}
+		r.inFlight++
+		r.gather++
+		r.waiting = false
 	}
-	if g.inFlight == 0 || g.lead == raft.None {
+	if r.inFlight == 0 || g.lead == raft.None {
 		return
 	}
-	r, again := &g.rounds[g.inFlight-1], time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2)*time.Millisecond
+	round, again := &r.rounds[r.inFlight-1], time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2)*time.Millisecond
 	switch {
-	case r.confirmed, r.asked >= 0 && now-r.asked < again:
+	case round.confirmed, round.asked >= 0 && now-round.asked < again:
 	case g.isLeader() && !g.leaderReady():
 		// Until a leader has committed an entry of its own term, it may not know all that is committed.
 	case g.isLeader() && g.isSoleVoter(): // no other node can have committed more
-		g.confirmRounds(r.number, g.commit, g.term)
+		r.confirmRounds(round.number, g.commit, g.term)
 	default:
-		r.asked = now
+		round.asked = now
 		defer g.guard("read index")
-		g.rn.ReadIndex(r.context(g.n.proc.incarnation))
+		g.rn.ReadIndex(round.context(g.n.proc.incarnation))
 	}
 }
 
@@ -144,19 +168,21 @@ func (r *readRound) context(incarnation uint64) []byte {
 // isForClients reports whether a follower's MsgReadIndex was sent for client reads, as opposed to a health check.
 func isForClients(m *pb.Message) bool { return len(m.GetEntries()[0].GetData()) == readContextSize }
 
-// readConfirmed handles raft's reply to a ReadIndex request, which confirms that round of reads and all earlier
+// onConfirmed handles raft's reply to a ReadIndex request, which confirms that round of reads and all earlier
 // rounds.
-func (g *group) readConfirmed(rs raft.ReadState) {
+func (r *reads) onConfirmed(rs raft.ReadState) {
+	g := r.g
+	// A reply to the node's previous process is older than the reads of this process, and must not confirm them (I7).
 	if len(rs.RequestCtx) < readContextSize || binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation {
 		return
 	}
 	number := binary.LittleEndian.Uint64(rs.RequestCtx[8:])
-	for i := range g.inFlight {
-		if r := &g.rounds[i]; r.number == number && !r.confirmed && r.asked == r.begun {
-			g.noteRoundTrip(g.n.proc.now.Mono - r.begun)
+	for i := range r.inFlight {
+		if round := &r.rounds[i]; round.number == number && !round.confirmed && round.asked == round.begun {
+			r.noteRoundTrip(g.n.proc.now.Mono - round.begun)
 		}
 	}
-	g.confirmRounds(number, rs.Index, g.term)
+	r.confirmRounds(number, rs.Index, g.term)
 }
 
 func (r *reads) noteRoundTrip(d time.Duration) {
@@ -177,7 +203,8 @@ func (r *reads) confirmRounds(number, index, term uint64) {
 	}
 }
 
-func (r *reads) reissueReads() {
+// leaderChanged makes the newest round ask the new leader at once. A reply confirms the earlier rounds too.
+func (r *reads) leaderChanged() {
 	if r.inFlight != 0 {
 		r.rounds[r.inFlight-1].asked = -1
 	}
@@ -191,31 +218,34 @@ func (r *reads) endRounds(n int) (ticket uint64) {
 	return ticket
 }
 
-// finishReads calls Config.ReadsReady for the batches of reads whose read index is confirmed and applied. It returns
+// finish calls Config.ReadsReady for the batches of reads whose read index is confirmed and applied. It returns
 // true if it has released any reads and further reads are waiting for a new ReadIndex request.
-func (g *group) finishReads() bool {
-	for n := g.inFlight; n > 0 && !g.unloaded; n-- {
-		// With appliedTerm, the leader has committed an entry of its term (L4).
-		if r := &g.rounds[n-1]; r.confirmed && g.applied >= r.index && g.appliedTerm >= r.term {
-			g.n.cfg.ReadsReady(g.id, g.endRounds(n))
-			return g.waiting
+func (r *reads) finish() bool {
+	g := r.g
+	for n := r.inFlight; n > 0 && !g.unloaded; n-- {
+		// A read before round.index is applied could miss an acknowledged write (I7). With appliedTerm, the leader has
+		// committed an entry of its term (L4).
+		if round := &r.rounds[n-1]; round.confirmed && g.applied >= round.index && g.appliedTerm >= round.term {
+			g.n.cfg.ReadsReady(g.id, r.endRounds(n))
+			return r.waiting
 		}
 	}
 	return false
 }
 
-// expireReads fails the linearizable reads that have waited too long for their read index, with ErrNoLeader.
-func (g *group) expireReads() {
+// expire fails the linearizable reads that have waited too long for their read index, with ErrNoLeader.
+func (r *reads) expire() {
+	g := r.g
 	now, hold, n := g.n.proc.now.Mono, time.Duration(g.n.cfg.HoldMs)*time.Millisecond+g.n.proc.extraTimeout, 0
-	if g.inFlight > 0 && g.n.writer.awaitsDisks(g) {
-		g.awaitedDisksAt = now // as for proposals: no other node would answer sooner
+	if r.inFlight > 0 && g.n.writer.awaitsDisks(g) {
+		r.awaitedDisksAt = now // as for proposals: no other node would answer sooner
 	}
-	for ; n < g.inFlight; n++ {
-		if begun := g.rounds[n].begun; now-max(begun, g.awaitedDisksAt) <= hold && now-begun <= holdMaxFactor*hold {
+	for ; n < r.inFlight; n++ {
+		if begun := r.rounds[n].begun; now-max(begun, r.awaitedDisksAt) <= hold && now-begun <= holdMaxFactor*hold {
 			break
 		}
 	}
 	if n > 0 {
-		g.n.cfg.ReadsFailed(g.id, g.endRounds(n), ErrNoLeader)
+		g.n.cfg.ReadsFailed(g.id, r.endRounds(n), ErrNoLeader)
 	}
 }

@@ -30,8 +30,9 @@ import (
 // so requests wait until then (receivedRead). A transfer of leadership needs no rule of its own: the successor, too,
 // needs the votes of a quorum. Followers of version 0.4 drop replies of earlier terms as well, because raft does that.
 
-// answerRead handles a follower's MsgReadIndex at a leader that has applied an entry of its term.
-func (g *group) answerRead(m *pb.Message) {
+// answer handles a follower's MsgReadIndex at a leader that has applied an entry of its term.
+func (r *reads) answer(m *pb.Message) {
+	g := r.g
 	if !g.isQuorumWith(m.GetFrom()) {
 		g.step(m)
 		return
@@ -60,29 +61,30 @@ func (g *group) mayHaveLostTerm(number uint64) bool {
 	return p == nil || p.lost[g.id].Term >= g.term
 }
 
-// receivedRead handles a follower's MsgReadIndex. A new leader queues the request until it has applied an entry of its
+// onRequest handles a follower's MsgReadIndex. A new leader queues the request until it has applied an entry of its
 // own term.
-func (g *group) receivedRead(m *pb.Message) {
+func (r *reads) onRequest(m *pb.Message) {
 	switch {
-	case !g.isLeader():
+	case !r.g.isLeader():
 		// Raft would send it on under the follower's name, which no node accepts. The follower asks again.
-	case !g.leaderReady(): // see startRead
-		g.early = append(slices.DeleteFunc(g.early, func(e *pb.Message) bool { return e.GetFrom() == m.GetFrom() }), m)
+	case !r.g.leaderReady(): // see startRead
+		r.early = append(slices.DeleteFunc(r.early, func(e *pb.Message) bool { return e.GetFrom() == m.GetFrom() }), m)
 	default:
-		g.answerRead(m)
+		r.answer(m)
 	}
 }
 
 // answerEarly answers the ReadIndex requests that followers sent before this leader had applied an entry of its own
 // term. The requests were queued instead of dropped, because followers retry only after a delay.
-func (g *group) answerEarly() {
-	if len(g.early) == 0 || g.isLeader() && !g.leaderReady() {
+func (r *reads) answerEarly() {
+	g := r.g
+	if len(r.early) == 0 || g.isLeader() && !g.leaderReady() {
 		return
 	}
-	for _, m := range g.early {
+	for _, m := range r.early {
 		if g.isLeader() { // otherwise the followers ask the next leader
-			g.answerRead(m)
+			r.answer(m)
 		}
 	}
-	g.early = nil
+	r.early = nil
 }
