@@ -138,7 +138,7 @@ func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	const writes = 200
 	before := l.n.outbox.sent
 	for range writes {
-		o := l.propose(fmt.Sprint("a", l.n.groups.all[1].seq))
+		o := l.propose(fmt.Sprint("a", l.n.groups.all[1].proposals.seq))
 		c.until("applied", time.Second, func() bool { return o.applied == 1 })
 	}
 	got := l.n.outbox.sent - before
@@ -150,7 +150,7 @@ func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	var waited time.Duration
 	for range 20 {
 		at := c.net.now
-		o := f.propose(fmt.Sprint("b", f.n.groups.all[1].seq))
+		o := f.propose(fmt.Sprint("b", f.n.groups.all[1].proposals.seq))
 		c.until("applied", time.Second, func() bool { return o.applied == 1 })
 		waited += c.net.now - at
 	}

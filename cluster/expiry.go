@@ -7,21 +7,29 @@ import "time"
 const deadlinePause = 100 * time.Millisecond
 
 // proposeDeadline proposes the empty entry that advances the time of the state once its next deadline is due.
-func (g *group) proposeDeadline() {
+func (ps *proposals) proposeDeadline() {
+	g := ps.g
 	at, ok := g.deadline()
-	if !ok || g.deadlineProposed || g.n.clocks.wallMs() < at {
+	if !ok || ps.deadlineProposed || g.n.clocks.wallMs() < at {
 		return
 	}
 	if w := &g.n.writer; w.refusesWrites(g) {
 		// On a full disk, expiry entries use the log's reserved space, so they are proposed less often, and not at all
 		// once that space is used up. A node without peers also saves the end of that space (writer.refuses) for the
 		// entry that commits or aborts a long script, because all reads wait until that entry is logged.
-		if w.isExhausted || g.n.proc.now.Mono < g.deadlineAfter {
+		if w.isExhausted || g.n.proc.now.Mono < ps.deadlineAfter {
 			return
 		}
-		g.deadlineAfter = g.n.proc.now.Mono + deadlinePause
+		ps.deadlineAfter = g.n.proc.now.Mono + deadlinePause
 	}
-	g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)
+	ps.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)
+}
+
+// noteCommitted lets the leader propose the next deadline entry, once an entry that a leader generated is applied.
+func (ps *proposals) noteCommitted(h entryHeader) {
+	if h.incarnation == 0 {
+		ps.deadlineProposed = false
+	}
 }
 
 // Overdue returns the time up to which the data group's deadlines, such as key expiries, should count as passed while

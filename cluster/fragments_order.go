@@ -20,7 +20,7 @@ func (l *largeProposal) awaitsOthers() bool {
 	}
 	own := slices.IndexFunc(g.unfinished, func(u partialBatch) bool { return u.isOwn && u.first == l.first })
 	if own < 0 { // The first fragment has not been applied yet.
-		return slices.ContainsFunc(g.local, func(p *Proposal) bool { return p.seq == l.first })
+		return slices.ContainsFunc(g.proposals.local, func(p *Proposal) bool { return p.seq == l.first })
 	}
 	isWithin := func(i int, ms int64) bool { return (now - g.unfinished[i].appliedAt).Milliseconds() < ms }
 	for i, u := range g.unfinished {

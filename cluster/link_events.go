@@ -34,7 +34,7 @@ func (n *Node) onDialled(l *Link) {
 	n.broadcasts.resumeBroadcasts(l.peer)
 	for _, g := range n.groups.all {
 		if g.lead == l.peer.number && !g.isLeader() {
-			g.forwardLocal()
+			g.proposals.forwardLocal()
 		}
 	}
 }
@@ -176,7 +176,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		if buffer == nil {
 			f.Rest = slices.Clone(f.Rest)
 		}
-		g.acceptForwarded(term, forwarded{p.number, inc, seq, at, f.Rest, buffer, t == fForwardUnblocking})
+		g.proposals.acceptForwarded(term, forwarded{p.number, inc, seq, at, f.Rest, buffer, t == fForwardUnblocking})
 	case fRefuse:
 		term, inc, seq := f.Uint64(), f.Uint64(), f.Uint64()
 		if !f.Failed && inc == n.proc.incarnation {
@@ -184,7 +184,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 			if len(f.Rest) > 0 && f.Rest[0] == refusedBusy {
 				err = ErrDropped
 			}
-			g.onRefused(term, seq, err)
+			g.proposals.onRefused(term, seq, err)
 		}
 	case fSnapBegin, fSnapChunk, fSnapAck:
 		return g.snapshotFrame(p, t, f)

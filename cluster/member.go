@@ -147,7 +147,7 @@ func (g *group) change(changes ...*pb.ConfChangeSingle) {
 // Idle reports whether every proposal of this node was applied or has failed.
 func (n *Node) Idle() bool {
 	for _, g := range n.groups.all {
-		if len(g.local) > 0 || len(g.large) > 0 {
+		if g.hasProposals() {
 			return false
 		}
 	}

@@ -51,7 +51,7 @@ func deadDisks(t *testing.T, limit uint64, size, rounds int) {
 	if got := leader.n.Status().Log.BytesWritten - bytes; got > 2*limit {
 		t.Errorf("the leader's log grew by %d bytes", got)
 	}
-	if got := leader.n.groups.all[1].forwardedBytes; got > forwardedBytesMax+len(value) {
+	if got := leader.n.groups.all[1].proposals.forwardedBytes; got > forwardedBytesMax+len(value) {
 		t.Errorf("%d bytes wait at the leader", got)
 	}
 	for _, d := range c.nodes {

@@ -28,7 +28,7 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 			o, p := l.proposeInBuffer(want[len(want)-1])
 			last, buffers[&p.Data[0]] = o, true
 		}
-		g.pump()
+		g.proposals.pump()
 		g.collect()
 		shared := 0
 		for _, m := range g.appends {

@@ -6,21 +6,25 @@ import "time"
 // Config.HoldMs, or after holdMaxFactor times HoldMs in any case.
 const holdMaxFactor = 4
 
+// noteProgress restarts the timeout of the waiting proposals.
+func (ps *proposals) noteProgress() { ps.progressAt = ps.g.n.proc.now.Mono }
+
 // expire gives up proposals that have waited too long.
-func (g *group) expire() {
+func (ps *proposals) expire() {
+	g := ps.g
 	hold := time.Duration(g.n.cfg.HoldMs)*time.Millisecond + g.n.proc.extraTimeout
 	if g.n.writer.awaitsDisks(g) {
-		g.progressAt = g.n.proc.now.Mono // no other node would answer sooner
+		ps.noteProgress() // no other node would answer sooner
 	}
-	for len(g.local) > 0 {
-		p := g.local[0]
+	for len(ps.local) > 0 {
+		p := ps.local[0]
 		waited := g.n.proc.now.Mono - p.since
-		still := g.n.proc.now.Mono - max(p.since, g.progressAt)
+		still := g.n.proc.now.Mono - max(p.since, ps.progressAt)
 		if still <= hold && waited <= holdMaxFactor*hold {
 			break
 		}
-		g.local[0] = nil
-		g.local = g.local[1:]
+		ps.local[0] = nil
+		ps.local = ps.local[1:]
 		// A leader may still commit a proposal that was sent, so only an unsent proposal has certainly failed (I3).
 		if p.sentTerm != 0 {
 			p.fail(ErrUncertain)
@@ -30,7 +34,7 @@ func (g *group) expire() {
 	}
 	// Large proposals queue behind each other for any length of time, so they expire only if the group makes no
 	// progress.
-	g.failLarge(func(l *largeProposal) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
+	g.failLarge(func(l *largeProposal) bool { return g.n.proc.now.Mono-max(l.since, ps.progressAt) > hold }, ErrDropped)
 }
 
 // awaitsDisks reports whether the group has a leader and a connected quorum, but cannot commit because too many

@@ -21,28 +21,29 @@ func (w *writer) refuses(g *group, unblocks bool) bool {
 	return w.isBlocked || w.isExhausted && !g.isDirect
 }
 
-// hasUnblockingProposal reports whether a local or forwarded proposal with Proposal.Unblocks set is waiting for this
+// hasUnblocking reports whether a local or forwarded proposal with Proposal.Unblocks set is waiting for this
 // leader to append it.
-func (g *group) hasUnblockingProposal() bool {
-	return slices.ContainsFunc(g.local, func(p *Proposal) bool { return p.Unblocks && p.sentTerm == 0 }) ||
-		slices.ContainsFunc(g.forwarded, func(f forwarded) bool { return f.unblocks })
+func (ps *proposals) hasUnblocking() bool {
+	return slices.ContainsFunc(ps.local, func(p *Proposal) bool { return p.Unblocks && p.sentTerm == 0 }) ||
+		slices.ContainsFunc(ps.forwarded, func(f forwarded) bool { return f.unblocks })
 }
 
 // refuseAll is called when the disk is full. On a leader, it fails the queued proposals with ErrNoSpace, except for
 // those that may still use the log's reserved space.
-func (g *group) refuseAll() {
+func (ps *proposals) refuseAll() {
+	g := ps.g
 	if !g.isLeader() {
 		return
 	}
 	w := &g.n.writer
-	g.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 && w.refuses(g, p.Unblocks) }, ErrNoSpace)
+	ps.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 && w.refuses(g, p.Unblocks) }, ErrNoSpace)
 	g.failLarge(func(*largeProposal) bool { return true }, ErrNoSpace)
-	g.forwarded = slices.DeleteFunc(g.forwarded, func(f forwarded) bool {
+	ps.forwarded = slices.DeleteFunc(ps.forwarded, func(f forwarded) bool {
 		if !w.refuses(g, f.unblocks) {
 			return false
 		}
 		g.n.outbox.sendRefusal(g, f, refusedNoSpace)
-		g.forwardedBytes -= len(f.data)
+		ps.forwardedBytes -= len(f.data)
 		return true
 	})
 }

@@ -48,6 +48,9 @@ type writer struct {
 	clocks *clocks
 }
 
+// noteReply records that a proposal of this node was applied in this turn, so that a client's reply waits to be sent.
+func (w *writer) noteReply() { w.repliesTurn = w.proc.turn }
+
 // chore is a queued log write other than an append of Raft updates, such as a compaction or saving the node's
 // identity.
 type chore struct {

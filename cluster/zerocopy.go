@@ -49,7 +49,7 @@ func (p *Proposal) takeBuffer() []byte {
 }
 
 // markImmutable sets Entry.Immutable for the entries that a group is about to apply.
-func markImmutable(g *group) {
+func (g *group) markImmutable() {
 	for i := range g.run {
 		switch e := &g.run[i]; {
 		case len(e.Data) < sharedMin:
