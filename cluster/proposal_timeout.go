@@ -34,7 +34,7 @@ func (ps *proposals) expire() {
 	}
 	// Large proposals queue behind each other for any length of time, so they expire only if the group makes no
 	// progress.
-	g.failLarge(func(l *largeProposal) bool { return g.n.proc.now.Mono-max(l.since, ps.progressAt) > hold }, ErrDropped)
+	g.fragments.failWhere(func(l *largeProposal) bool { return g.n.proc.now.Mono-max(l.since, ps.progressAt) > hold }, ErrDropped)
 }
 
 // awaitsDisks reports whether the group has a leader and a connected quorum, but cannot commit because too many

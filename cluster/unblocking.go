@@ -37,7 +37,7 @@ func (ps *proposals) refuseAll() {
 	}
 	w := &g.n.writer
 	ps.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 && w.refuses(g, p.Unblocks) }, ErrNoSpace)
-	g.failLarge(func(*largeProposal) bool { return true }, ErrNoSpace)
+	g.fragments.failWhere(func(*largeProposal) bool { return true }, ErrNoSpace)
 	ps.forwarded = slices.DeleteFunc(ps.forwarded, func(f forwarded) bool {
 		if !w.refuses(g, f.unblocks) {
 			return false
