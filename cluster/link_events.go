@@ -197,7 +197,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	case fRoundTrips:
 		return p.network.read(f)
 	case fState:
-		return g.receivedState(p, f)
+		return g.check.onFrame(p, f)
 	case fBroadcast:
 		return n.broadcasts.received(p, f)
 	case fUnlisted:
