@@ -18,6 +18,13 @@ type Measured interface {
 	Retained() int64
 }
 
+// frozenViews lists the frozen states of a group that are being read, so that their memory can be limited.
+type frozenViews struct {
+	g *group
+
+	all []*view // oldest first
+}
+
 // view is a copy-on-write image of a group's state that a snapshot, a backup or an export is reading. The view keeps
 // overwritten values alive, and that memory has a budget (backpressure.go).
 type view struct {
@@ -43,9 +50,10 @@ var errGivenUp = errors.New("the data changed faster than it was copied, and the
 // longer than other readers, because their storage takes the file in parts.
 const backupPatienceFactor = 5
 
-// openView takes a copy-on-write image of the group's state, and tracks the memory that the image retains. batches are
+// open takes a copy-on-write image of the group's state, and tracks the memory that the image retains. batches are
 // the fragmented batches that are incomplete at the same log index.
-func (g *group) openView(batches []partialBatch) (*view, error) {
+func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
+	g := vs.g
 	state, err := g.freeze(batches)
 	if err != nil {
 		return nil, err
@@ -55,8 +63,21 @@ func (g *group) openView(batches []partialBatch) (*view, error) {
 		state = f.Snapshot
 	}
 	v.measured, _ = state.(Measured)
-	g.views = append(g.views, v)
+	vs.all = append(vs.all, v)
 	return v, nil
+}
+
+// keep tracks the memory of a state that the caller of Serving.KeepView has frozen.
+func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
+	g := vs.g
+	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp, attempt: &copyAttempt{}}
+	v.progress = g.backpressure.newProgressWatch(g.n.proc.ticks)
+	vs.all = append(vs.all, v)
+	return v
+}
+
+func (vs *frozenViews) remove(v *view) {
+	vs.all = slices.DeleteFunc(vs.all, func(o *view) bool { return o == v })
 }
 
 // WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
@@ -69,7 +90,7 @@ func (v *view) Release() {
 }
 
 func (v *view) forget() {
-	v.g.views = slices.DeleteFunc(v.g.views, func(o *view) bool { return o == v })
+	v.g.views.remove(v)
 }
 
 // KeepView puts a frozen state that the caller reads by itself, as for SAVE, under the memory budget for snapshots.
@@ -82,9 +103,7 @@ func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, en
 	if g == nil {
 		return io.Discard, func() {}
 	}
-	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp, attempt: &copyAttempt{}}
-	v.progress = g.backpressure.newProgressWatch(g.n.proc.ticks)
-	g.views = append(g.views, v)
+	v := g.views.keep(state, giveUp)
 	return counter{io.Discard, v}, v.forget
 }
 
@@ -181,7 +200,7 @@ func (b *backpressure) viewBudget(s MemoryBudget) int64 {
 // retainedByViews returns the bytes of overwritten values that the group's frozen states keep alive. The result is the
 // maximum and not the sum, because an older state also retains the values that newer states retain.
 func (b *backpressure) retainedByViews() (most int64) {
-	for _, v := range b.g.views {
+	for _, v := range b.g.views.all {
 		most = max(most, v.retained())
 	}
 	return most
@@ -192,11 +211,11 @@ func (b *backpressure) retainedByViews() (most int64) {
 // never aborted; the node pauses applying entries instead, if the quorum can do without it.
 func (b *backpressure) addDemandsOfViews() {
 	g := b.g
-	if len(g.views) == 0 {
+	if len(g.views.all) == 0 {
 		return
 	}
 	spare := b.memoryBudget()
-	for _, v := range slices.Clone(g.views) {
+	for _, v := range slices.Clone(g.views.all) {
 		d, isAdvancing := v.demand()
 		isAbove, isSpent := v.compareWithBudget(spare)
 		demands := isAbove && isAdvancing && !v.isGivenUp.Load()

@@ -165,7 +165,7 @@ func (f *viewFile) Close() error {
 // makes it available to a transfer or a backup as the virtual file g.offered.
 func (g *group) offerView(at position) {
 	g.withdrawOffer()
-	v, err := g.openView(at.unfinished)
+	v, err := g.views.open(at.unfinished)
 	if err != nil {
 		g.snapshotTaken(err)
 		return
