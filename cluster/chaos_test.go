@@ -217,7 +217,7 @@ func (x *chaos) check(t *testing.T) {
 	}
 	snaps := uint64(0)
 	for _, d := range x.nodes {
-		snaps += d.n.groups.all[1].snapIndex
+		snaps += d.n.groups.all[1].snapshots.index
 	}
 	t.Logf("writes: %d acknowledged, %d dropped, %d uncertain; reads: %d, %d failed; last snapshots %d",
 		applied, x.dropped, x.uncertain, x.readsDone, x.readsFailed, snaps)

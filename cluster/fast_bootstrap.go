@@ -44,8 +44,8 @@ func (h *fastBootstrap) turn() {
 	h.readiness.tick()
 	h.readiness.sendNews()
 	for _, g := range h.groups.all {
-		if g.snapWanted && g.snapFailed == 0 {
-			g.takeSnapshot()
+		if g.snapshots.isWanted && g.snapshots.failedAt == 0 {
+			g.snapshots.take()
 		}
 		g.reconcile()
 		g.beat()

@@ -46,7 +46,7 @@ var reloadSteps = []struct {
 		return g.receiver.incoming != nil && g.receiver.incoming.written > g.receiver.incoming.size/2
 	}},
 	{"arrived", func(g *group) bool { return g.receiver.incoming != nil && g.receiver.incoming.last }},
-	{"accepted", func(g *group) bool { return g.receiver.incoming == nil && g.snapIndex > 20 }},
+	{"accepted", func(g *group) bool { return g.receiver.incoming == nil && g.snapshots.index > 20 }},
 }
 
 // The two nodes that are left elect a leader, and nothing is lost.

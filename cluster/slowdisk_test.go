@@ -131,17 +131,17 @@ func TestSnapshotWaitsForSync(t *testing.T) {
 	c := newTestCluster(t, 133, 1, nil)
 	c.load(time.Second)
 	n := c.leader().n
-	g, before := n.groups.all[1], n.groups.all[1].snapIndex
+	g, before := n.groups.all[1], n.groups.all[1].snapshots.index
 	n.writer.writing = true
-	g.takeSnapshot()
+	g.snapshots.take()
 	c.run(100 * time.Millisecond)
-	if !g.snapTaking || g.snapIndex != before || len(n.writer.chores) != 1 {
-		t.Fatalf("snapshot at %d, taking %v, %d waiting", g.snapIndex, g.snapTaking, len(n.writer.chores))
+	if !g.snapshots.isTaking || g.snapshots.index != before || len(n.writer.chores) != 1 {
+		t.Fatalf("snapshot at %d, taking %v, %d waiting", g.snapshots.index, g.snapshots.isTaking, len(n.writer.chores))
 	}
 	n.writer.writing = false
 	c.run(200 * time.Millisecond)
-	if g.snapTaking || g.snapIndex <= before || g.snapError != nil {
-		t.Errorf("snapshot at %d, taking %v, error %v", g.snapIndex, g.snapTaking, g.snapError)
+	if g.snapshots.isTaking || g.snapshots.index <= before || g.snapshots.lastError != nil {
+		t.Errorf("snapshot at %d, taking %v, error %v", g.snapshots.index, g.snapshots.isTaking, g.snapshots.lastError)
 	}
 }
 

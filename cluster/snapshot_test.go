@@ -63,7 +63,7 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			if f.n.groups.all[1].receiver.acceptedStream != in.stream {
 				t.Error("the transfer was not resumed")
 			}
-			if f.n.groups.all[1].snapIndex < 100 {
+			if f.n.groups.all[1].snapshots.index < 100 {
 				t.Error("no snapshot was installed")
 			}
 			c.until("settled", 5*time.Second, c.settled)
@@ -137,8 +137,8 @@ func TestReplicationRecoversFromLostSnapshotAck(t *testing.T) {
 	c := newTestCluster(t, 62, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
 	c.until("a snapshot is sent", 10*time.Second, func() bool { return l.n.groups.all[1].sender.outgoing[f.n.Number] != nil })
-	was := f.n.groups.all[1].snapIndex
-	c.until("it is installed", 10*time.Second, func() bool { return f.n.groups.all[1].snapIndex > was })
+	was := f.n.groups.all[1].snapshots.index
+	c.until("it is installed", 10*time.Second, func() bool { return f.n.groups.all[1].snapshots.index > was })
 	if l.n.groups.all[1].sender.outgoing[f.n.Number] == nil {
 		t.Fatal("the answer has arrived already")
 	}
@@ -243,7 +243,7 @@ func TestFailedSnapshotIsTriedAgain(t *testing.T) {
 	d.fs.SetQuota(0)
 	c.until("the snapshot is there", 10*time.Second, func() bool {
 		g := d.n.groups.all[1]
-		return g.snapError == nil && g.snapIndex == g.applied
+		return g.snapshots.lastError == nil && g.snapshots.index == g.applied
 	})
 }
 

@@ -30,6 +30,20 @@ type replayCost struct {
 	took    time.Duration // how long writing the newest snapshot took
 }
 
+func newReplayCost(sm StateMachine) replayCost {
+	machine, _ := sm.(timedMachine)
+	return replayCost{machine: machine}
+}
+
+// snapshotWritten records a snapshot whose state was frozen at the given ApplyTime, and how long writing it took.
+func (c *replayCost) snapshotWritten(applyTime, took time.Duration) {
+	c.covered = max(c.covered, applyTime)
+	c.took = took
+}
+
+// snapshotLoaded records that a snapshot from the leader covers all work so far.
+func (c *replayCost) snapshotLoaded() { c.covered = c.applyTime() }
+
 func (c *replayCost) applyTime() time.Duration {
 	if c.machine == nil {
 		return 0

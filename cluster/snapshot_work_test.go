@@ -68,9 +68,9 @@ func TestApplyTimeMakesASnapshotDue(t *testing.T) {
 	for range 90 {
 		index := state().backlog[0].Index
 		state().finish(c)
-		snapshots[g.snapIndex] = true
-		if index-g.snapIndex >= 30 {
-			t.Fatalf("after entry %d, the snapshot ends at %d", index, g.snapIndex)
+		snapshots[g.snapshots.index] = true
+		if index-g.snapshots.index >= 30 {
+			t.Fatalf("after entry %d, the snapshot ends at %d", index, g.snapshots.index)
 		}
 	}
 	if taken := len(snapshots) - 1; taken > 4 {

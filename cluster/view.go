@@ -180,7 +180,7 @@ func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 		switch {
 		case f.transfer != nil && f.transfer.file == snapFile(file):
 			return f.number, forCatchUp
-		case f.transfer != nil || len(g.snapDone) > 0 || g.hasEntriesAfter(f.has) || !g.catchUp.isResponsive(f):
+		case f.transfer != nil || len(g.snapshots.waiters) > 0 || g.hasEntriesAfter(f.has) || !g.catchUp.isResponsive(f):
 		case cause == forBackup || g.catchUp.keepsFailing(member): // a failing member must not fail a healthy member
 			member, cause = f.number, forCatchUp
 		}
@@ -238,7 +238,7 @@ func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 	g := v.g
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
 	isAbove, isSpent = used > allowance(budget, v.share()), used > budget
-	if f := v.file; f != nil && f == g.offered && !spare.Unlimited { // no follower accounts for the later entries yet
+	if f := v.file; f != nil && f == g.snapshots.offered && !spare.Unlimited { // no follower accounts for the later entries yet
 		used, budget = g.catchUp.bytesAfter(f.info.Index), g.catchUp.logBudget()
 		isAbove, isSpent = isAbove || used > allowance(budget, v.share()), isSpent || used > budget
 	}
@@ -250,8 +250,7 @@ func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 func (v *view) abandon() {
 	v.isGivenUp.Store(true)
 	if v.file != nil {
-		v.g.snapFailed = v.g.n.proc.ticks // an immediate new attempt would only cost CPU time
-		v.g.giveUp(v.file)
+		v.g.snapshots.giveUp(v.file)
 		return
 	}
 	v.forget()

@@ -163,53 +163,56 @@ func (f *viewFile) Close() error {
 
 // offerView takes a snapshot on an in-memory node. It freezes the state, measures its size in the background, and then
 // makes it available to a transfer or a backup as the virtual file g.offered.
-func (g *group) offerView(at position) {
-	g.withdrawOffer()
+func (s *snapshots) offerView(at position) {
+	g := s.g
+	s.withdrawOffer()
 	v, err := g.views.open(at.unfinished)
 	if err != nil {
-		g.snapshotTaken(err)
+		s.taken(err)
 		return
 	}
 	f := &viewFile{
 		view: v, info: wal.SnapInfo{Group: g.id, Term: at.term, Index: at.index, Conf: at.conf},
 		header: at.header(), unixMs: at.unixMs, salt: g.n.cfg.Rand.Uint64(),
 	}
-	v.file, g.offered, g.snapTaking, g.snapWanted = f, f, true, false
+	v.file, s.offered, s.isTaking, s.isWanted = f, f, true, false
 	var size int64
 	g.n.cfg.Background(func() { size, err = f.measure() }, func() {
-		f.info.FileBytes, f.readyAt, g.snapTaking = size, g.n.proc.ticks, false
+		f.info.FileBytes, f.readyAt, s.isTaking = size, g.n.proc.ticks, false
 		if err != nil {
-			g.withdrawOffer()
+			s.withdrawOffer()
 		}
-		g.snapshotTaken(err)
+		s.taken(err)
 	})
 }
 
 // offer returns the in-memory node's virtual snapshot file if one is ready for a transfer or a backup, and otherwise
 // nil.
-func (g *group) offer() *viewFile {
-	if g.snapTaking {
+func (s *snapshots) offer() *viewFile {
+	if s.isTaking {
 		return nil
 	}
-	return g.offered
+	return s.offered
 }
 
 // takeOffer hands the virtual snapshot file to a transfer or a backup, which must close the file.
-func (g *group) takeOffer() { g.offered = nil }
+func (s *snapshots) takeOffer() { s.offered = nil }
 
 // withdrawOffer closes the virtual snapshot file that no transfer or backup has taken, unless its size is still being
 // measured.
-func (g *group) withdrawOffer() {
-	if f := g.offer(); f != nil {
-		g.offered = nil
+func (s *snapshots) withdrawOffer() {
+	if f := s.offer(); f != nil {
+		s.offered = nil
 		_ = f.Close() // it never fails
 	}
 }
 
 // giveUp aborts the snapshot transfer or the backup that is reading f, to free the memory that f retains.
-func (g *group) giveUp(f *viewFile) {
-	if f == g.offered {
-		g.withdrawOffer()
+func (s *snapshots) giveUp(f *viewFile) {
+	g := s.g
+	s.failedAt = g.n.proc.ticks // an immediate new attempt would only cost CPU time
+	if f == s.offered {
+		s.withdrawOffer()
 	}
 	g.sender.giveUp(f)
 	g.backups.giveUp(f)
