@@ -81,7 +81,7 @@ func (ls *leadership) reaches(number uint64) bool {
 func (ls *leadership) watchApplying(g *group, c *contest) {
 	now := ls.proc.ticks
 	isReached := g.checkpoints.newest() >= min(c.applying.goal, g.commit) // a recovery can lower the commit index
-	if c.applying.measure(isReached && !g.unloaded, g.commit, now) > ls.timeouts(1) {
+	if c.applying.measure(isReached && !g.loader.unloaded, g.commit, now) > ls.timeouts(1) {
 		c.laggedAt = now
 	}
 	if isBehind := c.laggedAt != 0 && now-c.laggedAt <= ls.timeouts(2); isBehind != c.isBehind {

@@ -341,7 +341,7 @@ func TestFailedHandoverFailsNoWrite(t *testing.T) {
 	c := newPreferring(t, 712, 3, func(cfg *Config) { cfg.HoldMs = 300 })
 	c.prefer(3, 1)
 	g, successor := c.node(1).n.groups.all[1], c.node(3).n.groups.all[1]
-	successor.former.Term = 1 << 40 // it refuses to campaign, although it calls itself fit
+	successor.loader.former.Term = 1 << 40 // it refuses to campaign, although it calls itself fit
 	var attempts []time.Duration
 	for end, was := c.net.now+9*stableTest, false; c.net.now < end; c.work() {
 		is := g.rn.BasicStatus().LeadTransferee != 0

@@ -222,7 +222,7 @@ func (r *reads) endRounds(n int) (ticket uint64) {
 // true if it has released any reads and further reads are waiting for a new ReadIndex request.
 func (r *reads) finish() bool {
 	g := r.g
-	for n := r.inFlight; n > 0 && !g.unloaded; n-- {
+	for n := r.inFlight; n > 0 && !g.loader.unloaded; n-- {
 		// A read before round.index is applied could miss an acknowledged write (I7). With appliedTerm, the leader has
 		// committed an entry of its term (L4).
 		if round := &r.rounds[n-1]; round.confirmed && g.applied >= round.index && g.appliedTerm >= round.term {

@@ -83,8 +83,8 @@ func TestSnapshotCorruptedInTransitIsResent(t *testing.T) {
 				in := g.receiver.incoming
 				in.sink = &corruptingSink{snapSink: in.sink, at: (offset + in.size) % in.size}
 				c.until("the transfer ends", 5*time.Second, func() bool { return g.receiver.incoming != in })
-				if g.prepared != nil || g.receiver.acceptedStream == in.stream || g.unloaded != inMemory {
-					t.Fatalf("prepared %v, unloaded %v", g.prepared, g.unloaded)
+				if g.loader.prepared != nil || g.receiver.acceptedStream == in.stream || g.loader.unloaded != inMemory {
+					t.Fatalf("prepared %v, unloaded %v", g.loader.prepared, g.loader.unloaded)
 				}
 				c.until("settled", 10*time.Second, c.settled)
 				checkLogs(t, c)
@@ -115,7 +115,7 @@ func loadingFollower(t *testing.T) (c *testCluster, leader, follower *testNode) 
 	g := f.n.groups.all[1]
 	c.until("it has arrived", 5*time.Second, func() bool { return g.receiver.incoming != nil && g.receiver.incoming.last })
 	f.delay = true
-	c.until("it is unloaded", time.Second, func() bool { return g.unloaded })
+	c.until("it is unloaded", time.Second, func() bool { return g.loader.unloaded })
 	return c, l, f
 }
 
@@ -137,7 +137,7 @@ func TestLoadingNodeAcknowledgesAndServesNothing(t *testing.T) {
 
 func TestSnapshotCorruptedBeforeLoadStopsNode(t *testing.T) {
 	c, _, f := loadingFollower(t)
-	path := f.n.groups.all[1].prepared.info.Path
+	path := f.n.groups.all[1].loader.prepared.info.Path
 	if err := f.fs.Corrupt(path, 100_000, 4); err != nil {
 		t.Fatal(err)
 	}
@@ -149,11 +149,11 @@ func TestSnapshotCorruptedBeforeLoadStopsNode(t *testing.T) {
 func TestWipedNodeElectsNoShorterLog(t *testing.T) {
 	_, l, f := cutOffAndBack(t, true)
 	g := f.n.groups.all[1]
-	short := g.former
+	short := g.loader.former
 	short.Index--
-	if g.lastWritten() != 0 || g.mayElect(l.n.Number, short) || g.mayElect(f.n.Number, g.former) ||
-		!g.mayElect(l.n.Number, g.former) {
-		t.Errorf("the log ends at %v, and did at %v", g.end(), g.former)
+	if g.lastWritten() != 0 || g.mayElect(l.n.Number, short) || g.mayElect(f.n.Number, g.loader.former) ||
+		!g.mayElect(l.n.Number, g.loader.former) {
+		t.Errorf("the log ends at %v, and did at %v", g.end(), g.loader.former)
 	}
 }
 

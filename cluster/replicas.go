@@ -81,7 +81,7 @@ func (rs *replicas) ends() (list []wal.End) {
 		for int(g.id) >= len(list) {
 			list = append(list, wal.End{})
 		}
-		list[g.id] = g.announcedEnd()
+		list[g.id] = g.loader.announcedEnd()
 	}
 	return list
 }

@@ -188,7 +188,7 @@ func TestSnapshotsAreReceivedOneByOne(t *testing.T) {
 	if !begin() {
 		t.Fatal("a snapshot is refused")
 	}
-	g.prepared = &preparedSnapshot{info: wal.SnapInfo{Group: g.id, Term: g.term, Index: g.applied + 50}}
+	g.loader.prepared = &preparedSnapshot{info: wal.SnapInfo{Group: g.id, Term: g.term, Index: g.applied + 50}}
 	if begin() {
 		t.Error("a second one is received before the first is in force")
 	}
@@ -203,7 +203,7 @@ func TestStaleTermSnapshotDoesNotBlockNextSnapshot(t *testing.T) {
 	c.until("all of a snapshot has arrived", 10*time.Second, func() bool { return g.receiver.incoming != nil && g.receiver.incoming.got == g.receiver.incoming.size })
 	g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(l.n.Number), To: new(f.n.Number), Term: new(g.term + 5)})
 	c.until("it is refused", time.Second, func() bool { return g.receiver.incoming == nil })
-	if g.prepared != nil {
+	if g.loader.prepared != nil {
 		t.Error("a state that raft refused waits to be installed")
 	}
 	c.until("the follower is filled", 20*time.Second, c.settled)

@@ -32,7 +32,7 @@ func (r *snapshotReceiver) newSink(meta *pb.SnapshotMetadata, size int64) (snapS
 		return nil, err
 	}
 	sink := &fileSink{SnapReceiver: file, store: &g.n.store}
-	if !g.unloadsFor(size) {
+	if !g.loader.unloadsFor(size) {
 		sink.sm = g.sm
 	}
 	return sink, nil

@@ -326,7 +326,7 @@ func (g *group) stored(m *pb.Message) error {
 		g.savedTerm, g.savedVote = m.GetTerm(), m.GetVote()
 	}
 	if !raft.IsEmptySnap(m.GetSnapshot()) {
-		if err := g.installed(m.GetSnapshot()); err != nil {
+		if err := g.loader.installed(m.GetSnapshot()); err != nil {
 			return err
 		}
 	}
