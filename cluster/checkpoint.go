@@ -126,7 +126,7 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 		}
 		c.drop()
 	}
-	if g.n.cfg.InMemory && !g.isDirect && (e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes) {
+	if g.n.cfg.InMemory && !g.direct.isOn && (e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes) {
 		if mayWait, _ := c.machine.Forecast(e.Data); mayWait {
 			c.take(e, g.n.cfg.ElectionTicks)
 		}
@@ -217,7 +217,7 @@ func (c *checkpoints) tick() {
 	if c.kept != nil && g.n.proc.ticks >= c.kept.until && !g.isBehind() {
 		c.drop()
 	}
-	if c.machine == nil || !g.n.cfg.InMemory || g.isDirect {
+	if c.machine == nil || !g.n.cfg.InMemory || g.direct.isOn {
 		return
 	}
 	c.measureLag()

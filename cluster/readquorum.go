@@ -45,7 +45,7 @@ func (r *reads) answer(m *pb.Message) {
 
 // isQuorumWith reports whether this node and a follower are a quorum.
 func (g *group) isQuorumWith(follower uint64) bool {
-	if g.mayHaveLostTerm(follower) || g.isDirect {
+	if g.mayHaveLostTerm(follower) || g.direct.isOn {
 		return false
 	}
 	areQuorum := func(voters []uint64) bool {

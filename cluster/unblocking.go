@@ -18,7 +18,7 @@ func (w *writer) refuses(g *group, unblocks bool) bool {
 	}
 	// Other nodes could commit an entry that does not fit here, and this node could then serve no more reads. A node
 	// without peers can drop such an entry again (dropDirectEntries), so it may use the last bytes of its reserve.
-	return w.isBlocked || w.isExhausted && !g.isDirect
+	return w.isBlocked || w.isExhausted && !g.direct.isOn
 }
 
 // hasUnblocking reports whether a local or forwarded proposal with Proposal.Unblocks set is waiting for this

@@ -267,8 +267,8 @@ func (w *writer) storedAll() error {
 	for _, g := range w.groups.all {
 		for i, m := range g.appended {
 			g.appended[i] = nil
-			if g.isDirect { // it has entries only
-				g.writtenDirect(m)
+			if g.direct.isOn { // it has entries only
+				g.direct.written(m)
 			} else if err := g.stored(m); err != nil {
 				return err
 			}

@@ -56,7 +56,7 @@ func (g *group) markImmutable() {
 		case e.Own != nil && e.Own.Buffer != nil && &e.Own.Data[0] == &e.Data[0]:
 			e.Immutable = true
 		default: // the log reads older entries from the disk, several into one buffer
-			mayBeReused := g.isDirect && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax
+			mayBeReused := g.direct.isOn && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax
 			e.Immutable = e.Index > g.began.end.Index && !mayBeReused
 		}
 	}
