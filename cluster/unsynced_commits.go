@@ -10,6 +10,8 @@ import pb "go.etcd.io/raft/v3/raftpb"
 // arrivals lets a follower detect late entries, which were committed long before it received them. The follower syncs
 // late entries regardless of appendfsync.
 type arrivals struct {
+	g *group
+
 	late uint64         // the index of the last entry that arrived late
 	told [2]heardCommit // the leader's commit index in the last two ticks that had an append, older first
 }
@@ -20,13 +22,17 @@ type heardCommit struct{ tick, index uint64 }
 // entries in an append were committed only just now.
 const lateTicks = 2
 
-// noteUnsyncedCommit checks whether the append m carries entries that were committed well before it arrived. It
-// records them in g.late, so that they are synced regardless of appendfsync.
-func (g *group) noteUnsyncedCommit(m *pb.Message) {
+// termChanged forgets the commit indexes of the previous leader.
+func (a *arrivals) termChanged() { a.told = [2]heardCommit{} }
+
+// noteAppend checks whether the append m carries entries that were committed well before it arrived. It
+// records them in a.late, so that they are synced regardless of appendfsync.
+func (a *arrivals) noteAppend(m *pb.Message) {
 	if m.GetType() != pb.MsgApp {
 		return
 	}
-	a, now, ents := &g.arrivals, g.n.proc.ticks, m.GetEntries()
+	now := a.g.n.proc.ticks
+	ents := m.GetEntries()
 	if a.told[1].tick != now {
 		a.told = [2]heardCommit{a.told[1], {now, m.GetCommit()}}
 	}

@@ -293,7 +293,7 @@ func (g *group) update(m *pb.Message, hardState *pb.HardState) (u wal.Update, mu
 	if len(u.Entries) > 0 { // they may replace entries that are durable
 		before := u.Entries[0].GetIndex() - 1
 		g.durable, g.syncingUpTo = min(g.durable, before), min(g.syncingUpTo, before)
-		mustSync = before < g.late || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
+		mustSync = before < g.arrivals.late || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
 	}
 	if m.Term == nil && m.Snapshot == nil {
 		return u, mustSync
