@@ -38,6 +38,8 @@ type Leveled interface {
 
 // levelRaise is this node's latest proposal to raise a group's feature level.
 type levelRaise struct {
+	g *group
+
 	raisedTo int
 	raisedIn uint64 // the proposal's term; a proposal is lost only if its term ends, so one per term is enough
 }
@@ -75,20 +77,21 @@ func (n *Node) raiseLevels() {
 			to = n.meta.Known
 		}
 		if sm, ok := g.sm.(Leveled); ok && sm.LogLevel() < to {
-			g.raiseLevel(sm, to)
+			g.levelRaise.propose(sm, to)
 		}
 	}
 }
 
-func (g *group) raiseLevel(sm Leveled, to int) {
-	if !g.leaderReady() || g.n.writer.noSpace || g.raisedTo == to && g.raisedIn == g.term {
+func (r *levelRaise) propose(sm Leveled, to int) {
+	g := r.g
+	if !g.leaderReady() || g.n.writer.noSpace || r.raisedTo == to && r.raisedIn == g.term {
 		return
 	}
 	if g.confWait != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
 		return
 	}
 	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
-		g.raisedTo, g.raisedIn = to, g.term
+		r.raisedTo, r.raisedIn = to, g.term
 	}
 }
 
