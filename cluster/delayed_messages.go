@@ -91,7 +91,7 @@ func (e groupMessage) isAwaited() bool {
 }
 
 func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
-	if g.n.proc.ticks < p.clientsWaitingUntil || g.confWait != 0 || len(g.conf.GetVotersOutgoing()) > 0 {
+	if g.n.proc.ticks < p.clientsWaitingUntil || g.reconciler.waitUntil != 0 || len(g.conf.GetVotersOutgoing()) > 0 {
 		// A node that is being removed may get no later message.
 		return false
 	}

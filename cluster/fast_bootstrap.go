@@ -47,7 +47,7 @@ func (h *fastBootstrap) turn() {
 		if g.snapshots.isWanted && g.snapshots.failedAt == 0 {
 			g.snapshots.take()
 		}
-		g.reconcile()
+		g.reconciler.reconcile()
 		g.beat()
 	}
 }

@@ -87,7 +87,7 @@ func (r *levelRaise) propose(sm Leveled, to int) {
 	if !g.leaderReady() || g.n.writer.noSpace || r.raisedTo == to && r.raisedIn == g.term {
 		return
 	}
-	if g.confWait != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
+	if g.reconciler.waitUntil != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
 		return
 	}
 	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {

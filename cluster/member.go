@@ -14,22 +14,33 @@ const (
 	confWaitTicks   = 20
 )
 
+// reconciler changes the Raft configuration of a group that this node leads, one change at a time.
+type reconciler struct {
+	g *group
+
+	waitUntil uint64 // the tick before which no other change is proposed; 0: no change is pending
+}
+
+// changeEnded ends the wait for a proposed change, which has been applied or was lost with its term or its log.
+func (rc *reconciler) changeEnded() { rc.waitUntil = 0 }
+
 // reconcile moves a group's Raft configuration one safe step closer to the desired membership in the cluster metadata,
 // taking stopping nodes into account (vote_handover.go). It runs on the group's leader, once per tick. Each step can
 // be repeated after a crash or by another leader.
 //
 // This node's copy of the metadata may be stale, so a node is not removed merely because the copy lacks it. A node is
 // removed only if the metadata shows that its membership has ended (removal.go).
-func (g *group) reconcile() {
+func (rc *reconciler) reconcile() {
+	g := rc.g
 	m := g.n.meta
-	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < g.confWait {
+	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < rc.waitUntil {
 		return
 	}
 	if len(g.conf.GetVotersOutgoing()) > 0 {
 		// Raft leaves a joint configuration when it has applied an entry. But it can't while leadership is
 		// being transferred, and if that fails, there may be no other entry for long.
 		if g.n.proc.ticks >= g.confTick+confWaitTicks {
-			g.change()
+			rc.change()
 		}
 		return
 	}
@@ -41,25 +52,26 @@ func (g *group) reconcile() {
 		p := g.n.peers.byNumber[r.Number]
 		if m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number) && p != nil && p.up() &&
 			g.n.epochs.isSame(p, g.id) {
-			g.change(single(pb.ConfChangeAddLearnerNode, r.Number))
+			rc.change(single(pb.ConfChangeAddLearnerNode, r.Number))
 			return
 		}
 	}
 	for _, number := range g.conf.GetLearners() {
 		if m.isGone(number) || g.id != 0 && m.isFormer(number) {
-			g.change(single(pb.ConfChangeRemoveNode, number))
+			rc.change(single(pb.ConfChangeRemoveNode, number))
 			return
 		}
 	}
 	if want := g.voters(); len(want) > 0 {
-		g.changeVoters(want)
+		rc.changeVoters(want)
 	}
 }
 
 // changeVoters proposes one joint configuration change that moves the group's voters toward want. Members are demoted
 // only if all wanted nodes are voters after the change. Former members lose their votes earlier, one for each promoted
 // node. No change is proposed unless a majority of the resulting voters is alive and caught up.
-func (g *group) changeVoters(want []uint64) {
+func (rc *reconciler) changeVoters(want []uint64) {
+	g := rc.g
 	voters := g.conf.GetVoters()
 	progress := g.rn.Status().Progress
 	var add, drop []uint64
@@ -120,7 +132,7 @@ func (g *group) changeVoters(want []uint64) {
 	for _, v := range drop {
 		changes = append(changes, single(pb.ConfChangeAddLearnerNode, v))
 	}
-	g.change(changes...)
+	rc.change(changes...)
 }
 
 func (g *group) caughtUp(pr tracker.Progress) bool {
@@ -134,14 +146,15 @@ func single(t pb.ConfChangeType, number uint64) *pb.ConfChangeSingle {
 
 // change proposes one Raft configuration change. Raft accepts one change at a time, and leaves a joint configuration
 // automatically.
-func (g *group) change(changes ...*pb.ConfChangeSingle) {
+func (rc *reconciler) change(changes ...*pb.ConfChangeSingle) {
+	g := rc.g
 	defer g.guard("change members")
 	cc := &pb.ConfChangeV2{Changes: changes}
 	if err := g.rn.ProposeConfChange(cc); err != nil {
 		return // a transfer of leadership is under way
 	}
 	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))
-	g.confWait = g.n.proc.ticks + confWaitTicks // applying the change ends the wait earlier
+	rc.waitUntil = g.n.proc.ticks + confWaitTicks // applying the change ends the wait earlier
 }
 
 // Idle reports whether every proposal of this node was applied or has failed.

@@ -216,7 +216,7 @@ func (ls *leadership) earnedPriority(c *contest, number uint64, isForced bool) i
 // in progress.
 func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	now := ls.proc.ticks
-	changesMembers := now < g.confWait || len(g.conf.GetVotersOutgoing()) > 0
+	changesMembers := now < g.reconciler.waitUntil || len(g.conf.GetVotersOutgoing()) > 0
 	if ls.dueAt(c, number) > now || ls.isChosen(g, c) || g.transfer.done != nil || changesMembers ||
 		g.inFlightSnapshots() {
 		return false

@@ -175,7 +175,7 @@ func TestRecoveryHandlesIncompleteLogTail(t *testing.T) {
 	c.run(100 * time.Millisecond)
 	g := d.n.groups.all[1]
 	if g.isLeader() {
-		g.change(single(pb.ConfChangeAddLearnerNode, 9))
+		g.reconciler.change(single(pb.ConfChangeAddLearnerNode, 9))
 	}
 	c.run(100 * time.Millisecond)
 	c.kill(d.i)

@@ -8,10 +8,9 @@ import (
 
 // transfer is the transfer of leadership that an operator asked for.
 type transfer struct {
-	to       uint64      // the Raft ID of the target; 0: any other node
-	until    uint64      // the tick at which the transfer times out
-	done     func(error) // receives the result; nil if no transfer is in progress
-	confWait uint64      // tick before which no other change of members is proposed
+	to    uint64      // the Raft ID of the target; 0: any other node
+	until uint64      // the tick at which the transfer times out
+	done  func(error) // receives the result; nil if no transfer is in progress
 }
 
 // Transfer moves a group's leadership to a node, or to any other voter if nodeID
