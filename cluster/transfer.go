@@ -8,6 +8,8 @@ import (
 
 // transfer is the transfer of leadership that an operator asked for.
 type transfer struct {
+	g *group
+
 	to    uint64      // the Raft ID of the target; 0: any other node
 	until uint64      // the tick at which the transfer times out
 	done  func(error) // receives the result; nil if no transfer is in progress
@@ -54,13 +56,19 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	} else {
 		g.rn.TransferLeader(to)
 	}
-	g.transfer.to, g.transfer.done, g.transfer.until = to, done, n.proc.ticks+2*uint64(n.cfg.ElectionTicks)
+	g.transfer.await(to, done)
 }
 
-// transferTick begins a transfer to a fitter leader if there is one, and reports the outcome of an operator's transfer.
-func (g *group) transferTick() {
-	g.n.leadership.tick(g)
-	t := &g.transfer
+// await waits for two election timeouts until the given node leads, and then calls done.
+func (t *transfer) await(to uint64, done func(error)) {
+	t.to = to
+	t.done = done
+	t.until = t.g.n.proc.ticks + 2*uint64(t.g.n.cfg.ElectionTicks)
+}
+
+// tick reports the outcome of an operator's transfer.
+func (t *transfer) tick() {
+	g := t.g
 	if t.done == nil {
 		return
 	}
