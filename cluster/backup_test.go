@@ -148,13 +148,15 @@ func TestRestoreSurvivesACrash(t *testing.T) {
 	c.fill(20, "x")
 	b := &copied{}
 	b.snapshot, _ = c.node(1).openSnapshot()
-	want, stages := c.node(1).sm.entries, []string{}
+	want := c.node(1).sm.entries
+	stages := []string{}
 	for k := 1; ; k++ {
 		fs := wal.NewMemFS()
 		fs.CutPowerAfter(k)
 		err := b.restore(fs, 0)
 		fs.Crash(c.rand)
-		sm, stage := &register{}, ""
+		sm := &register{}
+		stage := ""
 		n, again := Open(Config{
 			Level: 1, Dir: "data", FS: fs, Rand: rand.New(rand.NewPCG(uint64(k), 4)), Announce: Addr{Host: "new", Port: 1, BusPort: 2},
 			NewStateMachine: func(uint32) StateMachine { return sm }, Background: func(work, done func()) { work(); done() },

@@ -96,7 +96,8 @@ func (s *discovery) tryToBootstrap() {
 		return
 	}
 	s.busy = true
-	pending, agreed := len(f.others), 0
+	pending := len(f.others)
+	agreed := 0
 	var refused error
 	s.sendBallot(f.others, b, func(at probeResult, err error) {
 		pending--
@@ -111,7 +112,8 @@ func (s *discovery) tryToBootstrap() {
 			s.bootstrapper.begin()
 			s.endRound(nil)
 		default:
-			b.GivenUp, b.Present = true, nil
+			b.GivenUp = true
+			b.Present = nil
 			s.sendBallot(f.others, b, func(probeResult, error) {})
 			s.endRound(errors.Join(s.bootstrapper.agree(b), refused))
 		}
@@ -130,7 +132,9 @@ func (s *discovery) sendBallot(to []probeResult, b bootstrapVote, done func(at p
 }
 
 func (s *discovery) mayBootstrap() (f bootstrapAttempt, err error) {
-	lost, first, missing := []string{}, "", []string{}
+	lost := []string{}
+	first := ""
+	missing := []string{}
 	ids := map[string]bool{s.id.NodeID: true}
 	f.present = map[string]string{}
 	total := 0 // counts the addresses of other nodes in Config.Join

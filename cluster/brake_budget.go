@@ -122,7 +122,8 @@ type spentAttempt struct {
 // hasAttemptFor reports whether another copy for a member may be finished. A member whose transfers keep failing is too
 // slow for any copy to end.
 func (b *backpressure) hasAttemptFor(member uint64) bool {
-	account, now := b.accountOf(member), b.g.n.proc.now.Mono
+	account := b.accountOf(member)
+	now := b.g.n.proc.now.Mono
 	isRecent := func(a spentAttempt) bool { return a.account == account && now-a.at <= time.Hour }
 	return countOf(b.attempts, isRecent) < attemptsPerHour && !b.g.catchUp.keepsFailing(member)
 }
@@ -173,7 +174,8 @@ func (a *brakeAccounts) charge(account string, amount, now time.Duration) {
 	*a = slices.DeleteFunc(*a, func(c brakeCharge) bool { return c.hasExpired(now) })
 	i := slices.IndexFunc(*a, func(c brakeCharge) bool { return c.account == account && c.minuteEnd == minuteEnd })
 	if i < 0 {
-		i, *a = len(*a), append(*a, brakeCharge{account: account, minuteEnd: minuteEnd})
+		i = len(*a)
+		*a = append(*a, brakeCharge{account: account, minuteEnd: minuteEnd})
 	}
 	(*a)[i].amount += amount
 }

@@ -54,15 +54,19 @@ func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
 
 func TestFastCopiesAreFinishedThreeTimesPerHour(t *testing.T) {
 	c := newPreferring(t, 823, 3, nil)
-	g, member := c.leader().n.groups.all[1], c.node(3).n.Number
-	b, now := &g.backpressure, &g.n.proc.now.Mono
+	g := c.leader().n.groups.all[1]
+	member := c.node(3).n.Number
+	b := &g.backpressure
+	now := &g.n.proc.now.Mono
 	grantFor := func(w progressWatch, attempt *copyAttempt) grant {
 		b.accounts.charge(b.accountOf(member), brakeTimePerHour, *now)
 		b.demands = []demand{b.newDemand(member, forCatchUp, w, attempt), b.newDemand(member, forCatchUp, w, attempt)}
 		b.spendAttempts()
 		return b.grantFor(b.demands[1])
 	}
-	fast, slow, first := b.newProgressWatch(g.n.proc.ticks), progressWatch{}, &copyAttempt{}
+	fast := b.newProgressWatch(g.n.proc.ticks)
+	slow := progressWatch{}
+	first := &copyAttempt{}
 	got := []grant{
 		grantFor(fast, nil), grantFor(slow, first), // Neither spends an attempt.
 		grantFor(fast, first), grantFor(fast, &copyAttempt{}), grantFor(fast, &copyAttempt{}),
@@ -103,8 +107,10 @@ func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
 // A member that has failed for an hour must get the pace without which it could never catch up under load.
 func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
 	c := newPreferring(t, 822, 3, nil)
-	g, member := c.leader().n.groups.all[1], c.node(3).n.Number
-	b, fast := &g.backpressure, demand{member: member, cause: forCatchUp, isFast: true}
+	g := c.leader().n.groups.all[1]
+	member := c.node(3).n.Number
+	b := &g.backpressure
+	fast := demand{member: member, cause: forCatchUp, isFast: true}
 	g.catchUp.follower(member).transfers = transfersMax + 1
 	now := &g.n.proc.now.Mono
 	for _, step := range []struct {

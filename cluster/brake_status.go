@@ -18,15 +18,18 @@ func (r *brakeRecord) note(heldFor demand, now time.Duration) {
 		r.lastAt = now
 	}
 	if r.isHeld = heldFor != (demand{}); r.isHeld {
-		r.last, r.lastAt = heldFor, now
+		r.last = heldFor
+		r.lastAt = now
 	}
 }
 
 // describe fills in the fields of s that report write throttling.
 func (r *brakeRecord) describe(s *GroupStatus, now time.Duration) {
-	s.BrakeCause, s.BrakeTimes = forNothing.String(), map[string]time.Duration{}
+	s.BrakeCause = forNothing.String()
+	s.BrakeTimes = map[string]time.Duration{}
 	if now-r.lastAt <= time.Second { // the brake is applied and released many times per second
-		s.BrakeCause, s.BrakeMember = r.last.cause.String(), r.last.member
+		s.BrakeCause = r.last.cause.String()
+		s.BrakeMember = r.last.member
 	}
 	for cause, total := range r.totals {
 		if total > 0 {

@@ -65,7 +65,8 @@ func (ls *leadership) receivedCandidacy(p *peer, text []byte) error {
 	if said.Choice != p.candidacy.Choice && said.Choice != (choice{}) {
 		ls.obey(said.Choice)
 	}
-	p.candidacy, p.hasReported = said, true
+	p.candidacy = said
+	p.hasReported = true
 	return nil
 }
 
@@ -102,7 +103,9 @@ type lagTracker struct {
 // is true, the tracker starts to wait for commit instead, and returns 0.
 func (p *lagTracker) measure(isReached bool, commit, now uint64) (lag uint64) {
 	if isReached {
-		p.goal, p.since, p.took = commit, now, now-p.since
+		p.goal = commit
+		p.took = now - p.since
+		p.since = now
 	}
 	return now - p.since
 }

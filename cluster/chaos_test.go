@@ -58,7 +58,9 @@ func TestInvariantsHoldUnderRandomSchedules(t *testing.T) {
 func runChaos(t *testing.T, seed uint64, size int) {
 	x := &chaos{calls: map[string]*call{}}
 	x.testCluster = newTestCluster(t, seed, size, func(c *Config) {
-		c.SnapshotBytes, c.PartBytes, c.StateCheck = 32<<10, fragmentBytesTest, time.Second
+		c.SnapshotBytes = 32 << 10
+		c.PartBytes = fragmentBytesTest
+		c.StateCheck = time.Second
 	})
 	for x.net.now < 25*time.Second && !t.Failed() {
 		x.breakSomething()
@@ -239,7 +241,9 @@ func TestRandomNodeReplacementsLoseNoWrites(t *testing.T) {
 func runReplacements(t *testing.T, seed uint64) {
 	x := &chaos{calls: map[string]*call{}}
 	x.testCluster = newTestCluster(t, seed, 3+2*int(seed%2), func(c *Config) {
-		c.SnapshotBytes, c.PartBytes, c.InMemory = 32<<10, fragmentBytesTest, seed%3 == 0
+		c.SnapshotBytes = 32 << 10
+		c.PartBytes = fragmentBytesTest
+		c.InMemory = seed%3 == 0
 	})
 	numbers := map[uint64]string{}
 	for round := 0; round < 6 && !t.Failed(); round++ {

@@ -241,7 +241,8 @@ func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 // The thresholds assume the minimum log tail that every node keeps, not the actual length of this node's log, because
 // a member may discard its log to receive a snapshot from another node (reload.go).
 func (c *checkpoints) measureLag() {
-	g, has := c.g, c.g.applied
+	g := c.g
+	has := c.g.applied
 	for _, number := range g.members() {
 		if number == g.n.Number {
 			continue

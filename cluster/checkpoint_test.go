@@ -58,8 +58,12 @@ func (registerCheckpoint) Retained() int64 { return 0 }
 
 func newScriptCluster(t *testing.T, nodes int, inMemory bool) *testCluster {
 	c := newTestCluster(t, 64, nodes, func(cfg *Config) {
-		cfg.SnapshotBytes, cfg.TailEntries, cfg.PartBytes, cfg.InMemory = 4<<10, 16, 1<<10, inMemory
-		s, plain := &scriptRegister{}, cfg.NewStateMachine
+		cfg.SnapshotBytes = 4 << 10
+		cfg.TailEntries = 16
+		cfg.PartBytes = 1 << 10
+		cfg.InMemory = inMemory
+		s := &scriptRegister{}
+		plain := cfg.NewStateMachine
 		cfg.NewStateMachine = func(group uint32) StateMachine {
 			s.register = plain(group).(*register)
 			return s
@@ -161,7 +165,8 @@ func TestSnapshotAndBackupDuringAnOpenEntry(t *testing.T) {
 		l.propose("earlier")
 		l.propose("script, unproven")
 		c.until("the script runs", time.Second, func() bool { return scriptsOf(l).isOpen })
-		open, backedUp := scriptsOf(l).backlog[0].Index, uint64(0)
+		open := scriptsOf(l).backlog[0].Index
+		backedUp := uint64(0)
 		l.n.OpenSnapshot(1, func(info wal.SnapInfo, _ int64, err error) {
 			backedUp = info.Index
 			if err != nil || info.Index < open {

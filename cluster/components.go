@@ -6,7 +6,10 @@ import pb "go.etcd.io/raft/v3/raftpb"
 func newNode(cfg Config) *Node {
 	n := &Node{cfg: cfg}
 	n.meta = newMeta(cfg.Level, &n.Number)
-	c, id, proc, groups := &n.cfg, &n.identity, &n.proc, &n.groups
+	c := &n.cfg
+	id := &n.identity
+	proc := &n.proc
+	groups := &n.groups
 	n.groups = replicas{
 		id: id, meta: n.meta,
 		proposal: &pb.Message{Type: pb.MsgProp.Enum(), From: &n.Number, Entries: []*pb.Entry{{}}},
@@ -16,7 +19,8 @@ func newNode(cfg Config) *Node {
 		quarantinedLogs: &n.Aside, membersFile: membersFile(cfg.Announce),
 	}
 	n.writer = writer{cfg: c, proc: proc, groups: groups, store: &n.store, peers: &n.peers, clocks: &n.clocks}
-	n.writer.run, n.writer.ended = n.writer.runWrite, n.writer.endedLater
+	n.writer.run = n.writer.runWrite
+	n.writer.ended = n.writer.endedLater
 	n.lossDetector = lossDetector{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
 	}

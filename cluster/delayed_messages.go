@@ -72,7 +72,8 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 		return false
 	}
 	if d.since == 0 {
-		d.since, d.due = max(o.proc.now.Mono, 1), o.proc.now.Mono+delayMax
+		d.since = max(o.proc.now.Mono, 1)
+		d.due = o.proc.now.Mono + delayMax
 	} else if continuesChain {
 		d.due = min(o.proc.now.Mono+delayMax, d.since+delayChainMax)
 	}

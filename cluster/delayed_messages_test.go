@@ -53,7 +53,8 @@ func TestDelayableFollowerReplacesPausedOneInQuorum(t *testing.T) {
 	for _, writes := range []bool{true, false, true, false} {
 		lead, quick, _ := delayablePeer(t, c)
 		read := func() time.Duration {
-			began, r := c.net.now, lead.read()
+			began := c.net.now
+			r := lead.read()
 			c.until("read", delayMax+10*time.Millisecond, func() bool { return r.done })
 			c.run(5 * time.Millisecond)
 			return c.net.now - began

@@ -41,7 +41,8 @@ func TestFullDiskRefusesWritesAndHeals(t *testing.T) {
 	if _, now := d.n.Read(1); !now && !d.n.Status().NoSpace {
 		t.Fatal("reads must go on")
 	}
-	d.sm.deadline, d.kicked = 1, true
+	d.sm.deadline = 1
+	d.kicked = true
 	c.run(time.Millisecond)
 	if d.wake <= c.net.now {
 		t.Fatalf("it wakes at %v, at once, for a deadline that it cannot propose", d.wake)

@@ -136,7 +136,9 @@ func (e *election) heard(m *pb.Message) {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
 		if m.GetTerm() == g.term && g.lead == m.GetFrom() {
 			e.resetTimeout()
-			e.fastAt, e.fastTry, e.yielded = 0, 0, 0
+			e.fastAt = 0
+			e.fastTry = 0
+			e.yielded = 0
 		}
 	case pb.MsgVote:
 		if m.GetTerm() == g.term && g.vote == m.GetFrom() {

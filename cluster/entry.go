@@ -73,7 +73,10 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 	}
 	f := binread.Reader{Rest: b}
 	version := f.Byte()
-	h.incarnation, h.seq, h.unixMs, h.seed = f.Uint64(), f.Uint64(), int64(f.Uint64()), f.Uint64()
+	h.incarnation = f.Uint64()
+	h.seq = f.Uint64()
+	h.unixMs = int64(f.Uint64())
+	h.seed = f.Uint64()
 	if version == fragmentEntryVersion {
 		h.fragment = readFragment(&f)
 	}

@@ -14,7 +14,11 @@ import (
 // A lone node in memory overwrites its entries, but none that is still needed: by the state machine, as a fragment, by
 // a backup, or by a node that joins.
 func TestEntriesAreReusedOnceNobodyNeedsThem(t *testing.T) {
-	c := newTestCluster(t, 33, 1, func(cfg *Config) { cfg.InMemory, cfg.ReuseMax, cfg.PartBytes = true, 2000, 300 })
+	c := newTestCluster(t, 33, 1, func(cfg *Config) {
+		cfg.InMemory = true
+		cfg.ReuseMax = 2000
+		cfg.PartBytes = 300
+	})
 	d := c.node(1)
 	c.run(time.Second)
 	g := d.n.groups.all[1]

@@ -146,7 +146,8 @@ func (id *identity) hasDeclined() bool { return len(id.Declined) > 0 }
 
 // isOutdated reports whether p replicates the same data group as this node, but in an older recovery epoch.
 func (es *epochs) isOutdated(p *peer) bool {
-	data, r := es.groups.dataID(), es.meta.record(p.number)
+	data := es.groups.dataID()
+	r := es.meta.record(p.number)
 	return (r == nil || r.Shard == es.id.Shard) && p.epochs[data].before(es.id.Epochs[data])
 }
 

@@ -53,7 +53,9 @@ func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
 	c := newTestCluster(t, 401, 2, withEpochs)
 	c.writeTo(1, "one", 1, 2)
 	c.run(time.Second)
-	d, lost, before := c.node(2), c.node(1).n.NodeID, c.node(2).n.identity
+	d := c.node(2)
+	lost := c.node(1).n.NodeID
+	before := c.node(2).n.identity
 	d.n.Quarantined = &DivergedError{Group: 1, Index: 9} // the operator chooses this node all the same
 	if err := d.n.store.saveIdentity(); err != nil {
 		t.Fatal(err)

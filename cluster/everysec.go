@@ -49,7 +49,9 @@ func (w *writer) syncPeriodically() {
 	if w.proc.now.Mono-a.since < syncPause {
 		return
 	}
-	w.syncing, a.since, a.syncing = true, 0, a.since
+	w.syncing = true
+	a.syncing = a.since
+	a.since = 0
 	begin := max(w.cfg.Clock(), 1)
 	a.began = begin
 	run, done := w.store.log.StartSync()
@@ -62,7 +64,8 @@ func (w *writer) syncPeriodically() {
 		a.began = 0
 		w.tookWrite(took)
 		w.afterWrite(func() {
-			w.syncing, a.syncing = false, 0
+			w.syncing = false
+			a.syncing = 0
 			if err := done(err); err != nil {
 				w.proc.fail(err)
 				return

@@ -60,12 +60,14 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 		d.slowDisk(time.Millisecond)
 	}
 	c.acknowledged(time.Second)
-	l, all := c.leader(), hang == nodes
+	l := c.leader()
+	all := hang == nodes
 	term := l.n.groups.all[1].term
 	l.delay = true
 	for _, d := range c.nodes {
 		if hang > 1 && d != l {
-			d.delay, hang = true, hang-1
+			d.delay = true
+			hang = hang - 1
 		}
 	}
 	at := c.acknowledged(4 * time.Second)

@@ -32,7 +32,8 @@ func (h *fastBootstrap) turn() {
 	if pause == 0 {
 		return
 	}
-	h.nextAt, h.discovery.nextAt = now+pause, 0
+	h.nextAt = now + pause
+	h.discovery.nextAt = 0
 	if len(h.groups.all) == 0 {
 		return
 	}

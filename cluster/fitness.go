@@ -138,7 +138,8 @@ func (ls *leadership) appliesEarlierTerm(g *group, c *contest) bool {
 // peerHandicaps returns the reasons why follower p should not lead g. match is the follower's match index, and own
 // holds the handicaps of this node, which is the leader.
 func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64, own handicaps) handicaps {
-	ownDelay, delay := ls.quorumDelay(g, ls.id.Number), ls.quorumDelay(g, p.number).Shortest
+	ownDelay := ls.quorumDelay(g, ls.id.Number)
+	delay := ls.quorumDelay(g, p.number).Shortest
 	isFar := delay >= ls.slowRoundTrip()/followerFactor && delay < pings.Endless &&
 		delay > followerFactor*ownDelay.Longest
 	if own&slowNetwork != 0 { // even the follower's slowest recent round trip must be much shorter
@@ -150,7 +151,8 @@ func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64,
 		missed = ls.missedMembers(g, p.number)
 	}
 	// A long script or a heavy load delays the state machines of all nodes, and is no fault of this follower.
-	isBehind, allAreBusy := slices.Contains(p.candidacy.Behind, g.id), c.isBehind && own&longLag == 0
+	isBehind := slices.Contains(p.candidacy.Behind, g.id)
+	allAreBusy := c.isBehind && own&longLag == 0
 	lags := isBehind && !allAreBusy || g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
 	wanted := g.voters()
 	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |

@@ -10,7 +10,9 @@ import "slices"
 // The wait ends when fragments stop arriving, and long before the waiting batch would time out (invariant P3). So a
 // dead or slow node only delays the large writes of the others.
 func (l *largeProposal) awaitsOthers() bool {
-	g, cfg, now := l.g, &l.g.n.cfg, l.g.n.proc.now.Mono
+	g := l.g
+	cfg := &l.g.n.cfg
+	now := l.g.n.proc.now.Mono
 	if l.cut != cfg.PartBytes {
 		return false
 	}

@@ -29,7 +29,9 @@ func everySecCluster(t *testing.T, seed uint64, size int, edits ...func(*Config)
 	c = newTestCluster(t, seed, size, func(cfg *Config) {
 		newMachine := cfg.NewStateMachine
 		cfg.NewStateMachine = func(group uint32) StateMachine { return gapped{newMachine(group).(*register)} }
-		cfg.Level, cfg.Sync, cfg.Boot = gapLevel, EverySec, fmt.Sprint("boot ", boots[cfg.Announce.Host])
+		cfg.Level = gapLevel
+		cfg.Sync = EverySec
+		cfg.Boot = fmt.Sprint("boot ", boots[cfg.Announce.Host])
 		for _, edit := range edits {
 			edit(cfg)
 		}

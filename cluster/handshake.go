@@ -99,7 +99,8 @@ func (l *Link) shake(t frameType, payload []byte) error {
 }
 
 func (l *Link) authenticate(nonce []byte) error {
-	l.nonces, l.state = append(l.nonces, nonce...), linkWelcome
+	l.nonces = append(l.nonces, nonce...)
+	l.state = linkWelcome
 	if l.isProbe {
 		l.probe()
 		return nil
@@ -127,7 +128,9 @@ func (l *Link) verify(payload []byte) error {
 		return l.t.noteOlder(p)
 	}
 	f := binread.Reader{Rest: payload}
-	ids, mac, signature := f.Take(3*8), f.Take(macBytes), f.Take(ed25519.SignatureSize)
+	ids := f.Take(3 * 8)
+	mac := f.Take(macBytes)
+	signature := f.Take(ed25519.SignatureSize)
 	isMember := l.t.id.Number != 0 &&
 		hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.Rest...)))
 	var peer announcement
@@ -185,7 +188,9 @@ var errStranger = fmt.Errorf("%w: the other side is not a member of this cluster
 
 func (l *Link) welcomed(payload []byte) error {
 	f := binread.Reader{Rest: payload}
-	v, mac, signature := f.Take(1), f.Take(macBytes), f.Take(ed25519.SignatureSize)
+	v := f.Take(1)
+	mac := f.Take(macBytes)
+	signature := f.Take(ed25519.SignatureSize)
 	var shown []admission
 	var first [1]shownAdmission
 	if err := errors.Join(json.Unmarshal(f.Rest, &shown), json.Unmarshal(f.Rest, &first)); err != nil || f.Failed {

@@ -90,7 +90,8 @@ func (g *group) putReach(p *peer, whose uint64, r highWaterMark) {
 }
 
 func (g *group) receivedReach(p *peer, f binread.Reader) error {
-	whose, r := f.Uint64(), highWaterMark{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}
+	whose := f.Uint64()
+	r := highWaterMark{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}
 	switch {
 	case f.Failed:
 		return fmt.Errorf("%w: log position", errFrame)
@@ -145,7 +146,8 @@ func (g *group) mayLeadAlone() bool {
 // the unapplied metadata entries for o's admission. If this node stopped right after that admission, the entry is in
 // the log, but is not known to be committed until a leader is elected.
 func (rs *replicas) hasAdmitted(o NodeInfo) bool {
-	g, knows := rs.byID(0), o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
+	g := rs.byID(0)
+	knows := o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
 	knows = knows || rs.meta.formerNumber(o.NodeID) != 0 // a node may not have heard of its removal
 	if knows || g.applied >= g.lastWritten() {
 		return knows

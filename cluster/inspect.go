@@ -83,7 +83,9 @@ func (d *Directory) readIdentity(meta []byte) error {
 			return fmt.Errorf("cluster: identity: %w", err)
 		}
 	}
-	d.NodeID, d.Number, d.Shard = id.NodeID, id.Number, id.Shard
+	d.NodeID = id.NodeID
+	d.Number = id.Number
+	d.Shard = id.Shard
 	if id.Quarantined != nil {
 		d.Quarantined = id.Quarantined
 	}

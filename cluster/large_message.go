@@ -40,7 +40,8 @@ func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 		} else {
 			b = append(b, m.spans[0][:k]...)
 		}
-		room, m.left = room-k, m.left-k
+		room = room - k
+		m.left = m.left - k
 		if m.spans[0] = m.spans[0][k:]; len(m.spans[0]) == 0 {
 			m.spans = m.spans[1:]
 		}

@@ -39,7 +39,8 @@ func TestFragmentedMessagesRoundTrip(t *testing.T) {
 			t.Fatalf("seed %d: the message was changed", seed)
 		}
 		big := newBigMessage(fRaft, spans...)
-		size, sent := big.left, 0
+		size := big.left
+		sent := 0
 		var got []byte
 		for last := false; !last; last = big.left == 0 {
 			f, lent := big.appendPiece(nil)

@@ -73,7 +73,8 @@ func (ls *leadership) contest(group uint32) *contest {
 func (ls *leadership) tick(g *group) {
 	c := ls.contest(g.id)
 	if c.term != g.term || !g.leaderReady() {
-		c.term, c.connectedAt = g.term, ls.proc.ticks
+		c.term = g.term
+		c.connectedAt = ls.proc.ticks
 		clear(c.candidates)
 	}
 	ls.followHandover(g, c)
@@ -195,7 +196,8 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 	}
 	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
 		if end := ls.proc.ticks + ls.handoverTicks(); end > h.until && ls.isDraining(g, h) {
-			c.handover.until, c.pausedUntil = end, end+ls.timeouts(stableTimeouts)
+			c.handover.until = end
+			c.pausedUntil = end + ls.timeouts(stableTimeouts)
 		}
 		if ls.proc.ticks < c.handover.until {
 			g.rn.TransferLeader(h.to) // raft gives up after one election timeout, and ignores a repeated request
@@ -235,7 +237,8 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 // because of an old failure.
 func (ls *leadership) justFailedAt(c *contest, number uint64, own fitness) uint64 {
 	for _, b := range c.backoffs {
-		age, pauses := ls.proc.ticks-b.at, !own.handicaps.isUrgent()
+		age := ls.proc.ticks - b.at
+		pauses := !own.handicaps.isUrgent()
 		if b.number == number && (age <= ls.timeouts(2) || pauses && age <= ls.timeouts(3*stableTimeouts)) {
 			return b.at
 		}

@@ -30,7 +30,9 @@ func TestLeaderWithAPoorNetworkHandsOverOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCluster(t, 801, 3, nil)
-			old, term, writer := c.leader(), c.term(), c.node(2)
+			old := c.leader()
+			term := c.term()
+			writer := c.node(2)
 			usual := c.writeRate(writer, 1000, 3*time.Second)
 			degrade(c.net, old.addr.Bus(), writer.addr.Bus())
 			c.writeRate(writer, 1000, 5*time.Second)
@@ -114,7 +116,8 @@ func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
 	tier.Medium(t)
 	c := newTestCluster(t, 806, 3, nil)
 	for range 3 {
-		old, began := c.leader(), c.net.now
+		old := c.leader()
+		began := c.net.now
 		c.net.rateFrom = map[string]int{old.addr.Bus(): 5000}
 		for c.leader() == old || c.leader() == nil {
 			c.writeRate(old, 1000, time.Second)
@@ -189,7 +192,8 @@ func TestHandoverEndsWhenOnlyTheSuccessorLags(t *testing.T) {
 	leader, successor := c.node(1), c.node(3)
 	c.net.rateTo = map[string]int{successor.addr.Bus(): 20_000}
 	c.writeRate(leader, 1000, 200*time.Millisecond)
-	ls, g := &leader.n.leadership, leader.n.groups.all[1]
+	ls := &leader.n.leadership
+	g := leader.n.groups.all[1]
 	ls.begin(g, ls.contest(g.id), successor.n.Number, slowNetwork)
 	write := leader.propose("during the handover")
 	c.run(time.Second)

@@ -43,7 +43,8 @@ func (l *Link) onRefused() {
 	case l.isProbe:
 		p.failure = errOtherCluster
 	case p.hasRefused:
-		p.mustProbe, p.nextAt = true, 0
+		p.mustProbe = true
+		p.nextAt = 0
 	default: // the connection may just have broken
 		p.hasRefused = true
 	}
@@ -51,7 +52,8 @@ func (l *Link) onRefused() {
 
 // probe sends an authentication message in the format of version 0.1, to detect whether the peer runs that version.
 func (l *Link) probe() {
-	ids, address := make([]byte, 3*8), []byte("{}")
+	ids := make([]byte, 3*8)
+	address := []byte("{}")
 	l.put(fAuth, ids, l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
 }
 
@@ -76,7 +78,8 @@ func whyUnanswered(err error) error {
 // unsigned returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise nil.
 func (l *Link) unsigned(payload []byte) *peer {
 	f := binread.Reader{Rest: payload}
-	ids, mac := f.Take(3*8), f.Take(macBytes)
+	ids := f.Take(3 * 8)
+	mac := f.Take(macBytes)
 	if f.Failed || l.t.id.Number == 0 || !hmac.Equal(mac,
 		l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, f.Rest))) {
 		return nil

@@ -43,7 +43,8 @@ func (o *firstVersion) serve() {
 func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 332, 3, logged(logs))
-	keys, bus := &c.node(2).n.keys, c.node(2).addr.Bus()
+	keys := &c.node(2).n.keys
+	bus := c.node(2).addr.Bus()
 	c.kill(2)
 	var links []*firstVersion
 	c.net.hosts[bus] = &testHost{bus, func(s *testSocket) { links = append(links, &firstVersion{sock: s, keys: keys}) }}

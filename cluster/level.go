@@ -48,7 +48,8 @@ type levelRaise struct {
 // logs of this node's groups have reached.
 func (n *Node) Level() int {
 	if n.level < n.meta.Known {
-		level, empty := n.meta.Known, false
+		level := n.meta.Known
+		empty := false
 		for _, g := range n.groups.all {
 			empty = empty || g.applied == 0
 			if g.applied == 0 {

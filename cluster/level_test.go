@@ -13,7 +13,10 @@ import (
 // and not before. So each can go back until then.
 func TestFeatureLevelRisesAfterLastNodeIsUpgraded(t *testing.T) {
 	knows := map[string]int{"n1": 1, "n2": 1, "n3": 1, "n4": 1}
-	c := newTestCluster(t, 321, 3, func(cfg *Config) { cfg.Level, cfg.Memory = knows[cfg.Announce.Host], 1<<30 })
+	c := newTestCluster(t, 321, 3, func(cfg *Config) {
+		cfg.Level = knows[cfg.Announce.Host]
+		cfg.Memory = 1 << 30
+	})
 	give := func(i, level int) {
 		c.kill(i)
 		knows[c.node(i).addr.Host] = level

@@ -25,8 +25,12 @@ type linkEvents interface {
 // onDialled is called when an outgoing connection to a peer has completed its handshake. It sends this node's status,
 // and resends the pending proposals before any new ones.
 func (n *Node) onDialled(l *Link) {
-	l.peer.wait, l.peer.failure, l.peer.opening = 0, nil, false
-	l.peer.heardTick, l.peer.olderUntil, l.peer.hasRefused = n.proc.ticks, 0, false
+	l.peer.wait = 0
+	l.peer.failure = nil
+	l.peer.opening = false
+	l.peer.heardTick = n.proc.ticks
+	l.peer.olderUntil = 0
+	l.peer.hasRefused = false
 	n.lossDetector.remind(l.peer)                      // the peer must learn of lost entries before it is asked to vote
 	n.writer.sendSyncLatency(l, n.clocks.reportedMs()) // peers must know this node's clock before it is elected
 	n.readiness.sendNewsTo(l.peer)
@@ -61,12 +65,18 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 		}
 	}
 	if p.incarnation != incarnation {
-		p.phase, p.network = starting, networkReport{}
+		p.phase = starting
+		p.network = networkReport{}
 		p.highWaterMarks.restarted()
 	}
 	p.said = addr
-	p.olderUntil, p.mustProbe = 0, false
-	p.heardTick, p.incarnation, p.ends, p.lost, p.gaps = n.proc.ticks, incarnation, a.Ends, a.Lost, a.Gaps
+	p.olderUntil = 0
+	p.mustProbe = false
+	p.heardTick = n.proc.ticks
+	p.incarnation = incarnation
+	p.ends = a.Ends
+	p.lost = a.Lost
+	p.gaps = a.Gaps
 	n.epochs.hear(p, &a)
 	n.lossDetector.checkEnds(p)
 	for _, o := range n.peers.byNumber {

@@ -301,7 +301,9 @@ func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
 	for _, d := range c.nodes {
 		c.kill(d.i)
 	}
-	l.fs, f.fs, late.expect = olds[0], olds[1], isReplaced
+	l.fs = olds[0]
+	f.fs = olds[1]
+	late.expect = isReplaced
 	for _, d := range c.nodes {
 		c.restart(d.i)
 	}
@@ -346,8 +348,8 @@ func TestSoleVoterProbesPeersBeforeLeading(t *testing.T) {
 	c := newTestCluster(t, 517, 1, nil)
 	n := c.node(1).n
 	g := n.groups.all[1]
-	n.cfg.Join, n.cfg.Ask = []string{n.cfg.Announce.Client(), "n2:1"},
-		func(string, Question, []byte, func([]byte, error)) {}
+	n.cfg.Join = []string{n.cfg.Announce.Client(), "n2:1"}
+	n.cfg.Ask = func(string, Question, []byte, func([]byte, error)) {}
 	member := probeResult{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: hasData}}
 	for _, test := range []struct {
 		what  string

@@ -49,7 +49,9 @@ func gappedCluster(t *testing.T, size, level int) (c *testCluster, restart func(
 	c = newTestCluster(t, 501, size, func(cfg *Config) {
 		newMachine := cfg.NewStateMachine
 		cfg.NewStateMachine = func(group uint32) StateMachine { return gapped{newMachine(group).(*register)} }
-		cfg.Level, cfg.Sync, cfg.Boot = level, EverySec, fmt.Sprint("boot ", boots[cfg.Announce.Host])
+		cfg.Level = level
+		cfg.Sync = EverySec
+		cfg.Boot = fmt.Sprint("boot ", boots[cfg.Announce.Host])
 	})
 	c.insist("first")
 	c.run(time.Second)

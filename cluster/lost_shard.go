@@ -86,7 +86,8 @@ func (m *meta) restartLostShards() {
 // names, so the restart wins over a recovery with the same epoch number.
 func (m *meta) restartEmpty(g *GroupRecord, founder uint64) {
 	g.Epoch = epoch{max(g.Epoch.Number+1, uint64(max(m.now, 0))), "new"}
-	g.Founder, g.Empty = founder, nil
+	g.Founder = founder
+	g.Empty = nil
 }
 
 // Abandon gives up the data of a shard that an operator has declared lost. The first shard cannot be abandoned. If one
@@ -138,7 +139,8 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 }
 
 func (m *meta) wantAbandon(op metaOp) error {
-	g, founder := m.group(op.Shard), m.byID(op.NodeID)
+	g := m.group(op.Shard)
+	founder := m.byID(op.NodeID)
 	switch {
 	case g == nil || !g.Shard || m.Level < epochLevel:
 		return fmt.Errorf("%w: there is no shard %d that can be abandoned", ErrRefused, op.Shard)
@@ -170,7 +172,8 @@ func (m *meta) noteEpoch(op metaOp) error {
 		return fmt.Errorf("%w: there is no shard %d", ErrRefused, op.Shard)
 	}
 	if g.Epoch.before(op.Epoch) {
-		g.Epoch, g.Empty = op.Epoch, nil
+		g.Epoch = op.Epoch
+		g.Empty = nil
 	}
 	return nil
 }

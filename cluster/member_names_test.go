@@ -38,7 +38,8 @@ func TestNameIdentifiesAMember(t *testing.T) {
 	expect("a member is configured with the name of another", "a", "b", "c")
 
 	c.kill(2)
-	names["n2"], c.node(2).fs = "d", wipedDisk()
+	names["n2"] = "d"
+	c.node(2).fs = wipedDisk()
 	c.join(2, 1)
 	expect("another name at a reused address", "a", "b", "c", "d")
 }
@@ -74,7 +75,8 @@ func TestNodeWithoutANameWaitsForDNS(t *testing.T) {
 	}{{30 * time.Second, 3}, {time.Hour, 4}} {
 		c := newTestCluster(t, 1, 3, nil)
 		c.kill(3)
-		d, resolvesAt := c.addNode(), c.net.now+x.dnsDelay
+		d := c.addNode()
+		resolvesAt := c.net.now + x.dnsDelay
 		d.addr.Host = "10.0.0.9"
 		c.edit = func(cfg *Config) {
 			cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {

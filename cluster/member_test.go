@@ -49,6 +49,7 @@ func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	c.run(time.Second)
 	o := l.propose("meanwhile")
 	c.until("writes go on", time.Second, func() bool { return o.applied == 1 })
-	behind.delay, behind.posts = false, append(behind.posts, behind.delayed...)
+	behind.delay = false
+	behind.posts = append(behind.posts, behind.delayed...)
 	c.until("the vote has gone", 5*time.Second, func() bool { return hasEnded && !demoted.n.groups.byID(1).isVoter() })
 }

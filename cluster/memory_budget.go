@@ -50,7 +50,8 @@ func (b *backpressure) newProgressWatch(tick uint64) progressWatch {
 
 // advance records that the task measured by w has processed the given number of additional bytes.
 func (b *backpressure) advance(w *progressWatch, bytes int64) {
-	now, timeout := b.g.n.proc.ticks, uint64(b.g.n.cfg.ElectionTicks)
+	now := b.g.n.proc.ticks
+	timeout := uint64(b.g.n.cfg.ElectionTicks)
 	completed := func(distance int64) int64 { return (w.bytes+bytes)/distance - w.bytes/distance }
 	if completed(b.stride()) > 0 {
 		w.strideAt = now

@@ -84,7 +84,9 @@ func (n *Node) Awaits(v Move) string {
 	if g == nil {
 		return ""
 	}
-	need, up, down := n.meta.neededFor(v), 0, []string(nil)
+	need := n.meta.neededFor(v)
+	up := 0
+	down := []string(nil)
 	for i := range n.meta.Nodes {
 		if r := &n.meta.Nodes[i]; g.isFor(r) && n.peers.active(r.Number) {
 			up++
@@ -113,7 +115,8 @@ func (n *Node) EnoughHave(v Move, index uint64) bool {
 		return false
 	}
 	has := 0
-	progress, wanted := g.rn.Status().Progress, n.meta.wanted(v.To)
+	progress := g.rn.Status().Progress
+	wanted := n.meta.wanted(v.To)
 	for _, number := range g.members() {
 		switch pr := progress[number]; {
 		case number == n.Number, pr.Match >= index:
@@ -266,7 +269,8 @@ func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 // false if all shards have been asked.
 func (m *meta) askNext(number uint64) bool {
 	m.Moves = slices.Clone(m.Moves)
-	v, next := m.move(number), uint32(0)
+	v := m.move(number)
+	next := uint32(0)
 	for _, g := range m.Groups {
 		if (g.ID == homeShard || g.Shard) && g.ID != v.From && g.ID > v.To && len(g.Voters) > 0 &&
 			(next == 0 || g.ID < next) {

@@ -81,7 +81,8 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 // What began before all nodes knew level 3 ends well after that, and its numbers count as older than all later ones.
 func TestMoveStartedBeforeLevel3CompletesAfterUpgrade(t *testing.T) {
 	m := settled(t)
-	m.metaState, m.Level = metaState{ClusterID: "c", Groups: m.Groups}, shardLevel
+	m.metaState = metaState{ClusterID: "c", Groups: m.Groups}
+	m.Level = shardLevel
 	do := func(op metaOp) {
 		t.Helper()
 		if _, err := m.apply(op); err != nil {

@@ -34,7 +34,8 @@ func deadDisks(t *testing.T, limit uint64, size, rounds int) {
 	for _, d := range c.nodes {
 		d.delay = d != leader
 	}
-	term, bytes := leader.n.Status().Groups[1].Term, leader.n.Status().Log.BytesWritten
+	term := leader.n.Status().Groups[1].Term
+	bytes := leader.n.Status().Log.BytesWritten
 	value := strings.Repeat("x", size)
 	var calls []*call
 	for range rounds { // 30 s, in which each proposal is given up after 6 at most

@@ -29,8 +29,12 @@ func (rs *replicas) dbLocations() *dbLocations {
 func (s *forcedRecovery) disown(g *group) {
 	m := *s.meta
 	if w := s.locations; w != nil && w.Applied > s.groups.metaIndex() {
-		m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided = w.Places, w.Moves, w.Kept, w.LastMove,
-			w.FirstKept, w.Divided
+		m.Places = w.Places
+		m.Moves = w.Moves
+		m.Kept = w.Kept
+		m.LastMove = w.LastMove
+		m.FirstKept = w.FirstKept
+		m.Divided = w.Divided
 	}
 	if d, ok := g.sm.(disowner); ok {
 		d.Disown(m.Divided, func(db int, last uint64) (uint64, bool) { return m.mayHaveLeft(db, g.id, last) })

@@ -36,7 +36,8 @@ func (pt patience) extraTicks() int {
 // the extension. A response without a context only marks its sender as active: it confirms no read and commits no
 // entry.
 func (pt patience) excuseSilentVoters() {
-	g, extra := pt.g, pt.extraTicks()
+	g := pt.g
+	extra := pt.extraTicks()
 	if extra == 0 {
 		return
 	}

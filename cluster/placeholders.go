@@ -72,7 +72,8 @@ func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bo
 	if rn.Step(m) != nil {
 		return false
 	}
-	t.open, t.bytes = append(t.open, entry), t.bytes+len(entry)
+	t.open = append(t.open, entry)
+	t.bytes = t.bytes + len(entry)
 	return true
 }
 
@@ -91,7 +92,8 @@ func (t *placeholders) redeem(messages []*pb.Message) {
 				continue
 			}
 			e.Data = t.open[binary.LittleEndian.Uint32(e.Data)]
-			t.unacked, t.bytes = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)}), t.bytes+len(e.Data)
+			t.unacked = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)})
+			t.bytes = t.bytes + len(e.Data)
 		}
 	}
 	clear(t.open)

@@ -26,7 +26,8 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 		for range test.proposals {
 			want = append(want, fmt.Sprint(len(want), strings.Repeat("v", 1_000_000)))
 			o, p := l.proposeInBuffer(want[len(want)-1])
-			last, buffers[&p.Data[0]] = o, true
+			last = o
+			buffers[&p.Data[0]] = true
 		}
 		g.proposals.pump()
 		g.collect()
@@ -66,7 +67,8 @@ func TestRaftSharesEntriesWithItsReady(t *testing.T) {
 	c := newTestCluster(t, 43, 3, nil)
 	c.until("settled", 5*time.Second, c.settled)
 	l := c.leader()
-	g, follower := l.n.groups.all[1], c.node(1+l.i%3).n.Number
+	g := l.n.groups.all[1]
+	follower := c.node(1 + l.i%3).n.Number
 	const data = "the data of a large entry"
 	proposal := &pb.Message{Type: pb.MsgProp.Enum(), From: &l.n.Number, Entries: []*pb.Entry{{}}}
 	if !g.placeholders.propose(g.rn, proposal, []byte(data)) {

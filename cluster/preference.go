@@ -94,7 +94,8 @@ func (ls *leadership) watchPriorities(g *group, c *contest) {
 // and all recorded failures of nodes to take or keep the leadership.
 func (ls *leadership) startOver() {
 	for _, c := range ls.contests {
-		c.backoffs, c.chosenUntil = nil, 0
+		c.backoffs = nil
+		c.chosenUntil = 0
 		clear(c.candidates)
 	}
 }
@@ -117,7 +118,9 @@ func (ls *leadership) isChosen(g *group, c *contest) bool {
 func (ls *leadership) obey(chosen choice) {
 	if g := ls.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
 		c := ls.contest(g.id)
-		c.backoffs, c.chosenTerm, c.chosenUntil = nil, chosen.Term, ls.proc.ticks+uint64(choiceTime/ls.tickLength())
+		c.backoffs = nil
+		c.chosenTerm = chosen.Term
+		c.chosenUntil = ls.proc.ticks + uint64(choiceTime/ls.tickLength())
 	}
 }
 
@@ -125,7 +128,9 @@ func (ls *leadership) obey(chosen choice) {
 // failure, which delays the next transfer to that node. Losing it to a node with a higher priority, or by a graceful
 // shutdown, is no failure.
 func (ls *leadership) followLeader(g *group, c *contest) {
-	now, stable, last := ls.proc.ticks, uint64(ls.cfg.StableTicks), c.leader
+	now := ls.proc.ticks
+	stable := uint64(ls.cfg.StableTicks)
+	last := c.leader
 	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
 		return now-s.at > forgottenAfter*stable ||
 			s.isOf(last.number, last.address) && g.lead == last.number && now-last.since > provenAfter*stable
@@ -172,7 +177,8 @@ func (ls *leadership) waitTicks(c *contest, number uint64) uint64 {
 // watchCandidates notes, at the leader, since when each voter with a higher priority has been caught up, and has had no
 // worse handicaps than the leader.
 func (ls *leadership) watchCandidates(g *group, c *contest) {
-	voters, now := g.conf.GetVoters(), ls.proc.ticks
+	voters := g.conf.GetVoters()
+	now := ls.proc.ticks
 	isPreferred := func(v uint64) bool { return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) }
 	maps.DeleteFunc(c.candidates, func(v uint64, _ *candidate) bool { return !isPreferred(v) })
 	for _, v := range voters {
@@ -182,7 +188,9 @@ func (ls *leadership) watchCandidates(g *group, c *contest) {
 		if c.candidates[v] == nil {
 			c.candidates[v] = &candidate{since: now}
 		}
-		log, pr, own := &c.candidates[v].log, g.rn.Status().Progress[v], ls.ownHandicaps(g, c)
+		log := &c.candidates[v].log
+		pr := g.rn.Status().Progress[v]
+		own := ls.ownHandicaps(g, c)
 		if !ls.maySucceed(v, pr) || ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own) > own ||
 			log.measure(pr.Match >= log.goal, g.commit, now) > ls.timeouts(1) {
 			delete(c.candidates, v)
@@ -223,7 +231,8 @@ func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	}
 	// Writes wait until the successor has the whole log and is elected, so the successor and a quorum must be
 	// responsive at this moment.
-	log, brief := c.candidates[number].log, max(ls.handoverTicks()/2, ticksMax)
+	log := c.candidates[number].log
+	brief := max(ls.handoverTicks()/2, ticksMax)
 	return log.since == now && log.took <= brief && now-ls.peers.byNumber[number].heardTick <= brief &&
 		g.hasQuorumOf(func(v uint64) bool { return v == ls.id.Number || ls.isAvailable(ls.peers.byNumber[v]) })
 }

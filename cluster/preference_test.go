@@ -23,7 +23,8 @@ func newPreferring(t *testing.T, seed uint64, size int, edit func(*Config)) *pre
 	c := &preferring{priorities: map[string]int{}}
 	c.testCluster = newTestCluster(t, seed, size, func(cfg *Config) {
 		host := cfg.Announce.Host
-		cfg.Priority, cfg.StableTicks = func() int { return c.priorities[host] }, 40
+		cfg.Priority = func() int { return c.priorities[host] }
+		cfg.StableTicks = 40
 		if edit != nil {
 			edit(cfg)
 		}

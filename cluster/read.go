@@ -137,7 +137,8 @@ func (r *reads) startRound() {
 	if r.inFlight == 0 || g.lead == raft.None {
 		return
 	}
-	round, again := &r.rounds[r.inFlight-1], time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2)*time.Millisecond
+	round := &r.rounds[r.inFlight-1]
+	again := time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2) * time.Millisecond
 	switch {
 	case round.confirmed, round.asked >= 0 && now-round.asked < again:
 	case g.isLeader() && !g.leaderReady():
@@ -197,7 +198,9 @@ func (r *reads) noteRoundTrip(d time.Duration) {
 func (r *reads) confirmRounds(number, index, term uint64) {
 	for i := range r.inFlight {
 		if round := &r.rounds[i]; round.number <= number && !round.confirmed {
-			round.confirmed, round.index, round.term = true, index, term
+			round.confirmed = true
+			round.index = index
+			round.term = term
 			r.readIndex = index
 		}
 	}
@@ -236,7 +239,9 @@ func (r *reads) finish() bool {
 // expire fails the linearizable reads that have waited too long for their read index, with ErrNoLeader.
 func (r *reads) expire() {
 	g := r.g
-	now, hold, n := g.n.proc.now.Mono, time.Duration(g.n.cfg.HoldMs)*time.Millisecond+g.n.proc.extraTimeout, 0
+	now := g.n.proc.now.Mono
+	hold := time.Duration(g.n.cfg.HoldMs)*time.Millisecond + g.n.proc.extraTimeout
+	n := 0
 	if r.inFlight > 0 && g.n.writer.awaitsDisks(g) {
 		r.awaitedDisksAt = now // as for proposals: no other node would answer sooner
 	}

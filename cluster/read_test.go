@@ -19,7 +19,8 @@ func TestReadsContinueDuringLeadershipTransfer(t *testing.T) {
 		old.n.Transfer(1, next.n.NodeID, func(error) {})
 		for range 20 {
 			for _, d := range c.nodes {
-				began, r := c.net.now, d.read()
+				began := c.net.now
+				r := d.read()
 				c.until("a read", time.Second, func() bool { return r.done })
 				if took := c.net.now - began; took > 50*time.Millisecond {
 					t.Fatalf("transfer %d: a read takes %v", i, took)
@@ -48,7 +49,8 @@ func TestReadTakesOneRoundTrip(t *testing.T) {
 				for range i % 7 {
 					c.step()
 				}
-				began, r := c.net.now, d.read()
+				began := c.net.now
+				r := d.read()
 				c.until("a read", time.Second, func() bool {
 					if others {
 						d.read()

@@ -40,7 +40,8 @@ func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
 	for _, hasLost := range []bool{false, true} {
 		c := newTestCluster(t, 148, 3, nil)
 		lead := c.leader()
-		g, follower := lead.n.groups.byID(1), c.node(lead.i%3+1).n.Number
+		g := lead.n.groups.byID(1)
+		follower := c.node(lead.i%3 + 1).n.Number
 		if hasLost {
 			lead.n.peers.byNumber[follower].lost = map[uint32]wal.End{1: {Term: g.term}}
 		}

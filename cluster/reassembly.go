@@ -38,7 +38,8 @@ type reassembly struct {
 // not been received yet, and so are missing from payload.
 func (p *reassembly) add(payload []byte, lacking int) error {
 	f := binread.Reader{Rest: payload}
-	of, left := frameType(f.Byte()), int(f.Uint32())
+	of := frameType(f.Byte())
+	left := int(f.Uint32())
 	total := max(len(p.buf), piecesRoom) + len(f.Rest) + lacking + left
 	if f.Failed || len(p.buf) > 0 && (of != p.of || total != p.total) || total > piecesRoom+messageBytesMax {
 		return fmt.Errorf("%w: a fragment is out of order", errFrame)
@@ -47,9 +48,12 @@ func (p *reassembly) add(payload []byte, lacking int) error {
 		if cap(p.buf) < total {
 			p.buf = unclearedBytes(total)
 		}
-		p.buf, p.of, p.total = p.buf[:piecesRoom], of, total
+		p.buf = p.buf[:piecesRoom]
+		p.of = of
+		p.total = total
 	}
-	p.buf, p.lacking = append(p.buf, f.Rest...), lacking
+	p.buf = append(p.buf, f.Rest...)
+	p.lacking = lacking
 	return nil
 }
 
@@ -62,7 +66,8 @@ func beginsPiece(b []byte) bool {
 // beginFrame consumes the start of a partly received fPiece frame, whose length splitFrame has checked. The caller
 // reads the rest of the frame into p.space().
 func (p *reassembly) beginFrame(b []byte) error {
-	p.sum, p.wantSum = frameSum(b), binary.LittleEndian.Uint32(b[4:])
+	p.sum = frameSum(b)
+	p.wantSum = binary.LittleEndian.Uint32(b[4:])
 	return p.add(b[frameHeaderSize:], framePrefix+int(binary.LittleEndian.Uint32(b))-len(b))
 }
 
@@ -72,7 +77,8 @@ func (p *reassembly) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lac
 // filled records that n bytes were read into p.space(). When the frame is complete, it verifies the frame's checksum.
 func (p *reassembly) filled(n int) error {
 	p.sum = crc32.Update(p.sum, crcTable, p.space()[:n])
-	p.buf, p.lacking = p.buf[:len(p.buf)+n], p.lacking-n
+	p.buf = p.buf[:len(p.buf)+n]
+	p.lacking = p.lacking - n
 	if p.lacking == 0 && p.sum != p.wantSum {
 		return fmt.Errorf("%w: wrong checksum", errFrame)
 	}
@@ -106,8 +112,10 @@ func unmarshalRaft(b []byte, o *offer) (*pb.Message, error) {
 	if o.take(len(data)) == nil {
 		return raftwire.Decode(b)
 	}
-	m, e := &pb.Message{}, &pb.Entry{}
+	m := &pb.Message{}
+	e := &pb.Entry{}
 	err := errors.Join(proto.Unmarshal(head, m), proto.Unmarshal(entryHead, e))
-	e.Data, m.Entries = data, []*pb.Entry{e}
+	e.Data = data
+	m.Entries = []*pb.Entry{e}
 	return m, err
 }

@@ -37,7 +37,8 @@ func (s *forcedRecovery) truncates(group uint32) bool {
 // checkTruncation returns an error unless the data group's log contains Truncation.Before, the first entry that the
 // recovery is to drop. REQUIRES: no entry of that log is applied yet.
 func (s *forcedRecovery) checkTruncation() error {
-	g, t := s.groups.byID(s.groups.dataID()), s.truncation
+	g := s.groups.byID(s.groups.dataID())
+	t := s.truncation
 	switch {
 	case g.applied == 0:
 		return fmt.Errorf("%w: it has not received the data of its cluster yet", ErrNotMember)

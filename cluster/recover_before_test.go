@@ -50,7 +50,8 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 		t.Run(fmt.Sprint(test.sizes), func(t *testing.T) {
 			c := newEpochs(t, 7, test.sizes...)
 			d, others := c.node(test.shard[0]), test.shard[1:]
-			group, index := d.n.DataGroup(), c.writeHarmful(d.i)
+			group := d.n.DataGroup()
+			index := c.writeHarmful(d.i)
 			c.kill(d.i)
 			for _, i := range others {
 				_, err := d.recoverBefore(index)
@@ -96,11 +97,13 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 // Power is cut at each step. The directory then has the whole log or the recovered state, and a retry succeeds.
 func TestRecoverBeforeSurvivesACrash(t *testing.T) {
 	c := newEpochs(t, 8, 3)
-	d, index := c.node(1), c.writeHarmful(1)
+	d := c.node(1)
+	index := c.writeHarmful(1)
 	for _, o := range c.nodes {
 		c.kill(o.i)
 	}
-	whole, repeated := d.fs, 0
+	whole := d.fs
+	repeated := 0
 	for k, done := 1, false; !done; k++ {
 		d.fs = whole.Clone()
 		d.fs.CutPowerAfter(k)

@@ -23,7 +23,8 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 	current := map[string]string{} // without a quorum, group 0 cannot record that a member has moved
 	for _, r := range n.meta.possibleVoters() {
 		if p := n.peers.byNumber[r.Number]; p != nil {
-			addrs, current[r.Addr.Client()] = append(addrs, p.addr), p.addr.Client()
+			addrs = append(addrs, p.addr)
+			current[r.Addr.Client()] = p.addr.Client()
 		}
 	}
 	var replies askFunc
@@ -42,9 +43,14 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 // works on copies of the node's state, because the replies are not authenticated, and must not make a running node
 // adopt a recovery epoch.
 func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
-	trial, cfg, epochs := *s, *s.cfg, *s.epochs
-	cfg.Ask, cfg.InMemory, epochs.heard = ask, false, maps.Clone(epochs.heard)
-	trial.cfg, trial.epochs = &cfg, &epochs
+	trial := *s
+	cfg := *s.cfg
+	epochs := *s.epochs
+	cfg.Ask = ask
+	cfg.InMemory = false
+	epochs.heard = maps.Clone(epochs.heard)
+	trial.cfg = &cfg
+	trial.epochs = &epochs
 	there := trial.runningMembers()
 	if trial.lacking, err = trial.groupsToRecover(there); err != nil {
 		return r, err
@@ -55,7 +61,8 @@ func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 	}
 	trial.describeGroups(&r)
 	data := s.groups.byID(s.groups.dataID())
-	r.NodeID, r.Last = s.id.NodeID, max(data.lastWritten(), data.applied)
+	r.NodeID = s.id.NodeID
+	r.Last = max(data.lastWritten(), data.applied)
 	r.Uncertain = r.Last - min(data.commit, r.Last)
 	return r, nil
 }
@@ -70,5 +77,8 @@ func (s *forcedRecovery) describeGroups(r *SurvivorState) {
 			r.Shard = data.id
 		}
 	}
-	r.Voter, r.Last, r.LastMs, r.NewCluster = data.isVoter(), data.applied, data.lastMs, s.beginsNewCluster()
+	r.Voter = data.isVoter()
+	r.Last = data.applied
+	r.LastMs = data.lastMs
+	r.NewCluster = s.beginsNewCluster()
 }

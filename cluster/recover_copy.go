@@ -40,12 +40,15 @@ func (m *meta) refound(id identity) {
 	for len(m.Leaving) > 0 {
 		m.endLeaving(m.Leaving[0].ID)
 	}
-	m.ClusterID, m.NextNumber, m.Losses = id.ClusterID, id.Number+1, nil
+	m.ClusterID = id.ClusterID
+	m.NextNumber = id.Number + 1
+	m.Losses = nil
 	m.Wanted.Prefix, m.Wanted.Size = "", 0
 	for number, addr := range id.Peers {
 		m.Nodes = []NodeRecord{{Number: number, ID: id.NodeID, Addr: addr, Key: id.publicKey()}}
 	}
 	for i := range m.Groups {
-		m.Groups[i].Voters, m.Groups[i].Epoch = []uint64{id.Number}, epoch{}
+		m.Groups[i].Voters = []uint64{id.Number}
+		m.Groups[i].Epoch = epoch{}
 	}
 }

@@ -262,7 +262,8 @@ func TestInMemorySurvivorRecoversWithoutRestart(t *testing.T) {
 func TestInMemorySurvivorRecoversDuringLongScript(t *testing.T) {
 	behind := false
 	c := newTestCluster(t, 206, 3, func(cfg *Config) {
-		cfg.InMemory, cfg.Behind = true, func(group uint32) (bool, bool) { return behind && group != 0, false }
+		cfg.InMemory = true
+		cfg.Behind = func(group uint32) (bool, bool) { return behind && group != 0, false }
 	})
 	c.fill(10, "x")
 	d := c.leader()

@@ -12,7 +12,9 @@ import (
 func cutOffAndBack(t *testing.T, inMemory bool, options ...func(*Config)) (c *testCluster, leader, follower *testNode) {
 	t.Helper()
 	c = newTestCluster(t, 72, 3, func(cfg *Config) {
-		cfg.SnapshotBytes, cfg.TailEntries, cfg.InMemory = 32<<10, 2, inMemory
+		cfg.SnapshotBytes = 32 << 10
+		cfg.TailEntries = 2
+		cfg.InMemory = inMemory
 		for _, change := range options {
 			change(cfg)
 		}
@@ -55,7 +57,8 @@ func TestLeaderCrashDuringSnapshotTransferLosesNothing(t *testing.T) {
 		for _, step := range reloadSteps {
 			t.Run(fmt.Sprint(step.name, " inMemory=", inMemory), func(t *testing.T) {
 				c, l, f := cutOffAndBack(t, inMemory)
-				g, want := f.n.groups.all[1], len(l.sm.entries)
+				g := f.n.groups.all[1]
+				want := len(l.sm.entries)
 				c.until(step.name, 5*time.Second, func() bool { return step.reached(g) })
 				if released := len(f.sm.entries) == 0; released != (inMemory == (step.name != "accepted")) {
 					t.Errorf("the follower has %d entries in its state", len(f.sm.entries))
@@ -122,7 +125,8 @@ func loadingFollower(t *testing.T) (c *testCluster, leader, follower *testNode) 
 func TestLoadingNodeAcknowledgesAndServesNothing(t *testing.T) {
 	c, l, f := loadingFollower(t)
 	c.kill(6 - l.i - f.i)
-	o, r := l.propose("needs the loading node"), f.read()
+	o := l.propose("needs the loading node")
+	r := f.read()
 	c.until("the write is committed", time.Second, func() bool { return o.applied == 1 })
 	c.until("the read ends", 3*time.Second, func() bool { return r.done })
 	if r.err == nil || len(f.sm.entries) > 0 {
@@ -142,7 +146,8 @@ func TestSnapshotCorruptedBeforeLoadStopsNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.expect = func(err error) bool { return strings.Contains(err.Error(), path) }
-	f.posts, f.delay = f.delayed, false
+	f.posts = f.delayed
+	f.delay = false
 	c.until("the node stops", time.Second, func() bool { return f.err != nil })
 }
 
@@ -180,7 +185,8 @@ func TestNodeWithRoomKeepsItsStateDuringATransfer(t *testing.T) {
 
 func TestRefusedSnapshotsAreRepeatedRarely(t *testing.T) {
 	c, _, f := cutOffAndBack(t, false)
-	g, transfers := f.n.groups.all[1], 0
+	g := f.n.groups.all[1]
+	transfers := 0
 	for range 2000 {
 		if in := g.receiver.incoming; in != nil && !in.last {
 			transfers++

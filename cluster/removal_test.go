@@ -93,7 +93,8 @@ func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
 func TestStatusDescribesAReplacedMemberWhileItVotes(t *testing.T) {
 	for _, level := range []int{leavingLevel - 1, leavingLevel} {
 		c := newTestCluster(t, 504, 3, func(cfg *Config) { cfg.Level = level })
-		d, id := c.node(3), c.node(3).n.NodeID
+		d := c.node(3)
+		id := c.node(3).n.NodeID
 		c.kill(3)
 		c.run(time.Second)
 		d.fs = wipedDisk()

@@ -67,7 +67,8 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 // read replaces the report with the content of a frame.
 func (r *networkReport) read(f binread.Reader) error {
 	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }
-	r.asLeader, r.trips = duration(), r.trips[:0]
+	r.asLeader = duration()
+	r.trips = r.trips[:0]
 	for len(f.Rest) > 0 && !f.Failed {
 		r.trips = append(r.trips, peerTrip{f.Uint64(), pings.Range{Shortest: duration(), Longest: duration()}})
 	}

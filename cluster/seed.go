@@ -29,7 +29,9 @@ func (c *Config) applySeed() error {
 		return fmt.Errorf("cluster: the seed %q needs a size, and a name that ends with an ordinal below %d, such "+
 			"as fox-0; the name is %q", c.Seed, ordinal.MaxSize, c.Name)
 	}
-	c.Announce.Host, c.Announce.Port, c.NameGiven = own.Host, own.Port, true
+	c.Announce.Host = own.Host
+	c.Announce.Port = own.Port
+	c.NameGiven = true
 	c.Join = ordinal.Addresses(c.Name, c.Seed, c.Size())
 	return nil
 }
@@ -109,7 +111,8 @@ func (s *discovery) rejoinIfWanted() {
 	if s.cfg.Seed == "" || s.lost <= lostTicks || !slices.ContainsFunc(s.seen, isSelf) {
 		return
 	}
-	knowsRemoval, data := s.groups.removedAnywhere(), s.groups.byID(s.groups.dataID())
+	knowsRemoval := s.groups.removedAnywhere()
+	data := s.groups.byID(s.groups.dataID())
 	for _, at := range s.seen {
 		m := at.membership
 		if at.err != nil || m == nil || at.info.ClusterID != s.id.ClusterID || m.Wanted.Excludes(s.cfg.Name) {

@@ -131,7 +131,8 @@ func TestSnapshotWaitsForSync(t *testing.T) {
 	c := newTestCluster(t, 133, 1, nil)
 	c.load(time.Second)
 	n := c.leader().n
-	g, before := n.groups.all[1], n.groups.all[1].snapshots.index
+	g := n.groups.all[1]
+	before := n.groups.all[1].snapshots.index
 	n.writer.writing = true
 	g.snapshots.take()
 	c.run(100 * time.Millisecond)

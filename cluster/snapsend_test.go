@@ -28,9 +28,12 @@ func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testC
 func TestSnapshotSaturatesHighLatencyLink(t *testing.T) {
 	tier.Slow(t)
 	c, l, f := joinFilled(t, 16<<20, nil, func(c *testCluster) {
-		c.net.delay, c.net.rate, c.net.room = 40*time.Millisecond, 100<<20, 32<<20
+		c.net.delay = 40 * time.Millisecond
+		c.net.rate = 100 << 20
+		c.net.room = 32 << 20
 	})
-	began, most := c.net.now, int64(0)
+	began := c.net.now
+	most := int64(0)
 	c.until("it has arrived", 10*time.Second, func() bool {
 		if o := l.sender.outgoing[f.n.Number]; o != nil {
 			most = max(most, o.off-o.acked)
@@ -60,7 +63,9 @@ func TestSnapshotLeavesRoomForHeartbeats(t *testing.T) {
 
 func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 	c, l, f := joinFilled(t, 2<<20, nil, func(c *testCluster) { c.net.rate = 2 << 20 })
-	in, leader, follower := f.receiver.incoming, c.node(1), c.node(2)
+	in := f.receiver.incoming
+	leader := c.node(1)
+	follower := c.node(2)
 	for i := int64(1); i <= 4; i++ {
 		c.until("the transfer advances", 5*time.Second, func() bool {
 			return in.written > i*400<<10 && l.n.peers.active(f.n.Number) && f.n.peers.active(l.n.Number)
@@ -81,7 +86,8 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 // Version 0.4 sends no flags. It accepts a small window only, and forgets a transfer when its link breaks.
 func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
 	c, l, f := joinFilled(t, 4<<20, nil, func(*testCluster) {})
-	o, p := l.sender.outgoing[f.n.Number], l.n.peers.byNumber[f.n.Number]
+	o := l.sender.outgoing[f.n.Number]
+	p := l.n.peers.byNumber[f.n.Number]
 	c.node(2).paused = true
 	c.net.room = 32 << 20
 	c.run(5 * time.Millisecond)

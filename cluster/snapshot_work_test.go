@@ -31,7 +31,8 @@ func (s *slowRegister) Checkpoint() Measured {
 // finish applies the next entry, which counts as a second of work, and lets some ticks pass.
 func (s *slowRegister) finish(c *testCluster) {
 	e := s.backlog[0]
-	s.backlog, s.applyTime = s.backlog[1:], s.applyTime+time.Second
+	s.backlog = s.backlog[1:]
+	s.applyTime = s.applyTime + time.Second
 	if err := s.register.Apply([]Entry{e}); err != nil {
 		c.t.Fatal(err)
 	}

@@ -74,7 +74,8 @@ func (s *decodingSink) Write(p []byte) (int, error) {
 	if s.resume == nil {
 		s.resume, s.stop = iter.Pull(func(yield func(struct{}) bool) {
 			s.yield = yield
-			s.err, s.ended = s.decode(), true
+			s.err = s.decode()
+			s.ended = true
 		})
 	}
 	s.data = p

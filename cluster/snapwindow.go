@@ -45,7 +45,8 @@ func (w *sendWindow) sent(f inFlightChunk) { w.flights = append(w.flights, f) }
 func (w *sendWindow) acknowledged(end, more, limit int64, now time.Duration) {
 	var last inFlightChunk
 	for len(w.flights) > 0 && w.flights[0].end <= end {
-		last, w.flights = w.flights[0], w.flights[1:]
+		last = w.flights[0]
+		w.flights = w.flights[1:]
 	}
 	if last.end == 0 {
 		return

@@ -28,7 +28,9 @@ func stallable(t *testing.T, seed uint64, size int, mode SyncMode) *testCluster 
 }
 
 func (d *testNode) endStall() {
-	d.delay, d.posts, d.delayed = false, append(d.posts, d.delayed...), nil
+	d.delay = false
+	d.posts = append(d.posts, d.delayed...)
+	d.delayed = nil
 }
 
 func eachSyncMode(t *testing.T, test func(t *testing.T, mode SyncMode)) {

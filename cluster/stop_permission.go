@@ -42,7 +42,8 @@ var errOtherStopRequest = errors.New("another node has asked at the same time")
 // changeStopHolders applies a metadata operation with which a node acquires ("stop") or gives back ("stay") the
 // permission to shut down.
 func (m *meta) changeStopHolders(op metaOp) error {
-	r, holders := m.byID(op.NodeID), &m.StopHolders
+	r := m.byID(op.NodeID)
+	holders := &m.StopHolders
 	if r == nil {
 		return ErrUnknownNode
 	}
@@ -102,9 +103,12 @@ func (s *stopPermission) ask(withAll bool) error {
 		return nil
 	}
 	if s.proc.now.Mono >= s.askedUntil {
-		s.askedTick, s.obstacle, s.isLogFull = s.proc.ticks, errStopPending, false
+		s.askedTick = s.proc.ticks
+		s.obstacle = errStopPending
+		s.isLogFull = false
 	}
-	s.askedUntil, s.withAll = s.proc.now.Mono+stopRequestTime, withAll
+	s.askedUntil = s.proc.now.Mono + stopRequestTime
+	s.withAll = withAll
 	if s.obstacle == nil {
 		s.askedUntil = 0 // the next request is checked again, because a voter may have failed by then
 	}
@@ -161,7 +165,8 @@ func (s *stopPermission) observe() {
 }
 
 func (s *stopPermission) grant() {
-	s.obstacle, s.permittedUntil = nil, s.proc.now.Mono+stopPermissionTime
+	s.obstacle = nil
+	s.permittedUntil = s.proc.now.Mono + stopPermissionTime
 	s.cfg.Log.Info("this node has permission to stop", "within", stopPermissionTime)
 }
 

@@ -88,7 +88,11 @@ func (c *testCluster) node(i int) *testNode { return c.nodes[i-1] }
 
 func (c *testCluster) start(d *testNode, join string) {
 	c.t.Helper()
-	d.sm, d.posts, d.err, d.paused, d.reads = &register{}, nil, nil, false, map[uint64]*testRead{}
+	d.sm = &register{}
+	d.posts = nil
+	d.err = nil
+	d.paused = false
+	d.reads = map[uint64]*testRead{}
 	cfg := Config{
 		Level: 1, Dir: "data", FS: d.fs, Announce: d.addr, Join: strings.Fields(join), Rand: rand.New(rand.NewPCG(c.rand.Uint64(), 1)),
 		NewStateMachine: func(uint32) StateMachine { return d.sm },
@@ -150,7 +154,8 @@ func (c *testCluster) start(d *testNode, join string) {
 	if err != nil {
 		c.t.Fatalf("node %d: open: %v", d.i, err)
 	}
-	d.n, d.wake = n, c.net.now
+	d.n = n
+	d.wake = c.net.now
 	c.net.hosts[d.addr.Bus()] = &testHost{d.addr.Bus(), func(s *testSocket) { s.link = n.Accept(s) }}
 }
 
@@ -241,7 +246,10 @@ func (c *testCluster) breakLink(from, to *testNode) {
 	lost := 0
 	for _, s := range c.net.socks {
 		if s.host == from.addr.Bus() && s.peer == to.addr.Bus() && s.link != nil && s.link.isDialled && !s.closed {
-			s.reset, s.other.reset, s.other.arriving, s.other.readable = true, true, nil, nil
+			s.reset = true
+			s.other.reset = true
+			s.other.arriving = nil
+			s.other.readable = nil
 			lost++
 		}
 	}

@@ -19,7 +19,8 @@ func TestProbesDoNotPileUpOnALink(t *testing.T) {
 	c.net.cut(f.addr.Bus(), next.addr.Bus())
 	l.n.Transfer(1, next.n.NodeID, func(error) {})
 	c.until("the other leads", 5*time.Second, func() bool { return c.leader() == next })
-	g, link := next.n.groups.all[1], next.n.peers.byNumber[f.n.Number].link
+	g := next.n.groups.all[1]
+	link := next.n.peers.byNumber[f.n.Number].link
 	if !g.probing(f.n.Number) {
 		t.Fatal("a new leader knows already where a silent follower is")
 	}

@@ -14,7 +14,8 @@ import (
 // configuration either. Those are recognized by their Raft IDs, which lie below the range that the recovery skipped
 // (recoverFrom).
 func (rs *replicas) isUnreached(number uint64) bool {
-	g, isNew := rs.byID(0), number+numbersSkipped >= rs.meta.NextNumber
+	g := rs.byID(0)
+	isNew := number+numbersSkipped >= rs.meta.NextNumber
 	return g != nil && isNew && !slices.Contains(g.members(), number)
 }
 

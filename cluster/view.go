@@ -154,7 +154,9 @@ func (v *view) share() float64 {
 // demand returns the request to throttle writes that applies if this frozen state retains too much memory. isAdvancing
 // reports whether the state's reader is making progress.
 func (v *view) demand() (d demand, isAdvancing bool) {
-	g, b, written := v.g, &v.g.backpressure, v.written.Load()
+	g := v.g
+	b := &v.g.backpressure
+	written := v.written.Load()
 	b.advance(&v.progress, written-v.seen)
 	v.seen = written
 	d = b.newDemand(g.n.Number, forSnapshot, v.progress, v.attempt)
@@ -237,10 +239,12 @@ func (b *backpressure) addDemandsOfViews() {
 func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 	g := v.g
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
-	isAbove, isSpent = used > allowance(budget, v.share()), used > budget
+	isAbove = used > allowance(budget, v.share())
+	isSpent = used > budget
 	if f := v.file; f != nil && f == g.snapshots.offered && !spare.Unlimited { // no follower accounts for the later entries yet
 		used, budget = g.catchUp.bytesAfter(f.info.Index), g.catchUp.logBudget()
-		isAbove, isSpent = isAbove || used > allowance(budget, v.share()), isSpent || used > budget
+		isAbove = isAbove || used > allowance(budget, v.share())
+		isSpent = isSpent || used > budget
 	}
 	return isAbove, isSpent
 }

@@ -138,7 +138,8 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 			k = copy(b[n:], p.data)
 			n += k
 		}
-		p.data, p.off = p.data[k:], p.off+int64(k)
+		p.data = p.data[k:]
+		p.off = p.off + int64(k)
 	}
 	if p.off > f.reached.Load() {
 		f.reached.Store(p.off)
@@ -175,10 +176,15 @@ func (s *snapshots) offerView(at position) {
 		view: v, info: wal.SnapInfo{Group: g.id, Term: at.term, Index: at.index, Conf: at.conf},
 		header: at.header(), unixMs: at.unixMs, salt: g.n.cfg.Rand.Uint64(),
 	}
-	v.file, s.offered, s.isTaking, s.isWanted = f, f, true, false
+	v.file = f
+	s.offered = f
+	s.isTaking = true
+	s.isWanted = false
 	var size int64
 	g.n.cfg.Background(func() { size, err = f.measure() }, func() {
-		f.info.FileBytes, f.readyAt, s.isTaking = size, g.n.proc.ticks, false
+		f.info.FileBytes = size
+		f.readyAt = g.n.proc.ticks
+		s.isTaking = false
 		if err != nil {
 			s.withdrawOffer()
 		}

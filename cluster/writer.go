@@ -116,7 +116,8 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	if write.Syncs() && w.cfg.BeforeSync != nil {
 		w.cfg.BeforeSync()
 	}
-	w.writing, w.latency.began = true, max(w.cfg.Clock(), 1)
+	w.writing = true
+	w.latency.began = max(w.cfg.Clock(), 1)
 	switch {
 	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
 		w.cfg.Background(w.run, w.ended)
@@ -144,7 +145,9 @@ func (w *writer) endedLater() {
 
 func (w *writer) endWrite() error {
 	took := w.cfg.Clock() - w.latency.began
-	w.writing, w.isBesideReads, w.latency.began = false, false, 0
+	w.writing = false
+	w.isBesideReads = false
+	w.latency.began = 0
 	w.tookWrite(took)
 	if w.write.Syncs() {
 		w.tookSync(took)
@@ -163,7 +166,8 @@ func (w *writer) endWrite() error {
 // finish passes the result of the completed log write to the groups or the callback that waited for it. It returns
 // only errors that stop the node.
 func (w *writer) finish() error {
-	err, done := w.write.Finish(), w.chore.done
+	err := w.write.Finish()
+	done := w.chore.done
 	w.chore = chore{}
 	switch {
 	case err != nil && isFatal(err):
@@ -217,7 +221,8 @@ func (w *writer) gatherUpdates() (sync bool) {
 				hardState = &pb.HardState{}
 			}
 			u, must := g.update(m, hardState)
-			g.gathered, sync = m, sync || must
+			g.gathered = m
+			sync = sync || must
 			w.updates = append(w.updates, u)
 			if w.isBlocked {
 				break
@@ -238,7 +243,8 @@ func (w *writer) updatesAppended() {
 		for _, m := range g.appends[:n] {
 			g.commitWritten = max(g.commitWritten, m.GetCommit())
 		}
-		g.appended, g.gathered = append(g.appended, g.appends[:n]...), nil
+		g.appended = append(g.appended, g.appends[:n]...)
+		g.gathered = nil
 		g.appends = slices.Delete(g.appends, 0, n)
 	}
 }
@@ -289,10 +295,12 @@ func (g *group) lastWritten() uint64 {
 // need a sync. With appendfsync everysec or no, other data entries normally do not. A commit index needs no sync, and
 // a message that carries only responses has nothing to write.
 func (g *group) update(m *pb.Message, hardState *pb.HardState) (u wal.Update, mustSync bool) {
-	u.Group, u.Entries = g.id, m.GetEntries()
+	u.Group = g.id
+	u.Entries = m.GetEntries()
 	if len(u.Entries) > 0 { // they may replace entries that are durable
 		before := u.Entries[0].GetIndex() - 1
-		g.durable, g.syncingUpTo = min(g.durable, before), min(g.syncingUpTo, before)
+		g.durable = min(g.durable, before)
+		g.syncingUpTo = min(g.syncingUpTo, before)
 		mustSync = before < g.arrivals.late || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
 	}
 	if m.Term == nil && m.Snapshot == nil {

@@ -17,7 +17,8 @@ import (
 
 // proposeInBuffer is propose for data with room for a header in front of it.
 func (d *testNode) proposeInBuffer(data string) (*call, *Proposal) {
-	o, buffer := &call{}, []byte(strings.Repeat("?", 64)+data)
+	o := &call{}
+	buffer := []byte(strings.Repeat("?", 64) + data)
 	p := &Proposal{Data: buffer[64:], Buffer: buffer, Large: len(data) > 1<<20, Proposer: o}
 	d.n.Propose(1, p)
 	d.kicked = true
