@@ -86,7 +86,7 @@ func (s *discovery) tryToBootstrap() {
 		return
 	}
 	if len(f.others) == 0 { // Config.Join names this node only
-		s.bootstrapper.alone = true
+		s.bootstrapper.goAlone()
 		return
 	}
 	b := bootstrapVote{Founder: s.id.NodeID, At: s.cfg.Announce.Client(), Round: s.bootstrapper.nextRound(),

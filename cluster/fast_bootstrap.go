@@ -33,7 +33,7 @@ func (h *fastBootstrap) turn() {
 		return
 	}
 	h.nextAt = now + pause
-	h.discovery.nextAt = 0
+	h.discovery.hurry()
 	if len(h.groups.all) == 0 {
 		return
 	}

@@ -144,7 +144,7 @@ func (st *store) keepIdentityOr(onFull func()) {
 		saveMembers := st.membersSaver()
 		return st.log.StartMeta(wal.NodeMeta, append([]byte{identityVersion}, b...), func() { fileErr = saveMembers() })
 	}
-	st.writer.chores = append(st.writer.chores, chore{start, done})
+	st.writer.addChore(start, done)
 }
 
 // flushIdentity saves an identity that keepIdentity has not begun to write, when the node closes.

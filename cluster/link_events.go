@@ -47,23 +47,8 @@ func (n *Node) onDialled(l *Link) {
 // announcement. The announced address takes precedence over the one in the cluster metadata, because it is newer.
 func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	addr := a.Addr
-	delete(n.transport.unauthenticated, l)
-	p := n.peers.byNumber[from]
-	if p == nil {
-		p = &peer{number: from, addr: addr}
-		n.peers.byNumber[from] = p
-		n.peers.order = append(n.peers.order, from)
-		slices.Sort(n.peers.order)
-	}
-	l.peer = p
-	n.peers.inbound[l] = struct{}{}
-	for _, o := range inOrder(n.peers.inbound) {
-		if o != l && o.peer == p {
-			// p has abandoned the old link. If that link were closed later, Config.Cut would also affect the messages
-			// on the new link.
-			o.close(nil)
-		}
-	}
+	n.transport.removeUnauthenticated(l)
+	p := n.peers.addInbound(l, from, addr)
 	if p.incarnation != incarnation {
 		p.phase = starting
 		p.network = networkReport{}
@@ -107,8 +92,8 @@ func (n *Node) onPinged(l *Link) {
 }
 
 func (n *Node) onClosed(l *Link, wasUp bool) {
-	delete(n.transport.unauthenticated, l)
-	delete(n.peers.inbound, l)
+	n.transport.removeUnauthenticated(l)
+	n.peers.removeInbound(l)
 	p := l.peer
 	if p == nil {
 		return

@@ -60,6 +60,21 @@ func (st *store) membersSaver() func() error {
 	}
 }
 
+// loadSavedMembers reads the addresses of the members that this node knew in its previous run.
+func (st *store) loadSavedMembers() error {
+	if st.cfg.Dir == "" {
+		return nil
+	}
+	members, err := loadMembers(st.cfg.FS, st.cfg.Dir, st.cfg.Announce)
+	if err != nil {
+		return fmt.Errorf("cluster: members of the previous run: %w", err)
+	}
+	for _, a := range members {
+		st.savedMembers = append(st.savedMembers, a.Client())
+	}
+	return nil
+}
+
 // loadMembers reads the other members' addresses from the members file in dir. If the file does not exist, it returns
 // no members and no error.
 func loadMembers(disk wal.FS, dir string, own Addr) (members []Addr, err error) {

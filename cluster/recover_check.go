@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -45,12 +44,10 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 	trial := *s
 	cfg := *s.cfg
-	epochs := *s.epochs
 	cfg.Ask = ask
 	cfg.InMemory = false
-	epochs.heard = maps.Clone(epochs.heard)
 	trial.cfg = &cfg
-	trial.epochs = &epochs
+	trial.epochs = s.epochs.clone()
 	there := trial.runningMembers()
 	if trial.lacking, err = trial.groupsToRecover(there); err != nil {
 		return r, err

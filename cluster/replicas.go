@@ -17,6 +17,12 @@ type replicas struct {
 	meta *meta
 }
 
+// add appends a group. REQUIRES: its ID is higher than all others, because byID relies on the order.
+func (rs *replicas) add(g *group) { rs.all = append(rs.all, g) }
+
+// replaceMeta puts a new replica of group 0 in the place of the replica that a new epoch has made obsolete.
+func (rs *replicas) replaceMeta(g *group) { rs.all[0] = g }
+
 func (rs *replicas) byID(id uint32) *group {
 	if uint64(id) < uint64(len(rs.all)) && rs.all[id].id == id { // the ID is the index, except for an added shard
 		return rs.all[id]

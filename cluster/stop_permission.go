@@ -103,7 +103,7 @@ func (s *stopPermission) ask(withAll bool) error {
 		return nil
 	}
 	if s.proc.now.Mono >= s.askedUntil {
-		s.askedTick = s.proc.ticks
+		s.beginRequest()
 		s.obstacle = errStopPending
 		s.isLogFull = false
 	}
@@ -114,6 +114,10 @@ func (s *stopPermission) ask(withAll bool) error {
 	}
 	return s.obstacle
 }
+
+// beginRequest notes that this node wants to stop from now on. Only the voters that are heard afterwards count as
+// running, because an earlier message may come from a node that has stopped since.
+func (s *stopPermission) beginRequest() { s.askedTick = s.proc.ticks }
 
 // MayStop reports whether this node can shut down now, after PrepareStop. StopObstacle gives the reason.
 func (n *Node) MayStop() bool { return n.Serving().StopObstacle() == nil }
@@ -137,10 +141,7 @@ func (s *stopPermission) tick() {
 		}
 	}
 	intent := stopIntent{Asks: asks, WithAll: asks && s.withAll, Permitted: s.proc.now.Mono < s.permittedUntil}
-	if intent != s.readiness.stopIntent {
-		s.readiness.stopIntent = intent
-		s.readiness.sendNews()
-	}
+	s.readiness.announceStopIntent(intent)
 	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
 	if !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending && !s.meta.isFormer(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again

@@ -94,6 +94,11 @@ func (w *writer) persist() (wrote bool, err error) {
 	return w.perform(w.store.log.StartWrite(w.updates, sync))
 }
 
+// addChore queues a write that runs between the appends to the log.
+func (w *writer) addChore(start func() *wal.Write, done func(error)) {
+	w.chores = append(w.chores, chore{start, done})
+}
+
 func (w *writer) startChore() (wrote bool, err error) {
 	c := w.chores[0]
 	w.chores = slices.Delete(w.chores, 0, 1)
