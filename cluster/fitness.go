@@ -5,8 +5,6 @@ import (
 	"math/bits"
 	"slices"
 	"time"
-
-	"github.com/laurocaetano/foxtail/cluster/internal/pings"
 )
 
 // fitness ranks a voter as a candidate for the leadership of a group. Handicaps, such as a slow disk or network, are
@@ -120,8 +118,8 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 // hasSlowNetwork reports whether this node's round trips to a quorum are slow. A ping also waits for the event loop, so
 // pings say nothing about the network of a node whose loop was late. Any successor would be as busy as this leader.
 func (ls *leadership) hasSlowNetwork(g *group) bool {
-	delay := ls.quorumDelay(g, ls.id.Number).Shortest
-	return delay >= ls.slowRoundTrip() && delay < pings.Endless && ls.proc.ticks-ls.proc.lateAt > pingWindowTicks
+	delay := ls.quorumDelay(g, ls.id.Number).shortest
+	return delay >= ls.slowRoundTrip() && delay < endlessDelay && ls.proc.ticks-ls.proc.lateAt > pingWindowTicks
 }
 
 // appliesEarlierTerm reports whether this leader's state machine lags, and has not yet finished the entries of earlier
@@ -139,11 +137,11 @@ func (ls *leadership) appliesEarlierTerm(g *group, c *contest) bool {
 // holds the handicaps of this node, which is the leader.
 func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64, own handicaps) handicaps {
 	ownDelay := ls.quorumDelay(g, ls.id.Number)
-	delay := ls.quorumDelay(g, p.number).Shortest
-	isFar := delay >= ls.slowRoundTrip()/followerFactor && delay < pings.Endless &&
-		delay > followerFactor*ownDelay.Longest
+	delay := ls.quorumDelay(g, p.number).shortest
+	isFar := delay >= ls.slowRoundTrip()/followerFactor && delay < endlessDelay &&
+		delay > followerFactor*ownDelay.longest
 	if own&slowNetwork != 0 { // even the follower's slowest recent round trip must be much shorter
-		isFar = max(ls.quorumDelay(g, p.number).Longest, p.network.asLeader)*leaderFactor >= ownDelay.Shortest
+		isFar = max(ls.quorumDelay(g, p.number).longest, p.network.asLeader)*leaderFactor >= ownDelay.shortest
 	}
 	// A node of an older version reports no connections, so that node counts as connected like the leader.
 	missed := own & (missesLearner | missesVoter)
@@ -203,7 +201,7 @@ func (ls *leadership) misses(g *group, number, member uint64) bool {
 			return false
 		}
 		trip, _ := ls.measuredBy(v, member)
-		return trip.Longest < pings.Endless
+		return trip.longest < endlessDelay
 	}
 	if p := ls.peers.byNumber[member]; number == ls.id.Number && p != nil && ls.reaches(member) && ls.peers.hears(p) {
 		return false // both links work, although the member's messages may wait behind a large write that it forwards

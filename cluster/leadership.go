@@ -165,7 +165,7 @@ func (ls *leadership) begin(g *group, c *contest, to uint64, reason handicaps) {
 	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
 	if reason == slowNetwork {
 		// The entries that are already on their way must cross the slow link before the successor can take over.
-		ls.noteDelayAsLeader(ls.quorumDelay(g, ls.id.Number).Shortest)
+		ls.noteDelayAsLeader(ls.quorumDelay(g, ls.id.Number).shortest)
 		c.handover.until += uint64(2 * ls.delayAsLeader / ls.tickLength())
 	}
 	if reason != 0 && !reason.isUrgent() {

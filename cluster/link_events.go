@@ -188,7 +188,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	case fDisk:
 		return n.receivedSyncLatency(p, f)
 	case fReaders:
-		n.writer.mode.NotePeerRead(n.proc.ticks)
+		n.writer.mode.notePeerRead(n.proc.ticks)
 	case fRoundTrips:
 		return p.network.read(f)
 	case fState:

@@ -111,7 +111,7 @@ func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 }
 
 // announceReaders tells the connected peers that this node's clients are reading, so that the peers can move long
-// fsyncs off their event loops (internal/syncmode). Older versions ignore the message.
+// fsyncs off their event loops (syncChooser). Older versions ignore the message.
 func (o *outbox) announceReaders() {
 	for _, number := range o.peers.order {
 		if p := o.peers.byNumber[number]; p.up() {

@@ -69,7 +69,7 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 		n.proc.nextTurn(func() { n.cfg.ReadsFailed(group, ticket, ErrNotMember) })
 		return ticket, false
 	}
-	if n.writer.mode.NoteRead(n.proc.ticks) {
+	if n.writer.mode.noteRead(n.proc.ticks) {
 		n.outbox.announceReaders()
 	}
 	if g.readable() {

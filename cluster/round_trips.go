@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/pings"
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
@@ -29,11 +28,58 @@ type networkReport struct {
 // peerTrip is the range of the recent round-trip times to one peer.
 type peerTrip struct {
 	number uint64
-	pings.Range
+	delayRange
 }
 
 // pingWindowTicks is the time that the recent round trips of a link cover.
-const pingWindowTicks = pings.Samples * pingTicks
+const pingWindowTicks = pingSamples * pingTicks
+
+// delayRange is the range of several measurements of a delay.
+type delayRange struct{ shortest, longest time.Duration }
+
+// These constants define the samples.
+const (
+	pingSamples  = 4                    // consecutive pings that make a delayRange
+	pingBurst    = 5 * time.Millisecond // replies within this time make one sample
+	endlessDelay = time.Hour            // the delay to a node that is not reachable
+)
+
+// pingTimer times the pings on one link. Replies arrive in the order of the pings.
+type pingTimer struct {
+	unanswered []time.Duration // when each unanswered ping was sent
+	samples    [pingSamples]time.Duration
+	answered   int // the number of samples so far
+	sampledAt  time.Duration
+}
+
+// sent records that a ping was sent.
+func (t *pingTimer) sent(now time.Duration) { t.unanswered = append(t.unanswered, now) }
+
+// replied records the reply to the oldest unanswered ping.
+func (t *pingTimer) replied(now time.Duration) {
+	if len(t.unanswered) == 0 {
+		return
+	}
+	// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
+	if now-t.sampledAt > pingBurst {
+		t.samples[t.answered%pingSamples] = min(max(now-t.unanswered[0], 0), endlessDelay)
+		t.answered++
+		t.sampledAt = now
+	}
+	t.unanswered = slices.Delete(t.unanswered, 0, 1)
+}
+
+// recent returns the range of the last pingSamples round-trip times, ignoring the shortest time. A link with fewer
+// samples has the widest possible range, because its speed is not known yet.
+func (t *pingTimer) recent() delayRange {
+	if t.answered < pingSamples {
+		return delayRange{0, endlessDelay}
+	}
+	// The shortest sample is left out, because a ping can find even a saturated link idle for a moment.
+	sorted := t.samples
+	slices.Sort(sorted[:])
+	return delayRange{sorted[1], sorted[pingSamples-1]}
+}
 
 // slowRoundTrip returns the round-trip time from which a network counts as slow: 200 ms at the default election
 // timeout. No shorter delay moves the leadership, because a loaded machine causes such delays too.
@@ -43,7 +89,7 @@ func (ls *leadership) slowRoundTrip() time.Duration { return 4 * ls.tickLength()
 func (ls *leadership) isSlowLink(p *peer) bool {
 	there, isAnswered := ls.measuredBy(ls.id.Number, p.number)
 	back, _ := ls.measuredBy(p.number, ls.id.Number)
-	return !isAnswered || max(there.Shortest, back.Shortest) >= ls.slowRoundTrip()
+	return !isAnswered || max(there.shortest, back.shortest) >= ls.slowRoundTrip()
 }
 
 // sendRoundTrips sends this node's networkReport.
@@ -57,8 +103,8 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 		// A peer that answers pings but cannot send messages is left out, because this node would miss that peer too.
 		if trip, ok := ls.measuredBy(ls.id.Number, number); ok && ls.isConnected(ls.id.Number, number) {
 			b = le.AppendUint64(b, number)
-			b = le.AppendUint32(b, uint32(trip.Shortest.Microseconds()))
-			b = le.AppendUint32(b, uint32(trip.Longest.Microseconds()))
+			b = le.AppendUint32(b, uint32(trip.shortest.Microseconds()))
+			b = le.AppendUint32(b, uint32(trip.longest.Microseconds()))
 		}
 	}
 	l.put(fRoundTrips, b)
@@ -70,7 +116,7 @@ func (r *networkReport) read(f binread.Reader) error {
 	r.asLeader = duration()
 	r.trips = r.trips[:0]
 	for len(f.Rest) > 0 && !f.Failed {
-		r.trips = append(r.trips, peerTrip{f.Uint64(), pings.Range{Shortest: duration(), Longest: duration()}})
+		r.trips = append(r.trips, peerTrip{f.Uint64(), delayRange{shortest: duration(), longest: duration()}})
 	}
 	if f.Failed {
 		return fmt.Errorf("%w: round trips", errFrame)
@@ -80,41 +126,41 @@ func (r *networkReport) read(f binread.Reader) error {
 
 // measuredBy returns the round-trip times of one node's pings to another node, and false if these pings are not
 // known to be answered.
-func (ls *leadership) measuredBy(from, to uint64) (pings.Range, bool) {
+func (ls *leadership) measuredBy(from, to uint64) (delayRange, bool) {
 	if from == ls.id.Number {
 		if ls.reaches(to) {
-			return ls.peers.byNumber[to].link.pings.Recent(), true
+			return ls.peers.byNumber[to].link.pings.recent(), true
 		}
 	} else if ls.reaches(from) { // the report of an unreachable node is out of date
 		for _, trip := range ls.peers.byNumber[from].network.trips {
 			if trip.number == to {
-				return trip.Range, true
+				return trip.delayRange, true
 			}
 		}
 	}
-	return pings.Range{Longest: pings.Endless}, false
+	return delayRange{longest: endlessDelay}, false
 }
 
 // quorumDelay returns how long a voter has recently needed for a round trip to the nearest quorum. The slower direction
 // between two nodes counts, because entries travel in one direction and forwarded writes in the other direction.
-func (ls *leadership) quorumDelay(g *group, number uint64) pings.Range {
+func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
 	voters := g.conf.GetVoters()
 	shortest, longest := make([]time.Duration, 0, 8), make([]time.Duration, 0, 8)
 	for _, v := range voters {
-		var there, back pings.Range
+		var there, back delayRange
 		if v != number {
 			var isReached bool
 			if there, isReached = ls.measuredBy(number, v); !isReached {
-				there.Shortest = pings.Endless
+				there.shortest = endlessDelay
 			}
 			if ls.reaches(v) { // otherwise this node has no report from v, and one direction has to be enough
 				back, _ = ls.measuredBy(v, number)
 			}
 		}
-		shortest = append(shortest, max(there.Shortest, back.Shortest))
-		longest = append(longest, max(there.Longest, back.Longest))
+		shortest = append(shortest, max(there.shortest, back.shortest))
+		longest = append(longest, max(there.longest, back.longest))
 	}
 	slices.Sort(shortest)
 	slices.Sort(longest)
-	return pings.Range{Shortest: shortest[len(voters)/2], Longest: longest[len(voters)/2]}
+	return delayRange{shortest: shortest[len(voters)/2], longest: longest[len(voters)/2]}
 }

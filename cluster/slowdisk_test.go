@@ -217,3 +217,33 @@ func TestSecondBatchWaitsForTheCommitOfTheFirstWhileSyncsAreLong(t *testing.T) {
 		c.until("a second batch may follow", 2*sync+2*time.Millisecond, func() bool { return l.n.InFlight(1) == 1 })
 	}
 }
+
+func TestFastDiskWithHiccupsSyncsOnTheLoop(t *testing.T) {
+	var c syncChooser
+	for tick := range uint64(100) {
+		c.noteRead(tick)
+		for _, d := range []time.Duration{100 * time.Microsecond, 20 * time.Millisecond, time.Millisecond} {
+			c.tookSync(d)
+			if c.wouldDelayReads(tick) {
+				t.Fatalf("tick %d: fsyncs left the loop after one of %v", tick, d)
+			}
+		}
+	}
+}
+
+func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
+	var own, peer syncChooser
+	const firstRead, lastRead, ticksPerRead = 100, 200, 2
+	for tick := range uint64(300) {
+		if tick >= firstRead && tick <= lastRead && tick%ticksPerRead == 0 && own.noteRead(tick) {
+			peer.notePeerRead(tick)
+		}
+		want := tick >= firstRead && tick < lastRead+readerTicks
+		for _, c := range []*syncChooser{&own, &peer} {
+			c.tookSync(2 * time.Millisecond)
+			if c.wouldDelayReads(tick) != want {
+				t.Fatalf("tick %d: %+v, want background fsyncs: %v", tick, *c, want)
+			}
+		}
+	}
+}

@@ -7,19 +7,18 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/syncmode"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // writer appends the updates of all Raft groups to the write-ahead log, and syncs the log. It runs one wal.Write at a
 // time. The event loop waits for the Write while the disk is fast, and continues without it if the disk is slow or
-// stalls (slowdisk.go), or if reads would have to wait (internal/syncmode). With appendfsync everysec, the sync
+// stalls (slowdisk.go), or if reads would have to wait (syncChooser). With appendfsync everysec, the sync
 // comes later (everysec.go).
 type writer struct {
 	updates     []wal.Update // the updates of the current append; the slice is reused
 	loggedBytes uint64       // the total bytes written to the log, as of the last tick
 	latency     latency
-	mode        syncmode.Chooser
+	mode        syncChooser
 	diskSpace
 
 	writing   bool       // a Write is under way, and nothing else is written meanwhile
@@ -87,7 +86,7 @@ func (w *writer) persist() (wrote bool, err error) {
 	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
 	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
 	// instead of three, and batches are larger.
-	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.WouldDelayReads(w.proc.ticks) {
+	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.wouldDelayReads(w.proc.ticks) {
 		w.postponedTurn = w.proc.turn
 		return false, nil
 	}
@@ -127,7 +126,7 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
 		w.cfg.Background(w.run, w.ended)
 		return false, nil
-	case write.Syncs() && w.mode.WouldDelayReads(w.proc.ticks):
+	case write.Syncs() && w.mode.wouldDelayReads(w.proc.ticks):
 		w.isBesideReads = true
 		w.cfg.Background(w.run, w.ended)
 		return false, nil
@@ -156,7 +155,7 @@ func (w *writer) endWrite() error {
 	w.tookWrite(took)
 	if w.write.Syncs() {
 		w.tookSync(took)
-		w.mode.TookSync(took)
+		w.mode.tookSync(took)
 	}
 	if err := w.finish(); err != nil {
 		return err

@@ -1,18 +1,13 @@
-// Package raftlogger connects the logging interface of the Raft library to log/slog.
-package raftlogger
+package cluster
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
-
-	"go.etcd.io/raft/v3"
 )
 
-// New returns a logger for the Raft library. The library's notices and warnings get the debug level, because they
-// describe ordinary events such as elections.
-func New(l *slog.Logger) raft.Logger { return raftLogger{l} }
-
+// raftLogger connects the logging interface of the Raft library to log/slog. The library's notices and warnings get the
+// debug level, because they describe ordinary events such as elections.
 type raftLogger struct{ l *slog.Logger }
 
 func (r raftLogger) Debug(v ...any)              {}
