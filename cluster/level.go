@@ -14,6 +14,9 @@ import "slices"
 // the earlier removal is committed, and raft lets no node campaign while it has an unapplied committed membership
 // change.
 
+// firstLevel is the feature level of a log that no entry has raised yet.
+const firstLevel = 1
+
 // These are the feature levels from which the metadata group (group 0) honors certain fields of metaOp.
 const (
 	replacesLevel = 2 // enables metaOp.Replaces
@@ -60,11 +63,11 @@ func (n *Node) Level() int {
 			}
 		}
 		if empty {
-			return max(level, 1)
+			return max(level, firstLevel)
 		}
 		n.level = max(n.level, level)
 	}
-	return max(n.level, 1)
+	return max(n.level, firstLevel)
 }
 
 // raiseLevels proposes a higher feature level in the groups that this node leads, once all members support that level.
