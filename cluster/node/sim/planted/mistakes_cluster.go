@@ -9,10 +9,10 @@ var inCluster = []Mistake{
 		{"cluster", "Node.Read", `if g.readable() {`, `if g.readable() || g.isLeader() {`},
 	}},
 	{"read-unapplied", false, "is not linearizable", []change{
-		{"cluster", "group.finishReads", `&& g.applied >= r.index`, ``},
+		{"cluster", "reads.finish", `&& g.applied >= round.index`, ``},
 	}},
 	{"read-without-quorum", true, "is not linearizable", []change{
-		{"cluster", "group.answerRead", `!g.isQuorumWith(m.GetFrom())`, `g.isDirect`},
+		{"cluster", "reads.answer", `!g.isQuorumWith(m.GetFrom())`, `g.direct.isOn`},
 	}},
 	{"read-confirms-later-rounds", true, staleRead, []change{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
@@ -20,22 +20,22 @@ var inCluster = []Mistake{
 
 	// Deliberate bugs in the handling of proposals.
 	{"forward-twice", false, "is applied twice", []change{
-		{"cluster", "group.acceptForwarded", `|| f.seq <= g.acceptedSeq[f.incarnation]`, ``},
+		{"cluster", "proposals.acceptForwarded", `|| f.seq <= ps.acceptedSeq[f.incarnation]`, ``},
 	}},
 	{"forward-any-term", false, "is applied twice", []change{
-		{"cluster", "group.acceptForwarded", `g.term != term ||`, ``},
+		{"cluster", "proposals.acceptForwarded", `g.term != term ||`, ``},
 	}},
 	{"skipped-forgotten", false, "is applied twice", []change{
-		{"cluster", "group.skipped", `g.failWhere(`, `return; g.failWhere(`},
+		{"cluster", "proposals.skipped", `ps.failWhere(`, `return; ps.failWhere(`},
 	}},
 	{"owner-by-number", true, "is given to the owner|interface conversion", []change{
-		{"cluster", "group.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
+		{"cluster", "proposals.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
 	}},
 	{"unknown-as-failed", true, "reported as not applied|failed with: the write was not applied", []change{
-		{"cluster", "group.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
+		{"cluster", "proposals.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
 	}},
 	{"deadline-never", true, "liveness|is well, and does not answer", []change{
-		{"cluster", "group.proposeDeadline", `g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)`, ``},
+		{"cluster", "proposals.proposeDeadline", `ps.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)`, ``},
 	}},
 
 	// Deliberate bugs in snapshots that are taken while an entry is partly applied.
@@ -48,7 +48,7 @@ var inCluster = []Mistake{
 		{"cluster", "meta.raiseLevel", `a.Level - b.Level`, `b.Level - a.Level`},
 	}},
 	{"level-reaches-the-removed", false, "install the newer one again", []change{
-		{"cluster", "group.raiseLevel", `|| g.hasOlder(to)`, ``},
+		{"cluster", "levelRaise.propose", `|| g.hasOlder(to)`, ``},
 	}},
 
 	// Deliberate bugs in the handling of nodes that lost entries in a power failure.
@@ -69,8 +69,11 @@ var inCluster = []Mistake{
 
 	// Deliberate bugs in the fragmentation of large batches.
 	{"part-missing", true, "is not linearizable|can't be decoded", []change{
-		{"cluster", "group.cutFragment", `g.local = append(g.local, p)`,
-			`if l.cut == 0 || end == len(l.Data) || g.seq%8 != 0 { g.local = append(g.local, p) }`},
+		{"cluster", "fragments.cutNext", `l.cut = end`,
+			`if l.cut != 0 && end != len(l.Data) && p.seq%8 == 0 {
+				g.proposals.local = g.proposals.local[:len(g.proposals.local)-1]
+			}
+			l.cut = end`},
 		{"cluster", "group.joinFragment", `if u.first != h.fragment.first ||`,
 			`if gap := int(h.fragment.offset) - len(u.data); gap > 0 && u.first == h.fragment.first {
 				u.data = append(u.data, make([]byte, gap)...)
@@ -78,7 +81,7 @@ var inCluster = []Mistake{
 			if u.first != h.fragment.first ||`},
 	}},
 	{"parts-unknown-as-failed", true, "failed with: the write was not applied|reported as not applied", []change{
-		{"cluster", "largeProposal.Failed", `if lacking &&`, `if`},
+		{"cluster", "largeProposal.Failed", `if lacking &&`, `if (lacking || true) &&`},
 	}},
 	{"parts-not-in-snapshot", true, `entry \d+ is \(term|applies entry|the state of node`, []change{
 		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.unfinished {`,
@@ -122,12 +125,13 @@ var inCluster = []Mistake{
 			`unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
 	}},
 	{"log-cut-too-far", true, "stopped|panic|does not start", []change{
-		{"cluster", "group.cutLog", `g.compactTo(g.checkpoints.compactable(info.Index))`, `g.lastWritten()`},
+		{"cluster", "snapshots.cutLog", `s.compactTo(g.checkpoints.compactable(info.Index))`, `g.lastWritten()`},
 	}},
 
 	// Deliberate bugs in the replicated state machine.
 	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
-		{"cluster", "group.addToRun", `g.deadlineProposed = `, `h.unixMs = g.n.proc.now.UnixMs; g.deadlineProposed = `},
+		{"cluster", "group.addToRun", `g.proposals.noteCommitted(h)`,
+			`h.unixMs = g.n.proc.now.UnixMs; g.proposals.noteCommitted(h)`},
 	}},
 	{"clock-unchecked", false, "the time of a wrong clock", []change{
 		{"cluster", "clocks.compare", `c.aheadMs = -low`, ``},
@@ -144,7 +148,7 @@ var inCluster = []Mistake{
 
 	// Deliberate bugs in change streams.
 	{"everysec-gap-unsaid", false, "does not say so", []change{
-		{"cluster", "group.mayLack", `some > 0 &&`, `false &&`},
+		{"cluster", "gaps.mayLack", `some > 0 &&`, `false &&`},
 	}},
 
 	// Deliberate bugs in the modes that do not sync every write.

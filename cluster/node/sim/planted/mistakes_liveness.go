@@ -37,7 +37,7 @@ var inLiveness = []Mistake{
 		{"cluster", "writer.refuses", `if !unblocks {`, `if true {`},
 	}},
 	{"stall-state-released-despite-room", true, "the survivor serves", []change{
-		{"cluster", "group.unloadsFor", `knowsLimit &&`, `false && knowsLimit &&`},
+		{"cluster", "snapshotLoader.unloadsFor", `knowsLimit &&`, `false && knowsLimit &&`},
 	}},
 	{"stall-session-stays-at-slow-node", true, "C28: ", []change{
 		{"resp", "forwardSession.followLeader", `return true`, `return false`},

@@ -6,7 +6,7 @@ var inMembers = []Mistake{
 		{"cluster", "roster.checkAwaited", `c.done(ErrStillVotes)`, `c.done(nil)`},
 	}},
 	{"members-leaving-voter-gets-no-vote", true, "C28: ", []change{
-		{"cluster", "group.muted", `g.n.meta.isGone(`, `g.n.meta.isFormer(`},
+		{"cluster", "election.muted", `g.n.meta.isGone(`, `g.n.meta.isFormer(`},
 	}},
 	{"members-status-forgets-the-replaced", true, "C33: ", []change{
 		{"cluster", "Node.leavingStatus", `&& !isListed`, `&& !isListed && false`},

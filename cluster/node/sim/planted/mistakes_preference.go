@@ -8,6 +8,6 @@ var inPreference = []Mistake{
 		{"cluster", "leadership.fittest", `rank.compare(own) <= 0`, `rank.compare(own) < 0 || c.candidates[v] == nil`},
 	}},
 	{"priority-loses-to-old-choice", true, "C24: the highest priority", []change{
-		{"cluster", "leadership.startOver", `c.backoffs, c.chosenUntil = nil, 0`, `c.backoffs = nil`},
+		{"cluster", "leadership.startOver", `c.chosenUntil = 0`, ``},
 	}},
 }
