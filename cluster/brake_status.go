@@ -2,6 +2,9 @@ package cluster
 
 import "time"
 
+// describe adds the history of the brake to a group's status.
+func (b *backpressure) describe(s *GroupStatus, now time.Duration) { b.record.describe(s, now) }
+
 // brakeRecord accumulates, by cause, the time for which the leader has paused client writes.
 type brakeRecord struct {
 	last   demand        // the throttling request that paused writes most recently

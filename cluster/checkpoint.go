@@ -153,7 +153,7 @@ func (c *checkpoints) take(e *Entry, ticks int) {
 	}
 	c.wanted = 0
 	c.kept = &checkpoint{
-		Measured: c.machine.Checkpoint(), owner: c, at: at, applyTime: c.g.snapshots.replay.applyTime(), users: 1,
+		Measured: c.machine.Checkpoint(), owner: c, at: at, applyTime: c.g.snapshots.applyTime(), users: 1,
 		until: c.g.n.proc.ticks + uint64(ticks),
 	}
 }
