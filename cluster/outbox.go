@@ -1,13 +1,17 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 )
 
 // outbox queues the groups' outgoing messages on the peer connections, either at once or after a short delay
@@ -125,4 +129,182 @@ func appendProposalID(b []byte, group uint32, term, incarnation, seq uint64) []b
 	b = binary.LittleEndian.AppendUint64(b, term)
 	b = binary.LittleEndian.AppendUint64(b, incarnation)
 	return binary.LittleEndian.AppendUint64(b, seq)
+}
+
+// These constants limit how a node delays and merges Raft messages that no client is waiting for.
+//
+// A write is committed when a majority has it, and a read is confirmed when a majority has replied, so a leader needs
+// only its fastest followers at once. It delays small messages to the other followers. Those followers then read, sync
+// and reply once for several messages, which saves up to a third of the time if nodes share a disk or processors. A
+// message that carries only a new commit index may be delayed for any follower, because the next append carries the
+// index too.
+//
+// The delay adds no client latency, except briefly after a needed follower has stopped, when the leader depends on a
+// follower whose messages it delays. Messages are sent at once to a node whose clients write, read or listen (blocked
+// calls, subscriptions, tracking).
+//
+// If each request completes before the next one begins, no client waits for the earlier messages. The delay then
+// restarts with each request, up to a total of delayChainMax.
+//
+// A follower delays its reply to an append that has only a new commit index: the leader learns nothing from that reply.
+//
+// Large messages are not delayed, because that makes in-memory SET 8 % slower with pipelines of 16.
+const (
+	delayMax          = 4 * time.Millisecond
+	delayChainMax     = 20 * time.Millisecond
+	delayedBytesMax   = 128 << 10 // the limit on delayed bytes per connection
+	delayableBytesMax = 16 << 10  // larger messages go to all followers at once, so that the faster reply counts
+)
+
+// delayedMessages are the Raft messages held back on a link: for each group, at most one of each type.
+type delayedMessages struct {
+	since    time.Duration // when the oldest message was delayed; 0: no message is delayed
+	due      time.Duration
+	bytes    int64
+	messages []groupMessage
+}
+
+// ack is a follower's acknowledgement of the entries up to an index.
+type ack struct{ term, index uint64 }
+
+type groupMessage struct {
+	g *group
+	m *pb.Message
+}
+
+// delay holds back the message m to peer p, and returns true, if no client is waiting for m. Otherwise it queues all
+// messages that were held back for p on the connection and returns false, and the caller must send m after them.
+func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
+	d := &p.link.delayed
+	size := entriesBytes(m.GetEntries())
+	may := g.mayDelay(p, m, size)
+	continuesChain := may && (size > 0 || m.GetType() == pb.MsgHeartbeat) &&
+		!slices.ContainsFunc(d.messages, groupMessage.isAwaited)
+	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
+	if i := slices.IndexFunc(d.messages, same); i >= 0 && raftwire.Join(d.messages[i].m, m) {
+		d.messages = slices.Delete(d.messages, i, i+1)
+	} else if i >= 0 {
+		o.release(p)
+	}
+	if !may || d.bytes+size > delayedBytesMax {
+		o.release(p)
+		return false
+	}
+	if d.since == 0 {
+		d.since = max(o.proc.now.Mono, 1)
+		d.due = o.proc.now.Mono + delayMax
+	} else if continuesChain {
+		d.due = min(o.proc.now.Mono+delayMax, d.since+delayChainMax)
+	}
+	d.bytes += size
+	d.messages = append(d.messages, groupMessage{g, m})
+	return true
+}
+
+// isAwaited reports whether an earlier client request may still be waiting for the reply to this delayed message. It
+// is called when the message of a new request is about to be delayed.
+func (e groupMessage) isAwaited() bool {
+	if e.m.GetType() == pb.MsgHeartbeat {
+		return e.g.reads.inFlight != 1 // a single read round in flight belongs to the new request
+	}
+	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
+}
+
+func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
+	if g.n.proc.ticks < p.clientsWaitingUntil || g.reconciler.waitUntil != 0 || len(g.conf.GetVotersOutgoing()) > 0 {
+		// A node that is being removed may get no later message.
+		return false
+	}
+	switch m.GetType() {
+	case pb.MsgApp:
+		return size == 0 || p.delayable && size < delayableBytesMax
+	case pb.MsgHeartbeat:
+		return p.delayable && len(m.GetContext()) > 0
+	case pb.MsgAppResp:
+		return !m.GetReject() && p.link.acks[g.id] == ack{m.GetTerm(), m.GetIndex()}
+	}
+	return false
+}
+
+// release sends all Raft messages that were being held back for p.
+func (o *outbox) release(p *peer) {
+	if !p.up() || p.link.delayed.since == 0 {
+		return
+	}
+	d := &p.link.delayed
+	d.since, d.bytes = 0, 0
+	for _, e := range d.messages {
+		o.putRaft(e.g, p, e.m)
+	}
+	clear(d.messages)
+	d.messages = d.messages[:0]
+}
+
+// releaseDue sends the delayed messages to p if their delay has expired. Otherwise it makes sure that o.releaseAt, the
+// next wake-up time, is no later than their due time.
+func (o *outbox) releaseDue(p *peer) {
+	switch due := p.link.delayed.due; {
+	case p.link.delayed.since == 0:
+	case due <= o.proc.now.Mono:
+		o.release(p)
+	case o.releaseAt == 0 || due < o.releaseAt:
+		o.releaseAt = due
+	}
+}
+
+// clientsWait records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are then not
+// delayed for clientsWaitingTicks.
+func (o *outbox) clientsWait(p *peer) {
+	p.clientsWaitingUntil = o.proc.ticks + clientsWaitingTicks
+	o.release(p)
+}
+
+// chooseDelayable marks the followers whose messages may be delayed, because no group that this node leads needs them
+// for a quorum. It runs once per tick.
+func (o *outbox) chooseDelayable() {
+	needed := map[*peer]bool{}
+	for _, g := range o.groups.all {
+		if g.isLeader() {
+			g.chooseQuorum(needed)
+		}
+	}
+	for _, number := range o.peers.order {
+		p := o.peers.byNumber[number]
+		p.delayable = !needed[p]
+	}
+}
+
+// chooseQuorum adds to needed the followers whose messages the leader must not delay. It picks just enough voters for
+// a majority. In order of importance, it prefers voters that have replied recently, that have all committed entries,
+// that have waiting clients and so get messages at once anyway, and that were chosen before. It also adds every
+// follower that raft is still probing or sending a snapshot.
+func (g *group) chooseQuorum(needed map[*peer]bool) {
+	type voter struct {
+		p    *peer
+		rank int
+	}
+	var voters []voter
+	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		p := g.n.peers.byNumber[id]
+		switch {
+		case p == nil:
+		case pr.State != tracker.StateReplicate:
+			needed[p] = true
+		case !pr.IsLearner:
+			v := voter{p: p}
+			replies := g.n.proc.ticks-p.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
+			merits := []bool{replies, pr.Match >= g.commit, g.n.proc.ticks < p.clientsWaitingUntil, !p.delayable}
+			for _, good := range merits {
+				v.rank *= 2
+				if good {
+					v.rank++
+				}
+			}
+			voters = append(voters, v)
+		}
+	})
+	slices.SortStableFunc(voters, func(a, b voter) int { return cmp.Compare(b.rank, a.rank) })
+	for _, v := range voters[:min(len(voters), len(g.conf.GetVoters())/2)] {
+		needed[v.p] = true
+	}
 }

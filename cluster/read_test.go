@@ -3,6 +3,10 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // A transfer of leadership is short for reads as well: a new leader that can't confirm them yet keeps what the
@@ -63,6 +67,61 @@ func TestReadTakesOneRoundTrip(t *testing.T) {
 			if trips := float64(total) / reads / float64(roundTrip); trips > limit {
 				t.Errorf("leader: %v, other readers: %v: %.2f round trips", d == c.leader(), others, trips)
 			}
+		}
+	}
+}
+
+func TestLeaderAndFollowerAreAQuorum(t *testing.T) {
+	type ids = []uint64
+	for name, c := range map[string]struct {
+		conf     *pb.ConfState
+		lostTerm uint64
+		want     bool
+	}{
+		"three voters":            {&pb.ConfState{Voters: ids{1, 2, 3}}, 0, true},
+		"five voters":             {&pb.ConfState{Voters: ids{1, 2, 3, 4, 5}}, 0, false},
+		"a learner":               {&pb.ConfState{Voters: ids{1, 3, 4}, Learners: ids{2}}, 0, false},
+		"learner of a sole voter": {&pb.ConfState{Voters: ids{1}, Learners: ids{2}}, 0, true},
+		"a voter is replaced":     {&pb.ConfState{Voters: ids{1, 2, 4}, VotersOutgoing: ids{1, 2, 3}}, 0, true},
+		"the follower is new":     {&pb.ConfState{Voters: ids{1, 2, 3}, VotersOutgoing: ids{1, 3, 4}}, 0, false},
+		"the leader leaves":       {&pb.ConfState{Voters: ids{2, 3, 4}, VotersOutgoing: ids{1, 2, 3}}, 0, false},
+		"four become three":       {&pb.ConfState{Voters: ids{1, 2, 3}, VotersOutgoing: ids{1, 2, 3, 4}}, 0, false},
+		"present entries lost":    {&pb.ConfState{Voters: ids{1, 2, 3}}, 7, false},
+		"older entries lost":      {&pb.ConfState{Voters: ids{1, 2, 3}}, 6, true},
+	} {
+		n := &Node{}
+		n.Number = 1
+		n.peers.byNumber = map[uint64]*peer{2: {lost: map[uint32]wal.End{1: {Term: c.lostTerm}}}}
+		if got := (&group{n: n, id: 1, term: 7, conf: c.conf}).isQuorumWith(2); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// The fallback to heartbeats must not count a node that isQuorumWith has refused to count.
+func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
+	for _, hasLost := range []bool{false, true} {
+		c := newTestCluster(t, 148, 3, nil)
+		lead := c.leader()
+		g := lead.n.groups.byID(1)
+		follower := c.node(lead.i%3 + 1).n.Number
+		if hasLost {
+			lead.n.peers.byNumber[follower].lost = map[uint32]wal.End{1: {Term: g.term}}
+		}
+		sent := func(kind pb.MessageType) *pb.Message {
+			g.collect()
+			for _, m := range g.out {
+				if m.GetType() == kind && m.GetTo() == follower {
+					return m
+				}
+			}
+			return nil
+		}
+		g.step(&pb.Message{Type: pb.MsgReadIndex.Enum(), From: &follower, To: &lead.n.Number, Entries: []*pb.Entry{{}}})
+		g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &follower, To: &lead.n.Number, Term: new(g.term),
+			Context: sent(pb.MsgHeartbeat).GetContext()})
+		if isConfirmed := sent(pb.MsgReadIndexResp) != nil; isConfirmed == hasLost {
+			t.Errorf("may have lost its term: %v, confirmed: %v", hasLost, isConfirmed)
 		}
 	}
 }

@@ -4,9 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // A new leader probes for the end of a follower's log, and repeats the probe at each reply
@@ -138,5 +137,34 @@ func TestNewLinkEndsTheOldOne(t *testing.T) {
 	c.until("there is a new link", 10*time.Second, func() bool { l := links(); return len(l) > 0 && l[len(l)-1] != old })
 	if l := links(); len(l) != 1 {
 		t.Errorf("%d links from one node", len(l))
+	}
+}
+
+// Connections that say nothing must not keep a member from its link.
+func TestUnauthenticatedLinksLeaveRoomForMembers(t *testing.T) {
+	c := newTestCluster(t, 13, 3, nil)
+	l := c.leader()
+	victim := c.node(1 + l.i%3)
+	idle := func(k int) (links []*Link) {
+		for range k {
+			s := &testSocket{net: c.net}
+			s.other = &testSocket{net: c.net, other: s}
+			links = append(links, l.n.Accept(s))
+		}
+		return links
+	}
+	first := idle(unauthenticatedMax)
+	c.kill(victim.i)
+	c.restart(victim.i)
+	c.until("the member is back", 3*time.Second, func() bool {
+		idle(20)
+		return c.settled()
+	})
+	if first[0].state != linkClosed || len(l.n.transport.unauthenticated) > unauthenticatedMax {
+		t.Fatalf("%d connections of strangers are held", len(l.n.transport.unauthenticated))
+	}
+	c.run(2 * handshakeTicks * 50 * time.Millisecond)
+	if n := len(l.n.transport.unauthenticated); n != 0 {
+		t.Fatalf("%d strangers are still there", n)
 	}
 }
