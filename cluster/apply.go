@@ -2,30 +2,187 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
+
+// apply passes the queued committed entries to the state machine, and returns the size of their data. The entries are
+// already in this node's log.
+func (g *group) apply() (bytes int, err error) {
+	for len(g.applies) > 0 && !g.backpressure.pausesApply {
+		m := g.applies[0]
+		ents := m.GetEntries()
+		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
+			ents = nil // while they waited, a snapshot that contains them was installed
+		}
+		if _, full := g.n.cfg.Behind(g.id); full || g.loader.unloaded || !g.direct.isOn && g.delayConfChange(ents) {
+			return bytes, nil
+		}
+		g.applies = slices.Delete(g.applies, 0, 1)
+		if err := g.applyEntries(ents); err != nil {
+			return bytes, err
+		}
+		for _, e := range ents {
+			bytes += len(e.GetData())
+		}
+		g.written(m)
+	}
+	if g.backpressure.isActive || g.catchUp.appliedBytes > g.backpressure.checkAt {
+		g.backpressure.update()
+		if g.n.cfg.InMemory && g.snapshots.logBytes > earlyCutBytes && g.snapshots.isLogCostly() && !g.loader.unloaded {
+			g.snapshots.forgetLog()
+		}
+	}
+	return bytes, nil
+}
+
+// delayConfChange reports whether applying ents must wait, because they contain a membership change and the commit
+// index on this node's disk does not cover the change yet (invariant I10). Without the wait, a restart could bring
+// back the old membership, whose votes alone could then elect this node.
+func (g *group) delayConfChange(ents []*pb.Entry) bool {
+	for _, e := range ents {
+		if e.GetType() != pb.EntryNormal {
+			g.commitWanted = max(g.commitWanted, e.GetIndex())
+		}
+	}
+	return g.commitWanted > g.commitDurable
+}
+
+func (g *group) applyEntries(ents []*pb.Entry) error {
+	g.run = g.run[:0]
+	var bytes int64
+	for _, e := range ents {
+		if e.GetIndex() != g.applied+1 {
+			return fmt.Errorf("group %d: entry %d handed out after %d", g.id, e.GetIndex(), g.applied)
+		}
+		g.applied = e.GetIndex()
+		bytes += int64(len(e.GetData())) + entryOverhead
+		if e.GetTerm() > g.appliedTerm {
+			g.appliedTerm = e.GetTerm()
+			g.proposals.requeue(e.GetTerm()) // I5
+		}
+		switch {
+		case e.GetType() == pb.EntryNormal && len(e.GetData()) > 0:
+			if err := g.addToRun(e); err != nil {
+				return fmt.Errorf("group %d: entry %d: %w", g.id, e.GetIndex(), err)
+			}
+		case e.GetType() == pb.EntryConfChangeV2:
+			if err := g.applyConfChange(e); err != nil {
+				return err
+			}
+		case e.GetType() != pb.EntryNormal:
+			return fmt.Errorf("group %d: entry %d: type %v requires a newer version of Foxtail", g.id, e.GetIndex(),
+				e.GetType())
+		}
+		if g.applied == g.check.at {
+			if err := g.applyRun(); err != nil {
+				return err
+			}
+			if err := g.check.hashState(); err != nil {
+				return err
+			}
+		}
+	}
+	g.snapshots.noteApplied(bytes)
+	g.catchUp.noteApplied(len(ents), bytes)
+	g.proposals.noteProgress()
+	return g.applyRun()
+}
+
+// addToRun decodes a committed entry and appends its batch to g.run, which applyRun passes to the state machine. A
+// batch that was split into fragments is appended when its last fragment arrives.
+func (g *group) addToRun(e *pb.Entry) error {
+	h, data, err := decodeEntry(e.GetData())
+	if err != nil {
+		return err
+	}
+	g.proposals.noteCommitted(h)
+	before := predecessor{conf: g.conf, unixMs: g.lastMs}
+	if h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.gaps.dataTerm { // the common case
+		g.lastMs = max(g.lastMs, h.unixMs)
+		g.run = append(g.run, h.entry(e, data, g.proposals.takeLocal(h), before))
+		return nil
+	}
+	if e.GetTerm() != g.gaps.dataTerm {
+		g.gaps.sawData(e.GetTerm())
+	}
+	if !h.fragment.setsTime {
+		g.lastMs = max(g.lastMs, h.unixMs)
+	}
+	if len(g.unfinished) > 0 {
+		before.unfinished = new(slices.Clone(g.unfinished))
+		g.dropAbandoned(h.unixMs)
+	}
+	own := g.proposals.takeLocal(h)
+	if h.fragment.setsTime {
+		g.timeSet(h.unixMs, own)
+		own = nil
+	} else if h.fragment.total != 0 {
+		end := h.fragment.offset + uint64(len(data))
+		if data, own = g.joinFragment(h, data, own); data == nil {
+			if end == h.fragment.total && g.onCut != nil {
+				g.onCut(e.GetIndex(), h.unixMs, h.fragment.total)
+			}
+			return nil
+		}
+	}
+	g.run = append(g.run, h.entry(e, data, own, before))
+	return nil
+}
+
+// applyRun passes the entries collected in g.run to the state machine, and empties g.run.
+func (g *group) applyRun() error {
+	if len(g.run) == 0 {
+		return nil
+	}
+	g.markImmutable()
+	err := g.sm.Apply(g.run)
+	clear(g.run)
+	g.run = g.run[:0]
+	if err != nil {
+		return fmt.Errorf("group %d: apply up to %d: %w", g.id, g.applied, err)
+	}
+	return nil
+}
+
+func (g *group) applyConfChange(e *pb.Entry) error {
+	cc := &pb.ConfChangeV2{}
+	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
+		return fmt.Errorf("group %d: entry %d: configuration change: %w", g.id, e.GetIndex(), err)
+	}
+	before := g.conf
+	g.conf, g.confIndex = g.rn.ApplyConfChange(cc), e.GetIndex()
+	if e.GetIndex() > g.began.end.Index { // a restart replays older changes
+		g.n.memberLog.changed(g.id, before, g.conf)
+	}
+	g.confChanged()
+	return nil
+}
+
+func (g *group) confChanged() {
+	g.removed = !g.isMember()
+	g.checkpoints.membersChanged()
+	g.reconciler.changeEnded()
+	g.confTick = g.n.proc.ticks
+	g.refresh()
+}
+
+// entryOverhead is the approximate size in bytes of a log entry without its data.
+const entryOverhead = 32
+
+func entriesBytes(ents []*pb.Entry) (n int64) {
+	for _, e := range ents {
+		n += int64(len(e.GetData())) + entryOverhead
+	}
+	return n
+}
 
 // lookaheadMachine is a state machine that must see later entries before it applies an earlier entry, because a later
 // entry can decide the earlier entry's outcome.
 type lookaheadMachine interface {
 	Foresee(data []byte)
-}
-
-// WholeBatch returns the batch in an entry of the log. It returns nil if the entry has no batch or only a fragment of
-// one: a fragment can begin in the middle of a client's value, which must not be read as an operation.
-func WholeBatch(e *pb.Entry) ([]byte, error) {
-	if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
-		return nil, nil
-	}
-	h, data, err := decodeEntry(e.GetData())
-	if err != nil {
-		return nil, fmt.Errorf("entry %d: %w", e.GetIndex(), err)
-	}
-	if h.fragment.total != 0 {
-		return nil, nil
-	}
-	return data, nil
 }
 
 // lookAhead passes the unapplied entries up to index last to the state machine's Foresee method, if it has that

@@ -42,17 +42,6 @@ func (e *election) resetTimeout() {
 	e.elapsed, e.timeout = 0, ticks+e.g.n.cfg.Rand.IntN(ticks)
 }
 
-// tick advances raft's timers on a leader, and the election timer on any other node.
-func (g *group) tick() {
-	if g.isLeader() {
-		patience{g}.excuseSilentVoters()
-		g.rn.Tick()
-		g.refresh()
-		return
-	}
-	g.election.tick()
-}
-
 // tick advances the timer of a node that does not lead.
 func (e *election) tick() {
 	g := e.g

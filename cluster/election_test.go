@@ -38,3 +38,40 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 	lead.paused = true
 	c.until("a leader that stays silent is replaced", 6*time.Second, func() bool { return c.leader() != nil })
 }
+
+// A node that was cut off for long comes back without disturbing anybody: no
+// new term, no new leader.
+func TestReturningNodeCausesNoElection(t *testing.T) {
+	c := newTestCluster(t, 132, 3, nil)
+	c.load(time.Second)
+	leader := c.leader()
+	term := leader.n.Status().Groups[1].Term
+	var away *testNode
+	for _, d := range c.nodes {
+		if d != leader {
+			away = d
+		}
+	}
+	for _, d := range c.nodes {
+		if d != away {
+			c.net.cut(away.addr.Bus(), d.addr.Bus())
+		}
+	}
+	c.load(20 * time.Second)
+	if got := away.n.Status().Groups[1]; got.Role != "candidate" && got.Leader != 0 {
+		t.Errorf("the node that is cut off is a %s that follows %d", got.Role, got.Leader)
+	}
+	for _, d := range c.nodes {
+		c.net.heal(away.addr.Bus(), d.addr.Bus())
+	}
+	calls := c.load(5 * time.Second)
+	c.until("settled", 10*time.Second, c.settled)
+	if got := c.leader(); got != leader || got.n.Status().Groups[1].Term != term {
+		t.Errorf("leader %d of term %d before; now\n%s", leader.i, term, c)
+	}
+	for _, o := range calls {
+		if o.err != nil {
+			t.Errorf("a write failed: %v", o.err)
+		}
+	}
+}

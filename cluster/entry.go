@@ -101,3 +101,31 @@ func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal, before pred
 		Own: own, SetsTime: h.fragment.setsTime, before: before,
 	}
 }
+
+// WholeBatch returns the batch in an entry of the log. It returns nil if the entry has no batch or only a fragment of
+// one: a fragment can begin in the middle of a client's value, which must not be read as an operation.
+func WholeBatch(e *pb.Entry) ([]byte, error) {
+	if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
+		return nil, nil
+	}
+	h, data, err := decodeEntry(e.GetData())
+	if err != nil {
+		return nil, fmt.Errorf("entry %d: %w", e.GetIndex(), err)
+	}
+	if h.fragment.total != 0 {
+		return nil, nil
+	}
+	return data, nil
+}
+
+// EntryTime returns the time of an entry, in milliseconds since 1970, or 0 if it has none.
+func EntryTime(e *pb.Entry) int64 {
+	if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
+		return 0
+	}
+	h, _, err := decodeEntry(e.GetData())
+	if err != nil {
+		return 0 // the error is reported when the entry is applied
+	}
+	return h.unixMs
+}

@@ -156,13 +156,3 @@ func (rc *reconciler) change(changes ...*pb.ConfChangeSingle) {
 	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))
 	rc.waitUntil = g.n.proc.ticks + confWaitTicks // applying the change ends the wait earlier
 }
-
-// Idle reports whether every proposal of this node was applied or has failed.
-func (n *Node) Idle() bool {
-	for _, g := range n.groups.all {
-		if g.hasProposals() {
-			return false
-		}
-	}
-	return true
-}

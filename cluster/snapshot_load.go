@@ -48,6 +48,56 @@ type snapshotLoader struct {
 // reset forgets a snapshot that was meant for the previous log. The field former must outlive the log (R4).
 func (l *snapshotLoader) reset() { l.prepared = nil }
 
+// preparedSnapshot is a snapshot that has been received completely, and is not installed yet.
+type preparedSnapshot struct {
+	info          wal.SnapInfo
+	restoredState      // zero if the state is built only after the old one is released (reload.go)
+	isDue         bool // the old state was released, so loading can begin
+}
+
+// submit passes the leader's message m to raft, now that the snapshot p that m announces is complete and verified.
+// Raft then has the log record the snapshot, which leads to installed.
+func (l *snapshotLoader) submit(p *preparedSnapshot, m *pb.Message) {
+	l.prepared = p
+	l.g.step(m)
+	if l.g.commit < p.info.Index {
+		l.prepared = nil // raft has refused it: its term is over
+	}
+}
+
+// installed is called when the log on disk has recorded a received snapshot as its new starting point. It switches the
+// group to the snapshot's state, or starts to load that state if it was not loaded in advance.
+func (l *snapshotLoader) installed(snap *pb.Snapshot) error {
+	g := l.g
+	m := snap.GetMetadata()
+	p := l.prepared
+	if p == nil || p.info.Index != m.GetIndex() || p.info.Term != m.GetTerm() {
+		return fmt.Errorf("group %d: raft installs snapshot %d, which was not received", g.id, m.GetIndex())
+	}
+	p.info.Conf = m.GetConfState()
+	if p.commit == nil {
+		l.beginLoading(p)
+	} else {
+		l.switchTo(p)
+	}
+	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {
+		g.n.cfg.Log.Error("cannot delete old snapshots", "group", groupName(g.id), "err", err)
+	}
+	return nil
+}
+
+// switchTo replaces the group's state and log position with those of the received snapshot p, which must be loaded.
+func (l *snapshotLoader) switchTo(p *preparedSnapshot) {
+	g := l.g
+	p.commit()
+	l.prepared = nil
+	l.unloaded = false
+	g.moveTo(position{p.info.Index, p.info.Term, p.info.Conf, max(g.lastMs, p.lastMs), p.unfinished})
+	g.snapshots.noteLoaded(p.info)
+	g.proposals.skipped()
+	g.confChanged()
+}
+
 // limitedMachine is an Unloader that knows its memory limit. Any other Unloader is assumed to have no room to spare.
 type limitedMachine interface {
 	// HasRoomFor reports whether the state in a snapshot of this size fits in memory beside the present state.

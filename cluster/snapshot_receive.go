@@ -6,12 +6,9 @@ import (
 	"io"
 	"iter"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
-	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // snapshotReceiver receives snapshots from the leader, one at a time.
@@ -40,31 +37,6 @@ type incomingSnapshot struct {
 	busy    bool   // background work is using the sink
 	last    bool   // all bytes are written, and the snapshot is being verified and loaded
 	aborted bool
-}
-
-// snapshotFrame handles a message of a snapshot transfer from p: the header, a chunk of data, or an acknowledgement.
-func (g *group) snapshotFrame(p *peer, t frameType, f binread.Reader) error {
-	stream, bytes := f.Uint64(), int64(f.Uint64())
-	switch {
-	case f.Failed || bytes < 0 || t == fSnapAck && len(f.Rest) == 0:
-		return fmt.Errorf("%w: type %d", errFrame, t)
-	case t == fSnapAck:
-		state, flags := f.Byte(), f.Byte() // version 0.4 sends no flags
-		if o := g.sender.outgoing[p.number]; o != nil && o.stream == stream {
-			g.sender.onAck(o, bytes, state, flags)
-		}
-	case t == fSnapBegin:
-		m := &pb.Message{}
-		if err := proto.Unmarshal(f.Rest, m); err != nil || bytes == 0 || m.GetType() != pb.MsgSnap ||
-			m.GetFrom() != p.number || m.GetTo() != g.n.Number || m.GetTerm() == 0 ||
-			raft.IsEmptySnap(m.GetSnapshot()) {
-			return fmt.Errorf("%w: snapshot header", errFrame)
-		}
-		g.receiver.begin(p, stream, bytes, m)
-	default:
-		return g.receiver.onChunk(p, stream, bytes, f.Rest)
-	}
-	return nil
 }
 
 func (r *snapshotReceiver) ack(in *incomingSnapshot, state byte) {
@@ -103,6 +75,25 @@ func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Messa
 		"index", meta.GetIndex(), "bytes", size)
 	r.incoming = in
 	r.ack(in, snapProgress) // the sender learns that it may resume
+}
+
+// newSink returns the destination for an incoming snapshot of the given size: a file, or a streaming decoder on an
+// in-memory node.
+func (r *snapshotReceiver) newSink(meta *pb.SnapshotMetadata, size int64) (snapSink, error) {
+	g := r.g
+	if g.n.cfg.InMemory {
+		want := wal.SnapInfo{Group: g.id, Term: meta.GetTerm(), Index: meta.GetIndex(), FileBytes: size}
+		return &decodingSink{sm: g.sm, result: preparedSnapshot{info: want}}, nil
+	}
+	file, err := g.n.store.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
+	if err != nil {
+		return nil, err
+	}
+	sink := &fileSink{SnapReceiver: file, store: &g.n.store}
+	if !g.loader.unloadsFor(size) {
+		sink.sm = g.sm
+	}
+	return sink, nil
 }
 
 // onChunk handles the bytes at offset off of a transfer from p. If that transfer has ended, the sender has missed the
@@ -239,36 +230,12 @@ func (r *snapshotReceiver) tick() {
 	}
 }
 
-// isInstalling reports whether a snapshot has arrived completely and is not in use yet.
-func (g *group) isInstalling() bool {
-	return g.loader.prepared != nil || g.receiver.incoming != nil && g.receiver.incoming.last
-}
-
 // snapSink takes the file of a snapshot as it arrives. Write and finish run in the background, one call at a time.
 type snapSink interface {
 	io.Writer
 	// finish checks the complete file.
 	finish() (*preparedSnapshot, error)
 	Abort() error
-}
-
-// newSink returns the destination for an incoming snapshot of the given size: a file, or a streaming decoder on an
-// in-memory node.
-func (r *snapshotReceiver) newSink(meta *pb.SnapshotMetadata, size int64) (snapSink, error) {
-	g := r.g
-	if g.n.cfg.InMemory {
-		want := wal.SnapInfo{Group: g.id, Term: meta.GetTerm(), Index: meta.GetIndex(), FileBytes: size}
-		return &decodingSink{sm: g.sm, result: preparedSnapshot{info: want}}, nil
-	}
-	file, err := g.n.store.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
-	if err != nil {
-		return nil, err
-	}
-	sink := &fileSink{SnapReceiver: file, store: &g.n.store}
-	if !g.loader.unloadsFor(size) {
-		sink.sm = g.sm
-	}
-	return sink, nil
 }
 
 // fileSink writes a snapshot to disk.

@@ -292,14 +292,6 @@ func (s *snapshotSender) giveUp(f *viewFile) {
 	}
 }
 
-// abortTransfers aborts the group's outgoing and incoming snapshot transfers. A snapshot that has already been
-// received completely is kept.
-func (g *group) abortTransfers() {
-	g.sender.abortAll()
-	g.receiver.abort()
-	g.snapshots.withdrawOffer()
-}
-
 // tick maintains the snapshot transfers to followers. It resumes a transfer after a reconnect, and aborts a
 // transfer that has stalled or has become useless, for example after a change of term.
 func (s *snapshotSender) tick() {
@@ -317,28 +309,6 @@ func (s *snapshotSender) tick() {
 			s.putChunk(o, nil) // the last acknowledgement may have been lost with a link
 		}
 	}
-}
-
-// inFlightSnapshots reports whether a snapshot is being sent, received or installed.
-func (g *group) inFlightSnapshots() bool {
-	return len(g.sender.outgoing) > 0 || g.receiver.incoming != nil || g.loader.prepared != nil
-}
-
-// hasSnapshotWork reports whether a node without peers needs ticks for its snapshots.
-func (g *group) hasSnapshotWork() bool {
-	return len(g.backups.exports) > 0 || g.snapshots.isWanted || len(g.snapshots.waiters) > 0 || g.checkpoints.kept != nil ||
-		len(g.views.all) > 0 || g.backpressure.holds
-}
-
-// snapshotTick takes a snapshot if one is due, and looks after the transfers.
-func (g *group) snapshotTick() {
-	g.checkpoints.tick()
-	g.snapshots.tick()
-	g.receiver.tick()
-	g.loader.tick()
-	g.sender.tick()
-	g.backpressure.tick()
-	g.backups.tick()
 }
 
 // Bounds of the bytes of a snapshot that are sent and not yet acknowledged.

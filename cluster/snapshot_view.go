@@ -195,50 +195,6 @@ func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 	return member, cause
 }
 
-// viewBudget returns how many bytes of overwritten values a snapshot in progress may keep alive, in addition to the
-// free memory s.Free.
-func (b *backpressure) viewBudget(s MemoryBudget) int64 {
-	if b.g.n.cfg.InMemory {
-		return s.Reserve / 2 // the log has the other half
-	}
-	return s.Reserve - s.Reserve/4
-}
-
-// retainedByViews returns the bytes of overwritten values that the group's frozen states keep alive. The result is the
-// maximum and not the sum, because an older state also retains the values that newer states retain.
-func (b *backpressure) retainedByViews() (most int64) {
-	for _, v := range b.g.views.all {
-		most = max(most, v.retained())
-	}
-	return most
-}
-
-// addDemandsOfViews requests write throttling for each frozen state that retains more memory than allowed. If a state
-// has used its whole budget and throttling cannot bound it, its reader is aborted. A snapshot for log compaction is
-// never aborted; the node pauses applying entries instead, if the quorum can do without it.
-func (b *backpressure) addDemandsOfViews() {
-	g := b.g
-	if len(g.views.all) == 0 {
-		return
-	}
-	spare := b.memoryBudget()
-	for _, v := range slices.Clone(g.views.all) {
-		d, isAdvancing := v.demand()
-		isAbove, isSpent := v.compareWithBudget(spare)
-		demands := isAbove && isAdvancing && !v.isGivenUp.Load()
-		switch {
-		case !isSpent || demands && b.grantFor(d) >= paced:
-			if demands {
-				b.demands = append(b.demands, d)
-			}
-		case d.cause == forSnapshot: // without this snapshot, the log would grow until the disk is full
-			b.pausesApply = g.lead != 0 && !b.quorumNeeds(g.n.Number)
-		default:
-			v.abandon()
-		}
-	}
-}
-
 // compareWithBudget checks the memory that a frozen state retains. isAbove means that the memory exceeds the threshold
 // for throttling writes (see allowance). isSpent means that it exceeds the whole budget.
 func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
@@ -416,66 +372,4 @@ func (f *viewFile) Close() error {
 	f.passes = nil
 	f.view.Release()
 	return nil
-}
-
-// offerView takes a snapshot on an in-memory node. It freezes the state, measures its size in the background, and then
-// makes it available to a transfer or a backup as the virtual file g.offered.
-func (s *snapshots) offerView(at position) {
-	g := s.g
-	s.withdrawOffer()
-	v, err := g.views.open(at.unfinished)
-	if err != nil {
-		s.taken(err)
-		return
-	}
-	f := &viewFile{
-		view: v, info: wal.SnapInfo{Group: g.id, Term: at.term, Index: at.index, Conf: at.conf},
-		header: at.header(), unixMs: at.unixMs, salt: g.n.cfg.Rand.Uint64(),
-	}
-	v.file = f
-	s.offered = f
-	s.isTaking = true
-	s.isWanted = false
-	var size int64
-	g.n.cfg.Background(func() { size, err = f.measure() }, func() {
-		f.info.FileBytes = size
-		f.readyAt = g.n.proc.ticks
-		s.isTaking = false
-		if err != nil {
-			s.withdrawOffer()
-		}
-		s.taken(err)
-	})
-}
-
-// offer returns the in-memory node's virtual snapshot file if one is ready for a transfer or a backup, and otherwise
-// nil.
-func (s *snapshots) offer() *viewFile {
-	if s.isTaking {
-		return nil
-	}
-	return s.offered
-}
-
-// takeOffer hands the virtual snapshot file to a transfer or a backup, which must close the file.
-func (s *snapshots) takeOffer() { s.offered = nil }
-
-// withdrawOffer closes the virtual snapshot file that no transfer or backup has taken, unless its size is still being
-// measured.
-func (s *snapshots) withdrawOffer() {
-	if f := s.offer(); f != nil {
-		s.offered = nil
-		_ = f.Close() // it never fails
-	}
-}
-
-// giveUp aborts the snapshot transfer or the backup that is reading f, to free the memory that f retains.
-func (s *snapshots) giveUp(f *viewFile) {
-	g := s.g
-	s.failedAt = g.n.proc.ticks // an immediate new attempt would only cost CPU time
-	if f == s.offered {
-		s.withdrawOffer()
-	}
-	g.sender.giveUp(f)
-	g.backups.giveUp(f)
 }

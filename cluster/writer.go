@@ -47,9 +47,6 @@ type writer struct {
 	clocks *clocks
 }
 
-// noteReply records that a proposal of this node was applied in this turn, so that a client's reply waits to be sent.
-func (w *writer) noteReply() { w.repliesTurn = w.proc.turn }
-
 // chore is a queued log write other than an append of Raft updates, such as a compaction or saving the node's
 // identity.
 type chore struct {
@@ -97,6 +94,9 @@ func (w *writer) persist() (wrote bool, err error) {
 func (w *writer) addChore(start func() *wal.Write, done func(error)) {
 	w.chores = append(w.chores, chore{start, done})
 }
+
+// noteReply records that a proposal of this node was applied in this turn, so that a client's reply waits to be sent.
+func (w *writer) noteReply() { w.repliesTurn = w.proc.turn }
 
 func (w *writer) startChore() (wrote bool, err error) {
 	c := w.chores[0]
@@ -357,6 +357,28 @@ func (w *writer) markLog() {
 		w.chores = append(w.chores, chore{log.StartMark, func(error) {}}) // on a full disk the mark is left out
 	}
 	w.loggedBytes = written
+}
+
+// removeSegments deletes, in the background, the log segment files that became obsolete outside of a compaction
+// (cutLog), for example when a snapshot was received.
+func (w *writer) removeSegments() {
+	if w.removing || !w.store.log.HasRetired() {
+		return
+	}
+	w.removing = true
+	w.removeFiles(func() error { return nil }, func(err error) {
+		w.removing = false
+		if err != nil {
+			w.proc.fail(err)
+		}
+	})
+}
+
+// removeFiles removes the log's retired segments, and other files, in the background.
+func (w *writer) removeFiles(others func() error, done func(error)) {
+	var err error
+	log := w.store.log
+	w.cfg.Background(func() { err = errors.Join(log.RemoveRetired(), others()) }, func() { done(err) })
 }
 
 // afterWrite runs f as soon as no log Write is in progress. If f wrote to the log during a Write, f would block the

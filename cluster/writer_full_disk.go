@@ -86,6 +86,16 @@ func (w *writer) refusesWrites(g *group) bool {
 	return w.noSpace || w.peers.anyIsFull && !g.hasQuorumOf(w.hasRoom)
 }
 
+// refuses reports whether full disks keep a proposal out of the log.
+func (w *writer) refuses(g *group, unblocks bool) bool {
+	if !unblocks {
+		return w.refusesWrites(g)
+	}
+	// Other nodes could commit an entry that does not fit here, and this node could then serve no more reads. A node
+	// without peers can drop such an entry again (dropDirectEntries), so it may use the last bytes of its reserve.
+	return w.isBlocked || w.isExhausted && !g.direct.isOn
+}
+
 // hasQuorumOf reports whether a majority of the voters satisfies the predicate. It returns true if the group has no
 // known voters yet.
 func (g *group) hasQuorumOf(is func(number uint64) bool) bool {
@@ -129,4 +139,24 @@ func (w *writer) checkFiles() {
 // refusal says why this node takes no writes.
 func (w *writer) refusal() string {
 	return cmp.Or(w.lostFiles(), "the disk is full")
+}
+
+// Overdue returns the time up to which the data group's deadlines, such as key expiries, should count as passed while
+// full or stalled disks keep the leader from logging the entry that advances the time. It returns 0 if no disk is full
+// or stalled. isFull distinguishes full disks from stalled ones. unixMs is the current wall clock time.
+func (n *Node) Overdue(unixMs int64) (upToMs int64, isFull bool) {
+	w := &n.writer
+	isFull = w.noSpace || n.peers.anyIsFull
+	if !isFull && !w.latency.saidStall && !n.peers.anyIsStalled {
+		return 0, false
+	}
+	canWrite := func(number uint64) bool {
+		p := n.peers.byNumber[number]
+		return p == nil || p.disk&diskExhausted == 0
+	}
+	upToMs = unixMs - n.clocks.aheadMs
+	if g := n.groups.byID(n.DataGroup()); g == nil || !w.isExhausted && g.hasQuorumOf(canWrite) {
+		upToMs -= int64(n.cfg.HoldMs) // the entry may be on its way
+	}
+	return upToMs, isFull
 }

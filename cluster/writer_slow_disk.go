@@ -145,6 +145,27 @@ func (w *writer) stalled() (took time.Duration) {
 
 func (w *writer) isStalled() bool { return w.stalled() >= paceStall }
 
+// awaitsDisks reports whether the group has a leader and a connected quorum, but cannot commit because too many
+// voters' disks are stalled. It returns false if a quorum works without this node's disk, because clients should then
+// switch to another node.
+func (w *writer) awaitsDisks(g *group) bool {
+	own := w.isStalled()
+	if !own && !w.peers.anyIsStalled || g.lead == 0 {
+		return false
+	}
+	isUp := func(number uint64) bool {
+		p := w.peers.byNumber[number]
+		return number == g.n.Number || p != nil && p.up()
+	}
+	works := func(number uint64) bool {
+		if number == g.n.Number {
+			return !own
+		}
+		return isUp(number) && w.peers.byNumber[number].disk&diskStalled == 0
+	}
+	return g.hasQuorumOf(isUp) && !g.hasQuorumOf(works)
+}
+
 func (p *latency) worstLately() time.Duration { return max(p.worst[0], p.worst[1]) }
 
 func (w *writer) peerLatencies() string {
