@@ -8,10 +8,10 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// leadership moves the leadership of each group to the voter with the highest fitness (fitness.go). It begins every
-// transfer, except a transfer to a node that an operator has named (transfer.go). Elections ignore the rank, so that a
-// failover never waits for a particular node. The elected leader hands over later, by an ordinary transfer, during
-// which proposals wait and none fails (I5).
+// leadership moves the leadership of each group to the voter with the highest fitness (leadership_fitness.go). It
+// begins every transfer, except a transfer to a node that an operator has named (leadership_transfer.go). Elections
+// ignore the rank, so that a failover never waits for a particular node. The elected leader hands over later, by an
+// ordinary transfer, during which proposals wait and none fails (I5).
 type leadership struct {
 	priority int                 // this node's leader priority at the last tick
 	choice   choice              // the last leadership transfer that an operator requested at this node

@@ -49,7 +49,7 @@ const (
 	stalledDisk
 	stopsSoon
 	fullDisk
-	exhaustedDisk // the log's reserve is used up too, so the node cannot store any entry (unblocking.go)
+	exhaustedDisk // the log's reserve is used up too, so the node cannot store any entry (propose.go)
 	stopsNow
 	deposed // an operator wants any other leader
 )
@@ -238,7 +238,7 @@ func (ls *leadership) noteDelayAsLeader(delay time.Duration) {
 }
 
 // candidacy is the information that a node sends to its peers so that they can rank the node as a leader
-// (fitness.go). It is encoded as JSON at the end of the node's disk status message (fDisk), where older versions
+// (peerHandicaps). It is encoded as JSON at the end of the node's disk status message (fDisk), where older versions
 // ignore it. A zero candidacy is not sent.
 type candidacy struct {
 	Priority int      `json:"priority,omitempty"`

@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// preference holds the state that decides when a voter with a higher Config.Priority gets the leadership (fitness.go).
-// Such a transfer is optional, so its rules are cautious:
+// preference holds the state that decides when a voter with a higher Config.Priority gets the leadership
+// (leadership_fitness.go). Such a transfer is optional, so its rules are cautious:
 //
 //   - The voter must have been caught up, and as healthy as the leader, for Config.StableTicks without interruption.
 //   - That time doubles with each further failure of the voter: a handover that failed, or a leadership that it lost.

@@ -11,8 +11,8 @@ import (
 
 // networkReport holds the round-trip times that a node has measured to its peers. Each node sends its report to all
 // peers with every ping. A leader therefore knows the delay between any two nodes, and can tell whether another voter
-// is better connected (fitness.go). A ping waits behind the data that the network already holds, so a link without
-// enough bandwidth also shows a long round trip.
+// is better connected (leadership_fitness.go). A ping waits behind the data that the network already holds, so a link
+// without enough bandwidth also shows a long round trip.
 //
 //	fRoundTrips = group 4 (0) | delay as leader 4 | for each reachable peer: number 8 | shortest 4 | longest 4
 //

@@ -16,7 +16,8 @@ type transfer struct {
 }
 
 // Transfer moves a group's leadership to a node, or to any other voter if nodeID
-// is empty. done gets nil once that node leads. Priorities do not undo the transfer for some time (preference.go).
+// is empty. done gets nil once that node leads. Priorities do not undo the transfer for some time
+// (leadership_priority.go).
 func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	g := n.groups.byID(group)
 	fail := func(err error) { n.proc.nextTurn(func() { done(err) }) }

@@ -17,7 +17,7 @@ import (
 type frameType byte
 
 const (
-	fHello frameType = 1 + iota // the handshake: see handshake.go
+	fHello frameType = 1 + iota // the handshake: see link_handshake.go
 	fChallenge
 	fAuth
 	fWelcome
@@ -37,15 +37,15 @@ const (
 	fSnapAck           // group 4 | stream 8 | bytes received 8 | state 1 | flags 1
 	fBroadcast         // a message that bypasses the log (broadcast.go)
 	fState             // a consistency check (statecheck.go)
-	fDisk              // the sender's disk state and clock (slowdisk.go)
+	fDisk              // the sender's disk state and clock (writer_slow_disk.go)
 	fForwardFragment   // group 4 | term 8 | incarnation 8 | seq 8 | first 8 | offset 8 | total 8 | data
 	fForwardTime       // group 4 | term 8 | incarnation 8 | seq 8: sets the time
 	fNews              // the sender's status (readiness.go)
 	fPipes             // client traffic between shards (pipes.go)
-	fReach             // a node's highest term and log position (highwater.go)
-	fUnlisted          // group 4 (0): the receiver is not in the sender's member list (unknown_member.go)
+	fReach             // a node's highest term and log position (log_high_water.go)
+	fUnlisted          // group 4 (0): the receiver is not in the sender's member list (member_unknown.go)
 	fBrake             // write throttling (backpressure.go)
-	fRoundTrips        // the sender's ping times (round_trips.go)
+	fRoundTrips        // the sender's ping times (leadership_round_trips.go)
 	fForwardUnblocking // like fForward, for a Proposal.Unblocks
 	fReaders           // the sender's clients are reading (syncChooser); the body is 4 zero bytes
 )

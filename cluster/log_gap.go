@@ -86,7 +86,7 @@ func (gs *gaps) isSettled() bool { return gs.gapTerm == gs.g.term && !gs.isFound
 
 // propose proposes an entry that marks a possible loss of committed entries, if such a loss may have happened. That
 // entry must precede all other proposals of the term (invariant G2), so the caller must propose nothing while
-// proposeGap returns false.
+// propose returns false.
 func (gs *gaps) propose() (done bool) {
 	g := gs.g
 	if gs.isSettled() {

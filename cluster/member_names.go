@@ -53,7 +53,7 @@ func (m *meta) checkWanted(name string) error {
 
 // declare records the name and the desired cluster size that member r has reported. It recomputes the cluster's size
 // from all members' reports, and removes the members beyond that size from the metadata. The groups' leaders then
-// change their Raft configurations in safe steps (member.go).
+// change their Raft configurations in safe steps (member_reconcile.go).
 func (m *meta) declare(r *NodeRecord, op metaOp) {
 	if m.byName(op.Name) == nil { // N1
 		r.Name = op.Name

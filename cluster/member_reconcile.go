@@ -25,11 +25,11 @@ type reconciler struct {
 func (rc *reconciler) changeEnded() { rc.waitUntil = 0 }
 
 // reconcile moves a group's Raft configuration one safe step closer to the desired membership in the cluster metadata,
-// taking stopping nodes into account (vote_handover.go). It runs on the group's leader, once per tick. Each step can
-// be repeated after a crash or by another leader.
+// taking stopping nodes into account (stop_vote_handover.go). It runs on the group's leader, once per tick. Each step
+// can be repeated after a crash or by another leader.
 //
 // This node's copy of the metadata may be stale, so a node is not removed merely because the copy lacks it. A node is
-// removed only if the metadata shows that its membership has ended (removal.go).
+// removed only if the metadata shows that its membership has ended (member_removal.go).
 func (rc *reconciler) reconcile() {
 	g := rc.g
 	m := g.n.meta

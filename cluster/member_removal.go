@@ -14,9 +14,9 @@ import (
 //	    like any other voter, because a node that counts for a commit must also count for an election.
 //	M2  A removal or a demotion is confirmed only when the node has no vote any more.
 //
-// Each group first demotes the leaving member, and the data groups then remove the learner (member.go). The leader of
-// the member's data group records that in group 0. Group 0 removes the learner last, because a node that had left
-// group 0 earlier might never hear that it is leaving, and might lead its data group forever.
+// Each group first demotes the leaving member, and the data groups then remove the learner (member_reconcile.go). The
+// leader of the member's data group records that in group 0. Group 0 removes the learner last, because a node that had
+// left group 0 earlier might never hear that it is leaving, and might lead its data group forever.
 
 // leavingLevel is the first feature level at which the cluster metadata keeps the records of leaving members. Below
 // that level a record is deleted at once.

@@ -10,7 +10,7 @@ import (
 // If disks are restored from copies that are older than a node's admission, the cluster no longer knows that node. The
 // node can still connect, because a member has signed its key, but no leader will ever replicate to it. So the other
 // nodes tell it that it is not in their member list. It then moves its files to a backup directory, and joins again
-// (quarantine.go).
+// (store_quarantine.go).
 
 // aboveLevel is the first feature level that honors metaOp.Above, which makes a new member's Raft ID skip IDs that may
 // already have been used.

@@ -15,7 +15,7 @@ import (
 )
 
 // outbox queues the groups' outgoing messages on the peer connections, either at once or after a short delay
-// (delayed_messages.go).
+// (delayedMessages).
 type outbox struct {
 	sent      uint64        // the number of Raft messages sent to peers
 	releaseAt time.Duration // when the next delayed message is due; 0: no message is delayed

@@ -11,7 +11,7 @@ import (
 
 // reads makes local reads linearizable with Raft's ReadIndex protocol. Reads are batched into rounds, each of which
 // needs one request, and a new read joins the next round. The reads of a round may run when the leader has confirmed
-// the round (readquorum.go) and the entries up to the round's index are applied. This does not depend on clocks (I7).
+// the round (answer) and the entries up to the round's index are applied. This does not depend on clocks (I7).
 // If the leader changes or messages are lost, the node asks again.
 //
 // Several rounds may be under way, so that a read does not wait for the round trip of earlier reads. A reply to any
@@ -277,7 +277,7 @@ func (r *reads) expire() {
 //     replies to heartbeats, until the leader has begun a new term (L2).
 //
 // The commit index covers the writes of earlier leaders only once this leader has committed an entry of its own term,
-// so requests wait until then (receivedRead). A transfer of leadership needs no rule of its own: the successor, too,
+// so requests wait until then (onRequest). A transfer of leadership needs no rule of its own: the successor, too,
 // needs the votes of a quorum. Followers of version 0.4 drop replies of earlier terms as well, because raft does that.
 
 // answer handles a follower's MsgReadIndex at a leader that has applied an entry of its term.
@@ -317,7 +317,7 @@ func (r *reads) onRequest(m *pb.Message) {
 	switch {
 	case !r.g.isLeader():
 		// Raft would send it on under the follower's name, which no node accepts. The follower asks again.
-	case !r.g.leaderReady(): // see startRead
+	case !r.g.leaderReady(): // see startRound
 		r.early = append(slices.DeleteFunc(r.early, func(e *pb.Message) bool { return e.GetFrom() == m.GetFrom() }), m)
 	default:
 		r.answer(m)

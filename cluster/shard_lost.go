@@ -13,7 +13,7 @@ import (
 // replica reports that to group 0:
 //
 //   - In memory, nothing is left when all members have said it: the shard begins anew by itself, as a whole cluster
-//     does (bootstrap_vote.go).
+//     does (bootstrap.go).
 //   - On disk, the data may still be somewhere. An operator says that it is lost (Abandon).
 //
 // A member could report that it is empty, and then get the data from another member, which then loses it. So the

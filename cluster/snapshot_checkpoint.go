@@ -236,10 +236,10 @@ func (c *checkpoints) tick() {
 func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 
 // measureLag computes lagIndex and lagBytes, the thresholds beyond which the slowest member may need a snapshot. It
-// uses the log ends that the members have reported (highwater.go). An outdated report only lowers the thresholds.
+// uses the log ends that the members have reported (log_high_water.go). An outdated report only lowers the thresholds.
 //
 // The thresholds assume the minimum log tail that every node keeps, not the actual length of this node's log, because
-// a member may discard its log to receive a snapshot from another node (reload.go).
+// a member may discard its log to receive a snapshot from another node (snapshot_load.go).
 func (c *checkpoints) measureLag() {
 	g := c.g
 	has := c.g.applied

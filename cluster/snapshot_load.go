@@ -51,7 +51,7 @@ func (l *snapshotLoader) reset() { l.prepared = nil }
 // preparedSnapshot is a snapshot that has been received completely, and is not installed yet.
 type preparedSnapshot struct {
 	info          wal.SnapInfo
-	restoredState      // zero if the state is built only after the old one is released (reload.go)
+	restoredState      // zero if the state is built only after the old one is released (R1)
 	isDue         bool // the old state was released, so loading can begin
 }
 

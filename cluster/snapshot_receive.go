@@ -242,7 +242,7 @@ type snapSink interface {
 type fileSink struct {
 	*wal.SnapReceiver
 	store *store
-	sm    StateMachine // nil: the state is built later (reload.go)
+	sm    StateMachine // nil: the state is built later (snapshot_load.go)
 }
 
 func (s *fileSink) finish() (p *preparedSnapshot, err error) {

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A leader sends a snapshot as a file, in chunks between other frames, and at most a window (snapwindow.go) ahead of
-// what the receiver (snapreceive.go) has acknowledged.
+// A leader sends a snapshot as a file, in chunks between other frames, and at most a window (sendWindow) ahead of
+// what the receiver (snapshot_receive.go) has acknowledged.
 //
 // A transfer survives a broken link if the receiver's acknowledgements have the flag snapResumes, which version 0.4
 // neither sends nor reads. The sender then continues on the next link after the last acknowledged byte, and the

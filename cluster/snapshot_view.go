@@ -229,7 +229,7 @@ func (v *view) abandon() {
 // counts the bytes. Every pass produces the same bytes, so a read at an earlier offset, as after a broken connection,
 // starts a new pass.
 //
-// The group keeps a new file in its field offered until a snapshot transfer or a backup takes it. The taker must close
+// A new file stays in snapshots.offered until a snapshot transfer or a backup takes it. The taker must close
 // the file.
 type viewFile struct {
 	view   *view

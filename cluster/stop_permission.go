@@ -124,7 +124,7 @@ func (n *Node) MayStop() bool { return n.Serving().StopObstacle() == nil }
 
 // StopObstacle returns the reason why this node should not shut down yet, after PrepareStop, or nil. The answer is that
 // of AskToStop with withAll, but reserves no permission. An in-memory node also waits until it has handed over a vote
-// that the others need (vote_handover.go).
+// that the others need (stop_vote_handover.go).
 func (s Serving) StopObstacle() error {
 	if slices.ContainsFunc(s.n.groups.all, (*group).hasToYield) {
 		return errors.New("this in-memory node is handing over its vote")

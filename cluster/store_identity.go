@@ -27,7 +27,8 @@ type identity struct {
 	Former []byte           `json:"former,omitempty"` // group 0's old state, used until that of a new epoch arrives
 
 	// Declined holds, by group, the newer recovery epochs that this node has not adopted, because they would discard
-	// writes (epoch_conflict.go). Version 0.6 stored the key "declined", which it also kept after the conflict had ended.
+	// writes (epoch_conflict.go). Version 0.6 stored the key "declined", which it also kept after the conflict had
+	// ended.
 	Declined map[uint32]epoch `json:"waits_despite,omitempty"`
 	// Deprecated: Rivals is always empty. Use Status.Rivals.
 	Rivals []string `json:"-"`
@@ -54,16 +55,16 @@ type identity struct {
 	Boot string `json:"boot,omitempty"`
 	// Lost holds, by group, the last log entry that this node may have lost (log_loss.go).
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
-	// Gaps holds, by group, the highest term from which committed entries may be missing (gap.go).
+	// Gaps holds, by group, the highest term from which committed entries may be missing (log_gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
 	// RecoveredTerm is the highest term in Gaps that a disaster recovery has caused. Gaps up to this term are not
 	// reported as an additional data loss.
 	RecoveredTerm uint64 `json:"recovered_term,omitempty"`
-	Unreported    []Loss `json:"unreported,omitempty"` // losses that group 0 does not have yet (losses.go)
+	Unreported    []Loss `json:"unreported,omitempty"` // losses that group 0 does not have yet (log_loss_reports.go)
 
-	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archive_progress.go)
+	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (backup_archive.go)
 	// BackupMs is the Unix time in milliseconds at which the cluster's last complete backup began, or 0 if no backup
-	// is known (archive_progress.go).
+	// is known (backup_archive.go).
 	BackupMs int64 `json:"backup_ms,omitempty"`
 }
 

@@ -28,7 +28,8 @@ type DivergedError struct {
 	First    uint64 `json:"first,omitempty"`
 	Last     uint64 `json:"last,omitempty"`
 
-	// Obsolete, with Replaced, says that the node was removed, and has nothing that the cluster lacks (seed.go).
+	// Obsolete, with Replaced, says that the node was removed, and has nothing that the cluster lacks
+	// (discovery_seed.go).
 	Obsolete bool `json:"obsolete,omitempty"`
 }
 

@@ -12,8 +12,8 @@ import (
 
 // writer appends the updates of all Raft groups to the write-ahead log, and syncs the log. It runs one wal.Write at a
 // time. The event loop waits for the Write while the disk is fast, and continues without it if the disk is slow or
-// stalls (slowdisk.go), or if reads would have to wait (syncChooser). With appendfsync everysec, the sync
-// comes later (everysec.go).
+// stalls (writer_slow_disk.go), or if reads would have to wait (syncChooser). With appendfsync everysec, the sync
+// comes later (writer_everysec.go).
 type writer struct {
 	updates     []wal.Update // the updates of the current append; the slice is reused
 	loggedBytes uint64       // the total bytes written to the log, as of the last tick

@@ -10,7 +10,7 @@ import (
 // These constants bound the data loss with appendfsync everysec, where a node confirms entries to the leader before
 // they are on disk. Once the oldest unsynced entry is older than unsyncedAgeMax, further confirmations wait for an
 // fsync, so a power loss affects only entries written within that time. A stalled disk therefore stops writes, while
-// reads, heartbeats and elections continue, as with any slow disk (slowdisk.go).
+// reads, heartbeats and elections continue, as with any slow disk (writer_slow_disk.go).
 //
 // A write is acknowledged when a majority has confirmed it. So if all machines lose power together, the lost writes
 // were acknowledged within one second. unsyncedAgeMax is shorter than a second to allow for the network delay of the

@@ -14,7 +14,7 @@ import (
 // leadership moves to a voter whose disk has room.
 //
 // The log has a preallocated reserve (wal.Options.GraceBytes). The reserve holds the entries that were already
-// accepted, and then the entries that release blocked operations (unblocking.go). Log updates that do not fit stay
+// accepted, and then the entries that release blocked operations (propose.go). Log updates that do not fit stay
 // queued in their groups.
 type diskSpace struct {
 	noSpace     bool          // new writes are refused
@@ -64,7 +64,7 @@ func (w *writer) dropDirectEntries() {
 }
 
 // hasEntryOfTheLeader reports whether m contains an entry that the leader generated itself and would not propose
-// again: a marker of possible data loss (gap.go), or a raise of the feature level.
+// again: a marker of possible data loss (log_gap.go), or a raise of the feature level.
 func hasEntryOfTheLeader(m *pb.Message) bool {
 	return slices.ContainsFunc(m.Entries, func(e *pb.Entry) bool {
 		h, data, err := decodeEntry(e.GetData())

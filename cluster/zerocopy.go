@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Large data is not copied on its way from a proposal to the state machine. Raft gets a ticket (placeholders.go).
+// Large data is not copied on its way from a proposal to the state machine. Raft gets a ticket (placeholders).
 // The header of an entry is written in front of the data (Proposal.Buffer), links send from that memory
-// (large_message.go), a follower keeps the buffer of the message (reassembly.go), and the state machine may keep the
-// entry (Entry.Immutable).
+// (link_large_message.go), a follower keeps the buffer of the message (link_large_message.go), and the state machine
+// may keep the entry (Entry.Immutable).
 
 // sharedMin is the size in bytes from which an entry's buffer is shared instead of copied.
 const sharedMin = 64 << 10

@@ -73,7 +73,7 @@ func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.
 func (m *machine) ApplyTime() time.Duration { return m.applyTime }
 
 // BeforeEntry registers f to be called just before each entry is applied, so that package cluster can take a
-// checkpoint of the state there (cluster/checkpoint.go).
+// checkpoint of the state there (cluster/snapshot_checkpoint.go).
 func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
 
 // Forecast reports whether applying an entry with this data may have to wait for a decision to keep or kill long work,
@@ -81,7 +81,7 @@ func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
 func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) { return m.engine.Forecast(data) }
 
 // ExtraTimeout returns the temporary extension of the election timeout that ExtendTimeout has set (see
-// cluster/patience.go).
+// cluster/election.go).
 func (m *machine) ExtraTimeout(now time.Duration) time.Duration {
 	if now >= m.extraUntil {
 		return 0

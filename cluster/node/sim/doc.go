@@ -277,6 +277,6 @@
 //
 // Several redundant guards protect a node's assumptions about another node's log, and an overly optimistic status
 // rarely coincides with the failure that would expose it. Separate tests therefore check each guard:
-// log_matching_test.go, move_reconcile_test.go and recover_shard_test.go of package cluster, and
+// log_matching_test.go, placement_moves_test.go and recover_test.go of package cluster, and
 // fault_tolerance_test.go of resp/health.
 package sim

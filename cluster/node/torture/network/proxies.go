@@ -14,7 +14,7 @@ import (
 )
 
 // Proxies are the links between nodes that dial each other through a proxy. The
-// first frames of a connection (see cluster/handshake.go) say which node dials, so
+// first frames of a connection (see cluster/link_handshake.go) say which node dials, so
 // that each direction between two nodes can be broken by itself.
 type Proxies struct {
 	mu        sync.Mutex
