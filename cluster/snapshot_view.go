@@ -202,7 +202,8 @@ func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
 	isAbove = used > allowance(budget, v.share())
 	isSpent = used > budget
-	if f := v.file; f != nil && f == g.snapshots.offered && !spare.Unlimited { // no follower accounts for the later entries yet
+	// While the file is only offered, no follower accounts for the later entries.
+	if f := v.file; f != nil && f == g.snapshots.offered && !spare.Unlimited {
 		used, budget = g.catchUp.bytesAfter(f.info.Index), g.catchUp.logBudget()
 		isAbove = isAbove || used > allowance(budget, v.share())
 		isSpent = isSpent || used > budget
