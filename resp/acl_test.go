@@ -83,7 +83,8 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 	run(t, nil)
 	t.Run("oracle", func(t *testing.T) {
 		o := startOracle(t)
-		h, c = newHarness(t), nil
+		h = newHarness(t)
+		c = nil
 		c = h.dial()
 		run(t, o)
 	})

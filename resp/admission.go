@@ -18,7 +18,8 @@ func (b *Batch) beginRequest(p *engine.Permit, cmd *command) {
 // noteRefusal adds an ACL denial that the engine found during apply to ACL LOG, if the denied client is connected to
 // this node.
 func (l *blockedCalls) noteRefusal(r engine.Refusal, blockedID uint64, inExec bool) {
-	c, context := l.execution.caller, "toplevel"
+	c := l.execution.caller
+	context := "toplevel"
 	if blockedID != 0 {
 		c = nil
 		if l.byID[blockedID] != nil {

@@ -31,7 +31,8 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	if c.multi != nil {
 		db, context = engine.AnyDB, "multi"
 	}
-	rule, refusal := c.clearanceOf(cmd, args), c.permit.Check(db, cmd.row, args)
+	rule := c.clearanceOf(cmd, args)
+	refusal := c.permit.Check(db, cmd.row, args)
 	if c.standing == confirmed && rule.SkipsRead && refusal.Err == "" {
 		return decision{}
 	}

@@ -153,7 +153,8 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 	admin := n.dial()
 	admin.do(strings.Fields("ACL SETUSER app on >p ~* &* +@all " + cell.change.before)...)
 	admin.do("SET", "k", "1")
-	born, session := n.rep.eng.User("app").Identity().Born, ""
+	born := n.rep.eng.User("app").Identity().Born
+	session := ""
 	if cell.path == "once" {
 		owner := n.dial()
 		if cell.change.user != "" {
@@ -286,7 +287,8 @@ func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 			dir := t.TempDir()
 			for i, cmd := range commands {
 				for j := range len(usersChanges) * len(nodeStates) {
-					change, state := usersChanges[j%len(usersChanges)], nodeStates[j/len(usersChanges)]
+					change := usersChanges[j%len(usersChanges)]
+					state := nodeStates[j/len(usersChanges)]
 					isPicked := j == (i+7*p)%(len(usersChanges)*len(nodeStates)) && (i+p)%len(requestPaths) == 0 ||
 						testmain.IsLong() && j/len(usersChanges) == (i+j)%len(nodeStates)
 					if isPicked || slices.Contains(everywhere, cmd.name) {
@@ -384,7 +386,8 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 func TestLoginAndReadShareOneRound(t *testing.T) {
 	h := newHarness(t, "--requirepass", "p")
 	h.rep.atOnce, h.withholdsProofs = false, true
-	c, web := h.dial(), h.dialHTTP()
+	c := h.dial()
+	web := h.dialHTTP()
 	c.sendLines("AUTH p", "CLIENT SETNAME pool", "GET k")
 	h.rest(c)
 	web.send(webRequest("GET /kv/k", "", "Authorization: Basic ZGVmYXVsdDpw"))
@@ -422,7 +425,9 @@ func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
 	s.apply(s.far, setApp("resetpass", hashRule("kept")))
 	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = false, true, true
 	s.rest()
-	kept, revoked, noAuth := s.here.dial(), s.here.dial(), "-"+string(errNoAuth)+"\r\n"
+	kept := s.here.dial()
+	revoked := s.here.dial()
+	noAuth := "-" + string(errNoAuth) + "\r\n"
 	s.expect(kept, "+OK\r\n+OK\r\n:1\r\n", "AUTH app kept", "SELECT 3", "INCR n")
 	s.expect(kept, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
 	s.expect(revoked, "+OK\r\n+OK\r\n"+noAuth+noAuth, "AUTH app old", "SELECT 3", "INCR n", "GET n")

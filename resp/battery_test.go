@@ -145,16 +145,19 @@ func TestHostileClientsDoNotStarveOthers(t *testing.T) {
 // one reply to the next.
 func (tg *target) watch(t *testing.T) (stop func() time.Duration) {
 	c, r := tg.dial()
-	end, slowest := make(chan struct{}), make(chan time.Duration)
+	end := make(chan struct{})
+	slowest := make(chan time.Duration)
 	go func() {
-		worst, last := time.Duration(0), time.Now()
+		worst := time.Duration(0)
+		last := time.Now()
 		for {
 			if v, err := ask(c, r, "PING"); err != nil || v.Str != "PONG" {
 				t.Errorf("another client's PING: %q, %v", v.Str, err)
 				break
 			}
 			now := time.Now()
-			worst, last = max(worst, now.Sub(last)), now
+			worst = max(worst, now.Sub(last))
+			last = now
 			select {
 			case <-end:
 				slowest <- worst
@@ -185,7 +188,8 @@ func slowloris(t *testing.T, tg *target) {
 	var readers []*bufio.Reader
 	for range 50 {
 		c, r := tg.dial()
-		conns, readers = append(conns, c), append(readers, r)
+		conns = append(conns, c)
+		readers = append(readers, r)
 	}
 	for i := range frame {
 		for _, c := range conns {

@@ -280,7 +280,8 @@ func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb")
 	a := h.dial()
 	a.block("BLPOP", "q", "0")
-	pings, most := []byte(strings.Repeat("PING\r\n", 10_000)), 0
+	pings := []byte(strings.Repeat("PING\r\n", 10_000))
+	most := 0
 	for turns := 0; !a.sock.closed && turns < 2000; turns++ {
 		a.sock.in, most = pings, max(most, a.in.Buffered())
 		h.turn(a)

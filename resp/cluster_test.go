@@ -8,7 +8,8 @@ import (
 // newCluster returns a harness for clients of Redis Cluster, at a follower of node 1 until follows is false.
 func newCluster(t *testing.T) *harness {
 	h := newHarness(t, "--bind", "10.0.0.2", "--cluster-client-port", "7001")
-	h.face, h.rep.follows = Cluster, true
+	h.face = Cluster
+	h.rep.follows = true
 	leader, here := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	h.rep.status = Status{NodeID: here, ClusterID: strings.Repeat("c", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Term: 7, Commit: 50, Members: []MemberStatus{
 		{ID: here, Number: 2, Host: "10.0.0.2", Port: 6379, BusPort: 16379, Active: true},
@@ -197,16 +198,19 @@ func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 		{"yes", "10.0.0.2:26379", "7001", 7101, Sentinel},
 	} {
 		h := newHarness(t, "--bind", "10.0.0.2", "--port", "7002", "--tls-port", "7102", "--cluster-enabled", "yes", "--sentinel-port", "26379", "--tls-cluster", test.peersTLS)
-		h.face, h.rep.follows = test.face, true
+		h.face = test.face
+		h.rep.follows = true
 		h.rep.status = Status{NodeID: strings.Repeat("b", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
 			{ID: strings.Repeat("a", 40), Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true},
 			{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 7003, Active: true}, // not for clients of Redis Cluster
 		}}}}
 		c := h.dial()
 		c.sock.local = test.local
-		ask, want := []string{"SET", "a", "1"}, "-MOVED 15495 10.0.0.1:"+test.moved+"\r\n"
+		ask := []string{"SET", "a", "1"}
+		want := "-MOVED 15495 10.0.0.1:" + test.moved + "\r\n"
 		if test.face == Sentinel {
-			ask, want = []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"}, "*2\r\n$8\r\n10.0.0.1\r\n$4\r\n"+test.moved+"\r\n"
+			ask = []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"}
+			want = "*2\r\n$8\r\n10.0.0.1\r\n$4\r\n" + test.moved + "\r\n"
 		}
 		c.expect(want, ask...)
 		if test.face == Cluster {

@@ -135,7 +135,8 @@ func TestCursorKeepsAViewInsteadOfRows(t *testing.T) {
 
 func TestCursorWhileItsPageIsLoaded(t *testing.T) {
 	l := newLinked(t, 2)
-	c, far := newCursorClient(l.nodes[0]), l.nodes[1].dial()
+	c := newCursorClient(l.nodes[0])
+	far := l.nodes[1].dial()
 	id := fmt.Sprint(c.ask(openCursor).Elems[1].Int)
 	l.expect(far, "", "FT.CURSOR", "READ", "i", id)
 	expectPart(t, c.do("FT.CURSOR", "READ", "i", id), "already sent")

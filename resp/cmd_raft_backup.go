@@ -41,7 +41,8 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	}
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)
 	index, err2 := strconv.ParseUint(string(args[4]), 10, 64)
-	offset, err3 := int64(0), error(nil)
+	offset := int64(0)
+	err3 := error(nil)
 	if what == "read" {
 		offset, err3 = strconv.ParseInt(string(args[5]), 10, 64)
 	}
@@ -68,7 +69,8 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 // remote node for as long as possible.
 func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	number, err := strconv.ParseUint(string(args[3]), 10, 32)
-	shard, l := uint32(number), &c.srv.layout
+	shard := uint32(number)
+	l := &c.srv.layout
 	rest := slices.Concat(args[:2], args[4:])
 	switch {
 	case err == nil && shard == l.ownShard():
@@ -107,7 +109,8 @@ func noteBackup(op Operator, ago []byte, r engine.Reply) {
 }
 
 func openSnapshot(c *Conn, op Operator, wantsBase bool) {
-	finish, open := c.await(), op.OpenSnapshot
+	finish := c.await()
+	open := op.OpenSnapshot
 	if base, ok := op.(backupOperator); ok && wantsBase {
 		open = func(done func(OpenSnapshot, error)) { done(base.OpenBase()) }
 	}

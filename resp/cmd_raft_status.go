@@ -101,7 +101,8 @@ var statusFields = []string{
 // node's ID, the INFO fields in statusFields, further diagnostic fields, and the node's view of each peer.
 func (s *Server) NodeStatus() (texts []string) {
 	source := &infoSource{Server: s, status: s.replica.Status(), data: s.engine().Stats()}
-	values, peers := map[string]string{}, []string{"raft_node_id", source.status.NodeID}
+	values := map[string]string{}
+	peers := []string{"raft_node_id", source.status.NodeID}
 	for _, section := range []func(*infoSource) []infoField{
 		infoServer, infoClients, infoMemory, infoPersistence, infoStats, infoReplication, infoRaft,
 	} {
@@ -162,7 +163,8 @@ const peerDown = peerPrefix + "_down_seconds:"
 // and the other nodes' observations, such as the lag that the leader sees. parts holds one NodeStatus result per node.
 func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	var own, reached, unreached []string
-	linked, lag := m.Active, ""
+	linked := m.Active
+	lag := ""
 	for _, part := range parts {
 		isOwn := valueOf(part, "raft_node_id") == m.ID
 		if isOwn {
@@ -184,7 +186,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 			}
 		}
 	}
-	role, state := memberRole(g, m), "up"
+	role := memberRole(g, m)
+	state := "up"
 	switch {
 	case own != nil:
 		role = valueOf(own, "raft_role")

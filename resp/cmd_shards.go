@@ -127,7 +127,8 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 	if to < 0 || keys == 0 {
 		return ""
 	}
-	there, ms := all[to].arriving.keys, all[to].arriving.ageMs
+	there := all[to].arriving.keys
+	ms := all[to].arriving.ageMs
 	text := fmt.Sprintf(": %d of %d keys copied", there, keys)
 	if ms >= 1000 {
 		text += fmt.Sprintf(", %d per second", int64(there)*1000/ms)
@@ -142,7 +143,8 @@ var _ = sessionCommand("foxtail|move", 6, admin|engine.NoMulti, cmdFoxtailMove)
 func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
 	to, ok := value.ParseInt(args[5])
-	numbers, e := []int(nil), errShardsSyntax
+	numbers := []int(nil)
+	e := errShardsSyntax
 	switch {
 	case !ok || !engine.EqualFold(args[4], "to"):
 	case engine.EqualFold(args[2], "db"):
@@ -191,7 +193,8 @@ func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Erro
 	if slots.first < 0 || slots.first > slots.last || slots.last >= engine.Slots {
 		return nil, "ERR Invalid or out of range slot"
 	}
-	first, last := engine.PartOf(slots.first), engine.PartOf(slots.last)
+	first := engine.PartOf(slots.first)
+	last := engine.PartOf(slots.last)
 	from, _ := engine.SlotsOf(first)
 	_, until := engine.SlotsOf(last)
 	switch whole := (slotRange{from, until}); {
@@ -215,7 +218,8 @@ func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Erro
 // lacksRoom returns an error if moving the given databases would take the destination shard above maxmemory while
 // eviction is off. Otherwise it returns "".
 func (l *layout) lacksRoom(list []shardView, numbers []int, to uint32) engine.Error {
-	there, bytes := 0, 0
+	there := 0
+	bytes := 0
 	for i := range list {
 		for _, d := range list[i].dbs {
 			if list[i].Number == to {

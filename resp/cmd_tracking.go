@@ -151,7 +151,8 @@ func cmdClientTrackinginfo(c *Conn, _ [][]byte, r engine.Reply) {
 	flags := []string{"off"}
 	var prefixes []string
 	if m := c.track; m != nil {
-		flags[0], prefixes = "on", m.Prefixes
+		flags[0] = "on"
+		prefixes = m.Prefixes
 		for _, f := range []struct {
 			on   bool
 			name string

@@ -152,7 +152,8 @@ func (n *contention) noteFailure(key uint64, by contender) {
 		clear(n.keys) // keys that stay contended are back after two failures
 	}
 	claims = slices.DeleteFunc(claims, isOld)
-	first, trip := claim{contender: by, failures: 1, failedAt: now}, n.roundTrip()
+	first := claim{contender: by, failures: 1, failedAt: now}
+	trip := n.roundTrip()
 	patienceMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
 	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by }); {
 	case i >= 0 && now-claims[i].failedAt > patienceMax: // the claim would expire before the next attempt
@@ -161,7 +162,9 @@ func (n *contention) noteFailure(key uint64, by contender) {
 		// The failures of a node's many clients come in bursts, so the time between two is no measure of an attempt.
 		c := &claims[i]
 		c.patience = min(max(c.patience, (now-c.failedAt)*3/2, attemptRoundTrips*trip), patienceMax)
-		c.failures, c.failedAt, c.until = c.failures+1, now, now+c.patience
+		c.failures = c.failures + 1
+		c.failedAt = now
+		c.until = now + c.patience
 	case len(claims) < claimsMax:
 		claims = append(claims, first)
 	}

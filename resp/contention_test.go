@@ -42,7 +42,8 @@ func (n contended) pass(d time.Duration) {
 
 // exec reports a transaction on the key "hot".
 func (n contended) exec(origin uint64, commits bool) {
-	sink, hot := n.srv.Foreign().(engine.WatchSink), engine.Watch{Key: []byte("hot")}
+	sink := n.srv.Foreign().(engine.WatchSink)
+	hot := engine.Watch{Key: []byte("hot")}
 	if commits {
 		sink.WatchesHeld(origin, []engine.Watch{hot})
 	} else {
@@ -137,7 +138,8 @@ func TestSlowClientGetsNoClaim(t *testing.T) {
 // A client of another shard's node starves beside the relaying node's own client, on the last of its many keys.
 func TestRelayedClientClaimsOnlyChangedKeys(t *testing.T) {
 	n := newContended(t)
-	relayed, watch := n.dial(), []string{"WATCH"}
+	relayed := n.dial()
+	watch := []string{"WATCH"}
 	relayed.mode = Forwarded
 	for i := range 20 {
 		watch = append(watch, fmt.Sprint("unchanged", i))

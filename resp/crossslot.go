@@ -46,7 +46,8 @@ func (c *Conn) noteCrossing(cmd *command, args [][]byte) {
 
 // crosses records this client as an example of using cmd across hash slots. Later calls of cmd are no longer checked.
 func (c *Conn) crosses(cmd *command) {
-	cmd.mayCross, cmd.crosses = false, c.sock.RemoteAddr()
+	cmd.mayCross = false
+	cmd.crosses = c.sock.RemoteAddr()
 	if c.name != "" {
 		cmd.crosses += " " + c.name
 	}

@@ -103,10 +103,12 @@ func (g *gen) chance(n int) bool       { return g.r.IntN(n) == 0 }
 func (g *gen) next() move {
 	var s move
 	if len(g.queue) > 0 {
-		s, g.queue = g.queue[0], g.queue[1:]
+		s = g.queue[0]
+		g.queue = g.queue[1:]
 	} else {
 		if g.burst <= 0 || g.blocked(g.client) {
-			g.burst, g.blind = 1, false
+			g.burst = 1
+			g.blind = false
 			if !g.chance(2) {
 				g.burst, g.blind = 2+g.r.IntN(16), g.chance(3)
 			}
@@ -312,7 +314,8 @@ func (g *gen) polygon(client int) []string {
 		}
 		return words
 	}
-	key, n := g.key(client, "geo"), 3+g.r.IntN(5)
+	key := g.key(client, "geo")
+	n := 3 + g.r.IntN(5)
 	search := points([]string{"GEOSEARCH", key, "WITHDIST", "BYPOLYGON", strconv.Itoa(n)}, n, false)
 	g.queue = append(g.queue, move{client: client, words: search})
 	return points([]string{"GEOADD", key}, 8, true)

@@ -50,7 +50,8 @@ func productOf(o *oracle) *product {
 	for _, m := range productVersion.FindAllStringSubmatch(o.do("INFO", "server"), -1) { // Valkey has both
 		major, _ := strconv.Atoi(m[2]) // the pattern has digits only
 		minor, _ := strconv.Atoi(m[3])
-		p.valkey, p.version = m[1] == "valkey", major*100+minor
+		p.valkey = m[1] == "valkey"
+		p.version = major*100 + minor
 	}
 	return p
 }

@@ -38,12 +38,14 @@ var differFoxtail = flag.String("differ-foxtail", "", "the Foxtail binary that T
 // byte, including iteration order, random choices, encodings, MEMORY USAGE and DUMP. The node chooses its own
 // seeds, so -differ-seed repeats a session only approximately.
 func TestDifferFoxtail(t *testing.T) {
-	binary, left := *differFoxtail, *differCommands
+	binary := *differFoxtail
+	left := *differCommands
 	if binary == "" {
 		if !testmain.IsLong() {
 			t.Skip("slow tier")
 		}
-		binary, left = buildLastRelease(t), max(left, 10_000)
+		binary = buildLastRelease(t)
+		left = max(left, 10_000)
 	}
 	const sessionLength = 5000
 	for seed := *differSeed; left > 0; seed, left = seed+1, left-sessionLength {
@@ -186,7 +188,8 @@ func (r *logReplay) run(dir string) {
 // compareUpTo compares the commands that had been answered when the node was at an index.
 func (r *logReplay) compareUpTo(index uint64) {
 	for len(r.left) > 0 && r.left[0].applied <= index {
-		x, got := r.left[0], r.take()
+		x := r.left[0]
+		got := r.take()
 		if got == "" && r.matched {
 			got = x.reply
 		} else if got == "" {
@@ -206,7 +209,8 @@ func (r *logReplay) compareUpTo(index uint64) {
 				r.t.Errorf("entry %d: %s", index, difference(x.words, got, x.reply))
 			}
 		}
-		r.left, r.matched = r.left[1:], false
+		r.left = r.left[1:]
+		r.matched = false
 	}
 	// An entry that removes expired keys may come between a read and the question for the index.
 	if len(r.left) > 0 && !r.matched && r.out.Len() == 0 {

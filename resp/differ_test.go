@@ -35,7 +35,9 @@ var (
 //ci:redis8
 func TestDiffer(t *testing.T) {
 	var mu sync.Mutex
-	left, seed, faults := *differCommands, *differSeed, 0
+	left := *differCommands
+	seed := *differSeed
+	faults := 0
 	deal := func() (int, uint64) { // the next session
 		mu.Lock()
 		defer mu.Unlock()
@@ -73,7 +75,8 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var steps []move
 	g := newGen(r, redis.product)
-	g.typeOf, g.blocked = d.typeOf, func(client int) bool { return d.waiting[client] != nil }
+	g.typeOf = d.typeOf
+	g.blocked = func(client int) bool { return d.waiting[client] != nil }
 	g.dbOf = func(client int) int { return d.clients[client].db }
 	fault := ""
 	for len(steps) < length && fault == "" {
@@ -240,7 +243,8 @@ func (d *differ) ask() {
 	d.toSend[0] = d.toSend[0][:0]
 	d.ours.rest(d.clients[:]...)
 	for i := range d.clients {
-		got, steps := d.clients[i].got(), d.burst[len(d.burst)-1:]
+		got := d.clients[i].got()
+		steps := d.burst[len(d.burst)-1:]
 		if i == own && d.burst[0].blind { // one answer for each
 			steps = d.burst
 		}
@@ -465,7 +469,9 @@ func shrink(steps []move, fault string, fails func([]move) (int, string)) ([]mov
 		for at := 0; at+size <= len(steps); {
 			less := append(append([]move{}, steps[:at]...), steps[at+size:]...)
 			if i, f := fails(less); i >= 0 && subject(f) == subject(fault) {
-				steps, fault, dropped = less[:i+1], f, true
+				steps = less[:i+1]
+				fault = f
+				dropped = true
 				continue
 			}
 			at += size

@@ -111,7 +111,8 @@ func (s *dataServer) follow(source *nodes.Conn) {
 // fill makes a database by random commands of one client.
 func (s *dataServer) fill(seed uint64) {
 	s.t.Helper()
-	db, multi := 0, false
+	db := 0
+	multi := false
 	s.ask("SELECT", "0")
 	s.ask("FLUSHALL")
 	g := newGen(rand.New(rand.NewPCG(seed, 2)), s.product)

@@ -15,7 +15,9 @@ func (c *command) isRelayed() bool {
 // beginRelay prepares the call for the first step (hop) of a command that is relayed from shard to shard.
 func (call *forwardedCall) beginRelay() {
 	hop := engine.FirstHop(call.cmd.row)
-	call.hop, call.shard, call.after = &hop, 0, nil
+	call.hop = &hop
+	call.shard = 0
+	call.after = nil
 	if !hop.Writes {
 		call.once = nil // A result saved by ONCE would be stale, and a read is safe to repeat.
 	}
@@ -29,8 +31,11 @@ func (call *forwardedCall) takeHop(message []byte) bool {
 	}
 	*call.hop = hops.Read(message)
 	// A write has had an effect by now: if the rest fails, its outcome is unknown.
-	call.once, call.reads, call.ran = nil, call.hop.Repeats, call.cmd.kind == kindWrite
-	call.pause, call.until = 0, 0
+	call.once = nil
+	call.reads = call.hop.Repeats
+	call.ran = call.cmd.kind == kindWrite
+	call.pause = 0
+	call.until = 0
 	return true
 }
 

@@ -15,7 +15,8 @@ func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 	}{
 		{"the session breaks", "+OK\r\n+QUEUED\r\n*-1\r\n", []string{"MULTI", "GET a", "EXEC"}, func(s *shardPair) {
 			for _, p := range s.pipes {
-				p.in, p.closed = nil, true
+				p.in = nil
+				p.closed = true
 			}
 			s.pipes[0].owner.Closed()
 		}},

@@ -14,7 +14,8 @@ const errNoMulti engine.Error = "ERR Command not allowed inside a transaction"
 // the request is refused, or the condition, such as CLIENT PAUSE, for which the request must wait. Both results are
 // zero if the request may run.
 func (c *Conn) screen(cmd *command, args [][]byte) (problem engine.Error, holds flow.Conditions) {
-	s, flags := c.srv, cmd.row.Flags
+	s := c.srv
+	flags := cmd.row.Flags
 	switch {
 	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
 		return errSubscribed(cmd), 0

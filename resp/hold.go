@@ -39,7 +39,9 @@ func (c *Conn) wake() {
 
 // release takes the held request out of the queue and out of the gate's list, and returns its arguments.
 func (c *Conn) release() (args [][]byte) {
-	args, c.held.args, c.held.size, c.held.then = c.held.args, nil, 0, nil
+	args, c.held.args = c.held.args, nil
+	c.held.size = 0
+	c.held.then = nil
 	c.held.place.Leave()
 	c.queue.Withdraw()
 	c.queueFlush()

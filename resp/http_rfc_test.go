@@ -23,7 +23,8 @@ func TestKeyPreconditionsFollowRFC9110(t *testing.T) {
 		{[]string{other, `"1111111111111111"`}, false, false}, {[]string{`"*"`}, false, false},
 	}
 	h := newHarness(t)
-	c, plain := h.dialHTTP(), h.dial()
+	c := h.dialHTTP()
+	plain := h.dial()
 	check := func(method string, exists, matchFails, noneFails bool, lines []string) {
 		before := map[bool]string{true: "$11\r\nHello world\r\n", false: "$-1\r\n"}[exists]
 		c.do("DELETE /kv/k", "")
@@ -85,7 +86,8 @@ func TestListingOfBinaryKeys(t *testing.T) {
 	keys := []string{"", "\x00", "Zm94dGFpbC1rZXk6YQ==", "abcd", "foxtail-key:a", "id\xc3", "id\xc3\xa4", "id\ufffd",
 		"id\xffa", "id\xffb", "\xfb\xef\xbe", "\xff"}
 	h := newHarness(t)
-	c, plain := h.dialHTTP(), h.dial()
+	c := h.dialHTTP()
+	plain := h.dial()
 	for _, key := range keys {
 		plain.expect("+OK\r\n", "SET", key, "v")
 	}

@@ -32,7 +32,8 @@ func (h *harness) dialHTTP() *webClient {
 
 // turn is one turn of the loop, and reports whether there is more to do.
 func (c *webClient) turn() (busy bool) {
-	h, s := c.h, c.sock
+	h := c.h
+	s := c.sock
 	h.srv.Begin(h.now)
 	if c.slow > 0 {
 		s.room = c.slow
@@ -389,7 +390,8 @@ func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 		for _, step := range steps {
 			for request := step[0]; request != ""; c.turn() {
 				n := min(len(request), 1+random.IntN(1<<random.IntN(18)))
-				c.sock.in, request = append(c.sock.in, request[:n]...), request[n:]
+				c.sock.in = append(c.sock.in, request[:n]...)
+				request = request[n:]
 			}
 		}
 		c.sock.eof = true
@@ -475,7 +477,8 @@ func TestDisconnectedHTTPClientPopsNothing(t *testing.T) {
 		h.now.Mono += 2 * time.Second
 		c.send("")
 	}
-	waiting, other := h.dialHTTP(), h.dial()
+	waiting := h.dialHTTP()
+	other := h.dial()
 	waiting.send(webRequest("POST /blpop/l/0", ""))
 	other.expect(":1\r\n", "RPUSH", "l", "x")
 	if waiting.response("POST") != `200 {"result":["l","x"]}` {
@@ -485,7 +488,10 @@ func TestDisconnectedHTTPClientPopsNothing(t *testing.T) {
 
 func TestHTTPSubscribeStreamsServerSentEvents(t *testing.T) {
 	h := newHarness(t)
-	channels, pattern, monitor, other := h.dialHTTP(), h.dialHTTP(), h.dialHTTP(), h.dial()
+	channels := h.dialHTTP()
+	pattern := h.dialHTTP()
+	monitor := h.dialHTTP()
+	other := h.dial()
 	channels.send(webRequest("POST /subscribe/a/b%2Fc", "[]"))
 	pattern.send(webRequest("GET /psubscribe/b*", ""))
 	monitor.send(webRequest("GET /monitor", ""))

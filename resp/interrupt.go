@@ -172,7 +172,8 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 // endHeld drops or refuses, because of event e, a request that is waiting to start. A partly received request cannot
 // be answered, so its connection is closed.
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
-	cmd, ending := r.Op.cmd, r.Wait().On(e)
+	cmd := r.Op.cmd
+	ending := r.Wait().On(e)
 	args := c.release()
 	if ending == flow.Drop || cmd == nil {
 		c.life.Advance(flow.Closing)
@@ -191,7 +192,8 @@ func unblockMode(e flow.Event) engine.UnblockMode {
 
 // interrupt ends a call that is blocked at this node.
 func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
-	c, calls := call.conn, &call.conn.srv.blocked
+	c := call.conn
+	calls := &call.conn.srv.blocked
 	switch {
 	case ending == flow.Drop:
 		call.forget()
@@ -234,7 +236,8 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 		if f := call.at; f != nil && f.isFirst() && len(f.calls) > 0 && f.calls[0] == call &&
 			!slices.ContainsFunc(f.calls, isWrite) {
 			f.lost()
-			call.until, call.canceled = c.srv.now.Mono, c.srv.interrupts.errorOf(e)
+			call.until = c.srv.now.Mono
+			call.canceled = c.srv.interrupts.errorOf(e)
 		}
 	case flow.Drop:
 		// Only the other shard knows whether the call waits there. If it does not, its reply must reach the client. The

@@ -57,7 +57,8 @@ func TestRangeMergesKeysAcrossShards(t *testing.T) {
 	s.expect(c, ":1\r\n", "RPUSH key0500 x")
 	keys = slices.Insert(keys, 51, "key0500") // after key050
 	reply := func(keys []string, values bool) string {
-		out, n := "", 0
+		out := ""
+		n := 0
 		for _, k := range keys {
 			out += fmt.Sprintf("$%d\r\n%s\r\n", len(k), k)
 			n++

@@ -149,7 +149,8 @@ func (l *layout) nodesOf(shard uint32, st *Status, keep func(*MemberStatus) bool
 // master, in order of preference.
 func (l *layout) membersOf(shard uint32, st *Status) (members []MemberStatus, first []uint64) {
 	if shard == l.ownShard() {
-		g, own := st.data(), l.self(st)
+		g := st.data()
+		own := l.self(st)
 		// Clients identify a node by its address, which a replaced member shares with its successor.
 		members = slices.DeleteFunc(slices.Clone(g.Members), func(m MemberStatus) bool { return m.Replaced })
 		if i := slices.IndexFunc(members, func(m MemberStatus) bool { return m.Number == st.Number }); i >= 0 {

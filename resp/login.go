@@ -48,7 +48,11 @@ type identity struct {
 	user     *engine.ACLUser // user holds the ACL rules (permit.Limits), or is nil if the user may do everything.
 }
 
-func (id *identity) bind(p *engine.Permit) { id.permit, id.userName, id.user = p, p.User, p.Limits }
+func (id *identity) bind(p *engine.Permit) {
+	id.permit = p
+	id.userName = p.User
+	id.user = p.Limits
+}
 
 // hasProof reports whether the session is logged in as a user that requires a password.
 func (a *access) hasProof(id *identity) bool {
@@ -110,7 +114,8 @@ func (a *access) logOut(id *identity) {
 // authenticate logs a session in with a password, or returns the error reply. The caller must first have waited for a
 // linearizable read, if one is possible, so that the password is checked against current users.
 func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
-	isCurrent, isAccepted := a.prove(&c.recency, true) == proven, a.accepts(cr)
+	isCurrent := a.prove(&c.recency, true) == proven
+	isAccepted := a.accepts(cr)
 	switch {
 	case a.gate.Has(flow.Loading) && (!isAccepted || a.engine().User(cr.user) == nil && a.users.Named(cr.user).NoPass):
 		return errLoading // The configuration does not know the user, or accepts any text as its password.

@@ -64,7 +64,8 @@ func (m *minReplicas) check(pairs []config.Pair) error {
 func (m *minReplicas) observe(st *Status) {
 	switch wanted := m.cfg.Int(minReplicasName); {
 	case wanted == 0 || !st.Ready || wanted <= m.guaranteed(st):
-		m.metAt, m.hasWarned = m.now.Mono, false
+		m.metAt = m.now.Mono
+		m.hasWarned = false
 	case !m.hasWarned && m.now.Mono-m.metAt >= minReplicasGrace:
 		m.hasWarned = true
 		m.log.Warn(minReplicasName+" is not enforced, because the quorum has fewer replicas: "+

@@ -42,9 +42,11 @@ func (p *multiPool) putUnused(m *multi) {
 	if len(p.free) == pooledMultis {
 		return
 	}
-	steps, args := m.steps, m.args.Emptied()
+	steps := m.steps
+	args := m.args.Emptied()
 	clear(steps)
 	*m = multi{}
-	m.steps, m.args = steps[:0], args
+	m.steps = steps[:0]
+	m.args = args
 	p.free = append(p.free, m)
 }

@@ -129,7 +129,8 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	near, there := s.pipes[0], s.pipes[1]
 	there.owner.Readable()
 	s.far.turn() // it has run
-	near.in, near.closed = nil, true
+	near.in = nil
+	near.closed = true
 	near.owner.Closed()
 	s.expect(c, ":2\r\n$1\r\n2\r\n")
 	s.expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:3\r\n", "MULTI", "ONCE "+id+" 3", "INCR a", "EXEC")
@@ -168,7 +169,8 @@ func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	near, there := s.pipes[0], s.pipes[1]
 	there.owner.Readable()
 	s.far.turn() // it has run
-	near.in, near.closed = nil, true
+	near.in = nil
+	near.closed = true
 	near.owner.Closed()
 	for range 20 { // until it is sent again
 		s.here.now.Mono += time.Millisecond

@@ -160,7 +160,8 @@ func TestLoadingNodeDoesNotClaimToHaveNoPassword(t *testing.T) {
 		t.Run(row.state, func(t *testing.T) {
 			h := newHarness(t)
 			h.srv.SetLoading(true)
-			h.rep.status.NodeID, h.rep.status.Number = row.nodeID, row.number
+			h.rep.status.NodeID = row.nodeID
+			h.rep.status.Number = row.number
 			for _, login := range []string{"AUTH p", "AUTH app p", "HELLO 3 AUTH default p"} {
 				c := h.dial()
 				c.sendLines(login, "SELECT 1")
@@ -208,7 +209,8 @@ func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%v/%s", row.pipeline, row.fails, kind), func(t *testing.T) {
 				n := newServingNode(t, "--close-clients-when-unavailable", closes)
 				(&shardPair{t: t}).apply(n.harness, func(*engine.BatchWriter) {}) // The engine learns the level.
-				c, want := n.library(Standalone), row.library
+				c := n.library(Standalone)
+				want := row.library
 				if kind != "library" {
 					want = row.other
 				}
@@ -346,10 +348,12 @@ func TestLibraryCannotStayAtANodeThatIsCutOff(t *testing.T) {
 func TestCallOfAnAbsentNodeEndsItsConnection(t *testing.T) {
 	n := newServingNode(t)
 	n.rep.origin = ownNode
-	worker, log := n.client(Standalone), &shardPair{t: t}
+	worker := n.client(Standalone)
+	log := &shardPair{t: t}
 	worker.sendLines("BRPOP q 0")
 	n.pass(20 * time.Millisecond)
-	n.rep.works, n.rep.origin = false, otherNode
+	n.rep.works = false
+	n.rep.origin = otherNode
 	log.apply(n.harness, func(b *engine.BatchWriter) { b.Absent(ownNode) })
 	n.rep.unixMs += time.Minute.Milliseconds()
 	log.apply(n.harness, func(*engine.BatchWriter) {})

@@ -183,7 +183,8 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 	c := s.here.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")
 	before := s.far.rep.index
-	lines, want := []string(nil), ""
+	lines := []string(nil)
+	want := ""
 	for _, n := range []string{"1", "2", "3"} {
 		lines = append(lines, "MULTI", "INCR a", "EXEC", "PUBLISH c m")
 		want += "+OK\r\n+QUEUED\r\n*1\r\n:" + n + "\r\n:0\r\n"

@@ -88,7 +88,8 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 	if q.postponedAt >= len(b.postponed) || b.postponed[q.postponedAt].ops[0].conn != o.conn {
 		q.postponedAt = len(b.postponed)
 		if b.current == i+1 { // A skipped operation has not begun.
-			b.waits, b.timing = true, false
+			b.waits = true
+			b.timing = false
 		}
 		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
 		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
@@ -114,7 +115,8 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 // requests if a snapshot interrupts the entry.
 func (w *writes) takePostponed(b *Batch) {
 	for _, p := range b.postponed {
-		q, isFirst := &p.ops[0].conn.queue, true
+		q := &p.ops[0].conn.queue
+		isFirst := true
 		for all, i := q.All(), 0; i < len(all); i++ {
 			r := &all[i]
 			if r.Op.batch != b {
@@ -141,7 +143,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	if len(w.postponed) == 0 {
 		return turn.Idle()
 	}
-	isRoomTaken, due := w.isRetrying, []*Batch(nil)
+	isRoomTaken := w.isRetrying
+	due := []*Batch(nil)
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
 		c := p.ops[0].conn
 		if c.life.Is(flow.Closed) {
@@ -162,7 +165,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 				return false
 			}
 			c.queue.Move(r, flow.Entry)
-			w.isRetrying, p.whenDone = true, append(p.whenDone, func(bool) { w.isRetrying = false })
+			w.isRetrying = true
+			p.whenDone = append(p.whenDone, func(bool) { w.isRetrying = false })
 		}
 		due = append(due, p.Batch)
 		return true

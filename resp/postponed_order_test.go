@@ -35,7 +35,8 @@ func (a *appender) sendAny(rng *rand.Rand) {
 }
 
 func (a *appender) check(t *testing.T) {
-	replies, length := strings.Split(a.got(), "\r\n"), 0
+	replies := strings.Split(a.got(), "\r\n")
+	length := 0
 	if replies = replies[:len(replies)-1]; len(replies) != len(a.added) && !a.sock.closed {
 		t.Fatalf("%s has %d replies for %d requests", a.key, len(replies), len(a.added))
 	}
@@ -60,7 +61,8 @@ func TestPipelinesKeepTheirOrderWhenPostponedBatchesFail(t *testing.T) {
 func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 	h, _ := fullCache(t, "volatile-lru", 63)
 	h.rep.atOnce = false
-	clients, conns := make([]appender, 6), make([]*testConn, 6)
+	clients := make([]appender, 6)
+	conns := make([]*testConn, 6)
 	for i := range clients {
 		conns[i] = h.dial()
 		clients[i] = appender{testConn: conns[i], key: fmt.Sprint("client:", i)}

@@ -37,7 +37,8 @@ func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
 				if inMulti {
 					c.expect("+OK\r\n", "MULTI")
 					c.expect("+QUEUED\r\n", request...)
-					request, want = []string{"EXEC"}, "*1 :1 "
+					request = []string{"EXEC"}
+					want = "*1 :1 "
 				}
 				got := c.do(request...) + h.lead(c)
 				if tt.fits && got != want || !tt.fits && strings.Count(got, "OOM ") != 1 {

@@ -42,7 +42,8 @@ func (f *replicaStream) noteCapability(word []byte) {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
 	if engine.EqualFold(word, "rdb-channel-repl") {
-		f.modules[engine.ModuleVectorSets], f.version.HasChannel = true, true
+		f.modules[engine.ModuleVectorSets] = true
+		f.version.HasChannel = true
 	}
 	f.version.IsFoxtail = f.version.IsFoxtail || engine.EqualFold(word, "vectorset") // also an older Foxtail
 	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")

@@ -98,7 +98,8 @@ func TestPartitionedNodeServesNoStaleDatabaseCopy(t *testing.T) {
 	for _, isCutOff := range []bool{false, true} {
 		h := newHarness(t)
 		h.srv.background = func(work, _ func()) { go work() }
-		h.rep.status.Level, h.rep.atOnce = 2, false
+		h.rep.status.Level = 2
+		h.rep.atOnce = false
 		sock := newSocket()
 		node := &testConn{Conn: h.srv.AcceptFar(sock, []byte(`{"proto":2}`)), h: h, sock: sock}
 		node.expect("+OK\r\n", "REPLCONF", "capa", "eof", "capa", "psync2", "database", "3")

@@ -14,7 +14,9 @@ import (
 func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
 	h, peer := newHarness(t), newHarness(t)
 	h.srv.peers.cast = peer.srv.Deliver
-	c, hub, names := h.dial(), &h.srv.pushes.pubsub, numbers(3*input.StepArgs)
+	c := h.dial()
+	hub := &h.srv.pushes.pubsub
+	names := numbers(3 * input.StepArgs)
 	settle := func(what string, want int) {
 		t.Helper()
 		for range 50 {
@@ -73,7 +75,9 @@ func TestLaterStepsOfSubscribeObeyChangedPermissions(t *testing.T) {
 func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
 	h := newHarness(t)
 	h.srv.lim.pubsub.hard = 1000
-	c, hub, most := h.dial(), &h.srv.pushes.pubsub, 0
+	c := h.dial()
+	hub := &h.srv.pushes.pubsub
+	most := 0
 	hub.OnNews = func() { most = max(most, hub.TopicCount(pubsub.Channel)) }
 	c.do("MULTI")
 	c.do(append([]string{"SUBSCRIBE"}, numbers(50_000)...)...)
@@ -128,7 +132,9 @@ func TestVeryLongListOfChannelsIsSentInSteps(t *testing.T) {
 func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
 	tier.Medium(t)
 	h := newHarness(t)
-	c, other, hub := h.dial(), h.dial(), &h.srv.pushes.pubsub
+	c := h.dial()
+	other := h.dial()
+	hub := &h.srv.pushes.pubsub
 	c.do("HELLO", "3")
 	c.do("SUBSCRIBE", "first")
 	for _, name := range numbers(input.ManyArgs + 2*input.StepArgs) {

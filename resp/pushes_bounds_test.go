@@ -55,7 +55,8 @@ func TestPendingPushesAreBounded(t *testing.T) {
 		caching.do("HELLO", "3")
 		caching.do("CLIENT", "TRACKING", "ON")
 		caching.do("GET", "cached")
-		p, key := &h.srv.pushes, []byte(strings.Repeat("k", 1<<20))
+		p := &h.srv.pushes
+		key := []byte(strings.Repeat("k", 1<<20))
 		p.pending.onUndo(false)
 		for range 40 {
 			p.Event(engine.Event{Class: engine.NotifyString, Name: "set", Key: key})

@@ -75,7 +75,8 @@ func (it *pendingPush) class() relay.Class {
 func (p *pushes) holdRelayed(it pendingPush, channel, message []byte) {
 	n := &p.pending.relayed
 	if n.size >= relayedPushesMax {
-		n.lost, n.lostClass = n.lost+1, max(n.lostClass, it.class())
+		n.lost = n.lost + 1
+		n.lostClass = max(n.lostClass, it.class())
 		return
 	}
 	it.kind = pushRelayed
@@ -85,7 +86,8 @@ func (p *pushes) holdRelayed(it pendingPush, channel, message []byte) {
 
 // holdEvent buffers the __keyspace and __keyevent notifications for an event, as far as they are enabled.
 func (p *pushes) holdEvent(ev engine.Event) {
-	b, it := p.eventBuffer, pendingPush{topic: pubsub.Channel, isEvent: true}
+	b := p.eventBuffer
+	it := pendingPush{topic: pubsub.Channel, isEvent: true}
 	inStream := ev.Class != engine.NotifyKeyMiss && p.relay.recordsLog() // reads cause misses, and are not in the log
 	if p.lim.notify.Keyspace {
 		b = pubsub.AppendKeyspace(b[:0], ev.DB, ev.Key)

@@ -66,7 +66,8 @@ func (p *pushes) endRelayed() {
 	if n := p.pending.relayed; n.lost > 0 {
 		p.relay.shardStream().Lose(p.engine().Begun(), n.lostClass, n.lost)
 	}
-	p.pending.relayed, p.pending.keptRelayed = relayedPushes{}, relayedPushes{}
+	p.pending.relayed = relayedPushes{}
+	p.pending.keptRelayed = relayedPushes{}
 	p.relay.bell.Ring()
 }
 

@@ -50,7 +50,9 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
 	r.peers.onLost(r.versions.Forget)
 	r.peers.onReached(func() {
-		r.hasPeers, r.reached, r.streams.Alone = true, true, false
+		r.hasPeers = true
+		r.reached = true
+		r.streams.Alone = false
 		r.bell.Ring()
 	})
 }
@@ -133,7 +135,8 @@ func (r *relaying) adopt(e *engine.Engine) {
 	if e == r.state {
 		return
 	}
-	r.state, r.unrecorded = e, 0
+	r.state = e
+	r.unrecorded = 0
 	if e.Level() >= relayLevel {
 		r.unrecorded = e.Applied()
 	}

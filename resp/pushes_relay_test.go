@@ -48,7 +48,8 @@ func TestGapInEventsSparesOtherSubscribers(t *testing.T) {
 
 func TestOlderNodeGetsPlainMessages(t *testing.T) {
 	h, modern := newHarness(t), newHarness(t)
-	modern.rep.status.Number, modern.srv.peers.cast = 2, h.srv.Deliver
+	modern.rep.status.Number = 2
+	modern.srv.peers.cast = h.srv.Deliver
 	modern.srv.Reached()
 	modern.turn()
 	h.srv.Deliver([]byte{castVersion, castRelays, 3, 0, 0, 0, 0, 0, 0, 0}) // node 3 greets, and is then downgraded

@@ -50,7 +50,8 @@ func (g *expiryGuard) meets(cmd *command, db int, args [][]byte, upToMs int64) b
 // see. A read that runs together with a batch of writes never waits, because the entry of that batch has just advanced
 // the time.
 func (g *expiryGuard) delays(q *queue) bool {
-	r, upToMs := q.Front(), g.dueMs()
+	r := q.Front()
+	upToMs := g.dueMs()
 	switch {
 	case upToMs == 0 || r.Op.batch != nil || g.IsOver(r.Op.expiry):
 		return false

@@ -41,7 +41,8 @@ func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
 	} {
 		var replies [2]string
 		for i := range replies {
-			h, b := newHarness(t), &backgrounds{}
+			h := newHarness(t)
+			b := &backgrounds{}
 			c, other := h.dial(), h.dial()
 			for n := range 5000 {
 				c.sendLines(fmt.Sprintf(kind.add, n+1))

@@ -32,7 +32,8 @@ func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 		}},
 	} {
 		h := newHarness(t)
-		c, jobs := h.dial(), &backgrounds{}
+		c := h.dial()
+		jobs := &backgrounds{}
 		c.expect("$-1\r\n", "EVAL", kind.fill, "0")
 		for c.do("SETRANGE", "ballast", "30000000", "x"); h.srv.engine().Maintain(16); {
 		}
@@ -53,7 +54,8 @@ func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 
 func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
 	h := newHarness(t)
-	c, jobs := h.dial(), &backgrounds{}
+	c := h.dial()
+	jobs := &backgrounds{}
 	c.expect("$-1\r\n", "EVAL", `for i = 1, 8000 do redis.call('SADD', 's', ('x'):rep(2000) .. i) end`, "0")
 	h.srv.background = func(work, done func()) { *jobs = append(*jobs, func() { work(); done() }) }
 	var before, after runtime.MemStats
@@ -67,7 +69,8 @@ func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
 
 func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
 	h := newHarness(t, "--maxmemory-policy", "allkeys-lru")
-	c, jobs := h.dial(), &backgrounds{}
+	c := h.dial()
+	jobs := &backgrounds{}
 	c.expect("$-1\r\n", "EVAL", `local t = {} for i = 1, 1000 do t[i] = i end
 		for _ = 1, 500 do redis.call('RPUSH', 'l', unpack(t)) end`, "0")
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "4mb")

@@ -50,7 +50,8 @@ func (f *forwardSession) beginRelay() bool {
 	if len(f.in) < relayMin || f.in[0] == '>' || f.in[0] == '-' || !f.isFirst() || len(f.calls) == 0 {
 		return false
 	}
-	c, call := f.conn, f.calls[0]
+	c := f.conn
+	call := f.calls[0]
 	isRewritten := call.hop != nil && hops.IsHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
 		call.cmd.needsCursors(c.sock, call.args)
 	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
@@ -64,7 +65,8 @@ func (f *forwardSession) beginRelay() bool {
 // continueRelay copies as much of another shard's streamed reply to the client as the output buffer allows. It reports
 // whether the reply is complete.
 func (f *forwardSession) continueRelay() (done bool) {
-	c, call := f.conn, f.calls[0]
+	c := f.conn
+	call := f.calls[0]
 	for out := c.out.Sendable(); !f.relay.IsComplete(); {
 		if out.Len() >= stream.PieceBytes {
 			f.sock.WantRead(false)

@@ -21,7 +21,9 @@ func streamOn(h *harness) *streamingNode {
 	n := &streamingNode{harness: h}
 	h.srv.background = func(work, done func()) { n.jobs = append(n.jobs, func() { work(); done() }) }
 	m := &h.srv.replyMemory
-	m.size, m.free, m.refreshAt = 4<<20, 64<<20, time.Hour
+	m.size = 4 << 20
+	m.free = 64 << 20
+	m.refreshAt = time.Hour
 	return n
 }
 
@@ -172,7 +174,8 @@ func TestLargeReplyOfAnotherShardIsRelayed(t *testing.T) {
 		}
 		if breaks {
 			for _, p := range slices.Clone(s.pipes) {
-				p.in, p.eof = nil, true
+				p.in = nil
+				p.eof = true
 			}
 		}
 		c.sock.room = -1

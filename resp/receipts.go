@@ -148,7 +148,8 @@ func (l *receipts) report(pop popName, isSent bool) {
 // receive handles the report of another node on a pop that it has forwarded to this node.
 func (l *receipts) receive(body []byte) error {
 	in := binread.Reader{Rest: body}
-	id, isSent := in.Uvarint(), in.Uvarint() == 1
+	id := in.Uvarint()
+	isSent := in.Uvarint() == 1
 	if in.Failed {
 		return errNotWhole
 	}

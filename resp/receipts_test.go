@@ -81,7 +81,8 @@ func TestReceiptWaitsForTheLastByte(t *testing.T) {
 	a.do("BLPOP", "q", "0")
 	h.awaitReports(a)
 	h.hasPops(1, 0)
-	a.sock.room, sock.holds = 1, true
+	a.sock.room = 1
+	sock.holds = true
 	a.send("PING") // Later replies that are still unsent do not delay the receipt.
 	h.rest(a)
 	h.awaitReports(a)
@@ -96,7 +97,8 @@ func TestElementReturnsAtOnceIfItsClientHasLeft(t *testing.T) {
 		"before the commit":     func(_ *harness, a *testConn) { a.Closed() },
 		"unnoticed by the node": func(_ *harness, a *testConn) { a.sock.eof = true },
 		"in the middle of the reply": func(h *harness, a *testConn) {
-			a.sock.room, h.rep.atOnce = 3, true
+			a.sock.room = 3
+			h.rep.atOnce = true
 			h.turn()
 			a.Closed()
 		},

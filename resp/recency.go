@@ -24,7 +24,10 @@ type recency struct {
 
 // received is called when new input has arrived. It forgets the earlier linearizable read, which does not cover the
 // new requests.
-func (r *recency) received() { r.ticket, r.isProven = 0, false }
+func (r *recency) received() {
+	r.ticket = 0
+	r.isProven = false
+}
 
 // proof is the result of asking whether the node's users are current.
 type proof uint8

@@ -50,7 +50,8 @@ func TestCutOverAfterAFault(t *testing.T) {
 // A source that refuses the connection is alive, and may have accepted writes since.
 func TestCutOverWhileTheSourceRefuses(t *testing.T) {
 	c, _ := newReplica(t)
-	h, began := c.h, c.h.rep.eng.Following().Began
+	h := c.h
+	began := c.h.rep.eng.Following().Began
 	h.srv.SetSource(SourceLink{Status: "connect", Error: "WRONGPASS", Began: began})
 	h.srv.SetSource(SourceLink{Status: "connecting"})
 	c.expect("", "REPLICAOF", "NO", "ONE")

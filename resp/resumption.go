@@ -64,7 +64,8 @@ func (r *resumption) noteAwake(now time.Duration) {
 	if gap < 2*r.election || now-r.dueAt < r.election || !r.hasPeers() {
 		return
 	}
-	r.isChecking, r.resumedAt = true, now
+	r.isChecking = true
+	r.resumedAt = now
 	r.noteAccepted(now)
 	var departed []*Conn
 	hasWrites := false

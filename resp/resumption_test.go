@@ -33,12 +33,16 @@ func (c *testConn) sendAndLeave(lines ...string) {
 
 func TestResumedNodeRunsNothingForClientsThatHaveLeft(t *testing.T) {
 	n := newNodeWithPeer(t)
-	departed, patient, web, far := n.client(Standalone), n.client(Standalone), n.dialHTTP(), newSocket()
+	departed := n.client(Standalone)
+	patient := n.client(Standalone)
+	web := n.dialHTTP()
+	far := newSocket()
 	forwarded := &testConn{Conn: n.srv.AcceptFar(far, []byte(`{"user":"default","proto":2}`)), h: n.harness, sock: far}
 	n.conns = append(n.conns, forwarded)
 	departed.sendAndLeave("INCRBY n 10")
 	patient.sendLines("INCR n")
-	web.sock.in, web.sock.eof = []byte(webRequest("POST /", `["INCRBY","n","100"]`)), true
+	web.sock.in = []byte(webRequest("POST /", `["INCRBY","n","100"]`))
+	web.sock.eof = true
 	n.now.Mono += 3 * time.Second
 	n.pass(10 * time.Millisecond)
 	web.front.Readable()
@@ -98,7 +102,8 @@ func TestNoEntryOvertakesAFailedCancellation(t *testing.T) {
 				b.Absent(ownNode)
 				b.Command(0, [][]byte{[]byte("LPUSH"), []byte("jobs"), []byte("j")})
 			})
-			n.rep.works, n.rep.origin = true, ownNode
+			n.rep.works = true
+			n.rep.origin = ownNode
 			if next == "a write" {
 				n.expectCount(":0")
 			} else {

@@ -21,7 +21,8 @@ const scriptErrorLevel = 5
 // the keys are on another shard.
 func (w *replyWriter) noteError(e engine.Error) {
 	if s := w.srv; engine.IsScriptError(s.engine()) {
-		w.scriptFailed, s.execution.scriptError = true, e
+		w.scriptFailed = true
+		s.execution.scriptError = e
 	} else if w == s.execution.writer {
 		s.execution.noteMisplaced(e)
 	}

@@ -14,7 +14,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 		{ID: a, Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: 26379, Active: true},
 		{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 6379},
 	}}}}
-	h.face, h.rep.follows = Sentinel, true
+	h.face = Sentinel
+	h.rep.follows = true
 	c, listener := h.dial(), h.dial()
 	for _, test := range []struct{ ask, want string }{
 		{"SENTINEL GET-MASTER-ADDR-BY-NAME shop", "*2 $8 10.0.0.1 $4 6379 "},
@@ -35,7 +36,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 
 	listener.do("SUBSCRIBE", "+switch-master")
 	h.turn()
-	h.rep.status.Groups[0].Leader, h.rep.follows = 2, false
+	h.rep.status.Groups[0].Leader = 2
+	h.rep.follows = false
 	h.turn()
 	if listener.sock.out.Len() > 0 {
 		t.Error("the message comes before the logins that have waited for the election can finish")

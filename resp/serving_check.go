@@ -32,7 +32,9 @@ func (k *servingCheck) start(done func()) {
 	if k.waiting = append(k.waiting, done); len(k.waiting) > 1 {
 		return
 	}
-	k.until, k.awaitsRead, v.probe.nextAt = v.now.Mono+v.hold+checkSlack, true, 0
+	k.until = v.now.Mono + v.hold + checkSlack
+	k.awaitsRead = true
+	v.probe.nextAt = 0
 	if k.writeBeganAt == 0 && v.writeCause() != cause.DiskFull {
 		k.writeBeganAt = max(v.now.Mono, 1)
 		k.writes.whenDone(func(bool) { // a failure shows in the next Progress
@@ -66,7 +68,8 @@ func (k *servingCheck) turn() {
 		return
 	}
 	waiting := k.waiting
-	k.waiting, k.awaitsRead = nil, false
+	k.waiting = nil
+	k.awaitsRead = false
 	for _, done := range waiting {
 		done()
 	}

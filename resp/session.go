@@ -63,7 +63,8 @@ func (s *session) endMulti() {
 	if s.imports != nil {
 		s.imports.endMulti(s.multi != nil && !s.multi.dirty && s.last.row.Flags&runsQueued != 0)
 	}
-	s.multi, s.watches = nil, watchList{}
+	s.multi = nil
+	s.watches = watchList{}
 }
 
 // multiMem is the memory of the commands that a transaction has queued.

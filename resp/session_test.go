@@ -579,7 +579,8 @@ func TestInfoReturnsRequestedSections(t *testing.T) {
 	if got := c.do("INFO", "cluster", "keyspace"); got != "$58\r\n# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n\r\n" && !strings.HasPrefix(got[strings.Index(got, "\n")+1:], "# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\ndb0:keys=1") {
 		t.Errorf("two sections: %q", got)
 	}
-	h.rep.status.Groups[0].Role, h.rep.status.Groups[0].Leader = "follower", 0
+	h.rep.status.Groups[0].Role = "follower"
+	h.rep.status.Groups[0].Leader = 0
 	if got := c.do("INFO", "replication"); !strings.Contains(got, "role:master\r\n") {
 		t.Errorf("at a follower: %q", got)
 	}

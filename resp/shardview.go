@@ -103,7 +103,9 @@ func (v *shardView) addNode(l *layout, node nodeRecord, records []string) {
 		v.uptime = uptime
 	}
 	counts := node.leads || !v.heard
-	v.heard, v.ops, v.replies = true, v.ops+node.ops, v.replies+1
+	v.heard = true
+	v.ops = v.ops + node.ops
+	v.replies = v.replies + 1
 	if counts {
 		v.dbs = nil
 	}

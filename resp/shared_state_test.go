@@ -67,7 +67,8 @@ func newSharded(t *testing.T, n int) *linked {
 	l := newLinked(t, n)
 	shards := &stubShards{nodes: l.nodes}
 	for i, h := range l.nodes {
-		h.srv.layout.shards, h.rep.places = shards, &Placement{Own: uint32(i + 1), Shards: true}
+		h.srv.layout.shards = shards
+		h.rep.places = &Placement{Own: uint32(i + 1), Shards: true}
 		for db := range h.rep.places.Of {
 			h.rep.places.Of[db] = uint32(i + 1) // each node runs all commands itself
 		}
@@ -161,7 +162,8 @@ func TestSharedChangeReportsUnreachableShards(t *testing.T) {
 func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
-	home, client := l.nodes[0].srv, l.nodes[0].dial()
+	home := l.nodes[0].srv
+	client := l.nodes[0].dial()
 	const number = 3
 	shards := home.layout.shards.(*stubShards)
 	shards.followers = []MemberStatus{{Number: number, Active: true}}
@@ -205,7 +207,8 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
-	s, c := l.nodes[1].srv, l.nodes[1].dial()
+	s := l.nodes[1].srv
+	c := l.nodes[1].dial()
 	for line, want := range map[string]bool{
 		"ACL SETUSER x": true, "ACL DELUSER x": true, "ACL LIST": false, "REPLICAOF no one": true,
 		"FUNCTION LOAD x": true, "FUNCTION LIST": false, "SCRIPT LOAD x": true, "SCRIPT EXISTS x": false,
@@ -270,7 +273,8 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 				return r.IntN(100) >= loss
 			}
 		}
-		name, c := strconv.Itoa(r.IntN(5)), l.nodes[0].dial()
+		name := strconv.Itoa(r.IntN(5))
+		c := l.nodes[0].dial()
 		removes := r.IntN(2) == 0
 		if removes {
 			c.do("ACL", "DELUSER", name)

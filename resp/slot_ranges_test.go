@@ -38,7 +38,8 @@ func (s *shardPair) cut() {
 func TestSplitDatabaseServesSingleSlotCommands(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
-	c, crossSlot := s.here.dial(), "-"+string(engine.ErrCrossSlot)+"\r\n"
+	c := s.here.dial()
+	crossSlot := "-" + string(engine.ErrCrossSlot) + "\r\n"
 	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:2\r\n$1\r\n2\r\n$1\r\n1\r\n", "SET a 1", "SET b 1", "SET {a}x 7", "INCR a",
 		"GET a", "GET b")
 	if here, far := s.here.rep.eng.Stats().DBs, s.far.rep.eng.Stats().DBs; len(here) != 1 || here[0].Keys != 1 ||
@@ -55,7 +56,8 @@ func TestSplitDatabaseServesSingleSlotCommands(t *testing.T) {
 func TestTransactionInCutDatabase(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
-	c, crossSlot := s.here.dial(), "-"+string(engine.ErrCrossSlot)+"\r\n"
+	c := s.here.dial()
+	crossSlot := "-" + string(engine.ErrCrossSlot) + "\r\n"
 	for _, test := range []struct{ commands, want string }{
 		{"MULTI;INCR a;INCR {a}x;EXEC", "*2\r\n:1\r\n:1\r\n"},
 		{"MULTI;INCR b;EVAL return{1} 0;EXEC", "*2\r\n:1\r\n*1\r\n:1\r\n"},

@@ -82,7 +82,9 @@ func (p *nodeStart) onSettings(settings map[string]string) {
 // a restored directory.
 func (s *Server) SetStart(last string, save func(given string)) {
 	p := &s.start
-	p.record, p.saved, p.save = startup.Parse(last, p.file), last, save
+	p.record = startup.Parse(last, p.file)
+	p.saved = last
+	p.save = save
 	p.isFirst = last == ""
 	p.plannedAt = 0
 	p.isPasswordOpen = true

@@ -274,7 +274,8 @@ func TestStartDoesNotOvertakeACommand(t *testing.T) {
 	}
 	delete(c.running, 1)
 	c.do("CONFIG SET maxmemory 2; CONFIG SET maxmemory 3")
-	c.running[1], late.rep.atOnce = late, true
+	c.running[1] = late
+	late.rep.atOnce = true
 	c.run()
 	if settings, _ := c.state.Settings(); settings["maxmemory"] != "3" {
 		t.Errorf("maxmemory is %s, want 3", settings["maxmemory"])

@@ -43,7 +43,8 @@ func (p *nodeStart) proposePassword() {
 	done := func() {
 		p.record.BeginHistory(n, p.engine())
 		p.record.KeepPassword(n, p.engine())
-		p.isPasswordOpen, p.isDelayingStart = false, false
+		p.isPasswordOpen = false
+		p.isDelayingStart = false
 		p.logUnusedPassword()
 		p.keepRecord()
 	}

@@ -51,7 +51,8 @@ func (h *harness) setLevel(level int) {
 func (c *passwordCluster) server(node int, flags ...string) *harness {
 	h := newHarness(c.t, append(flags, "--dir", c.dir)...)
 	h.rep.eng, h.rep.index = c.state, c.state.Applied()
-	h.rep.status.NodeID, h.rep.status.Number = fmt.Sprintf("%020d%020d", c.epoch, node), uint64(node+1)
+	h.rep.status.NodeID = fmt.Sprintf("%020d%020d", c.epoch, node)
+	h.rep.status.Number = uint64(node + 1)
 	h.setLevel(c.state.Level())
 	group := h.rep.status.data()
 	for len(group.Members) < c.members {
@@ -107,7 +108,9 @@ func (c *passwordCluster) reload() {
 // restore makes the state that of a new cluster of one node, as foxtail restore does.
 func (c *passwordCluster) restore() {
 	c.reload()
-	c.epoch, c.members, c.records = c.epoch+1, 1, map[int]string{0: "restored"}
+	c.epoch = c.epoch + 1
+	c.members = 1
+	c.records = map[int]string{0: "restored"}
 }
 
 // valid returns the candidates with which a client logs in, or only noPassword if any password works.
@@ -207,7 +210,8 @@ func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 // Version 0.5 keeps a password that no command has changed outside the log. The log takes it when the level rises.
 func TestUpgradeMovesThePasswordIntoTheLog(t *testing.T) {
 	c := newPasswordCluster(t)
-	c.state, c.members = newEngine(), 3
+	c.state = newEngine()
+	c.members = 3
 	c.raiseLevel(5)
 	c.records[1], c.records[2] = engine.HashPassword([]byte("a")), engine.HashPassword([]byte("a"))
 	without, with := c.start(1, noLine), c.start(2, "a")
@@ -282,14 +286,17 @@ func (m *passwordModel) change(now int, to []string, source int) {
 	}
 	for _, password := range m.valid {
 		if !slices.Contains(to, password) {
-			m.lostAt[password], m.revoked[password] = now, source < 0 && password != noPassword
+			m.lostAt[password] = now
+			m.revoked[password] = source < 0 && password != noPassword
 		}
 	}
-	m.valid, m.source = to, source
+	m.valid = to
+	m.source = source
 }
 
 func (m *passwordModel) start(now, node int, line string) {
-	hasLine, value := line != noLine, strings.TrimPrefix(line, noLine)
+	hasLine := line != noLine
+	value := strings.TrimPrefix(line, noLine)
 	if node == len(m.nodes) { // the first start, at which only a new or restored cluster takes the value
 		m.nodes = append(m.nodes, modelNode{value, now, hasLine})
 		if node == 0 && hasLine {
@@ -308,7 +315,8 @@ func (m *passwordModel) start(now, node int, line string) {
 		m.change(now, []string{value}, node)
 	}
 	if isEdited || !hasLine && m.valid[0] == noPassword && n.value != noPassword {
-		n.value, n.since = value, now
+		n.value = value
+		n.since = now
 	}
 	n.hadLine = hasLine
 }
@@ -323,7 +331,8 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 		anyLine := func() string { return append([]string{noLine}, passwords...)[r.IntN(len(passwords)+1)] }
 		var files, trace []string
 		for now := 1; now <= 30; now++ {
-			password, kind := passwords[r.IntN(len(passwords))], r.IntN(16)
+			password := passwords[r.IntN(len(passwords))]
+			kind := r.IntN(16)
 			start := func(node int) {
 				trace = append(trace, fmt.Sprintf("start node %d with %q", node, files[node]))
 				c.start(node, files[node])
@@ -335,7 +344,9 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 					trace = append(trace, "restore")
 					c.restore()
 				}
-				files, m.nodes, m.source = []string{anyLine()}, nil, -1
+				files = []string{anyLine()}
+				m.nodes = nil
+				m.source = -1
 				start(0)
 			case kind == 1 && len(files) < 3: // a joining node needs a valid password
 				files = append(files, m.valid[r.IntN(len(m.valid))])

@@ -16,7 +16,10 @@ func (l *linked) cluster(leader uint64, lastDown bool) {
 	for i, h := range l.nodes {
 		st := &h.rep.status
 		g := &st.Groups[0]
-		st.NodeID, g.Leader, g.Role, g.Members = fmt.Sprint("id", i+1), leader, "follower", nil
+		st.NodeID = fmt.Sprint("id", i+1)
+		g.Leader = leader
+		g.Role = "follower"
+		g.Members = nil
 		if st.Number == leader {
 			g.Role = "leader"
 		}

@@ -28,7 +28,8 @@ func (s subscriber) subscribe(names [][]byte) {
 
 // subscribeIfPermitted checks the permissions again, because they may have changed since the first step (S7).
 func (s subscriber) subscribeIfPermitted(names [][]byte) {
-	c, k := s.conn, s.kind
+	c := s.conn
+	k := s.kind
 	isDenied := func(name []byte) bool { return !c.user.ChannelOK(name, k == pubsub.Pattern) }
 	if c.user != nil && slices.ContainsFunc(names, isDenied) {
 		c.expel()
@@ -41,7 +42,8 @@ func (s subscriber) subscribeIfPermitted(names [][]byte) {
 // clients are served in between. The request pauses while the client does not read its confirmations. Inside MULTI,
 // step gets all names at once, because a transaction cannot be interrupted.
 func inSteps[T any](s subscriber, names []T, step func(subscriber, []T)) {
-	c, n := s.conn, len(names)
+	c := s.conn
+	n := len(names)
 	if !c.inExec {
 		n = min(n, input.StepArgs)
 	}
@@ -49,12 +51,14 @@ func inSteps[T any](s subscriber, names []T, step func(subscriber, []T)) {
 	if rest := names[n:]; len(rest) > 0 && !c.life.Reached(flow.Closing) {
 		c.hold(flow.Order, nil, nil)
 		c.held.then = func() { inSteps(s, rest, step) }
-		c.held.size, c.slice.isOver = c.in.CommandSize()+len(rest)*input.ArgBytes, true
+		c.held.size = c.in.CommandSize() + len(rest)*input.ArgBytes
+		c.slice.isOver = true
 	}
 }
 
 func (s subscriber) subscribeStep(names [][]byte) {
-	c, k := s.conn, s.kind
+	c := s.conn
+	k := s.kind
 	for _, name := range names {
 		if c.life.Is(flow.Closed) || s.overflows(0) {
 			return // The connection has closed during its transaction, or will close.
@@ -102,7 +106,8 @@ func closeAfterGap(c *Conn) {
 }
 
 func (s subscriber) unsubscribe(names [][]byte) {
-	c, k := s.conn, s.kind
+	c := s.conn
+	k := s.kind
 	switch {
 	case len(names) > input.StepArgs:
 		inSteps(s, keepArgs(&c.in, names), unsubscribeStep)
@@ -116,7 +121,8 @@ func (s subscriber) unsubscribe(names [][]byte) {
 }
 
 func unsubscribeStep[T string | []byte](s subscriber, names []T) {
-	c, subscribed := s.conn, min(len(names), s.conn.subs.Count(s.kind))
+	c := s.conn
+	subscribed := min(len(names), s.conn.subs.Count(s.kind))
 	// The connection remains a subscriber while names[:subscribed] are confirmed, so the pubsub output buffer limit
 	// applies to these confirmations.
 	if subscribed > 0 && s.overflows(confirm.OffBytesMin(names[:subscribed])) {

@@ -79,7 +79,8 @@ func TestOthersAreServedWhileWritesAreHeld(t *testing.T) {
 
 func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 	h := newHarness(t)
-	c, held := h.dial(), holdWrites(h)
+	c := h.dial()
+	held := holdWrites(h)
 	c.send("SET", "k", strings.Repeat("x", 5<<20))
 	runTurns(h, c)
 	if c.got() != "" || c.in.BufferSize() > 1<<20 {

@@ -29,7 +29,8 @@ func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
 
 func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 	n := newServingNode(t, "--close-clients-when-unavailable", "no")
-	n.rep.status.Level, n.srv.background = engine.Level, func(_, _ func()) {} // The full sync stays under way.
+	n.rep.status.Level = engine.Level
+	n.srv.background = func(_, _ func()) {} // The full sync stays under way.
 	n.cutOff()
 	n.pass(3 * time.Second)
 	replica, idle := n.client(Standalone), n.client(Standalone)
@@ -82,7 +83,9 @@ func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 // A node that is loading or behind still reaches the other nodes, which know that a password was revoked.
 func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
 	l := newLinked(t, 2)
-	late, current, log := l.nodes[0], l.nodes[1], &shardPair{t: t}
+	late := l.nodes[0]
+	current := l.nodes[1]
+	log := &shardPair{t: t}
 	for _, h := range l.nodes {
 		log.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "+@all"))
 	}

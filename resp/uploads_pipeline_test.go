@@ -12,7 +12,8 @@ import (
 // writePipeline returns a client that writes so many ECHO commands of 10 kB and reads nothing, and their replies.
 func writePipeline(h *harness, commands int) (c *testConn, replies string) {
 	c, text := h.dial(), strings.Repeat("e", 10_000)
-	c.sock.in, c.sock.room = []byte(strings.Repeat(string(client.AppendCommand(nil, "ECHO", text)), commands)), 0
+	c.sock.in = []byte(strings.Repeat(string(client.AppendCommand(nil, "ECHO", text)), commands))
+	c.sock.room = 0
 	return c, strings.Repeat("$10000\r\n"+text+"\r\n", commands)
 }
 
@@ -33,7 +34,8 @@ func runPipelines(h *harness, d time.Duration, conns ...*testConn) {
 
 func TestPipelinesThatAreWrittenBeforeAnyReplyIsReadTakeTurns(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb")
-	conns, want := make([]*testConn, 6), ""
+	conns := make([]*testConn, 6)
+	want := ""
 	for i := range conns {
 		conns[i], want = writePipeline(h, 600) // Together they exceed the free memory.
 	}

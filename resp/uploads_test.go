@@ -49,8 +49,11 @@ func TestEveryLargeRequestWaitsForTheBudget(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, "--maxmemory", "1mb")
-			holder, plain, web := occupyBudget(h), h.dial(), h.dialHTTP()
-			sock, run := plain.sock, func() { runTurns(h, plain) }
+			holder := occupyBudget(h)
+			plain := h.dial()
+			web := h.dialHTTP()
+			sock := plain.sock
+			run := func() { runTurns(h, plain) }
 			if strings.HasPrefix(name, "HTTP") {
 				sock, run = web.sock, func() { web.send("") }
 			}
@@ -109,7 +112,8 @@ func TestOversizedHTTPBodyIsRefused(t *testing.T) {
 
 func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
 	h := newHarness(t)
-	c, large := h.dial(), strings.Repeat("k", 300_000)
+	c := h.dial()
+	large := strings.Repeat("k", 300_000)
 	c.expect("+OK\r\n", "MSET", "k", "1", large, "2")
 	var jobs []func()
 	var extra time.Duration

@@ -89,7 +89,10 @@ func (l *graphBuilder) end() {
 		l.restUntil = l.now.Mono + linkRest
 		l.bell.Ring()
 	}
-	l.job, l.steps, l.isOver, l.hasFailed = nil, 0, false, false
+	l.job = nil
+	l.steps = 0
+	l.isOver = false
+	l.hasFailed = false
 }
 
 func (l *graphBuilder) step() {
@@ -97,7 +100,8 @@ func (l *graphBuilder) step() {
 		l.isOver = true
 		return
 	}
-	job, edits := l.job, []byte(nil)
+	job := l.job
+	edits := []byte(nil)
 	l.isWorking = true
 	l.places.lend(func() { edits = job.Work() }, func() {
 		l.isWorking = false

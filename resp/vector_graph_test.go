@@ -20,7 +20,8 @@ func newLinking(t *testing.T, vectors int, keys ...string) *linking {
 	l := &linking{harness: newHarness(t)}
 	l.rep.eng = engine.New(engine.Options{HashSeed: [4]uint64{1}, LinksFrom: 8, LinkSteps: 1})
 	l.srv.background = func(work, done func()) { l.steps = append(l.steps, func() { work(); done() }) }
-	l.c, l.rep.follows = l.dial(), true
+	l.c = l.dial()
+	l.rep.follows = true
 	for _, key := range keys {
 		script := "for i = 1, %d do redis.call('VADD', KEYS[1], 'VALUES', 3, i %% 7, i %% 11, 1, i) end"
 		l.c.expect("$-1\r\n", "EVAL", fmt.Sprintf(script, vectors), "1", key)
@@ -99,7 +100,8 @@ func TestLinkerPausesAfterARefusal(t *testing.T) {
 	if wake := l.srv.Flush(l.now); wake <= l.now.Mono || wake > l.now.Mono+retryPause || len(l.rep.queue) > 0 {
 		t.Errorf("the next turn is in %v, and %d batches are proposed", wake-l.now.Mono, len(l.rep.queue))
 	}
-	l.now.Mono, l.rep.atOnce = l.now.Mono+retryPause, true
+	l.now.Mono = l.now.Mono + retryPause
+	l.rep.atOnce = true
 	l.finish()
 }
 

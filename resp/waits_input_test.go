@@ -17,7 +17,8 @@ func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Order, flow.LongEntry, flow.Contention, flow.Memory, flow.Upload, flow.Turn,
 		flow.Ticket, flow.Entry, flow.RemoteWrite} {
 		t.Run(wait.String(), func(t *testing.T) {
-			w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[wait]
+			w := newWaitWorld(newShardPair(t), pathLocal)
+			c := waitCases[wait]
 			before := c.begin(w, wait)
 			w.send(slices.Repeat([]string{"INCRBY total 1"}, writes)...)
 			w.sock.eof = true
@@ -41,7 +42,8 @@ func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.RemoteElement, flow.RemoteAcks} {
 		for _, leaves := range []bool{false, true} {
 			t.Run(fmt.Sprint(wait, "/", leaves), func(t *testing.T) {
-				w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[wait]
+				w := newWaitWorld(newShardPair(t), pathLocal)
+				c := waitCases[wait]
 				c.begin(w, wait)
 				w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
 				w.sock.eof = leaves
@@ -64,7 +66,8 @@ func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 // The wait ends while a larger input buffer is being made from a copy of the input. No request may run twice.
 func TestWaitEndsWhileTheInputBufferGrows(t *testing.T) {
 	const writes = 3000
-	w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[flow.Element]
+	w := newWaitWorld(newShardPair(t), pathLocal)
+	c := waitCases[flow.Element]
 	c.begin(w, flow.Element)
 	w.stallsJobs = true
 	w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
@@ -99,7 +102,10 @@ func TestHeldArgumentsSurviveTheInputBehindThem(t *testing.T) {
 
 func TestInputOfAWaitingClientIsLimited(t *testing.T) {
 	h := newHarness(t, "--client-query-buffer-limit", "1mb", "--requirepass", "p")
-	admin, blocked, stranger, web := h.dial(), h.dial(), h.dial(), h.dialHTTP()
+	admin := h.dial()
+	blocked := h.dial()
+	stranger := h.dial()
+	web := h.dialHTTP()
 	admin.expect("+OK\r\n", "AUTH", "p")
 	blocked.expect("+OK\r\n", "AUTH", "p")
 	flood := strings.Repeat("PING\r\n", 400_000)
@@ -122,7 +128,8 @@ func TestInputOfAWaitingClientIsLimited(t *testing.T) {
 }
 
 func TestDisconnectedPipeliningHTTPClientPopsNothing(t *testing.T) {
-	w, c := newWaitWorld(newShardPair(t), pathHTTP), waitCases[flow.Element]
+	w := newWaitWorld(newShardPair(t), pathHTTP)
+	c := waitCases[flow.Element]
 	c.begin(w, flow.Element)
 	for range 1000 {
 		w.send("PING")
@@ -174,7 +181,8 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 	for range reads {
 		c.send("GET", strings.Repeat("k", 100))
 	}
-	batch, early := c.sock.in, uint64(0)
+	batch := c.sock.in
+	early := uint64(0)
 	heap := func() uint64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -204,7 +212,8 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
 		t.Run(wait.String(), func(t *testing.T) {
-			w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[wait]
+			w := newWaitWorld(newShardPair(t), pathLocal)
+			c := waitCases[wait]
 			c.begin(w, wait)
 			w.pass(silenceMax + time.Second)
 			w.sock.eof = true
@@ -221,7 +230,8 @@ func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 	for _, isStalled := range []bool{false, true} {
 		t.Run(fmt.Sprint(isStalled), func(t *testing.T) {
-			w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[flow.RemoteElement]
+			w := newWaitWorld(newShardPair(t), pathLocal)
+			c := waitCases[flow.RemoteElement]
 			c.begin(w, flow.RemoteElement)
 			w.send("SET n 1")
 			w.pass(silenceMax + time.Second)
@@ -292,7 +302,8 @@ func TestHeldArgumentCountsOnce(t *testing.T) {
 // A short pause must not cost a half-closed HTTP client the requests that it has pipelined behind the paused one.
 func TestHalfClosedHTTPPipelineSurvivesAShortPause(t *testing.T) {
 	const requests = 50
-	w, c := newWaitWorld(newShardPair(t), pathHTTP), waitCases[flow.Pause]
+	w := newWaitWorld(newShardPair(t), pathHTTP)
+	c := waitCases[flow.Pause]
 	c.begin(w, flow.Pause)
 	for range requests - 1 {
 		w.send("INCR n")

@@ -165,7 +165,8 @@ var triggers = map[flow.Event][]trigger{
 	flow.EOF:     {{cause: endInput}},
 	flow.Silence: {{cause: endInput, takes: silenceMax}},
 	flow.InputFull: {{cause: func(w *waitWorld) {
-		w.here.srv.replyMemory.free, w.here.srv.replyMemory.refreshAt = readAheadMin/2, time.Hour
+		w.here.srv.replyMemory.free = readAheadMin / 2
+		w.here.srv.replyMemory.refreshAt = time.Hour
 		w.sock.in = append(w.sock.in, strings.Repeat("\r\n", readAheadMin)...)
 	}, takes: 200 * time.Millisecond}},
 	flow.Close: {
@@ -244,7 +245,8 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 		c.stall(w)
 	}
 	w.stallsFar = w.stallsFar || w.path == pathBehind
-	w.sock.in, w.conn.placesSeen = request, w.here.srv.layout.changes
+	w.sock.in = request
+	w.conn.placesSeen = w.here.srv.layout.changes
 	w.pass(50 * time.Millisecond)
 	if w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
 		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
@@ -260,13 +262,15 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 }
 
 func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger) {
-	t, before := w.t, c.begin(w, wait)
+	t := w.t
+	before := c.begin(w, wait)
 	if event == flow.EOF && w.path == pathForwarded {
 		event = flow.Silence // Another node never half-closes a session.
 	}
 	want, isEarly := c.early[event]
 	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehind {
-		want, isEarly = "", false // The read shares its session with the write before it, which must not be lost.
+		want = ""
+		isEarly = false // The read shares its session with the write before it, which must not be lost.
 	}
 	switch {
 	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
@@ -276,11 +280,13 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
 		want = "HTTP" // The session has no user yet, and the request gets the status 401.
 	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:
-		want, isEarly = "NOPERM", true // The entry that deletes the user ends the call, before the connection ends.
+		want = "NOPERM"
+		isEarly = true // The entry that deletes the user ends the call, before the connection ends.
 	case by.name == "deluser" && wait == flow.Entry:
 		want = "dropped" // The log refuses the write, because the deletion comes first there.
 	case event == flow.Close && !isEarly:
-		want, isEarly = "dropped", true
+		want = "dropped"
+		isEarly = true
 	}
 	want, isLater := strings.CutPrefix(cmp.Or(want, c.reply), "later ") // The reply comes when the read next pauses.
 	isSilent := want == "dropped" || want == "closed"
@@ -337,7 +343,8 @@ func (c waitCase) end(w *waitWorld) {
 
 // checkData checks that a write has taken effect, and that a job was taken, exactly if the reply says so.
 func (c waitCase) checkData(w *waitWorld, reply string) {
-	at, request := w.here, strings.Fields(c.lines[len(c.lines)-1])
+	at := w.here
+	request := strings.Fields(c.lines[len(c.lines)-1])
 	if c.isRemote {
 		at = w.far
 	}

@@ -38,7 +38,8 @@ type waitWorld struct {
 }
 
 func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
-	w, h := &waitWorld{shardPair: s, path: path, sock: newSocket()}, s.here
+	w := &waitWorld{shardPair: s, path: path, sock: newSocket()}
+	h := s.here
 	w.admin = h.dial()
 	w.admin.recency = recency{isProven: true, hasFront: true} // Its commands must work while reads stand still.
 	w.admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p", "~*", "&*", "+@all")
@@ -53,9 +54,12 @@ func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
 	default:
 		c := h.dial()
 		c.expect("+OK\r\n", "AUTH", "app", "p")
-		w.conn, w.sock, w.owner = c.Conn, c.sock, c.Conn
+		w.conn = c.Conn
+		w.sock = c.sock
+		w.owner = c.Conn
 	}
-	h.rep.atOnce, h.rep.origin = false, ownNode
+	h.rep.atOnce = false
+	h.rep.origin = ownNode
 	h.srv.SetOrigin(ownNode)
 	h.srv.background = func(work, done func()) { w.jobs = append(w.jobs, func() { work(); done() }) }
 	w.memory = &heldReplica{Replica: h.srv.replica}

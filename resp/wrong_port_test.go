@@ -15,7 +15,8 @@ func (h *harness) captureLog() *strings.Builder {
 
 func TestClusterCommandsAtThePlainPortGetTheErrorOfRedis(t *testing.T) {
 	h := newHarness(t)
-	c, log := h.dial(), h.captureLog()
+	c := h.dial()
+	log := h.captureLog()
 	expect := func(request string, messages int) {
 		t.Helper()
 		c.expect("-ERR This instance has cluster support disabled\r\n", strings.Fields(request)...)

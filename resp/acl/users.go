@@ -84,7 +84,8 @@ func (u *Users) CanLogin(name string, password []byte) bool {
 // HasPassword reports whether the user exists, is enabled and accepts the password with the given hash, which is a
 // result of engine.HashPassword.
 func (u *Users) HasPassword(name, passwordHash string) bool {
-	hash, same := []byte(passwordHash), 0
+	hash := []byte(passwordHash)
+	same := 0
 	user := u.Named(name)
 	if user == nil || !user.On {
 		return false

@@ -115,7 +115,8 @@ func (s *state) improve() {
 	s.start = slices.Clone(s.at)
 	for s.step() {
 	}
-	found, most := slices.Clone(s.at), len(s.dbs)
+	found := slices.Clone(s.at)
+	most := len(s.dbs)
 	if s.uneven() == 0 {
 		most = changes(s.start, found) - 1
 	}

@@ -54,7 +54,8 @@ func newShards(n int) (list []Shard) {
 func check(t *testing.T, shards []Shard, dbs []Database) (moves []Move) {
 	t.Helper()
 	moves = Plan(shards, dbs)
-	shuffledShards, shuffled := slices.Clone(shards), slices.Clone(dbs)
+	shuffledShards := slices.Clone(shards)
+	shuffled := slices.Clone(dbs)
 	rand.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 	slices.Reverse(shuffledShards)
 	if again := Plan(shuffledShards, shuffled); !slices.Equal(moves, again) {

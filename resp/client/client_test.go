@@ -444,7 +444,8 @@ func TestClientConcurrent(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 16 {
 		wg.Go(func() {
-			key, value := fmt.Sprint("k", i), []byte(strings.Repeat("x", i))
+			key := fmt.Sprint("k", i)
+			value := []byte(strings.Repeat("x", i))
 			for range 50 {
 				if err := c.Put(t.Context(), key, value); err != nil {
 					t.Error(err)

@@ -111,7 +111,8 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 	for _, s := range steps {
 		s.isRead, s.usesOnce = s.isKnownRead(), c.usesOnce(s.call)
 	}
-	open, quiet := slices.Clone(steps), c.quiet
+	open := slices.Clone(steps)
+	quiet := c.quiet
 	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
 		err := c.attemptSteps(ctx, batch, open, quiet)
 		if open = slices.DeleteFunc(open, func(s *step) bool { return s.isFinal }); len(open) == 0 {
@@ -160,7 +161,8 @@ func (c *Client) attemptSteps(ctx context.Context, batch *call, steps []*step, q
 		if i < len(replies) {
 			c.noteReply(s, replies[i])
 		} else {
-			s.Result, s.uncertain = Result{Err: err}, s.uncertain || sent
+			s.Result = Result{Err: err}
+			s.uncertain = s.uncertain || sent
 		}
 	}
 	return err
@@ -206,7 +208,8 @@ func (c *Client) noteReply(s *step, v Value) {
 		c.session.ended(s.session)
 		s.session = ""
 	case s.usesOnce && reply.Code() == "NOONCE":
-		s.usesOnce, s.uncertain = false, false // ONCE has refused the earlier attempts too
+		s.usesOnce = false
+		s.uncertain = false // ONCE has refused the earlier attempts too
 	default:
 		s.isFinal = true
 	}
@@ -224,7 +227,9 @@ func (s *step) markUncertain() {
 // mayRetry reports whether the pipelined commands without a final reply can be resent. A retry must neither apply a
 // write twice, nor run a command after a later write of the pipeline.
 func (c *Client) mayRetry(ctx context.Context, steps []*step) bool {
-	mayRetry, isAfterOpen, isRead := true, false, map[string]bool{}
+	mayRetry := true
+	isAfterOpen := false
+	isRead := map[string]bool{}
 	for _, s := range steps {
 		if !s.isFinal && s.uncertain && !s.isRepeatable() {
 			if _, isKnown := isRead[s.name]; !isKnown {

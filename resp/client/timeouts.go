@@ -43,7 +43,9 @@ type timeouts struct {
 // the timeout.
 func (p *timeouts) onReply() {
 	p.began = p.began.Add(max(time.Since(p.excusedUntil()), 0))
-	p.replies, p.waits, p.buffered = true, 0, 0
+	p.replies = true
+	p.waits = 0
+	p.buffered = 0
 }
 
 // excusedUntil returns the time until which silence from the node is expected, because the command blocks or the

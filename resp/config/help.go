@@ -146,7 +146,8 @@ func (d *Directive) summary() string {
 // indented wraps text into indented lines of fewer than 80 characters.
 func indented(text string) string {
 	const indent, width = "   ", 80
-	all, line := "", indent
+	all := ""
+	line := indent
 	for word := range strings.FieldsSeq(text) {
 		if line != indent && len(line)+1+len(word) >= width {
 			all, line = all+line+"\n", indent

@@ -48,7 +48,9 @@ func writeJournal(w io.Writer, level slog.Level, text []byte) error {
 // PrintFatal prints a fatal error to standard error, with error priority if that is the systemd journal. It waits only
 // for a bounded time, so that a blocked output does not keep the process from ending.
 func PrintFatal(err error) {
-	text, stderr, written := fmt.Appendln(nil, "foxtail:", err), os.Stderr, make(chan struct{})
+	text := fmt.Appendln(nil, "foxtail:", err)
+	stderr := os.Stderr
+	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		if isJournal(stderr) {

@@ -38,7 +38,8 @@ func (l *loader) choosePersistence() {
 	if l.Bool("appendonly") {
 		return
 	}
-	l.values["appendonly"], l.logStandsIn = "yes", true
+	l.values["appendonly"] = "yes"
+	l.logStandsIn = true
 	if l.from["appendfsync"] <= fromFile { // Redis ignores appendfsync with appendonly no
 		l.values["appendfsync"] = "no"
 	}

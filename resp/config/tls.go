@@ -72,7 +72,8 @@ func (c *Config) TLS() (*TLS, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tls-cert-file, tls-key-file: %w", err)
 	}
-	own, ownChain := cert, []Certificate(nil)
+	own := cert
+	ownChain := []Certificate(nil)
 	if c.Str("tls-client-cert-file") != "" {
 		if own, err = keyPair(c.Str("tls-client-cert-file"), c.Str("tls-client-key-file")); err != nil {
 			return nil, fmt.Errorf("tls-client-cert-file, tls-client-key-file: %w", err)
@@ -93,11 +94,13 @@ func (c *Config) TLS() (*TLS, error) {
 		base.MinVersion, base.MaxVersion = tlsVersions[p[0]], tlsVersions[p[len(p)-1]]
 	}
 	server := base.Clone()
-	server.Certificates, server.ClientCAs = []tls.Certificate{cert}, roots
+	server.Certificates = []tls.Certificate{cert}
+	server.ClientCAs = roots
 	server.SessionTicketsDisabled = !c.Bool("tls-session-caching")
 	t := &TLS{Clients: server, Peers: server.Clone(), Dial: base.Clone(), files: files, stamp: stamp}
 	t.Expiring = firstToExpire(chainOf("server", c.Str("tls-cert-file"), cert), ownChain, authorities)
-	t.Clients.ClientAuth, t.Peers.ClientAuth = auth, tls.RequireAndVerifyClientCert
+	t.Clients.ClientAuth = auth
+	t.Peers.ClientAuth = tls.RequireAndVerifyClientCert
 	t.Dial.Certificates = []tls.Certificate{own}
 	t.Dial.InsecureSkipVerify = true // skips the host name; VerifyConnection checks the chain
 	t.Dial.VerifyConnection = func(s tls.ConnectionState) error {
@@ -139,7 +142,8 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		}
 		files = append(files, inside...)
 	}
-	pool, found := x509.NewCertPool(), false
+	pool = x509.NewCertPool()
+	found := false
 	for _, f := range files {
 		if err := checkTLSFile(f); err != nil {
 			return nil, nil, err

@@ -14,7 +14,8 @@ import (
 // printNodes lists the nodes with their addresses.
 func (c *cluster) printNodes(out io.Writer) {
 	for i, n := range c.nodes {
-		shard, console := "", ""
+		shard := ""
+		console := ""
 		if c.perShard < len(c.nodes) {
 			shard = fmt.Sprintf("   shard %d", c.shard(i))
 		}

@@ -138,7 +138,8 @@ func endsLinesWithLF(data []byte) bool {
 // is missing. The first line decides whether the command's lines end with CRLF or with LF, because a value may end with
 // a CR of its own.
 func parseCommand(data []byte) (args [][]byte, size int, err error) {
-	at, lineEnd := 0, []byte("\r\n")
+	at := 0
+	lineEnd := []byte("\r\n")
 	if endsLinesWithLF(data) {
 		lineEnd = lineEnd[1:]
 	}

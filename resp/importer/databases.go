@@ -32,7 +32,8 @@ func (d *intoDatabase) move(db *int) error {
 			"remove the database from --to to import all of them, or name one in the URL of a running source",
 			d.db, d.from, *db)
 	}
-	d.from, d.hasFrom, *db = *db, true, d.db
+	d.from, d.hasFrom = *db, true
+	*db = d.db
 	return nil
 }
 

@@ -36,7 +36,8 @@ func (d deadlines) record(r *value.RDBRecord) error {
 }
 
 func TestKeyThatExpiresDuringItsImportDoesNotBecomePermanent(t *testing.T) {
-	m, got := replying(t, timeReply+"+payload\r\n:-2\r\n"+"+payload\r\n:0\r\n"), deadlines{byKey: map[string]int64{}}
+	m := replying(t, timeReply+"+payload\r\n:-2\r\n"+"+payload\r\n:0\r\n")
+	got := deadlines{byKey: map[string]int64{}}
 	m.oldTTL = true
 	err := new(server).values(m, 0, []client.Value{{Str: "gone"}, {Str: "due"}}, got)
 	if err != nil || len(got.byKey) != 1 || got.byKey["due"] != 1_000_000 {

@@ -44,7 +44,8 @@ func Export(args []string) int {
 		}
 		reach.WarnOfDatabase(node)
 		to := node.Source()
-		to.CopyOnly, to.Valkey = true, *reader == "valkey"
+		to.CopyOnly = true
+		to.Valkey = *reader == "valkey"
 		return export(ctx, to, path)
 	})
 }

@@ -76,7 +76,8 @@ func (m *master) index(db int, name string) (*index, error) {
 	if err != nil {
 		return nil, err
 	}
-	x, info := &index{db: db, name: name}, replies[0]
+	x := &index{db: db, name: name}
+	info := replies[0]
 	text := strings.ToLower(info.Str)
 	if info.IsError() {
 		if strings.Contains(text, "no such index") || strings.Contains(text, "unknown index") ||
@@ -85,9 +86,11 @@ func (m *master) index(db int, name string) (*index, error) {
 		}
 		return nil, fmt.Errorf("%s: %s", x, info.Str)
 	}
-	x.args, x.aliases = createArgs(info), wordsOf(replies[1].Elems)
+	x.args = createArgs(info)
+	x.aliases = wordsOf(replies[1].Elems)
 	slices.Sort(x.aliases)
-	x.hidesAliases, x.synonyms = replies[1].IsError(), replies[2]
+	x.hidesAliases = replies[1].IsError()
+	x.synonyms = replies[2]
 	return x, nil
 }
 
@@ -208,11 +211,13 @@ func fieldArgs(words []string) []string {
 	if len(words) < head {
 		return words // FT.CREATE will report the error
 	}
-	args, kind := []string{words[1], "AS", words[3], words[5]}, words[5]
+	args := []string{words[1], "AS", words[3], words[5]}
+	kind := words[5]
 	var algorithm string
 	var vector, last []string
 	for i := head; i < len(words); i++ {
-		name, next := strings.ToUpper(words[i]), ""
+		name := strings.ToUpper(words[i])
+		next := ""
 		if i+1 < len(words) {
 			next = words[i+1]
 		}

@@ -115,7 +115,8 @@ func (l *loader) command(args [][]byte) (err error) {
 				return err
 			}
 		}
-		l.multi, l.queued = false, nil
+		l.multi = false
+		l.queued = nil
 		return nil
 	case l.multi:
 		l.queued = append(l.queued, engine.Queued{DB: l.db, Args: args})

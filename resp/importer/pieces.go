@@ -46,7 +46,8 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 	if err != nil || reply.IsError() {
 		return errors.Join(err, s.direct.count("database "+strconv.Itoa(r.DB), reply))
 	}
-	key, sent := string(r.Key), 0
+	key := string(r.Key)
+	sent := 0
 	err = RestoreInPieces(key, r.UntilMs, options, payload, payload.Size, func(args []string, piece []byte) error {
 		var err error
 		reply, err = s.askIn(r.DB, args...)

@@ -65,7 +65,8 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 		asked: asked, began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
 		terminal: err == nil && info.Mode()&os.ModeCharDevice != 0,
 	}
-	s.pipelined.report, s.direct.report = s.report, s.report
+	s.pipelined.report = s.report
+	s.direct.report = s.report
 	go s.read(in)
 	return s, nil
 }
@@ -166,7 +167,9 @@ func (s *sender) flush() error {
 		s.due <- name
 	}
 	_, err := s.conn.Write(s.out)
-	s.out, s.unsent, s.sentAt = s.out[:0], s.unsent[:0], time.Now()
+	s.out = s.out[:0]
+	s.unsent = s.unsent[:0]
+	s.sentAt = time.Now()
 	return err
 }
 

@@ -92,7 +92,8 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 	name := aofDir
 	own := filepath.Join(aofDir, filepath.Base(aof)+manifestSuffix)
 	if len(manifests) > 1 && slices.Contains(manifests, own) {
-		name, manifests = own, []string{own} // several servers share the directory
+		name = own
+		manifests = []string{own} // several servers share the directory
 	}
 	for _, manifest := range manifests {
 		files, err := readManifest(manifest)
@@ -125,7 +126,8 @@ func (s source) describe() string {
 	for _, f := range s {
 		paths = append(paths, f.path)
 	}
-	text, last := strings.Join(paths, ", "), s[len(s)-1]
+	text := strings.Join(paths, ", ")
+	last := s[len(s)-1]
 	if value.IsRDBFile(last.data) && !s.haveCommands() && value.RDBCreated(last.data) > 0 {
 		return text + "; saved at " + time.Unix(value.RDBCreated(last.data), 0).Format(time.RFC3339)
 	}
@@ -188,7 +190,8 @@ type reader interface {
 // read passes the contents of all files to the reader, in order.
 func (s source) read(to reader) error {
 	for i, f := range s {
-		rest, err := f.data, error(nil)
+		rest := f.data
+		err := error(nil)
 		if l, ok := to.(*loader); ok && value.IsRDBFile(rest) {
 			rest, err = l.loadRDB(f)
 		} else if value.IsRDBFile(rest) {

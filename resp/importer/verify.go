@@ -136,7 +136,8 @@ func (v *verifier) flush() error {
 		nowMs = time.Now().UnixMilli()
 	}
 	for i := range v.batch {
-		r, dump, until := &v.batch[i], replies[2*i], replies[2*i+1]
+		r := &v.batch[i]
+		dump, until := replies[2*i], replies[2*i+1]
 		what := ""
 		switch {
 		case dump.IsError():
@@ -207,7 +208,8 @@ func isOldStream(payload []byte) bool {
 // included only if counts is true.
 func (c *comparer) read(payload []byte, counts bool) []byte {
 	if c.state == nil {
-		c.state, c.Sink = engine.New(engine.DefaultOptions()), engine.NoClients
+		c.state = engine.New(engine.DefaultOptions())
+		c.Sink = engine.NoClients
 	}
 	key := []byte("k")
 	var b engine.BatchWriter

@@ -42,11 +42,15 @@ func (p *process) detect(dir string) (l Launch) {
 	}
 	l.By = Hand
 	if unit, ofUser := p.unit(); ofUser {
-		l.By, l.Name = UserSystemd, unit
+		l.By = UserSystemd
+		l.Name = unit
 	} else if unit != "" {
-		l.By, l.Name, l.User = Systemd, unit, p.user
+		l.By = Systemd
+		l.Name = unit
+		l.User = p.user
 	}
-	l.Program, l.Dir = Quote(p.args[0]), Quote(p.absolute(dir))
+	l.Program = Quote(p.args[0])
+	l.Dir = Quote(p.absolute(dir))
 	if strings.Contains(p.args[0], "/") {
 		l.Program = Quote(p.absolute(p.args[0]))
 	}
@@ -54,7 +58,8 @@ func (p *process) detect(dir string) (l Launch) {
 	if len(args) > 0 && (args[0] == "serve" || args[0] == "refill") {
 		args = args[1:]
 	}
-	l.Args, l.Env = withoutSecrets(args), p.directives()
+	l.Args = withoutSecrets(args)
+	l.Env = p.directives()
 	i := slices.Index(args, "--dir") + 1
 	hasOwnDir := i > 0 && i < len(args) && filepath.IsAbs(args[i])
 	if !hasOwnDir || slices.ContainsFunc(slices.Concat(args, l.Env), p.isRelativeFile) {
@@ -196,7 +201,8 @@ func variable(directive string) string {
 // withoutSecrets returns arguments as words for a shell, with variables in the place of secrets.
 func withoutSecrets(args []string) (words []string) {
 	for len(args) > 0 {
-		m, n := flagName.FindStringSubmatch(args[0]), 1
+		m := flagName.FindStringSubmatch(args[0])
+		n := 1
 		if m != nil && m[2] == "" && isSecret(m[1]) && len(args) > 1 {
 			n++ // a password may look like a flag
 		}

@@ -37,7 +37,8 @@ func (x *patternIndex) add(t *topic) {
 	if len(group) == 0 {
 		x.lengths[len(prefix)]++
 	}
-	t.index, t.indexed = len(group), true
+	t.index = len(group)
+	t.indexed = true
 	x.byPrefix[prefix] = append(group, t)
 }
 
@@ -115,7 +116,10 @@ func (b *budget) reserve() int { return reserveSteps>>b.renewals - b.spent }
 
 // renew refills an exhausted pattern-matching budget with half of its previous size, so that all refills together at
 // most double the work in one turn of the event loop.
-func (b *budget) renew() { b.spent, b.renewals = 0, b.renewals+1 }
+func (b *budget) renew() {
+	b.spent = 0
+	b.renewals = b.renewals + 1
+}
 
 // matchWithin reports whether name matches the glob pattern, and subtracts the steps used from *left. If *left becomes
 // negative, matching was abandoned and the result is false.
@@ -132,7 +136,8 @@ func readOnly(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s
 // Filter returns the names that match a glob pattern, and overwrites the slice names to do so. The result ok is false
 // if matching exceeds the work limit.
 func Filter(names []string, pattern []byte) (matching []string, ok bool) {
-	matching, left := names[:0], reserveSteps
+	matching = names[:0]
+	left := reserveSteps
 	for _, name := range names {
 		left += allowance(readOnly(name))
 		if matchWithin(pattern, readOnly(name), &left) {

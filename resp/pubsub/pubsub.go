@@ -196,7 +196,8 @@ func (c *Client) UnsubscribeAll() {
 	if !c.Active() {
 		return
 	}
-	h, old := c.hub, c.subscriptions
+	h := c.hub
+	old := c.subscriptions
 	c.subscriptions = &subscriptions{client: c, hub: h, to: c.to, cut: c.cut}
 	h.clients--
 	old.cut = true

@@ -134,7 +134,9 @@ func (o *Others) Learn(news []byte) error {
 		o.nodes[node] = c
 	}
 	for r := (binread.Reader{Rest: news[9:]}); len(r.Rest) > 0; {
-		k, n, name := Kind(r.Byte()), r.Uvarint(), r.Bytes()
+		k := Kind(r.Byte())
+		n := r.Uvarint()
+		name := r.Bytes()
 		if k >= kinds || r.Failed {
 			return errors.New("news of subscriptions: not whole")
 		}

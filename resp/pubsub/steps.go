@@ -61,7 +61,8 @@ func (s *subscriptions) dropSome() (isDone bool) {
 
 // beginList replaces the unsent changes with a list of all topics.
 func (h *Hub) beginList() {
-	h.changed, h.unlisted = nil, [kinds]*reflect.MapIter{}
+	h.changed = nil
+	h.unlisted = [kinds]*reflect.MapIter{}
 	for k := range kinds {
 		if h.TopicCount(k) > input.StepArgs {
 			// A MapIter is a range loop that can pause, so the names need no copy. The loop may skip a topic that is

@@ -71,7 +71,8 @@ func (b *batch) settle() {
 		w.conn.sent(b.output[w.from+n:w.to], err)
 	}
 	clear(b.writes)
-	b.writes, b.output = b.writes[:0], b.output[:0]
+	b.writes = b.writes[:0]
+	b.output = b.output[:0]
 }
 
 // writeResult converts a byte count or a negative errno to the results of Write. A full socket is not an error.

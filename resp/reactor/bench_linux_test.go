@@ -56,7 +56,8 @@ func benchmarkEcho(b *testing.B, clients int, addr string, serve func()) {
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
-	before, start := cpuTime(b), time.Now()
+	before := cpuTime(b)
+	start := time.Now()
 	serve()
 	b.ReportMetric(float64(time.Since(start).Nanoseconds())/float64(b.N), "ns/op")
 	b.ReportMetric(float64((cpuTime(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")

@@ -116,7 +116,8 @@ func (p *epoll) block(timeout time.Duration) (int, error) {
 	began := time.Now()
 	p.pace.begin(began)
 	for now := began; ; now = time.Now() {
-		rest, ms := timeout, -1
+		rest := timeout
+		ms := -1
 		if timeout >= 0 {
 			rest = max(timeout-now.Sub(began), 0)
 		}
@@ -332,6 +333,7 @@ func (l *epollListener) accepted(r *Reactor, fd int, sa syscall.Sockaddr) {
 		unix.Close(fd)
 		return
 	}
-	c.remote, c.unix = sa, l.unix
+	c.remote = sa
+	c.unix = l.unix
 	r.add(Event{Conn: &c.Conn, Listener: l.owner})
 }

@@ -76,7 +76,8 @@ func (p *epoll) api() string {
 
 func (c *epollConn) gather() {
 	g := &c.p.gather
-	c.gathers.reads, c.gathers.on = true, g.ring != nil || g.sender != nil
+	c.gathers.reads = true
+	c.gathers.on = g.ring != nil || g.sender != nil
 }
 
 // read reads ahead from all ready connections that take part in batched reads, and buffers their input for Conn.Read.
@@ -89,7 +90,8 @@ func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 		}
 	}
 	if len(g.reads) == 1 { // For a single connection, io_uring costs more than a direct read.
-		g.reads[0], g.reads = nil, g.reads[:0]
+		g.reads[0] = nil
+		g.reads = g.reads[:0]
 	}
 	if g.ring == nil {
 		for i, c := range g.reads {
@@ -159,7 +161,8 @@ func (g *gatherer) reportUnread(r *Reactor) {
 // writeLater buffers p so that the next Wait sends it together with other connections' output. Large writes are sent
 // immediately.
 func (c *epollConn) writeLater(p []byte) (int, error) {
-	g, h := &c.p.gather, &c.gathers
+	g := &c.p.gather
+	h := &c.gathers
 	c.sendAll()
 	switch {
 	case h.unsentErr != nil:
@@ -261,7 +264,8 @@ func (c *epollConn) closeLater() error {
 		return err
 	}
 	c.p.forget(c.fd)
-	rest, file := c.gathers.unsent, os.NewFile(uintptr(c.fd), "socket")
+	rest := c.gathers.unsent
+	file := os.NewFile(uintptr(c.fd), "socket")
 	leaving.Add(1)
 	go func() {
 		defer leaving.Add(-1)

@@ -77,7 +77,8 @@ func TestUnreadInputIsReportedAgain(t *testing.T) {
 			}
 			nc.Close()
 		}
-		got, ended := map[*Conn][]byte{}, 0
+		got := map[*Conn][]byte{}
+		ended := 0
 		turn(t, r, func(ev *Event) {
 			if !ev.Readable {
 				return

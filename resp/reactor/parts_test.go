@@ -17,7 +17,8 @@ func TestWritePartsPreservesOrder(t *testing.T) {
 		}
 		parts := [3][]byte{[]byte("head"), bytes.Repeat([]byte("0123456"), 1<<20), []byte("tail")}
 		want := append([]byte("first"), bytes.Join(parts[:], nil)...)
-		got, read := make([]byte, len(want)), make(chan error, 1)
+		got := make([]byte, len(want))
+		read := make(chan error, 1)
 		go func() {
 			_, err := io.ReadFull(peer, got)
 			read <- err
@@ -30,7 +31,8 @@ func TestWritePartsPreservesOrder(t *testing.T) {
 			}
 			for i, p := range parts {
 				k := min(n, len(p))
-				parts[i], n = p[k:], n-k
+				parts[i] = p[k:]
+				n = n - k
 			}
 		}, func() bool { return len(parts[2]) == 0 })
 		if err := c.CloseWrite(); err != nil {

@@ -233,7 +233,8 @@ func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 	} else {
 		c.Conn = new(Conn)
 	}
-	c.r, c.s = e.r, c
+	c.r = e.r
+	c.s = c
 	c.consumed = sync.NewCond(&e.mu)
 	c.written = sync.NewCond(&e.mu)
 	e.r.register(c.Conn)
@@ -264,7 +265,8 @@ func (c *portableConn) handOver() {
 	switch {
 	case c.ended:
 	case c.next.takeOver(c) == nil:
-		c.wantRead, c.wantWrite = false, false // it may still be listed
+		c.wantRead = false
+		c.wantWrite = false // it may still be listed
 	default: // No descriptor is free for the poller. The goroutines need no extra descriptor.
 		c.stay()
 		go c.reader()

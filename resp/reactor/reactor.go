@@ -377,7 +377,9 @@ func (r *Reactor) runPosts() bool {
 func (r *Reactor) add(ev Event) {
 	if i := ev.Conn.event; i < len(r.events) && r.events[i].Conn == ev.Conn {
 		has := &r.events[i]
-		has.Readable, has.Writable, has.Closed = has.Readable || ev.Readable, has.Writable || ev.Writable, has.Closed || ev.Closed
+		has.Readable = has.Readable || ev.Readable
+		has.Writable = has.Writable || ev.Writable
+		has.Closed = has.Closed || ev.Closed
 		return
 	}
 	ev.Conn.event = len(r.events)

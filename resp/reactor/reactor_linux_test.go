@@ -74,7 +74,8 @@ func TestDescriptorExhaustionRejectsThenRecovers(t *testing.T) {
 		}()
 	}
 	var conns []*Conn
-	start, before := time.Now(), cpuTime(t)
+	start := time.Now()
+	before := cpuTime(t)
 	for time.Since(start) < 250*time.Millisecond || len(conns)+len(refused) < clients {
 		events, err := r.Wait(time.Now().Add(50 * time.Millisecond))
 		if err != nil {
@@ -135,7 +136,8 @@ func TestDescriptorExhaustionWithoutSpareDoesNotSpin(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &low); err != nil {
 		t.Fatal(err)
 	}
-	start, waits := time.Now(), 0
+	start := time.Now()
+	waits := 0
 	for time.Since(start) < 150*time.Millisecond {
 		if events, err := r.Wait(start.Add(150 * time.Millisecond)); err != nil || len(events) > 0 {
 			t.Errorf("%+v, %v", events, err)
@@ -237,7 +239,8 @@ func TestWriteAfterHalfCloseReportsOnlyBytesSent(t *testing.T) {
 		_, err := c.Read(make([]byte, 10))
 		ended = errors.Is(err, io.EOF)
 	}, func() bool { return ended })
-	piece, taken := bytes.Repeat([]byte("x"), 1000), 1000
+	piece := bytes.Repeat([]byte("x"), 1000)
+	taken := 1000
 	for total := 0; taken == len(piece); total += taken {
 		if taken, err = c.Write(piece); err != nil || total > 256<<20 {
 			t.Fatalf("%d bytes were taken, %v", total, err)

@@ -134,7 +134,8 @@ func (e *echoer) handle(ev *Event) {
 		e.open++
 		return
 	}
-	c, state := ev.Conn, ev.Conn.Data.(*echoConn)
+	c := ev.Conn
+	state := ev.Conn.Data.(*echoConn)
 	if ev.Readable {
 		n, err := c.Read(e.buf)
 		state.out = append(state.out, e.buf[:n]...)
@@ -346,7 +347,8 @@ func TestPeerResetIsReportedOnce(t *testing.T) {
 			c.WantRead(reading)
 			nc.(*net.TCPConn).SetLinger(0)
 			nc.Close()
-			over, closedEvents := false, 0
+			over := false
+			closedEvents := 0
 			turn(t, r, func(ev *Event) {
 				if ev.Readable {
 					_, err := ev.Conn.Read(make([]byte, 1))
@@ -423,7 +425,8 @@ func TestWaitReturnsAtItsTimeout(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		for _, wait := range []time.Duration{0, time.Millisecond, 3500 * time.Microsecond, 30 * time.Millisecond} {
 			// A sleep in the same moment shows how late the machine is.
-			start, control := time.Now(), make(chan time.Duration)
+			start := time.Now()
+			control := make(chan time.Duration)
 			go func() {
 				time.Sleep(wait)
 				control <- time.Since(start)

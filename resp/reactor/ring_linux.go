@@ -103,7 +103,9 @@ func newRing() (*ring, error) {
 		return nil, errors.Join(os.NewSyscallError("mmap", err), g.close())
 	}
 	at := func(offset uint32) *uint32 { return (*uint32)(unsafe.Pointer(&g.memory[offset])) }
-	g.tail, g.resultHead, g.resultTail = at(p.calls.tail), at(p.results.head), at(p.results.tail)
+	g.tail = at(p.calls.tail)
+	g.resultHead = at(p.results.head)
+	g.resultTail = at(p.results.tail)
 	g.queue = (*[ringSize]ringCall)(unsafe.Pointer(&g.calls[0]))
 	g.results = (*[2 * ringSize]ringResult)(unsafe.Pointer(&g.memory[p.results.entries]))
 	for i := range uint32(ringSize) {
@@ -118,7 +120,8 @@ func (g *ring) add(op uint8, fd int, data []byte) {
 	call := &g.queue[(*g.tail+uint32(g.added))%ringSize]
 	*call = ringCall{op: op, fd: int32(fd), data: uintptr(unsafe.Pointer(&data[0])), size: uint32(len(data)), msgFlags: unix.MSG_DONTWAIT, id: uint64(g.added)}
 	if op == ringSend {
-		call.flags, call.msgFlags = ringOnlyFailures, unix.MSG_DONTWAIT|unix.MSG_WAITALL|unix.MSG_NOSIGNAL
+		call.flags = ringOnlyFailures
+		call.msgFlags = unix.MSG_DONTWAIT | unix.MSG_WAITALL | unix.MSG_NOSIGNAL
 		g.returned[g.added] = int32(len(data))
 	} else {
 		g.expected++
@@ -130,7 +133,8 @@ func (g *ring) add(op uint8, fd int, data []byte) {
 // that the kernel did not accept, for lack of memory, gets -EAGAIN, so that the caller retries it with an ordinary
 // system call.
 func (g *ring) run() []int32 {
-	added, flags := g.added, uintptr(0)
+	added := g.added
+	flags := uintptr(0)
 	if g.expected > 0 {
 		flags = ringGetResults
 	}
@@ -153,7 +157,8 @@ func (g *ring) run() []int32 {
 		g.returned[r.id] = r.returned
 	}
 	atomic.StoreUint32(g.resultHead, head)
-	g.added, g.expected = 0, 0
+	g.added = 0
+	g.expected = 0
 	return g.returned[:added]
 }
 

@@ -114,7 +114,8 @@ func (s *sender) finish(b *batch, ring *ring) {
 	b.mu.Unlock()
 	b.settle()
 	at := slices.Index(s.away, b)
-	s.away, s.free = slices.Delete(s.away, at, at+1), append(s.free, b)
+	s.away = slices.Delete(s.away, at, at+1)
+	s.free = append(s.free, b)
 }
 
 // collect passes the results of the batches that the sender goroutine has sent to their connections. If the goroutine

@@ -99,7 +99,8 @@ func (c *epollConn) read(p []byte) (int, error) {
 		if n > 0 {
 			return n, nil
 		}
-		h.inputErr, h.isLast = nil, true
+		h.inputErr = nil
+		h.isLast = true
 		return 0, err
 	}
 	switch n := c.receive(p); {
@@ -208,12 +209,14 @@ func (c *epollConn) want(read, on bool) {
 
 // watch updates the connection's event mask in epoll, and adds EPOLLOUT while there is unsent output.
 func (c *epollConn) watch() {
-	mask, op := c.mask, unix.EPOLL_CTL_MOD
+	mask := c.mask
+	op := unix.EPOLL_CTL_MOD
 	if len(c.gathers.unsent) > 0 {
 		mask |= unix.EPOLLOUT
 	}
 	if c.parted {
-		op, c.parted = unix.EPOLL_CTL_ADD, false
+		op = unix.EPOLL_CTL_ADD
+		c.parted = false
 	}
 	// Adding fails only if the kernel has no memory. The connection then gets no events,
 	// and the owner's timeouts end it.

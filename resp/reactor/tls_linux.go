@@ -72,7 +72,9 @@ func (c *tlsConn) takeOver(from *portableConn) (err error) {
 	}
 	// The copy lives on; an error in closing the original loses nothing.
 	_ = t.Conn.Close()
-	c.s, c.unix, t.loop = c, from.unix, (*records)(c)
+	c.s = c
+	c.unix = from.unix
+	t.loop = (*records)(c)
 
 	c.holds = true // the handshake may have read ahead
 	c.want(true, from.wantRead)
@@ -95,9 +97,11 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 		return 0, nil
 	}
 	if turn := c.r.tls.turn; c.turn != turn {
-		c.turn, c.allowed = turn, tlsReadMax
+		c.turn = turn
+		c.allowed = tlsReadMax
 	}
-	c.holds, c.isDrained = true, false
+	c.holds = true
+	c.isDrained = false
 	for c.holds && c.readErr == nil && n < len(p) && c.allowed > 0 {
 		k, err := c.secure.Read(p[n:])
 		n += k
@@ -113,7 +117,8 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 	if len(c.r.tls.records) > 0 { // an alert, or our new keys
 		_ = c.send() // the next Write fails, too
 		if len(c.gathers.unsent) > tlsUnsentMax {
-			c.holds, c.readErr = true, errUnreadRecords
+			c.holds = true
+			c.readErr = errUnreadRecords
 		}
 	}
 	if c.readErr == io.EOF {
@@ -174,7 +179,8 @@ func (c *tlsConn) encrypt(p []byte) error {
 
 // send gives the new records to the socket, and keeps what it does not take.
 func (c *tlsConn) send() error {
-	h, p := &c.gathers, c.r.tls.records
+	h := &c.gathers
+	p := c.r.tls.records
 	c.r.tls.records = p[:0]
 	c.sendAll()
 	switch {

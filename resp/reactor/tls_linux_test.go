@@ -216,12 +216,14 @@ func (s *sealer) data(content string) { s.seal(23, content) }
 func (s *sealer) renewKeys() {
 	s.seal(22, "\x18\x00")
 	s.seal(22, "\x00\x01\x01")
-	s.secret, s.number = s.expand("traffic upd", 32), 0
+	s.secret = s.expand("traffic upd", 32)
+	s.number = 0
 }
 
 func (s *sealer) flush(t *testing.T, p tlsPair) {
 	t.Helper()
-	p.wire.held, s.out = s.out, nil
+	p.wire.held = s.out
+	s.out = nil
 	p.wire.flush(t, len(p.wire.held))
 }
 
@@ -269,7 +271,8 @@ func TestTLSRecordFloodTakesBoundedWorkPerTurn(t *testing.T) {
 			s.data("x")
 		}
 		s.flush(t, p)
-		buf, total := make([]byte, 1000), 0
+		buf := make([]byte, 1000)
+		total := 0
 		turn(t, r, func(*Event) {
 			before := total
 			for n := 1; n > 0; total += n {

@@ -51,7 +51,10 @@ func beside(t *testing.T, r *Reactor, handle func(*Event), peer func() error) {
 	done := false
 	go func() {
 		failed := peer()
-		r.Post(func() { done, err = true, failed })
+		r.Post(func() {
+			done = true
+			err = failed
+		})
 	}()
 	turn(t, r, handle, func() bool { return done })
 	if err != nil {
@@ -137,7 +140,8 @@ func TestTLSEcho(t *testing.T) {
 		sizes := []int{3<<20 + 1, 1, 5000, 100_000}
 		errs := make(chan error, len(sizes))
 		for i, size := range sizes {
-			peer, want := tls.Client(dial(t, l), client), randomBytes(byte(i), size)
+			peer := tls.Client(dial(t, l), client)
+			want := randomBytes(byte(i), size)
 			go func() {
 				rnd := rand.New(rand.NewPCG(uint64(i), 0))
 				for rest := want; len(rest) > 0; {
@@ -175,7 +179,8 @@ func TestTLSRecordsCutAnywhere(t *testing.T) {
 			p.peer.CloseWrite()
 			p.wire.SetDeadline(time.Time{})
 		}
-		got, ended := map[*Conn]string{}, map[*Conn]bool{}
+		got := map[*Conn]string{}
+		ended := map[*Conn]bool{}
 		read := func(ev *Event) {
 			var buf [16]byte
 			n, err := ev.Conn.Read(buf[:])
@@ -272,7 +277,8 @@ func TestTLSEndBeforeTheHandshake(t *testing.T) {
 // All that Write has taken reaches a peer that reads only after Close or CloseWrite.
 func TestTLSSlowReaderGetsAllDataAfterClose(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
-		l, data := listenTLS(t, r), randomBytes(1, 1<<20)
+		l := listenTLS(t, r)
+		data := randomBytes(1, 1<<20)
 		for _, end := range []func(*Conn) error{(*Conn).Close, (*Conn).CloseWrite} {
 			for _, size := range []int{3000, len(data)} {
 				p := connectTLS(t, r, l, &tls.Config{InsecureSkipVerify: true})

@@ -10,10 +10,15 @@ import (
 func paced(gap time.Duration) (callsPerWait float64, unyielded time.Duration) {
 	var p pace
 	now := time.Unix(1, 0)
-	from, yielded, waits, calls := now.Add(time.Second), now, 0, 0
+	from := now.Add(time.Second)
+	yielded := now
+	waits := 0
+	calls := 0
 	for now.Before(from.Add(time.Second)) {
 		if now.Before(from) {
-			waits, calls, unyielded = 0, 0, 0
+			waits = 0
+			calls = 0
+			unyielded = 0
 		}
 		p.begin(now)
 		waits++

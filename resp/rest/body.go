@@ -81,7 +81,8 @@ func (b *body) isLarge(fresh int) bool {
 // were read but not yet added to the body.
 func (b *body) request(fresh int) input.Request {
 	arrived := int(b.size) + fresh
-	size, copies := max(int(b.size+b.left), arrived), 1
+	size := max(int(b.size+b.left), arrived)
+	copies := 1
 	if b.head.chunked { // The pieces are joined at the end.
 		copies++
 	}

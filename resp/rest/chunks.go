@@ -40,7 +40,8 @@ func (b *body) frame(c byte) fault {
 	case b.state < atSizeLF:
 		return b.frameSize(c)
 	case b.state == atSizeLF && c == '\n':
-		b.state, b.line.size = inData, 0
+		b.state = inData
+		b.line.size = 0
 		if b.left == 0 {
 			b.state = inTrailerName
 		}
@@ -67,7 +68,8 @@ func (b *body) frameSize(c byte) fault {
 		if b.left > room>>4 {
 			return errTooLarge
 		}
-		b.state, b.left = inSize, b.left<<4|digit
+		b.state = inSize
+		b.left = b.left<<4 | digit
 	case b.state == atSize:
 		return errChunk
 	case c == '\r' && b.state != afterSize:
@@ -101,7 +103,8 @@ func (b *body) frameTrailerName(c byte) fault {
 				return errLateCondition
 			}
 		}
-		b.state, l.nameSize = inTrailerValue, 0
+		b.state = inTrailerValue
+		l.nameSize = 0
 	default:
 		return errChunk
 	}

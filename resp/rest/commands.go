@@ -29,7 +29,9 @@ func (c *commands) count(kind byte, n int) {
 }
 
 func (c *commands) cut() {
-	c.pieces, c.size, c.last = append(c.pieces, c.last), c.size+len(c.last), nil
+	c.pieces = append(c.pieces, c.last)
+	c.size = c.size + len(c.last)
+	c.last = nil
 }
 
 // add appends arguments to the current command. Arguments longer than pieceMax are not copied, so they must not change
@@ -61,7 +63,9 @@ func (c *commands) takeBlob(size int) (b wire.Blob, ok bool) {
 		return wire.Blob{}, false
 	}
 	b, c.blob = c.blob, wire.Blob{}
-	c.pieces[0], c.pieces, c.size = nil, c.pieces[1:], c.size-size
+	c.pieces[0] = nil
+	c.pieces = c.pieces[1:]
+	c.size = c.size - size
 	return b, true
 }
 

@@ -27,7 +27,8 @@ func (e *events) value(v *value) {
 	if v.kind == ':' || v.kind == '-' {
 		b = append(b, v.line...)
 	}
-	e.out.body, e.afterCR = b, false
+	e.out.body = b
+	e.afterCR = false
 	if v.kind == ':' || v.kind == '-' || v.isNull() {
 		e.textEnd()
 	}
@@ -39,7 +40,8 @@ func (e *events) text(p []byte) {
 	for len(p) > 0 {
 		n := bytes.IndexAny(p, "\r\n")
 		if n < 0 {
-			e.out.body, e.afterCR = append(e.out.body, p...), false
+			e.out.body = append(e.out.body, p...)
+			e.afterCR = false
 			return
 		}
 		if n > 0 || p[0] == '\r' || !e.afterCR {

@@ -146,7 +146,8 @@ func (f *Front) advance(fresh []byte) {
 			f.end()
 		}
 	}
-	in, isOwn := fresh, len(f.in) > 0
+	in := fresh
+	isOwn := len(f.in) > 0
 	if isOwn {
 		in = append(f.in, fresh...)
 	}
@@ -205,7 +206,8 @@ func (f *Front) isBlocked() bool {
 // wake schedules the connection for processing in the next turn of the event loop.
 func (f *Front) wake() {
 	if !f.isWoken {
-		f.isWoken, f.site.woken = true, append(f.site.woken, f)
+		f.isWoken = true
+		f.site.woken = append(f.site.woken, f)
 		f.site.bell.Ring()
 	}
 }
@@ -238,7 +240,8 @@ func (f *Front) watch(isActive bool) {
 
 // flush sends the part of the response that is ready. It returns false if the connection is broken.
 func (f *Front) flush(complete bool) (ok bool) {
-	s, out := f.site, &f.x.out
+	s := f.site
+	out := &f.x.out
 	out.closes = out.closes || s.host.IsLeaving()
 	f.unsent = out.flush(s.buffer(f.unsent), complete, f.x.isStream(), s)
 	if out.begun {
@@ -246,7 +249,8 @@ func (f *Front) flush(complete bool) (ok bool) {
 		s.release(&out.body)
 	}
 	if complete {
-		f.phase, f.closes = phaseResponded, out.closes
+		f.phase = phaseResponded
+		f.closes = out.closes
 		f.endExchange()
 	}
 	ok = f.send()
@@ -285,7 +289,9 @@ func (f *Front) endExchange() {
 	if f.upload != nil {
 		f.upload.EndBody()
 	}
-	f.x, f.body, f.upload = nil, nil, nil
+	f.x = nil
+	f.body = nil
+	f.upload = nil
 }
 
 // end ends the connection after its last response.
@@ -294,7 +300,8 @@ func (f *Front) end() {
 		f.Closed()
 		return
 	}
-	f.phase, f.in = phaseEnd, nil
+	f.phase = phaseEnd
+	f.in = nil
 	f.site.after(endPause, &f.site.endings, f)
 }
 

@@ -50,7 +50,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	case f.unsent != nil:
 		return 0, nil
 	case f.withholdsByte:
-		f.withholdsByte, n = false, 1
+		f.withholdsByte = false
+		n = 1
 		if f.phase == phaseResponded {
 			f.wake()
 		}
@@ -61,7 +62,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	if f.phase != phaseRun || n == len(p) {
 		return len(p), nil
 	}
-	x, piece := f.x, p[n:min(len(p), pieceMax)]
+	x := f.x
+	piece := p[n:min(len(p), pieceMax)]
 	x.out.body = f.site.buffer(x.out.body)
 	if !x.out.begun {
 		x.out.head = f.site.buffer(x.out.head)
@@ -83,7 +85,8 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	// response, and would not notice a client that does not read (H5).
 	n += len(piece)
 	if f.unsent != nil {
-		f.withholdsByte, n = true, n-1
+		f.withholdsByte = true
+		n = n - 1
 	}
 	f.watch(false)
 	return n, nil
@@ -126,13 +129,16 @@ func (f *Front) CloseWrite() error {
 // Close is called when the session has ended.
 func (f *Front) Close() error {
 	s := f.site
-	f.session, f.asked, f.isHeld = nil, interest{}, false
+	f.session = nil
+	f.asked = interest{}
+	f.isHeld = false
 	f.endResponse()
 	if f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
 		f.Closed()
 		return nil
 	}
-	f.isOrphan, s.orphans = true, s.orphans+1
+	f.isOrphan = true
+	s.orphans = s.orphans + 1
 	f.end()
 	f.watch(false)
 	return nil

@@ -46,7 +46,8 @@ func checkRequest(t *testing.T, in []byte) {
 	if size == 0 || f != "" || h.parse(in[:size]) != "" {
 		return
 	}
-	rest, b := in[size:], newBody(&h, roomy.Request)
+	rest := in[size:]
+	b := newBody(&h, roomy.Request)
 	for h.hasBody() && !b.isWhole() { // in pieces
 		n := min(len(rest), 3)
 		left, f := b.take(rest[:n])
@@ -172,7 +173,8 @@ func TestMutatedSeedsPassFuzzChecks(t *testing.T) {
 	change := func(seeds []string) []byte {
 		in := []byte(seeds[random.IntN(len(seeds))])
 		for range 1 + random.IntN(2) {
-			at, other := random.IntN(len(in)+1), seeds[random.IntN(len(seeds))]+"\x00\x7f\xff\t,:;"
+			at := random.IntN(len(in) + 1)
+			other := seeds[random.IntN(len(seeds))] + "\x00\x7f\xff\t,:;"
 			from := random.IntN(len(other))
 			piece := other[from:min(len(other), from+random.IntN(1<<random.IntN(6)+1))]
 			in = slices.Replace(in, at, min(len(in), at+random.IntN(3)), []byte(piece)...)

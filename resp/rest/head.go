@@ -146,7 +146,8 @@ func (h *head) parse(b []byte) fault {
 		switch f := fieldNamed(line[:n]); {
 		case f == fieldCount:
 		case f == fieldConnection:
-			h.closes, keeps = h.closes || lists(value, "close"), keeps || lists(value, "keep-alive")
+			h.closes = h.closes || lists(value, "close")
+			keeps = keeps || lists(value, "keep-alive")
 		case h.has(f) && f < fieldConnection:
 			return malformed(fieldNames[f] + " appears twice")
 		case h.has(f) && (f == fieldIfMatch || f == fieldIfNoneMatch):
@@ -213,7 +214,8 @@ func lists(list []byte, word string) bool {
 func (h *head) parseFirst(line []byte) fault {
 	n := token(line)
 	target, version, _ := bytes.Cut(line[min(n+1, len(line)):], []byte(" "))
-	h.method, h.old = line[:n], string(version) == "HTTP/1.0"
+	h.method = line[:n]
+	h.old = string(version) == "HTTP/1.0"
 	minor, isOne := bytes.CutPrefix(version, []byte("HTTP/1.")) // a later minor version counts as 1.1
 	if !isOne || len(minor) != 1 || minor[0]-'0' > 9 || line[n] != ' ' {
 		return errNoHTTP

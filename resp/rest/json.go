@@ -85,7 +85,8 @@ func (r *jsonReader) command(to *commands, before [][]byte) (name []byte, f faul
 // value consumes the next JSON value and returns its raw text. The caller must validate the text.
 func (r *jsonReader) value() []byte {
 	r.skipBlanks()
-	n, depth := 0, 0
+	n := 0
+	depth := 0
 scan:
 	for ; n < len(r.b); n++ {
 		switch c := r.b[n]; {
@@ -137,7 +138,8 @@ func argument(v []byte) (_ []byte, ok bool) {
 	if len(v) < 2 || v[0] != '"' {
 		return v, json.Valid(v) && utf8.Valid(v)
 	}
-	text, n := v[1:len(v)-1], 0
+	text := v[1 : len(v)-1]
+	n := 0
 	for n < len(text) && isPlain[text[n]] {
 		n++
 	}

@@ -69,7 +69,8 @@ func (r *planner) planPut(p *plan, h *head, key, value, ttl []byte) fault {
 	if int64(len(value)) > r.limits.Argument {
 		return errLong
 	}
-	p.kind, p.digest = kindPut, digestOf(value)
+	p.kind = kindPut
+	p.digest = digestOf(value)
 	r.word("SET")
 	r.words = append(r.words, key, value)
 	if ttl != nil {
@@ -83,7 +84,8 @@ func (r *planner) planPut(p *plan, h *head, key, value, ttl []byte) fault {
 
 func (r *planner) planDelete(p *plan, h *head, key []byte) fault {
 	option, digests, f := h.writeCondition()
-	p.kind, p.mustExist = kindDelete, h.has(fieldIfMatch)
+	p.kind = kindDelete
+	p.mustExist = h.has(fieldIfMatch)
 	if digests == nil {
 		r.word("DEL")
 		r.words = append(r.words, key)
@@ -155,7 +157,8 @@ func (k *keyReplies) value(v *value) {
 		k.addTag()
 	default:
 		k.out.begin(200, typeBytes)
-		k.out.length, k.sent = v.n, true
+		k.out.length = v.n
+		k.sent = true
 		k.addTag()
 	}
 }

@@ -33,7 +33,8 @@ func keyOfCursor(after []byte) []byte {
 // another page follows.
 func (r *planner) planList(p *plan, h *head) fault {
 	var prefix, after []byte
-	p.kind, p.limit = kindList, listUsual
+	p.kind = kindList
+	p.limit = listUsual
 	for q, rest, ok := nextParameter(h.query); ok; q, rest, ok = nextParameter(rest) {
 		switch string(q.name) {
 		case tokenParameter:
@@ -93,16 +94,20 @@ func (l *listReplies) value(v *value) {
 		l.refuse(fault(v.line))
 	case v.depth == 0 && l.noneMatch.any:
 		l.out.begin(304, "")
-		l.out.bare, l.limit = true, 0
+		l.out.bare = true
+		l.limit = 0
 	case v.depth == 0:
 		l.out.begin(200, typeJSON)
-		l.out.body, l.keys = append(l.out.body, `{"keys":[`...), int(v.n)
+		l.out.body = append(l.out.body, `{"keys":[`...)
+		l.keys = int(v.n)
 	case l.index < l.limit:
 		if l.index > 0 {
 			l.out.body = append(l.out.body, ',')
 		}
 		l.add(append(l.out.body, '"'))
-		l.exact, l.encoder.replaced, l.member = encoder{base64: true}, false, len(l.binary)
+		l.exact = encoder{base64: true}
+		l.encoder.replaced = false
+		l.member = len(l.binary)
 		l.binary = append(strconv.AppendInt(append(l.binary, `,"`...), int64(l.index), 10), `":"`...)
 		l.digits = len(l.binary)
 	}

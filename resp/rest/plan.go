@@ -98,7 +98,9 @@ func (h *head) takesMethod() bool {
 // plan translates a request into commands and stores them in p. It may modify body. REQUIRES: h.takesMethod.
 func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 	defer func() { clear(r.words) }()
-	r.words, r.text, p.replies = r.words[:0], r.text[:0], 1
+	r.words = r.words[:0]
+	r.text = r.text[:0]
+	p.replies = 1
 	if f = p.takeForm(h); f != "" {
 		return f
 	}
@@ -135,7 +137,8 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 
 // takeForm reads the requested result format from the Upstash-Encoding and Upstash-Response-Format headers.
 func (p *plan) takeForm(h *head) fault {
-	p.base64, p.raw = h.has(fieldEncoding), engine.EqualFold(h.fields[fieldFormat], "resp2")
+	p.base64 = h.has(fieldEncoding)
+	p.raw = engine.EqualFold(h.fields[fieldFormat], "resp2")
 	switch {
 	case p.base64 && !engine.EqualFold(h.fields[fieldEncoding], "base64"):
 		return "ERR Upstash-Encoding must be base64"
@@ -197,7 +200,8 @@ func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 	if p.raw {
 		return "ERR the results of a transaction are available only as JSON"
 	}
-	p.kind, p.once = kindTransaction, len(r.words) > 0
+	p.kind = kindTransaction
+	p.once = len(r.words) > 0
 	p.commands.command([]byte("MULTI"))
 	first := p.commands.len()
 	if p.once {
@@ -219,7 +223,8 @@ func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 // argument, followed by the query parameters.
 func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 	if h.isEvents() {
-		p.kind, p.raw = kindEvents, false
+		p.kind = kindEvents
+		p.raw = false
 		if len(r.words) > 0 {
 			return errOnce
 		}

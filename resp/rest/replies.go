@@ -62,7 +62,8 @@ func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 		default:
 			size, whole = r.beginValue(p[n:], to)
 		}
-		n, ended = n+size, whole && r.close(to)
+		n = n + size
+		ended = whole && r.close(to)
 	}
 	return n, ended
 }

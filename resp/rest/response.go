@@ -128,7 +128,9 @@ func (r *response) begin(status int, contentType string) {
 		h = append(append(append(h, "Content-Type: "...), contentType...), "\r\n"...)
 	}
 	r.head = append(h, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"...)
-	r.status, r.length, r.body = status, -1, r.body[:0]
+	r.status = status
+	r.length = -1
+	r.body = r.body[:0]
 }
 
 // flush appends the part of the response that is ready for sending to dst.
@@ -171,7 +173,8 @@ func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
 	case r.old:
 		r.closes = true
 	default:
-		dst, r.chunked = append(dst, "\r\nTransfer-Encoding: chunked"...), true
+		dst = append(dst, "\r\nTransfer-Encoding: chunked"...)
+		r.chunked = true
 	}
 	if r.closes {
 		dst = append(dst, "\r\nConnection: close"...)

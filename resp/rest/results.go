@@ -27,15 +27,19 @@ func (x *exchange) begin() {
 	x.encoder = encoder{base64: x.base64}
 	switch {
 	case x.kind == kindEvents:
-		x.events, x.sink = events{exchange: x}, &x.events
+		x.events = events{exchange: x}
+		x.sink = &x.events
 	case x.kind == kindList:
-		x.list, x.sink = listReplies{exchange: x}, &x.list
+		x.list = listReplies{exchange: x}
+		x.sink = &x.list
 	case x.kind >= kindGet:
-		x.key, x.sink = keyReplies{exchange: x}, &x.key
+		x.key = keyReplies{exchange: x}
+		x.sink = &x.key
 	case x.raw:
 		x.sink = (*rawReplies)(x)
 	default:
-		x.results, x.sink = results{exchange: x}, &x.results
+		x.results = results{exchange: x}
+		x.sink = &x.results
 	}
 }
 
@@ -148,13 +152,15 @@ func (r *results) ofTransaction(v *value) {
 	}
 	// MULTI has failed. Drop the remaining commands, which would otherwise run outside a transaction.
 	if r.gate > 0 && v.kind == '-' {
-		r.commands, r.replies = commands{}, 1
+		r.commands = commands{}
+		r.replies = 1
 	}
 	switch r.gate = 0; {
 	case r.replies > 1:
 	case v.kind == '*' && !v.isNull():
 		r.out.begin(200, typeJSON)
-		r.out.body, r.top = append(r.out.body, '['), 1
+		r.out.body = append(r.out.body, '[')
+		r.top = 1
 	default:
 		r.refuse(cmp.Or(r.refusal, "ERR the transaction has not run"))
 	}

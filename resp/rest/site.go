@@ -184,7 +184,9 @@ func (s *Site) buffer(b []byte) []byte {
 	switch n := len(s.buffers); {
 	case b != nil:
 	case n > 0:
-		b, s.buffers[n-1], s.buffers = s.buffers[n-1], nil, s.buffers[:n-1]
+		b = s.buffers[n-1]
+		s.buffers[n-1] = nil
+		s.buffers = s.buffers[:n-1]
 	default:
 		b = make([]byte, 0, bufferMin)
 	}

@@ -73,7 +73,8 @@ func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 		default:
 			var r rune
 			r, size = utf8.DecodeRune(p[n:])
-			dst, e.replaced = utf8.AppendRune(dst, r), e.replaced || size == 1
+			dst = utf8.AppendRune(dst, r)
+			e.replaced = e.replaced || size == 1
 		}
 		n += size
 	}

@@ -38,7 +38,8 @@ const timesAllBelow = 1000
 
 // Configure sets the threshold (negative: nothing is kept) and how many entries are kept.
 func (l *CommandLog) Configure(threshold, most int64) {
-	l.threshold, l.max = threshold, int(max(most, 0))
+	l.threshold = threshold
+	l.max = int(max(most, 0))
 	if threshold < 0 || most <= 0 {
 		l.threshold = math.MaxInt64
 	}

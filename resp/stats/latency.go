@@ -33,7 +33,8 @@ func (l *Latency) Record(event string, unixSec int64, took time.Duration) {
 	if l.Threshold == 0 || took < l.Threshold {
 		return
 	}
-	s, ms := l.events[event], took.Milliseconds()
+	s := l.events[event]
+	ms := took.Milliseconds()
 	if s == nil {
 		if l.events == nil {
 			l.events = map[string]*Spikes{}
@@ -77,7 +78,8 @@ type spikeSummary struct {
 }
 
 func (s *Spikes) summary(nowSec int64) (sum spikeSummary) {
-	n, total := int64(len(s.Last)), int64(0)
+	n := int64(len(s.Last))
+	total := int64(0)
 	sum.low, sum.high = s.Last[0].Ms, s.Last[0].Ms
 	for _, x := range s.Last {
 		sum.low, sum.high = min(sum.low, x.Ms), max(sum.high, x.Ms)
@@ -115,7 +117,8 @@ func (s *Spikes) Graph(event string, nowSec int64) string {
 	}
 	b.WriteByte('\n')
 	// Print each age vertically, one character per line.
-	ages, longest := make([]string, len(s.Last)), 0
+	ages := make([]string, len(s.Last))
+	longest := 0
 	for i, x := range s.Last {
 		ages[i] = age(nowSec - x.UnixSec)
 		longest = max(longest, len(ages[i]))

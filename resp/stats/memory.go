@@ -34,7 +34,8 @@ func (m *Memory) Read() {
 	}
 	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(s)
-	m.Heap, m.Held = s[0].Value.Uint64(), s[1].Value.Uint64()-s[2].Value.Uint64()
+	m.Heap = s[0].Value.Uint64()
+	m.Held = s[1].Value.Uint64() - s[2].Value.Uint64()
 	if m.Resident = residentBytes(); m.Resident == 0 {
 		m.Resident = m.Held
 	}

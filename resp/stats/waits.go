@@ -116,7 +116,8 @@ func (w *Waits) End(now time.Duration) {
 		w.add(now-r.arrived, r.n)
 	}
 	w.add(now-w.last.arrived, w.last.n)
-	w.before, w.last.n = w.before[:0], 0
+	w.before = w.before[:0]
+	w.last.n = 0
 }
 
 func (w *Waits) add(d time.Duration, n uint32) {

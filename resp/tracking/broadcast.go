@@ -117,10 +117,12 @@ func (t *Table) Broadcast() {
 			}
 		}
 		clear(p.changed)
-		p.order, p.overflowed = nil, false
+		p.order = nil
+		p.overflowed = false
 		b.pending[i] = nil
 	}
-	b.pending, b.bytes = b.pending[:0], 0
+	b.pending = b.pending[:0]
+	b.bytes = 0
 }
 
 // keys returns the changed keys as a RESP array, or nil if there are none. If a client is given, the keys that only

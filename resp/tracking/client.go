@@ -43,7 +43,8 @@ func (t *Table) Enable(c *Client, id uint64, to Receiver, m Mode) *Client {
 	}
 	added := m.Prefixes
 	m.Prefixes = c.Prefixes
-	c.Mode, c.Broken = m, false
+	c.Mode = m
+	c.Broken = false
 	for _, name := range added {
 		if i, found := slices.BinarySearch(c.Prefixes, name); !found {
 			c.Prefixes = slices.Insert(c.Prefixes, i, name)

@@ -77,7 +77,10 @@ func (l *List) AddIdle(turn func(now time.Duration) Wake) *Bell {
 
 // Ring schedules a call of the component as soon as possible. The call happens in the current Run if that has not
 // reached the component yet, and otherwise in the next Run, which becomes due immediately.
-func (b *Bell) Ring() { b.next, b.list.first = Wake{}, Wake{} }
+func (b *Bell) Ring() {
+	b.next = Wake{}
+	b.list.first = Wake{}
+}
 
 // Run calls each component that is due at the given time.
 func (l *List) Run(now time.Duration) {

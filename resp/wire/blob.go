@@ -97,8 +97,10 @@ func (in *Input) ReadIntoBlob(earlier int) {
 func (in *Input) UseBlob(b Blob) {
 	s := &in.blobs
 	s.open = append(s.open, placedBlob{b, in.args - in.left})
-	s.size, s.memory = s.size+in.bulk, s.memory+len(b.Buf)
-	in.buf, in.bulk = in.buf[:in.pos], 0
+	s.size = s.size + in.bulk
+	s.memory = s.memory + len(b.Buf)
+	in.buf = in.buf[:in.pos]
+	in.bulk = 0
 	if in.shared.holder == in {
 		in.Park()
 	} else if in.framed() <= parkedSizeMax && cap(in.buf) > 2*parkedSizeMax {
@@ -119,7 +121,8 @@ func (s *blobs) space() []byte {
 // filled records that n bytes were read into the slice that space returned. It returns the bytes that lie beyond the
 // end of the argument.
 func (s *blobs) filled(n int) (beyond []byte) {
-	b, extra := &s.open[len(s.open)-1], max(0, n-s.lacking)
+	b := &s.open[len(s.open)-1]
+	extra := max(0, n-s.lacking)
 	s.lacking -= n - extra
 	return b.Buf[b.To:][:extra]
 }
@@ -134,7 +137,8 @@ type splitFrame struct {
 // cut continues to split a frame until it has count arguments. REQUIRES: these arguments are complete and valid.
 func (s *blobs) cut(from splitFrame, frame []byte, count int) splitFrame {
 	total, i := length(frame, 0)
-	args, open := slices.Grow(from.args, total-len(from.args)), s.open
+	args := slices.Grow(from.args, total-len(from.args))
+	open := s.open
 	for len(open) > 0 && open[0].arg < len(args) {
 		open = open[1:]
 	}
@@ -152,9 +156,12 @@ func (s *blobs) cut(from splitFrame, frame []byte, count int) splitFrame {
 
 // finish marks the Blobs of the current command as complete, and returns the total length of their arguments.
 func (s *blobs) finish() (size int) {
-	size, s.nextRead = s.size, 4<<10+s.size/blobShare
+	size = s.size
+	s.nextRead = 4<<10 + s.size/blobShare
 	s.release()
-	s.open, s.done, s.size, s.lacking = s.done, s.open, 0, 0
+	s.open, s.done = s.done, s.open
+	s.size = 0
+	s.lacking = 0
 	return size
 }
 

@@ -23,7 +23,8 @@ func TestBlobsArriveIntact(t *testing.T) {
 				size := []int{0, 9, 20_000, BlobMin, 150_000}[r.IntN(5)]
 				words = append(words, strings.Repeat("\r\n$*abcd", size/8+1)[i:][:size])
 			}
-			stream, want = client.AppendCommand(stream, words...), append(want, words)
+			stream = client.AppendCommand(stream, words...)
+			want = append(want, words)
 		}
 		in := NewInput(NewScratch(DefaultLimits))
 		for len(stream) > 0 {

@@ -28,8 +28,10 @@ func (in *Input) Discard() {
 	if n, start := length(in.buf, i); n <= nameSizeMax {
 		name = bytes.Clone(in.buf[start : start+n])
 	}
-	in.discarded, in.head = &name, in.pos
-	in.bulk, in.blobs = in.bulk+in.blobs.lacking, blobs{}
+	in.discarded = &name
+	in.head = in.pos
+	in.bulk = in.bulk + in.blobs.lacking
+	in.blobs = blobs{}
 }
 
 // skip consumes the buffered bytes of a command that is being discarded, and still validates its headers. At the end
@@ -41,7 +43,9 @@ func (in *Input) skip(authenticated bool) ([][]byte, error) {
 		if in.pos+2 > len(in.buf) {
 			break
 		}
-		in.pos, in.bulk, in.left = in.pos+2, -1, in.left-1
+		in.pos = in.pos + 2
+		in.bulk = -1
+		in.left = in.left - 1
 	}
 	in.head = in.pos
 	if in.left > 0 {

@@ -90,29 +90,35 @@ func (in *Input) BeginSeries(s *Series, args [][]byte) bool {
 	if in.size >= BlobMin { // the buffer may hold only a part of the command
 		return false
 	}
-	frame, size := in.buf[in.head-in.size:in.head], len("*1\r\n$1\r\n\r\n")+len(args[0])
+	frame := in.buf[in.head-in.size : in.head]
+	size := len("*1\r\n$1\r\n\r\n") + len(args[0])
 	if len(args[0]) > 9 {
 		size++
 	}
 	if size > min(len(frame), in.framed()) || string(frame[:size]) != string(in.buf[in.head:][:size]) {
 		return false
 	}
-	s.head, s.n = frame[:size], len(args)
+	s.head = frame[:size]
+	s.n = len(args)
 	return shortCount(frame, 0) == len(args) && len(args[0]) < 100 && in.takesShort()
 }
 
 // Peek parses the next commands of the series without consuming them, and returns their number, which the parameter
 // most limits. Their arguments are valid until the next call of Next or Space.
 func (in *Input) Peek(s *Series, most int) int {
-	buf, at, head := in.buf, in.head, s.head
-	args, ends := s.args[:0], s.ends[:0]
+	buf := in.buf
+	at := in.head
+	head := s.head
+	args := s.args[:0]
+	ends := s.ends[:0]
 	for len(ends) < most && len(buf)-at >= len(head) && string(buf[at:][:len(head)]) == string(head) {
 		if args, at = splitShort(args, buf, at+4, s.n); at == 0 {
 			break
 		}
 		ends = append(ends, at)
 	}
-	s.args, s.ends = args, ends
+	s.args = args
+	s.ends = ends
 	return len(ends)
 }
 

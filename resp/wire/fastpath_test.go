@@ -10,7 +10,8 @@ import (
 
 // nearlyAlike returns frames that mostly repeat the one before, of which now and then a byte is wrong.
 func nearlyAlike(r *rand.Rand) (input []byte) {
-	name, n := "GET", 2
+	name := "GET"
+	n := 2
 	for range 40 {
 		if r.IntN(8) == 0 {
 			name, n = []string{"GET", "get", "SET", "INCRBYFLOAT", ""}[r.IntN(5)], 1+r.IntN(11)
@@ -30,7 +31,9 @@ func nearlyAlike(r *rand.Rand) (input []byte) {
 
 // Whole frames, series and single bytes give the same commands and the same error.
 func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
-	r, shared, inSeries := rand.New(rand.NewPCG(3, 3)), NewScratch(DefaultLimits), 0
+	r := rand.New(rand.NewPCG(3, 3))
+	shared := NewScratch(DefaultLimits)
+	inSeries := 0
 	for round := range 60 {
 		input := nearlyAlike(r)
 		want := feed(t, shared, input, 1, true)
@@ -39,7 +42,8 @@ func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 		}
 		var got []string
 		var s Series
-		in, consumed := NewInput(shared), 0
+		in := NewInput(shared)
+		consumed := 0
 		in.Filled(copy(in.Space(), input))
 		for {
 			args, err := in.Next(true)

@@ -90,7 +90,8 @@ func (in *Input) Space() []byte {
 		in.moveToShared()
 		size := readSizeMax
 		if in.blobs.nextRead > 0 {
-			size, in.blobs.nextRead = min(size, in.blobs.nextRead), 0
+			size = min(size, in.blobs.nextRead)
+			in.blobs.nextRead = 0
 		}
 		return in.buf[len(in.buf):min(len(in.buf)+size, cap(in.buf))]
 	}
@@ -141,8 +142,12 @@ func (in *Input) Close() {
 	if in.shared.holder == in {
 		in.shared.holder = nil
 	}
-	in.buf, in.own, in.blobs = nil, nil, blobs{}
-	in.head, in.pos, in.scan, in.left, in.bulk = 0, 0, 0, 0, -1
+	in.buf = nil
+	in.own = nil
+	in.blobs = blobs{}
+	in.head, in.pos, in.scan = 0, 0, 0
+	in.left = 0
+	in.bulk = -1
 }
 
 // release frees the connection's private buffer if it is empty and larger than ownSizeKept.
@@ -178,7 +183,8 @@ func (in *Input) moveToShared() {
 // grow moves the unparsed bytes to a buffer of twice their size, but no larger
 // than the frame under way needs.
 func (in *Input) grow() {
-	rest, size := in.buf[in.head:], in.nextSize()
+	rest := in.buf[in.head:]
+	size := in.nextSize()
 	switch {
 	case size >= bigSizeMin:
 		in.Grown(enlarge(rest, size))
@@ -233,7 +239,8 @@ const bigSizeMin = 1 << 20
 // Near the end of a command with very many arguments, the function instead splits those arguments and returns the same
 // buffer. Growth returns nil if there is no such work.
 func (in *Input) Growth() func() []byte {
-	rest, size := in.buf[in.head:], in.nextSize()
+	rest := in.buf[in.head:]
+	size := in.nextSize()
 	if in.shared.holder == in || size < bigSizeMin || in.blobs.lacking > 0 || !in.full() {
 		return in.splitAhead()
 	}
@@ -249,8 +256,11 @@ func (in *Input) splitAhead() func() []byte {
 	if in.args <= input.ManyArgs || in.left == 0 || in.left > leftMax || in.blobs.ahead != nil || in.discarded != nil {
 		return nil
 	}
-	in.growing, in.blobs.ahead = true, new(splitFrame)
-	blobs, frame, count := in.blobs, in.buf[in.head:], in.args-in.left
+	in.growing = true
+	in.blobs.ahead = new(splitFrame)
+	blobs := in.blobs
+	frame := in.buf[in.head:]
+	count := in.args - in.left
 	return func() []byte {
 		*blobs.ahead = blobs.cut(splitFrame{}, frame, count)
 		return frame
@@ -274,7 +284,8 @@ func (in *Input) Growing() bool { return in.growing }
 
 // Grown installs the buffer that the function from Growth has returned, after which the Input can be used again.
 func (in *Input) Grown(buf []byte) {
-	in.buf, in.growing = buf, false
+	in.buf = buf
+	in.growing = false
 	in.rebase()
 }
 

@@ -249,7 +249,8 @@ func TestInputGrowsWithReceivedNotAnnouncedBytes(t *testing.T) {
 func TestInputMovesSeldom(t *testing.T) {
 	in := NewInput(NewScratch(DefaultLimits))
 	frame := client.AppendCommand(nil, slices.Repeat([]string{"0123456789"}, 50_000)...)
-	moves, at := 0, (*byte)(nil)
+	moves := 0
+	at := (*byte)(nil)
 	for i := range frame {
 		in.Space()[0] = frame[i]
 		in.Filled(1)

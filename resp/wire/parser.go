@@ -95,7 +95,8 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 		case n <= 0:
 			return nil, true
 		}
-		in.args, in.left = int(n), int(n)
+		in.args = int(n)
+		in.left = int(n)
 	}
 	args = in.slots()
 	buf := in.buf
@@ -125,7 +126,8 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 
 // splitResumed returns the arguments of a complete frame that has arrived in pieces.
 func (in *Input) splitResumed(slots [][]byte) [][]byte {
-	from, frame := splitFrame{}, in.buf[in.head:in.pos]
+	from := splitFrame{}
+	frame := in.buf[in.head:in.pos]
 	if in.blobs.ahead != nil {
 		from, in.blobs.ahead = *in.blobs.ahead, nil
 	} else if in.blobs.size == 0 && in.args <= argsKept { // Otherwise the shared slots would keep large buffers alive.

@@ -3,7 +3,8 @@ package wire
 // PeekKeys appends the first arguments of the next complete commands to keys, up to its capacity. It consumes nothing,
 // and stops at the first command that is incomplete, inline or without arguments.
 func (in *Input) PeekKeys(keys [][]byte) [][]byte {
-	buf, at := in.buf, in.pos
+	buf := in.buf
+	at := in.pos
 	if in.left != 0 {
 		return keys
 	}
@@ -23,7 +24,8 @@ func (in *Input) PeekKeys(keys [][]byte) [][]byte {
 			}
 			i += size + 2
 		}
-		keys, at = append(keys, key), i
+		keys = append(keys, key)
+		at = i
 	}
 	return keys
 }

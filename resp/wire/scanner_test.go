@@ -12,7 +12,8 @@ func TestScannerFindsEndOfEachReply(t *testing.T) {
 	}
 	all := strings.Join(replies, "")
 	var whole, bytewise Scanner
-	in, at := all, 0
+	in := all
+	at := 0
 	for _, want := range replies {
 		n := whole.End([]byte(in))
 		if in[:n] != want {

@@ -151,12 +151,14 @@ func (w *Writer) Take(from *Writer) {
 		from.sent = ref.at
 	}
 	w.addRef(from.buf[from.sent:], true)
-	from.buf, from.sent, from.refs, from.rest, from.owned = nil, 0, nil, 0, 0
+	from.buf, from.sent = nil, 0
+	from.refs, from.rest, from.owned = nil, 0, 0
 }
 
 // MoveSince moves what was appended since Mark to another writer.
 func (w *Writer) MoveSince(mark int, to *Writer) {
-	skip, from := mark, w.sent
+	skip := mark
+	from := w.sent
 	after := func(p []byte) []byte {
 		n := min(skip, len(p))
 		skip -= n
@@ -189,7 +191,8 @@ func (w *Writer) Reset() {
 	if w.buf != nil {
 		w.shared.giveBack(w.buf)
 	}
-	w.buf, w.sent, w.refs, w.rest, w.owned = nil, 0, nil, 0, 0
+	w.buf, w.sent = nil, 0
+	w.refs, w.rest, w.owned = nil, 0, 0
 	w.setLimit()
 }
 
@@ -373,8 +376,10 @@ func (w *Writer) hasRoomForShort(n int) bool {
 // hasRoomForShort.
 func (w *Writer) frameShort(n int) []byte {
 	at := len(w.buf)
-	b, size := w.buf[at:at+n+len("$999\r\n\r\n")], uint(n)
-	h, head := (*[6]byte)(b), 0
+	b := w.buf[at : at+n+len("$999\r\n\r\n")]
+	size := uint(n)
+	h := (*[6]byte)(b)
+	head := 0
 	switch {
 	case size < 10:
 		h[0], h[1], h[2], h[3], head = '$', byte('0'+size), '\r', '\n', 4

@@ -62,7 +62,10 @@ func (w *Writer) Copied() int { return len(w.buf) + w.owned }
 
 // BeginLimited begins a reply that is dropped if it copies more than n bytes, or more than the Budget has left.
 func (w *Writer) BeginLimited(n int) {
-	w.limited, w.refused, w.begun, w.copyMax = true, false, w.Mark(), w.Copied()+n
+	w.limited = true
+	w.refused = false
+	w.begun = w.Mark()
+	w.copyMax = w.Copied() + n
 	w.limit = min(w.limit, len(w.buf)+n)
 }
 
@@ -77,7 +80,8 @@ func (w *Writer) EndLimited() (dropped bool) {
 	if dropped = w.exceeded; dropped {
 		w.Rollback(w.begun)
 	}
-	w.limited, w.exceeded = false, false
+	w.limited = false
+	w.exceeded = false
 	w.setLimit()
 	return dropped
 }
@@ -89,7 +93,9 @@ func (w *Writer) Overflowed() bool { return w.over }
 // Overflow drops the unsent output. The connection must be closed.
 func (w *Writer) Overflow() {
 	w.shared.charge(-w.owned)
-	w.buf, w.sent, w.over = w.buf[:0], 0, true
+	w.buf = w.buf[:0]
+	w.sent = 0
+	w.over = true
 	w.refs, w.rest, w.owned = nil, 0, 0
 }
 
@@ -131,7 +137,8 @@ func (w *Writer) isOverBudget() bool {
 	if w.shared == nil || w.shared.Budget == nil {
 		return false
 	}
-	b, own := w.shared.Budget, w.Copied()
+	b := w.shared.Budget
+	own := w.Copied()
 	left := min(b.Left()-len(w.buf), int(b.size.Load())-own)
 	if w.limited {
 		return left < 0 && own > unbudgetedMax
@@ -146,7 +153,8 @@ func (w *Writer) refuse() {
 		w.Overflow()
 		return
 	}
-	w.exceeded, w.refused = true, true
+	w.exceeded = true
+	w.refused = true
 	w.Rollback(w.begun)
 }
 
@@ -157,7 +165,8 @@ func (w *Writer) seal() {
 	for first > 0 && w.refs[first-1].at > 0 {
 		first--
 	}
-	inside, from := append([]bulkRef(nil), w.refs[first:]...), w.sent
+	inside := append([]bulkRef(nil), w.refs[first:]...)
+	from := w.sent
 	w.refs = w.refs[:first]
 	for _, ref := range inside {
 		if ref.at > from {
@@ -170,9 +179,11 @@ func (w *Writer) seal() {
 		w.refs = append(w.refs, bulkRef{0, w.buf[from:], true})
 	}
 	n := len(w.buf) - w.sent
-	w.rest, w.owned = w.rest+n, w.owned+n
+	w.rest = w.rest + n
+	w.owned = w.owned + n
 	w.shared.charge(n)
-	w.buf, w.sent = make([]byte, 0, sealMin+replySizeMin), 0
+	w.buf = make([]byte, 0, sealMin+replySizeMin)
+	w.sent = 0
 }
 
 // drops reports whether appending n bytes is pointless because the output has overflowed or the reply would exceed its

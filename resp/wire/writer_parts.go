@@ -8,7 +8,8 @@ func (w *Writer) HasRefs() bool { return len(w.refs) > 0 }
 // referenced value, and the buffered bytes after it. size is their total length, which is at most limit. REQUIRES:
 // HasRefs.
 func (w *Writer) PendingParts(limit int) (parts [3][]byte, size int) {
-	ref, end := &w.refs[0], len(w.buf)
+	ref := &w.refs[0]
+	end := len(w.buf)
 	if len(w.refs) > 1 {
 		end = w.refs[1].at
 	}

@@ -9,7 +9,8 @@ import (
 // Short strings have a quicker way into the buffer, which gives the same bytes at every size and amount of room.
 func TestBulkFastPathIsCorrectAtEverySize(t *testing.T) {
 	for _, sizes := range []int{12, 1100} {
-		w, want := NewWriter(nil, 2), []byte(nil)
+		w := NewWriter(nil, 2)
+		want := []byte(nil)
 		for i := range 1100 {
 			s := strings.Repeat(string(rune('a'+i%26)), i%sizes)
 			w.Bulk([]byte(s))

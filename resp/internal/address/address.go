@@ -59,7 +59,8 @@ func Parse(text string) (a Address, err error) {
 	}
 	if at := strings.LastIndexByte(text, '@'); at >= 0 {
 		a.User, a.Password, a.HasPassword = strings.Cut(text[:at], ":")
-		a.User, a.Password, text = unescape(a.User), unescape(a.Password), text[at+1:]
+		a.User, a.Password = unescape(a.User), unescape(a.Password)
+		text = text[at+1:]
 	}
 	text, _, _ = strings.Cut(text, "#")
 	text, query, _ := strings.Cut(text, "?")

@@ -56,7 +56,8 @@ func (f *Filter) Matches(c *Client) bool {
 func (f *Filter) Parse(args [][]byte, badID engine.Error, databases int, isUser func(string) bool) (e engine.Error) {
 	f.tests = map[string]clientTest{}
 	for len(args) >= 2 {
-		option, taken := strings.ToLower(string(clip(args[0]))), 1
+		option := strings.ToLower(string(clip(args[0])))
+		taken := 1
 		name, negated := strings.CutPrefix(option, "not-")
 		var test clientTest
 		switch {
@@ -163,7 +164,8 @@ func (f *Filter) testOfIDs(args [][]byte) (test clientTest, taken int) {
 		if !ok {
 			break
 		}
-		ids[uint64(id)], f.NamesNoID = true, f.NamesNoID || id < 1
+		ids[uint64(id)] = true
+		f.NamesNoID = f.NamesNoID || id < 1
 	}
 	return func(c *Client) bool { return ids[c.ID] }, taken
 }

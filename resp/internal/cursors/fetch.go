@@ -77,7 +77,8 @@ func (s *Store) FirstPage(args [][]byte, from Client, out *wire.Writer) *Page {
 func (s *Store) adopt(p *Page, view View) *cursor {
 	c := p.opens
 	release := view.Keep(func() { s.abort(c, reasonRetains) })
-	c.run, c.release = view.Run, func() {
+	c.run = view.Run
+	c.release = func() {
 		release()
 		s.tellPinned(c, verbDrop)
 	}
@@ -101,7 +102,9 @@ func (s *Store) OpenView(p *Page, view View, now time.Duration, w Writer) {
 
 // take gives the cursor the rows of a page, and the position behind them.
 func (c *cursor) take(p *Page) {
-	c.rows, c.position, c.heldBytes = p.rows, p.position, p.bytes
+	c.rows = p.rows
+	c.position = p.position
+	c.heldBytes = p.bytes
 	if !p.isComplete || p.position == nil {
 		c.dropView()
 	}
@@ -113,7 +116,9 @@ func (c *cursor) dropView() {
 		c.fetch.job.Stop()
 	} else if c.run != nil {
 		c.release()
-		c.run, c.release, c.position = nil, nil, nil
+		c.run = nil
+		c.release = nil
+		c.position = nil
 	}
 }
 
@@ -130,7 +135,8 @@ func (s *Store) load(f *fetch, now time.Duration) {
 		s.keepAliveAt = now + keepAlivePeriod
 		s.bell.Ring()
 	}
-	f.cursor.fetch, f.cursor.until = f, turn.Never
+	f.cursor.fetch = f
+	f.cursor.until = turn.Never
 	s.fetches = append(s.fetches, f)
 	s.startNext(f.question != nil)
 }
@@ -155,7 +161,8 @@ func (s *Store) startNext(ofPinned bool) {
 }
 
 func (s *Store) start(f *fetch) {
-	c, run := f.cursor, f.cursor.run
+	c := f.cursor
+	run := f.cursor.run
 	out := wire.NewWriter(nil, c.owner.Proto)
 	f.page = &Page{Writer: &out, count: c.Count, room: s.windowRoom(c), position: c.position, message: f.question}
 	if c.position == nil { // The fetch loads the first page of a cursor over several shards.

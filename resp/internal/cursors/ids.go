@@ -31,7 +31,8 @@ func (s *serials) next(nowMs int64) uint64 {
 		return 1 + uint64(s.lastMs)%serialsPerRange
 	}
 	if s.stride == 0 {
-		s.spare, s.stride = s.random.Uint64(), s.random.Uint64()|1
+		s.spare = s.random.Uint64()
+		s.stride = s.random.Uint64() | 1
 	}
 	s.spare += s.stride
 	return 1 + serialsPerRange + s.spare%serialsPerRange

@@ -23,7 +23,8 @@ func (s *Store) limit() int { return min(s.Room(), bytesMax) }
 // charge counts the memory that a cursor holds now. To make room, it removes the oldest cursors that were never read
 // beyond their first page, because most of those are abandoned. REQUIRES: c is not in s.unread.
 func (s *Store) charge(c *cursor) engine.Error {
-	size, limit := c.fixedBytes+c.heldBytes, s.limit()
+	size := c.fixedBytes + c.heldBytes
+	limit := s.limit()
 	if growth := size - c.bytes; growth > 0 {
 		if size > limit {
 			return errTooLarge
@@ -35,7 +36,8 @@ func (s *Store) charge(c *cursor) engine.Error {
 			s.remove(s.unread.Front().Value.(*cursor))
 		}
 	}
-	s.bytes, c.bytes = s.bytes-c.bytes+size, size
+	s.bytes = s.bytes - c.bytes + size
+	c.bytes = size
 	return ""
 }
 
@@ -49,7 +51,8 @@ func (s *Store) markUnread(c *cursor) {
 func (s *Store) markRead(c *cursor) {
 	if c.unread != nil {
 		s.unread.Remove(c.unread)
-		s.unreadBytes, c.unread = s.unreadBytes-c.bytes, nil
+		s.unreadBytes = s.unreadBytes - c.bytes
+		c.unread = nil
 	}
 }
 
@@ -62,6 +65,7 @@ func (s *Store) abort(c *cursor, reason string) {
 	}
 	s.markRead(c)
 	s.bytes += cursorBytes - c.bytes
-	c.rows, c.bytes = rows{}, cursorBytes
+	c.rows = rows{}
+	c.bytes = cursorBytes
 	s.markUnread(c)
 }

@@ -48,7 +48,8 @@ func (p *Page) EndRow(elements int) (fits bool) {
 		p.Rollback(p.size)
 		return false
 	}
-	p.size, p.rows.width = p.Len(), elements
+	p.size = p.Len()
+	p.rows.width = elements
 	p.rows.left++
 	return true
 }
@@ -77,8 +78,12 @@ func (p *Page) EndPage(total int, position any, bytes int) {
 		p.fault = errTooLarge
 		return
 	}
-	p.rows.encoded, p.rows.isPage = Collect(p.Writer, bytesMax), true
-	p.total, p.position, p.bytes, p.isComplete = total, position, bytes, true
+	p.rows.encoded = Collect(p.Writer, bytesMax)
+	p.rows.isPage = true
+	p.total = total
+	p.position = position
+	p.bytes = bytes
+	p.isComplete = true
 }
 
 // Err records an error that is sent instead of the whole page, even if some rows were already written. Only the first
@@ -94,12 +99,16 @@ func (p *Page) IsAnswered() bool { return p != nil && (p.isComplete || p.isPinne
 func (p *Page) Pin() (view uint64, question []byte) {
 	// Use a separate writer. The reply, which names the next shard, is read by the Store only after the caller of
 	// FirstPage has taken back the original writer.
-	p.isPinned, p.Writer = true, new(wire.NewWriter(nil, p.Proto()))
+	p.isPinned = true
+	p.Writer = new(wire.NewWriter(nil, p.Proto()))
 	return p.pinID, p.message
 }
 
 // Answer stores the command's response to the request from another shard that Pin has returned.
-func (p *Page) Answer(answer []byte) { p.message, p.isComplete = answer, true }
+func (p *Page) Answer(answer []byte) {
+	p.message = answer
+	p.isComplete = true
+}
 
 // Join records the IDs of the frozen views that other shards keep for this cursor. It reports whether Ask may be
 // called, which requires that the command runs in a fetch and can be suspended.

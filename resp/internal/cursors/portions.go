@@ -50,11 +50,14 @@ func (s *Store) answerWith(reply string) []string {
 		return splitAnswer(reply)
 	}
 	now, _ := s.Now()
-	id, p := s.newPinID(), &parkedReply{reply, now + parkedIdleMax}
+	id := s.newPinID()
+	p := &parkedReply{reply, now + parkedIdleMax}
 	for s.parked[id] != nil {
 		id = s.newPinID()
 	}
-	s.parked[id], s.parkedBytes, s.due = p, s.parkedBytes+len(reply), min(s.due, p.until)
+	s.parked[id] = p
+	s.parkedBytes = s.parkedBytes + len(reply)
+	s.due = min(s.due, p.until)
 	s.bell.Ring()
 	return []string{parkedMark, strconv.FormatUint(id, 10), strconv.Itoa(len(reply))}
 }

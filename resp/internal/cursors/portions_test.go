@@ -6,7 +6,8 @@ import (
 )
 
 func TestRowAboveTheLinkLimitReachesAnotherNode(t *testing.T) {
-	f, row := newFixture(t, 2, 1), strings.Repeat("1234567", 17<<20/7)
+	f := newFixture(t, 2, 1)
+	row := strings.Repeat("1234567", 17<<20/7)
 	id := f.expect(f.open("COUNT 1", "a", row), "a", true)
 	f.level = portionsLevel - 1
 	f.expect(f.run("READ i %d", id), string(errRowTooLarge), false)

@@ -50,7 +50,8 @@ func readRows(reply []byte) (r rows, total int, ok bool) {
 		total, r.encoded = number(bytes.TrimPrefix(rest, []byte(":")))
 		r.left--
 		if r.left >= 2 && r.encoded[0] == '$' && r.encoded[sizeOf(r.encoded, 1)] == '*' {
-			r.left, r.width = r.left/2, 2 // a score and the properties
+			r.left = r.left / 2
+			r.width = 2 // a score and the properties
 		}
 		return r, total, r.left >= 0
 	}
@@ -91,7 +92,8 @@ func (r rows) cut(count int) (page, rest rows) {
 		size += n
 		page.left++
 	}
-	page.encoded, page.width = r.encoded[:size], r.width
+	page.encoded = r.encoded[:size]
+	page.width = r.width
 	return page, rows{encoded: r.encoded[size:], left: r.left - page.left, width: r.width}
 }
 

@@ -49,7 +49,9 @@ func (s *Store) pin(c *cursor, p *Page, now time.Duration, w Writer) {
 		w.Err(fault)
 		return
 	}
-	c.next, c.IdleMax, s.byID[p.pinID] = p.pinID, pinnedIdleMax, c
+	c.next = p.pinID
+	c.IdleMax = pinnedIdleMax
+	s.byID[p.pinID] = c
 	s.markUnread(c)
 	s.restartIdleTime(c, now)
 	w.Raw(Collect(p.Writer, bytesMax))

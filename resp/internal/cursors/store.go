@@ -117,7 +117,8 @@ func (s *Store) open(c *cursor, total int, now time.Duration, w Writer) {
 		return
 	}
 	if c.run == nil {
-		c.fixedBytes, c.heldBytes = cursorBytes+len(c.Index), len(c.rows.encoded)
+		c.fixedBytes = cursorBytes + len(c.Index)
+		c.heldBytes = len(c.rows.encoded)
 	}
 	if fault := s.charge(c); fault != "" {
 		c.dropView()
@@ -165,7 +166,8 @@ func (s *Store) remove(c *cursor) {
 	c.dropView()
 	s.markRead(c)
 	s.bytes -= c.bytes
-	c.bytes, c.first, c.previous, c.next = 0, 0, 0, 0
+	c.bytes = 0
+	c.first, c.previous, c.next = 0, 0, 0
 }
 
 // Run replies to FT.CURSOR from the cursors of this node. If a page has to be loaded first, Run writes nothing to w,
@@ -203,7 +205,8 @@ func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer, wait fu
 		return
 	}
 	s.tellPinned(c, verbRenew)
-	waiter, request := wait(), *r
+	waiter := wait()
+	request := *r
 	s.load(&fetch{cursor: c, keepAlive: waiter.KeepAlive, finish: func(p *Page, now time.Duration) {
 		s.finishRead(c, &request, p, now, waiter)
 	}}, now)
@@ -225,7 +228,8 @@ func (s *Store) advance(c *cursor, r *Request, now time.Duration) (reply func(w 
 		s.remove(c)
 		return func(w Writer) { page.reply(w, page.left, 0) }
 	}
-	c.rows, c.owner.Connection = rest, r.Connection
+	c.rows = rest
+	c.owner.Connection = r.Connection
 	s.renew(c, now)
 	return func(w Writer) { page.reply(w, page.left, c.next) }
 }

@@ -149,7 +149,8 @@ func TestRetryNeverSkipsAPage(t *testing.T) {
 }
 
 func TestRestartedNodeIssuesOtherIDs(t *testing.T) {
-	seen, nowMs := map[uint64]bool{}, int64(serialsPerRange-5000)
+	seen := map[uint64]bool{}
+	nowMs := int64(serialsPerRange - 5000)
 	for range 10 {
 		s := serials{lastMs: nowMs}
 		nowMs += 1000
@@ -165,7 +166,8 @@ func TestRestartedNodeIssuesOtherIDs(t *testing.T) {
 
 func TestCursorBelongsToItsUser(t *testing.T) {
 	f := newFixture(t, 2, 1)
-	id, owner := f.open("COUNT 1", "a", "b").id, f.from
+	id := f.open("COUNT 1", "a", "b").id
+	owner := f.from
 	f.refuses(f.run("READ other %d", id), "Cursor not found")
 	f.from = Client{User: "bob", Proto: 2}
 	f.refuses(f.run("READ i %d", id), "Cursor not found")

@@ -39,7 +39,8 @@ func TestEveryWaitHasAnEndingThatItsStatePermits(t *testing.T) {
 }
 
 func TestSumsFollowFromTheRequests(t *testing.T) {
-	random, q := rand.New(rand.NewPCG(1, 2)), &Queue[string]{Times: &stats.Waits{}}
+	random := rand.New(rand.NewPCG(1, 2))
+	q := &Queue[string]{Times: &stats.Waits{}}
 	for step := range 50_000 {
 		switch n := random.IntN(10); {
 		case q.Empty() || n < 4:

@@ -78,7 +78,8 @@ func (g *Gate[Conn]) Set(c Conditions, on bool) {
 
 func (g *Gate[Conn]) change(conditions Conditions) {
 	before := g.deciding
-	g.conditions, g.deciding = conditions, conditions
+	g.conditions = conditions
+	g.deciding = conditions
 	if g.Has(Overdue) { // Nothing waits for such an entry any more: requests are refused, or run at another shard.
 		g.deciding &^= Applying
 	}

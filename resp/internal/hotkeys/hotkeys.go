@@ -88,7 +88,8 @@ func (t *Tracker) Start(args [][]byte, hasSlots bool, r engine.Reply) {
 		r.Err(e)
 		return
 	}
-	s.began, t.session = t.usage(), s
+	s.began = t.usage()
+	t.session = s
 	t.OnToggle()
 	r.OK()
 }
@@ -104,7 +105,8 @@ func (t *Tracker) Stop(r engine.Reply) {
 }
 
 func (t *Tracker) stop() {
-	t.session.isActive, t.session.ended = false, t.usage()
+	t.session.isActive = false
+	t.session.ended = t.usage()
 	t.OnToggle()
 }
 

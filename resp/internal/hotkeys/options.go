@@ -27,12 +27,14 @@ const (
 
 // parse reads the arguments of HOTKEYS START.
 func (o *options) parse(args [][]byte, hasSlots bool) (e engine.Error) {
-	o.count, o.sampleRatio = 10, 1
+	o.count = 10
+	o.sampleRatio = 1
 	if args, e = o.parseMetrics(args); e != "" {
 		return e
 	}
 	for len(args) >= 2 && e == "" {
-		option, arg := strings.ToLower(keyword(args[0])), args[1]
+		option := strings.ToLower(keyword(args[0]))
+		arg := args[1]
 		switch args = args[2:]; {
 		case option == "count":
 			o.count, e = parseUpTo(arg, countMax, "COUNT")

@@ -8,7 +8,8 @@ import (
 // reply writes the reply of HOTKEYS GET. Which fields it has depends on the options, so the fields are collected first:
 // the length of the map precedes them.
 func (s *session) reply(r engine.Reply) {
-	isSampled, hasSlots := s.slots != nil && s.sampleRatio > 1, s.slots != nil
+	isSampled := s.slots != nil && s.sampleRatio > 1
+	hasSlots := s.slots != nil
 	var fields []func()
 	field := func(shown bool, name string, write func()) {
 		if shown {

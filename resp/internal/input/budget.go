@@ -50,11 +50,14 @@ func (b *Budget) Ask(c *Claim, size, room int) bool {
 	case c.isHolder && (b.holders[0] == c || b.held+growth <= room):
 		b.held += growth
 	case !c.isHolder && isNext && (len(b.holders) == 0 || b.held+size <= room):
-		b.reserved, b.held = b.reserved-c.size, b.held+size
-		b.holders, c.isHolder = append(b.holders, c), true
+		b.reserved = b.reserved - c.size
+		b.held = b.held + size
+		b.holders = append(b.holders, c)
+		c.isHolder = true
 	default:
 		if !c.waits {
-			b.waiting, c.waits = append(b.waiting, c), true
+			b.waiting = append(b.waiting, c)
+			c.waits = true
 		}
 		return false
 	}
@@ -67,7 +70,8 @@ func (b *Budget) Ask(c *Claim, size, room int) bool {
 func (b *Budget) Release(c *Claim) {
 	b.endWait(c)
 	if c.isHolder {
-		b.holders, b.held = without(b.holders, c), b.held-c.size
+		b.holders = without(b.holders, c)
+		b.held = b.held - c.size
 	} else {
 		b.reserved -= c.size
 	}
@@ -76,7 +80,8 @@ func (b *Budget) Release(c *Claim) {
 
 func (b *Budget) endWait(c *Claim) {
 	if c.waits {
-		b.waiting, c.waits = without(b.waiting, c), false
+		b.waiting = without(b.waiting, c)
+		c.waits = false
 	}
 }
 
@@ -92,9 +97,11 @@ func (b *Budget) Held() int { return b.held }
 // end because it holds up other claims. level is a number that changes by one for each byte that the client moves.
 func (b *Budget) IsStalled(c *Claim, level int, elapsed time.Duration) bool {
 	c.moved += max(level-c.level, c.level-level)
-	c.level, c.idle = level, c.idle+elapsed
+	c.level = level
+	c.idle = c.idle + elapsed
 	if !c.isHolder || len(b.waiting) == 0 || c.moved >= StrideBytes {
-		c.moved, c.idle = 0, 0
+		c.moved = 0
+		c.idle = 0
 	}
 	return c.idle > StallTime
 }

@@ -10,7 +10,8 @@ func TestGrowingClaimsNeitherDeadlockNorExceedTheBudget(t *testing.T) {
 	const room, sizeMax, step = 16 << 20, 24 << 20, 256 << 10
 	for seed := range uint64(20) {
 		var b Budget
-		random, claims := rand.New(rand.NewPCG(seed, 0)), make([]Claim, 50)
+		random := rand.New(rand.NewPCG(seed, 0))
+		claims := make([]Claim, 50)
 		sizes := make([]int, len(claims))
 		for i := range sizes {
 			sizes[i] = 1 + random.IntN(sizeMax)

@@ -55,6 +55,7 @@ func (p *Patience) extend(extra, now time.Duration) {
 	if now >= p.until {
 		p.extra = 0
 	}
-	p.extra, p.until = max(p.extra, extra), max(p.until, now+extra+patienceLinger)
+	p.extra = max(p.extra, extra)
+	p.until = max(p.until, now+extra+patienceLinger)
 	p.Extend(p.extra, p.until)
 }

@@ -30,7 +30,12 @@ type pipeline struct {
 }
 
 // NoteSent records that the client has accepted n bytes of replies.
-func (p *pipeline) NoteSent(n int) { p.sent, p.deaf, p.isDeaf, p.isFull = p.sent+n, 0, false, false }
+func (p *pipeline) NoteSent(n int) {
+	p.sent = p.sent + n
+	p.deaf = 0
+	p.isDeaf = false
+	p.isFull = false
+}
 
 // ReadsAhead reports whether the node should keep reading from a connection although its client accepts no replies.
 // buffered is the number of bytes of unparsed input that the connection already has.
@@ -46,7 +51,8 @@ func (u *Upload) HoldsInput(buffered int, isBackedUp bool) bool {
 	if u.window == 0 {
 		return isBackedUp && u.Memory == 0 // A finished request must not keep its memory for the sake of its reply.
 	}
-	u.drained, u.last = u.drained+max(u.last-buffered, 0), buffered
+	u.drained = u.drained + max(u.last-buffered, 0)
+	u.last = buffered
 	return buffered >= SmallMax && u.drained <= 2*u.window
 }
 
@@ -64,7 +70,8 @@ func (l *Uploads) Widen(u *Upload, buffered int, c Conditions) {
 	// which has a maximum size, but a pipeline could grow without bound.
 	free := c.Free - l.others - (l.own.Held() + l.forwarded.Held() - u.claim.size)
 	if u.isFull = window+SmallMax > c.InputMax || u.claim.isHolder && aheadFactor*window > free; !u.isFull {
-		u.window, u.deaf = window, 0
+		u.window = window
+		u.deaf = 0
 	}
 }
 

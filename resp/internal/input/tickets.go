@@ -50,7 +50,8 @@ func (ts *Tickets) calls(t *ticket, now time.Duration) bool {
 	if !t.isCalled && t.number == 0 {
 		if t.shard, t.node, t.isCalled = ts.Self(); !t.isCalled {
 			ts.last++
-			t.number, t.since = ts.last, now
+			t.number = ts.last
+			t.since = now
 			ts.announce(t, 0)
 		}
 	}

@@ -64,7 +64,8 @@ const TurnPeriod = 100 * time.Millisecond
 
 // Begin adds an upload, which has no memory yet.
 func (l *Uploads) Begin(u *Upload, c Client, isForwarded bool) {
-	u.client, u.budget = c, &l.own
+	u.client = c
+	u.budget = &l.own
 	if isForwarded {
 		u.budget = &l.forwarded
 	}
@@ -100,10 +101,12 @@ func (l *Uploads) room(u *Upload, c Conditions) int {
 // Turn evicts the clients that have stalled, and resumes those whose uploads are admitted now. It returns
 // the time of the next Turn.
 func (l *Uploads) Turn(c Conditions) (next time.Duration) {
-	now, next := c.Now, c.Now+TurnPeriod
+	now := c.Now
+	next = c.Now + TurnPeriod
 	elapsed := min(now-l.lastTurn, 2*TurnPeriod) // A longer time is a pause of this node, in which it has read nothing.
 	l.list = slices.DeleteFunc(l.list, func(u *Upload) bool { return u.client == nil })
-	l.lastTurn, l.others = now, c.ClientBytes
+	l.lastTurn = now
+	l.others = c.ClientBytes
 	for _, u := range l.list {
 		if u.Memory > 0 || u.window > 0 {
 			l.others -= u.client.Counted()

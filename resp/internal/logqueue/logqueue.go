@@ -59,7 +59,8 @@ func (q *Queue) Add(level slog.Level, text []byte) {
 	go q.drain()
 	began := time.Now()
 	if began.Sub(q.second) >= time.Second {
-		q.second, q.waited = began, 0
+		q.second = began
+		q.waited = 0
 	}
 	allowed := waitPerSecond - q.waited
 	q.mu.Unlock()
@@ -102,7 +103,8 @@ func (q *Queue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.lines) > 0 {
-		l, dropped := q.pop(), q.dropped
+		l := q.pop()
+		dropped := q.dropped
 		q.dropped = 0
 		q.mu.Unlock()
 		if dropped > 0 && q.report(dropped) == nil {
@@ -115,5 +117,6 @@ func (q *Queue) drain() {
 		q.dropped += dropped
 	}
 	close(q.drained)
-	q.lines, q.drained = nil, nil
+	q.lines = nil
+	q.drained = nil
 }

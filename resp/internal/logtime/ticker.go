@@ -74,7 +74,8 @@ func (t *Ticker) Await(w *Wait, resume func()) {
 		w.tick = t.proposed + 1
 	}
 	if w.waking != t.wakings+1 {
-		w.waking, t.waiting = t.wakings+1, append(t.waiting, resume)
+		w.waking = t.wakings + 1
+		t.waiting = append(t.waiting, resume)
 	}
 	t.propose()
 }
@@ -119,7 +120,8 @@ func (t *Ticker) propose() {
 
 func (t *Ticker) wake() {
 	waiting := t.waiting
-	t.waiting, t.wakings = nil, t.wakings+1
+	t.waiting = nil
+	t.wakings = t.wakings + 1
 	for _, resume := range waiting {
 		resume()
 	}
@@ -128,7 +130,8 @@ func (t *Ticker) wake() {
 // Observe updates the estimate of the leader's clock from the time of the state and this node's wall clock.
 func (t *Ticker) Observe(stateMs, unixMs int64) {
 	if stateMs != t.stateMs {
-		t.stateMs, t.offsetMs = stateMs, max(t.offsetMs, stateMs-unixMs)
+		t.stateMs = stateMs
+		t.offsetMs = max(t.offsetMs, stateMs-unixMs)
 	}
 }
 

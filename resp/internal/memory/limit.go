@@ -65,7 +65,8 @@ type Wait struct {
 // because neither eviction nor the writes ahead have made progress for StallTime. In the second case the leader may
 // have forgotten that the write needs room, and a new attempt reminds it. The engine limits the number of attempts.
 func (w *Wait) IsOver(e *engine.Engine, now time.Duration, unixMs int64) bool {
-	used, ahead := e.MemoryUsed(), w.Ahead(e, unixMs)
+	used := e.MemoryUsed()
+	ahead := w.Ahead(e, unixMs)
 	if w.lowest == 0 || used < w.lowest || ahead < w.ahead {
 		w.lowest, w.since = max(used, 1), now
 	}

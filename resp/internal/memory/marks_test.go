@@ -22,7 +22,8 @@ func TestOnlyANearlyEmptyCacheLimitsTheRateOfMarks(t *testing.T) {
 		{"emptied for a write", 0, time.Microsecond, true, writes},
 		{"a quarter full", 1 << 28, time.Microsecond, false, writes},
 	} {
-		m, marked := Marks{}, 0
+		m := Marks{}
+		marked := 0
 		if tt.hasPostponed {
 			m.NotePostponed(0)
 		}

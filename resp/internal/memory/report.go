@@ -39,7 +39,8 @@ func (x *Report) dataset(data *engine.Stats) (bytes uint64, keys int) {
 
 // Info calls add for each field of INFO memory.
 func (x *Report) Info(data *engine.Stats, add func(name string, value any)) {
-	m, scripts := x.Process, x.Engine.ScriptStats()
+	m := x.Process
+	scripts := x.Engine.ScriptStats()
 	dataset, _ := x.dataset(data)
 	fields := []field{
 		{"used_memory", infotext.Bytes(x.Used)},
@@ -86,7 +87,8 @@ var alwaysZero = []string{
 
 // Stats replies to MEMORY STATS.
 func (x *Report) Stats(r engine.Reply) {
-	m, data := x.Process, x.Engine.Stats()
+	m := x.Process
+	data := x.Engine.Stats()
 	dataset, keys := x.dataset(&data)
 	ints := []struct {
 		name string

@@ -95,7 +95,8 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 		}
 		// Announce the peak number of topics, because the tables and the heap stay large while the last topics are
 		// removed.
-		s.topicsMax, s.bulkAt = max(s.topicsMax, topics, s.announced), now
+		s.topicsMax = max(s.topicsMax, topics, s.announced)
+		s.bulkAt = now
 		s.Patience.Announce(s.topicsMax, now)
 	}
 	s.announced, s.announcing = s.announcing, 0
@@ -123,7 +124,10 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 		for _, p := range s.peers {
 			*p = peer{node: p.node, confirms: p.confirms}
 		}
-		s.mustList, s.isTargeted, s.listLeft, s.listBytes = false, false, topics, 0
+		s.mustList = false
+		s.isTargeted = false
+		s.listLeft = topics
+		s.listBytes = 0
 		s.Network.Broadcast(binary.LittleEndian.AppendUint64(slices.Clone(s.Headers.Greeting), node))
 	}
 	s.Hub.News(node, all, func(news []byte) {
@@ -131,7 +135,8 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 		s.send(slices.Concat(s.Headers.News, news), now)
 	})
 	if s.listLeft > 0 {
-		s.listLeft, s.listBytes = s.listLeft-input.ListStep, s.listBytes+bytes
+		s.listLeft = s.listLeft - input.ListStep
+		s.listBytes = s.listBytes + bytes
 	}
 	return bytes
 }

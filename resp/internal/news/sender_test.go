@@ -125,7 +125,8 @@ func TestNewsContinueAfterALostReceiptAndABackloggedLink(t *testing.T) {
 	w := newNetwork(t)
 	w.subscribe(10)
 	w.run(2, 0)
-	w.nodes[0].inbox, w.nodes[2].isBacklogged = nil, true
+	w.nodes[0].inbox = nil
+	w.nodes[2].isBacklogged = true
 	w.run(10, receiptTimeout)
 	w.expect(10, 2)
 	w.nodes[2].isBacklogged = false

@@ -41,7 +41,8 @@ func (v *Versions) OnNews(news []byte) {
 
 // Forget drops the version of a node, because the node may return with another version.
 func (v *Versions) Forget(node uint64) {
-	v.greeted, v.Older = without(v.greeted, node), without(v.Older, node)
+	v.greeted = without(v.greeted, node)
+	v.Older = without(v.Older, node)
 }
 
 func without(nodes []uint64, node uint64) []uint64 {

@@ -74,7 +74,8 @@ func (s *Sender) send(message []byte, now time.Duration) {
 	if slices.ContainsFunc(s.peers, func(p *peer) bool { return len(p.queue) > 0 || !p.isOpen(now) }) {
 		s.isTargeted = true
 		for _, p := range s.peers {
-			p.queue, p.queuedBytes = append(p.queue, message), p.queuedBytes+len(message)
+			p.queue = append(p.queue, message)
+			p.queuedBytes = p.queuedBytes + len(message)
 		}
 		return
 	}
@@ -89,7 +90,9 @@ func (s *Sender) drain(p *peer, now time.Duration) (bytes int) {
 	for len(p.queue) > 0 && p.isOpen(now) && s.Network.SendTo(p.node, p.queue[0]) {
 		size := len(p.queue[0])
 		p.queue[0] = nil
-		p.queue, p.queuedBytes, bytes = p.queue[1:], p.queuedBytes-size, bytes+size
+		p.queue = p.queue[1:]
+		p.queuedBytes = p.queuedBytes - size
+		bytes = bytes + size
 		s.noteSent(p, size, now)
 	}
 	return bytes
@@ -100,7 +103,9 @@ func (s *Sender) noteSent(p *peer, bytes int, now time.Duration) {
 	p.sentBytes += bytes
 	if p.sentBytes >= windowBytes {
 		s.requests++
-		p.sentBytes, p.awaited, p.requestedAt = 0, s.requests, now
+		p.sentBytes = 0
+		p.awaited = s.requests
+		p.requestedAt = now
 		s.signal(p.node, kindRequest, s.requests)
 	}
 }
@@ -113,7 +118,9 @@ func (s *Sender) signal(node uint64, kind byte, number uint64) {
 // OnReceipt handles a receipt, or a request for a receipt, without its header.
 func (s *Sender) OnReceipt(body []byte) error {
 	r := binread.Reader{Rest: body}
-	kind, node, number := r.Byte(), r.Uint64(), r.Uint64()
+	kind := r.Byte()
+	node := r.Uint64()
+	number := r.Uint64()
 	switch p := s.peer(node); {
 	case r.Failed:
 		return peerrecord.ErrTruncated

@@ -60,8 +60,10 @@ func (l *backlog) keep(b batch, limit int) {
 		l.dropOldest()
 	}
 	b.records = bytes.Clone(b.records)
-	l.batches, l.size = append(l.batches, b), l.size+size
-	l.head, l.last = max(l.head, b.position), b.mark
+	l.batches = append(l.batches, b)
+	l.size = l.size + size
+	l.head = max(l.head, b.position)
+	l.last = b.mark
 }
 
 // drop records that the messages up to m cannot be resent. It also discards all older batches, because a receiver that
@@ -70,12 +72,15 @@ func (l *backlog) drop(m mark, class Class) {
 	for len(l.batches) > 0 {
 		l.dropOldest()
 	}
-	l.dropped[class], l.head, l.last = m, max(l.head, m.position), m
+	l.dropped[class] = m
+	l.head = max(l.head, m.position)
+	l.last = m
 }
 
 func (l *backlog) dropOldest() {
 	b := &l.batches[0]
-	l.dropped[b.class], l.size = b.mark, l.size-len(b.records)-batchOverhead
+	l.dropped[b.class] = b.mark
+	l.size = l.size - len(b.records) - batchOverhead
 	*b = batch{}
 	if l.batches = l.batches[1:]; len(l.batches) == 0 {
 		l.batches = nil

@@ -85,7 +85,8 @@ func duration(micros uint64) time.Duration { return time.Duration(micros) * time
 func eachRecord(records []byte, after uint64, f func(message []byte)) (position uint64, isWhole bool) {
 	in := binread.Reader{Rest: records}
 	for len(in.Rest) > 0 {
-		step, message := in.Uvarint(), in.Bytes()
+		step := in.Uvarint()
+		message := in.Bytes()
 		if in.Failed {
 			return position, false
 		}

@@ -50,7 +50,8 @@ func (r *Relay) subscribed() (since time.Duration, ok bool) {
 // receive delivers the new messages of a frame. If earlier messages that subscribers need are missing, it requests a
 // resend instead.
 func (r *Relay) receive(f *frame, records []byte) {
-	s, now := r.streams[f.stream], r.host.Now()
+	s := r.streams[f.stream]
+	now := r.host.Now()
 	if s == nil {
 		s = &stream{id: f.stream, originSilent: originTicks}
 		r.streams[f.stream] = s
@@ -61,7 +62,8 @@ func (r *Relay) receive(f *frame, records []byte) {
 		s.originSilent = 0
 	}
 	s.term = max(s.term, f.term)
-	before, last := s.head, mark{f.last, now - duration(f.lastAge)}
+	before := s.head
+	last := mark{f.last, now - duration(f.lastAge)}
 	if f.from > s.head && f.last > s.head {
 		switch since, subscribed := r.subscribed(); {
 		case f.resumes == 0 && subscribed && last.at >= since:
@@ -77,7 +79,8 @@ func (r *Relay) receive(f *frame, records []byte) {
 		s.keep(batch{mark: mark{f.to, last.at}, class: Any, records: records}, copyBytesMax)
 	}
 	if s.head = max(s.head, f.to); s.head > before {
-		s.stalled, s.asked = 0, false
+		s.stalled = 0
+		s.asked = false
 	}
 }
 
@@ -117,7 +120,8 @@ func (r *Relay) chase(s *stream) {
 	case s.stalled > PatienceTicks:
 		r.host.Missed(Any)
 		s.drop(s.wanted, Any)
-		s.stalled, s.asked = 0, false
+		s.stalled = 0
+		s.asked = false
 	case s.stalled > 1:
 		r.request(s)
 	}
@@ -132,7 +136,8 @@ func (r *Relay) checkHistory(s *stream, f *frame) {
 	}
 	now := r.host.Now()
 	if !s.doubted {
-		s.doubted, s.doubtedSince = true, now
+		s.doubted = true
+		s.doubtedSince = now
 	}
 	if f.term > s.term || now-s.doubtedSince > PatienceTicks*TickPeriod {
 		r.host.Missed(Any)

@@ -41,7 +41,8 @@ func (w *network) start(number uint64) *node {
 	w.starts++
 	n := &node{net: w, born: w.now}
 	n.Relay = New(n, nil, 2*w.starts)
-	n.Node, w.nodes[number-1] = number, n
+	n.Node = number
+	w.nodes[number-1] = n
 	return n
 }
 
@@ -217,7 +218,8 @@ func TestShardStream(t *testing.T) {
 	apply(a, 21, "21")
 	c.expect(Any, "21")
 
-	c.got, c.missed = nil, None
+	c.got = nil
+	c.missed = None
 	a.Shard.Follow()
 	b.Shard.Lead(4, 7) // the shard was recovered from this node
 	apply(b, 8, "8")

@@ -41,10 +41,12 @@ func (s *Source) next(index uint64) uint64 {
 // Add appends a message to the stream. index is the log entry that published the message, or 0 for Relay.Own. The
 // caller must call Flush in the same event loop iteration.
 func (s *Source) Add(index uint64, class Class, message []byte) {
-	position, b := s.next(index), &s.open
+	position := s.next(index)
+	b := &s.open
 	b.records = binary.AppendUvarint(b.records, position-b.position)
 	b.records = append(binary.AppendUvarint(b.records, uint64(len(message))), message...)
-	b.position, b.class = position, max(b.class, class)
+	b.position = position
+	b.class = max(b.class, class)
 	if len(b.records) >= batchBytes {
 		s.Flush()
 	}
@@ -52,15 +54,18 @@ func (s *Source) Add(index uint64, class Class, message []byte) {
 
 // Flush sends the messages that were added.
 func (s *Source) Flush() {
-	b, r := s.open, s.relay
+	b := s.open
+	r := s.relay
 	if b.position == 0 {
 		return
 	}
-	from, limit := s.head, originBytesMax
+	from := s.head
+	limit := originBytesMax
 	if r.Alone {
 		limit = 0
 	}
-	b.at, b.replayed = r.host.Now(), s.Replaying
+	b.at = r.host.Now()
+	b.replayed = s.Replaying
 	s.keep(b, limit)
 	s.open = (batch{})
 	if cap(b.records) <= bufferKept {
@@ -97,7 +102,9 @@ func (s *Source) Advance(index uint64) {
 // Lead makes this node the sender of its shard's stream. lastIndex is the end of its log.
 func (s *Source) Lead(term, lastIndex uint64) {
 	isNew := !s.sends || term != s.term
-	s.sends, s.term, s.limit = true, term, endOf(lastIndex)
+	s.sends = true
+	s.term = term
+	s.limit = endOf(lastIndex)
 	if isNew {
 		s.announce()
 	}
@@ -116,7 +123,8 @@ func (s *Source) broadcast(from uint64, records []byte) {
 	r := s.relay
 	if s.sends && s.head != 0 {
 		f := s.header()
-		f.from, s.announced = from, s.head
+		f.from = from
+		s.announced = s.head
 		r.host.Broadcast(r.encode(&f, records))
 	}
 }
@@ -124,7 +132,8 @@ func (s *Source) broadcast(from uint64, records []byte) {
 func (s *Source) header() frame {
 	f := s.relay.header(kindOrigin, s.stream, &s.backlog)
 	if s.term != 0 {
-		f.term, f.limit = s.term, max(s.limit, s.head)
+		f.term = s.term
+		f.limit = max(s.limit, s.head)
 	}
 	return f
 }
@@ -136,7 +145,8 @@ type resending struct{ node, stream uint64 }
 // fails.
 func (r *Relay) answer(request *frame) {
 	l, f := r.backlogOf(request.stream)
-	key, now := resending{request.node, request.stream}, r.host.Now()
+	key := resending{request.node, request.stream}
+	now := r.host.Now()
 	before, isRepeated := r.resent[key]
 	isRepeated = isRepeated && before.position == request.from && now-before.at < resendPause
 	if l == nil || request.process != r.process || request.from >= l.head || isRepeated {
@@ -146,13 +156,16 @@ func (r *Relay) answer(request *frame) {
 	if lost != None && f.kind == kindCopy {
 		return // the origin has a longer backlog
 	}
-	f.resumes, f.lost, f.to = 1, uint64(lost), from
+	f.resumes = 1
+	f.lost = uint64(lost)
+	f.to = from
 	for _, b := range batches {
 		f.from, f.to = f.to, b.position
 		if !r.host.SendTo(request.node, r.encode(&f, b.records)) {
 			return
 		}
-		f.resumes, f.lost = 0, 0
+		f.resumes = 0
+		f.lost = 0
 		r.resent[key] = mark{request.from, now}
 	}
 	f.from, f.to = f.to, l.head

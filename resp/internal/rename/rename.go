@@ -26,7 +26,8 @@ func New(pairs []string, isCommand func(name string) bool) (*Table, error) {
 	}
 	r := &Table{}
 	for i := 0; i+1 < len(pairs); i += 2 {
-		old, now := pairs[i], strings.ToLower(pairs[i+1])
+		old := pairs[i]
+		now := strings.ToLower(pairs[i+1])
 		name := strings.ToLower(old)
 		if known := r.names.Find([]byte(old)); !isCommand(old) || known != nil {
 			return nil, fmt.Errorf("rename-command: there is no command '%s'", old)

@@ -92,7 +92,9 @@ func (s *Saver) Schedule(done func(error)) {
 // Begin writes the current data in the background, and then calls done.
 // REQUIRES: no file is being written, and the engine is not busy.
 func (s *Saver) Begin(done func(error)) {
-	state, mark, file := s.Engine().Snapshot(), s.mark(), s.newFile()
+	state := s.Engine().Snapshot()
+	mark := s.mark()
+	file := s.newFile()
 	s.file = file
 	var err error
 	var release func()
@@ -112,6 +114,7 @@ func (s *Saver) noteOutcome(mark dataMark, err error) {
 		s.Log.Error("the RDB file can't be written", "error", err)
 		return
 	}
-	s.saved, s.savedAt, s.lastMs, s.hasFile = mark, now, unixMs, true
+	s.saved, s.savedAt, s.lastMs = mark, now, unixMs
+	s.hasFile = true
 	s.Log.Info("saved", "dir", s.Config.Str("dir"), "file", s.Config.Str("dbfilename"))
 }

@@ -18,7 +18,8 @@ func TestScheduledFileWaitsForALongEntry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, isBusy := engine.New(engine.Options{}), true
+	e := engine.New(engine.Options{})
+	isBusy := true
 	var tasks turn.List
 	saver := New(Env{
 		Config: cfg, Log: slog.New(slog.DiscardHandler),

@@ -7,7 +7,8 @@ import (
 
 // The long jobs end only after the short one, so the test hangs if they keep the only CPU.
 func TestShortJobPassesLongOnes(t *testing.T) {
-	cpus, inside := New(1), 0
+	cpus := New(1)
+	inside := 0
 	var long [3]Job
 	var started, ended sync.WaitGroup
 	slice := func() {

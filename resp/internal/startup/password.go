@@ -107,7 +107,9 @@ func (r *Record) isUnusedAt(n Node) bool {
 func (r *Record) BeginHistory(n Node, state *engine.Engine) {
 	if r.password == "" {
 		r.isUnused = r.isUnusedAt(n)
-		r.password, r.isAbsent, r.revision = n.Password.recorded(), !n.Password.IsGiven, state.UsersChanged()
+		r.password = n.Password.recorded()
+		r.isAbsent = !n.Password.IsGiven
+		r.revision = state.UsersChanged()
 	}
 }
 
@@ -118,7 +120,10 @@ func (r *Record) BeginHistory(n Node, state *engine.Engine) {
 func (r *Record) KeepPassword(n Node, state *engine.Engine) {
 	isRemoved := !n.Password.IsGiven && n.Password.IsAcceptedBy(state.User("default"))
 	if r.password == restored || r.isChangedTo(n.Password) || isRemoved && r.password != n.Password.recorded() {
-		r.password, r.revision, r.isUnused = n.Password.recorded(), state.UsersChanged(), false
+		r.password = n.Password.recorded()
+		r.revision = state.UsersChanged()
+		r.isUnused = false
 	}
-	r.isAbsent, r.hasHistory = !n.Password.IsGiven, true
+	r.isAbsent = !n.Password.IsGiven
+	r.hasHistory = true
 }

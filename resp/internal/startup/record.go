@@ -47,7 +47,8 @@ func Parse(text string, f File) Record {
 		case linesLine:
 			var last version
 			if json.Unmarshal([]byte(value), &last) == nil && last.Hashes != nil {
-				r.lines, r.hasLines = last, true
+				r.lines = last
+				r.hasLines = true
 			}
 		case revisionLine:
 			r.revision, _ = strconv.ParseUint(value, 10, 64) // 0 is the strictest revision

@@ -11,7 +11,8 @@ func TestRelayFindsTheEndWhereverTheInputIsSplit(t *testing.T) {
 		"|1\r\n:1\r\n:2\r\n,1.5\r\n"
 	input := reply + "+next\r\n"
 	for at := range len(input) {
-		r, got := NewRelay([]byte(input[:at]), iotest.OneByteReader(strings.NewReader(input[at:]))), ""
+		r := NewRelay([]byte(input[:at]), iotest.OneByteReader(strings.NewReader(input[at:])))
+		got := ""
 		for !r.IsComplete() {
 			piece, err := r.Next()
 			if err != nil {

@@ -70,7 +70,8 @@ func (r *Reply) Step() State {
 			return state
 		}
 		r.resume, _ = iter.Pull(func(suspend func(State) bool) {
-			r.suspend, r.piece = suspend, make([]byte, 0, PieceBytes)
+			r.suspend = suspend
+			r.piece = make([]byte, 0, PieceBytes)
 			suspend(r.run(Streamed))
 		})
 	}
@@ -88,7 +89,8 @@ func (r *Reply) Piece() []byte { return r.piece }
 func (r *Reply) Size() int { return r.measured }
 
 func (r *Reply) run(success State) State {
-	r.size, r.encoder = 0, wire.NewWriter(&wire.Scratch{}, r.read.Buffer.Proto())
+	r.size = 0
+	r.encoder = wire.NewWriter(&wire.Scratch{}, r.read.Buffer.Proto())
 	r.read.Write(r)
 	r.flush()
 	switch {

@@ -90,14 +90,16 @@ func (b *Budget) Enforce() (isSettled bool) {
 
 // isExceeded reports whether the views take too much memory now, if the oldest one was taken at began.
 func isExceeded(began, now Memory) bool {
-	retained, growth := now.Engine.Retained(nil), 0
+	retained := now.Engine.Retained(nil)
+	growth := 0
 	if now.Engine != began.Engine { // A snapshot has replaced the state, so the view shares nothing with it.
 		retained.Certain += began.Data
 	}
 	if now.Heap > 0 {
 		growth = now.unexplained() - began.unexplained()
 	}
-	room, isHeapFull := max(now.Free-now.Replies, roomMin), now.IsHeapFull
+	room := max(now.Free-now.Replies, roomMin)
+	isHeapFull := now.IsHeapFull
 	if !now.IsLimited {
 		room = max(unlimitedRoom, began.Data/2) + max(began.Data-now.Data, 0)
 		isHeapFull = growth > room+now.Data
