@@ -30,6 +30,6 @@ func (l *blockedCalls) noteRefusal(r engine.Refusal, blockedID uint64, inExec bo
 		context = "multi"
 	}
 	if c != nil && !c.life.Is(flow.Closed) {
-		c.srv.access.noteDenial(c, r.Denial.String(), context, r.Object, c.userName)
+		c.srv.authorizer.noteDenial(c, r.Denial.String(), context, r.Object, c.userName)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/internal/clearance"
 )
 
 // usersChange is a change of users, with the user and the password that the client presents.
@@ -193,7 +192,7 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 	}
 	n.now.Mono += time.Millisecond
 	n.run(false)
-	state := fmt.Sprint(n.rep.eng.MemoryUsed(), n.rep.eng.Blocked(), n.srv.access.users.Describe(),
+	state := fmt.Sprint(n.rep.eng.MemoryUsed(), n.rep.eng.Blocked(), n.srv.authorizer.users.Describe(),
 		n.rep.operator.calls)
 	return permissionOutcome{n.lastReply(), state}
 }
@@ -225,7 +224,7 @@ func (n *lateNode) lastReply() (code string) {
 
 // check compares the late node with the single node.
 func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
-	isOwnAffair := cmd.kind == kindSession && cmd.clearance.SkipsRead
+	isOwnAffair := cmd.kind == kindSession && cmd.clearance.skipsRead
 	switch {
 	case cell.path == "forwarded" && (cell.change.user == "" || strings.HasPrefix(cell.change.name, "password")):
 		return // The node of the client has checked the password.
@@ -302,7 +301,7 @@ func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 
 func TestClearanceNamesOnlySessionCommands(t *testing.T) {
 	s := newHarness(t).srv
-	for _, name := range clearance.Names() {
+	for name := range clearances {
 		cmd := s.table.named([]byte(name))
 		if cmd == nil {
 			cmd = s.sentinel.table.named([]byte(name))
@@ -377,7 +376,7 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 		t.Errorf("the revoked session is closed: %v; the other one has the standing %d",
 			revoked.sock.closed, kept.standing)
 	}
-	if left := len(n.srv.access.unconfirmed); left != 0 {
+	if left := len(n.srv.authorizer.unconfirmed); left != 0 {
 		t.Errorf("%d sessions are still listed as unconfirmed", left)
 	}
 }

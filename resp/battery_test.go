@@ -148,7 +148,7 @@ func (tg *target) watch(t *testing.T) (stop func() time.Duration) {
 	end := make(chan struct{})
 	slowest := make(chan time.Duration)
 	go func() {
-		worst := time.Duration(0)
+		var worst time.Duration
 		last := time.Now()
 		for {
 			if v, err := ask(c, r, "PING"); err != nil || v.Str != "PONG" {

@@ -105,7 +105,7 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	here := h.rep.status.Groups[0].Members
 	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
 	h.rep.places.Own = 2
-	h.srv.layout.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
+	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true},
 		{ID: id("2"), Number: 12, Host: "10.0.1.2", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true, Leads: true},
 		{ID: id("3"), Number: 13, Host: "10.0.1.3", ClusterPort: 7000, BusPort: 16379, Leads: true}, // it has died
@@ -114,7 +114,7 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	c.expect("-MOVED 15495 10.0.1.2:7000\r\n", "GET", "a")
 	c.expect("+OK\r\n", "READONLY")
 	c.expect("-MOVED 15495 10.0.1.2:7000\r\n", "GET", "a") // no replica is here
-	leader := &h.srv.layout.shards.All()[0].Members[1]
+	leader := &h.srv.topology.shards.All()[0].Members[1]
 	leader.Leads = false
 	c.expect("$-1\r\n", "GET", "a") // it waits here for the next leader
 	leader.Leads = true

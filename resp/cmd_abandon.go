@@ -29,7 +29,7 @@ func cmdFoxtailAbandon(c *Conn, args [][]byte, r engine.Reply) {
 
 // errDown returns the -MASTERDOWN error for a command whose shard has no reachable node. If the shard has lost all its
 // data, the error explains how to recover.
-func (l *layout) errDown(shard uint32) engine.Error {
+func (l *topology) errDown(shard uint32) engine.Error {
 	if l.shards != nil && slices.Contains(l.shards.Lost(), shard) {
 		return engine.Error(fmt.Sprintf("MASTERDOWN shard %d has lost all its data: the command was not applied. "+
 			"If no disk or backup has the data, FOXTAIL ABANDON SHARD %d restarts the shard empty", shard, shard))

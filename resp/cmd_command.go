@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/rename"
 )
 
 var _ = sessionCommand("command", -1, anytime|engine.CatConnection|light, cmdCommand).atSentinel(forUsers)
@@ -22,7 +21,7 @@ func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 // but replies show the original name, because the new name may be a secret.
 type visibleCommands struct {
 	table   *table
-	renames *rename.Table // nil if no commands are renamed
+	renames *renameTable // nil if no commands are renamed
 }
 
 func (c *Conn) commands() visibleCommands { return visibleCommands{c.srv.table, c.renames} }
@@ -32,14 +31,14 @@ func (o visibleCommands) list() []*command {
 	if o.renames == nil {
 		return o.table.list
 	}
-	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.Removes(c.name) })
+	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.removes(c.name) })
 }
 
 // find looks up a command by the name that the client must use after rename-command. It returns nil for an unknown
 // name.
 func (o visibleCommands) find(name []byte) *command {
 	request := [][]byte{name}
-	if o.renames != nil && !o.renames.Apply(request) {
+	if o.renames != nil && !o.renames.apply(request) {
 		return nil
 	}
 	return o.table.find(request[0])

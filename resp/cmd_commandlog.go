@@ -94,7 +94,7 @@ func (m *meter) loggedCalls(log, count int) []stats.LoggedCall {
 	all = slices.Clone(all[len(all)-min(len(all), count):])
 	slices.Reverse(all)
 	for i := range all {
-		all[i].ID = int64(m.ids.Unique(uint64(all[i].ID)))
+		all[i].ID = int64(m.ids.unique(uint64(all[i].ID)))
 	}
 	return all
 }

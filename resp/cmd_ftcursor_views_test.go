@@ -168,7 +168,7 @@ func TestCursorThatRetainsTooMuchEndsWithAnError(t *testing.T) {
 	c.ask("FLUSHALL")
 	memory := &c.h.srv.replyMemory
 	memory.free = 1 << 20
-	if !memory.views.Enforce() || c.h.srv.engine().Retained(nil).Certain != 0 {
+	if !memory.views.enforce() || c.h.srv.engine().Retained(nil).Certain != 0 {
 		t.Error("the view was not released")
 	}
 	expectPart(t, c.ask("FT.CURSOR READ i", first.Elems[1].Int).Str, "changed too much")

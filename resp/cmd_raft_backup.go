@@ -42,7 +42,7 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)
 	index, err2 := strconv.ParseUint(string(args[4]), 10, 64)
 	offset := int64(0)
-	err3 := error(nil)
+	var err3 error
 	if what == "read" {
 		offset, err3 = strconv.ParseInt(string(args[5]), 10, 64)
 	}
@@ -70,7 +70,7 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	number, err := strconv.ParseUint(string(args[3]), 10, 32)
 	shard := uint32(number)
-	l := &c.srv.layout
+	l := &c.srv.topology
 	rest := slices.Concat(args[:2], args[4:])
 	switch {
 	case err == nil && shard == l.ownShard():

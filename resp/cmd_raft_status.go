@@ -48,19 +48,19 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	if len(g.Members) == 0 || g.Role == "removed" && g.member(st.Number) == nil { // This node is in no cluster.
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
-	g = s.layout.withAdmitted(g)
-	shards := s.layout.otherShards()
+	g = s.topology.withAdmitted(g)
+	shards := s.topology.otherShards()
 	for i := range g.Members {
 		fields := mergeStatus(g, &g.Members[i], parts)
 		if len(shards) > 0 {
-			fields = append(fields, s.layout.shardFields(s.layout.ownShard())...)
+			fields = append(fields, s.topology.shardFields(s.topology.ownShard())...)
 		}
 		members = append(members, fields)
 	}
 	for _, shard := range shards {
 		for i := range shard.Members {
 			members = append(members,
-				append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.layout.shardFields(shard.Number)...))
+				append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.topology.shardFields(shard.Number)...))
 		}
 	}
 	return members
@@ -68,7 +68,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 
 // shardFields returns the RAFT STATUS fields that describe a shard: its number and, if database 0 is partitioned, its
 // slots.
-func (l *layout) shardFields(number uint32) []string {
+func (l *topology) shardFields(number uint32) []string {
 	fields := []string{"shard", fmt.Sprint(number)}
 	if l.places.Cut {
 		fields = append(fields, "slots", strings.ReplaceAll(slotsText(l.slotsOf(number)), " ", ","))
@@ -125,7 +125,7 @@ func (s *Server) NodeStatus() (texts []string) {
 	for _, db := range source.data.DBs {
 		keys += db.Keys
 	}
-	if s.layout.places.Shards { // A backup uses this sum to detect that a database has moved to or from the shard.
+	if s.topology.places.Shards { // A backup uses this sum to detect that a database has moved to or from the shard.
 		moves := uint64(0)
 		for number := range engine.Numbers {
 			moves += s.engine().LastMove(number)
@@ -141,13 +141,13 @@ func (s *Server) NodeStatus() (texts []string) {
 		texts = append(texts, "http_port", fmt.Sprint(port))
 	}
 	members := source.status.data().Members
-	for _, shard := range s.layout.otherShards() {
+	for _, shard := range s.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)
 	}
 	texts = append(texts, s.launches.fields(members)...)
-	texts = append(texts, s.access.statusFields()...)
+	texts = append(texts, s.authorizer.statusFields()...)
 	texts = append(texts, s.start.statusFields()...)
-	texts = append(texts, maintenanceFields(&source.status, &s.layout)...)
+	texts = append(texts, maintenanceFields(&source.status, &s.topology)...)
 	return slices.Concat(texts, s.observer.statusFields(&source.status), alarmFields(&source.status),
 		clockFields(&source.status.Clocks), peers)
 }

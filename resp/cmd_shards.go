@@ -17,12 +17,12 @@ func cmdFoxtailShards(c *Conn, _ [][]byte, r engine.Reply) {
 	c.askShards(r, func(r engine.Reply, list []shardView) {
 		r.Array(len(list))
 		for i := range list {
-			c.srv.layout.replyShard(&list[i], list, r)
+			c.srv.topology.replyShard(&list[i], list, r)
 		}
 	})
 }
 
-func (l *layout) replyShard(v *shardView, all []shardView, r engine.Reply) {
+func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	r.Map(9)
 	r.BulkString("shard")
 	r.Int(int64(v.Number))
@@ -143,23 +143,23 @@ var _ = sessionCommand("foxtail|move", 6, admin|engine.NoMulti, cmdFoxtailMove)
 func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
 	to, ok := value.ParseInt(args[5])
-	numbers := []int(nil)
+	var numbers []int
 	e := errShardsSyntax
 	switch {
 	case !ok || !engine.EqualFold(args[4], "to"):
 	case engine.EqualFold(args[2], "db"):
-		numbers, e = s.layout.databaseToMove(args[3])
+		numbers, e = s.topology.databaseToMove(args[3])
 	case engine.EqualFold(args[2], "slots"):
-		numbers, e = s.layout.partsToMove(string(args[3]), uint32(to))
+		numbers, e = s.topology.partsToMove(string(args[3]), uint32(to))
 	}
 	switch {
 	case e != "":
 		r.Err(e)
-	case s.layout.shards == nil || to < 1 || to > engine.Slots:
+	case s.topology.shards == nil || to < 1 || to > engine.Slots:
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
 	case c.operator(r) != nil:
 		c.askShards(r, func(r engine.Reply, list []shardView) {
-			if e := s.layout.lacksRoom(list, numbers, uint32(to)); e != "" {
+			if e := s.topology.lacksRoom(list, numbers, uint32(to)); e != "" {
 				r.Err(e)
 				return
 			}
@@ -167,12 +167,12 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 			for _, number := range numbers {
 				moves = append(moves, balance.Move{DB: number, To: uint32(to)})
 			}
-			s.layout.wantMoves(moves, c.awaitOutcome())
+			s.topology.wantMoves(moves, c.awaitOutcome())
 		})
 	}
 }
 
-func (l *layout) databaseToMove(arg []byte) ([]int, engine.Error) {
+func (l *topology) databaseToMove(arg []byte) ([]int, engine.Error) {
 	db, ok := value.ParseInt(arg)
 	switch {
 	case !ok:
@@ -185,7 +185,7 @@ func (l *layout) databaseToMove(arg []byte) ([]int, engine.Error) {
 
 // partsToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to reach
 // the destination shard. Parts that are already on that shard and are not moving are omitted.
-func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Error) {
+func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Error) {
 	var slots slotRange
 	if n, err := fmt.Sscanf(text, "%d-%d", &slots.first, &slots.last); n != 2 || err != nil || slots.String() != text {
 		return nil, errShardsSyntax
@@ -217,7 +217,7 @@ func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Erro
 
 // lacksRoom returns an error if moving the given databases would take the destination shard above maxmemory while
 // eviction is off. Otherwise it returns "".
-func (l *layout) lacksRoom(list []shardView, numbers []int, to uint32) engine.Error {
+func (l *topology) lacksRoom(list []shardView, numbers []int, to uint32) engine.Error {
 	there := 0
 	bytes := 0
 	for i := range list {
@@ -239,7 +239,7 @@ func (l *layout) lacksRoom(list []shardView, numbers []int, to uint32) engine.Er
 
 // wantMoves requests the moves from the metadata Raft group one at a time, and stops at the first refusal. It calls
 // done with that error, or with nil when all moves were accepted.
-func (l *layout) wantMoves(moves []balance.Move, done func(error)) {
+func (l *topology) wantMoves(moves []balance.Move, done func(error)) {
 	began := 0
 	var next func(error)
 	next = func(err error) {

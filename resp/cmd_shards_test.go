@@ -25,7 +25,7 @@ func plain(reply string) string {
 func TestShardCommands(t *testing.T) {
 	l := newSharded(t, 3)
 	l.settle(time.Second)
-	shards := l.nodes[0].srv.layout.shards.(*stubShards)
+	shards := l.nodes[0].srv.topology.shards.(*stubShards)
 	for db := range shards.nodes[0].rep.places.Of {
 		shards.put(db, 1)
 	}

@@ -55,7 +55,7 @@ type claim struct {
 const (
 	claimFailures    = 2
 	contendedKeysMax = 1024
-	watchedKeysMax   = 1024 // how many watched keys of one transaction are checked for claims
+	claimKeysMax     = 1024 // how many watched keys of one transaction are checked for claims
 	claimsMax        = 8    // the maximum number of claims on one key
 	// attemptRoundTrips is the expected duration of WATCH, GET and EXEC at a follower, in network round trips and with
 	// a margin.
@@ -115,7 +115,7 @@ func (n *contention) noteCommits(by contender, watches []engine.Watch) {
 	if len(n.keys) == 0 {
 		return
 	}
-	for _, w := range watches[:min(len(watches), watchedKeysMax)] {
+	for _, w := range watches[:min(len(watches), claimKeysMax)] {
 		n.noteCommit(watchHash(w.DB, w.Key), by)
 	}
 	if n.gate.Holds(flow.Contention) > 0 {
@@ -162,7 +162,7 @@ func (n *contention) noteFailure(key uint64, by contender) {
 		// The failures of a node's many clients come in bursts, so the time between two is no measure of an attempt.
 		c := &claims[i]
 		c.patience = min(max(c.patience, (now-c.failedAt)*3/2, attemptRoundTrips*trip), patienceMax)
-		c.failures = c.failures + 1
+		c.failures++
 		c.failedAt = now
 		c.until = now + c.patience
 	case len(claims) < claimsMax:
@@ -198,7 +198,7 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 	}
 	var other *claim
 	own := contenderOf(n.blocked.origin, c)
-	for _, key := range args[1:min(len(args), 1+watchedKeysMax)] {
+	for _, key := range args[1:min(len(args), 1+claimKeysMax)] {
 		if first := n.claimant(n.keys[watchHash(c.db, key)]); first != nil && first.contender != own {
 			other = first
 		}

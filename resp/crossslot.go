@@ -31,7 +31,7 @@ func takesWholeDBs(row *engine.Command) bool {
 // that would fail after partitioning.
 func (c *Conn) noteCrossing(cmd *command, args [][]byte) {
 	switch {
-	case c.srv.layout.places.Cut:
+	case c.srv.topology.places.Cut:
 		cmd.mayCross = false
 		return
 	case cmd.kind == kindSession, len(args) < 3: // The keys of WATCH are checked at EXEC.

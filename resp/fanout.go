@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/join"
 )
 
 // Some commands, such as DBSIZE, cover a whole database. When database 0 is partitioned over several shards, such a
@@ -14,7 +13,7 @@ import (
 
 // shardsFor returns the shards on which a whole-database command, such as DBSIZE, must run. It returns nil if the
 // command is routed to a single shard in the ordinary way.
-func (l *layout) shardsFor(db int, cmd *command) []uint32 {
+func (l *topology) shardsFor(db int, cmd *command) []uint32 {
 	switch {
 	case cmd.row.Has(engine.AllDBs):
 		return l.places.shards()
@@ -34,6 +33,6 @@ func (call *forwardedCall) addReply(message []byte) {
 	if call.sofar == nil {
 		call.sofar = bytes.Clone(message)
 	} else {
-		call.sofar = join.ByKind[call.cmd.row.Spread.Join](call.args, call.sofar, message)
+		call.sofar = joinFuncs[call.cmd.row.Spread.Join](call.args, call.sofar, message)
 	}
 }

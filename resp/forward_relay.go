@@ -1,9 +1,6 @@
 package resp
 
-import (
-	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/hops"
-)
+import "github.com/laurocaetano/foxtail/engine"
 
 // A command with engine.JoinRelay visits several shards in steps called hops. Each shard's reply names the next hop
 // (engine/internal/core/search_relay.go).
@@ -26,10 +23,10 @@ func (call *forwardedCall) beginRelay() {
 // takeHop advances a command that visits several shards in sequence. If the shard's reply in message names the next
 // step (hop) instead of a final result, takeHop prepares the call for that step and returns true.
 func (call *forwardedCall) takeHop(message []byte) bool {
-	if call.hop == nil || !hops.IsHop(message) {
+	if call.hop == nil || !isHop(message) {
 		return false
 	}
-	*call.hop = hops.Read(message)
+	*call.hop = readHop(message)
 	// A write has had an effect by now: if the rest fails, its outcome is unknown.
 	call.once = nil
 	call.reads = call.hop.Repeats
@@ -41,7 +38,7 @@ func (call *forwardedCall) takeHop(message []byte) bool {
 
 // sendHop sends the next step of a relayed command to its shard, or schedules a retry if the shard is unreachable.
 func (c *Conn) sendHop(call *forwardedCall) {
-	if !c.forwardAgain(call.place(&c.srv.layout)).send(call) {
+	if !c.forwardAgain(call.place(&c.srv.topology)).send(call) {
 		call.sendAgain(c)
 	}
 }

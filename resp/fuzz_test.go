@@ -48,7 +48,7 @@ func FuzzSession(f *testing.F) {
 		}
 		other.in = []byte("PING\r\n")
 		h.turn(&testConn{Conn: o, h: h, sock: other})
-		if got := other.out.String(); got != "+PONG\r\n" && !h.srv.access.users.NeedPassword() {
+		if got := other.out.String(); got != "+PONG\r\n" && !h.srv.authorizer.users.NeedPassword() {
 			t.Fatalf("another client gets %q", got)
 		}
 	})

@@ -115,9 +115,9 @@ func (e *env) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
 
 // runsHere reports whether a command runs at this shard.
 func (c *Conn) runsHere(cmd *command, args [][]byte) bool {
-	if !c.srv.layout.places.Shards || !cmd.data {
+	if !c.srv.topology.places.Shards || !cmd.data {
 		return true
 	}
-	shard, _ := c.srv.layout.placeOf(c.db, cmd, args)
-	return shard == 0 || shard == c.srv.layout.places.Own
+	shard, _ := c.srv.topology.placeOf(c.db, cmd, args)
+	return shard == 0 || shard == c.srv.topology.places.Own
 }

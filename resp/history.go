@@ -22,9 +22,9 @@ type observer struct {
 	minReplicas minReplicas
 }
 
-func (o *observer) init(e *env, meter *meter, clients *clients, layout *layout) {
+func (o *observer) init(e *env, meter *meter, clients *clients, topology *topology) {
 	*o = observer{env: e, meter: meter, clients: clients}
-	o.minReplicas = minReplicas{env: e, layout: layout, metAt: e.now.Mono}
+	o.minReplicas = minReplicas{env: e, topology: topology, metAt: e.now.Mono}
 	o.history = history.New(history.Env{Now: e.turnTime, Measure: o.measure, SnapshotBytes: o.snapshotBytes})
 	e.flushing.Add(o.observe)
 	e.flushing.Add(func(time.Duration) turn.Wake { return turn.At(o.history.TakeSample()) })

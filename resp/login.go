@@ -8,7 +8,7 @@ import (
 )
 
 // A login is a linearizable read. AUTH, HELLO, a connection without a password, RESET, HTTP and forwarded sessions all
-// get their identity from access.logIn. If the node cannot prove that its users are current, the session is
+// get their identity from authorizer.logIn. If the node cannot prove that its users are current, the session is
 // unconfirmed: it may only diagnose and repair (package clearance), and is judged again as soon as the node can read.
 
 // standing is the authentication state of a session.
@@ -55,13 +55,13 @@ func (id *identity) bind(p *engine.Permit) {
 }
 
 // hasProof reports whether the session is logged in as a user that requires a password.
-func (a *access) hasProof(id *identity) bool {
+func (a *authorizer) hasProof(id *identity) bool {
 	u := a.users.Named(id.userName)
 	return id.standing != stranger && u != nil && !u.NoPass
 }
 
 // accepts reports whether the node's users let these credentials in.
-func (a *access) accepts(cr credentials) bool {
+func (a *authorizer) accepts(cr credentials) bool {
 	switch {
 	case cr.vouchedFor != nil:
 		return !a.engine().Gate.Permit(*cr.vouchedFor).Deleted
@@ -72,7 +72,7 @@ func (a *access) accepts(cr credentials) bool {
 }
 
 // permitOf returns the current permissions of the named user.
-func (a *access) permitOf(name string) *engine.Permit {
+func (a *authorizer) permitOf(name string) *engine.Permit {
 	e := a.engine()
 	switch u := a.users.Named(name); {
 	case u != nil && u == e.User(name):
@@ -85,7 +85,7 @@ func (a *access) permitOf(name string) *engine.Permit {
 
 // logIn authenticates a session with credentials that the caller has verified. If isCurrent is false, the node's users
 // may be out of date, and the session stays unconfirmed until a linearizable read allows a second check.
-func (a *access) logIn(c *Conn, cr credentials, isCurrent bool) {
+func (a *authorizer) logIn(c *Conn, cr credentials, isCurrent bool) {
 	c.identity = identity{standing: confirmed, credentials: cr}
 	c.bind(a.permitOf(cr.user))
 	if !isCurrent {
@@ -98,7 +98,7 @@ func (a *access) logIn(c *Conn, cr credentials, isCurrent bool) {
 
 // begin logs a new session in as the default user if that user needs no password. Otherwise the session starts
 // unauthenticated.
-func (a *access) begin(c *Conn) {
+func (a *authorizer) begin(c *Conn) {
 	if a.accepts(anonymous) {
 		a.logIn(c, anonymous, a.prove(&c.recency, true) == proven)
 	} else {
@@ -106,14 +106,14 @@ func (a *access) begin(c *Conn) {
 	}
 }
 
-func (a *access) logOut(id *identity) {
+func (a *authorizer) logOut(id *identity) {
 	*id = identity{credentials: anonymous}
 	id.bind(a.permitOf("default"))
 }
 
 // authenticate logs a session in with a password, or returns the error reply. The caller must first have waited for a
 // linearizable read, if one is possible, so that the password is checked against current users.
-func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
+func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
 	isCurrent := a.prove(&c.recency, true) == proven
 	isAccepted := a.accepts(cr)
 	switch {
@@ -139,7 +139,7 @@ const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the 
 // It confirms the login, logs the session out, or closes the connection.
 //
 // REQUIRES: the node's users are at least as recent as the session's login.
-func (a *access) confirm(c *Conn) {
+func (a *authorizer) confirm(c *Conn) {
 	switch cr := c.credentials; {
 	case c.standing == stranger && c.mode != Forwarded && a.lim.protected && !isLoopback(c.sock):
 		// The connection was accepted because the node knew a password. Without one, protected mode refuses it.
@@ -157,7 +157,7 @@ func (a *access) confirm(c *Conn) {
 
 // confirmAll checks again, oldest session first, each unconfirmed login whose linearizable read has completed. It
 // confirms the login or ends the session.
-func (a *access) confirmAll() {
+func (a *authorizer) confirmAll() {
 	a.forgetSettled()
 	ids := make([]uint64, 0, len(a.unconfirmed))
 	for id, c := range a.unconfirmed {
@@ -178,7 +178,7 @@ func (a *access) confirmAll() {
 }
 
 // forgetSettled removes from a.unconfirmed the sessions that have been closed or are no longer unconfirmed.
-func (a *access) forgetSettled() {
+func (a *authorizer) forgetSettled() {
 	for id, c := range a.unconfirmed {
 		if c.standing != unconfirmed || c.life.Is(flow.Closed) {
 			delete(a.unconfirmed, id)

@@ -21,7 +21,7 @@ const (
 // cluster can shrink later, so the node warns in those cases.
 type minReplicas struct {
 	*env
-	layout *layout
+	topology *topology
 
 	metAt     time.Duration // the last time at which the node had no reason to warn
 	hasWarned bool          // hasWarned is true if the warning has been logged since metAt.
@@ -37,7 +37,7 @@ func (m *minReplicas) guaranteed(st *Status) int64 {
 		return n
 	}
 	voters := countVoters(st.data().Members)
-	for _, shard := range m.layout.otherShards() {
+	for _, shard := range m.topology.otherShards() {
 		voters = min(voters, countVoters(shard.Members))
 	}
 	return int64(voters / 2)

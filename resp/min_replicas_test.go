@@ -24,7 +24,7 @@ func TestMinReplicasIsAcceptedUpToTheQuorum(t *testing.T) {
 			h.rep.status.Groups[0].Members = votersAndLearner(tc.voters)
 			if tc.votersOfOtherShard > 0 {
 				other := Shard{Number: 2, Members: votersAndLearner(tc.votersOfOtherShard)}
-				h.srv.layout.shards = fixedShards{&stubShards{}, []Shard{other}}
+				h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{other}}
 			}
 			c := h.dial()
 			c.expect("+OK\r\n", "CONFIG", "SET", "min-replicas-to-write", fmt.Sprint(tc.most))

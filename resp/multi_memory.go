@@ -1,7 +1,5 @@
 package resp
 
-import "github.com/laurocaetano/foxtail/resp/internal/watched"
-
 // A short transaction allocates nothing, because it reuses the buffers of an earlier transaction.
 
 const (
@@ -13,7 +11,7 @@ const (
 // multiPool is a free list of finished transactions, whose buffers new transactions reuse.
 type multiPool struct {
 	free    []*multi
-	watches watched.Spare // watches keeps the storage of an earlier list of watched keys for reuse.
+	watches spareWatches // watches keeps the storage of an earlier list of watched keys for reuse.
 }
 
 // get returns an empty transaction.

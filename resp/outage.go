@@ -134,7 +134,7 @@ func (c *Conn) closesAt(op *operation) bool {
 		return op.endsConn
 	}
 	// In an outage of only another shard, no other node would serve the client better.
-	if l := &c.srv.layout; op.failedAt != 0 && l.isDown(op.failedAt) && l.serving.isAvailable() {
+	if l := &c.srv.topology; op.failedAt != 0 && l.isDown(op.failedAt) && l.serving.isAvailable() {
 		return false
 	}
 	op.endsConn = c.closesInPlaceOf(c.translate(op.err), op.cmd, op.awaitsElement)

@@ -86,7 +86,7 @@ func TestRefusedSetupEndsTheConnection(t *testing.T) {
 		t.Run(line, func(t *testing.T) {
 			n := newLongCutOffNode(t)
 			c := n.client(Standalone)
-			n.srv.access.begin(c.Conn)
+			n.srv.authorizer.begin(c.Conn)
 			c.sendLines("SELECT 1", line, "SELECT 2")
 			n.failReads()
 			c.expectOutcome(want)
@@ -302,7 +302,7 @@ func TestLibraryThatWatchesKeysGetsTheError(t *testing.T) {
 func TestOwnClientGetsTheErrors(t *testing.T) {
 	n := newLongCutOffNode(t)
 	c := n.client(Standalone)
-	n.srv.access.begin(c.Conn)
+	n.srv.authorizer.begin(c.Conn)
 	c.sendLines("CLIENT SETINFO LIB-NAME foxtail", "GET k", "BRPOP q 0")
 	n.failReads()
 	c.expectOutcome("+OK -MASTERDOWN -MASTERDOWN")
@@ -337,7 +337,7 @@ func TestLibraryCannotStayAtANodeThatIsCutOff(t *testing.T) {
 		t.Run(row.line+"/"+row.face.String(), func(t *testing.T) {
 			n := newLongCutOffNode(t, "--cluster-client-port", "7000")
 			c := n.library(row.face)
-			n.srv.access.begin(c.Conn)
+			n.srv.authorizer.begin(c.Conn)
 			c.sendLines(row.line)
 			n.failReads()
 			c.expectOutcome(row.want)
@@ -375,9 +375,9 @@ func TestWorkerMovesOnlyIfTheOtherShardStillServes(t *testing.T) {
 		c := s.here.dial()
 		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
 		other := Shard{Number: 2, Members: []MemberStatus{{Number: 5, Active: serves, Serves: serves}}}
-		s.here.srv.layout.shards = listedShards{all: []Shard{other}}
+		s.here.srv.topology.shards = listedShards{all: []Shard{other}}
 		s.pipes[0].owner.Closed()
-		s.here.srv.layout.shards = nil
+		s.here.srv.topology.shards = nil
 		s.rest(c)
 		c.expectOutcome(want)
 	}
@@ -389,7 +389,7 @@ func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
 	n.pass(5 * time.Second)
 	c := n.library(Standalone)
 	for _, line := range []string{"PING", "GET k", "BRPOP q 0"} {
-		n.srv.access.begin(c.Conn)
+		n.srv.authorizer.begin(c.Conn)
 		c.sendLines(line)
 		n.failReads()
 		c.expectOutcome("-LOADING")

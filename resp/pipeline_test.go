@@ -183,7 +183,7 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 	c := s.here.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")
 	before := s.far.rep.index
-	lines := []string(nil)
+	var lines []string
 	want := ""
 	for _, n := range []string{"1", "2", "3"} {
 		lines = append(lines, "MULTI", "INCR a", "EXEC", "PUBLISH c m")

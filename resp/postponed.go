@@ -144,7 +144,7 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		return turn.Idle()
 	}
 	isRoomTaken := w.isRetrying
-	due := []*Batch(nil)
+	var due []*Batch
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
 		c := p.ops[0].conn
 		if c.life.Is(flow.Closed) {

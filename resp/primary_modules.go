@@ -43,9 +43,9 @@ func (f *replicaStream) noteCapability(word []byte) {
 	}
 	if engine.EqualFold(word, "rdb-channel-repl") {
 		f.modules[engine.ModuleVectorSets] = true
-		f.version.HasChannel = true
+		f.version.hasChannel = true
 	}
-	f.version.IsFoxtail = f.version.IsFoxtail || engine.EqualFold(word, "vectorset") // also an older Foxtail
+	f.version.isFoxtail = f.version.isFoxtail || engine.EqualFold(word, "vectorset") // also an older Foxtail
 	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")
 	f.byMark = f.byMark || engine.EqualFold(word, "eof")
 }
@@ -76,7 +76,7 @@ func (c *Conn) feedObstacle() string {
 				" is set to no"
 		}
 	}
-	return c.replicaStream.version.Obstacle(c.srv.engine(), c.replicaStream.offset)
+	return c.replicaStream.version.obstacle(c.srv.engine(), c.replicaStream.offset)
 }
 
 // copyObstacle returns an error text if the snapshot has a key that needs one of the modules that the replica lacks.

@@ -75,7 +75,7 @@ func (it *pendingPush) class() relay.Class {
 func (p *pushes) holdRelayed(it pendingPush, channel, message []byte) {
 	n := &p.pending.relayed
 	if n.size >= relayedPushesMax {
-		n.lost = n.lost + 1
+		n.lost++
 		n.lostClass = max(n.lostClass, it.class())
 		return
 	}

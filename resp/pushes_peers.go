@@ -13,7 +13,7 @@ const castBufferKept = 64 << 10
 // pub/sub messages that the relay stream does not carry: key-miss events, and all messages while the cluster has nodes
 // of version 0.4.
 func (p *pushes) tellsShards() bool {
-	if !p.layout.places.Shards {
+	if !p.topology.places.Shards {
 		return false
 	}
 	_, leads := p.replica.Leader()
@@ -23,7 +23,7 @@ func (p *pushes) tellsShards() bool {
 // tellShards sends a pub/sub message directly to each node of another shard that has a subscriber for the channel.
 func (p *pushes) tellShards(k pubsub.Kind, channel, message []byte) {
 	for _, number := range p.peers.others.Nodes() {
-		if p.shared.said[number].shard != p.layout.places.Own && p.peers.others.Receives(number, k, channel) {
+		if p.shared.said[number].shard != p.topology.places.Own && p.peers.others.Receives(number, k, channel) {
 			p.peers.sendTo(number, pubsub.AppendMessage([]byte{castVersion}, k, channel, message))
 		}
 	}
@@ -32,7 +32,7 @@ func (p *pushes) tellShards(k pubsub.Kind, channel, message []byte) {
 // tellShardsOfLosses makes the nodes of other shards disconnect the subscribers that have missed a message (P4).
 func (p *pushes) tellShardsOfLosses(l *pubsub.Losses) {
 	for _, number := range p.peers.others.Nodes() {
-		if p.shared.said[number].shard == p.layout.places.Own {
+		if p.shared.said[number].shard == p.topology.places.Own {
 			continue
 		}
 		for _, loss := range p.peers.others.LossesAt(number, l) {

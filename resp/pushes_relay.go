@@ -62,7 +62,7 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 func (r *relaying) turn(now time.Duration) turn.Wake {
 	s := r.streams
 	leader, leads := r.replica.Leader()
-	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.layout.places.Shards
+	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.places.Shards
 	s.Own.Flush()
 	if !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
 		s.Shard.Flush()
@@ -73,8 +73,8 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 	}
 	isTick := now >= r.tickAt
 	wake := turn.At
-	if r.pushes.layout.places.Shards {
-		s.SetShard(r.pushes.layout.ownShard())
+	if r.pushes.topology.places.Shards {
+		s.SetShard(r.pushes.topology.ownShard())
 		r.followLog(leads, isTick)
 		wake = turn.Each // a new leader announces its position at once
 	}
@@ -112,13 +112,13 @@ func (r *relaying) followLog(leads, isTick bool) {
 // recordsLog reports whether messages that log entries publish reach the other shards through this shard's relay
 // stream. That requires several shards and feature level relayLevel.
 func (r *relaying) recordsLog() bool {
-	return r.pushes.layout.places.Shards && r.engine().Level() >= relayLevel
+	return r.pushes.topology.places.Shards && r.engine().Level() >= relayLevel
 }
 
 // shardStream returns the relay stream that carries this shard's pub/sub messages to other shards. It first records
 // any gap that a restored snapshot has left, so that the caller can append messages.
 func (r *relaying) shardStream() *relay.Source {
-	r.streams.SetShard(r.pushes.layout.ownShard())
+	r.streams.SetShard(r.pushes.topology.ownShard())
 	s := &r.streams.Shard
 	s.Replaying = r.gate.Has(flow.Loading)
 	if r.unrecorded != 0 {

@@ -3,7 +3,6 @@ package resp
 import (
 	"slices"
 
-	"github.com/laurocaetano/foxtail/resp/internal/hops"
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
 )
 
@@ -14,7 +13,9 @@ import (
 // suspend is called when a background read has produced a chunk of a streamed reply and more chunks follow. The job
 // pauses until the connection's output has room for the chunk.
 func (j *readJob) suspend() {
-	if c, b := j.conn, &j.conn.srv.backgroundReads; !j.run.Stopped() && !c.out.IsStreaming() {
+	c := j.conn
+	b := &c.srv.backgroundReads
+	if !j.run.Stopped() && !c.out.IsStreaming() {
 		// The job now depends on its client, so it must not keep other reads waiting, and cannot start again.
 		b.running = slices.DeleteFunc(b.running, func(x *readJob) bool { return x == j })
 		j.record()
@@ -52,7 +53,7 @@ func (f *forwardSession) beginRelay() bool {
 	}
 	c := f.conn
 	call := f.calls[0]
-	isRewritten := call.hop != nil && hops.IsHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
+	isRewritten := call.hop != nil && isHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
 		call.cmd.needsCursors(c.sock, call.args)
 	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
 		return false

@@ -139,11 +139,11 @@ func TestStreamThatRetainsTooMuchIsCutOff(t *testing.T) {
 	n.stall(t, c, mget(40), "PING")
 	memory := &n.srv.replyMemory
 	memory.free = 1 << 20
-	if !memory.views.Enforce() {
+	if !memory.views.enforce() {
 		t.Fatal("a view of unchanged data was revoked")
 	}
 	writer.expect("+OK\r\n", "FLUSHALL")
-	memory.views.Enforce()
+	memory.views.enforce()
 	got := n.readAll(c)
 	if whole := mgetReply(40); !c.sock.closed || len(got) >= len(whole) || !strings.HasPrefix(whole, got) {
 		t.Errorf("got %d bytes, and the connection is closed: %v", len(got), c.sock.closed)

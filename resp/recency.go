@@ -75,7 +75,7 @@ func (v *serving) prospect() prospect {
 // prove reports whether the node's state is at least as recent as the connection input that r tracks, and starts a
 // linearizable read if necessary. If isHurried is true and reads are stalling, prove returns unproven instead of
 // making the caller wait.
-func (a *access) prove(r *recency, isHurried bool) proof {
+func (a *authorizer) prove(r *recency, isHurried bool) proof {
 	prospect := a.serving.prospect()
 	if r.ticket == 0 && !r.isProven && (prospect == readsSucceed || prospect == readsStall && !isHurried) {
 		r.ticket, r.isProven = a.replica.Read()
@@ -94,7 +94,7 @@ func (a *access) prove(r *recency, isHurried bool) proof {
 
 // onRead is called when a linearizable read has succeeded or failed. It wakes the requests and the unconfirmed logins
 // that wait to be checked against current users.
-func (a *access) onRead() {
+func (a *authorizer) onRead() {
 	a.gate.Wake(flow.Users)
 	if len(a.unconfirmed) > 0 {
 		a.bell.Ring()
@@ -103,7 +103,7 @@ func (a *access) onRead() {
 
 // turn checks unconfirmed logins again as soon as linearizable reads succeed. It also wakes the requests that wait for
 // a permission check whenever reads begin or cease to stall.
-func (a *access) turn(now time.Duration) turn.Wake {
+func (a *authorizer) turn(now time.Duration) turn.Wake {
 	if prospect := a.serving.prospect(); prospect != a.prospect {
 		a.prospect = prospect
 		a.gate.Wake(flow.Users)

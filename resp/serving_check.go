@@ -1,10 +1,6 @@
 package resp
 
-import (
-	"time"
-
-	"github.com/laurocaetano/foxtail/resp/internal/cause"
-)
+import "time"
 
 // servingCheck implements RAFT STATUS PROBE, which tests a node with a linearizable read and an empty write.
 // Concurrent requests share one check, so that they add at most one entry to the log at a time.
@@ -25,7 +21,7 @@ const checkSlack = 3 * samplePeriod
 // reflects their outcome. If reads are already known to fail, done is called at once.
 func (k *servingCheck) start(done func()) {
 	v := k.serving
-	if v.node == nil || v.sharedCause() != cause.None {
+	if v.node == nil || v.sharedCause() != causeNone {
 		done()
 		return
 	}
@@ -35,7 +31,7 @@ func (k *servingCheck) start(done func()) {
 	k.until = v.now.Mono + v.hold + checkSlack
 	k.awaitsRead = true
 	v.probe.nextAt = 0
-	if k.writeBeganAt == 0 && v.writeCause() != cause.DiskFull {
+	if k.writeBeganAt == 0 && v.writeCause() != causeDiskFull {
 		k.writeBeganAt = max(v.now.Mono, 1)
 		k.writes.whenDone(func(bool) { // a failure shows in the next Progress
 			k.writeBeganAt = 0

@@ -6,13 +6,12 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/cause"
 )
 
 // Ready returns why clients should use another node, or nil. PING fails exactly when Ready does.
 func (s *Server) Ready() error {
-	if why := s.serving.unavailable(); why != cause.None {
-		return errors.New(why.Text())
+	if why := s.serving.unavailable(); why != causeNone {
+		return errors.New(why.text())
 	}
 	return nil
 }
@@ -20,16 +19,16 @@ func (s *Server) Ready() error {
 // pingError returns the error reply for PING while the node is unavailable, and "" otherwise.
 func (v *serving) pingError() engine.Error {
 	switch why := v.unavailable(); {
-	case why == cause.None:
+	case why == causeNone:
 		return ""
-	case why == cause.Loading || v.isCatchingUp():
+	case why == causeLoading || v.isCatchingUp():
 		return errLoading
-	case why == cause.NoLeader:
+	case why == causeNoLeader:
 		return errMasterDown
-	case why == cause.DiskFull:
+	case why == causeDiskFull:
 		return "NOSPACE the disk of this node is full: use another node"
 	default:
-		return engine.Error("MASTERDOWN Link with MASTER is down: " + why.Text())
+		return engine.Error("MASTERDOWN Link with MASTER is down: " + why.text())
 	}
 }
 
@@ -38,30 +37,30 @@ func infoRaft(s *infoSource) []infoField {
 	v := &s.serving
 	v.update()
 	fields := append(s.status.raftInfo(s.room), []infoField{
-		{"serving_ready", v.unavailable() == cause.None},
-		{"serving_reads", v.reads.Cause.Word()},
-		{"serving_writes", v.writes.Cause.Word()},
+		{"serving_ready", v.unavailable() == causeNone},
+		{"serving_reads", v.reads.cause.word()},
+		{"serving_writes", v.writes.cause.word()},
 	}...)
-	if v.reads.Cause != cause.None {
-		fields = append(fields, infoField{"serving_reads_seconds", int64((v.now.Mono - v.reads.Since) / time.Second)})
+	if v.reads.cause != causeNone {
+		fields = append(fields, infoField{"serving_reads_seconds", int64((v.now.Mono - v.reads.since) / time.Second)})
 	}
-	if v.writes.Cause != cause.None {
-		fields = append(fields, infoField{"serving_writes_seconds", int64((v.now.Mono - v.writes.Since) / time.Second)})
+	if v.writes.cause != causeNone {
+		fields = append(fields, infoField{"serving_writes_seconds", int64((v.now.Mono - v.writes.since) / time.Second)})
 	}
-	for _, shard := range s.layout.otherShards() {
+	for _, shard := range s.topology.otherShards() {
 		reads, writes := shard.servingCauses()
 		fields = append(fields, infoField{fmt.Sprintf("serving_shard_%d", shard.Number),
-			"reads=" + reads.Word() + ",writes=" + writes.Word()})
+			"reads=" + reads.word() + ",writes=" + writes.word()})
 	}
 	return fields
 }
 
 // isDown reports whether the given shard is another shard than this node's, and serves no requests.
-func (l *layout) isDown(number uint32) bool {
+func (l *topology) isDown(number uint32) bool {
 	for _, shard := range l.otherShards() {
 		reads, _ := shard.servingCauses()
 		if shard.Number == number {
-			return reads != cause.None
+			return reads != causeNone
 		}
 	}
 	return number != l.ownShard()
@@ -69,10 +68,10 @@ func (l *layout) isDown(number uint32) bool {
 
 // servingCauses returns why reads and writes that this node forwards to the shard would fail, or cause.None. The
 // result is the state announced by the member that would get the requests: a serving node, preferably the leader.
-func (shard *Shard) servingCauses() (reads, writes cause.Cause) {
+func (shard *Shard) servingCauses() (reads, writes cause) {
 	var best *MemberStatus
 	rank := func(m *MemberStatus) int {
-		return 4*b2i(m.Serves) + 2*b2i(m.Serving.Reads != string(cause.Unreachable)) + b2i(m.Leads)
+		return 4*b2i(m.Serves) + 2*b2i(m.Serving.Reads != string(causeUnreachable)) + b2i(m.Leads)
 	}
 	for i := range shard.Members {
 		if m := &shard.Members[i]; m.Active && (best == nil || rank(m) > rank(best)) {
@@ -81,11 +80,11 @@ func (shard *Shard) servingCauses() (reads, writes cause.Cause) {
 	}
 	switch {
 	case best == nil:
-		return cause.Unreachable, cause.Unreachable
+		return causeUnreachable, causeUnreachable
 	case !best.Serves && best.Serving.Writes == "": // it is starting or stopping, or has an older version
-		return cause.Unreachable, cause.Unreachable
+		return causeUnreachable, causeUnreachable
 	case !best.Serves && best.Serving.Reads == "":
-		return cause.Cause(best.Serving.Writes), cause.Cause(best.Serving.Writes)
+		return cause(best.Serving.Writes), cause(best.Serving.Writes)
 	}
-	return cause.Cause(best.Serving.Reads), cause.Cause(best.Serving.Writes)
+	return cause(best.Serving.Reads), cause(best.Serving.Writes)
 }

@@ -57,7 +57,7 @@ func (a *arrivingRecord) values() []any { return []any{&a.db, &a.keys, &a.bytes,
 func answerShards(s *Server, _ [][]byte) []string {
 	_, leads := s.replica.Leader()
 	texts := []string{encodeRecord(&nodeRecord{
-		number: int64(s.replica.Status().Number), shard: int64(s.layout.ownShard()), leads: leads,
+		number: int64(s.replica.Status().Number), shard: int64(s.topology.ownShard()), leads: leads,
 		ops: int64(s.stats.CommandsPerSec()), uptimeSec: int64((s.now.Mono - s.started.Mono).Seconds()),
 	})}
 	for _, db := range s.engine().Stats().DBs {
@@ -75,12 +75,12 @@ func answerShards(s *Server, _ [][]byte) []string {
 // askShards collects the statistics of all nodes, and calls end with one summary per shard.
 func (c *Conn) askShards(r engine.Reply, end func(r engine.Reply, list []shardView)) {
 	c.askOthers([][]byte{[]byte("FOXTAIL"), []byte("SHARDS")}, r, func(r engine.Reply, replies [][]string) {
-		end(r, c.srv.layout.viewShards(append(replies, answerShards(c.srv, nil))))
+		end(r, c.srv.topology.viewShards(append(replies, answerShards(c.srv, nil))))
 	})
 }
 
 // viewShards merges the nodes' answers to FOXTAIL SHARDS into one summary per shard.
-func (l *layout) viewShards(replies [][]string) (list []shardView) {
+func (l *topology) viewShards(replies [][]string) (list []shardView) {
 	for _, shard := range l.allShards() {
 		list = append(list, shardView{Shard: shard})
 	}
@@ -98,14 +98,14 @@ func (l *layout) viewShards(replies [][]string) (list []shardView) {
 
 // addNode merges one node's answer into the shard's summary. The database statistics come from the leader, or from the
 // first answer if the leader has not replied.
-func (v *shardView) addNode(l *layout, node nodeRecord, records []string) {
+func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 	if uptime := time.Duration(node.uptimeSec) * time.Second; !v.heard || uptime < v.uptime {
 		v.uptime = uptime
 	}
 	counts := node.leads || !v.heard
 	v.heard = true
-	v.ops = v.ops + node.ops
-	v.replies = v.replies + 1
+	v.ops += node.ops
+	v.replies++
 	if counts {
 		v.dbs = nil
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
-	"github.com/laurocaetano/foxtail/resp/internal/cause"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
@@ -67,7 +66,7 @@ func newSharded(t *testing.T, n int) *linked {
 	l := newLinked(t, n)
 	shards := &stubShards{nodes: l.nodes}
 	for i, h := range l.nodes {
-		h.srv.layout.shards = shards
+		h.srv.topology.shards = shards
 		h.rep.places = &Placement{Own: uint32(i + 1), Shards: true}
 		for db := range h.rep.places.Of {
 			h.rep.places.Of[db] = uint32(i + 1) // each node runs all commands itself
@@ -165,7 +164,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	home := l.nodes[0].srv
 	client := l.nodes[0].dial()
 	const number = 3
-	shards := home.layout.shards.(*stubShards)
+	shards := home.topology.shards.(*stubShards)
 	shards.followers = []MemberStatus{{Number: number, Active: true}}
 	catchUp := func() {
 		home.shared.said[number] = sharedNode{shard: 2, version: home.engine().SharedVersion(true)}
@@ -198,7 +197,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	expectAfter(time.Second, "+OK\r\n", "the follower has missed the change before, too")
 
 	catchUp()
-	shards.followers[0].Serving.Reads = string(cause.Unreachable)
+	shards.followers[0].Serving.Reads = string(causeUnreachable)
 	change()
 	expectAfter(time.Second, "+OK\r\n", "the follower is frozen")
 }
@@ -224,11 +223,11 @@ func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 		if problem != "" {
 			t.Fatal(line, problem)
 		}
-		if got := s.layout.changesShared(cmd, args); got != want {
+		if got := s.topology.changesShared(cmd, args); got != want {
 			t.Errorf("%s: %v", line, got)
 		}
 	}
-	l.nodes[0].srv.layout.shards.(*stubShards).put(3, 2)
+	l.nodes[0].srv.topology.shards.(*stubShards).put(3, 2)
 	l.nodes[0].dial().expect("-ERR REPLICAOF requires all databases to be on shard 1: "+
 		"FOXTAIL SHARDS shows where they are\r\n",
 		"REPLICAOF", "host", "1")
@@ -312,7 +311,7 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 	}
 	l.settle(time.Second)
 	for j, h := range l.nodes {
-		got, want := fmt.Sprint(h.srv.access.users.Describe()), fmt.Sprint(l.nodes[0].srv.access.users.Describe())
+		got, want := fmt.Sprint(h.srv.authorizer.users.Describe()), fmt.Sprint(l.nodes[0].srv.authorizer.users.Describe())
 		if got != want {
 			t.Errorf("seed %d: shard %d has\n%s, not\n%s", seed, j+1, got, want)
 		}

@@ -166,7 +166,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	for part := engine.PartsFrom; part < engine.PartsFrom+10; part++ {
 		h.rep.places.Of[part] = 2
 	}
-	h.srv.layout.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
+	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true,
 			Leads: true},
 	}}, {Number: 2, Members: h.rep.status.Groups[0].Members}}}
@@ -195,7 +195,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	covered := 0
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		first, last := engine.SlotsOf(part)
-		for _, r := range h.srv.layout.slotsOf(h.rep.places.Of[part]) {
+		for _, r := range h.srv.topology.slotsOf(h.rep.places.Of[part]) {
 			covered += b2i(r.first <= first && last <= r.last &&
 				strings.Contains(slots, fmt.Sprintf(" :%d :%d *4 ", r.first, r.last)))
 		}
@@ -224,7 +224,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 func TestShardCommandsWithParts(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
-	shards := l.nodes[0].srv.layout.shards.(*stubShards)
+	shards := l.nodes[0].srv.topology.shards.(*stubShards)
 	for db := range shards.nodes[0].rep.places.Of {
 		shards.put(db, 1)
 	}
@@ -294,7 +294,7 @@ func TestScriptUsingUndeclaredKeysIsRecorded(t *testing.T) {
 // Parts with about as many keys move next to each other, so that each shard has few ranges of slots.
 func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	h := newHarness(t)
-	h.srv.layout.places = &Placement{Own: 1, Shards: true, Cut: true}
+	h.srv.topology.places = &Placement{Own: 1, Shards: true, Cut: true}
 	dbs := []engine.DBStats{}
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		dbs = append(dbs, engine.DBStats{DB: part, Bytes: 10_000 + part*37%900})
@@ -303,7 +303,7 @@ func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	for number := uint32(2); number <= 4; number++ {
 		list = append(list, shardView{Shard: Shard{Number: number, Voters: 1}, heard: true})
 	}
-	w, e := h.srv.layout.planBalance(list, false)
+	w, e := h.srv.topology.planBalance(list, false)
 	if groups := groupMoves(w.moves); e != "" || len(groups) != 3 {
 		t.Errorf("%v, %s", groups, e)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
-	"github.com/laurocaetano/foxtail/resp/internal/userreport"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -18,11 +17,11 @@ import (
 // requirepass (startup_password.go), and what follows from a survey of the members (startup_survey.go).
 type nodeStart struct {
 	*env
-	access  *access
-	layout  *layout
-	writes  *writes
-	loading *loading
-	bell    *turn.Bell
+	authorizer *authorizer
+	topology   *topology
+	writes     *writes
+	loading    *loading
+	bell       *turn.Bell
 
 	file     startup.File  // the configuration with which the node was started
 	lastRead startup.File  // the configuration as RAFT STATUS has last read it
@@ -54,8 +53,8 @@ const (
 	levelPoll = 250 * time.Millisecond
 )
 
-func (p *nodeStart) init(e *env, access *access, layout *layout, writes *writes, loading *loading) {
-	*p = nodeStart{env: e, access: access, layout: layout, writes: writes, loading: loading}
+func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, writes *writes, loading *loading) {
+	*p = nodeStart{env: e, authorizer: authorizer, topology: topology, writes: writes, loading: loading}
 	p.bell = e.proposing.AddIdle(p.turn)
 	p.notes = startup.ReadNotes(nil)
 	p.password = startup.NewPassword(e.cfg.Str("requirepass"), e.cfg.Given("requirepass"))
@@ -118,8 +117,8 @@ func (p *nodeStart) isJoining() bool {
 
 // members returns the members of all shards.
 func (p *nodeStart) members(status *Status) []MemberStatus {
-	members := p.layout.withAdmitted(status.data()).Members
-	for _, shard := range p.layout.otherShards() {
+	members := p.topology.withAdmitted(status.data()).Members
+	for _, shard := range p.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)
 	}
 	return members
@@ -160,7 +159,7 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	case p.gate.Has(flow.Loading) || !p.loading.upToDate:
 		return turn.Idle()
 	}
-	p.access.changes.Begin(p.engine())
+	p.authorizer.changes.begin(p.engine())
 	p.proposeLines()
 	if !p.isBusy && p.isPasswordOpen {
 		p.proposePassword()
@@ -200,7 +199,7 @@ func (p *nodeStart) proposeLines() {
 		return
 	}
 	var lines map[string]string
-	if p.layout.isHome() {
+	if p.topology.isHome() {
 		lines = p.describe().Plan(&p.record, p.engine())
 	}
 	p.propose(lines, func() {
@@ -245,13 +244,13 @@ func (p *nodeStart) logLines(lines map[string]string) {
 			"directives", strings.Join(directives, ", "))
 	}
 	if users != nil {
-		p.log.Info("a change of users is requested", "origin", "aclfile at startup", "users", userreport.List(users))
+		p.log.Info("a change of users is requested", "origin", "aclfile at startup", "users", listUsers(users))
 	}
 }
 
 // onUsersFile is called when ACL LOAD or ACL SAVE has made the users and the lines of the aclfile equal.
 func (p *nodeStart) onUsersFile(lines []string) {
-	if p.plannedAt > 0 && len(startup.DifferingUsers(p.access.users.All(), lines)) == 0 {
+	if p.plannedAt > 0 && len(startup.DifferingUsers(p.authorizer.users.All(), lines)) == 0 {
 		p.record.KeepUsers(lines, p.engine())
 		p.keepRecord()
 	}

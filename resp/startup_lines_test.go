@@ -227,7 +227,7 @@ func TestUsersAtStart(t *testing.T) {
 			var logins []string
 			for _, login := range []string{"a:p", "a:q", "b:p", "b:q", "c:p", "d:p"} {
 				user, password, _ := strings.Cut(login, ":")
-				if c.running[0].srv.access.users.CanLogin(user, []byte(password)) {
+				if c.running[0].srv.authorizer.users.CanLogin(user, []byte(password)) {
 					logins = append(logins, login)
 				}
 			}

@@ -14,7 +14,7 @@ func (p *nodeStart) node() startup.Node {
 	status := p.replica.Status()
 	return startup.Node{
 		ID: status.NodeID, Password: p.password,
-		IsAlone: len(p.layout.withAdmitted(status.data()).Members) <= 1 && len(p.layout.otherShards()) == 0,
+		IsAlone: len(p.topology.withAdmitted(status.data()).Members) <= 1 && len(p.topology.otherShards()) == 0,
 
 		JoinedWithOtherCredentials: status.Number != 1 && p.cfg.Str("join-user")+p.cfg.Str("join-password") != "",
 	}
@@ -25,7 +25,7 @@ func (p *nodeStart) node() startup.Node {
 // user in aclfile overrides requirepass.
 func (p *nodeStart) proposal(n startup.Node) (engine.PasswordProposal, bool) {
 	proposal, ok := p.record.Propose(n, p.engine())
-	return proposal, ok && p.layout.isHome() && !startup.HasDefaultUser(p.loading.fileUsers)
+	return proposal, ok && p.topology.isHome() && !startup.HasDefaultUser(p.loading.fileUsers)
 }
 
 // proposePassword proposes a requested reset of the default user, or else this node's requirepass if necessary. It

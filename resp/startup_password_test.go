@@ -108,7 +108,7 @@ func (c *passwordCluster) reload() {
 // restore makes the state that of a new cluster of one node, as foxtail restore does.
 func (c *passwordCluster) restore() {
 	c.reload()
-	c.epoch = c.epoch + 1
+	c.epoch++
 	c.members = 1
 	c.records = map[int]string{0: "restored"}
 }

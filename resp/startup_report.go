@@ -9,7 +9,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
-	"github.com/laurocaetano/foxtail/resp/internal/userreport"
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
@@ -44,9 +43,9 @@ func (p *nodeStart) logDifferences() {
 				"apply the directive with CONFIG SET, or correct it", "name", d[0], "node", d[1], "cluster", d[2])
 		}
 	}
-	if names := startup.DifferingUsers(p.access.users.All(), p.loading.fileUsers); p.file.HasUsers && names != nil {
+	if names := startup.DifferingUsers(p.authorizer.users.All(), p.loading.fileUsers); p.file.HasUsers && names != nil {
 		p.log.Warn("aclfile differs from the users of the cluster, which stay in effect: see foxtail status",
-			"aclfile", p.access.path(), "users", userreport.List(names))
+			"aclfile", p.authorizer.path(), "users", listUsers(names))
 	}
 }
 

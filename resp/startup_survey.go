@@ -41,7 +41,7 @@ func (p *nodeStart) needsSurvey() bool {
 	switch {
 	case p.plannedAt == 0:
 		return false
-	case !p.layout.isHome():
+	case !p.topology.isHome():
 		return p.withholdsEviction()
 	}
 	return !p.survey.isSettled && p.describe().NeedsSurvey(&p.notes, p.engine())
@@ -63,8 +63,8 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 		return true
 	}
 	survey := *s.result
-	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.layout.ownShard())
-	if !p.layout.isHome() {
+	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
+	if !p.topology.isHome() {
 		s.result = nil
 		return !s.isLimitConfirmed
 	}
@@ -81,11 +81,11 @@ func (p *nodeStart) askMembers() {
 	s := &p.survey
 	end := func(replies [][]string) {
 		status := p.replica.Status()
-		shardOf := map[string]uint32{status.NodeID: p.layout.ownShard()}
+		shardOf := map[string]uint32{status.NodeID: p.topology.ownShard()}
 		for _, m := range p.members(&status) {
-			shardOf[m.ID] = p.layout.ownShard()
+			shardOf[m.ID] = p.topology.ownShard()
 		}
-		for _, shard := range p.layout.otherShards() {
+		for _, shard := range p.topology.otherShards() {
 			for _, m := range shard.Members {
 				shardOf[m.ID] = shard.Number
 			}

@@ -52,7 +52,7 @@ func infoTLS(s *infoSource) (fields []infoField) {
 }
 
 // maintenanceFields are the fields of RAFT STATUS about certificates, disks, the archive, moves and REPLICAOF.
-func maintenanceFields(st *Status, l *layout) (texts []string) {
+func maintenanceFields(st *Status, l *topology) (texts []string) {
 	add := func(name string, value any) { texts = append(texts, name, fmt.Sprint(value)) }
 	for _, c := range st.Certificates {
 		add("tls_"+c.Kind+"_cert_expires_in_seconds", c.secondsLeft())
@@ -98,7 +98,7 @@ func maintenanceFields(st *Status, l *layout) (texts []string) {
 
 // waitingMove returns the first stalled database move whose destination is this node's shard, or the zero value if
 // there is none.
-func (l *layout) waitingMove() StuckCopy {
+func (l *topology) waitingMove() StuckCopy {
 	moves := l.moves()
 	for _, shard := range l.otherShards() {
 		for _, w := range shard.Waiting {
@@ -112,7 +112,7 @@ func (l *layout) waitingMove() StuckCopy {
 
 // withAdmitted returns a copy of g that also lists, as non-voters, the nodes that were added to this shard but are not
 // in its Raft group yet, because no leader has connected to them.
-func (l *layout) withAdmitted(g *GroupStatus) *GroupStatus {
+func (l *topology) withAdmitted(g *GroupStatus) *GroupStatus {
 	all := *g
 	all.Members = slices.Clone(g.Members)
 	for _, shard := range l.allShards() {

@@ -3,7 +3,6 @@ package resp
 import (
 	"slices"
 
-	"github.com/laurocaetano/foxtail/resp/internal/confirm"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/input"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
@@ -77,7 +76,7 @@ func (s subscriber) subscribeStep(names [][]byte) {
 			p.relay.bell.Ring()
 		}
 		c.subs.Subscribe(k, name)
-		confirm.On(&c.out, c.subs, k, name)
+		confirmSubscribed(&c.out, c.subs, k, name)
 	}
 	limit := c.srv.lim.queryBuffer
 	if c.standing == stranger {
@@ -116,7 +115,7 @@ func (s subscriber) unsubscribe(names [][]byte) {
 	case c.subs.Count(k) > 0:
 		inSteps(s, c.subs.Names(k), unsubscribeStep)
 	default:
-		confirm.Off(&c.out, c.subs, k, nil)
+		confirmUnsubscribed(&c.out, c.subs, k, nil)
 	}
 }
 
@@ -125,12 +124,12 @@ func unsubscribeStep[T string | []byte](s subscriber, names []T) {
 	subscribed := min(len(names), s.conn.subs.Count(s.kind))
 	// The connection remains a subscriber while names[:subscribed] are confirmed, so the pubsub output buffer limit
 	// applies to these confirmations.
-	if subscribed > 0 && s.overflows(confirm.OffBytesMin(names[:subscribed])) {
+	if subscribed > 0 && s.overflows(unsubscribedBytesMin(names[:subscribed])) {
 		return
 	}
 	for _, name := range names {
 		c.subs.Unsubscribe(s.kind, string(name))
-		confirm.Off(&c.out, c.subs, s.kind, []byte(name))
+		confirmUnsubscribed(&c.out, c.subs, s.kind, []byte(name))
 	}
 }
 

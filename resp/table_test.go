@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/join"
 )
 
 // What a row forgets to say, nothing else knows. So its facts are compared with what its other facts imply.
@@ -27,7 +26,7 @@ func TestCommandTableFlagsAreConsistent(t *testing.T) {
 		isJoined := cmd.isRelayed() || row.Has(engine.ByCursor)
 		// Sessions run FT.CURSOR themselves. The Spread of its row concerns only scripts.
 		if row.Spread != nil && cmd.name != cursorCommand &&
-			(!cmd.data || !isJoined && join.ByKind[row.Spread.Join] == nil) {
+			(!cmd.data || !isJoined && joinFuncs[row.Spread.Join] == nil) {
 			t.Errorf("%s: the replies of several shards can't become one", cmd.name)
 		}
 		if slices.ContainsFunc(row.Keys, func(k engine.KeySpec) bool { return k.Flags&engine.KeyNotKey == 0 }) &&

@@ -22,7 +22,7 @@ func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
 			t.Errorf("%s: got %q", line, got)
 		}
 	}
-	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 || n.srv.access.users.CanLogin("default", []byte("mine")) {
+	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 || n.srv.authorizer.users.CanLogin("default", []byte("mine")) {
 		t.Error("an unconfirmed session has proposed an operation")
 	}
 }

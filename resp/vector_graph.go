@@ -101,7 +101,7 @@ func (l *graphBuilder) step() {
 		return
 	}
 	job := l.job
-	edits := []byte(nil)
+	var edits []byte
 	l.isWorking = true
 	l.places.lend(func() { edits = job.Work() }, func() {
 		l.isWorking = false

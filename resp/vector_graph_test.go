@@ -100,7 +100,7 @@ func TestLinkerPausesAfterARefusal(t *testing.T) {
 	if wake := l.srv.Flush(l.now); wake <= l.now.Mono || wake > l.now.Mono+retryPause || len(l.rep.queue) > 0 {
 		t.Errorf("the next turn is in %v, and %d batches are proposed", wake-l.now.Mono, len(l.rep.queue))
 	}
-	l.now.Mono = l.now.Mono + retryPause
+	l.now.Mono += retryPause
 	l.rep.atOnce = true
 	l.finish()
 }

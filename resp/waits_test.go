@@ -10,7 +10,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/internal/cause"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
@@ -158,7 +157,7 @@ type trigger struct {
 func endInput(w *waitWorld) { w.sock.eof = true }
 func shutDown(w *waitWorld) { w.here.srv.BeginShutdown() }
 func loseQuorum(w *waitWorld) {
-	w.here.srv.disconnector.begin(givingUp{rep: w.here.rep}, cause.NoQuorum)
+	w.here.srv.disconnector.begin(givingUp{rep: w.here.rep}, causeNoQuorum)
 }
 
 var triggers = map[flow.Event][]trigger{
@@ -246,7 +245,7 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	}
 	w.stallsFar = w.stallsFar || w.path == pathBehind
 	w.sock.in = request
-	w.conn.placesSeen = w.here.srv.layout.changes
+	w.conn.placesSeen = w.here.srv.topology.changes
 	w.pass(50 * time.Millisecond)
 	if w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
 		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
@@ -269,8 +268,7 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	}
 	want, isEarly := c.early[event]
 	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehind {
-		want = ""
-		isEarly = false // The read shares its session with the write before it, which must not be lost.
+		want, isEarly = "", false // The read shares its session with the write before it, which must not be lost.
 	}
 	switch {
 	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
@@ -280,13 +278,11 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
 		want = "HTTP" // The session has no user yet, and the request gets the status 401.
 	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:
-		want = "NOPERM"
-		isEarly = true // The entry that deletes the user ends the call, before the connection ends.
+		want, isEarly = "NOPERM", true // The entry that deletes the user ends the call, before the connection ends.
 	case by.name == "deluser" && wait == flow.Entry:
 		want = "dropped" // The log refuses the write, because the deletion comes first there.
 	case event == flow.Close && !isEarly:
-		want = "dropped"
-		isEarly = true
+		want, isEarly = "dropped", true
 	}
 	want, isLater := strings.CutPrefix(cmp.Or(want, c.reply), "later ") // The reply comes when the read next pauses.
 	isSilent := want == "dropped" || want == "closed"

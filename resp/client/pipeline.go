@@ -208,8 +208,9 @@ func (c *Client) noteReply(s *step, v Value) {
 		c.session.ended(s.session)
 		s.session = ""
 	case s.usesOnce && reply.Code() == "NOONCE":
+		// ONCE has refused the earlier attempts too.
 		s.usesOnce = false
-		s.uncertain = false // ONCE has refused the earlier attempts too
+		s.uncertain = false
 	default:
 		s.isFinal = true
 	}

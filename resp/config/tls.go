@@ -73,7 +73,7 @@ func (c *Config) TLS() (*TLS, error) {
 		return nil, fmt.Errorf("tls-cert-file, tls-key-file: %w", err)
 	}
 	own := cert
-	ownChain := []Certificate(nil)
+	var ownChain []Certificate
 	if c.Str("tls-client-cert-file") != "" {
 		if own, err = keyPair(c.Str("tls-client-cert-file"), c.Str("tls-client-key-file")); err != nil {
 			return nil, fmt.Errorf("tls-client-cert-file, tls-client-key-file: %w", err)

@@ -92,8 +92,7 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 	name := aofDir
 	own := filepath.Join(aofDir, filepath.Base(aof)+manifestSuffix)
 	if len(manifests) > 1 && slices.Contains(manifests, own) {
-		name = own
-		manifests = []string{own} // several servers share the directory
+		name, manifests = own, []string{own} // several servers share the directory
 	}
 	for _, manifest := range manifests {
 		files, err := readManifest(manifest)
@@ -191,7 +190,7 @@ type reader interface {
 func (s source) read(to reader) error {
 	for i, f := range s {
 		rest := f.data
-		err := error(nil)
+		var err error
 		if l, ok := to.(*loader); ok && value.IsRDBFile(rest) {
 			rest, err = l.loadRDB(f)
 		} else if value.IsRDBFile(rest) {

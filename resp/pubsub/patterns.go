@@ -118,7 +118,7 @@ func (b *budget) reserve() int { return reserveSteps>>b.renewals - b.spent }
 // most double the work in one turn of the event loop.
 func (b *budget) renew() {
 	b.spent = 0
-	b.renewals = b.renewals + 1
+	b.renewals++
 }
 
 // matchWithin reports whether name matches the glob pattern, and subtracts the steps used from *left. If *left becomes

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/binread"
-	"github.com/laurocaetano/foxtail/resp/internal/topiccount"
 )
 
 // Nodes send each other the subscriber count of each channel and pattern, in messages called news. A node sends the
@@ -77,15 +76,6 @@ type Others struct {
 	found  []*topic // scratch space for the method matching
 }
 
-func init() {
-	topiccount.Remote = func(others any, kind uint8) (n int) {
-		for _, c := range others.(*Others).nodes {
-			n += len(c.topics[kind])
-		}
-		return n
-	}
-}
-
 // counts has the topics of a node, with the numbers of their subscribers.
 type counts struct {
 	topics   [kinds]map[string]*topic
@@ -150,6 +140,15 @@ func (o *Others) Forget(node uint64) { delete(o.nodes, node) }
 
 // Nodes returns the sorted IDs of the other nodes whose subscriptions are known.
 func (o *Others) Nodes() []uint64 { return slices.Sorted(maps.Keys(o.nodes)) }
+
+// TopicCount returns the number of topics of kind k at the other nodes, without visiting the topics. A topic counts
+// once for each node.
+func (o *Others) TopicCount(k Kind) (n int) {
+	for _, c := range o.nodes {
+		n += len(c.topics[k])
+	}
+	return n
+}
 
 // Subscribers returns the number of clients at other nodes that subscribe to exactly this name, without pattern
 // matching.

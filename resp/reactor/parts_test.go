@@ -32,7 +32,7 @@ func TestWritePartsPreservesOrder(t *testing.T) {
 			for i, p := range parts {
 				k := min(n, len(p))
 				parts[i] = p[k:]
-				n = n - k
+				n -= k
 			}
 		}, func() bool { return len(parts[2]) == 0 })
 		if err := c.CloseWrite(); err != nil {

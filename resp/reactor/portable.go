@@ -265,8 +265,7 @@ func (c *portableConn) handOver() {
 	switch {
 	case c.ended:
 	case c.next.takeOver(c) == nil:
-		c.wantRead = false
-		c.wantWrite = false // it may still be listed
+		c.wantRead, c.wantWrite = false, false // it may still be listed
 	default: // No descriptor is free for the poller. The goroutines need no extra descriptor.
 		c.stay()
 		go c.reader()

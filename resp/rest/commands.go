@@ -30,7 +30,7 @@ func (c *commands) count(kind byte, n int) {
 
 func (c *commands) cut() {
 	c.pieces = append(c.pieces, c.last)
-	c.size = c.size + len(c.last)
+	c.size += len(c.last)
 	c.last = nil
 }
 
@@ -65,7 +65,7 @@ func (c *commands) takeBlob(size int) (b wire.Blob, ok bool) {
 	b, c.blob = c.blob, wire.Blob{}
 	c.pieces[0] = nil
 	c.pieces = c.pieces[1:]
-	c.size = c.size - size
+	c.size -= size
 	return b, true
 }
 
@@ -77,7 +77,10 @@ func (c *commands) read(p []byte) (n int) {
 			return n
 		}
 		k := copy(p[n:], c.pieces[0])
-		if n, c.size, c.pieces[0] = n+k, c.size-k, c.pieces[0][k:]; len(c.pieces[0]) == 0 {
+		n += k
+		c.size -= k
+		c.pieces[0] = c.pieces[0][k:]
+		if len(c.pieces[0]) == 0 {
 			c.pieces[0], c.pieces = nil, c.pieces[1:]
 		}
 	}

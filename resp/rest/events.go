@@ -47,7 +47,8 @@ func (e *events) text(p []byte) {
 		if n > 0 || p[0] == '\r' || !e.afterCR {
 			e.out.body = append(append(e.out.body, p[:n]...), "\ndata: "...)
 		}
-		p, e.afterCR = p[n+1:], p[n] == '\r'
+		e.afterCR = p[n] == '\r'
+		p = p[n+1:]
 	}
 }
 

@@ -86,7 +86,7 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	n += len(piece)
 	if f.unsent != nil {
 		f.withholdsByte = true
-		n = n - 1
+		n--
 	}
 	f.watch(false)
 	return n, nil
@@ -138,7 +138,7 @@ func (f *Front) Close() error {
 		return nil
 	}
 	f.isOrphan = true
-	s.orphans = s.orphans + 1
+	s.orphans++
 	f.end()
 	f.watch(false)
 	return nil

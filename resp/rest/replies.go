@@ -62,7 +62,7 @@ func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 		default:
 			size, whole = r.beginValue(p[n:], to)
 		}
-		n = n + size
+		n += size
 		ended = whole && r.close(to)
 	}
 	return n, ended
@@ -92,7 +92,9 @@ func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 	}
 	to.value(v)
 	text := v.line
-	switch v.line, r.inLine = nil, !ends; {
+	v.line = nil
+	r.inLine = !ends
+	switch {
 	case v.kind == '+':
 		to.text(text)
 		if ends {

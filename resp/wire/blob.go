@@ -97,8 +97,8 @@ func (in *Input) ReadIntoBlob(earlier int) {
 func (in *Input) UseBlob(b Blob) {
 	s := &in.blobs
 	s.open = append(s.open, placedBlob{b, in.args - in.left})
-	s.size = s.size + in.bulk
-	s.memory = s.memory + len(b.Buf)
+	s.size += in.bulk
+	s.memory += len(b.Buf)
 	in.buf = in.buf[:in.pos]
 	in.bulk = 0
 	if in.shared.holder == in {

@@ -30,7 +30,7 @@ func (in *Input) Discard() {
 	}
 	in.discarded = &name
 	in.head = in.pos
-	in.bulk = in.bulk + in.blobs.lacking
+	in.bulk += in.blobs.lacking
 	in.blobs = blobs{}
 }
 
@@ -43,9 +43,9 @@ func (in *Input) skip(authenticated bool) ([][]byte, error) {
 		if in.pos+2 > len(in.buf) {
 			break
 		}
-		in.pos = in.pos + 2
+		in.pos += 2
 		in.bulk = -1
-		in.left = in.left - 1
+		in.left--
 	}
 	in.head = in.pos
 	if in.left > 0 {

@@ -24,7 +24,7 @@ func (s *Scanner) End(b []byte) int {
 			if len(b)-s.at < s.body {
 				return 0
 			}
-			s.at = s.at + s.body
+			s.at += s.body
 			s.body = 0
 			continue
 		}

@@ -179,8 +179,8 @@ func (w *Writer) seal() {
 		w.refs = append(w.refs, bulkRef{0, w.buf[from:], true})
 	}
 	n := len(w.buf) - w.sent
-	w.rest = w.rest + n
-	w.owned = w.owned + n
+	w.rest += n
+	w.owned += n
 	w.shared.charge(n)
 	w.buf = make([]byte, 0, sealMin+replySizeMin)
 	w.sent = 0

@@ -10,7 +10,7 @@ import (
 func TestBulkFastPathIsCorrectAtEverySize(t *testing.T) {
 	for _, sizes := range []int{12, 1100} {
 		w := NewWriter(nil, 2)
-		want := []byte(nil)
+		var want []byte
 		for i := range 1100 {
 			s := strings.Repeat(string(rune('a'+i%26)), i%sizes)
 			w.Bulk([]byte(s))

@@ -51,7 +51,7 @@ func (s *Store) markUnread(c *cursor) {
 func (s *Store) markRead(c *cursor) {
 	if c.unread != nil {
 		s.unread.Remove(c.unread)
-		s.unreadBytes = s.unreadBytes - c.bytes
+		s.unreadBytes -= c.bytes
 		c.unread = nil
 	}
 }

@@ -56,7 +56,7 @@ func (s *Store) answerWith(reply string) []string {
 		id = s.newPinID()
 	}
 	s.parked[id] = p
-	s.parkedBytes = s.parkedBytes + len(reply)
+	s.parkedBytes += len(reply)
 	s.due = min(s.due, p.until)
 	s.bell.Ring()
 	return []string{parkedMark, strconv.FormatUint(id, 10), strconv.Itoa(len(reply))}

@@ -50,7 +50,7 @@ func readRows(reply []byte) (r rows, total int, ok bool) {
 		total, r.encoded = number(bytes.TrimPrefix(rest, []byte(":")))
 		r.left--
 		if r.left >= 2 && r.encoded[0] == '$' && r.encoded[sizeOf(r.encoded, 1)] == '*' {
-			r.left = r.left / 2
+			r.left /= 2
 			r.width = 2 // a score and the properties
 		}
 		return r, total, r.left >= 0

@@ -124,7 +124,9 @@ func (s *Store) askPinned(f *fetch, id uint64) {
 func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAlive func()) {
 	id, err := strconv.ParseUint(string(words[1]), 10, 64)
 	now, _ := s.Now()
-	switch c, verb := s.byID[id], string(words[0]); {
+	c := s.byID[id]
+	verb := string(words[0])
+	switch {
 	case err == nil && verb == verbPortion:
 		send(s.portion(id, words[2], now))
 		return

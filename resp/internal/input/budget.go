@@ -50,8 +50,8 @@ func (b *Budget) Ask(c *Claim, size, room int) bool {
 	case c.isHolder && (b.holders[0] == c || b.held+growth <= room):
 		b.held += growth
 	case !c.isHolder && isNext && (len(b.holders) == 0 || b.held+size <= room):
-		b.reserved = b.reserved - c.size
-		b.held = b.held + size
+		b.reserved -= c.size
+		b.held += size
 		b.holders = append(b.holders, c)
 		c.isHolder = true
 	default:
@@ -71,7 +71,7 @@ func (b *Budget) Release(c *Claim) {
 	b.endWait(c)
 	if c.isHolder {
 		b.holders = without(b.holders, c)
-		b.held = b.held - c.size
+		b.held -= c.size
 	} else {
 		b.reserved -= c.size
 	}
@@ -98,7 +98,7 @@ func (b *Budget) Held() int { return b.held }
 func (b *Budget) IsStalled(c *Claim, level int, elapsed time.Duration) bool {
 	c.moved += max(level-c.level, c.level-level)
 	c.level = level
-	c.idle = c.idle + elapsed
+	c.idle += elapsed
 	if !c.isHolder || len(b.waiting) == 0 || c.moved >= StrideBytes {
 		c.moved = 0
 		c.idle = 0

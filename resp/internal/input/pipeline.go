@@ -31,7 +31,7 @@ type pipeline struct {
 
 // NoteSent records that the client has accepted n bytes of replies.
 func (p *pipeline) NoteSent(n int) {
-	p.sent = p.sent + n
+	p.sent += n
 	p.deaf = 0
 	p.isDeaf = false
 	p.isFull = false

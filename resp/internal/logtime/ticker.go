@@ -121,7 +121,7 @@ func (t *Ticker) propose() {
 func (t *Ticker) wake() {
 	waiting := t.waiting
 	t.waiting = nil
-	t.wakings = t.wakings + 1
+	t.wakings++
 	for _, resume := range waiting {
 		resume()
 	}

@@ -1,9 +1,6 @@
 package news
 
-import (
-	"github.com/laurocaetano/foxtail/resp/internal/topiccount"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
-)
+import "github.com/laurocaetano/foxtail/resp/pubsub"
 
 // Pass is a function that estimates how many channels or patterns a command will visit without yielding to the event
 // loop. A nil Pass means that the command visits none.
@@ -38,6 +35,6 @@ func Own(k pubsub.Kind) Pass {
 // All returns the cost estimator for a command that visits every node's channels or patterns of kind k.
 func All(k pubsub.Kind) Pass {
 	return func(s *Sender, _ *pubsub.Client, _ [][]byte, _ bool) int {
-		return s.Hub.TopicCount(k) + topiccount.Remote(s.Others, uint8(k))
+		return s.Hub.TopicCount(k) + s.Others.TopicCount(k)
 	}
 }

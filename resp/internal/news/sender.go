@@ -135,8 +135,8 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 		s.send(slices.Concat(s.Headers.News, news), now)
 	})
 	if s.listLeft > 0 {
-		s.listLeft = s.listLeft - input.ListStep
-		s.listBytes = s.listBytes + bytes
+		s.listLeft -= input.ListStep
+		s.listBytes += bytes
 	}
 	return bytes
 }

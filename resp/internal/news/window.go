@@ -75,7 +75,7 @@ func (s *Sender) send(message []byte, now time.Duration) {
 		s.isTargeted = true
 		for _, p := range s.peers {
 			p.queue = append(p.queue, message)
-			p.queuedBytes = p.queuedBytes + len(message)
+			p.queuedBytes += len(message)
 		}
 		return
 	}
@@ -91,8 +91,8 @@ func (s *Sender) drain(p *peer, now time.Duration) (bytes int) {
 		size := len(p.queue[0])
 		p.queue[0] = nil
 		p.queue = p.queue[1:]
-		p.queuedBytes = p.queuedBytes - size
-		bytes = bytes + size
+		p.queuedBytes -= size
+		bytes += size
 		s.noteSent(p, size, now)
 	}
 	return bytes

@@ -61,7 +61,7 @@ func (l *backlog) keep(b batch, limit int) {
 	}
 	b.records = bytes.Clone(b.records)
 	l.batches = append(l.batches, b)
-	l.size = l.size + size
+	l.size += size
 	l.head = max(l.head, b.position)
 	l.last = b.mark
 }

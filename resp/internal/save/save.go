@@ -110,7 +110,9 @@ func (s *Saver) Begin(done func(error)) {
 
 func (s *Saver) noteOutcome(mark dataMark, err error) {
 	now, unixMs := s.Now()
-	if s.endedAt, s.failed = now, err != nil; s.failed {
+	s.endedAt = now
+	s.failed = err != nil
+	if s.failed {
 		s.Log.Error("the RDB file can't be written", "error", err)
 		return
 	}

@@ -5,11 +5,11 @@ var inStatus = []Mistake{
 	// Deliberate bugs in the readiness check.
 	// A follower that hears its leader may still be far behind, or wait for its disk.
 	{"audit-ready-while-behind", true, "A1: .* ready although GET fails", []change{
-		{"resp", "serving.unavailable", `case c.IsLocal() ||`,
-			`case c.IsLocal() && (v.progress.Leads || !v.progress.HearsLeader) ||`},
+		{"resp", "serving.unavailable", `case c.isLocal() ||`,
+			`case c.isLocal() && (v.progress.Leads || !v.progress.HearsLeader) ||`},
 	}},
 	{"audit-ready-without-leader", true, "A1: .* ready although GET fails", []change{
-		{"resp", "serving.unavailable", `case c.IsLocal() ||`, `case c.IsLocal() && c != cause.NoLeader ||`},
+		{"resp", "serving.unavailable", `case c.isLocal() ||`, `case c.isLocal() && c != causeNoLeader ||`},
 	}},
 	{"audit-readyz-always", true, "A1: .* PING and /readyz disagree", []change{
 		{"cluster/node", "Core.Readiness", `return c.server.Ready()`, `return nil`},

@@ -12,13 +12,13 @@ var inUsers = []Mistake{
 		{core, "Gate.usersChanged", `call.User == ""`, `true`},
 	}},
 	{"login-without-a-ticket", false, "by a revoked password|cannot log in", []change{
-		{"resp", "access.authorize", `cmd.clearance.SkipsRead || !mayLogIn`, `mayLogIn || true`},
-		{"resp", "access.authenticate", `a.prove(&c.recency, true) == proven`, `true`},
+		{"resp", "authorizer.authorize", `cmd.clearance.skipsRead || !mayLogIn`, `mayLogIn || true`},
+		{"resp", "authorizer.authenticate", `a.prove(&c.recency, true) == proven`, `true`},
 	}},
 	{"unconfirmed-session-is-not-checked-again", false, "by a revoked password", []change{
-		{"resp", "access.confirm", `case a.accepts(cr):`, `case true:`},
+		{"resp", "authorizer.confirm", `case a.accepts(cr):`, `case true:`},
 	}},
 	{"read-is-not-checked-again", false, "judged by outdated users.*LLEN", []change{
-		{"resp", "access.isOutdated", `op.permit != nil &&`, `false &&`},
+		{"resp", "authorizer.isOutdated", `op.permit != nil &&`, `false &&`},
 	}},
 }

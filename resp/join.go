@@ -1,5 +1,4 @@
-// Package join combines the encoded replies of several shards to a command for a whole database.
-package join
+package resp
 
 import (
 	"bytes"
@@ -10,11 +9,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Func merges the RESP-encoded replies a and b, which two shards gave to the command args, into one reply.
-type Func func(args [][]byte, a, b []byte) []byte
+// joinFunc merges the RESP-encoded replies a and b, which two shards gave to the command args, into one reply.
+type joinFunc func(args [][]byte, a, b []byte) []byte
 
-// ByKind has the Func for each engine.Join that combines replies.
-var ByKind = [...]Func{
+// joinFuncs has the joinFunc for each engine.Join that combines replies.
+var joinFuncs = [...]joinFunc{
 	engine.JoinFirst:  joinFirst,
 	engine.JoinSum:    joinNumbers(func(a, b int64) int64 { return a + b }),
 	engine.JoinMin:    joinNumbers(func(a, b int64) int64 { return min(a, b) }),
@@ -79,9 +78,9 @@ func bulkIn(reply []byte) []byte {
 	return reply[len(head):][:n]
 }
 
-// joinNumbers returns a Func that merges two replies of the same shape by applying the given function to each pair of
-// corresponding integers.
-func joinNumbers(of func(a, b int64) int64) Func {
+// joinNumbers returns a joinFunc that merges two replies of the same shape by applying the given function to each pair
+// of corresponding integers.
+func joinNumbers(of func(a, b int64) int64) joinFunc {
 	return func(_ [][]byte, a, b []byte) (joined []byte) {
 		lines := bytes.SplitAfter(b, []byte("\r\n"))
 		for i, line := range bytes.SplitAfter(a, []byte("\r\n")) {

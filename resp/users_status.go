@@ -1,4 +1,4 @@
-package userreport
+package resp
 
 import (
 	"net/netip"
@@ -9,9 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
 )
 
-// WithoutPassword names the users as which a client on another machine can use this node without a password. The
+// usersWithoutPassword names the users as which a client on another machine can use this node without a password. The
 // result is empty if there are none. users include the user default.
-func WithoutPassword(cfg *config.Config, users []*engine.ACLUser) string {
+func usersWithoutPassword(cfg *config.Config, users []*engine.ACLUser) string {
 	var names []string
 	for _, user := range users {
 		if user.On && user.NoPass {
@@ -22,7 +22,7 @@ func WithoutPassword(cfg *config.Config, users []*engine.ACLUser) string {
 	if slices.Contains(names, "default") && cfg.Bool("protected-mode") || !listensToOthers(cfg) {
 		return ""
 	}
-	return List(names)
+	return listUsers(names)
 }
 
 // listensToOthers reports whether a port that takes commands is bound to an address that other machines may reach.
@@ -34,35 +34,35 @@ func listensToOthers(cfg *config.Config) bool {
 	return slices.ContainsFunc(cfg.Binds(), isReachable)
 }
 
-// Files is what the configuration of a node says about users.
-type Files struct {
-	Password startup.Password // requirepass
-	Lines    []string         // of aclfile
+// userFiles is what the configuration of a node says about users.
+type userFiles struct {
+	password startup.Password // requirepass
+	lines    []string         // of aclfile
 }
 
-// Differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster, and the names of
+// differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster, and the names of
 // the users concerned. The results are empty if there is none. users include the user default, and readLines reads
 // aclfile.
 //
-// An operator corrects a file without restarting the node, so Differing reads a file again before it reports the file.
+// An operator corrects a file without restarting the node, so differing reads a file again before it reports the file.
 // If the file is unreadable now, the last content counts: the next start reports the error.
-func (f *Files) Differing(cfg *config.Config, users []*engine.ACLUser,
+func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 	readLines func() ([]string, error)) (directive, names string) {
-	if cfg.Str("aclfile") != "" && startup.DifferingUsers(users, f.Lines) != nil {
+	if cfg.Str("aclfile") != "" && startup.DifferingUsers(users, f.lines) != nil {
 		if lines, err := readLines(); err == nil {
-			f.Lines = lines
+			f.lines = lines
 		}
-		if differing := startup.DifferingUsers(users, f.Lines); differing != nil {
-			return "aclfile", List(differing)
+		if differing := startup.DifferingUsers(users, f.lines); differing != nil {
+			return "aclfile", listUsers(differing)
 		}
 	}
 	user := users[slices.IndexFunc(users, func(u *engine.ACLUser) bool { return u.Name == "default" })]
 	differs := func() bool {
-		return f.Password.IsGiven && !f.Password.IsAcceptedBy(user) && !startup.HasDefaultUser(f.Lines)
+		return f.password.IsGiven && !f.password.IsAcceptedBy(user) && !startup.HasDefaultUser(f.lines)
 	}
 	if differs() {
 		if now, err := cfg.LoadAgain(); err == nil {
-			f.Password = startup.NewPassword(now.Str("requirepass"), now.Given("requirepass"))
+			f.password = startup.NewPassword(now.Str("requirepass"), now.Given("requirepass"))
 		}
 	}
 	if differs() {

@@ -1,12 +1,12 @@
-package clientfilter
+package resp
 
 import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// ParseClientUnblock parses the arguments of CLIENT UNBLOCK.
-func ParseClientUnblock(args [][]byte) (id uint64, mode engine.UnblockMode, e engine.Error) {
+// parseClientUnblock parses the arguments of CLIENT UNBLOCK.
+func parseClientUnblock(args [][]byte) (id uint64, mode engine.UnblockMode, e engine.Error) {
 	mode = engine.UnblockTimeout
 	if len(args) == 4 {
 		switch {

@@ -1,67 +1,65 @@
-// Package clearance says how current a node's users must be before the node runs a command that sessions handle.
+package resp
+
+import "strings"
+
+// A clearance says how current a node's users must be before the node runs a command that sessions handle.
 //
 // The engine's commands need no such rule, because their verdict is renewed where they take effect: for a write in the
 // log, and for a read when its ticket is ready. A session command takes effect at once, on one node. So by default the
 // node first proves with a linearizable read that it has missed no change of users, and refuses the command if it
-// cannot. This package lists the exceptions. A new command is therefore safe until somebody adds it here.
-package clearance
+// cannot. clearanceGroups lists the exceptions. A new command is therefore safe until somebody adds it there.
 
-import (
-	"slices"
-	"strings"
-)
-
-// Rule says when a node may run a command without first proving that its ACL users are current. The zero Rule always
-// requires the proof.
-type Rule struct {
-	// SkipsRead is true if a session with a confirmed login may run the command after a check against the node's local
+// clearance says when a node may run a command without first proving that its ACL users are current. The zero clearance
+// always requires the proof.
+type clearance struct {
+	// skipsRead is true if a session with a confirmed login may run the command after a check against the node's local
 	// users, without a linearizable read.
-	SkipsRead bool
-	// Unconfirmed says who may run the command while the node cannot find out whether its users are current.
-	Unconfirmed Reach
+	skipsRead bool
+	// unconfirmed says who may run the command while the node cannot find out whether its users are current.
+	unconfirmed reach
 }
 
-// Reach selects clients by where they connect from: none, only those on this machine, or all.
-type Reach uint8
+// reach selects clients by where they connect from: none, only those on this machine, or all.
+type reach uint8
 
 const (
-	Nobody      Reach = iota
-	ThisMachine       // clients on a loopback address or the Unix socket
-	Anybody
+	reachNobody      reach = iota
+	reachThisMachine       // clients on a loopback address or the Unix socket
+	reachAnybody
 )
 
-// groups assigns rules to whitespace-separated lists of commands. A command's rule also covers its subcommands, unless
-// a subcommand is listed separately.
-var groups = []struct {
-	rule  Rule
+// clearanceGroups assigns rules to whitespace-separated lists of commands. A command's rule also covers its
+// subcommands, unless a subcommand is listed separately.
+var clearanceGroups = []struct {
+	rule  clearance
 	names string
 }{
 	// These commands change only the client's own connection, and reveal nothing about the data or other clients. The
 	// commands of a transaction are judged one by one.
-	{Rule{true, Anybody}, `ping echo time lolwut select quit reset command multi exec discard unwatch unsubscribe
+	{clearance{true, reachAnybody}, `ping echo time lolwut select quit reset command multi exec discard unwatch unsubscribe
 		punsubscribe sunsubscribe readonly readwrite asking replconf client|id client|getname client|setname
 		client|setinfo client|no-evict client|no-touch client|capa client|reply client|caching client|getredir
 		client|trackinginfo client|maint_notifications acl|whoami foxtail|who sentinel`},
 	// These commands only prepare or follow a command of the engine, whose verdict is renewed. Pub/sub bypasses
 	// the log on purpose, so a read before each message or count would take away its speed.
-	{Rule{true, Nobody}, `watch wait waitaof himport publish spublish pubsub|numsub pubsub|shardnumsub`},
+	{clearance{true, reachNobody}, `watch wait waitaof himport publish spublish pubsub|numsub pubsub|shardnumsub`},
 	// An operator needs these commands to diagnose and repair a node without a quorum, or to end a long script. Nodes
 	// need FOXTAIL FOUND to bootstrap a cluster, and cluster clients need the topology to find another node.
 	// FOXTAIL JOIN admits nobody at such a node, but shows that a member has lost its data.
-	{Rule{false, Anybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
+	{clearance{false, reachAnybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
 		config|get config|set config|resetstat raft|status raft|info raft|leader raft|history raft|recover
 		raft|server foxtail|version foxtail|found foxtail|join foxtail|nodes foxtail|shards foxtail|abandon
 		script|kill function|kill function|stats cluster`},
 	// These commands export data or secrets, or write files. A revoked password must not reach them over the network.
-	{Rule{false, ThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users acl|getuser acl|log
+	{clearance{false, reachThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users acl|getuser acl|log
 		acl|save config|rewrite debug`},
 	// Tracking reveals the names of the keys that change, as a subscription does.
-	{Rule{}, `client|tracking`},
+	{clearance{}, `client|tracking`},
 }
 
-var rules = func() map[string]Rule {
-	all := map[string]Rule{}
-	for _, group := range groups {
+var clearances = func() map[string]clearance {
+	all := map[string]clearance{}
+	for _, group := range clearanceGroups {
 		for _, name := range strings.Fields(group.names) {
 			all[name] = group.rule
 		}
@@ -69,28 +67,19 @@ var rules = func() map[string]Rule {
 	return all
 }()
 
-// Of returns the rule of a session command, whose name has the form "ping" or "config|get".
-func Of(name string) Rule {
+// clearanceNamed returns the rule of a session command, whose name has the form "ping" or "config|get".
+func clearanceNamed(name string) clearance {
 	container, sub, _ := strings.Cut(name, "|")
-	if rule, isListed := rules[name]; isListed {
+	if rule, isListed := clearances[name]; isListed {
 		return rule
 	} else if sub == "help" {
-		return Rule{true, Anybody}
+		return clearance{true, reachAnybody}
 	}
-	return rules[container]
+	return clearances[container]
 }
 
-// IsAboutNodes reports whether a command asks other nodes only for their health and their shards. Every node answers
+// isAboutNodes reports whether a command asks other nodes only for their health and their shards. Every node answers
 // such a question, because an operator needs the answers most when the nodes disagree about the users.
-func IsAboutNodes(name string) bool {
+func isAboutNodes(name string) bool {
 	return name == "raft|status" || name == "raft|history" || name == "foxtail|shards"
-}
-
-// Names returns the sorted names of the commands that have an explicit rule.
-func Names() (names []string) {
-	for name := range rules {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }

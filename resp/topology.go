@@ -5,12 +5,11 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
-	"github.com/laurocaetano/foxtail/resp/internal/cause"
 )
 
-// layout is this node's view of the cluster topology: which shard stores each database, and which nodes form each
+// topology is this node's view of the cluster: which shard stores each database, and which nodes form each
 // shard.
-type layout struct {
+type topology struct {
 	*env
 	serving *serving
 	shards  Shards // shards is nil if the cluster has only one shard.
@@ -58,14 +57,14 @@ type WaitingMove struct {
 const homeShard = 1
 
 // ownShard returns the number of this node's shard.
-func (l *layout) ownShard() uint32 { return max(l.places.Own, homeShard) }
+func (l *topology) ownShard() uint32 { return max(l.places.Own, homeShard) }
 
 // shardOf returns the shard that has a database, as far as this node knows.
-func (l *layout) shardOf(db int) uint32 { return max(l.places.Of[db], homeShard) }
+func (l *topology) shardOf(db int) uint32 { return max(l.places.Of[db], homeShard) }
 
-func (l *layout) isHome() bool { return l.ownShard() == homeShard }
+func (l *topology) isHome() bool { return l.ownShard() == homeShard }
 
-func (l *layout) allShards() []Shard {
+func (l *topology) allShards() []Shard {
 	if l.shards != nil {
 		list := l.shards.All()
 		l.failing.addTo(list, l.shards, l.now.Mono)
@@ -75,13 +74,13 @@ func (l *layout) allShards() []Shard {
 	return []Shard{{Number: homeShard, Members: st.data().Members}}
 }
 
-func (l *layout) otherShards() []Shard {
+func (l *topology) otherShards() []Shard {
 	return slices.DeleteFunc(l.allShards(), func(x Shard) bool { return x.Number == l.ownShard() })
 }
 
 // hasMoved reports whether any database is on a shard other than the first, a move is pending, or database 0 is
 // partitioned by hash slot.
-func (l *layout) hasMoved() bool {
+func (l *topology) hasMoved() bool {
 	for number := range l.places.Of {
 		if l.shardOf(number) != homeShard {
 			return true
@@ -90,7 +89,7 @@ func (l *layout) hasMoved() bool {
 	return len(l.moves()) > 0 || l.places.Cut
 }
 
-func (l *layout) moves() []balance.Move {
+func (l *topology) moves() []balance.Move {
 	if l.shards == nil {
 		return nil
 	}
@@ -99,9 +98,9 @@ func (l *layout) moves() []balance.Move {
 
 // leads reports whether this node presents itself to clients as the primary. That is the case if the node is
 // available, and either is the leader or knows no leader.
-func (l *layout) leads() bool {
+func (l *topology) leads() bool {
 	leader, here := l.replica.Leader()
-	return (here || leader == 0) && l.serving.unavailable() == cause.None
+	return (here || leader == 0) && l.serving.unavailable() == causeNone
 }
 
 // leaderFirst returns the nodes of a shard that pass the filter keep, and this node's status. The first node is the
@@ -109,7 +108,7 @@ func (l *layout) leads() bool {
 //
 // If the leader is unknown or filtered out, this node comes first instead, because every node accepts every command.
 // An unavailable node, including this node, comes first only if there is no alternative.
-func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes []MemberStatus, st Status) {
+func (l *topology) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes []MemberStatus, st Status) {
 	st = l.replica.Status()
 	if nodes = l.nodesOf(shard, &st, keep); len(nodes) == 0 {
 		nodes = []MemberStatus{l.self(&st)}
@@ -119,9 +118,9 @@ func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes
 
 // self returns the member record that describes this node. The record is built from local state, because the
 // replicated member list may not have the latest addresses and availability yet.
-func (l *layout) self(st *Status) MemberStatus {
+func (l *topology) self(st *Status) MemberStatus {
 	a := l.cfg.Announce()
-	serves := l.serving.unavailable() == cause.None
+	serves := l.serving.unavailable() == causeNone
 	return MemberStatus{ID: st.NodeID, Number: st.Number, Host: a.Host, Port: a.Port, BusPort: a.BusPort,
 		ClusterPort: a.ClusterPort, SentinelPort: a.SentinelPort, Active: true, Serves: serves,
 		Serving: ServingState{Unavailable: !serves}}
@@ -129,7 +128,7 @@ func (l *layout) self(st *Status) MemberStatus {
 
 // nodesOf returns the nodes of a shard that pass the filter keep, starting with the leader or its best substitute. It
 // returns nil if none of those nodes may be advertised as the master.
-func (l *layout) nodesOf(shard uint32, st *Status, keep func(*MemberStatus) bool) (nodes []MemberStatus) {
+func (l *topology) nodesOf(shard uint32, st *Status, keep func(*MemberStatus) bool) (nodes []MemberStatus) {
 	members, first := l.membersOf(shard, st)
 	for i := range members {
 		if keep(&members[i]) {
@@ -147,7 +146,7 @@ func (l *layout) nodesOf(shard uint32, st *Status, keep func(*MemberStatus) bool
 
 // membersOf returns all nodes of a shard. first lists the numbers of the nodes that may be advertised as the shard's
 // master, in order of preference.
-func (l *layout) membersOf(shard uint32, st *Status) (members []MemberStatus, first []uint64) {
+func (l *topology) membersOf(shard uint32, st *Status) (members []MemberStatus, first []uint64) {
 	if shard == l.ownShard() {
 		g := st.data()
 		own := l.self(st)

@@ -1,12 +1,12 @@
-package userreport
+package resp
 
 import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/acl"
 )
 
-// ReplySelector writes the fields of a selector for ACL GETUSER.
-func ReplySelector(r engine.Reply, s *engine.ACLSelector) {
+// replySelector writes the fields of a selector for ACL GETUSER.
+func replySelector(r engine.Reply, s *engine.ACLSelector) {
 	r.BulkString("commands")
 	r.BulkString(s.CommandsText())
 	r.BulkString("keys")
@@ -19,8 +19,8 @@ func ReplySelector(r engine.Reply, s *engine.ACLSelector) {
 	}
 }
 
-// ReplyDenial writes one entry of ACL LOG.
-func ReplyDenial(r engine.Reply, d *acl.Denial, nowMs int64) {
+// replyDenial writes one entry of ACL LOG.
+func replyDenial(r engine.Reply, d *acl.Denial, nowMs int64) {
 	text := func(name, value string) { r.BulkString(name); r.BulkString(value) }
 	number := func(name string, n int64) { r.BulkString(name); r.Int(n) }
 	r.Map(10)

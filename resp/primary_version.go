@@ -1,0 +1,120 @@
+package resp
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// A Redis replica must not get commands and values for which it is too old.
+//
+// A replica skips a command that it does not know, and Redis does not announce its version. So a replica gets a newer
+// command only if repl-redis-version declares the version, or if the replica has loaded an RDB file of that version.
+// Otherwise its link ends before the command. A replica that may be new enough then gets a file of that version, which
+// an older Redis refuses with a message. A replica that is known to be too old is refused here, and keeps its data.
+//
+// All versions are those of the RDB format.
+
+// replicaVersion is what is known of the version of a replica.
+type replicaVersion struct {
+	hasChannel bool   // hasChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
+	isFoxtail  bool   // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
+	storesFile bool   // storesFile is true if the client only stores the RDB file, for an unknown reader.
+	loaded     uint16 // loaded is the version of the RDB file from the replica's last full synchronization.
+
+	isValkey      bool
+	valkeyRelease int // 901 for Valkey 9.1
+}
+
+// noteValkey notes the argument of REPLCONF version, which Valkey sends and Redis does not.
+func (r *replicaVersion) noteValkey(release string) {
+	var major, minor int
+	_, _ = fmt.Sscanf(release, "%d.%d", &major, &minor) // an unreadable release counts as an old one
+	r.isValkey, r.valkeyRelease = true, 100*major+minor
+}
+
+// bounds returns the range in which the version of the replica lies.
+func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
+	settings, _ := e.Settings()
+	switch declared := engine.DeclaredRedis(settings); {
+	case r.storesFile:
+		return engine.Redis70, cmp.Or(declared, engine.Redis812)
+	case r.isFoxtail:
+		return engine.Redis812, engine.Redis812
+	case r.isValkey && r.valkeyRelease >= 900:
+		return engine.Redis74, engine.Redis74
+	case r.isValkey:
+		return engine.Redis72, engine.Redis72
+	case declared != 0:
+		return declared, declared
+	case r.hasChannel:
+		return max(engine.Redis74, r.loaded), engine.Redis812
+	}
+	return max(engine.Redis70, r.loaded), engine.Redis74
+}
+
+// obstacle returns a message if the replication stream after offset has a command for which the replica may be too
+// old. It returns "" if the stream can be sent.
+func (r *replicaVersion) obstacle(e *engine.Engine, offset int64) string {
+	needed := e.FeedLog().Versions.After(offset)
+	if needed == engine.Redis70 {
+		return ""
+	}
+	if least, _ := r.bounds(e); needed <= least {
+		return ""
+	}
+	return fmt.Sprintf("the next write needs Redis %s, and this replica is not known to be that new, so it needs a "+
+		"full synchronization. If all replicas are that new, CONFIG SET repl-redis-version %[1]s",
+		engine.RedisName(needed))
+}
+
+// target returns the RDB format options for the replica's full synchronization. id and offset are the replication ID
+// and offset from which the replica asked to resume.
+func (r *replicaVersion) target(e *engine.Engine, id string, offset int64) value.RDBTarget {
+	least, most := r.bounds(e)
+	t := value.RDBTarget{Valkey: r.isValkey, Before88: most < engine.Redis88}
+	if r.isValkey && !r.storesFile {
+		t.Before88 = r.valkeyRelease < 901
+	}
+	if needed := e.FeedLog().Versions.After(offset); e.FeedGoesOn(id, offset) && least < needed && needed <= most {
+		t.VersionMin = needed // the file shows whether the replica can follow from now on
+	}
+	return t
+}
+
+// checkCopyVersion returns the RDB version that the snapshot needs. If that version exceeds most, the highest version
+// that the replica may support, refusal is an error text that names an offending key.
+func checkCopyVersion(state *engine.Snapshot, target value.RDBTarget, most uint16) (version uint16, refusal string) {
+	version, key, db := state.RDBVersion(target, func(int) bool { return true })
+	if version > most {
+		refusal = fmt.Sprintf("key %.64q in database %d needs Redis %s, which this replica does not seem to be. "+
+			"If all replicas are that new, CONFIG SET repl-redis-version %[3]s at their master",
+			key, db, engine.RedisName(version))
+	}
+	return version, refusal
+}
+
+// loadedVersions has the version of the file that each replica has loaded from this node, by the replica's address. A
+// replica that reconnects after an election therefore needs no second full synchronization.
+type loadedVersions map[[2]string]uint16
+
+const loadedVersionsMax = 1024
+
+// note remembers the RDB version that the replica at host and port has loaded. It is called for each REPLCONF ACK,
+// which a replica sends only after it has loaded the file.
+func (l loadedVersions) note(host, port string, r *replicaVersion) {
+	if r.loaded != 0 && port != "" {
+		if len(l) >= loadedVersionsMax {
+			clear(l)
+		}
+		l[[2]string{host, port}] = r.loaded
+	}
+}
+
+// recall sets r.loaded to the RDB version that the replica at host and port loaded over an earlier connection, or to
+// 0.
+func (l loadedVersions) recall(host, port string, r *replicaVersion) {
+	r.loaded = l[[2]string{host, port}]
+}
