@@ -90,10 +90,6 @@ func runElsewhere(c *Conn, steps []queuedCommand) bool {
 	return slices.ContainsFunc(steps, isElsewhere) && !slices.ContainsFunc(steps, isOfSession)
 }
 
-// credentialsLevel is the feature level from which all nodes verify the credentials that a forwarded session presents
-// (Greeting.Presented).
-const credentialsLevel = 6
-
 // clearanceOf returns the rule that says whether the node must prove that its users are up to date before it runs the
 // request, and who may make the request if the node cannot. The rule comes from the command table, adjusted for
 // transactions and for the arguments of a few commands.

@@ -13,9 +13,6 @@ var (
 	modulesOfRedis84 = []module{{"ReJSON", 80400}, {"search", 80400}, {"vectorset", 1}, {"bf", 80400}}
 )
 
-// modulesLevel is the first feature level at which the engine has commands of Redis modules, such as JSON and search.
-const modulesLevel = 4
-
 type module struct {
 	name    string
 	version int64

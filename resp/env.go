@@ -71,19 +71,3 @@ func (e *env) inBackground(work, done func()) {
 	}
 	e.background(work, done)
 }
-
-// settingsLevel is the first feature level at which cluster-wide settings are replicated through the log.
-const settingsLevel = 2
-
-// sharesSettings reports whether all nodes support cluster-wide settings.
-func (e *env) sharesSettings() bool { return e.featureLevel() >= settingsLevel }
-
-// featureLevel returns the cluster's feature level. Every HELLO needs the level, so featureLevel uses the replica's
-// cheap FeatureLevel method if there is one, and Status otherwise. That method is optional, because adding it to the
-// released Replica interface would break existing implementations.
-func (e *env) featureLevel() int {
-	if r, ok := e.replica.(interface{ FeatureLevel() int }); ok {
-		return r.FeatureLevel()
-	}
-	return e.replica.Status().Level
-}

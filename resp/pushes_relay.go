@@ -11,10 +11,6 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// relayLevel is the feature level from which all nodes support the relay protocol, which resends lost pub/sub
-// messages.
-const relayLevel = 5
-
 // relaying exchanges pub/sub messages with other nodes through package relay, which resends lost messages. If a gap
 // cannot be filled, relaying disconnects the local subscribers (invariant P5). Nodes of version 0.4 lack the relay
 // protocol, so they get each message separately and without retransmission.

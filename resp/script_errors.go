@@ -14,9 +14,6 @@ import (
 // scriptErrorMark is the push by which a session at another shard says that its next reply is the error of a script.
 const scriptErrorMark = ">1\r\n+script-error\r\n"
 
-// scriptErrorLevel is the feature level from which every node sends scriptErrorMark.
-const scriptErrorLevel = 5
-
 // noteError records whether the error that is about to be written comes from a script or, if not, whether it says that
 // the keys are on another shard.
 func (w *replyWriter) noteError(e engine.Error) {

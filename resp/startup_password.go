@@ -5,10 +5,6 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
 )
 
-// passwordLevel is the lowest feature level at which a starting node can propose its requirepass. At a lower level,
-// the node postpones the proposal.
-const passwordLevel = 6
-
 // node describes this node for the proposal of its password. The node that bootstraps a cluster has the number 1.
 func (p *nodeStart) node() startup.Node {
 	status := p.replica.Status()
