@@ -51,8 +51,8 @@ var clearanceGroups = []struct {
 		raft|server foxtail|version foxtail|found foxtail|join foxtail|nodes foxtail|shards foxtail|abandon
 		script|kill function|kill function|stats cluster`},
 	// These commands export data or secrets, or write files. A revoked password must not reach them over the network.
-	{clearance{false, reachThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users acl|getuser acl|log
-		acl|save config|rewrite debug`},
+	{clearance{false, reachThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users
+		acl|getuser acl|log acl|save config|rewrite debug`},
 	// Tracking reveals the names of the keys that change, as a subscription does.
 	{clearance{}, `client|tracking`},
 }

@@ -80,7 +80,7 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err("ERR there is no such shard")
 	case c.operator(r) != nil:
 		call := &forwardedCall{shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
-		c.pushForwarded(c.forwardTo(shard), call, c.last, argsMemory(rest), true)
+		c.forwarder.push(c.forwarder.sessionTo(shard), call, c.last, argsMemory(rest), true)
 	}
 }
 

@@ -32,7 +32,7 @@ func cmdClientTracking(c *Conn, args [][]byte, r engine.Reply) {
 		c.srv.pushes.bell.Ring()
 		c.srv.subscribeToEngine()
 	}
-	c.trackElsewhere()
+	c.forwarder.changeTracking()
 	r.OK()
 }
 

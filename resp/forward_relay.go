@@ -37,9 +37,9 @@ func (call *forwardedCall) takeHop(message []byte) bool {
 }
 
 // sendHop sends the next step of a relayed command to its shard, or schedules a retry if the shard is unreachable.
-func (c *Conn) sendHop(call *forwardedCall) {
-	if !c.forwardAgain(call.place(&c.srv.topology)).send(call) {
-		call.sendAgain(c)
+func (fw *forwarder) sendHop(call *forwardedCall) {
+	if !fw.sessionForResend(call.place(&fw.conn.srv.topology)).send(call) {
+		fw.sendAgain(call)
 	}
 }
 

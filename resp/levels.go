@@ -8,10 +8,11 @@ const (
 	// evictionLevel is the first feature level at which keys can be evicted.
 	evictionLevel = 2
 
-	// modulesLevel is the first feature level at which the engine has commands of Redis modules, such as JSON and search.
+	// modulesLevel is the first feature level at which the engine has commands of Redis modules, such as JSON and
+	// search.
 	modulesLevel = 4
-	// versionLevel is the first feature level at which clients and scripts see the same Redis version. At a lower level,
-	// clients see the version of this level.
+	// versionLevel is the first feature level at which clients and scripts see the same Redis version. At a lower
+	// level, clients see the version of this level.
 	versionLevel = 4
 
 	// carriedLimitLevel is the feature level from which a batch carries the memory limit.
@@ -26,8 +27,8 @@ const (
 	// scriptErrorLevel is the feature level from which every node sends scriptErrorMark.
 	scriptErrorLevel = 5
 
-	// credentialsLevel is the feature level from which all nodes verify the credentials that a forwarded session presents
-	// (Greeting.Presented).
+	// credentialsLevel is the feature level from which all nodes verify the credentials that a forwarded session
+	// presents (Greeting.Presented).
 	credentialsLevel = 6
 	// passwordLevel is the lowest feature level at which a starting node can propose its requirepass. At a lower level,
 	// the node postpones the proposal.

@@ -20,6 +20,48 @@ import (
 // instead if any other request of the pipeline may have taken effect (Conn.effects). It also sends the error if the
 // library might continue a transaction without its WATCH (Conn.mayForgetWatch).
 
+// pipelineEffects counts the requests of a connection's current pipeline that may have changed something, or may still
+// do so. A count that is too low would let a close make the library repeat a write.
+type pipelineEffects struct {
+	count     int
+	partBytes int // the input that has arrived since the client last had all its replies
+}
+
+// noteStarted is called when a request starts that may change something.
+func (p *pipelineEffects) noteStarted() { p.count++ }
+
+// noteRefused is called when a request that noteStarted has counted will certainly never take effect.
+func (p *pipelineEffects) noteRefused() { p.count-- }
+
+// Libraries send a long pipeline in parts of several kilobytes (redis-py 6,000 bytes) before they read any reply, so
+// the node may have answered one part when the next arrives.
+const (
+	pipelinePartMin = 4 << 10
+	pipelineGapMax  = 100 * time.Millisecond
+)
+
+// noteInput is called before n new bytes join the input of c. They begin a new pipeline if the client has been sent all
+// its replies, unless they closely follow a long part. A pipeline that is sent in short or slow parts cannot be told
+// from single requests.
+func (p *pipelineEffects) noteInput(c *Conn, n int) {
+	if c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 {
+		if p.partBytes < pipelinePartMin || c.srv.now.Mono-c.active > pipelineGapMax {
+			p.count = 0
+		}
+		p.partBytes = 0
+	}
+	p.partBytes += n
+}
+
+// areNone reports whether the client can repeat the whole pipeline without repeating an effect.
+func (p *pipelineEffects) areNone() bool { return p.count == 0 }
+
+// areOne reports whether exactly one request may have taken effect.
+func (p *pipelineEffects) areOne() bool { return p.count == 1 }
+
+// mayExist reports whether any request may have taken effect.
+func (p *pipelineEffects) mayExist() bool { return p.count > 0 }
+
 // refusedSetup is a command that should have set up its connection, and was refused because the node cannot serve. The
 // client may not have read that error, so the later requests must not run as another user or in another database.
 type refusedSetup struct {
@@ -70,28 +112,8 @@ func (c *Conn) translate(e engine.Error) engine.Error {
 // noteEffect counts a session command that other clients may notice in Conn.effects.
 func (c *Conn) noteEffect(cmd *command) {
 	if cmd.row.Flags&(publishes|engine.Admin) != 0 && !cmd.setsUp {
-		c.effects++
+		c.effects.noteStarted()
 	}
-}
-
-// Libraries send a long pipeline in parts of several kilobytes (redis-py 6,000 bytes) before they read any reply, so
-// the node may have answered one part when the next arrives.
-const (
-	pipelinePartMin = 4 << 10
-	pipelineGapMax  = 100 * time.Millisecond
-)
-
-// noteInput is called before n new bytes join the input. They begin a new pipeline if the client has been sent all its
-// replies, unless they closely follow a long part. A pipeline that is sent in short or slow parts cannot be told from
-// single requests.
-func (c *Conn) noteInput(n int) {
-	if c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 {
-		if c.partBytes < pipelinePartMin || c.srv.now.Mono-c.active > pipelineGapMax {
-			c.effects = 0
-		}
-		c.partBytes = 0
-	}
-	c.partBytes += n
 }
 
 // mayDismiss reports whether the node may end this connection because it cannot serve a request.
@@ -108,8 +130,8 @@ func (c *Conn) dismiss(from flow.Phase) {
 // closesInPlaceOf closes the connection, and returns true, if the close takes the place of the error e for a request
 // of cmd. awaitsElement is the result of command.awaitsElement for the request.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
-	isRefused := codeOf(e) == "MASTERDOWN" && (awaitsElement || c.libName != "") && c.effects == 0
-	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects == 1 // The call itself is the only effect.
+	isRefused := codeOf(e) == "MASTERDOWN" && (awaitsElement || c.libName != "") && c.effects.areNone()
+	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.areOne() // The call itself is the only effect.
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
 	if !isRefused && !isAbandoned || wantsError || c.mayForgetWatch() || c.mode != Standalone || !c.mayDismiss() {
@@ -163,7 +185,7 @@ func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omi
 	switch {
 	case c.mode != Forwarded && !c.mayDismiss():
 		return false
-	case c.effects > 0: // The rest of the pipeline gets errors, so that the client does not repeat the pipeline.
+	case c.effects.mayExist(): // The rest of the pipeline gets errors, so that the client does not repeat the pipeline.
 		c.dismiss(flow.InputEnded)
 		return false
 	case mayOmitReply:

@@ -52,31 +52,30 @@ func (f *replicaStream) noteCapability(word []byte) {
 
 // lacksModule reports whether the values of module m must not be sent to this replica. A client that requests only the
 // RDB file gets all values, because such a client stores the file without loading it.
-func (c *Conn) lacksModule(m engine.Module) bool {
-	f := c.replicaStream
-	return !f.modules[m] && f.only == nil && !f.rdbOnly && !c.srv.cfg.Bool(replicaModules[m].directive)
+func (f *replicaStream) lacksModule(m engine.Module) bool {
+	return !f.modules[m] && f.only == nil && !f.rdbOnly && !f.conn.srv.cfg.Bool(replicaModules[m].directive)
 }
 
 // lackedModules returns the modules whose values must not be sent to this replica.
-func (c *Conn) lackedModules() (lacked []engine.Module) {
+func (f *replicaStream) lackedModules() (lacked []engine.Module) {
 	for m := range moduleCount {
-		if c.lacksModule(m) {
+		if f.lacksModule(m) {
 			lacked = append(lacked, m)
 		}
 	}
 	return lacked
 }
 
-// feedObstacle returns the reason why the replica cannot process the rest of the replication stream, such as a missing
+// obstacle returns the reason why the replica cannot process the rest of the replication stream, such as a missing
 // module. It returns "" if replication can continue.
-func (c *Conn) feedObstacle() string {
+func (f *replicaStream) obstacle() string {
 	for m := range moduleCount {
-		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.replicaStream.offset) && c.lacksModule(m) {
+		if f.conn.srv.engine().FeedLog().NeedsModuleAfter(m, f.offset) && f.lacksModule(m) {
 			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +
 				" is set to no"
 		}
 	}
-	return c.replicaStream.version.obstacle(c.srv.engine(), c.replicaStream.offset)
+	return f.version.obstacle(f.conn.srv.engine(), f.offset)
 }
 
 // copyObstacle returns an error text if the snapshot has a key that needs one of the modules that the replica lacks.

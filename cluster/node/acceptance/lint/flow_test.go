@@ -30,7 +30,7 @@ var onlyIn = map[string][]string{
 
 // connFlags are the booleans of Conn. None of them says what a request waits for, or how far the connection has ended.
 var connFlags = []string{"inExec", "unparsed", "flushQueued", "missedInvalidations", "isMonitor", "redirected",
-	"lastWriteIsUncertain", "awaitsRetry"}
+	"lastWriteIsUncertain"}
 
 // The compiler keeps other packages from assigning the private fields of package flow. This test closes the other ways:
 // an exported field, the assignment of a whole state machine, and a flag beside the states.

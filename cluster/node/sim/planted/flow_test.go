@@ -37,7 +37,7 @@ var inFlow = []Mistake{
 		{"resp", "Conn.admit", `|| c.refusedSetup != nil`, ``},
 	}},
 	{"close-repeats-a-write", false, "TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe", []change{
-		{"resp", "Conn.closesInPlaceOf", `&& c.effects == 0`, ``},
+		{"resp", "Conn.closesInPlaceOf", `&& c.effects.areNone()`, ``},
 	}},
 	{"backlog-outlives-pause", false, "TestResumedNodeRunsNothingForClientsThatHaveLeft", []change{
 		{"resp", "Conn.Readable", `c.srv.resumption.isChecking &&`, `false &&`},
