@@ -16,7 +16,7 @@ var _ = sessionCommand("raft|status", -2, admin|engine.NoMulti|duringPause, cmdR
 	onAllNodes(answerRaftStatus)
 
 // cmdRaftStatus implements RAFT STATUS, which package health parses. It replies with a map of status fields for each
-// member, ordered by node number. With PROBE, each node first tries a read and a write (serving_check.go).
+// member, ordered by node number. With PROBE, each node first tries a read and a write (servingCheck).
 func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args) > 2 && !isProbe(args) {
 		r.Err(engine.ErrSyntax)

@@ -1,9 +1,12 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // plain returns a reply as words, without its types and lengths.
@@ -92,4 +95,32 @@ func TestShardCommands(t *testing.T) {
 		t.Errorf("one shard: %s", got)
 	}
 	alone.expect("-"+string(errOneShard)+"\r\n", "FOXTAIL", "BALANCE")
+}
+
+func TestAbandonShardValidatesArgumentsAndRuns(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.expect("-"+string(errShardsSyntax)+"\r\n", "FOXTAIL", "ABANDON", "SHARD", "two")
+	c.expect("-"+string(errShardsSyntax)+"\r\n", "FOXTAIL", "ABANDON", "DB", "2")
+	c.expect("-ERR there is no shard 0\r\n", "FOXTAIL", "ABANDON", "SHARD", "0")
+	c.expect("", "FOXTAIL", "ABANDON", "SHARD", "2")
+	op := h.rep.operator
+	if !slices.Equal(op.calls, []string{"abandon 2"}) {
+		t.Fatalf("%q", op.calls)
+	}
+	op.done[0](nil)
+	h.turn(c)
+	if got := c.got(); got != "$8\r\ngiven up\r\n" {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestMoveIgnoresMetadataOfAMoveWithALongerNumber(t *testing.T) {
+	ping := [][]byte{[]byte("PING"), []byte("has 23 \x01data")}
+	if _, ok := engine.ReadBelongings(ping, 2); ok {
+		t.Error("move 2 has taken the metadata of move 23")
+	}
+	if packed, ok := engine.ReadBelongings(ping, 23); !ok || string(packed) != " \x01data" {
+		t.Errorf("move 23 gets %q, %v", packed, ok)
+	}
 }

@@ -2,11 +2,18 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
+	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	osexec "os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -668,4 +675,707 @@ func (b *builder) word(a *engine.Arg) string {
 		return b.pick("*", "k*", "f1*", "f?", "[1-3]*", "nothing", "f[^1]*", "\\f*")
 	}
 	return b.value()
+}
+
+// far are times that no test lives to see, near ones that are over.
+var (
+	farMs  = strconv.FormatInt(4_000_000_000_000, 10)
+	farSec = strconv.FormatInt(4_000_000_000, 10)
+)
+
+// argWords are the values of arguments, by "command:argument", "group:argument"
+// or "argument".
+var argWords = map[string][]string{
+	// No time in the past: WATCH would notice later that the key is removed (docs/reference/compatibility.md).
+	"set:unix-time-seconds":      {farSec, "4000000001", "0", "-5"},
+	"set:unix-time-milliseconds": {farMs, "4000000000001", "0", "-5"},
+
+	"milliseconds":           {"10000000", "100000000", "500000000", "0", "-1", "9223372036854775807"},
+	"seconds":                {"10000", "100000", "500000", "0", "-1", "9223372036854775807"},
+	"expire:seconds":         {"10000", "100000", "500000", "0", "-1", "50000"},
+	"unix-time-seconds":      {farSec, farSec, "4000000001", "1", "0", "-5"},
+	"unix-time-milliseconds": {farMs, farMs, "4000000000001", "1", "0", "-5"},
+	"timeout":                {"0", "10000", "9000.5", "-1", "x"},
+	"stream:milliseconds":    {"0", "10000000", "-1", "x"},
+	"cursor":                 {"0", "0", "0", "x"},
+	"scan:count":             {"100000"},
+	"hscan:count":            {"100000"},
+	"sscan:count":            {"100000"},
+	"zscan:count":            {"100000"},
+	"scan:type":              {"string", "list", "zset", "HASH", "x"},
+	"db":                     {"0", "1", "2", "-1", "x", "99"},
+	"index1":                 {"0", "1", "2", "-1", "x", "99"},
+	"index2":                 {"0", "1", "2", "-1", "x", "99"},
+	"spop:count":             {"100000", "0", "100000", "-1"},
+
+	"destination-db":  {"0", "1", "2", "-1", "x", "99"},
+	"numkeys":         {"1", "2", "0", "-1", "x", "10"},
+	"setrange:offset": {"0", "1", "5", "100", "-1", "536870912"},
+	"bitmap:offset": {
+		"0", "1", "2", "7", "8", "9", "15", "16", "23", "31", "63", "64", "65", "100", "-1", "4294967296", "#0",
+		"#1", "#7",
+	},
+	"bitmap:encoding": {"u1", "u2", "i2", "u8", "i8", "i5", "u13", "i64", "u63", "u32", "i16", "i1", "u64", "i65", "x"},
+	"bitmap:value":    {"0", "1", "1", "0", "-1", "2"},
+	"bitfield:value": {
+		"0", "1", "-1", "3", "100", "255", "256", "-128", "-200", "9223372036854775807", "-9223372036854775808",
+		"65535", "12345678901",
+	},
+	"bitop:operation": {"AND", "or", "XOR", "NOT", "x"},
+	"increment":       {"1", "-1", "10", "9223372036854775807", "-9223372036854775808", "3", "0"},
+
+	"incrbyfloat:increment":  {"1", "0.1", "-2.5", "1e17", "3.0e5", "inf", "-1e-7", "123456789012345678", "nan"},
+	"hincrbyfloat:increment": {"1", "0.1", "-2.5", "1e17", "3.0e5", "inf", "-1e-7", "123456789012345678", "nan"},
+	"zincrby:increment":      {"1", "0.1", "-2.5", "1e17", "3.0e5", "inf", "-inf", "nan", "2"},
+
+	"sorted-set:score": {
+		"1", "2", "3", "-1", "0", "1.5", "-2.25", "inf", "-inf", "100", "4096", "0.1", "1e3", "10", "nan", "x",
+	},
+	"sorted-set:min": {
+		"1", "(1", "2", "(2", "-inf", "+inf", "(inf", "0", "1.5", "-5", "-", "+", "[f1", "(f1", "[f", "(f9", "[2",
+		"x",
+	},
+	"sorted-set:max":   {"3", "(3", "10", "-inf", "+inf", "(inf", "100", "+", "[f5", "(f9", "[zz", "(", "x"},
+	"sorted-set:start": {"0", "1", "-3", "(1", "-inf", "+inf", "2", "[f1", "(f1", "-", "+", "-100"},
+	"sorted-set:stop":  {"-1", "1", "5", "(10", "+inf", "100", "[f9", "+", "-", "-2"},
+	"weight":           {"1", "2", "0.5", "-1", "0", "inf", "x"},
+
+	"stream:id": {
+		"1-1", "2-0", "3-1", "5-0", "5-*", "7-7", "9-*", "0-0", "0", "x", "1-", "10-1", "12", "30-*", "31-*",
+		"40-*", "30-1", "30-2", "31-0", "5-1", ">", "$", "18446744073709551615-*", "1-1-1",
+	},
+	"xadd:id": {
+		"1-1", "2-0", "5-*", "5-*", "7-7", "9-*", "9-*", "30-*", "30-*", "30-*", "31-*", "40-*", "0-0", "x", "12",
+	},
+	"xreadgroup:id": {">", ">", ">", ">", "0", "5-0", "30-1", "x", "$"},
+	"stream:start": {
+		"-", "-", "+", "1-1", "(1-1", "2", "(2", "5", "30", "(30-1", "30-20", "(", "(-", "0", "x",
+	},
+	"stream:end": {
+		"+", "+", "+", "-", "5", "(5-0", "9", "30", "31", "(31", "(+", "(0-0", "(18446744073709551615", "x",
+	},
+	"stream:count":             {"1", "2", "5", "100", "0", "-1", "10"},
+	"threshold":                {"0", "1", "2", "5", "20", "50", "100", "5-0", "30-2", "31", "-1"},
+	"groupname":                {"g", "g", "g", "h"},
+	"group":                    {"g", "g", "g", "h"},
+	"consumer":                 {"alice", "bob", "carol"},
+	"consumername":             {"alice", "bob", "carol"},
+	"xclaim:min-idle-time":     {"0", "0", "100000", "x", "-1"},
+	"xautoclaim:min-idle-time": {"0", "0", "100000", "x"},
+	"xreadgroup:min-idle-time": {"100000", "100000", "-1", "x"}, // see consumeWithReferences
+	"xpending:min-idle-time":   {"0", "100000"},
+	"ms":                       {"0", "100000"},
+	"last-id":                  {"50-0", "50-1", "x"},
+	"max_deleted_entry_id":     {"0-0", "5-0", "30-1"},
+	"entries_added":            {"0", "5", "100", "-1"},
+	"entries_read":             {"0", "5", "-1", "-2"},
+
+	"longitude": {"13.361389", "15.087269", "0", "-122.4", "2.35", "-74", "181", "60.25", "14.5"},
+	"latitude":  {"38.115556", "37.502669", "0", "37.7", "48.85", "40.7", "86", "-33.5", "38.2"},
+	"radius":    {"1", "100", "200", "1000", "3000", "0", "0.001", "-1", "x"},
+	"width":     {"1", "100", "1000", "3000", "-1"},
+	"height":    {"1", "100", "1000", "3000", "-1"},
+	"geo:count": {"1", "3", "0", "100"},
+
+	"sort:pattern":    {"k*", "k*->f1", "nokey*", "k*->", "#", "w*", "*"},
+	"sort_ro:pattern": {"k*", "k*->f1", "nokey*", "k*->", "#", "w*", "*"},
+	"generic:offset":  {"0", "1", "3", "-1", "x"}, "generic:count": {"1", "2", "-1", "0", "10"},
+	"ifdeq-digest": {"2d06800538d394c2", "0123456789ABCDEF"}, "ifdne-digest": {"2d06800538d394c2", "0123456789ABCDEF"},
+
+	"len":         {"0", "1", "10", "-1"},
+	"limit":       {"0", "1", "5", "-1", "x"},
+	"num-matches": {"0", "1", "2", "-1"},
+	"rank":        {"1", "-1", "2", "-2", "0"},
+
+	"sha1": {
+		"e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "x", "0000000000000000000000000000000000000000",
+	},
+	"script": {
+		"return 1", "return redis.call('ping')", "return {KEYS, ARGV}", "return redis.sha1hex('x')",
+		"x", "return redis.call('incr', KEYS[1])",
+	},
+	"function":             {"count", "COUNT", "peek", "fail", "nofunction"},
+	"library-name":         {"lib", "other", "x"},
+	"library-name-pattern": {"lib", "l*", "x"},
+	"function-code": {
+		testLibrary, "#!lua name=other\nredis.register_function('other', function() return 1 end)", "x",
+		"#!lua name=bad\nx",
+	},
+}
+
+// largeGen makes commands for a comparison with another Foxtail binary. It excludes nothing for being random or
+// unordered, and it also works on values beyond the packed encodings.
+type largeGen struct {
+	*gen
+	node *oracle
+}
+
+// ofTheNode lists the commands of the engine whose replies describe a process, and those that only nodes may send.
+var ofTheNode = []string{
+	"function|stats", "function|kill", "script|kill", "script|debug", "ft.info", "vinfo", "ft._relay", "ft._relaywrite",
+}
+
+func newLargeGen(r *rand.Rand, node *oracle) *largeGen {
+	g := &gen{r: r, server: node.product, blocked: func(int) bool { return false }}
+	g.typeOf = func(_ int, key string) string { return strings.Trim(node.do("TYPE", key), "+\r\n") }
+	g.multi[0] = true // so that it makes blocking commands
+	for _, c := range engine.Commands() {
+		if c.Do == nil || c.Flags&engine.Admin != 0 || slices.Contains(ofTheNode, c.Name) ||
+			strings.HasSuffix(c.Name, "|help") || !node.documents(c, c.Name) {
+			continue
+		}
+		g.commands = append(g.commands, c)
+		if !rare[c.Name] && largeKeys[c.Doc().Group] != "" {
+			g.commands = append(g.commands, slices.Repeat([]*engine.Command{c}, 7)...)
+		}
+	}
+	return &largeGen{g, node}
+}
+
+// largeKeys has the placeholders of the keys with large values, by command group.
+var largeKeys = map[string]string{
+	"string": "B", "bitmap": "B", "hyperloglog": "P", "hash": "H", "list": "L", "set": "S", "sorted-set": "Z",
+	"geo": "G", "stream": "X", "generic": "A",
+}
+
+// largeCommands are well-formed commands with much work. A word of one letter is a placeholder (see word), a word with
+// bars is a choice, and the words after * are repeated up to 3000 times. Ranges by member have a key with equal
+// scores, because their result is undefined for any other.
+var largeCommands = []string{
+	"SET B b", "APPEND B b", "SETRANGE B o b", "SETBIT B o 0|1", "BITCOUNT B i i BYTE|BIT", "BITCOUNT B",
+	"BITPOS B 0|1 i i BYTE|BIT", "BITPOS B 0|1", "BITOP AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE B B B", "BITOP NOT B B",
+	"BITOP AND|OR|XOR|DIFF|ONE B B B B", "BITFIELD B INCRBY u13|i64|u8 o i GET i7|u63 o", "GETRANGE B i i",
+	"PFADD P * r", "PFADD P * r", "PFADD P r", "PFCOUNT P", "PFCOUNT P P", "PFMERGE P P P", "GET P", "DEL P",
+	"HSET H * m v", "HSET H * m n", "HDEL H * m", "HMGET H * m", "HGETALL|HKEYS|HVALS H", "HINCRBY H m i",
+	"HRANDFIELD H i WITHVALUES", "HSCAN H 0 COUNT c", "HPEXPIRE H 20|90000 FIELDS 3 m m m",
+	"RPUSH|LPUSH L * m", "RPUSH L * n", "RPUSH L * v", "LRANGE L i i", "LINDEX L i", "LSET L i v", "LTRIM L 2 i",
+	"LINSERT L BEFORE|AFTER m v", "LREM L i m", "LPOS L m RANK 1|-1|2 COUNT 0|2", "LPOP|RPOP L c",
+	"SORT L|S|Z", "SORT L|S|Z ALPHA DESC|ASC LIMIT c c", "SORT L|S|Z ALPHA STORE L", "SORT L|S DESC LIMIT 0 c",
+	"SORT L|S BY w*|nosort GET # GET w*", "SORT L|S BY w* ALPHA", "MSET * w n",
+	"SADD S * m", "SADD S * n", "SREM S * m", "SREM S * n", "SMEMBERS S", "SPOP S c", "SRANDMEMBER S i",
+	"SINTER|SUNION|SDIFF S S", "SINTERSTORE|SUNIONSTORE|SDIFFSTORE S S S", "SUNION|SDIFF|SINTER S S S",
+	"SINTERCARD|SUNIONCARD|SDIFFCARD 2 S S LIMIT c", "SSCAN S 0 COUNT c", "SPEXPIRE S 20|90000 MEMBERS 2 m n",
+	"ZADD Z * s m", "ZADD Z * 0 m", "ZADD Z GT|LT|NX|XX CH * s m", "ZREM Z * m", "ZINCRBY Z s m", "ZRANK|ZREVRANK Z m",
+	"ZRANGE|ZREVRANGE Z i i WITHSCORES", "ZRANGEBYSCORE Z s s WITHSCORES LIMIT c c", "ZCOUNT Z s s",
+	"ZADD lex * 0 m", "ZREMRANGEBYLEX lex [f1|(f3 [f4|+", "ZRANGEBYLEX lex [f1|- (f5|+ LIMIT c c",
+	"ZLEXCOUNT lex [f2|- [f7|+",
+	"ZRANGESTORE Z Z i i", "ZRANGESTORE Z Z s s BYSCORE REV LIMIT 0 c",
+	"ZREMRANGEBYRANK Z i i", "ZREMRANGEBYSCORE Z s s", "ZPOPMIN|ZPOPMAX Z c", "ZRANDMEMBER Z i WITHSCORES",
+	"ZUNIONSTORE|ZINTERSTORE Z 2 Z Z|S WEIGHTS s s AGGREGATE SUM|MIN|MAX", "ZUNIONSTORE|ZINTERSTORE|ZDIFFSTORE Z 2 Z Z",
+	"ZUNION|ZINTER|ZDIFF 3 Z Z|S Z WITHSCORES", "ZINTERCARD 2 Z Z", "ZSCAN Z 0 COUNT c",
+	"GEOADD G * x y m", "GEOSEARCH G FROMLONLAT x y BYRADIUS c km ASC|DESC WITHDIST WITHCOORD WITHHASH",
+	"GEOSEARCH G FROMMEMBER m BYBOX c c km COUNT c ANY|ASC|DESC", "GEORADIUS G x y c km|mi", "GEODIST G m m",
+	"GEOSEARCHSTORE G|Z G FROMLONLAT x y BYRADIUS c km", "GEOSEARCHSTORE Z G FROMLONLAT x y BYBOX c c km STOREDIST",
+	"GEOPOS|GEOHASH G m m m", "EVAL fillStream 1 X c v", "XADD X MAXLEN ~|= c e m v", "XRANGE X - + COUNT c",
+	"XREVRANGE X + - COUNT c", "XTRIM X MAXLEN ~|= c", "XGROUP CREATE X g 0", "XPENDING X g - + c",
+	"XREADGROUP GROUP g alice|bob COUNT c STREAMS X >|0", "XAUTOCLAIM X g bob 0 0 COUNT c", "XINFO STREAM X FULL",
+	"EVAL thinStream 1 X c XACK|XDEL", "DUMP A", "DUMP A", "OBJECT ENCODING A", "MEMORY USAGE A", "MEMORY USAGE A",
+	"COPY A copy REPLACE", "RESTORE copy 0 d REPLACE", "DUMP copy", "MEMORY USAGE copy", "OBJECT ENCODING copy",
+	"PEXPIRE A 20|90000", "DEL A", "SCAN 0 MATCH w1*|*1|?[0-2] COUNT c", "RANDOMKEY", "FCALL count|peek 1 counter",
+}
+
+var largeScripts = map[string]string{
+	"fillStream": `for i = 1, tonumber(ARGV[1]) do redis.call('XADD', KEYS[1], '*', 'f' .. i % 50, ARGV[2]) end`,
+	"thinStream": `for i, e in ipairs(redis.call('XRANGE', KEYS[1], '-', '+', 'COUNT', ARGV[1])) do
+		if i % 3 == 0 and ARGV[2] == 'XDEL' then redis.call('XDEL', KEYS[1], e[1])
+		elseif i % 3 == 0 then redis.call('XACK', KEYS[1], 'g', e[1]) end end`,
+}
+
+// words makes the next command.
+func (g *largeGen) words() []string {
+	defer func() { g.queue = nil }()
+	switch n := g.r.IntN(20); {
+	case n < 8:
+		return g.expand(g.pick(largeCommands...))
+	case n == 8:
+		return g.fill(0)
+	case n == 9:
+		return g.script(0)
+	case n < 14:
+		return g.enlarge(g.command(0, func(*engine.Command) bool { return true }))
+	}
+	return g.mutate(g.command(0, func(*engine.Command) bool { return true }))
+}
+
+// enlarge redirects a command with random options to the large values.
+func (g *largeGen) enlarge(words []string) []string {
+	kind := largeKeys[rowOf(words).Doc().Group]
+	for i, w := range words {
+		if kind != "" && len(w) == 2 && strings.Contains("kpg", w[:1]) && w[1] <= '9' {
+			words[i] = g.word(kind)
+		}
+	}
+	return words
+}
+
+func (g *largeGen) expand(command string) (words []string) {
+	head, tail, _ := strings.Cut(command, " * ")
+	for _, w := range slices.Concat(strings.Fields(head), slices.Repeat(strings.Fields(tail), 1+g.amount(3000))) {
+		words = append(words, g.word(g.pick(strings.Split(w, "|")...)))
+	}
+	return words
+}
+
+// amount returns a number below limit, which is often small or near the limit of an encoding.
+func (g *largeGen) amount(limit int) int {
+	if g.chance(4) {
+		return min(limit-1, 1<<(3+g.r.IntN(7))-2+g.r.IntN(4))
+	}
+	return g.r.IntN(1 + limit>>g.r.IntN(8))
+}
+
+// word fills in a placeholder.
+func (g *largeGen) word(w string) string {
+	switch w {
+	case "A":
+		return g.word(g.pick("B", "P", "H", "L", "S", "Z", "G", "X"))
+	case "B", "P", "H", "L", "S", "Z", "G", "X":
+		return w + strconv.Itoa(g.r.IntN(4))
+	case "b":
+		return g.bitmap()
+	case "c":
+		return strconv.Itoa(g.amount(600))
+	case "d":
+		payload, _ := parseReply(g.node.do("DUMP", g.word("A")))
+		return payload.text
+	case "e":
+		return "*"
+	case "i":
+		return strconv.Itoa(g.amount(3000) * (1 - 2*g.r.IntN(2)))
+	case "m":
+		return "f" + strconv.Itoa(g.amount(3000))
+	case "n":
+		return strconv.Itoa(g.amount(3000) - 5)
+	case "o":
+		return strconv.Itoa(g.amount(200_000))
+	case "r":
+		return strconv.Itoa(g.r.Int())
+	case "s":
+		return strconv.FormatFloat(float64(g.amount(3000)-20)/float64(1+g.r.IntN(4)), 'g', -1, 64)
+	case "v":
+		return g.value()
+	case "w":
+		return "w" + strconv.Itoa(g.r.IntN(100))
+	case "x":
+		return fmt.Sprintf("%.5f", 10+5*g.r.Float64())
+	case "y":
+		return fmt.Sprintf("%.5f", 50+5*g.r.Float64())
+	}
+	if script, ok := largeScripts[w]; ok {
+		return script
+	}
+	return w
+}
+
+// bitmap returns random bytes, or a run of zeros or ones with few exceptions.
+func (g *largeGen) bitmap() string {
+	b := []byte(strings.Repeat(g.pick("\x00", "\xff"), 1+g.amount(40_000)))
+	for range []int{0, 1, 5, len(b)}[g.r.IntN(4)] {
+		b[g.r.IntN(len(b))] = byte(g.r.Uint32())
+	}
+	return string(b)
+}
+
+var differServer = flag.String("differ-server", "",
+	"the Redis or Valkey that random commands are compared with; default: redis-server or valkey-server on PATH")
+
+// startDifferServer starts the server that the flag names, or skips the test if there is none at all.
+func startDifferServer(t *testing.T) *oracle {
+	t.Helper()
+	if *differServer != "" {
+		return startOracleAt(t, *differServer)
+	}
+	for _, name := range []string{"redis-server", "valkey-server"} {
+		if path, err := osexec.LookPath(name); err == nil {
+			return startOracleAt(t, path)
+		}
+	}
+	t.Skip("neither redis-server nor valkey-server is installed")
+	return nil
+}
+
+// product is which server an oracle is, and so which commands and options it can be asked for.
+type product struct {
+	valkey  bool
+	foxtail bool // it must agree on every command
+	version int  // 704 for 7.4
+	oracle  *oracle
+	docs    map[string]string // replies of COMMAND DOCS, in upper case
+	arities map[string]int
+}
+
+var productVersion = regexp.MustCompile(`(redis|valkey)_version:(\d+)\.(\d+)`)
+
+func productOf(o *oracle) *product {
+	p := &product{oracle: o, docs: map[string]string{}, arities: map[string]int{}}
+	for _, m := range productVersion.FindAllStringSubmatch(o.do("INFO", "server"), -1) { // Valkey has both
+		major, _ := strconv.Atoi(m[2]) // the pattern has digits only
+		minor, _ := strconv.Atoi(m[3])
+		p.valkey = m[1] == "valkey"
+		p.version = major*100 + minor
+	}
+	return p
+}
+
+// is70 reports whether it is a Redis before 7.2, whose replies differ most.
+func (p *product) is70() bool { return p.version < 702 }
+
+// countsTrimmed reports whether its groups count the entries that were trimmed before they were read.
+func (p *product) countsTrimmed() bool { return p.isRedisFrom(800) }
+
+// isRedisFrom reports whether it is a Redis of a version, or of a later one.
+func (p *product) isRedisFrom(version int) bool { return !p.valkey && p.version >= version }
+
+// documents reports whether COMMAND DOCS of a command has a word.
+func (p *product) documents(c *engine.Command, word string) bool {
+	if _, asked := p.docs[c.Name]; !asked {
+		p.docs[c.Name] = strings.ToUpper(p.oracle.do("COMMAND", "DOCS", c.Name))
+	}
+	return strings.Contains(p.docs[c.Name], "\n"+strings.ToUpper(word)+"\r")
+}
+
+// has reports whether the server has a command. Those from before 1.0 are Foxtail's own.
+func (p *product) has(c *engine.Command) bool { return c.Doc().Since >= "1" && p.documents(c, c.Name) }
+
+// takes reports whether the server has an argument of a command. A choice needs one that it has.
+func (p *product) takes(c *engine.Command, a engine.Arg) bool {
+	switch {
+	case a.Token != "":
+		return p.documents(c, a.Token)
+	case a.Type == "oneof":
+		return slices.ContainsFunc(a.Args, func(a engine.Arg) bool { return p.takes(c, a) })
+	case a.Type == "block":
+		return p.takes(c, a.Args[0])
+	}
+	return true
+}
+
+// restores reports whether the server reads the version of a payload of Foxtail's DUMP.
+func (p *product) restores(payload string) bool {
+	switch payload[len(payload)-10] {
+	case 11:
+		return !p.is70()
+	case 12:
+		return p.isRedisFrom(704)
+	}
+	return true
+}
+
+// hasAny reports whether one of some options is among words.
+func hasAny(words []string, options ...string) bool {
+	return slices.ContainsFunc(options, func(option string) bool { return after(words, option) > 0 })
+}
+
+// after returns the position after a word in any case; 0 if it is not there.
+func after(words []string, word string) int {
+	return 1 + slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, word) })
+}
+
+// rowOf returns the row of a command or a subcommand, or nil.
+func rowOf(words []string) *engine.Command {
+	c := engine.Lookup([]byte(words[0]))
+	if c != nil && c.Sub != nil && len(words) > 1 {
+		return engine.LookupSub(c, []byte(words[1]))
+	}
+	return c
+}
+
+func fitsArity(words []string) bool {
+	c := rowOf(words)
+	return c != nil && c.ArityOK(len(words))
+}
+
+// takesNumberOf reports whether the server's arity of a command allows so many words.
+func (p *product) takesNumberOf(c *engine.Command, words int) bool {
+	if _, asked := p.arities[c.Name]; !asked {
+		if info, _ := parseReply(p.oracle.do("COMMAND", "INFO", c.Name)); len(info.sub[0].sub) > 1 {
+			p.arities[c.Name], _ = strconv.Atoi(info.sub[0].sub[1].text) // it is an integer reply
+		}
+	}
+	return (&engine.Command{Arity: p.arities[c.Name]}).ArityOK(words)
+}
+
+// disagreesOn reports whether servers answer a command differently, and Foxtail follows another one than this.
+func (p *product) disagreesOn(w []string) bool {
+	c := rowOf(w)
+	if c == nil || p.foxtail {
+		return false
+	}
+	if p.takesNumberOf(c, len(w)) != c.ArityOK(len(w)) { // for an option that only one of the two has
+		return true
+	}
+	word := func(name string) string { // the value of an option
+		if at := after(w, name); at > 0 && at < len(w) {
+			return w[at]
+		}
+		return ""
+	}
+	switch name := c.Name; {
+	case hasAny(w, "0x10", " 1") && c.Doc().Group == "sorted-set": // no scores in 8.0, nor in Valkey 8
+		return p.version >= 800 && !p.isRedisFrom(808)
+	case slices.Contains(w, "9223372036854775807") && c.Doc().Group == "hash" && errorsDiffer(c):
+		return p.valkey // its fields live longer
+	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // 8.0 does not lower entries-read to entries-added
+		return p.countsTrimmed() && !p.isRedisFrom(802)
+	case name == "bitcount" && len(w) == 3: // without an end, as Valkey has it
+		return !p.valkey
+	case name == "bitcount" && len(w) > 3: // 7.0 looks at the key before the range
+		return p.is70() && !bitRange.MatchString(strings.Join(w[2:], " "))
+	case name == "bitpos" && len(w) > 3:
+		return p.is70() && !bitRange.MatchString(strings.Join(w[3:], " "))
+	case strings.HasPrefix(name, "zr") && strings.HasPrefix(word("LIMIT"), "-"): // 7.4 counts it from the end
+		return !p.is70() && !p.isRedisFrom(808)
+	case name == "lrem" && hasAny(w, "-9223372036854775808"): // later ones refuse it
+		return p.isRedisFrom(802)
+	case name == "vadd" && hasAny(w, "FP32"): // Redis stores an infinite norm, and such a DUMP is refused here
+		return overflowsNorm(word("FP32"))
+	case name == "scan": // Valkey refuses an unknown type, where Redis finds no key
+		return p.valkey && word("TYPE") == "x"
+	case name == "getex" || name == "hsetex": // which comes first, the time or the key?
+		time := cmp.Or(word("EX"), word("PX"), word("EXAT"), word("PXAT"))
+		return p.valkey && hasAny(w, "EX", "PX", "EXAT", "PXAT") && !saneTime.MatchString(time)
+	case name == "sort" || name == "sort_ro": // an empty element is 0 here, and no number for the newest servers
+		return p.version > 800 && !hasAny(w[min(2, len(w)):], "ALPHA")
+	case hasAny(w, "IFDEQ", "IFDNE"): // and before the digest
+		return len(cmp.Or(word("IFDEQ"), word("IFDNE"))) != 16
+	}
+	return false
+}
+
+// overflowsNorm reports whether the sum of the squares of a vector may exceed the range of a float32.
+func overflowsNorm(vector string) bool {
+	for b := []byte(vector); len(b) >= 4; b = b[4:] {
+		if f := math.Float32frombits(binary.LittleEndian.Uint32(b)); !(math.Abs(float64(f)) < 1e17) {
+			return true
+		}
+	}
+	return false
+}
+
+var (
+	bitRange = regexp.MustCompile(`^(?i)(0|-?[1-9]\d{0,9})( (0|-?[1-9]\d{0,9})( bit| byte)?)?$`)
+	saneTime = regexp.MustCompile(`^[1-9]\d{0,14}$`)
+)
+
+// testLibrary is loaded by FUNCTION LOAD.
+const testLibrary = `#!lua name=lib
+redis.register_function('count', function(keys, args) return redis.call('INCR', keys[1] or 'none') end)
+redis.register_function{function_name='peek', callback=function(keys, args) return {redis.call('TYPE', keys[1] or 'none'), args} end, flags={'no-writes'}, description='looks'}
+redis.register_function('fail', function(keys, args) return redis.error_reply('MINE failed ' .. #keys) end)
+`
+
+// inScript tells whether a command's answer in a script is the same on both
+// servers without putting it in order.
+func (p *product) inScript(c *engine.Command) bool {
+	if p.foxtail {
+		return true
+	}
+	name := c.Name
+	if _, ok := rules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
+		return false
+	}
+	if errorsDiffer(c) || p.valkey && name == "lcs" { // Valkey's Lua has the fields of IDX in another order
+		return false
+	}
+	if c.Flags&engine.Blocking != 0 && (p.is70() || name == "xread") { // 7.0 refuses it; XREAD has a map
+		return false
+	}
+	return c.Doc().Group != "scripting" && c.Doc().Group != "geo" && c.Doc().Group != "hyperloglog"
+}
+
+// luaString is a literal of Lua.
+func luaString(s string) string {
+	var b strings.Builder
+	b.WriteByte('"')
+	for _, c := range []byte(s) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+			fmt.Fprintf(&b, "\\%03d", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	b.WriteByte('"')
+	return b.String()
+}
+
+// script makes an EVAL that calls random commands and uses Lua's libraries.
+func (g *gen) script(client int) []string {
+	var b strings.Builder
+	if g.chance(10) {
+		b.WriteString("#!lua flags=" + g.pick("no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-oom,no-writes", "") + "\n")
+	}
+	b.WriteString("local r = {}\n")
+	if g.chance(6) {
+		b.WriteString("redis.setresp(3)\n")
+	}
+	calls := g.r.IntN(4)
+	for i := range calls {
+		words := g.command(client, g.server.inScript)
+		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) { // it words that error differently
+			words = broken
+		}
+		g.queue = g.queue[:0] // nothing goes before it
+		if strings.HasPrefix(strings.ToLower(words[0]), "sort") {
+			fmt.Fprintf(&b, "redis.pcall('%s')\n", strings.Join(calmErrno, "', '"))
+		}
+		for j := range words {
+			words[j] = luaString(words[j])
+		}
+		fmt.Fprintf(&b, "r[%d] = redis.%s(%s)\n", i+1, g.pick("call", "pcall", "pcall"), strings.Join(words, ", "))
+	}
+	for range g.r.IntN(3) {
+		fmt.Fprintf(&b, "do local ok, x = pcall(function() return %s end) r[#r+1] = tostring(x) end\n", g.lua(3))
+	}
+	switch g.r.IntN(12) {
+	case 0:
+		b.WriteString("return r[1]")
+	case 1:
+		b.WriteString("return cjson.encode(r)")
+	case 2:
+		b.WriteString("return cmsgpack.pack(r)")
+	case 3:
+		b.WriteString("return {cmsgpack.unpack(cmsgpack.pack(r, ARGV))}")
+	case 4:
+		b.WriteString("return cjson.decode(cjson.encode(r))")
+	case 5:
+		fmt.Fprintf(&b, "return cjson.encode(cjson.decode(%s))", luaString(g.json(3)))
+	case 6:
+		fmt.Fprintf(&b, "return {struct.unpack('>I2sBi4', struct.pack('>I2sBi4', %d, %s, %d, %d))}", g.r.IntN(70000), luaString(g.value()), g.r.IntN(300), g.r.IntN(1<<31))
+	case 7:
+		fmt.Fprintf(&b, "return {bit.tohex(%d), bit.band(%d, %d), bit.%s(%d, %d), bit.bnot(%d)}", g.r.Int32(), g.r.Int64N(1<<40), g.r.Int32(), g.pick("lshift", "rshift", "arshift", "rol", "bxor"), g.r.Int32(), g.r.IntN(40), g.r.Int32())
+	case 8:
+		b.WriteString("return {#KEYS, #ARGV, KEYS[1], ARGV[1], redis.sha1hex(ARGV[1] or '')}")
+	case 9:
+		fmt.Fprintf(&b, "local t = cmsgpack.unpack(%s) return type(t) == 'table' and cjson.encode(t) or tostring(t)", luaString(g.packed()))
+	default:
+		b.WriteString("return r")
+	}
+	name := g.pick("EVAL", "EVAL", "EVAL", "eval", "EVAL_RO")
+	words := []string{name, b.String(), strconv.Itoa(g.r.IntN(2))}
+	return append(words, g.key(client, ""), strings.Replace(g.value(), "nan", "na", 1)) // see negativeNaN
+}
+
+// lua makes an expression.
+func (g *gen) lua(depth int) string {
+	if depth == 0 || g.chance(5) {
+		return g.pick("1", "2", "-3", "0.1", "1e15", "1e16", "123456789", "3.7", "'abc'", "'10'", "'0x1f'", "nil", "true", "KEYS[1]", "ARGV[1]", "1/0", "-1/0", "2^53", "'a,b,,c'", "'%d+'", "#ARGV", "{}")
+	}
+	x := func() string { return g.lua(depth - 1) }
+	switch g.r.IntN(16) {
+	case 0, 1, 2:
+		return "(" + x() + g.pick(" + ", " - ", " * ", " / ", " % ", " ^ ", " .. ") + x() + ")"
+	case 3:
+		return "(" + x() + g.pick(" == ", " < ", " <= ", " ~= ", " and ", " or ") + x() + ")"
+	case 4:
+		return "string.format('" + g.pick("%d", "%5.2f", "%s", "%q", "%x", "%g", "%-8s|", "%05d", "%e", "%i", "%c", "%.3s", "%%") + "', " + x() + ")"
+	case 5:
+		return "string." + g.pick("upper", "lower", "len", "reverse", "byte") + "(" + x() + ")"
+	case 6:
+		return "string.sub(" + x() + ", " + x() + ", " + x() + ")"
+	case 7:
+		return "string.rep(" + x() + ", " + strconv.Itoa(g.r.IntN(4)) + ")"
+	case 8:
+		return "string." + g.pick("find", "match") + "(" + x() + ", " + g.pick("'%d+'", "'(%a)(%w*)'", "'[^,]*'", "'^a'", "'b$'", "'%'", "'('", "'.-c'", "'()'", "'%b()'", "'%f[%w]'") + ")"
+	case 9:
+		return "string.gsub(" + x() + ", " + g.pick("'%w'", "','", "''", "'(a)(b)'") + ", " + g.pick("'<%0>'", "'%1'", "''", "{a='x'}", "string.upper", "'%2'") + ")"
+	case 10:
+		return "tonumber(" + x() + g.pick("", "", ", 16", ", 2", ", 36") + ")"
+	case 11:
+		return "math." + g.pick("floor", "ceil", "abs", "sqrt", "fmod", "max", "min", "modf", "frexp", "ldexp", "pow") + "(" + x() + ", " + x() + ")"
+	case 12:
+		return "#" + g.pick("{1,2,3}", "{1,nil,3}", "{n=1}", "'abc'", "{{},{}}")
+	case 13:
+		return "table.concat({" + x() + ", " + x() + ", " + x() + "}, " + g.pick("','", "''", "1") + ")"
+	case 14:
+		return "(function() local t = {" + x() + ", " + x() + ", " + x() + "} table." + g.pick("sort(t)", "insert(t, 1, 5)", "remove(t)", "remove(t, 1)", "insert(t, 'z')") + " return cjson.encode(t) end)()"
+	}
+	return g.pick("type", "select", "unpack", "next", "cjson.encode", "cmsgpack.pack", "redis.sha1hex", "rawlen", "assert", "error") + "(" + x() + ")"
+}
+
+// json makes a text that is mostly JSON.
+func (g *gen) json(depth int) string {
+	if depth == 0 || g.chance(3) {
+		return g.pick("1", "-0", "1.5", "1e3", "true", "false", "null", `"abc"`, `"\u00e9\n\"\\"`, `"\ud83d\ude00"`, "12345678901234567890", "0.1", `""`, "[]", "{}", "nul", "01", `"\x"`, `"tab	"`, "1e400", " 2 ", `"\u0000"`)
+	}
+	var parts []string
+	for range g.r.IntN(4) {
+		parts = append(parts, g.json(depth-1))
+	}
+	if g.chance(2) {
+		return "[" + strings.Join(parts, ",") + "]"
+	}
+	for i := range parts[min(len(parts), 1):] {
+		parts = parts[:i+1]
+		break // one pair: the order of more is that of a hash table, compared elsewhere
+	}
+	for i := range parts {
+		parts[i] = `"` + g.pick("a", "b", "1", "é") + `":` + parts[i]
+	}
+	return "{" + strings.Join(parts, ", ") + "}"
+}
+
+// packed makes bytes that are mostly MessagePack.
+func (g *gen) packed() string {
+	return g.pick("\x01", "\xff", "\xc0", "\xc2", "\xc3", "\xcb\x3f\xf8\x00\x00\x00\x00\x00\x00", "\xca\x3f\xc0\x00\x00", "\xcd\x01\x00", "\xd3\xff\xff\xff\xff\xff\xff\xff\xfe", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff",
+		"\xa3abc", "\xd9\x02hi", "\x93\x01\x02\x03", "\x81\xa1a\x01", "\x91\x91\x91\xc0", "\xc1", "\xd9", "", "\x92\x01", "\xdc\x00\x02\x01\x02", "\xde\x00\x01\x01\x02", "\xc4\x02ab", "\xd0\x80", "\xd1\x80\x00", "\x01\x02", "\xda\x00\x01x")
+}
+
+// futureID begins the IDs of the stream s1. Its time lies in the future, so that "*" gives the same ID on both servers.
+const futureID = "9000000000000-"
+
+// consumeWithReferences makes several steps on a stream with two groups, by the commands and options of Redis 8.2 to
+// 8.8. Only released entries are claimed by XREADGROUP, because the order of the others depends on the clock.
+func (g *gen) consumeWithReferences(client int) []string {
+	add := func(words ...string) {
+		g.queue = append(g.queue, move{client: client, words: strings.Fields(strings.Join(words, " "))})
+	}
+	number := func(n int) string { return strconv.Itoa(g.r.IntN(n)) }
+	id := func() string { return futureID + number(24) }
+	for range 4 + g.r.IntN(20) {
+		group, refs, ids := g.pick("g", "h"), g.pick("", "KEEPREF", "DELREF", "ACKED", "ACKED"), "IDS 2 "+id()+" "+id()
+		trim := g.pick("MAXLEN "+number(30), "MAXLEN ~ "+number(30), "MINID "+id(),
+			"MINID ~ "+id()+" LIMIT "+number(40))
+		options := g.pick(refs+" "+ids, ids+" "+refs)
+		switch g.r.IntN(16) {
+		case 0:
+			add("XGROUP", g.pick("CREATE", "CREATE", "SETID"), "s1", group, g.pick("0", "0", "$", id()),
+				g.pick("", "", "ENTRIESREAD "+number(30)))
+		case 1:
+			add("XADD s1", g.pick("IDMPAUTO p", "IDMP "+g.pick("p", "q")+" "+number(4)), "* f", number(3))
+		case 2:
+			add(g.pick("XCFGSET s1 IDMP-MAXSIZE "+number(4), "XIDMPRECORD s1 r "+number(3)+" "+id()))
+		case 3, 4, 5:
+			add("XREADGROUP GROUP", group, g.pick("alice", "bob"), "COUNT", g.pick("1", "3", "9"),
+				g.pick("", "CLAIM 100000"), "STREAMS s1 >")
+		case 6:
+			add("XACK s1", group, id(), id(), id(), id(), id(), id())
+		case 7:
+			add("XACKDEL s1", group, options)
+		case 8:
+			add("XDELEX s1", options)
+		case 9, 10:
+			add("XNACK s1", group, g.pick("SILENT", "FAIL", "FATAL"), ids, g.pick("", "", "FORCE", "RETRYCOUNT 5"))
+		case 11:
+			add(g.pick("XTRIM s1 "+trim+" "+refs, "XADD s1 "+refs+" "+trim+" "+futureID+"* f v"))
+		case 12:
+			add("XPENDING s1", group, "- + 100")
+		case 13:
+			add("XINFO", g.pick("STREAM", "GROUPS", "GROUPS"), "s1")
+		case 14:
+			add(g.pick("XCLAIM s1 "+group+" bob 0 "+id(), "XAUTOCLAIM s1 "+group+" bob 100000 - COUNT 2"))
+		default:
+			add("XADD s1", futureID+"* f v")
+		}
+	}
+	return []string{"XADD", "s1", futureID + "*", "f", "v"}
+}
+
+// withoutNegativeLag replaces a negative lag, which Redis reports after a wrong ENTRIESREAD, by Foxtail's 0.
+func (v reply) withoutNegativeLag() {
+	for i := range v.sub {
+		if i%2 == 1 && v.sub[i-1].text == "lag" && v.sub[i].kind == ':' && v.sub[i].text[0] == '-' {
+			v.sub[i].text = "0"
+		}
+		v.sub[i].withoutNegativeLag()
+	}
 }

@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"os"
 	osexec "os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	nodes "github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
 // oracle is a redis-server of its own; the test is skipped without one.
@@ -198,5 +201,36 @@ func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 		if got := c.do(words...); got != want {
 			t.Errorf("%s:\n got %q\nwant %q", line, got, want)
 		}
+	}
+}
+
+// What redis-server answers is what the session scripts of connections say,
+// where it is installed. Foxtail's nodes run them in the tests of the root.
+func TestSessionScriptsOnRedis(t *testing.T) {
+	paths, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no session scripts: %v", err)
+	}
+	for _, path := range paths {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f, err := transcript.Parse(path, text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			redis := startOracle(t).conn.RemoteAddr().String()
+			b := transcript.NewRemote(transcript.Server{Proto: 2, Dial: func(string) (transcript.Stream, error) { return net.Dial("tcp", redis) }})
+			defer b.Close()
+			rep, err := f.Run(b, transcript.Options{Redis: true})
+			for _, m := range rep.Mismatches {
+				t.Error(m)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }

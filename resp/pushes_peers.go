@@ -2,8 +2,15 @@ package resp
 
 import (
 	"bytes"
+	"hash/fnv"
+	"time"
 
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/news"
+	"github.com/laurocaetano/foxtail/resp/internal/relay"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // castBufferKept is the size up to which the buffer of a broadcast is reused.
@@ -95,4 +102,192 @@ func (p *pushes) onMessage(data []byte) error {
 		p.pubsub.Deliver(k, channel, message)
 	}
 	return nil
+}
+
+// relaying exchanges pub/sub messages with other nodes through package relay, which resends lost messages. If a gap
+// cannot be filled, relaying disconnects the local subscribers (invariant P5). Nodes of version 0.4 lack the relay
+// protocol, so they get each message separately and without retransmission.
+type relaying struct {
+	*env
+	pushes      *pushes
+	unreachable func() bool // Options.Unreachable
+	streams     *relay.Relay
+	bell        *turn.Bell
+
+	hasPeers     bool // hasPeers is true once this node has connected to any other node.
+	reached      bool // reached is true if a node has connected since the last call of turn.
+	tickAt       time.Duration
+	cutOff       int           // ticks for which this node has been cut off
+	subscribedAt time.Duration // when the first of the present subscribers arrived
+
+	versions news.Versions
+
+	state *engine.Engine
+	// unrecorded is the index of a restored snapshot, whose entries' messages are missing from the shard's relay
+	// stream. It is 0 once the stream has recorded that gap.
+	unrecorded uint64
+}
+
+func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func() bool) {
+	*r = relaying{env: e, pushes: pushes, unreachable: unreachable}
+	process := fnv.New64a()
+	process.Write([]byte(runID))
+	r.streams = relay.New(r, []byte{castVersion, castRelay}, process.Sum64())
+	r.bell = e.flushing.AddIdle(r.turn)
+	r.peers.onMessage(castRelay, r.streams.Receive)
+	r.peers.onMessage(castRelays, r.versions.OnGreeting)
+	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
+	r.peers.onLost(r.versions.Forget)
+	r.peers.onReached(func() {
+		r.hasPeers = true
+		r.reached = true
+		r.streams.Alone = false
+		r.bell.Ring()
+	})
+}
+
+// turn sends the pub/sub messages of this event loop iteration to the other nodes, and drives the timers of the relay
+// streams.
+func (r *relaying) turn(now time.Duration) turn.Wake {
+	s := r.streams
+	leader, leads := r.replica.Leader()
+	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.places.Shards
+	s.Own.Flush()
+	if !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
+		s.Shard.Flush()
+		return turn.Idle()
+	}
+	if s.Node == 0 {
+		s.Node = r.replica.Status().Number
+	}
+	isTick := now >= r.tickAt
+	wake := turn.At
+	if r.pushes.topology.places.Shards {
+		s.SetShard(r.pushes.topology.ownShard())
+		r.followLog(leads, isTick)
+		wake = turn.Each // a new leader announces its position at once
+	}
+	if r.reached {
+		r.reached = false
+		s.Reached()
+	}
+	if isTick {
+		r.tickAt = now + relay.TickPeriod
+		s.Tick()
+		r.watchIsolation(leader != 0)
+	}
+	return wake(r.tickAt)
+}
+
+// followLog advances the relay stream, which carries this shard's pub/sub messages to other shards, to the last
+// applied log entry. It also ensures that this node sends the stream only while it is the leader.
+func (r *relaying) followLog(leads, isTick bool) {
+	if !r.recordsLog() {
+		return
+	}
+	s := r.shardStream()
+	if !leads {
+		s.Follow()
+	} else if isTick || !s.Leads() {
+		for _, g := range r.replica.Status().Groups {
+			if g.Group != 0 {
+				s.Lead(g.Term, g.LastIndex)
+			}
+		}
+	}
+	s.Advance(r.engine().Applied())
+}
+
+// recordsLog reports whether messages that log entries publish reach the other shards through this shard's relay
+// stream. That requires several shards and feature level relayLevel.
+func (r *relaying) recordsLog() bool {
+	return r.pushes.topology.places.Shards && r.engine().Level() >= relayLevel
+}
+
+// shardStream returns the relay stream that carries this shard's pub/sub messages to other shards. It first records
+// any gap that a restored snapshot has left, so that the caller can append messages.
+func (r *relaying) shardStream() *relay.Source {
+	r.streams.SetShard(r.pushes.topology.ownShard())
+	s := &r.streams.Shard
+	s.Replaying = r.gate.Has(flow.Loading)
+	if r.unrecorded != 0 {
+		s.Skip(r.unrecorded)
+		r.unrecorded = 0
+	}
+	return s
+}
+
+// adopt is called with the current engine. A new engine comes from a snapshot, whose entries this node has not
+// applied, so adopt notes a gap for the shard's relay stream. A state below relayLevel, such as the first state of a
+// new shard, leaves no gap, because the stream starts at that level.
+func (r *relaying) adopt(e *engine.Engine) {
+	if e == r.state {
+		return
+	}
+	r.state = e
+	r.unrecorded = 0
+	if e.Level() >= relayLevel {
+		r.unrecorded = e.Applied()
+	}
+}
+
+// restored disconnects the subscribers if a snapshot has taken the place of log entries, which may have had messages.
+func (r *relaying) restored() {
+	if r.state != nil && r.engine().Applied() != r.state.Applied() {
+		r.disconnect(relay.Any, "a snapshot has replaced log entries")
+	}
+}
+
+// watchIsolation disconnects the subscribers of a node that stays cut off. No third node can tell such a node whether
+// it misses messages.
+func (r *relaying) watchIsolation(hasLeader bool) {
+	r.cutOff++
+	if hasLeader || r.unreachable == nil || !r.unreachable() {
+		r.cutOff = 0
+	} else if r.cutOff > relay.PatienceTicks {
+		r.cutOff = 0
+		r.pushes.tracking.InvalidateAll()
+		r.disconnect(relay.Any, "this node is cut off from other nodes")
+	}
+}
+
+func (r *relaying) disconnect(class relay.Class, cause string) {
+	if n := r.pushes.pubsub.CutOffAfterGap(class == relay.Events); n > 0 {
+		r.log.Warn("disconnecting subscribers that may have missed messages", "subscribers", n, "because", cause)
+	}
+}
+
+// publish sends the other nodes an encoded message that a client of this node has published.
+func (r *relaying) publish(cast []byte) {
+	r.streams.Own.Add(0, relay.Any, cast[1:])
+	r.bell.Ring()
+	for _, node := range r.versions.Older {
+		r.peers.sendTo(node, cast)
+	}
+}
+
+// onSubscriptions records the subscriptions that another node announces.
+func (r *relaying) onSubscriptions(body []byte) error {
+	r.versions.OnNews(body)
+	return r.pushes.news.Learn(body)
+}
+
+// Now returns the monotonic time of the current event loop iteration. Now and the following methods implement
+// relay.Host.
+func (r *relaying) Now() time.Duration { return r.now.Mono }
+
+func (r *relaying) Broadcast(frame []byte)                { r.peers.cast(frame) }
+func (r *relaying) SendTo(node uint64, frame []byte) bool { return r.peers.sendTo(node, frame) }
+func (r *relaying) Subscribed() (time.Duration, bool) {
+	return r.subscribedAt, r.pushes.pubsub.Clients() > 0
+}
+
+func (r *relaying) Deliver(message []byte) {
+	if err := r.pushes.onMessage(message); err != nil {
+		r.log.Debug("cannot decode a relayed message", "error", err)
+	}
+}
+
+func (r *relaying) Missed(class relay.Class) {
+	r.disconnect(class, "messages from another node were lost and could not be resent")
 }

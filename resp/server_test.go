@@ -1,7 +1,10 @@
 package resp
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 )
 
 func TestBasicCommandsReplyCorrectly(t *testing.T) {
@@ -58,6 +61,71 @@ func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 		}
 		if n := testing.AllocsPerRun(1000, run); n != 0 {
 			t.Errorf("%s: %v allocations", name, n)
+		}
+	}
+}
+
+// Parser, session, batch, entry, engine and reply: a pipeline of the usual
+// commands on keys that are there allocates nothing.
+func TestPipelinesDoNotAllocate(t *testing.T) {
+	value := strings.Repeat("v", 64)
+	for _, words := range [][]string{
+		{"PING"}, {"GET", "key"}, {"SET", "key", value}, {"INCR", "counter"}, {"MGET", "key", "counter"}, {"MSET", "key", value, "other", value},
+	} {
+		h := newHarness(t)
+		c := h.dial()
+		c.send("MSET", "key1", value, "counter1", "1000", "key2", value, "counter2", "1000", "other1", "", "other2", "")
+		h.turn(c)
+		for i := range 16 {
+			numbered := []string{words[0]}
+			for j, w := range words[1:] {
+				if words[0] != "MSET" && words[0] != "SET" || j%2 == 0 {
+					w = fmt.Sprint(w, 1+i%2)
+				}
+				numbered = append(numbered, w)
+			}
+			c.send(numbered...)
+		}
+		in := c.sock.in
+		if a := testing.AllocsPerRun(200, func() {
+			c.sock.in = in
+			h.turn(c)
+			c.sock.out.Reset()
+		}); a != 0 {
+			t.Errorf("16 times %s: %v allocations", words[0], a)
+		}
+	}
+}
+
+// BenchmarkPipeline measures the session layer and the engine with 16 commands a
+// turn, without sockets: ns/op is per command.
+func BenchmarkPipeline(b *testing.B) {
+	for _, words := range [][]string{
+		{"PING"}, {"GET", "key"}, {"SET", "key", "value"}, {"EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "key"},
+	} {
+		for _, clock := range []bool{false, true} {
+			name := words[0]
+			if clock {
+				name += "/timed"
+			}
+			b.Run(name, func(b *testing.B) {
+				h := newHarness(b)
+				if clock {
+					began := time.Now()
+					h.srv.clock = func() time.Duration { return time.Since(began) }
+				}
+				c := h.dial()
+				for range 16 {
+					c.send(words...)
+				}
+				in := c.sock.in
+				b.ReportAllocs()
+				for i := 0; i < b.N; i += 16 {
+					c.sock.in = in
+					h.turn(c)
+					c.sock.out.Reset()
+				}
+			})
 		}
 	}
 }

@@ -131,3 +131,152 @@ func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
 		t.Errorf("got %q, want %q; the election timeout is longer by %v", got, want, extra)
 	}
 }
+
+// writePipeline returns a client that writes so many ECHO commands of 10 kB and reads nothing, and their replies.
+func writePipeline(h *harness, commands int) (c *testConn, replies string) {
+	c, text := h.dial(), strings.Repeat("e", 10_000)
+	c.sock.in = []byte(strings.Repeat(string(client.AppendCommand(nil, "ECHO", text)), commands))
+	c.sock.room = 0
+	return c, strings.Repeat("$10000\r\n"+text+"\r\n", commands)
+}
+
+// runPipelines lets time pass for clients that begin to read when they have written everything.
+func runPipelines(h *harness, d time.Duration, conns ...*testConn) {
+	const tick = 5 * time.Millisecond
+	for range d / tick {
+		h.now.Mono += tick
+		h.turn(conns...)
+		for _, c := range conns {
+			if len(c.sock.in) == 0 && c.sock.writeOn {
+				c.sock.room = -1
+				c.Writable()
+			}
+		}
+	}
+}
+
+func TestPipelinesThatAreWrittenBeforeAnyReplyIsReadTakeTurns(t *testing.T) {
+	h := newHarness(t, "--maxmemory", "1mb")
+	conns := make([]*testConn, 6)
+	want := ""
+	for i := range conns {
+		conns[i], want = writePipeline(h, 600) // Together they exceed the free memory.
+	}
+	for range 100 {
+		runPipelines(h, input.TurnPeriod, conns...)
+		if h.srv.clients.bytes > h.srv.replyMemory.free {
+			t.Fatalf("the clients hold %d bytes", h.srv.clients.bytes)
+		}
+	}
+	for i, c := range conns {
+		if got := c.sock.out.String(); got != want || c.sock.closed {
+			t.Errorf("client %d has %d of %d bytes, and is closed: %v", i, len(got), len(want), c.sock.closed)
+		}
+	}
+	if n := h.srv.writes.uploads.Len(); n > 0 {
+		t.Errorf("%d pipelines keep their claims", n)
+	}
+}
+
+func TestPipelineBeyondTheInputLimitsIsDisconnected(t *testing.T) {
+	for _, limit := range []string{"--maxmemory", "--client-query-buffer-limit"} {
+		h := newHarness(t, limit, "1mb")
+		c, _ := writePipeline(h, 1500)
+		runPipelines(h, input.StallTime, c)
+		if c.sock.closed || len(c.sock.in) == 0 {
+			t.Errorf("%s: %d bytes are unread, and the connection is closed: %v", limit, len(c.sock.in), c.sock.closed)
+		}
+		runPipelines(h, input.StallTime, c)
+		if !c.sock.closed {
+			t.Errorf("%s: the client hangs", limit)
+		}
+	}
+}
+
+func TestPipelineOfASlowReaderIsNotReadAhead(t *testing.T) {
+	h := newHarness(t)
+	c, _ := writePipeline(h, 500)
+	for range 100 {
+		c.sock.room = 1000
+		c.Writable()
+		runPipelines(h, input.TurnPeriod/4, c)
+	}
+	if c.in.Buffered() > input.SmallMax || c.sock.closed {
+		t.Errorf("%d bytes were read ahead, and the connection is closed: %v", c.in.Buffered(), c.sock.closed)
+	}
+}
+
+const (
+	oversizedReply = "-" + string(errOversized) + "\r\n"
+	abortReply     = "-" + string(errExecAbort) + "\r\n"
+)
+
+// sendLarge sends a command whose last argument has so many MB. It returns the reply and the largest input buffer.
+func sendLarge(c *testConn, name string, mb int) (reply string, buffer int) {
+	c.sock.in = fmt.Appendf(nil, "*3\r\n$%d\r\n%s\r\n$1\r\nk\r\n$%d\r\n", len(name), name, mb<<20)
+	c.h.rest(c)
+	piece := make([]byte, 1<<20)
+	for range mb {
+		c.sock.in = piece
+		c.h.rest(c)
+		buffer = max(buffer, c.in.BufferSize())
+	}
+	c.sock.in = []byte("\r\n")
+	c.h.rest(c)
+	return c.got(), buffer
+}
+
+func TestOversizedRequestIsNotBuffered(t *testing.T) {
+	c := newHarness(t, "--maxmemory", "1mb").dial()
+	refused := func(name string) {
+		t.Helper()
+		if got, buffer := sendLarge(c, name, 34); got != oversizedReply || buffer > 1<<10 {
+			t.Errorf("%s: got %q, with a buffer of %d bytes", name, got, buffer)
+		}
+	}
+	refused("SET")
+	c.expect(":0\r\n", "EXISTS", "k")
+
+	c.expect("+OK\r\n", "MULTI")
+	refused("SET")
+	c.expect(abortReply, "EXEC")
+
+	refused("WATCH")
+	c.expect("+OK\r\n", "MULTI")
+	c.expect("+QUEUED\r\n", "SET", "k", "1")
+	c.expect("*-1\r\n", "EXEC")
+
+	c.sock.in = []byte("*600001\r\n$3\r\nDEL\r\n" + strings.Repeat("$1\r\na\r\n", 600000) + "PING\r\n")
+	c.h.rest(c)
+	if got := c.got(); got != oversizedReply+"+PONG\r\n" {
+		t.Errorf("many short arguments: got %q", got)
+	}
+
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "0")
+	if got, _ := sendLarge(c, "EXISTS", 34); got != ":0\r\n" {
+		t.Errorf("without maxmemory: got %q", got)
+	}
+}
+
+// The ceiling of 1 MB is 33.125 MB. Large commands are refused by their headers, small ones when they are queued.
+func TestOversizedTransactionIsFreed(t *testing.T) {
+	c := newHarness(t, "--maxmemory", "1mb").dial()
+	for _, step := range []struct{ size, fitting int }{{1 << 20, 33}, {32 << 10, 1053}} {
+		value := strings.Repeat("x", step.size)
+		c.expect("+OK\r\n", "MULTI")
+		for i := range step.fitting + 2 {
+			want := "+QUEUED\r\n"
+			if i == step.fitting {
+				want = oversizedReply
+			}
+			if got := c.do("SET", "k", value); got != want {
+				t.Fatalf("command %d of %d bytes: got %q, want %q", i, step.size, got, want)
+			}
+		}
+		if len(c.multi.steps) > 0 || c.multiMem() > 0 {
+			t.Errorf("%d commands and %d bytes are still queued", len(c.multi.steps), c.multiMem())
+		}
+		c.expect(abortReply, "EXEC")
+		c.expect(":0\r\n", "EXISTS", "k")
+	}
+}

@@ -2,9 +2,118 @@ package resp
 
 import (
 	"io"
+	"slices"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
+
+// Frozen views keep memory alive for long reads, streamed replies and cursors. viewBudget bounds that memory.
+//
+// A view shares all unchanged data with the live state, so it costs only the values that were overwritten or deleted
+// since it was taken. Writers never wait for a view. Instead, the oldest views are revoked when all views together
+// exceed the budget.
+
+const (
+	// viewRoomUnlimited is the budget without maxmemory, unless half of the data is more.
+	viewRoomUnlimited = 512 << 20
+	// viewRoomMin is left for views even if replies have taken all free memory.
+	viewRoomMin = 16 << 20
+
+	// A view is blamed for a full heap if the heap has grown by viewGrowthMin, and the view is older than
+	// viewGracePeriod.
+	viewGrowthMin   = 32 << 20
+	viewGracePeriod = time.Second
+)
+
+// viewMemory describes the memory of a node at one moment, in bytes.
+type viewMemory struct {
+	now     time.Duration
+	engine  *engine.Engine
+	data    int // the accounted memory
+	replies int
+	heap    int // the live heap at the last collection, or 0 if the heap is not measured
+
+	// The other fields apply only if the node has a memory limit.
+	isLimited  bool
+	free       int // the resident memory that the data leaves for replies and views
+	isHeapFull bool
+}
+
+// unexplained returns the heap beyond the data and the replies. A smaller heap was measured before the data grew, and
+// a view must not be blamed when the next collection catches up.
+func (m *viewMemory) unexplained() int { return max(m.heap-m.data-m.replies, 0) }
+
+// viewBudget knows the holders of views.
+type viewBudget struct {
+	measure func() viewMemory
+
+	holders []*viewHolder // the oldest first
+}
+
+type viewHolder struct {
+	began     viewMemory
+	giveUp    func()
+	isRevoked bool
+}
+
+// hold puts a view under the budget. enforce calls giveUp at most once, and the holder must then call release as soon
+// as no goroutine reads the view. release also releases the view.
+func (b *viewBudget) hold(view *engine.ReadView, giveUp func()) (release func()) {
+	forget := b.watch(giveUp)
+	return func() {
+		forget()
+		view.Release()
+	}
+}
+
+// watch is hold for a holder that releases its view, or passes the view on, by itself.
+func (b *viewBudget) watch(giveUp func()) (forget func()) {
+	h := &viewHolder{began: b.measure(), giveUp: giveUp}
+	b.holders = append(b.holders, h)
+	return func() { b.holders = slices.DeleteFunc(b.holders, func(other *viewHolder) bool { return other == h }) }
+}
+
+// enforce revokes the oldest views until the rest fits. It returns false if it has to be called again, because the
+// effect of a revocation shows only when the holder has released the view.
+func (b *viewBudget) enforce() (isSettled bool) {
+	for len(b.holders) > 0 {
+		oldest := b.holders[0]
+		if oldest.isRevoked {
+			return false
+		}
+		if !viewsExceedBudget(oldest.began, b.measure()) {
+			break
+		}
+		oldest.isRevoked = true
+		oldest.giveUp()
+	}
+	return true
+}
+
+// viewsExceedBudget reports whether the views take too much memory now, if the oldest one was taken at began.
+func viewsExceedBudget(began, now viewMemory) bool {
+	retained := now.engine.Retained(nil)
+	growth := 0
+	if now.engine != began.engine { // A snapshot has replaced the state, so the view shares nothing with it.
+		retained.Certain += began.data
+	}
+	if now.heap > 0 {
+		growth = now.unexplained() - began.unexplained()
+	}
+	room := max(now.free-now.replies, viewRoomMin)
+	isHeapFull := now.isHeapFull
+	if !now.isLimited {
+		room = max(viewRoomUnlimited, began.data/2) + max(began.data-now.data, 0)
+		isHeapFull = growth > room+now.data
+	}
+	// The engine cannot tell how much of a large collection was copied, so the growth of the heap decides that.
+	if retained.Certain+min(retained.Possible, max(growth-retained.Certain, 0)) > room {
+		return true
+	}
+	// Old versions of indexes and the working memory of suspended reads show only in the heap.
+	return isHeapFull && growth > viewGrowthMin && now.now-began.now > viewGracePeriod
+}
 
 // ViewKeeper is an optional interface of a Replica. An open snapshot keeps overwritten values in memory, and a
 // ViewKeeper bounds that memory by slowing down writes.

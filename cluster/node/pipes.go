@@ -364,7 +364,7 @@ func (s *pipe) Write(p []byte) (n int, err error) {
 func (s *pipe) Interrupt(mode engine.UnblockMode) { s.of.put(s, pipeInterrupt, int(mode), nil) }
 
 // IsSuperseded reports whether new sessions for this pipe's shard would now be forwarded to a different node than the
-// pipe's peer. See resp/forward_follow.go.
+// pipe's peer. See resp/forward_session.go.
 func (s *pipe) IsSuperseded() bool {
 	best := s.of.node.NodeOf(s.shard)
 	return s.peer != s.of.node.Number && best != 0 && best != s.peer

@@ -1,0 +1,361 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/acl"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// authorizer authenticates clients, checks their ACL permissions and keeps the ACL LOG.
+type authorizer struct {
+	*env
+	clients *clients
+	ids     *idSource
+	reads   *reads
+	serving *serving
+	bell    *turn.Bell
+
+	// unconfirmed holds, by client ID, the sessions whose login has not been checked against up-to-date users. It may
+	// also hold sessions that have since been confirmed or closed.
+	unconfirmed map[uint64]*Conn
+	prospect    prospect // whether the node could confirm logins, as of the last loop iteration
+
+	users     acl.Users
+	denials   acl.Log
+	changes   userChanges
+	files     *userFiles      // nil while the node is loading for the first time
+	knownRule engine.ACLKnown // validates the command names in ACL rules
+
+	// of and changed are the engine and its revision of the users against which the connections were last checked.
+	of      *engine.Engine
+	changed uint64
+}
+
+func (a *authorizer) init(e *env, clients *clients, ids *idSource, reads *reads, serving *serving, t *table) {
+	*a = authorizer{env: e, clients: clients, ids: ids, reads: reads, serving: serving, users: acl.Users{Engine: e.engine}}
+	a.bell = e.flushing.AddIdle(a.turn)
+	a.unconfirmed = map[uint64]*Conn{}
+	a.knownRule = acl.KnownRules(func(name string) *engine.Command {
+		if cmd := t.named([]byte(name)); cmd != nil {
+			return cmd.row
+		}
+		return nil
+	})
+}
+
+// adopt applies ACL changes to the open connections. It refreshes their permissions, and closes a connection whose
+// user was deleted or has lost access to a subscribed channel. It runs after entries were applied and before commands
+// are dispatched.
+func (a *authorizer) adopt() {
+	e := a.engine()
+	if e == a.of && e.UsersChanged() == a.changed {
+		return
+	}
+	a.of = e
+	a.changed = e.UsersChanged()
+	for _, c := range a.clients.order {
+		if c.life.Is(flow.Closed) || c.actsForNode() {
+			continue
+		}
+		a.refresh(c)
+		if c.standing == confirmed && c.permit.Deleted || !c.mayListen() {
+			c.expel()
+			continue
+		}
+		c.interrupt(flow.Rights)
+	}
+}
+
+// expel closes a connection that has lost its access rights. If all its requests are answered, the buffered replies
+// are sent first, so that a client that revoked its own access still gets the reply.
+func (c *Conn) expel() {
+	if c.out.Len() == 0 || !c.queue.Empty() {
+		c.kill()
+		return
+	}
+	c.life.Advance(flow.Closing)
+	c.endMulti()
+	c.subs.UnsubscribeAll()
+	c.endTracking()
+	c.endMonitor()
+	c.queueFlush()
+}
+
+// mayListen reports whether the user may still use all channels that the connection is subscribed to.
+func (c *Conn) mayListen() bool {
+	if c.user == nil {
+		return true
+	}
+	for _, kind := range []pubsub.Kind{pubsub.Channel, pubsub.ShardChannel, pubsub.Pattern} {
+		for _, name := range c.subs.Names(kind) {
+			if !c.user.ChannelOK([]byte(name), kind == pubsub.Pattern) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// recheck ends a blocked call, such as BLPOP, if an ACL change has revoked the user's permission for the call. From
+// feature level 6 the engine ends such calls itself, but the engine does not know the user of a call that blocked at
+// an earlier level.
+func (call *blockedCall) recheck() {
+	c := call.conn
+	s := call.conn.srv
+	if c.user == nil {
+		return
+	}
+	args, waits := s.engine().BlockedArgs(call.id)
+	if !waits {
+		return
+	}
+	cmd := s.table.named(args[0])
+	d, object := c.user.Check(call.db, cmd.row, args)
+	mode := engine.UnblockNoKey
+	switch d {
+	case engine.Allowed:
+		return
+	case engine.DeniedCommand:
+		mode = engine.UnblockNoCommand
+	}
+	s.authorizer.noteDenial(c, d.String(), "toplevel", object, c.userName)
+	s.blocked.end(call.id, mode)
+}
+
+// runsScriptAsUser reports whether the engine must enforce the user's ACL while it executes cmd. This is needed when a
+// restricted user runs a script or RANGE, whose arguments do not show all that the command accesses.
+func (c *Conn) runsScriptAsUser(cmd *command) bool {
+	const runsScript = engine.CatScripting | engine.NoMandatoryKeys
+	return c.user != nil && (cmd.row.Flags&runsScript == runsScript || cmd.row.Flags&engine.FiltersKeys != 0)
+}
+
+// noteDenial adds a denial to ACL LOG.
+func (a *authorizer) noteDenial(c *Conn, reason, context, object, user string) {
+	a.denials.Add(acl.Denial{Reason: reason, Context: context, Object: object, User: user, Client: c.describe()},
+		a.now.UnixMs, int(a.cfg.Int("acllog-max-len")))
+}
+
+// Every request is judged by engine.Permit.Check, and a verdict holds for one revision of the users (S7).
+//
+//   - The node may trust its own users to allow a command of the engine, because that verdict is renewed where the
+//     command takes effect: in the log for a write (Batch.beginRequest), and by authorizer.renew for a read.
+//   - Any other verdict is final. So before it, the node proves that its users are current (reads_recency.go).
+
+// authorize checks that the session is authenticated and that its user may make the request. It returns the zero
+// decision if the request may proceed, and otherwise a decision to hold, refuse or drop the request.
+func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
+	if c.refusedSetup != nil && !c.passesRefusedSetup(cmd) {
+		return refuse(c.refusedSetup.reply)
+	}
+	isOpen := c.isOpen(cmd)
+	// Clients ask a Sentinel for the master during an election, so only a login waits there.
+	mayLogIn := cmd.row.Flags&engine.NoAuth != 0 && (c.mode != Sentinel || cmd.sentinel != forAll || len(args) > 2)
+	if isOpen && (cmd.clearance.skipsRead || !mayLogIn) || c.actsForNode() ||
+		c.mode == Forwarded && c.multi == nil && cmd.setsUpForwarding() && c.standing != stranger {
+		return decision{}
+	}
+	db, context := c.db, "toplevel"
+	if c.multi != nil {
+		db, context = engine.AnyDB, "multi"
+	}
+	rule := c.clearanceOf(cmd, args)
+	refusal := c.permit.Check(db, cmd.row, args)
+	if c.standing == confirmed && rule.skipsRead && refusal.Err == "" {
+		return decision{}
+	}
+	isReached := rule.unconfirmed == reachAnybody ||
+		rule.unconfirmed == reachThisMachine && isLoopback(c.sock)
+	isDelegated := c.standing == unconfirmed && a.isJudgedElsewhere(c, cmd, args)
+	proof := a.prove(&c.recency, isReached || isDelegated || c.standing == stranger)
+	if proof == proven && c.standing != confirmed {
+		a.confirm(c)
+		refusal = c.permit.Check(db, cmd.row, args)
+	}
+	switch {
+	case proof == awaited:
+		return holdFor(flow.Users)
+	case c.life.Reached(flow.Closing):
+		return decision{action: actionDrop}
+	case isOpen, isDelegated && proof == unproven:
+	case c.standing == stranger:
+		return refuse(errNoAuth)
+	case proof == unproven && (!isReached || a.gate.Has(flow.Loading) && !a.mayAdministerWhileLoading(c, cmd)):
+		return refuse(a.unprovenError(c))
+	case refusal.Err != "":
+		a.noteDenial(c, refusal.Denial.String(), context, refusal.Object, c.userName)
+		return refuse(refusal.Err)
+	}
+	return decision{}
+}
+
+// isJudgedElsewhere reports whether a request can only take effect at another shard. That shard checks the credentials
+// itself if this node could not verify them, so a node whose own shard has lost its quorum can still forward requests
+// to healthy shards.
+func (a *authorizer) isJudgedElsewhere(c *Conn, cmd *command, args [][]byte) bool {
+	if !a.mayDelegate(c) {
+		return false
+	}
+	switch {
+	case cmd.once && len(args) > 3, c.multi != nil && cmd.row.Flags&notQueued == 0:
+		return true // The inner command is authorized when it is dispatched, and a queued one with its EXEC.
+	case c.multi == nil || cmd.row.Flags&runsQueued == 0:
+		return !cmd.shared && !c.runsHere(cmd, args)
+	}
+	return runElsewhere(c, c.multi.steps)
+}
+
+// mayDelegate reports whether another shard would check the credentials of this session.
+func (a *authorizer) mayDelegate(c *Conn) bool {
+	// Nodes of earlier versions would assume that this node has verified the login.
+	return c.srv.topology.places.Shards && c.mode == Standalone && a.engine().Level() >= credentialsLevel
+}
+
+// runElsewhere reports whether the commands of a transaction can only run at another shard.
+func runElsewhere(c *Conn, steps []queuedCommand) bool {
+	// A transaction runs on one shard as a whole, or is refused. SELECT could change which shard that is.
+	isElsewhere := func(st queuedCommand) bool { return !c.runsHere(st.cmd, st.args) }
+	isOfSession := func(st queuedCommand) bool { return st.cmd.kind == kindSession }
+	return slices.ContainsFunc(steps, isElsewhere) && !slices.ContainsFunc(steps, isOfSession)
+}
+
+// clearanceOf returns the rule that says whether the node must prove that its users are up to date before it runs the
+// request, and who may make the request if the node cannot. The rule comes from the command table, adjusted for
+// transactions and for the arguments of a few commands.
+func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance {
+	rule := cmd.clearance
+	switch {
+	case c.multi != nil && cmd.row.Flags&notQueued == 0:
+		rule.skipsRead = true // The command is only queued now, and is authorized again at EXEC.
+	case c.multi != nil && cmd.row.Flags&runsQueued != 0:
+		rule.skipsRead = !slices.ContainsFunc(c.multi.steps, func(st queuedCommand) bool {
+			return !st.cmd.clearance.skipsRead || c.permit.Check(engine.AnyDB, st.cmd.row, st.args).Err != ""
+		})
+		for _, st := range c.multi.steps {
+			rule.unconfirmed = min(rule.unconfirmed, c.srv.authorizer.reachOf(st.cmd, st.args))
+		}
+		return rule
+	}
+	rule.unconfirmed = c.srv.authorizer.reachOf(cmd, args)
+	return rule
+}
+
+// reachOf returns which clients may make the request while the node cannot verify logins against up-to-date users.
+// This exception exists to diagnose and repair the node, so it never covers a request that changes the cluster's
+// settings or members, even if the request also changes this node.
+func (a *authorizer) reachOf(cmd *command, args [][]byte) reach {
+	changesCluster := cmd.shared
+	switch cmd.name {
+	case "config|set":
+		_, changesCluster, _ = splitSettings(a.cfg, args)
+	case "raft|server":
+		changesCluster = !engine.EqualFold(args[2], "list")
+	}
+	if changesCluster {
+		return reachNobody
+	}
+	return cmd.clearance.unconfirmed
+}
+
+// mayAdministerWhileLoading reports whether a command may run before the cluster's users are loaded. The local
+// configuration may lack the cluster's password, so administrative commands are refused for a default user who has not
+// given a password. RAFT STATUS, which explains why loading does not finish, needs no password from a local client or
+// while the node belongs to no cluster.
+func (a *authorizer) mayAdministerWhileLoading(c *Conn, cmd *command) bool {
+	return cmd.row.Flags&engine.Admin == 0 || c.userName != "default" || a.hasProof(&c.identity) ||
+		cmd.name == "raft|status" && (isLoopback(c.sock) || a.replica.Status().Number == 0)
+}
+
+// unprovenError returns the error for a request that cannot be authorized because the node cannot prove that its users
+// are up to date.
+func (a *authorizer) unprovenError(c *Conn) engine.Error {
+	switch {
+	case a.gate.Has(flow.Loading):
+		return errLoading
+	case a.gate.Has(flow.Overdue):
+		return a.serving.busy.err()
+	}
+	return c.translate(errMasterDown)
+}
+
+// refresh updates a session's permissions from the node's current users. A session whose login is not yet confirmed
+// stays open even if the node does not know its user, because the node may only be lagging. The later confirmation
+// decides whether the login is valid.
+func (a *authorizer) refresh(c *Conn) {
+	if c.standing == confirmed {
+		c.bind(a.engine().Gate.Permit(c.permit.Identity))
+	} else {
+		c.bind(a.permitOf(c.credentials.user))
+	}
+}
+
+// isOutdated reports whether the users have changed since a read was admitted.
+func (a *authorizer) isOutdated(op *operation) bool {
+	return op.permit != nil && op.permit.Revision != a.engine().UsersChanged()
+}
+
+// renew checks the permissions of a queued read again just before the read runs, and returns the error if the user has
+// lost them. args is nil for a transaction.
+func (a *authorizer) renew(c *Conn, op *operation, args [][]byte) engine.Error {
+	a.refresh(c)
+	op.permit = c.permit
+	if op.exec == nil {
+		return a.denies(c, int(op.db), op.cmd, args, "toplevel")
+	}
+	return a.deniesAny(c, op.exec)
+}
+
+// deniesAny checks each command of a transaction against the user's ACL, for the database in which the command runs.
+// It logs the first denial and returns its error, or "" if all commands are allowed.
+func (a *authorizer) deniesAny(c *Conn, ex *exec) engine.Error {
+	for i := 0; c.user != nil && i < len(ex.steps); i++ {
+		st := &ex.steps[i]
+		if ex.single {
+			return a.denies(c, st.db, st.cmd, st.args, "toplevel")
+		} else if problem := a.denies(c, st.db, st.cmd, st.args, "multi"); problem != "" {
+			return errDiscarded + problem
+		}
+	}
+	return ""
+}
+
+// denies returns the error of a command that the session's user may not run, and notes the denial in ACL LOG.
+func (a *authorizer) denies(c *Conn, db int, cmd *command, args [][]byte, context string) engine.Error {
+	refusal := c.permit.Check(db, cmd.row, args)
+	if refusal.Err != "" {
+		a.noteDenial(c, refusal.Denial.String(), context, refusal.Object, c.userName)
+	}
+	return refusal.Err
+}
+
+// Every operation that a client causes carries the permit that admitted the operation, so that the engine can check the
+// operation again if the users have changed in the meantime (engine/internal/core/gate.go).
+
+// beginRequest records in the batch that the next operation comes from the session command cmd, such as ACL SETUSER,
+// and was authorized by p. The engine can then check the permission again when it applies the operation.
+func (b *Batch) beginRequest(p *engine.Permit, cmd *command) {
+	b.enc.Admit(p)
+	b.enc.Request(cmd.row, nil)
+}
+
+// noteRefusal adds an ACL denial that the engine found during apply to ACL LOG, if the denied client is connected to
+// this node.
+func (l *blockedCalls) noteRefusal(r engine.Refusal, blockedID uint64, inExec bool) {
+	c := l.execution.caller
+	context := "toplevel"
+	if blockedID != 0 {
+		c = nil
+		if l.byID[blockedID] != nil {
+			c = l.byID[blockedID].conn
+		}
+	}
+	if inExec {
+		context = "multi"
+	}
+	if c != nil && !c.life.Is(flow.Closed) {
+		c.srv.authorizer.noteDenial(c, r.Denial.String(), context, r.Object, c.userName)
+	}
+}

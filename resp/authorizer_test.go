@@ -1,0 +1,729 @@
+package resp
+
+import (
+	"bufio"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// What redis-server 7.0 answers to the same commands in the same order, where
+// it is installed, and what it answered where it is not. Rules are shown in the
+// order they were given, as 7.2 does; 7.0 makes up its own, so the steps have
+// none that it would turn round.
+func TestACLRepliesMatchRedis(t *testing.T) {
+	steps := []struct {
+		line, want string
+	}{
+		{"ACL WHOAMI", "$7\r\ndefault\r\n"},
+		{"ACL SETUSER u on >p ~k* %R~r* resetchannels &c* +@all -@dangerous +config|get", "+OK\r\n"},
+		{"ACL SETUSER v (+get ~a*) (+set ~b*)", "+OK\r\n"},
+		{"ACL LIST", "*3\r\n$51\r\nuser default on nopass sanitize-payload ~*"},
+		{"ACL GETUSER u", ""}, {"ACL GETUSER v", ""}, {"ACL GETUSER none", ""},
+		{"ACL USERS", "*3\r\n$7\r\ndefault\r\n$1\r\nu\r\n$1\r\nv\r\n"},
+		{"ACL CAT nope", "-ERR Unknown category 'nope'\r\n"},
+		{"ACL SETUSER u +nosuch", "-ERR Error in ACL SETUSER modifier '+nosuch': Unknown command or category name in ACL\r\n"},
+		{"ACL SETUSER u foo", ""}, {"ACL SETUSER u +@nosuch", ""}, {"ACL SETUSER u #abc", ""}, {"ACL SETUSER u <zz", ""}, {"ACL SETUSER u !abc", ""},
+		{"ACL SETUSER u (+get", ""}, {"ACL SETUSER u %X~a", ""}, {"ACL SETUSER f +get|foo", ""}, {"ACL LIST", ""}, {"ACL DRYRUN f get foo", ""}, {"ACL DELUSER f", ""}, {"ACL SETUSER u -config|foo", ""},
+		{"ACL SETUSER u +config|get|x", ""}, {"ACL SETUSER u (on)", ""}, {"ACL SETUSER u allkeys ~x", ""}, {"ACL SETUSER u &x allchannels &y", ""},
+		{"ACL SETUSER u %RW~z %~y", ""}, {"ACL LIST", ""}, {"ACL DELUSER default", ""}, {"ACL DELUSER v nobody", ":1\r\n"},
+		{"ACL GENPASS 0", ""}, {"ACL GENPASS 5000", ""}, {"ACL GENPASS x", ""},
+		{"ACL SETUSER v (+get ~a*) (+set ~b*) (%W~w +mset) +publish &news", "+OK\r\n"}, {"ACL LIST", ""},
+		{"ACL DRYRUN nobody get a", "-ERR User 'nobody' not found\r\n"}, {"ACL DRYRUN v get b", ""}, {"ACL DRYRUN v get a", "+OK\r\n"},
+		{"ACL DRYRUN v nosuch", ""}, {"ACL DRYRUN v get", ""}, {"ACL DRYRUN v incr a", ""}, {"ACL DRYRUN v set bb 1", ""}, {"ACL DRYRUN v set a 1", ""},
+		{"ACL DRYRUN v mset w 1", ""}, {"ACL DRYRUN v mset w 1 x 2", ""}, {"ACL DRYRUN v publish news x", ""}, {"ACL DRYRUN v publish other x", ""},
+		{"ACL DRYRUN v auth x y", ""},
+		{"ACL LOAD", ""}, {"ACL SAVE", ""}, {"ACL LOG x", ""}, {"ACL LOG RESET", "+OK\r\n"}, {"ACL LOG -1", "*0\r\n"},
+		{"ACL SETUSER w on nopass +get +acl|whoami ~a*", "+OK\r\n"},
+		{"AUTH x", ""}, {"AUTH nobody x", ""}, {"AUTH u wrong", ""}, {"AUTH w anything", "+OK\r\n"},
+		{"ACL WHOAMI", "$1\r\nw\r\n"}, {"SET a 1", "-NOPERM User w has no permissions to run the 'set' command\r\n"},
+		{"GET b", "-NOPERM No permissions to access a key\r\n"}, {"GET a", "$-1\r\n"},
+		{"MULTI", ""}, {"CONFIG GET x", ""}, {"ACL SETUSER w +@all", ""}, {"AUTH default x", "+OK\r\n"},
+		{"ACL SETUSER w -@all +@read -get", "+OK\r\n"}, {"ACL LIST", ""}, {"ACL SETUSER w -@all +config -config|get", "+OK\r\n"}, {"ACL LIST", ""}, {"ACL SETUSER w +@all -@all", ""}, {"ACL LIST", ""},
+		{"ACL SETUSER w +multi +exec +set ~a*", ""}, {"HELLO 2 AUTH w x SETNAME n", "skip"}, {"MULTI", "+OK\r\n"}, {"SET b 1", ""}, {"EXEC", "-EXECABORT Transaction discarded because of previous errors.\r\n"},
+		{"SET a 1", "+OK\r\n"}, {"AUTH default x", "+OK\r\n"}, {"ACL DELUSER u v w", ":3\r\n"},
+		{"ACL CAT a b", ""}, {"ACL GENPASS 1 2", ""}, {"ACL LOG 1 2", ""},
+		{"ACL SETUSER rw on nopass +@all %R~r* %W~w*", "+OK\r\n"}, {"ACL DRYRUN rw SET w 1", "+OK\r\n"}, {"ACL DRYRUN rw SET w 1 GET", ""}, {"ACL DRYRUN rw SET r 1", ""},
+		{"ACL DRYRUN rw BITFIELD r GET u4 0 OVERFLOW WRAP", "+OK\r\n"}, {"ACL DRYRUN rw BITFIELD r GET u4 0 SET u4 0 1", ""}, {"ACL DRYRUN rw BITFIELD w GET u4 0", ""},
+		{"ACL DRYRUN rw BITFIELD r GET u4", ""}, {"COMMAND GETKEYSANDFLAGS BITFIELD r GET u4 0", ""}, {"COMMAND GETKEYSANDFLAGS BITFIELD r INCRBY u4 0 1", ""},
+		{"ACL SETUSER rw (+mget ~m*)", "+OK\r\n"}, {"ACL DRYRUN rw MGET m1 m2 r1 x", ""}, {"ACL DRYRUN rw MGET r1 m1 m2 x", ""}, {"ACL DELUSER rw", ":1\r\n"},
+		{"ACL SETUSER s on nopass +@all ~k*", "+OK\r\n"}, {"AUTH s x", "+OK\r\n"}, {"SORT k BY nosort", "*0\r\n"}, {"SORT k LIMIT 0 1 STORE kk", ":0\r\n"},
+		{"SORT k STORE other", "-NOPERM No permissions to access a key\r\n"},
+		{"SORT k BY k*", "-ERR BY option of SORT denied due to insufficient ACL permissions.\r\n"},
+		{"SORT_RO k GET #", "-ERR GET option of SORT denied due to insufficient ACL permissions.\r\n"},
+		{"COMMAND GETKEYSANDFLAGS SORT k LIMIT store 1 STORE kk", ""}, {"AUTH default x", "+OK\r\n"},
+		{"ACL SETUSER s ~*", "+OK\r\n"}, {"AUTH s x", "+OK\r\n"}, {"SORT_RO k BY k* GET #", "*0\r\n"}, {"AUTH default x", "+OK\r\n"}, {"ACL DELUSER s", ":1\r\n"},
+	}
+	h := newHarness(t)
+	c := h.dial()
+	run := func(t *testing.T, o *oracle) {
+		for _, s := range steps {
+			words := strings.Fields(s.line)
+			c.send(words...)
+			h.turn(c)
+			h.turn(c)
+			got := c.got()
+			if s.want == "skip" {
+				if o != nil {
+					o.do(words...)
+				}
+				continue
+			}
+			if o != nil {
+				if want := o.do(words...); sameDenials(got) != sameDenials(want) {
+					t.Errorf("%s\n got %q\nwant %q", s.line, got, want)
+				}
+			}
+			if !strings.HasPrefix(got, s.want) {
+				t.Errorf("%s\n got %q\nwant %q", s.line, got, s.want)
+			}
+		}
+	}
+	run(t, nil)
+	t.Run("oracle", func(t *testing.T) {
+		o := startOracle(t)
+		h = newHarness(t)
+		c = nil
+		c = h.dial()
+		run(t, o)
+	})
+}
+
+// sameDenials makes 7.0's words and 7.2's for what a user may not do the same.
+func sameDenials(reply string) string {
+	return sizes.ReplaceAllString(denials.ReplaceAllString(reply, "denied"), "")
+}
+
+// sizes: 7.0 does not show sanitize-payload.
+var sizes = regexp.MustCompile(`\$\d+\r\n|flags\r\n\*\d+|sanitize-payload(?: |\r\n)`)
+
+var denials = regexp.MustCompile(`(?:\$\d+\r\n)?(?:(?:User \S+|[Tt]his user) has no permissions|No permissions to access a (?:key|channel)|ACL failure in script: (?:User \S+ has no permissions to run the '\S+' command|No permissions to access a (?:key|channel)))(?: to access one of the (?:key|channel)s used as arguments)?|The user executing the script can't (?:run this command or subcommand|access at least one of the keys mentioned in the command arguments|publish to the channel mentioned in the command)`)
+
+// All connections of a user end with it, however many: the list of connections is swept meanwhile.
+func TestDeletingUserClosesAllItsConnections(t *testing.T) {
+	h := newHarness(t)
+	admin := h.dial()
+	admin.do("ACL", "SETUSER", "u", "on", "nopass", "+@all")
+	var conns []*testConn
+	for range 200 {
+		c := h.dial()
+		c.do("AUTH", "u", "x")
+		conns = append(conns, c)
+	}
+	admin.do("ACL", "DELUSER", "u")
+	for i, c := range conns {
+		if !c.sock.closed {
+			t.Fatalf("connection %d of a deleted user is open", i)
+		}
+	}
+	if got := admin.do("PING"); got != "+PONG\r\n" {
+		t.Errorf("PING: %q", got)
+	}
+}
+
+// A user's connections are judged by what the user may do now, and end with it.
+func TestACLChangesApplyToExistingConnections(t *testing.T) {
+	h := newHarness(t)
+	a, b := h.dial(), h.dial()
+	expect := func(c *testConn, want string, words ...string) {
+		t.Helper()
+		c.send(words...)
+		h.turn(c)
+		h.turn(c)
+		if got := c.got(); got != want {
+			t.Errorf("%q: got %q, want %q", words, got, want)
+		}
+	}
+	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "on", ">p", "~*", "+get", "+acl|whoami")
+	expect(b, "+OK\r\n", "AUTH", "u", "p")
+	expect(b, "$-1\r\n", "GET", "x")
+	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "-get")
+	expect(b, "-NOPERM User u has no permissions to run the 'get' command\r\n", "GET", "x")
+	expect(a, ":1\r\n", "ACL", "DELUSER", "u")
+	b.send("PING")
+	h.turn(b)
+	if !b.sock.closed {
+		t.Error("the connection of a deleted user is open")
+	}
+	// What a user may not hear or take any more, its connections don't.
+	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "~*", "+@all", "&a", "&b*")
+	login := func() *testConn {
+		b := h.dial()
+		expect(b, "+OK\r\n", "AUTH", "u", "p")
+		return b
+	}
+	channel, pattern, pop, keep := login(), login(), login(), login()
+	channel.do("SUBSCRIBE", "bee")
+	pattern.do("PSUBSCRIBE", "b*")
+	pop.block("BLPOP", "q", "0")
+	keep.do("SUBSCRIBE", "a")
+	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "resetchannels", "(&a)", "(&b?)", "resetkeys", "~other")
+	h.rest(a, channel, pattern, pop, keep)
+	if !pattern.sock.closed || !channel.sock.closed || keep.sock.closed || pop.sock.closed {
+		t.Errorf("closed: channel %v, pattern %v, allowed channel %v, blocked %v", channel.sock.closed, pattern.sock.closed, keep.sock.closed, pop.sock.closed)
+	}
+	if got := pop.got(); got != "-"+string(engine.NoPermKey)+"\r\n" {
+		t.Errorf("blocked: %q", got)
+	}
+	expect(a, ":1\r\n", "RPUSH", "q", "x")
+	pop.block("BLPOP", "other", "0")
+	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "-blpop")
+	h.rest(a, pop)
+	if got := pop.got(); got != "-NOPERM User u has no permissions to run the 'blpop' command\r\n" {
+		t.Errorf("blocked: %q", got)
+	}
+	expect(pop, ":1\r\n", "ACL", "DELUSER", "u")
+	if !pop.sock.closed || !keep.sock.closed {
+		t.Error("a connection of a deleted user is open")
+	}
+	expect(a, "+OK\r\n", "ACL", "SETUSER", "default", ">new")
+	c := h.dial()
+	expect(c, "-NOAUTH Authentication required.\r\n", "GET", "x")
+	expect(c, "-WRONGPASS invalid username-password pair or user is disabled.\r\n", "AUTH", "old")
+	expect(c, "+OK\r\n", "AUTH", "new")
+	expect(c, "$-1\r\n", "GET", "x")
+}
+
+// What a script calls is judged by its user's rights, as in Redis.
+func TestScriptACLChecksMatchRedis(t *testing.T) {
+	for _, proto := range []int{2, 3} {
+		compareTranscript(t, startOracle(t), proto, `
+		B> SET k:1 one
+		B> SET x:1 one
+		B> ACL SETUSER u on >p ~k:* %R~r:* &c:* +@scripting +@string -append +publish +select|0 +exec +multi +auth +config|get -setex +ping +echo
+		A> AUTH u p
+		A> EVAL return(redis.call('GET',KEYS[1])) 1 k:1
+		A> EVAL return(redis.call('SET',KEYS[1],ARGV[1])) 1 k:1 two
+		A> EVAL return(redis.call('GET',ARGV[1])) 0 k:1
+		A> EVAL return(redis.pcall('GET',ARGV[1])) 0 x:1
+		A> EVAL return(redis.call('GET',KEYS[1])) 1 x:1
+		A> EVAL return(redis.pcall('GET',KEYS[1])) 1 r:1
+		A> EVAL return(redis.pcall('SET',KEYS[1],'v')) 1 r:1
+		A> EVAL return(redis.pcall('SET',ARGV[1],'v')) 0 r:1
+		A> EVAL return(redis.pcall('APPEND',KEYS[1],'v')) 1 k:1
+		A> EVAL return(redis.pcall('SETEX',KEYS[1],1,'v')) 1 k:1
+		A> EVAL return(redis.pcall('DEL',KEYS[1])) 1 k:1
+		A> EVAL return(redis.pcall('LPUSH',KEYS[1],'v')) 1 k:1
+		A> EVAL return(redis.pcall('PUBLISH',KEYS[1],'v')) 1 k:x
+		A> EVAL return{redis.pcall('PUBLISH','c:1','v')} 0
+		A> EVAL return{redis.pcall('SELECT',0),redis.pcall('SELECT',1)} 0
+		A> EVAL return{redis.pcall('SELECT',1)} 0
+		A> EVAL return{redis.pcall('ECHO','x')} 0
+		A> EVAL return{redis.acl_check_cmd('GET','k:1'),redis.acl_check_cmd('GET','x:1'),redis.acl_check_cmd('SET','r:1','v'),redis.acl_check_cmd('GET','r:1')} 0
+		A> EVAL_RO return(redis.call('GET',KEYS[1])) 1 k:1
+		A> EVAL_RO return(redis.call('GET',ARGV[1])) 0 x:1
+		A> MULTI
+		A> EVAL_RO return(redis.call('GET',ARGV[1])) 0 k:1
+		A> EVAL return(redis.pcall('SET',ARGV[1],'v')) 0 x:1
+		A> GET k:1
+		A> EXEC
+		B> ACL SETUSER u allkeys
+		A> EVAL return(redis.call('GET',ARGV[1])) 0 x:1
+		B> EVAL return(redis.call('GET',ARGV[1])) 0 x:1
+		B> ACL SETUSER u -@all +eval +ping +echo (+get ~x:*)
+		A> EVAL return(redis.pcall('GET',ARGV[1])) 0 x:1
+		A> EVAL return(redis.pcall('GET',ARGV[1])) 0 k:1
+		A> FCALL f 0
+`)
+	}
+}
+
+// CLIENT KILL USER closes the connections of that user, and no others.
+func TestClientKillUser(t *testing.T) {
+	h := newHarness(t)
+	c, u := h.dial(), h.dial()
+	c.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "+@all", "~*")
+	u.expect("+OK\r\n", "AUTH", "u", "x")
+	c.expect("-ERR No such user 'nobody'\r\n", "CLIENT", "KILL", "USER", "nobody")
+	c.expect(":0\r\n", "CLIENT", "KILL", "USER", "default")
+	u.expect("+PONG\r\n", "PING")
+	c.expect(":1\r\n", "CLIENT", "KILL", "USER", "u")
+	c.expect(":0\r\n", "CLIENT", "KILL", "USER", "u")
+}
+
+// usersChange is a change of users, with the user and the password that the client presents.
+type usersChange struct {
+	name           string
+	before         string // further rules of the user app before the change
+	user, password string // An empty user presents no password.
+	apply          func(b *engine.BatchWriter)
+}
+
+func setApp(rules ...string) func(b *engine.BatchWriter) {
+	return func(b *engine.BatchWriter) { b.SetUser("app", nil, rules) }
+}
+
+func hashRule(password string) string { return "#" + engine.HashPassword([]byte(password)) }
+
+var usersChanges = []usersChange{
+	{name: "password set", apply: func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }},
+	{name: "password revoked", user: "app", password: "p", apply: setApp("resetpass", hashRule("new"))},
+	{name: "password added", user: "app", password: "new", apply: setApp(hashRule("new"))},
+	{name: "user deleted", user: "app", password: "p",
+		apply: func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) }},
+	{name: "user created again", user: "app", password: "p", apply: func(b *engine.BatchWriter) {
+		b.DelUsers([]string{"app"})
+		b.SetUser("app", nil, []string{"on", hashRule("other"), "~*", "&*", "+@all"})
+	}},
+	{name: "commands removed", user: "app", password: "p", apply: setApp("-@all", "+multi", "+exec", "+eval", "+once")},
+	{name: "keys removed", user: "app", password: "p", apply: setApp("resetkeys")},
+	{name: "channels removed", user: "app", password: "p", apply: setApp("resetchannels")},
+	{name: "database removed", user: "app", password: "p", apply: setApp("db=1")},
+	{name: "rights granted", before: "-@all +multi +exec +once", user: "app", password: "p", apply: setApp("+@all")},
+}
+
+var requestPaths = []string{"alone", "series", "multi", "script", "once", "http", "forwarded", "cluster"}
+
+// The states of the node when the request is sent. In all of them, the node has not applied the change yet. A learner
+// and a follower do not differ for this package.
+var nodeStates = []string{
+	"behind",     // The client logged in before the change.
+	"connecting", // The client connects after the change.
+	"restarted",  // The client connects and logs in while the node loads, and sends the request afterwards.
+}
+
+// permissionCell is one request under one change of users.
+type permissionCell struct {
+	words       []string
+	path, state string
+	change      usersChange
+}
+
+// permissionOutcome is what a client and an operator can see of a request.
+type permissionOutcome struct {
+	reply string // the code of the last reply if that is an error, else "ok"; "closed" if the session has ended
+	state string
+}
+
+// lateNode is a node whose log may be held back.
+type lateNode struct {
+	*harness
+	cell  permissionCell
+	sock  *stubSocket
+	owner SocketOwner
+}
+
+func (n *lateNode) applyForeign(add func(b *engine.BatchWriter)) {
+	(&shardPair{t: n.t}).apply(n.harness, add)
+}
+
+// run makes turns. A node that is not held back applies its batches, and completes its reads.
+func (n *lateNode) run(isHeldBack bool) {
+	for range 12 {
+		n.srv.Begin(n.now)
+		if s := n.sock; s != nil && !s.closed && s.readOn && len(s.in) > 0 {
+			n.owner.Readable()
+		}
+		for n.srv.ProposeBatch(); !isHeldBack && len(n.rep.queue) > 0; {
+			if err := n.rep.applyOne(); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+		if !isHeldBack {
+			n.rep.readsReady()
+		}
+		n.srv.Flush(n.now)
+	}
+}
+
+// connect opens the connection, and sends the login. born is that of the user app at the node that forwards.
+func (n *lateNode) connect(born uint64) {
+	change := n.cell.change
+	n.sock = newSocket()
+	switch n.cell.path {
+	case "http":
+		n.owner = AcceptHTTP(n.srv, n.sock)
+	case "forwarded":
+		n.owner = n.srv.AcceptFar(n.sock, fmt.Appendf(nil, `{"user":"app","proto":2,"born":%d}`, born))
+	default:
+		n.owner = n.srv.Accept(n.sock, map[bool]ListenerMode{true: Cluster}[n.cell.path == "cluster"])
+		if change.user != "" {
+			n.sock.in = client.AppendCommand(n.sock.in, "AUTH", change.user, change.password)
+		}
+	}
+}
+
+func (n *lateNode) request(session string) {
+	words := n.cell.words
+	requests := map[string][][]string{
+		"series": {words, words, words},
+		"multi":  {{"MULTI"}, words, {"EXEC"}},
+		"script": {append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, words...)},
+		"once":   {append([]string{"ONCE", session, "1"}, words...)},
+	}[n.cell.path]
+	if n.cell.path == "http" {
+		body, err := json.Marshal(words)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		fields := []string{"Upstash-Response-Format: resp2"}
+		if c := n.cell.change; c.user != "" {
+			token := base64.StdEncoding.EncodeToString([]byte(c.user + ":" + c.password))
+			fields = append(fields, "Authorization: Basic "+token)
+		}
+		n.sock.in = append(n.sock.in, webRequest("POST /", string(body), fields...)...)
+		return
+	} else if requests == nil {
+		requests = [][]string{words}
+	}
+	for _, request := range requests {
+		n.sock.in = client.AppendCommand(n.sock.in, request...)
+	}
+}
+
+// play runs the cell on a node that gets the change first, or on one that gets it only after the request has arrived.
+func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissionOutcome {
+	n := &lateNode{harness: newHarness(t, "--dir", dir), cell: cell}
+	admin := n.dial()
+	admin.do(strings.Fields("ACL SETUSER app on >p ~* &* +@all " + cell.change.before)...)
+	admin.do("SET", "k", "1")
+	born := n.rep.eng.User("app").Identity().Born
+	session := ""
+	if cell.path == "once" {
+		owner := n.dial()
+		if cell.change.user != "" {
+			owner.do("AUTH", "app", "p")
+		}
+		session = strings.Fields(owner.do("ONCE", "NEW"))[1]
+		owner.Closed()
+	}
+	if cell.change.user != "" { // Otherwise a client whose login fails would continue as the user default.
+		admin.do("ACL", "SETUSER", "default", "off")
+	}
+	admin.Closed()
+	if cell.state == "behind" {
+		n.connect(born)
+		n.run(false)
+		n.sock.out.Reset()
+	}
+	n.rep.atOnce = !isLate
+	if !isLate {
+		n.applyForeign(cell.change.apply)
+		n.run(false)
+	}
+	if cell.state != "behind" {
+		isLoading := isLate && cell.state == "restarted"
+		n.srv.SetLoading(isLoading)
+		n.connect(born)
+		if isLoading {
+			n.run(true)
+			n.srv.SetLoading(false)
+		}
+	}
+	n.request(session)
+	n.run(isLate)
+	if isLate {
+		n.applyForeign(cell.change.apply)
+	}
+	n.now.Mono += time.Millisecond
+	n.run(false)
+	state := fmt.Sprint(n.rep.eng.MemoryUsed(), n.rep.eng.Blocked(), n.srv.authorizer.users.Describe(),
+		n.rep.operator.calls)
+	return permissionOutcome{n.lastReply(), state}
+}
+
+func (n *lateNode) lastReply() (code string) {
+	text := n.sock.out.String()
+	if n.cell.path == "http" {
+		return strings.Fields(text + " no no")[1]
+	}
+	for in := bufio.NewReader(strings.NewReader(text)); ; {
+		first, err := in.Peek(1)
+		if err != nil {
+			break
+		}
+		code = "ok"
+		if first[0] == '-' {
+			line, _ := in.ReadString('\n')
+			code = strings.Fields(line)[0]
+		} else if _, err := client.ReadReply(in, 0); err != nil { // the replication stream of SYNC
+			break
+		}
+	}
+	if hasNoResult := code != "ok" || text == "+OK\r\n" || strings.HasSuffix(text, "+QUEUED\r\n"); n.sock.closed &&
+		hasNoResult {
+		return "closed"
+	}
+	return code
+}
+
+// check compares the late node with the single node.
+func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
+	isOwnAffair := cmd.kind == kindSession && cmd.clearance.skipsRead
+	switch {
+	case cell.path == "forwarded" && (cell.change.user == "" || strings.HasPrefix(cell.change.name, "password")):
+		return // The node of the client has checked the password.
+	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
+		cmd.setsUpForwarding() && cell.path == "forwarded":
+		return // These are the exceptions of package clearance.
+	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
+		return // These need no login, and the late node closes the connection for the login that precedes them.
+	case cell.path == "cluster" && cmd.name == "move":
+		return // The cluster port refuses MOVE to every user, without a read.
+	case cell.path == "once" && !cmd.mayRunOnce():
+		return
+	case cell.change.name == "password added" && cell.state != "connecting":
+		return // The login would come before the change, or at a node that cannot judge it.
+	}
+	want, got := cell.play(t, dir, false), cell.play(t, dir, true)
+	// A deleted user loses its connection, but may get a refusal first. An unconfirmed login is closed instead of
+	// refused. A request with many arguments closes the connection only at a node that already demands a password.
+	isShutOut := func(reply string) bool {
+		return slices.Contains([]string{"closed", "-NOAUTH", "401", "no"}, reply)
+	}
+	if got.state != want.state || got.reply != want.reply && !(isShutOut(want.reply) && isShutOut(got.reply)) {
+		t.Errorf("%q, %s, %s, %s:\n got %+v\nwant %+v", cell.words, cell.path, cell.state, cell.change.name, got, want)
+	}
+}
+
+// wordsOf returns a request for a command whose arguments are all "k", or numbers where a command needs them to run.
+func wordsOf(cmd *command) []string {
+	if words, isSpecial := map[string]string{
+		"blpop": "BLPOP jobs 0", "config|set": "CONFIG SET maxmemory-samples 7", "acl|setuser": "ACL SETUSER new on",
+		"eval_ro": "EVAL_RO return(redis.call('get','k')) 0", "raft|snapshot": "RAFT SNAPSHOT NOW",
+	}[cmd.name]; isSpecial {
+		return strings.Fields(words)
+	}
+	words := strings.Split(cmd.name, "|")
+	for len(words) < max(cmd.row.Arity, -cmd.row.Arity) {
+		words = append(words, "k")
+	}
+	return words
+}
+
+// A request that is sent after a change of users gets the same reply, and has the same effect, at a node that lags as
+// at a node that received the change first. A few commands meet every combination of path, state and change. Every
+// command of the table meets one combination, and in the slow tier every path and change, with the states in rotation.
+func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
+	everywhere := tier.Sample([]string{"get"}, []string{"get", "set", "config|get"})
+	if testmain.IsLong() {
+		everywhere = append(everywhere, "blpop", "eval_ro", "subscribe", "config|set", "acl|setuser")
+	}
+	var commands []*command
+	newHarness(t).srv.table.each(func(cmd *command) {
+		if cmd.subs == nil {
+			commands = append(commands, cmd)
+		}
+	})
+	for p, path := range requestPaths {
+		t.Run(path, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			for i, cmd := range commands {
+				for j := range len(usersChanges) * len(nodeStates) {
+					change := usersChanges[j%len(usersChanges)]
+					state := nodeStates[j/len(usersChanges)]
+					isPicked := j == (i+7*p)%(len(usersChanges)*len(nodeStates)) && (i+p)%len(requestPaths) == 0 ||
+						testmain.IsLong() && j/len(usersChanges) == (i+j)%len(nodeStates)
+					if isPicked || slices.Contains(everywhere, cmd.name) {
+						permissionCell{wordsOf(cmd), path, state, change}.check(t, dir, cmd)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestClearanceNamesOnlySessionCommands(t *testing.T) {
+	s := newHarness(t).srv
+	for name := range clearances {
+		cmd := s.table.named([]byte(name))
+		if cmd == nil {
+			cmd = s.sentinel.table.named([]byte(name))
+		}
+		if cmd == nil || cmd.run == nil && cmd.subs == nil {
+			t.Errorf("package clearance lists %s, which is no session command", name)
+		}
+	}
+}
+
+// newCutOffNode returns a node that has lost its quorum, and knows the user app with the password "old".
+func newCutOffNode(t *testing.T) *observedNode {
+	n := newServingNode(t, "--requirepass", "secret", "--close-clients-when-unavailable", "no")
+	(&shardPair{t: t}).apply(n.harness, setApp("on", hashRule("old"), "~*", "&*", "+@all", "-shutdown"))
+	n.cutOff()
+	n.pass(3 * time.Second)
+	return n
+}
+
+// ask sends a command, fails the node's reads, and returns the beginning of the reply.
+func (n *observedNode) ask(c *testConn, line string) string {
+	c.send(strings.Fields(line)...)
+	n.pass(20 * time.Millisecond)
+	n.srv.ReadsFailed(n.rep.ticket + 1)
+	n.rep.ticket++
+	n.pass(20 * time.Millisecond)
+	return c.got()
+}
+
+func TestUnconfirmedSessionOnlyDiagnosesAndRepairs(t *testing.T) {
+	n := newCutOffNode(t)
+	local, remote := n.client(Standalone), n.client(Standalone)
+	remote.sock.remote = "192.0.2.1:40000"
+	for _, row := range []struct{ line, local, remote string }{
+		{"INFO", "-NOAUTH", "-NOAUTH"},
+		{"AUTH app wrong", "-MASTERDOWN", "-MASTERDOWN"},
+		{"AUTH app old", "+OK", "+OK"},
+		{"INFO server", "$", "$"},
+		{"RAFT STATUS", "*", "*"},
+		{"CONFIG SET loglevel debug", "+OK", "+OK"},
+		{"CONFIG GET requirepass", "*2", "*0"},
+		{"SHUTDOWN", "-NOPERM", "-NOPERM"},
+		{"ACL LIST", "*", "-MASTERDOWN"},
+		{"CONFIG SET requirepass mine", "-MASTERDOWN", "-MASTERDOWN"},
+		{"ACL SETUSER mine on", "-MASTERDOWN", "-MASTERDOWN"},
+		{"RAFT SERVER REMOVE x", "-MASTERDOWN", "-MASTERDOWN"},
+		{"SET k v", "-MASTERDOWN", "-MASTERDOWN"},
+		{"PUBLISH c m", "-MASTERDOWN", "-MASTERDOWN"},
+		{"SUBSCRIBE c", "-MASTERDOWN", "-MASTERDOWN"},
+		{"MONITOR", "-MASTERDOWN", "-MASTERDOWN"},
+	} {
+		for c, want := range map[*testConn]string{local: row.local, remote: row.remote} {
+			if got := n.ask(c, row.line); !strings.HasPrefix(got, want) {
+				t.Errorf("%s from %s: got %.80q, want %s", row.line, c.sock.remote, got, want)
+			}
+		}
+	}
+	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 {
+		t.Error("an unconfirmed session has proposed an operation")
+	}
+}
+
+func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
+	n := newCutOffNode(t)
+	revoked, kept := n.client(Standalone), n.client(Standalone)
+	revoked.expect("+OK\r\n", "AUTH", "app", "old")
+	kept.expect("+OK\r\n", "AUTH", "secret")
+	(&shardPair{t: t}).apply(n.harness, setApp("resetpass", hashRule("new")))
+	n.rep.works, n.rep.progress.HearsLeader = true, true
+	n.pass(2 * time.Second)
+	if !revoked.sock.closed || kept.standing != confirmed {
+		t.Errorf("the revoked session is closed: %v; the other one has the standing %d",
+			revoked.sock.closed, kept.standing)
+	}
+	if left := len(n.srv.authorizer.unconfirmed); left != 0 {
+		t.Errorf("%d sessions are still listed as unconfirmed", left)
+	}
+}
+
+// A pool connects, logs in and reads in one packet, and an HTTP request has its login in a header.
+func TestLoginAndReadShareOneRound(t *testing.T) {
+	h := newHarness(t, "--requirepass", "p")
+	h.rep.atOnce, h.withholdsProofs = false, true
+	c := h.dial()
+	web := h.dialHTTP()
+	c.sendLines("AUTH p", "CLIENT SETNAME pool", "GET k")
+	h.rest(c)
+	web.send(webRequest("GET /kv/k", "", "Authorization: Basic ZGVmYXVsdDpw"))
+	if got := c.got() + web.sock.out.String(); got != "" {
+		t.Fatalf("before the round, the replies are %q", got)
+	}
+	h.rep.readsReady()
+	h.rest(c)
+	web.send("")
+	got, response := c.got(), web.response("GET")
+	if got != "+OK\r\n+OK\r\n$-1\r\n" || !strings.HasPrefix(response, "404") {
+		t.Errorf("after one round, the replies are %q and %q", got, response)
+	}
+}
+
+// An operator needs to log in to end a script, behind which every read waits.
+func TestLoginDoesNotWaitForALongScript(t *testing.T) {
+	n := newServingNode(t, "--requirepass", "p")
+	n.rep.works = false
+	n.srv.Suspend(nil, true)
+	c := n.client(Standalone)
+	c.sendLines("AUTH p", "SCRIPT KILL")
+	n.pass(scriptPatience + 2*prospectPeriod)
+	if got := c.got(); !strings.HasPrefix(got, "+OK\r\n-NOTBUSY") {
+		t.Errorf("the replies are %q", got)
+	}
+}
+
+// A node whose own shard has lost its quorum cannot confirm a login, so the healthy shard checks the credentials.
+func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
+	s := newShardPair(t)
+	for _, h := range []*harness{s.here, s.far} {
+		s.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
+	}
+	s.apply(s.far, setApp("resetpass", hashRule("kept")))
+	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = false, true, true
+	s.rest()
+	kept := s.here.dial()
+	revoked := s.here.dial()
+	noAuth := "-" + string(errNoAuth) + "\r\n"
+	s.expect(kept, "+OK\r\n+OK\r\n:1\r\n", "AUTH app kept", "SELECT 3", "INCR n")
+	s.expect(kept, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
+	s.expect(revoked, "+OK\r\n+OK\r\n"+noAuth+noAuth, "AUTH app old", "SELECT 3", "INCR n", "GET n")
+	s.expect(kept, "$1\r\n2\r\n", "GET n")
+
+	s.expect(revoked, "+OK\r\n+OK\r\n+QUEUED\r\n", "SELECT 0", "MULTI", "SET here 1", "EXEC")
+	s.here.srv.ReadsFailed(s.here.rep.ticket + 1)
+	s.expect(revoked, "-"+string(errDiscarded+errMasterDown)+"\r\n")
+	if len(s.here.rep.queue) > 0 {
+		t.Error("an unconfirmed session has proposed a write to the node's own shard")
+	}
+}
+
+// A node that is behind admits a request by outdated users. The change of users then comes first in the log.
+func TestWriteAtLaggingNodeIsCheckedAgainstCurrentACL(t *testing.T) {
+	large := strings.Repeat("x", 2*batchMaxDefault)
+	for name, test := range map[string]struct {
+		requests []string
+		want     string // the last reply
+	}{
+		"command":        {[]string{"SET k 1"}, "-NOPERM"},
+		"series":         {[]string{"SET k 1", "SET k 2", "SET k 3"}, "-NOPERM"},
+		"blob":           {[]string{"SET k " + large[:200<<10]}, "-NOPERM"},
+		"large command":  {[]string{"SET k " + large}, "-NOPERM"},
+		"script":         {[]string{"EVAL return(redis.call('set','k',1)) 0"}, "-ERR ACL failure in script"},
+		"transaction":    {[]string{"MULTI", "SET k 1", "EXEC"}, "-" + string(errDiscarded) + "NOPERM"},
+		"session step":   {[]string{"MULTI", "INCR k", "PUBLISH c m", "EXEC"}, "-" + string(errDiscarded) + "NOPERM"},
+		"blocking":       {[]string{"BLPOP k 0"}, "-NOPERM"},
+		"change of user": {[]string{"ACL SETUSER intruder on"}, "-NOPERM"},
+		"shared script":  {[]string{"SCRIPT FLUSH"}, "-NOPERM"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			admin, c := h.dial(), h.dial()
+			admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", "nopass", "~*", "&*", "+@all")
+			c.expect("+OK\r\n", "AUTH", "app", "any")
+			h.rep.atOnce = false
+			for _, request := range test.requests {
+				c.send(strings.Fields(request)...)
+			}
+			h.rest(c)
+
+			var change engine.BatchWriter
+			change.SetUser("app", nil, strings.Fields("-set -blpop -publish -acl -script"))
+			h.rep.index++
+			if err := h.rep.eng.Apply(h.rep.entry(change.Bytes()), h.srv.Foreign()); err != nil {
+				t.Fatal(err)
+			}
+			h.rep.atOnce = true
+			h.rest(c)
+
+			replies := strings.Split(strings.TrimSpace(c.got()), "\r\n")
+			if len(replies) != len(test.requests) || !strings.HasPrefix(replies[len(replies)-1], test.want) {
+				t.Errorf("the replies are %q, want %d that end with %s", replies, len(test.requests), test.want)
+			}
+			admin.expect(":0\r\n", "EXISTS", "k")
+			if h.rep.eng.User("intruder") != nil {
+				t.Error("the refused request has created a user")
+			}
+			if log := admin.do("ACL", "LOG"); name != "script" && !strings.Contains(log, "\r\napp\r\n") {
+				t.Errorf("ACL LOG lacks the refusal: %q", log)
+			}
+		})
+	}
+}

@@ -1,0 +1,403 @@
+package resp
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/stream"
+	"github.com/laurocaetano/foxtail/resp/tracking"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// SocketOwner receives a socket's events: readable, writable and closed.
+type SocketOwner interface {
+	Readable()
+	Writable()
+	Closed()
+}
+
+// ForwardSocket is a connection to a session at another node.
+type ForwardSocket interface {
+	Socket
+	// Interrupt asks the remote node to end the session's blocked call by calling Conn.Interrupted.
+	Interrupt(mode engine.UnblockMode)
+}
+
+// forwardSession is the sending end of the connection over which one client's requests are forwarded to one other
+// shard.
+type forwardSession struct {
+	conn    *Conn
+	shard   uint32
+	sock    ForwardSocket // nil while the session is not connected
+	out     []byte        // the encoded requests, of which out[written:] is still unsent
+	written int
+	in      []byte // the received replies, of which in[taken:] is still unprocessed
+	taken   int
+	reply   wire.Scanner
+	relay   *stream.Relay    // streams a large reply to the client, bypassing the input buffer
+	db      int              // the database selected in the remote session, or -1 if unknown
+	owes    int              // the number of replies to internal commands to skip before the next call's reply
+	calls   []*forwardedCall // the calls that were sent and await replies, oldest first
+
+	watches [engine.Numbers]bool // the databases in which the remote session watches keys
+	isWatch bool                 // the remote session watches at least one key
+	retired bool                 // a new session has replaced this one, which closes after its last reply
+
+	followAt time.Duration // when followLeader next checks the node of the session
+}
+
+func (f *forwardSession) connect() bool {
+	c := f.conn
+	g := Greeting{Addr: c.sock.RemoteAddr(), User: c.userName, Name: c.name, Proto: c.out.Proto(), Born: &c.permit.Born}
+	if c.standing != confirmed {
+		g.Presented = &c.credentials.hash
+	}
+	greeting, err := json.Marshal(fullGreeting{g, c.mode != Forwarded})
+	if err != nil {
+		panic("resp: a greeting can't be encoded: " + err.Error()) // Strings and numbers always encode.
+	}
+	*f = forwardSession{conn: c, shard: f.shard}
+	f.sock = c.srv.replica.OpenSession(f.shard, greeting, f)
+	if c.track != nil {
+		f.out = client.AppendCommand(f.out, trackingCommand(c.track.Mode)...)
+		f.owes++
+	}
+	return f.sock != nil
+}
+
+// send writes the call to the remote session, preceded by any SELECT, CLIENT CACHING or MULTI that it needs. It
+// connects first if necessary, and returns false if no node of the shard is reachable.
+func (f *forwardSession) send(call *forwardedCall) bool {
+	if f.sock == nil && !f.connect() {
+		return false
+	}
+	call.at = f
+	call.skip = f.owes
+	f.owes = 0
+	if f.db != call.db {
+		f.out = client.AppendCommand(f.out, "SELECT", strconv.Itoa(call.db))
+		f.db = call.db
+		call.skip++
+	}
+	if t := f.conn.track; t != nil && (t.OptIn && call.tracks || t.OptOut && !call.tracks) {
+		f.out = client.AppendCommand(f.out, "CLIENT", "CACHING", map[bool]string{true: "YES", false: "NO"}[t.OptIn])
+		call.skip++
+	}
+	if call.steps != nil {
+		f.out = client.AppendCommand(f.out, "MULTI")
+		for _, st := range call.steps {
+			f.out = client.AppendCommand(f.out, st.args...)
+		}
+		call.skip += 1 + len(call.steps)
+		f.db = -1
+	}
+	f.out = call.appendCommand(f.out)
+	f.calls = append(f.calls, call)
+	f.sock.WantRead(true)
+	f.Writable()
+	return true
+}
+
+// Writable implements SocketOwner by sending as much of the buffered requests as the socket accepts. A write error
+// ends the session.
+func (f *forwardSession) Writable() {
+	for f.sock != nil && f.written < len(f.out) {
+		n, err := f.sock.Write(f.out[f.written:])
+		if err != nil {
+			f.Closed()
+			return
+		}
+		f.written += n
+		if n == 0 {
+			f.sock.WantWrite(true)
+			return
+		}
+	}
+	if f.out, f.written = f.out[:0], 0; cap(f.out) > inputSizeKept {
+		f.out = nil
+	}
+	if f.sock != nil {
+		f.sock.WantWrite(false)
+	}
+}
+
+// Readable implements SocketOwner by relaying the other node's replies and push messages to the client, in request
+// order. Push messages may arrive between the replies.
+func (f *forwardSession) Readable() {
+	c := f.conn
+	c.drain()
+	for len(f.calls) == 0 {
+		message, ok := f.next()
+		if !ok {
+			break
+		}
+		if message[0] == '>' {
+			f.push(message)
+		} else {
+			f.owes--
+		}
+	}
+	if len(f.calls) > 0 && f.sock != nil && !f.isFirst() {
+		f.sock.WantRead(false) // Reading resumes when the client's earlier requests are answered.
+	}
+	c.queueFlush()
+}
+
+// isFirst reports whether the client's oldest unanswered request was sent over this session.
+func (f *forwardSession) isFirst() bool {
+	q := &f.conn.queue
+	return !q.Empty() && q.Front().Is(flow.Forwarded) && q.Front().Op.forwarded.at == f
+}
+
+// next returns the next complete RESP message from the remote node, or false if none is available. The message is
+// valid until next is called again.
+func (f *forwardSession) next() (message []byte, ok bool) {
+	for f.sock != nil && f.relay == nil {
+		if n := f.reply.End(f.in[f.taken:]); n > 0 {
+			f.taken += n
+			return f.in[f.taken-n : f.taken], true
+		}
+		if f.in, f.taken = f.in[:copy(f.in, f.in[f.taken:])], 0; len(f.in) == 0 && cap(f.in) > inputSizeKept {
+			f.in = nil
+		}
+		if f.beginRelay() {
+			f.reply = wire.Scanner{}
+			break
+		}
+		f.in = slices.Grow(f.in, forwardReadMin)
+		n, err := f.sock.Read(f.in[len(f.in):cap(f.in)])
+		f.in = f.in[:len(f.in)+n]
+		if err != nil {
+			f.lost()
+		} else if n == 0 {
+			f.sock.WantRead(true)
+			break
+		}
+	}
+	return nil, false
+}
+
+// replyTo reads one message from the session, and returns it if it is the reply to call. It returns nil and true after
+// consuming another message, such as a push, and false if no message is available.
+//
+// REQUIRES: call is the session's oldest unanswered call.
+func (f *forwardSession) replyTo(call *forwardedCall) (message []byte, ok bool) {
+	if call.reply != nil {
+		message, call.reply = call.reply, nil
+		return message, true
+	}
+	if message, ok = f.next(); !ok {
+		return nil, false
+	}
+	switch {
+	case f.calls[0] != call:
+		panic("resp: another shard replies to a request that is not the connection's next")
+	case message[0] == '>':
+		f.push(message)
+		return nil, true
+	case call.skip > len(call.steps) && string(message) != "+OK\r\n" && !isNoAuth(message):
+		// The other node has refused this node's own SELECT or MULTI, so the requests behind that command may have run
+		// in another database, or outside their transaction.
+		f.lost()
+		return nil, false
+	case call.skip > 0:
+		call.skip--
+		return nil, true
+	}
+	f.endCall()
+	return message, true
+}
+
+// isNoAuth reports whether the other node asks for a password. That node then refuses all requests of the session
+// alike, so the client gets the same error for its own request.
+func isNoAuth(message []byte) bool { return string(message) == "-"+string(errNoAuth)+"\r\n" }
+
+// endCall removes the oldest call, whose reply has arrived.
+func (f *forwardSession) endCall() {
+	if f.calls = f.calls[1:]; f.retired && len(f.calls) == 0 {
+		f.lost()
+	}
+}
+
+// relayMin is the size from which the reply of another shard is passed on before its end has arrived. A smaller reply
+// is buffered, so that the read can be repeated if the other node fails.
+const relayMin = 4 << 20
+
+// beginRelay starts streaming another shard's partly received reply to the client, and reports whether it did. Only a
+// reply of at least relayMin bytes that needs no rewriting is streamed.
+func (f *forwardSession) beginRelay() bool {
+	if len(f.in) < relayMin || f.in[0] == '>' || f.in[0] == '-' || !f.isFirst() || len(f.calls) == 0 {
+		return false
+	}
+	c := f.conn
+	call := f.calls[0]
+	isRewritten := call.hop != nil && isHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
+		call.cmd.needsCursors(c.sock, call.args)
+	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
+		return false
+	}
+	f.relay, f.in = stream.NewRelay(f.in, f.sock), nil
+	c.out.BeginStream(c.srv.scratch)
+	return true
+}
+
+// continueRelay copies as much of another shard's streamed reply to the client as the output buffer allows. It reports
+// whether the reply is complete.
+func (f *forwardSession) continueRelay() (done bool) {
+	c := f.conn
+	call := f.calls[0]
+	for out := c.out.Sendable(); !f.relay.IsComplete(); {
+		if out.Len() >= stream.PieceBytes {
+			f.sock.WantRead(false)
+			return false
+		}
+		piece, err := f.relay.Next()
+		if err != nil {
+			f.lost()
+			return false
+		}
+		if len(piece) == 0 {
+			f.sock.WantRead(true)
+			return false
+		}
+		out.Raw(piece)
+	}
+	f.in, f.relay = f.relay.Rest(), nil
+	f.sock.WantRead(true)
+	c.out.EndStream()
+	f.endCall()
+	call.finish(c, true, []byte("+OK\r\n")) // The reply is sent, and was neither an error nor null.
+	return true
+}
+
+// Closed implements SocketOwner by handling the loss of the forwarding connection and then sending the client the
+// replies that are ready.
+func (f *forwardSession) Closed() {
+	f.lost()
+	f.conn.drain()
+	f.conn.queueFlush()
+}
+
+// lost closes the session and resolves its unanswered calls. Calls that are safe to repeat are scheduled to be resent,
+// and the others fail with -UNCERTAIN.
+func (f *forwardSession) lost() {
+	if f.sock == nil {
+		return
+	}
+	f.sock.Close()
+	f.sock = nil
+	c := f.conn
+	calls := f.calls
+	f.calls = nil
+	if f.relay != nil { // The client has a part of the reply, so nothing else may follow.
+		f.relay = nil
+		c.Overflow()
+	}
+	if f.isWatch {
+		f.unwatch()
+		c.watchLost = true
+	}
+	if c.track != nil && !c.life.Is(flow.Closed) {
+		c.srv.pushes.tracking.Tell(c.track, nil) // Invalidations may have been lost, so invalidate all keys.
+		c.forwarder.awaitRetry()
+	}
+	// Set once a read is resent. A later ONCE write, whose effect that read must not see, then fails with -UNCERTAIN.
+	again := false
+	for _, call := range calls {
+		if call.watches && call.reads {
+			c.loseWatch(c.queue.find(func(op *operation) bool { return op.forwarded == call }), call.isOnce())
+		} else if call.ran = call.ran || call.isOnce(); call.reads && !(call.ran && again) {
+			again = again || !call.ran
+			c.forwarder.sendAgain(call)
+		} else {
+			c.queue.failForwarded(call, errUncertain)
+		}
+	}
+}
+
+func (f *forwardSession) unwatch() { f.watches, f.isWatch = [engine.Numbers]bool{}, false }
+
+// A forwarded session connects to the target shard's leader, and reconnects when the leader changes. A leader steps
+// down when its network or disk is slow, so a session that stayed with the old leader would remain slow.
+
+// supersedable is a ForwardSocket that can tell whether a new session would open at another node.
+type supersedable interface{ IsSuperseded() bool }
+
+// followPeriod is the interval at which a forwarded session checks whether its shard has a new leader. Most requests
+// thus avoid the cost of the check.
+const followPeriod = 100 * time.Millisecond
+
+// followLeader closes the session before a call is sent if the shard has a new leader, so that the call opens a
+// session there. If replies are outstanding, it keeps the session and returns true. The caller must then stop parsing
+// until the call is answered, or a client that always has requests in flight would never switch.
+func (f *forwardSession) followLeader(call *forwardedCall) (mustDrain bool) {
+	now := f.conn.srv.now.Mono
+	// Watched keys belong to the session. So may the state of a request that names its shard, such as a backup.
+	if now < f.followAt || f.isWatch || call.watches || call.shard != 0 {
+		return false
+	}
+	if sock, ok := f.sock.(supersedable); !ok || !sock.IsSuperseded() {
+		f.followAt = now + followPeriod
+		return false
+	}
+	if len(f.calls) > 0 {
+		return true
+	}
+	f.lost()
+	return false
+}
+
+// A client that uses CLIENT TRACKING receives the invalidations of other shards through its forwarded sessions.
+
+// trackingCommand returns the CLIENT TRACKING command that enables the mode m in a forwarded session. It omits
+// REDIRECT, because invalidations always return to this node, which redirects them itself.
+func trackingCommand(m tracking.Mode) []string {
+	words := []string{"CLIENT", "TRACKING", "ON"}
+	for _, option := range []struct {
+		on   bool
+		word string
+	}{{m.Broadcast, "BCAST"}, {m.OptIn, "OPTIN"}, {m.OptOut, "OPTOUT"}, {m.NoLoop, "NOLOOP"}} {
+		if option.on {
+			words = append(words, option.word)
+		}
+	}
+	for _, prefix := range m.Prefixes {
+		words = append(words, "PREFIX", prefix)
+	}
+	return words
+}
+
+// listen connects the session if the client tracks keys in BCAST mode, which needs the shard's invalidations even when
+// the client sends no requests there. A failed attempt is retried later.
+func (f *forwardSession) listen() {
+	if c := f.conn; f.sock == nil && !f.retired && !c.life.Is(flow.Closed) && c.track != nil && c.track.Broadcast {
+		if f.connect() {
+			f.Writable()
+		} else {
+			c.forwarder.awaitRetry()
+		}
+	}
+}
+
+const invalidation = ">2\r\n$10\r\ninvalidate\r\n"
+
+// push handles a push message from the remote shard: either an invalidation, which is passed to the client, or the
+// marker of a script error or of a pop.
+func (f *forwardSession) push(message []byte) {
+	c := f.conn
+	keys, ok := bytes.CutPrefix(message, []byte(invalidation))
+	switch {
+	case f.takeScriptErrorMark(message), f.takePopMark(message):
+	case !ok || c.track == nil: // The remote node sends no other kind of push.
+	case keys[0] == '_':
+		c.srv.pushes.tracking.Tell(c.track, nil)
+	default:
+		c.srv.pushes.tracking.Tell(c.track, keys)
+	}
+}

@@ -1,0 +1,544 @@
+package resp
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// stubSocket is a client's end in memory.
+type stubSocket struct {
+	in        []byte
+	eof       bool
+	out       bytes.Buffer
+	room      int // how much Write takes; negative: all
+	readOn    bool
+	writeOn   bool
+	corked    bool
+	ended     bool // CloseWrite was called
+	closed    bool
+	remote    string
+	local     string // "": 127.0.0.1:6379
+	keepAlive int
+}
+
+func newSocket() *stubSocket {
+	return &stubSocket{room: -1, readOn: true, remote: "127.0.0.1:40000"}
+}
+
+func (s *stubSocket) Read(p []byte) (int, error) {
+	if s.closed {
+		return 0, io.ErrClosedPipe
+	}
+	if len(s.in) == 0 {
+		if s.eof {
+			return 0, io.EOF
+		}
+		return 0, nil
+	}
+	n := copy(p, s.in)
+	s.in = s.in[n:]
+	return n, nil
+}
+
+func (s *stubSocket) Write(p []byte) (int, error) {
+	if s.closed || s.ended {
+		return 0, io.ErrClosedPipe
+	}
+	if s.room >= 0 {
+		p = p[:min(len(p), s.room)]
+		s.room -= len(p)
+	}
+	return s.out.Write(p)
+}
+
+func (s *stubSocket) WantRead(on bool)           { s.readOn = on }
+func (s *stubSocket) WantWrite(on bool)          { s.writeOn = on }
+func (s *stubSocket) Cork(on bool)               { s.corked = on }
+func (s *stubSocket) CloseWrite() error          { s.ended = true; return nil }
+func (s *stubSocket) Close() error               { s.closed = true; return nil }
+func (s *stubSocket) RemoteAddr() string         { return s.remote }
+func (s *stubSocket) LocalAddr() string          { return cmp.Or(s.local, "127.0.0.1:6379") }
+func (s *stubSocket) SetKeepAlive(sec int) error { s.keepAlive = sec; return nil }
+
+// stubReplica applies batches to one engine when it is told to, or at once.
+type stubReplica struct {
+	levelsBehind int // how far the level of the entries is below engine.Level
+
+	eng      *engine.Engine
+	srv      *Server
+	index    uint64
+	term     uint64
+	origin   uint64
+	unixMs   int64
+	queue    []*Batch
+	ticket   uint64
+	atOnce   bool // one voter: nothing waits
+	bare     bool // answers every write with OK and leaves the engine alone
+	status   Status
+	operator stubOperator
+	stopping bool // Shutdown was called
+	cutOff   bool
+	follows  bool
+	applying *Batch
+	data     []byte // of the last entry
+	places   *Placement
+	open     func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket
+
+	keepLog bool
+	log     []engine.Entry // what was applied, if it is kept
+}
+
+func (r *stubReplica) Propose(b *Batch) { r.queue = append(r.queue, b) }
+func (r *stubReplica) InFlight() int    { return len(r.queue) }
+func (r *stubReplica) Status() Status   { return r.status }
+func (r *stubReplica) KillScript() bool { return false }
+func (r *stubReplica) Leader() (uint64, bool) {
+	return r.status.data().Leader, !r.follows
+}
+
+func (r *stubReplica) Places() *Placement { return cmp.Or(r.places, noPlaces) }
+
+func (r *stubReplica) OpenSession(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
+	if r.open == nil {
+		return nil // none can be reached
+	}
+	return r.open(shard, greeting, owner)
+}
+
+func (r *stubReplica) IsCutOff(time.Duration) bool { return r.cutOff }
+
+func (r *stubReplica) Read() (uint64, bool) {
+	if r.atOnce {
+		return 0, true
+	}
+	return r.ticket + 1, false
+}
+
+func (r *stubReplica) Operator() Operator { return &r.operator }
+
+func (r *stubReplica) Shutdown(now bool) {
+	r.stopping = true
+	r.operator.calls = append(r.operator.calls, fmt.Sprint("shutdown ", now))
+}
+
+func (r *stubReplica) AbortShutdown() error {
+	if !r.stopping {
+		return errors.New("No shutdown in progress.")
+	}
+	r.stopping = false
+	r.operator.calls = append(r.operator.calls, "abort")
+	return nil
+}
+
+// stubOperator notes what it is to do, and leaves it to the test to end that.
+type stubOperator struct {
+	calls []string
+	done  []func(error)
+}
+
+func (o *stubOperator) call(done func(error), words ...any) {
+	o.calls = append(o.calls, strings.TrimSpace(fmt.Sprintln(words...)))
+	o.done = append(o.done, done)
+}
+
+func (o *stubOperator) Answer(question string, body []byte, done func([]byte, error)) {
+	o.call(func(err error) { done([]byte("reply"), err) }, "answer", question, string(body))
+}
+func (o *stubOperator) AddMember(id, addr string, voter bool, done func(error)) {
+	o.call(done, "add", id, addr, voter)
+}
+func (o *stubOperator) RemoveMember(id string, done func(error)) { o.call(done, "remove", id) }
+func (o *stubOperator) SetVoter(id string, voter bool, done func(error)) {
+	o.call(done, "voter", id, voter)
+}
+func (o *stubOperator) TransferLeadership(id string, done func(error)) { o.call(done, "transfer", id) }
+func (o *stubOperator) RecoverCluster(done func([]byte, error)) {
+	o.call(func(err error) { done([]byte("alone"), err) }, "recover")
+}
+func (o *stubOperator) AbandonShard(shard uint32, done func([]byte, error)) {
+	o.call(func(err error) { done([]byte("given up"), err) }, "abandon", shard)
+}
+func (o *stubOperator) ResetTime(done func(error))    { o.call(done, "time") }
+func (o *stubOperator) TakeSnapshot(done func(error)) { o.call(done, "snapshot") }
+func (o *stubOperator) Snapshots() []SnapshotInfo {
+	return []SnapshotInfo{{Index: 7, Term: 2, Bytes: 99}}
+}
+func (o *stubOperator) OpenSnapshot(done func(OpenSnapshot, error)) {
+	o.call(func(err error) { done(OpenSnapshot{SnapshotInfo{Index: 7, Term: 2, Bytes: 99}, "abc", 5}, err) }, "open")
+}
+func (o *stubOperator) ReadSnapshot(term, index uint64, offset int64, done func([]byte, error)) {
+	o.call(func(err error) { done([]byte("piece"), err) }, "read", term, index, offset)
+}
+func (o *stubOperator) ReadLog(cluster string, term, index uint64) ([]byte, error) {
+	return fmt.Appendf(nil, "%s %d %d", cluster, term, index), nil
+}
+func (o *stubOperator) Reload() error              { return ErrUncertain }
+func (o *stubOperator) SetClockOffset(int64) error { return Refusal("ERR no") }
+
+// applyOne applies the oldest batch.
+func (r *stubReplica) applyOne() error {
+	b := r.queue[0]
+	r.queue = r.queue[:copy(r.queue, r.queue[1:])]
+	r.index++
+	r.applying = b
+	if r.bare {
+		for i := range b.Len() {
+			b.Reply(i).OK()
+		}
+		b.Done()
+		return nil
+	}
+	r.data = append(r.data[:0], b.Bytes(engine.Level-r.levelsBehind)...)
+	data := r.data
+	r.data = nil // an entry that is suspended keeps it
+	err := r.eng.Apply(r.entry(data), b)
+	for i := range data {
+		data[i] = '!' // as a lone node in memory does
+	}
+	r.data = data
+	return err
+}
+
+// entry makes the next entry of the log.
+func (r *stubReplica) entry(data []byte) engine.Entry {
+	entry := engine.Entry{Index: r.index, Term: 1 + r.term, UnixMs: r.unixMs, Seed: r.index * 77, Origin: r.origin, Data: data}
+	if r.keepLog {
+		entry.Data = bytes.Clone(data)
+		r.log = append(r.log, entry)
+	}
+	return entry
+}
+
+// failOne fails the oldest batch.
+func (r *stubReplica) failOne(err error) { r.fail(0, err) }
+
+func (r *stubReplica) fail(i int, err error) {
+	b := r.queue[i]
+	r.queue = slices.Delete(r.queue, i, i+1)
+	b.Failed(err)
+}
+
+// readsReady ends the round of reads that is being gathered.
+func (r *stubReplica) readsReady() {
+	r.ticket++
+	r.srv.ReadsReady(r.ticket)
+}
+
+// harness is a server with its stub.
+type harness struct {
+	face ListenerMode
+	t    testing.TB
+	srv  *Server
+	rep  *stubReplica
+	now  Instant
+	cfg  *config.Config
+
+	// withholdsProofs leaves it to the test to complete the reads that logins and administrative commands wait for.
+	withholdsProofs bool
+}
+
+// newEngine returns an engine as it is after a first entry, which chooses the seed.
+func newEngine() *engine.Engine { return engine.New(engine.Options{HashSeed: [4]uint64{1, 2, 3, 4}}) }
+
+func newHarness(t testing.TB, flags ...string) *harness {
+	t.Helper()
+	if !slices.Contains(flags, "--dir") {
+		flags = append(slices.Clone(flags), "--dir", t.TempDir()) // for SAVE
+	}
+	cfg, err := config.Load(flags, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := &harness{t: t, cfg: cfg, now: Instant{Mono: time.Second, UnixMs: 1_700_000_000_000}}
+	h.rep = &stubReplica{eng: newEngine(), unixMs: h.now.UnixMs, atOnce: true, places: &Placement{}}
+	h.rep.status = Status{NodeID: strings.Repeat("a", 40), Number: 1, Ready: true, AppendOnly: true, Groups: []GroupStatus{{
+		Group: 1, Role: "leader", Term: 3, Leader: 1, Commit: 10, Applied: 10,
+		Members: []MemberStatus{{ID: strings.Repeat("a", 40), Number: 1, Host: "127.0.0.1", Port: 6379, BusPort: 16379, Voter: true, Match: 10, Active: true}},
+	}}}
+	h.srv, err = NewServer(Options{
+		Config: cfg, Engine: func() *engine.Engine { return h.rep.eng }, Replica: h.rep, Now: h.now, Version: "0.0.0-test",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.rep.srv = h.srv
+	return h
+}
+
+// turn runs one turn for the connections that have something to read.
+func (h *harness) turn(conns ...*testConn) {
+	h.t.Helper()
+	h.srv.Begin(h.now)
+	for _, c := range conns {
+		if c.sock.readOn && (len(c.sock.in) > 0 || c.sock.eof) && !c.sock.closed {
+			c.Readable()
+		}
+		if c.sock.writeOn && c.sock.room != 0 && !c.sock.closed {
+			c.Writable()
+		}
+	}
+	if !h.withholdsProofs && h.srv.gate.Holds(flow.Users) > 0 {
+		h.rep.readsReady()
+		h.srv.clients.process()
+	}
+	h.srv.ProposeBatch()
+	if h.rep.atOnce {
+		for len(h.rep.queue) > 0 {
+			if err := h.rep.applyOne(); err != nil {
+				h.t.Fatal(err)
+			}
+		}
+	}
+	h.srv.Flush(h.now)
+}
+
+// testConn is a client of the harness.
+type testConn struct {
+	*Conn
+	h    *harness
+	sock *stubSocket
+}
+
+func (h *harness) dial() *testConn {
+	h.t.Helper()
+	sock := newSocket()
+	atOnce := h.rep.atOnce
+	h.rep.atOnce = true // The read that confirms the session is not what most tests are about.
+	c := h.srv.Accept(sock, h.face)
+	h.rep.atOnce = atOnce
+	if c == nil {
+		h.t.Fatalf("turned away: %q", sock.out.String())
+	}
+	return &testConn{Conn: c, h: h, sock: sock}
+}
+
+// send encodes one command given as words.
+func (c *testConn) send(words ...string) {
+	var b strings.Builder
+	fmt.Fprintf(&b, "*%d\r\n", len(words))
+	for _, w := range words {
+		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
+	}
+	c.sock.in = append(c.sock.in, b.String()...)
+}
+
+// got takes what was answered so far.
+func (c *testConn) got() string {
+	s := c.sock.out.String()
+	c.sock.out.Reset()
+	return s
+}
+
+// do sends one command and runs turns until the server rests.
+func (c *testConn) do(words ...string) string {
+	c.h.t.Helper()
+	c.send(words...)
+	c.h.rest(c)
+	return c.got()
+}
+
+// rest runs turns until nothing is left to do for these connections.
+func (h *harness) rest(conns ...*testConn) {
+	h.t.Helper()
+	for range 100 {
+		h.turn(conns...)
+		busy := len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.atOnce
+		busy = busy || h.srv.flushing.Due() <= h.now.Mono || h.srv.writes.ends != nil
+		for _, c := range conns {
+			busy = busy || len(c.sock.in) > 0 && c.sock.readOn && !c.sock.closed
+		}
+		if !busy {
+			return
+		}
+	}
+	h.t.Fatal("the server does not come to rest")
+}
+
+func (c *testConn) expect(want string, words ...string) {
+	c.h.t.Helper()
+	if got := c.do(words...); got != want {
+		c.h.t.Errorf("%q: got %q, want %q", words, got, want)
+	}
+}
+
+// A transcript is a conversation of several connections, "A> COMMAND words", of
+// which everything that any of them receives is compared with Redis, pushes and
+// all. Each step is over on all connections before the next one begins.
+func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, flags ...string) {
+	t.Helper()
+	theirs := &oracleTalk{o: redis, conns: map[string]*oracleConn{}}
+	defer theirs.close()
+	ours := newTalk(t, flags...)
+	steps := 0
+	for _, line := range strings.Split(strings.TrimSpace(lines), "\n") {
+		name, command, ok := strings.Cut(strings.TrimSpace(line), "> ")
+		if !ok {
+			continue // an empty line, a comment
+		}
+		if proto == 3 && ours.conns[name] == nil { // what HELLO answers is not compared: it shows versions
+			theirs.step(name, []string{"HELLO", "3"})
+			ours.step(name, []string{"HELLO", "3"})
+		}
+		words := strings.Split(command, " ")
+		want := theirs.step(name, words)
+		got := ours.step(name, words)
+		steps++
+		for c := range want {
+			if sameDenials(got[c]) != sameDenials(want[c]) {
+				t.Errorf("%s: %s receives\n got %q\nwant %q", line, c, got[c], want[c])
+			}
+		}
+	}
+	if steps == 0 {
+		t.Error("an empty transcript")
+	}
+}
+
+// talk is a conversation with our server.
+type talk struct {
+	h     *harness
+	conns map[string]*testConn
+	order []*testConn
+}
+
+func newTalk(t *testing.T, flags ...string) *talk {
+	return &talk{h: newHarness(t, flags...), conns: map[string]*testConn{}}
+}
+
+func (k *talk) step(name string, words []string) map[string]string {
+	k.h.t.Helper()
+	c := k.conns[name]
+	if c == nil {
+		c = k.h.dial()
+		k.conns[name] = c
+		k.order = append(k.order, c)
+	}
+	c.send(words...)
+	k.h.rest(k.order...)
+	got := map[string]string{}
+	for n, c := range k.conns {
+		got[n] = c.got()
+	}
+	return got
+}
+
+// oracleTalk is the same with redis-server.
+type oracleTalk struct {
+	o     *oracle
+	conns map[string]*oracleConn
+	fence int
+}
+
+type oracleConn struct {
+	net.Conn
+	multi, closed bool
+	buf           []byte
+}
+
+func (k *oracleTalk) close() {
+	for _, c := range k.conns {
+		c.Close()
+	}
+}
+
+func (k *oracleTalk) step(name string, words []string) map[string]string {
+	t := k.o.t
+	t.Helper()
+	c := k.conns[name]
+	if c == nil {
+		conn, err := net.Dial("tcp", k.o.conn.RemoteAddr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		c = &oracleConn{Conn: conn}
+		k.conns[name] = c
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "*%d\r\n", len(words))
+	for _, w := range words {
+		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
+	}
+	if _, err := c.Write([]byte(b.String())); err != nil {
+		t.Fatal(err)
+	}
+	answer := ""
+	switch strings.ToLower(words[0]) {
+	case "multi":
+		c.multi = true
+	case "exec", "discard", "reset":
+		c.multi = false
+	case "quit":
+		c.closed = true
+	}
+	if c.multi || c.closed {
+		answer = k.oneReply(c)
+	}
+	got := map[string]string{}
+	if answer == "" && strings.EqualFold(words[0], "client") && len(words) > 1 && (strings.EqualFold(words[1], "caching") || strings.EqualFold(words[1], "trackinginfo")) {
+		// A PING would end what CLIENT CACHING began.
+		got[name] = k.oneReply(c)
+		return got
+	}
+	// The one that acted comes first: when its fence is answered, all has happened.
+	got[name] = answer + k.fenced(c)
+	for n, other := range k.conns {
+		if other != c {
+			got[n] = k.fenced(other)
+		}
+	}
+	return got
+}
+
+// fenced is what arrives before the answer to a PING.
+func (k *oracleTalk) fenced(c *oracleConn) string {
+	if c.multi || c.closed {
+		return ""
+	}
+	k.fence++
+	word := fmt.Sprintf("fence-%d", k.fence)
+	if _, err := fmt.Fprintf(c, "*2\r\n$4\r\nPING\r\n$%d\r\n%s\r\n", len(word), word); err != nil {
+		k.o.t.Fatal(err)
+	}
+	end := fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
+	for !strings.HasSuffix(string(c.buf), end) {
+		k.read(c)
+	}
+	got := strings.TrimSuffix(string(c.buf), end)
+	c.buf = nil
+	return strings.TrimSuffix(got, "*2\r\n$4\r\npong\r\n")
+}
+
+func (k *oracleTalk) oneReply(c *oracleConn) string {
+	for {
+		if n := replyLen(c.buf); n > 0 {
+			reply := string(c.buf[:n])
+			c.buf = c.buf[n:]
+			return reply
+		}
+		k.read(c)
+	}
+}
+
+func (k *oracleTalk) read(c *oracleConn) {
+	chunk := make([]byte, 64<<10)
+	n, err := c.Read(chunk)
+	if err != nil {
+		k.o.t.Fatal(err)
+	}
+	c.buf = append(c.buf, chunk[:n]...)
+}

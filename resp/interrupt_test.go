@@ -1,0 +1,876 @@
+package resp
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// waitCase brings a request into one wait, and says how the request must end. The expected replies are written down
+// here, and are not derived from the table of package flow, so that a wrong cell of that table is noticed.
+type waitCase struct {
+	stall   func(w *waitWorld) // makes the request wait
+	lines   []string           // the request is the last of them
+	release func(w *waitWorld) // ends the wait in the ordinary way
+	reply   string             // after release
+	// early has the reply for the events that end the wait before release. The reply "dropped" is none, and "closed" is
+	// none either, but the request still takes effect.
+	early    map[flow.Event]string
+	isRemote bool       // Database 0 is on the other shard.
+	not      []waitPath // the paths on which the wait cannot occur
+}
+
+type ends = map[flow.Event]string
+
+var (
+	refusedWhenLeaving = ends{flow.ShutdownLate: "MASTERDOWN", flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}
+	refusedWithoutKeys = ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY",
+		flow.Reload: "LOADING"}
+	unblocked  = ends{flow.Unblock: "nil", flow.UnblockError: "UNBLOCKED"}
+	largeValue = strings.Repeat("v", 1<<20+1)
+)
+
+func merged(all ...ends) ends {
+	sum := ends{}
+	for _, some := range all {
+		for e, reply := range some {
+			sum[e] = reply
+		}
+	}
+	return sum
+}
+
+func stallLog(w *waitWorld)   { w.stallsLog = true }
+func stallReads(w *waitWorld) { w.stallsReads = true }
+func stallFar(w *waitWorld)   { w.stallsFar = true }
+func suspend(w *waitWorld)    { w.here.srv.Suspend(nil, true) }
+
+// outlastWait lets the timeout of WAIT pass in one step, which the node does not take for a pause of its process.
+func outlastWait(w *waitWorld) {
+	w.here.now.Mono += 9 * time.Second
+	w.here.srv.resumption.awakeAt = w.here.now.Mono
+}
+
+var waitCases = map[flow.Wait]waitCase{
+	flow.Order: {stall: stallReads, lines: []string{"GET k", "INCR n"}, reply: "1",
+		early: refusedWithoutKeys},
+	flow.Pause: {stall: func(w *waitWorld) { w.operate("CLIENT PAUSE 100000 WRITE") }, lines: []string{"INCR n"},
+		release: func(w *waitWorld) { w.here.srv.pause.end() }, reply: "1",
+		early: ends{flow.Silence: "dropped", flow.Shutdown: "1", flow.ShutdownLate: "1", flow.Outage: "MASTERDOWN",
+			flow.OutageLate: "MASTERDOWN"}},
+	flow.LongEntry: {stall: suspend, lines: []string{"INCR n"}, reply: "1",
+		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Contention: {stall: claimKey, lines: []string{"WATCH hot"}, reply: "OK", early: refusedWhenLeaving,
+		release: func(w *waitWorld) {
+			w.here.srv.Foreign().(engine.WatchSink).WatchesHeld(otherNode, []engine.Watch{{Key: []byte("hot")}})
+		}},
+	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1", not: []waitPath{pathBehind},
+		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Users: {stall: stallReads, lines: []string{"PUBSUB NUMPAT"}, reply: "0",
+		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Upload: {stall: func(w *waitWorld) { w.memory.isHeld = true }, lines: []string{"SET n " + largeValue},
+		reply: "OK", not: []waitPath{pathForwarded, pathHTTP},
+		early: ends{flow.ShutdownLate: "dropped", flow.Outage: "dropped", flow.OutageLate: "dropped"}},
+	flow.Turn: {stall: func(w *waitWorld) { w.memory.isHeld = true }, lines: []string{"SET first 1", "EXISTS first"},
+		reply: "1", early: ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "MASTERDOWN",
+			flow.Reload: "MASTERDOWN"}},
+	flow.Ticket: {stall: stallReads, lines: []string{"GET k"}, reply: "nil",
+		early: refusedWithoutKeys},
+	flow.Entry: {stall: stallLog, lines: []string{"INCR n"}, reply: "1",
+		early: ends{flow.Close: "closed", flow.Outage: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
+	flow.Eviction: {stall: fillCache, lines: []string{"BF.RESERVE n 0.01 36000000"}, reply: "OK",
+		release: func(w *waitWorld) { w.write(w.here, "DEL", "filler") },
+		early:   merged(refusedWithoutKeys, ends{flow.EOF: "dropped", flow.Silence: "dropped"})},
+	flow.Element: {lines: []string{"BLPOP jobs 0"},
+		release: func(w *waitWorld) { w.write(w.here, "RPUSH", "jobs", "j") },
+		reply:   "array", early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped",
+			flow.InputFull: "dropped", flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.Outage: "UNCERTAIN",
+			flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
+	flow.Acks: {lines: []string{"WAIT 1 9000"}, release: outlastWait,
+		reply: "0", not: []waitPath{pathBehind}, early: ends{flow.Silence: "dropped", flow.Shutdown: "0",
+			flow.ShutdownLate: "0", flow.Outage: "0", flow.OutageLate: "0", flow.Unblock: "0",
+			flow.UnblockError: "UNBLOCKED"}},
+	flow.Stop: {lines: []string{"SHUTDOWN NOSAVE"}, release: func(w *waitWorld) { w.here.srv.acks.refuseShutdown() },
+		reply: "ERR", not: []waitPath{pathBehind}, early: ends{flow.EOF: "dropped", flow.Silence: "dropped",
+			flow.Shutdown: "dropped", flow.ShutdownLate: "dropped"}},
+	flow.LongRead: {stall: addLargeSet, lines: []string{"SMEMBERS set"}, reply: "array", not: []waitPath{pathBehind},
+		early: ends{flow.Silence: "later ERR", flow.OutageLate: "later MASTERDOWN"}},
+	flow.Operation: {lines: []string{"RAFT SNAPSHOT NOW"},
+		release: func(w *waitWorld) { w.here.rep.operator.done[0](nil) },
+		reply:   "OK", not: []waitPath{pathBehind}},
+	flow.RemoteRead: {isRemote: true, stall: stallFar, lines: []string{"GET k"}, reply: "nil",
+		early: ends{flow.Silence: "ERR", flow.ShutdownLate: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}},
+	flow.RemoteWrite: {isRemote: true, stall: stallFar, lines: []string{"INCR n"}, reply: "1",
+		early: ends{flow.Close: "closed", flow.ShutdownLate: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
+	flow.RemoteElement: {isRemote: true, lines: []string{"BLPOP jobs 0"}, reply: "array",
+		release: func(w *waitWorld) { w.write(w.far, "RPUSH", "jobs", "j") },
+		early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped", flow.InputFull: "dropped",
+			flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
+	flow.RemoteAcks: {isRemote: true, lines: []string{"WAIT 1 9000"}, reply: "0", not: []waitPath{pathBehind},
+		release: func(w *waitWorld) { w.far.now.Mono += 9 * time.Second },
+		early: ends{flow.Silence: "dropped", flow.Shutdown: "0", flow.ShutdownLate: "0", flow.OutageLate: "MASTERDOWN",
+			flow.Unblock: "0", flow.UnblockError: "UNBLOCKED"}},
+	flow.Replies: {stall: stallLog, lines: []string{"SET first 1", "ECHO hi"}, reply: "hi",
+		early: ends{flow.Outage: "hi", flow.OutageLate: "hi"}},
+}
+
+// claimKey gives another node a claim on the key "hot" that lasts for the whole test.
+func claimKey(w *waitWorld) {
+	n := &w.here.srv.contention
+	n.keys[watchHash(0, []byte("hot"))] = []claim{
+		{contender: contender{origin: otherNode}, failures: claimFailures, patience: time.Hour, until: time.Hour},
+	}
+}
+
+// fillBatch has the replica hold back writes, and another client fill the batch.
+func fillBatch(w *waitWorld) {
+	w.memory.isHeld = true
+	w.here.srv.writes.batch.enc.Command(0, [][]byte{[]byte("SET"), []byte("filler"), []byte(largeValue[:900<<10])})
+	w.here.srv.writes.own(nil)
+}
+
+// fillCache makes the node a full cache that evicts nothing.
+func fillCache(w *waitWorld) {
+	w.write(w.here, "BF.RESERVE", "filler", "0.01", "47000000")
+	w.operate("CONFIG SET maxmemory 64mb maxmemory-policy allkeys-random")
+}
+
+func addLargeSet(w *waitWorld) {
+	w.stallsJobs = true
+	w.write(w.here, append([]string{"SADD", "set"}, numbers(5000)...)...)
+}
+
+// trigger is one way to cause an event.
+type trigger struct {
+	name  string
+	cause func(w *waitWorld)
+	takes time.Duration // until the event has occurred
+}
+
+func endInput(w *waitWorld) { w.sock.eof = true }
+func shutDown(w *waitWorld) { w.here.srv.BeginShutdown() }
+func loseQuorum(w *waitWorld) {
+	w.here.srv.disconnector.begin(givingUp{rep: w.here.rep}, causeNoQuorum)
+}
+
+var triggers = map[flow.Event][]trigger{
+	flow.EOF:     {{cause: endInput}},
+	flow.Silence: {{cause: endInput, takes: silenceMax}},
+	flow.InputFull: {{cause: func(w *waitWorld) {
+		w.here.srv.replyMemory.free = readAheadMin / 2
+		w.here.srv.replyMemory.refreshAt = time.Hour
+		w.sock.in = append(w.sock.in, strings.Repeat("\r\n", readAheadMin)...)
+	}, takes: 200 * time.Millisecond}},
+	flow.Close: {
+		{name: "reset", cause: func(w *waitWorld) { w.owner.Closed() }},
+		{name: "kill", cause: func(w *waitWorld) { w.operate("CLIENT KILL ID %d", w.conn.id) }},
+		{name: "deluser", cause: func(w *waitWorld) {
+			w.apply(w.here, func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) })
+		}},
+	},
+	flow.Shutdown:     {{cause: shutDown}},
+	flow.ShutdownLate: {{cause: shutDown, takes: leaveMax}},
+	flow.Outage:       {{cause: loseQuorum}},
+	flow.OutageLate:   {{cause: loseQuorum, takes: dismissFarAfter}},
+	flow.Busy: {{cause: func(w *waitWorld) {
+		suspend(w)
+		w.here.srv.busy.since -= time.Hour
+	}}},
+	flow.Reload: {{cause: func(w *waitWorld) { Reload{w.here.srv}.Begin() }}},
+	flow.Rights: {{cause: func(w *waitWorld) {
+		for _, h := range []*harness{w.here, w.far} {
+			w.apply(h, func(b *engine.BatchWriter) { b.SetUser("app", nil, []string{"-blpop"}) })
+		}
+	}}},
+	flow.Unblock:      {{cause: func(w *waitWorld) { w.operate("CLIENT UNBLOCK %d", w.conn.id) }}},
+	flow.UnblockError: {{cause: func(w *waitWorld) { w.operate("CLIENT UNBLOCK %d ERROR", w.conn.id) }}},
+}
+
+// Every wait meets every event on every path. The test iterates over the enumerations of package flow, so a new wait
+// or event fails it until it has a case here.
+func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
+	for wait := range flow.Waits {
+		c, hasCase := waitCases[wait]
+		if !hasCase {
+			t.Errorf("the wait %v has no case", wait)
+			continue
+		}
+		for event := range flow.Events {
+			if len(triggers[event]) == 0 {
+				t.Fatalf("the event %v has no trigger", event)
+			}
+			paths := []waitPath{pathLocal, pathBehind, pathForwarded, pathHTTP}
+			// The default tier tries one path for each pair of a wait and an event.
+			for _, path := range tier.Sample([]waitPath{paths[(int(wait)+int(event))%len(paths)]}, paths) {
+				for _, by := range triggers[event] {
+					// A forwarded session is never forwarded again, and only the node of its client can kill it.
+					if slices.Contains(c.not, path) || path == pathForwarded && (c.isRemote || by.name == "kill") {
+						continue
+					}
+					t.Run(fmt.Sprintf("%v/%v%s/%s", wait, event, by.name, path), func(t *testing.T) {
+						t.Parallel()
+						c.run(newWaitWorld(newShardPair(t), path), wait, event, by)
+					})
+				}
+			}
+		}
+	}
+}
+
+// begin sends the request, and returns the number of replies that come before its own.
+func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
+	lines := c.lines
+	if c.isRemote {
+		w.place(0, 2)
+	}
+	if w.path == pathBehind {
+		lines = append([]string{"SELECT 3", "SET other 1", "SELECT 0"}, lines...)
+	}
+	w.send(lines...)
+	request := w.sock.in
+	w.sock.in = nil
+	if w.path == pathHTTP && wait != flow.Users { // The head logs in before anything stands still.
+		w.sock.in, request = request[:len(request)-1], request[len(request)-1:]
+	}
+	w.pass(10 * time.Millisecond)
+	if c.stall != nil {
+		c.stall(w)
+	}
+	w.stallsFar = w.stallsFar || w.path == pathBehind
+	w.sock.in = request
+	w.conn.placesSeen = w.here.srv.topology.changes
+	w.pass(50 * time.Millisecond)
+	if w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
+		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
+	}
+	w.conn.watches.delayedUntil = time.Hour // Otherwise WATCH stops waiting before the late events.
+	isBlocked := slices.Contains([]flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.Stop, flow.RemoteElement,
+		flow.RemoteAcks}, wait)
+	if flags, n := w.conn.flags(), w.here.srv.clients.blocked(); strings.Contains(flags, "b") != isBlocked ||
+		n != b2i(isBlocked && w.path != pathForwarded) {
+		w.t.Errorf("CLIENT LIST has the flags %q, and blocked_clients is %d", flags, n)
+	}
+	return len(lines) - 1
+}
+
+func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger) {
+	t := w.t
+	before := c.begin(w, wait)
+	if event == flow.EOF && w.path == pathForwarded {
+		event = flow.Silence // Another node never half-closes a session.
+	}
+	want, isEarly := c.early[event]
+	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehind {
+		want, isEarly = "", false // The read shares its session with the write before it, which must not be lost.
+	}
+	switch {
+	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
+		want = "dropped" // The front still has the request, and responds that it was not applied.
+	case wait == flow.Element && w.path == pathLocal && want == "UNCERTAIN":
+		want = "dropped" // The close takes the place of the error, because no write precedes the call.
+	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
+		want = "HTTP" // The session has no user yet, and the request gets the status 401.
+	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:
+		want, isEarly = "NOPERM", true // The entry that deletes the user ends the call, before the connection ends.
+	case by.name == "deluser" && wait == flow.Entry:
+		want = "dropped" // The log refuses the write, because the deletion comes first there.
+	case event == flow.Close && !isEarly:
+		want, isEarly = "dropped", true
+	}
+	want, isLater := strings.CutPrefix(cmp.Or(want, c.reply), "later ") // The reply comes when the read next pauses.
+	isSilent := want == "dropped" || want == "closed"
+
+	by.cause(w)
+	w.pass(10 * time.Millisecond)
+	if w.path == pathBehind && wait != flow.RemoteRead && wait != flow.RemoteWrite {
+		w.stallsFar = false
+	}
+	w.pass(by.takes + 100*time.Millisecond)
+	if isGone := w.sock.closed || w.sock.ended; isSilent && !isGone {
+		t.Error("the connection is still open")
+	} else if got := w.replies(); !isSilent && (len(got) > before) != (isEarly && !isLater) {
+		t.Errorf("the replies before the ordinary end of the wait are %q, want %d before %q", got, before, want)
+	}
+
+	c.end(w)
+	switch got := w.replies(); {
+	case isSilent && len(got) > before && !slices.Equal(got, []string{"HTTP"}):
+		t.Errorf("the replies are %q, want none to the request", got)
+	case !isSilent && (len(got) != before+1 || got[before] != want):
+		t.Errorf("the replies are %q, want %d before %q", got, before, want)
+	}
+	c.checkData(w, want)
+	if wait == flow.Contention && event == flow.Shutdown { // The transaction gets time to reach its EXEC.
+		w.pass(leaveMax)
+	}
+	isSpared := (wait == flow.Stop || wait == flow.Operation) && (event == flow.Outage || event == flow.OutageLate)
+	if isLeaving := (event.Lasts() || event == flow.Silence) && !isSpared; isLeaving && !w.sock.closed {
+		t.Error("the connection has all its replies, and is still open")
+	}
+
+	w.owner.Closed()
+	w.admin.Closed()
+	w.pass(retryPause + 100*time.Millisecond)
+	if left := append(leftovers(w.here), leftovers(w.far)...); len(left) > 0 {
+		t.Errorf("the clients have left behind %q", left)
+	}
+}
+
+// end lets everything continue that the case or the event has stopped.
+func (c waitCase) end(w *waitWorld) {
+	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsFar, w.memory.isHeld = false, false, false, false, false
+	w.here.srv.SetLoading(false)
+	w.here.srv.CaughtUp()
+	w.pass(20 * time.Millisecond)
+	if c.release != nil {
+		c.release(w)
+	}
+	w.pass(500 * time.Millisecond)
+	w.sock.eof = w.sock.eof || w.sock.ended // A client closes its side when it sees the end.
+	w.pass(20 * time.Millisecond)
+}
+
+// checkData checks that a write has taken effect, and that a job was taken, exactly if the reply says so.
+func (c waitCase) checkData(w *waitWorld, reply string) {
+	at := w.here
+	request := strings.Fields(c.lines[len(c.lines)-1])
+	if c.isRemote {
+		at = w.far
+	}
+	hasRun := reply == c.reply || reply == "closed"
+	switch {
+	case request[0] == "BLPOP" && w.exists(at, "jobs") == hasRun:
+		w.t.Errorf("the reply is %q, and the job is in its list: %v", reply, hasRun)
+	case request[1] == "n" && reply != "UNCERTAIN" && w.exists(at, "n") != hasRun:
+		w.t.Errorf("the reply is %q, and the write has taken effect: %v", reply, !hasRun)
+	}
+}
+
+// A client sends a file and closes its side, as nc does. However long flow control holds a request, all are applied.
+func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
+	const writes = 20_000
+	for _, wait := range []flow.Wait{flow.Order, flow.LongEntry, flow.Contention, flow.Memory, flow.Upload, flow.Turn,
+		flow.Ticket, flow.Entry, flow.RemoteWrite} {
+		t.Run(wait.String(), func(t *testing.T) {
+			w := newWaitWorld(newShardPair(t), pathLocal)
+			c := waitCases[wait]
+			before := c.begin(w, wait)
+			w.send(slices.Repeat([]string{"INCRBY total 1"}, writes)...)
+			w.sock.eof = true
+			w.pass(2 * silenceMax)
+			if w.conn.in.Buffered() > readAheadMin {
+				t.Errorf("%d bytes were read ahead, so TCP does not slow the client down", w.conn.in.Buffered())
+			}
+			c.end(w)
+			got := w.replies()
+			if len(got) != before+1+writes || got[len(got)-1] != fmt.Sprint(writes) || !w.sock.closed {
+				t.Errorf("%d replies, want %d; the connection is closed: %v", len(got), before+1+writes, w.sock.closed)
+			}
+		})
+	}
+}
+
+// A blocked or paused client is read on, so its end is seen behind any amount of input. If the client stays, the input
+// runs afterwards, although its buffer has grown in the background meanwhile.
+func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
+	const writes = 3000
+	for _, wait := range []flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.RemoteElement, flow.RemoteAcks} {
+		for _, leaves := range []bool{false, true} {
+			t.Run(fmt.Sprint(wait, "/", leaves), func(t *testing.T) {
+				w := newWaitWorld(newShardPair(t), pathLocal)
+				c := waitCases[wait]
+				c.begin(w, wait)
+				w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
+				w.sock.eof = leaves
+				w.pass(silenceMax + time.Second)
+				if len(w.sock.in) > 0 || w.sock.closed != leaves {
+					t.Errorf("%d bytes are unread, and the connection is closed: %v", len(w.sock.in), w.sock.closed)
+				}
+				c.end(w)
+				got := w.replies()
+				if leaves {
+					c.checkData(w, "dropped")
+				} else if len(got) != 1+writes || got[writes] != fmt.Sprint(writes*1000) {
+					t.Errorf("%d replies, want %d", len(got), 1+writes)
+				}
+			})
+		}
+	}
+}
+
+// The wait ends while a larger input buffer is being made from a copy of the input. No request may run twice.
+func TestWaitEndsWhileTheInputBufferGrows(t *testing.T) {
+	const writes = 3000
+	w := newWaitWorld(newShardPair(t), pathLocal)
+	c := waitCases[flow.Element]
+	c.begin(w, flow.Element)
+	w.stallsJobs = true
+	w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
+	w.pass(time.Second)
+	if !w.conn.in.Growing() {
+		t.Fatal("the input buffer does not grow in the background")
+	}
+	c.release(w)
+	w.pass(100 * time.Millisecond)
+	w.stallsJobs = false
+	w.pass(time.Second)
+	if got := w.replies(); len(got) != 1+writes || got[writes] != fmt.Sprint(writes*1000) {
+		t.Errorf("%d replies, want %d", len(got), 1+writes)
+	}
+}
+
+// The arguments of a large held request stay in the input buffer, and must survive what is read behind them.
+func TestHeldArgumentsSurviveTheInputBehindThem(t *testing.T) {
+	h := newHarness(t)
+	admin, c := h.dial(), h.dial()
+	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
+	members := numbers(60_000)
+	c.expect("", append([]string{"RPUSH", "list"}, members...)...)
+	for range 100 {
+		c.expect("", "ECHO", strings.Repeat("e", 10_000))
+	}
+	admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
+	h.rest(c)
+	admin.expect("$1\r\n0\r\n", "LINDEX", "list", "0")
+	admin.expect("$5\r\n59998\r\n", "LINDEX", "list", "-1")
+}
+
+func TestInputOfAWaitingClientIsLimited(t *testing.T) {
+	h := newHarness(t, "--client-query-buffer-limit", "1mb", "--requirepass", "p")
+	admin := h.dial()
+	blocked := h.dial()
+	stranger := h.dial()
+	web := h.dialHTTP()
+	admin.expect("+OK\r\n", "AUTH", "p")
+	blocked.expect("+OK\r\n", "AUTH", "p")
+	flood := strings.Repeat("PING\r\n", 400_000)
+
+	blocked.block("BLPOP", "jobs", "0")
+	blocked.sock.in = []byte(flood)
+	h.rest(blocked)
+	web.send(webRequest("POST /", `["BLPOP","jobs","0"]`, "Authorization: Basic ZGVmYXVsdDpw") + flood)
+	if !blocked.sock.closed || !web.sock.closed || h.rep.eng.Blocked() != 0 {
+		t.Errorf("closed: %v, by HTTP: %v; %d calls wait", blocked.sock.closed, web.sock.closed, h.rep.eng.Blocked())
+	}
+
+	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "ALL")
+	stranger.send("AUTH", "guess")
+	stranger.sock.in = append(stranger.sock.in, flood...)
+	h.rest(stranger)
+	if stranger.in.Buffered() > 2*readAheadMin {
+		t.Errorf("%d bytes were read from a client that has not logged in", stranger.in.Buffered())
+	}
+}
+
+func TestDisconnectedPipeliningHTTPClientPopsNothing(t *testing.T) {
+	w := newWaitWorld(newShardPair(t), pathHTTP)
+	c := waitCases[flow.Element]
+	c.begin(w, flow.Element)
+	for range 1000 {
+		w.send("PING")
+	}
+	w.sock.eof = true
+	w.pass(200 * time.Millisecond)
+	c.end(w)
+	c.checkData(w, "dropped")
+}
+
+// Only the other shard knows whether a call waits there. A call that finds an element must reach a half-closed client.
+func TestHalfClosedClientGetsTheElementsThatAnotherShardHas(t *testing.T) {
+	w := newWaitWorld(newShardPair(t), pathLocal)
+	w.place(0, 2)
+	w.send("RPUSH jobs a b", "BLPOP jobs 0", "BLPOP jobs 0", "BLPOP jobs 0", "SET n 1")
+	w.sock.eof = true
+	w.pass(time.Second)
+	got := w.replies()
+	if !slices.Equal(got, []string{"2", "array", "array"}) || !w.sock.closed || w.exists(w.far, "n") {
+		t.Errorf("the replies are %q, and the connection is closed: %v", got, w.sock.closed)
+	}
+}
+
+// Input that was read ahead must not hold the loop when its wait is over, even if it causes no replies.
+func TestInputThatWasReadAheadIsParsedOverSeveralTurns(t *testing.T) {
+	h := newHarness(t)
+	admin, c := h.dial(), h.dial()
+	c.do("CLIENT", "REPLY", "OFF")
+	c.do("BLPOP", "jobs", "0")
+	c.sock.in = []byte(strings.Repeat("ECHO "+strings.Repeat("e", 100)+"\r\n", 40_000))
+	h.rest(c)
+	admin.send("RPUSH", "jobs", "j")
+	h.turn(admin)
+	if c.in.Buffered() < 2*parseSizeMax {
+		t.Errorf("one turn has parsed all but %d bytes", c.in.Buffered())
+	}
+	h.rest(c)
+	if c.in.Buffered() != 0 {
+		t.Errorf("%d bytes were never parsed", c.in.Buffered())
+	}
+}
+
+// A reader at a follower sends its next requests before the earlier ones have their replies.
+func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
+	const rounds, reads = 10_000, 100
+	h := newHarness(t)
+	h.rep.atOnce = false
+	c := h.dial()
+	for range reads {
+		c.send("GET", strings.Repeat("k", 100))
+	}
+	batch := c.sock.in
+	early := uint64(0)
+	heap := func() uint64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return m.HeapAlloc
+	}
+	for round := range rounds {
+		c.sock.in = batch
+		h.turn(c)
+		h.rep.ticket++
+		h.srv.ReadsReady(h.rep.ticket - 1)
+		if c.queue.Empty() {
+			t.Fatal("the queue has become empty")
+		}
+		c.sock.out.Reset()
+		if round == rounds/10 {
+			early = heap()
+		}
+	}
+	if late := heap(); late > early+4<<20 {
+		t.Errorf("the heap has grown from %d to %d bytes over %d requests", early, late, rounds*reads)
+	}
+	runtime.KeepAlive(c)
+}
+
+// The time until Silence begins when the input ends, however long the request has waited before.
+func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
+	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
+		t.Run(wait.String(), func(t *testing.T) {
+			w := newWaitWorld(newShardPair(t), pathLocal)
+			c := waitCases[wait]
+			c.begin(w, wait)
+			w.pass(silenceMax + time.Second)
+			w.sock.eof = true
+			w.pass(silenceMax / 2)
+			c.end(w)
+			if got := w.replies(); !slices.Equal(got, []string{c.reply}) {
+				t.Errorf("the replies are %q, want %q", got, c.reply)
+			}
+		})
+	}
+}
+
+// The client has left, so the requests behind its call must not run, even if the other shard never confirms the end.
+func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
+	for _, isStalled := range []bool{false, true} {
+		t.Run(fmt.Sprint(isStalled), func(t *testing.T) {
+			w := newWaitWorld(newShardPair(t), pathLocal)
+			c := waitCases[flow.RemoteElement]
+			c.begin(w, flow.RemoteElement)
+			w.send("SET n 1")
+			w.pass(silenceMax + time.Second)
+			w.sock.eof, w.stallsFar = true, isStalled
+			w.pass(silenceMax + time.Second)
+			c.end(w)
+			if w.exists(w.far, "n") || !w.sock.closed {
+				t.Errorf("the replies are %q, and the connection is closed: %v", w.replies(), w.sock.closed)
+			}
+		})
+	}
+}
+
+// A large write that is paused keeps its memory, so the next one must not be received meanwhile.
+func TestPausedUploadKeepsItsTurn(t *testing.T) {
+	const size = 17 << 20 // Two exceed the free memory.
+	h := newHarness(t, "--maxmemory", "1mb")
+	admin, first, second := h.dial(), h.dial(), h.dial()
+	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
+	for _, c := range []*testConn{first, second} {
+		c.send("SET", "k", strings.Repeat("x", size))
+		h.rest(c)
+	}
+	if !first.queue.Has(flow.Pause) || second.in.BufferSize() >= size {
+		t.Errorf("the second client has an input of %d bytes", second.in.BufferSize())
+	}
+	admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
+	runTurns(h, first, second)
+	if second.queue.Has(flow.Upload) {
+		t.Error("the second client still waits after the pause")
+	}
+}
+
+// Input that was read ahead takes the same memory as uploads do.
+func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
+	const size = 7_800_000 // Two fit into the budget, but not beside the input of the blocked client.
+	h := newHarness(t, "--maxmemory", "1mb")
+	blocked, first, second := h.dial(), h.dial(), h.dial()
+	blocked.block("BLPOP", "jobs", "0")
+	blocked.sock.in = []byte(strings.Repeat("PING\r\n", size/6))
+	runTurns(h, blocked)
+	h.rest(blocked)
+	if blocked.in.Buffered() < size {
+		t.Fatalf("only %d bytes were read ahead", blocked.in.Buffered())
+	}
+	for _, c := range []*testConn{first, second} {
+		c.send("ECHO", strings.Repeat("x", size))
+		c.sock.in = c.sock.in[:1<<20]
+		runTurns(h, c)
+	}
+	if first.in.BufferSize() < size || second.in.BufferSize() >= size {
+		t.Errorf("the uploads have %d and %d bytes", first.in.BufferSize(), second.in.BufferSize())
+	}
+}
+
+// A large argument of a held request stays in the input, and must count only once against maxmemory-clients.
+func TestHeldArgumentCountsOnce(t *testing.T) {
+	h := newHarness(t, "--maxmemory-clients", "6mb")
+	admin, c := h.dial(), h.dial()
+	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
+	c.send("SET", "k", strings.Repeat("x", 4<<20))
+	h.rest(c)
+	if c.sock.closed || c.memory() < 4<<20 {
+		t.Errorf("the client counts with %d bytes, and is closed: %v", c.memory(), c.sock.closed)
+	}
+}
+
+// A short pause must not cost a half-closed HTTP client the requests that it has pipelined behind the paused one.
+func TestHalfClosedHTTPPipelineSurvivesAShortPause(t *testing.T) {
+	const requests = 50
+	w := newWaitWorld(newShardPair(t), pathHTTP)
+	c := waitCases[flow.Pause]
+	c.begin(w, flow.Pause)
+	for range requests - 1 {
+		w.send("INCR n")
+	}
+	w.sock.eof = true
+	w.pass(silenceMax / 2)
+	c.end(w)
+	w.pass(time.Second)
+	if got := strings.Count(w.sock.out.String(), "200 OK"); got != requests || !w.sock.closed {
+		t.Errorf("%d responses, want %d; the connection is closed: %v", got, requests, w.sock.closed)
+	}
+}
+
+// waitPath is the way by which the request of a test reaches the node.
+type waitPath string
+
+const (
+	pathLocal     waitPath = "local"
+	pathBehind    waitPath = "behind"    // The request follows a write that waits for another shard.
+	pathForwarded waitPath = "forwarded" // The connection is the session of another node's client.
+	pathHTTP      waitPath = "http"
+)
+
+// waitWorld is a node with one client under test, and a second shard that has database 3. Whatever a request can wait
+// for stands still while the test says so.
+type waitWorld struct {
+	*shardPair
+	path   waitPath
+	admin  *testConn
+	conn   *Conn
+	sock   *stubSocket
+	owner  SocketOwner // of sock
+	jobs   backgrounds
+	memory *heldReplica
+
+	stallsLog, stallsReads, stallsJobs, stallsFar bool
+}
+
+func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
+	w := &waitWorld{shardPair: s, path: path, sock: newSocket()}
+	h := s.here
+	w.admin = h.dial()
+	w.admin.recency = recency{isProven: true, hasFront: true} // Its commands must work while reads stand still.
+	w.admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p", "~*", "&*", "+@all")
+	s.apply(s.far, func(b *engine.BatchWriter) { b.LoadUsers([]string{"user app on nopass ~* &* +@all"}) })
+	switch path {
+	case pathForwarded:
+		w.conn = h.srv.AcceptFar(w.sock, []byte(`{"user":"app","proto":2}`))
+		w.owner = w.conn
+	case pathHTTP:
+		w.owner = AcceptHTTP(h.srv, w.sock)
+		w.conn = h.srv.clients.order[len(h.srv.clients.order)-1]
+	default:
+		c := h.dial()
+		c.expect("+OK\r\n", "AUTH", "app", "p")
+		w.conn = c.Conn
+		w.sock = c.sock
+		w.owner = c.Conn
+	}
+	h.rep.atOnce = false
+	h.rep.origin = ownNode
+	h.srv.SetOrigin(ownNode)
+	h.srv.background = func(work, done func()) { w.jobs = append(w.jobs, func() { work(); done() }) }
+	w.memory = &heldReplica{Replica: h.srv.replica}
+	h.srv.replica = w.memory
+	return w
+}
+
+// send has the client send commands, whose words are separated by spaces.
+func (w *waitWorld) send(lines ...string) {
+	var commands [][]string
+	for _, line := range lines {
+		commands = append(commands, strings.Fields(line))
+	}
+	if w.path != pathHTTP {
+		for _, words := range commands {
+			w.sock.in = client.AppendCommand(w.sock.in, words...)
+		}
+		return
+	}
+	body, err := json.Marshal(commands)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.sock.in = append(w.sock.in, webRequest("POST /pipeline", string(body),
+		"Authorization: Basic YXBwOnA=", "Upstash-Response-Format: resp2")...)
+}
+
+// pass lets time pass, in steps of 10 ms.
+func (w *waitWorld) pass(d time.Duration) {
+	for ; d > 0; d -= 10 * time.Millisecond {
+		for range 3 {
+			w.turn()
+		}
+		w.here.now.Mono += 10 * time.Millisecond
+		w.far.now.Mono += 10 * time.Millisecond
+	}
+}
+
+func (w *waitWorld) turn() {
+	h := w.here
+	h.srv.Begin(h.now)
+	if s := w.sock; !s.closed && s.readOn && (len(s.in) > 0 || s.eof) {
+		w.owner.Readable()
+	}
+	for _, p := range w.pipes {
+		if !p.closed && p.readOn && (len(p.in) > 0 || p.eof) && !w.stallsFar {
+			p.owner.Readable()
+		}
+	}
+	if len(w.admin.sock.in) > 0 {
+		w.admin.Readable()
+	}
+	h.srv.ProposeBatch()
+	for !w.stallsLog && len(h.rep.queue) > 0 {
+		if err := h.rep.applyOne(); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	if !w.stallsReads {
+		h.rep.readsReady()
+	}
+	for !w.stallsJobs && len(w.jobs) > 0 {
+		w.jobs.runFirst()
+	}
+	h.srv.Flush(h.now)
+	w.far.turn()
+}
+
+// operate has the administrator send a command.
+func (w *waitWorld) operate(format string, args ...any) {
+	w.admin.send(strings.Fields(fmt.Sprintf(format, args...))...)
+	w.pass(10 * time.Millisecond)
+}
+
+// write applies a command that a client of another node has sent.
+func (w *waitWorld) write(at *harness, words ...string) {
+	var args [][]byte
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	w.apply(at, func(b *engine.BatchWriter) { b.Command(0, args) })
+}
+
+// replies returns what the client has received, with one word for each reply: a number, "nil", "array", the status, or
+// the code of an error. An HTTP response that is an error counts as one reply.
+func (w *waitWorld) replies() (words []string) {
+	text := w.sock.out.String()
+	if w.path == pathHTTP {
+		web := webClient{h: w.here, sock: newSocket()}
+		web.sock.out.WriteString(text)
+		status, body, _ := strings.Cut(strings.TrimSuffix(web.response("POST"), " closes"), " ")
+		text = body
+		if status == "no" {
+			return nil
+		} else if status != "200" {
+			return []string{"HTTP"}
+		}
+	}
+	for in := bufio.NewReader(strings.NewReader(text)); ; {
+		first, err := in.Peek(1)
+		if err != nil {
+			return words
+		}
+		kind := first[0]
+		v, err := client.ReadReply(in, 0)
+		switch {
+		case err != nil:
+			w.t.Fatalf("the replies %.200q cannot be parsed: %v", text, err)
+		case kind == ':':
+			words = append(words, fmt.Sprint(v.Int))
+		case len(v.Elems) > 0:
+			words = append(words, "array")
+		case v.Str == "":
+			words = append(words, "nil")
+		default:
+			words = append(words, strings.Fields(v.Str)[0])
+		}
+	}
+}
+
+// exists reports whether a key of database 0 exists at a shard.
+func (w *waitWorld) exists(at *harness, key string) bool {
+	reply := w.admin.newAside()
+	row := at.srv.table.find([]byte("exists")).row
+	at.rep.eng.View(0, row, [][]byte{[]byte("exists"), []byte(key)}, at.now.UnixMs, reply, 0)
+	return string(reply.Pending()) == ":1\r\n"
+}
+
+// givingUp has the one method of Observer that an outage needs.
+type givingUp struct {
+	Observer
+	rep *stubReplica
+}
+
+func (g givingUp) GiveUp() {
+	for len(g.rep.queue) > 0 {
+		g.rep.failOne(ErrUncertain)
+	}
+}
+
+// leftovers names the lists and sums of a server that still hold something although its clients have left.
+func leftovers(h *harness) (names []string) {
+	s := h.srv
+	sizes := map[string]int{
+		"clients": len(s.clients.byID), "client memory": s.clients.bytes, "unsent replies": s.clients.unsent,
+		"copied replies": s.clients.copied, "flushes": len(s.clients.flushQueue), "ending": len(s.interrupts.ending),
+		"blocked calls": s.Blocked(), "calls in the engine": h.rep.eng.Blocked(), "tickets": len(s.reads.waiting),
+		"failed ends": len(s.blocked.failedEnds), "busy": len(s.busy.waiting), "retries": len(s.forwardRetries.waiting),
+		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
+		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozen,
+	}
+	for w := range flow.Waits {
+		if w.State() == flow.Held {
+			sizes["held for "+w.String()] = s.gate.Holds(w)
+		}
+	}
+	for name, n := range sizes {
+		if n != 0 {
+			names = append(names, fmt.Sprintf("%s: %d", name, n))
+		}
+	}
+	return names
+}

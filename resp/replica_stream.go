@@ -1,0 +1,790 @@
+package resp
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// Redis and Valkey servers, and tools that speak their replication protocol, can replicate from any node. A replica
+// first gets all data as an RDB file, and then the engine's replication stream, which the code calls the feed. The
+// stream is identical on all nodes, so a replica can resume at another node.
+//
+// Replicas have no buffers of their own: the shared backlog keeps the bytes that the slowest replica still needs. A
+// replica that is too slow is disconnected, and can resume as long as the backlog covers its offset.
+
+// replicaStreams serves the Redis replicas that are connected to this node. It also keeps the engine's replication
+// stream enabled while any node has a replica.
+type replicaStreams struct {
+	*env
+	writes *writes
+	bell   *turn.Bell
+
+	conns   []*Conn
+	loaded  loadedVersions
+	wishAt  time.Duration // wishAt is the earliest time for the next proposal to start, renew or stop the stream.
+	asked   feedRequest
+	askedAt time.Duration // askedAt is the time at which this node first saw the request in asked.
+
+	// refusalAt is the earliest time at which another refused full synchronization is logged.
+	refusalAt time.Duration
+}
+
+func (l *replicaStreams) init(e *env, writes *writes) {
+	*l = replicaStreams{env: e, writes: writes, bell: e.flushing.AddIdle(l.turn),
+		loaded: loadedVersions{}}
+}
+
+// replicaStream is the replication state of a connection from a Redis replica. It is created by the first REPLCONF,
+// PSYNC or SYNC.
+type replicaStream struct {
+	conn *Conn
+
+	port    string // port is the replica's listening port.
+	byMark  bool   // byMark is true if the replica accepts an RDB file with an EOF marker instead of a length.
+	rdbOnly bool   // rdbOnly is true if the replica wants only the RDB file, without the command stream.
+	foxtail bool   // foxtail is true if only Foxtail will read the RDB file.
+
+	modules [moduleCount]bool // modules marks the modules that the replica's REPLCONF capabilities imply.
+	version replicaVersion
+
+	noKeys, noFunctions bool // noKeys and noFunctions omit the keys and the functions from the RDB file.
+
+	state  replicaState
+	psync  bool   // psync is true for PSYNC, and false for SYNC, which has no replication IDs.
+	id     string // id is the replication ID.
+	offset int64  // offset is the replication offset of the last byte that was handed to the connection.
+	since  time.Duration
+	acked  int64
+	heard  time.Duration // heard is the time of the replica's last acknowledgement.
+	file   *fullSync     // file is the RDB transfer in progress, or nil.
+	nextAt time.Duration // nextAt is the earliest time at which the next chunk may be sent.
+
+	// only filters the stream to one database that moves to another shard. Nil selects all databases.
+	only *engine.FeedOf
+	// told is the offset that the replica knows, which trails offset when a filter skips commands.
+	told int64
+	// ticket identifies the linearizable read that must finish before replication starts, or is 0.
+	ticket uint64
+}
+
+type replicaState uint8
+
+const (
+	replicaInactive replicaState = iota
+	// The replica waits for the stream to start, or for this node to reach the replica's offset.
+	replicaWaits
+	replicaSyncs // The RDB file is being sent.
+	// replicaLoads means that the RDB file has been sent, but not acknowledged. The replica looks for the EOF marker
+	// at the end of its input, so nothing more may be sent until the acknowledgement.
+	replicaLoads
+	replicaOnline
+)
+
+// replicaStateNames maps each replica state to the name that INFO replication shows.
+var replicaStateNames = map[replicaState]string{
+	replicaWaits: "wait_bgsave", replicaSyncs: "send_bulk", replicaLoads: "send_bulk", replicaOnline: "online",
+}
+
+const (
+	errNotFed engine.Error = "ERR replication to Redis requires a newer cluster feature level: " +
+		"finish the upgrade of all nodes first"
+
+	// feedAheadMax is how long a replica that is ahead of this node waits for the node to catch up, before the replica
+	// gets a full synchronization instead.
+	feedAheadMax = time.Second
+	// feedChunk is the amount of unsent output, in bytes, at which a replica's connection gets no more replication
+	// data.
+	feedChunk = 256 << 10
+	// feedBriefMs is how long the replication stream stays enabled after a database has moved to another shard, in
+	// milliseconds.
+	feedBriefMs = 30_000
+	// feedRetry is the interval at which a lost proposal to start, renew or stop the replication stream is repeated.
+	feedRetry = time.Second
+)
+
+// isReplica reports whether the connection belongs to a replica that has sent SYNC or PSYNC.
+func (c *Conn) isReplica() bool {
+	return c.replicaStream != nil && c.replicaStream.state != replicaInactive
+}
+
+// follow returns the connection's replication state, which it creates on first use.
+func (c *Conn) follow() *replicaStream {
+	if c.replicaStream == nil {
+		c.replicaStream = &replicaStream{conn: c}
+	}
+	return c.replicaStream
+}
+
+var _ = sessionCommand("replconf", -1, admin|engine.AllowBusy|light, cmdReplconf).lasting().settingUp()
+
+func cmdReplconf(c *Conn, args [][]byte, r engine.Reply) {
+	if len(args)%2 == 0 {
+		r.Err(engine.ErrSyntax)
+		return
+	}
+	c.follow().configure(args, r)
+}
+
+// configure applies the options of REPLCONF, and replies.
+func (f *replicaStream) configure(args [][]byte, r engine.Reply) {
+	c := f.conn
+	for i := 1; i < len(args); i += 2 {
+		word := string(args[i+1])
+		switch is := func(name string) bool { return engine.EqualFold(args[i], name) }; {
+		case is("listening-port"):
+			f.port = word
+		case is("capa"):
+			f.noteCapability(args[i+1])
+		case is("rdb-only"):
+			f.rdbOnly = word == "1"
+		case is("ack"), is("fack"):
+			if n, ok := value.ParseInt(args[i+1]); ok {
+				f.acked = n
+				f.heard = c.srv.now.Mono
+				if f.state == replicaLoads {
+					f.state = replicaOnline
+				}
+				c.srv.replicaStreams.loaded.note(c.host(), f.port, &f.version)
+			}
+		case is("version"): // Only Valkey sends its version.
+			f.version.noteValkey(word)
+		case is("database"), is("selected"), is("leave"):
+			n, ok := value.ParseInt(args[i+1])
+			if !ok || n < 0 || !f.followDatabase(string(args[i]), n) {
+				r.Err(engine.ErrDBRange)
+				return
+			}
+		case is("rdb-filter-only"): // This option selects the contents of the RDB file.
+			parts := strings.Fields(word)
+			for _, part := range parts {
+				if !strings.EqualFold(part, "functions") {
+					r.Err(engine.Error("ERR Unsupported rdb-filter-only option: " + cutText([]byte(part))))
+					return
+				}
+			}
+			f.noKeys, f.noFunctions = true, len(parts) == 0
+		case is("ip-address"), is("getack"):
+		default:
+			r.Err(engine.Error("ERR Unrecognized REPLCONF option: " + cutText(args[i])))
+			return
+		}
+	}
+	r.OK()
+}
+
+// followDatabase handles the REPLCONF options "database", "selected" and "leave", with which another shard replicates
+// a single database in order to take it over. It returns false if the option is invalid or the client is not a node.
+func (f *replicaStream) followDatabase(what string, n int64) (ok bool) {
+	s := f.conn.srv
+	switch {
+	case !f.conn.actsForNode(): // a replica of Redis must not take a database away
+		return false
+	case what == "database" && (n < int64(s.lim.databases) || engine.PartsFrom <= n && n < engine.Numbers):
+		f.only = &engine.FeedOf{DB: int(n)}
+	case f.only == nil:
+		return false
+	case what == "selected":
+		f.only.Selected = int(n)
+	case what == "leave":
+		s.writes.batch.enc.Leave(uint64(n), f.only.DB)
+		s.writes.own(nil)
+	default:
+		return false
+	}
+	return true
+}
+
+func cutText(b []byte) string { return string(b[:min(len(b), 128)]) }
+
+var _ = sessionCommand("sync", 1, engine.Admin|engine.NoScript|engine.NoMulti|engine.NoAsyncLoading|repliesByPush,
+	func(c *Conn, _ [][]byte, _ engine.Reply) {
+		c.follow().begin("", 0)
+	})
+
+var _ = sessionCommand("psync", -3, engine.Admin|engine.NoScript|engine.NoMulti|engine.NoAsyncLoading|repliesByPush,
+	func(c *Conn, args [][]byte, _ engine.Reply) {
+		next, _ := value.ParseInt(args[2])
+		c.follow().beginPsync(string(args[1]), next-1)
+	})
+
+// beginPsync is begin for a replica that expects replication IDs in the reply.
+func (f *replicaStream) beginPsync(id string, offset int64) {
+	f.psync = true
+	f.begin(id, offset)
+}
+
+// begin turns the connection into a replica that wants to resume the replication stream id after the given
+// offset. An empty id requests a full synchronization. From now on the connection's commands get no replies.
+func (f *replicaStream) begin(id string, offset int64) {
+	c := f.conn
+	s := c.srv
+	switch {
+	case f.state != replicaInactive:
+		return
+	case !s.sharesSettings() || s.background == nil:
+		c.out.Err(errNotFed)
+		return
+	}
+	f.state = replicaWaits
+	f.id, f.offset = id, offset
+	f.since, f.heard = s.now.Mono, s.now.Mono
+	f.version.storesFile = f.rdbOnly
+	f.version.isFoxtail = f.version.isFoxtail || f.only != nil
+	s.replicaStreams.loaded.recall(c.host(), f.port, &f.version)
+	if f.only != nil {
+		f.ticket, _ = s.replica.Read()
+	}
+	c.replyOff = true
+	c.noEvict = true
+	s.replicaStreams.conns = append(s.replicaStreams.conns, c)
+	s.replicaStreams.bell.Ring()
+}
+
+// feedRequest is the latest request for the replication stream that the cluster has seen. Each node measures the age of
+// the request for itself, because wall clocks differ.
+type feedRequest struct {
+	id     string
+	unixMs int64
+}
+
+// turn sends new replication data to each replica, disconnects replicas that cannot continue, and trims the backlog.
+// It also proposes to start, renew or stop the replication stream as needed.
+func (l *replicaStreams) turn(now time.Duration) turn.Wake {
+	e := l.engine()
+	id, askedMs := e.FeedState()
+	if id == "" && len(l.conns) == 0 {
+		return turn.Idle()
+	}
+	if l.gate.Has(flow.Loading) {
+		return turn.Each(turn.Never)
+	}
+	l.conns = slices.DeleteFunc(l.conns, func(c *Conn) bool { return c.life.Is(flow.Closed) })
+	needed := int64(-1)
+	follows := false
+	lasting := false
+	more := false
+	next := now + feedRetry
+	for _, c := range l.conns {
+		f := c.replicaStream
+		switch {
+		case f.state == replicaWaits:
+			f.start(id)
+		case f.rdbOnly: // No command stream follows the RDB file.
+		case !e.FeedGoesOn(f.id, f.offset), f.only != nil && f.only.Lost:
+			l.log.Warn("closing a Redis replica that is too slow, or whose stream has ended", "client", c.describe())
+			c.kill()
+			continue
+		case f.state == replicaOnline && f.obstacle() != "":
+			l.log.Warn("cannot continue replication to a Redis replica: "+f.obstacle(), "client", c.describe())
+			c.kill()
+			continue
+		case f.state == replicaOnline && f.id != id:
+			l.log.Info("a Redis replica must reconnect to learn the new replication ID", "client", c.describe())
+			c.kill()
+			continue
+		}
+		more = f.feed() || more
+		if f.nextAt > now {
+			next = min(next, f.nextAt)
+		}
+		if !f.rdbOnly {
+			follows = true
+			lasting = lasting || f.only == nil
+			if f.state != replicaWaits && (needed < 0 || f.offset < needed) {
+				needed = f.offset
+			}
+		}
+	}
+	limit := l.lim.replica
+	last := e.FeedLog().Last()
+	if limit.hard > 0 && needed >= 0 {
+		needed = max(needed, last-limit.hard) // The next turn disconnects replicas that lag further.
+	}
+	e.FeedLog().Keep(l.cfg.Int("repl-backlog-size"), needed)
+	ping, ttl := l.cfg.Int("repl-ping-replica-period")*1000, l.cfg.Int("repl-backlog-ttl")*1000
+	if asked := (feedRequest{id, askedMs}); asked != l.asked {
+		l.asked, l.askedAt = asked, now
+	}
+	silent := (now - l.askedAt).Milliseconds()
+	if e.FeedIsBrief() && ttl > 0 { // The stream slows every write, so it ends soon after a move.
+		ttl = min(ttl, feedBriefMs)
+	}
+	switch {
+	case follows && !lasting && (id == "" || silent >= ping):
+		l.wish(engine.FeedMove)
+	case follows && id == "":
+		l.wish(engine.FeedOn)
+	case follows && (silent >= ping || lasting && e.FeedIsBrief()):
+		l.wish(engine.FeedPing)
+	case id != "" && ttl > 0 && silent >= max(ttl, 2*ping):
+		l.wish(engine.FeedOff)
+	}
+	if more {
+		next = now
+	}
+	return turn.Each(next)
+}
+
+// wish proposes a log operation that starts, renews or stops the replication stream, at most once per feedRetry.
+func (l *replicaStreams) wish(w engine.FeedWish) {
+	if l.now.Mono >= l.wishAt {
+		l.wishAt = l.now.Mono + feedRetry
+		l.writes.batch.enc.Feed(w)
+		l.writes.own(nil)
+	}
+}
+
+// at returns the current replication ID and offset. While there is no replication stream, it returns the node ID and
+// the Raft commit index of st instead.
+func (l *replicaStreams) at(st Status) (id string, offset int64) {
+	if id, _ = l.engine().FeedState(); id != "" {
+		return id, l.engine().FeedLog().Last()
+	}
+	return st.NodeID, int64(st.data().Commit)
+}
+
+// host returns the client's address without its port.
+func (c *Conn) host() string {
+	host, _, _ := net.SplitHostPort(c.sock.RemoteAddr()) // a Unix socket has none
+	return host
+}
+
+// start begins a partial resynchronization for a waiting replica if possible, and otherwise a full
+// synchronization. id is the current replication ID. If this node is not ready yet, the replica keeps waiting.
+func (f *replicaStream) start(id string) {
+	c := f.conn
+	s := c.srv
+	switch {
+	case f.ticket > s.reads.readyTicket: // This node may not know yet, for example, that database 0 is partitioned.
+		if s.now.Mono-f.since >= feedAheadMax {
+			c.kill() // This node is cut off from its shard. The receiving shard will try another node.
+		}
+		return
+	case id == "" && !f.rdbOnly || s.gate.Has(flow.Applying):
+		return
+	// A stream that was started for a move lacks the graph links of vector sets, so wait for the full stream.
+	case s.engine().FeedIsBrief() && f.only == nil && !f.rdbOnly:
+		return
+	case f.canResume(s.engine()) && !f.rdbOnly && f.obstacle() == "":
+		f.state = replicaOnline
+		f.id, f.told = id, f.offset
+		c.out.Raw([]byte("+CONTINUE " + id + "\r\n"))
+		s.stats.PartialSyncs++
+		s.log.Info("partial resynchronization of a Redis replica", "client", c.describe(), "offset", f.offset)
+	case id != "" && len(f.id) == len(id) && !f.canResume(s.engine()) && s.now.Mono-f.since < feedAheadMax:
+		return
+	default:
+		f.state = replicaSyncs
+		if len(f.id) > 1 { // not PSYNC ? -1
+			s.stats.PartialRefused++
+		}
+		target := f.version.target(s.engine(), f.id, f.offset)
+		f.id, f.offset = s.replicaStreams.at(s.replica.Status())
+		f.told = f.offset
+		f.offerCopy(s.engine().Snapshot(), target)
+	}
+	c.queueFlush()
+}
+
+// canResume reports whether a partial resynchronization is possible from the replica's replication ID and offset.
+func (f *replicaStream) canResume(e *engine.Engine) bool {
+	return e.FeedGoesOn(f.id, f.offset) && (f.only == nil || f.only.CanResume(e.FeedLog(), f.offset))
+}
+
+// feed appends the next part of the RDB file or of the replication stream to the connection's output, if the
+// output has room. It returns true if work remains for which the caller should call again without waiting.
+func (f *replicaStream) feed() (more bool) {
+	c := f.conn
+	if f.state == replicaSyncs && f.file != nil && !f.file.taking && c.out.Len() < feedChunk &&
+		c.srv.now.Mono >= f.nextAt {
+		f.takePiece(f.file)
+	}
+	if f.state != replicaOnline || f.obstacle() != "" {
+		return false
+	}
+	// A flush may come before the turn that closes the connection. Bytes of a new stream must not go out under the old
+	// ID: if they are lost with their entries, the replica would resume the old stream at an offset of the new one.
+	if id, _ := c.srv.engine().FeedState(); id != f.id {
+		return false
+	}
+	log := c.srv.engine().FeedLog()
+	if f.only != nil {
+		return f.feedDatabase(log)
+	}
+	for c.out.Len() < feedChunk && log.Has(f.offset) {
+		p := log.After(f.offset)
+		if len(p) == 0 {
+			return false
+		}
+		c.out.Raw(p)
+		c.srv.stats.ReplicaBytes += uint64(len(p))
+		f.offset += int64(len(p))
+		c.queueFlush()
+	}
+	return false
+}
+
+const (
+	// feedSearchMax is how many bytes of the replication stream are filtered for one database per event loop
+	// iteration.
+	feedSearchMax = 4 << 20
+	// feedSkipMax is how many bytes of the stream may be filtered out before the replica is told the new offset.
+	feedSkipMax = 1 << 20
+
+	// feedGather is how long the commands for a moving database are batched, because every send wakes both nodes.
+	feedGather = 5 * time.Millisecond
+)
+
+// feedDatabase sends the next commands of the replication stream to a shard that replicates a single database.
+// REPLCONF SKIP tells that shard the offsets of omitted commands. The result is true if the caller should call again
+// without waiting.
+func (f *replicaStream) feedDatabase(log *engine.FeedLog) (more bool) {
+	c := f.conn
+	if c.srv.now.Mono < f.nextAt || f.offset >= log.Last() {
+		return false
+	}
+	f.nextAt = c.srv.now.Mono + feedGather
+	for searched := f.offset; c.out.Len() < feedChunk && log.Has(f.offset) && f.offset < log.Last(); {
+		if f.offset-searched > feedSearchMax {
+			return true
+		}
+		from, to, db := f.only.Next(log, f.offset, feedChunk)
+		if f.only.Lost {
+			return true // the next turn closes the connection
+		}
+		if from != f.told && (from < to || from-f.told > feedSkipMax) {
+			c.out.Raw(client.AppendCommand(nil, "REPLCONF", "SKIP", strconv.FormatInt(from, 10), strconv.Itoa(db)))
+			f.told = from
+		}
+		for at := from; at < to; at = f.told {
+			p := log.After(at)
+			p = p[:min(int64(len(p)), to-at)]
+			c.out.Raw(p)
+			f.told += int64(len(p))
+			c.srv.stats.ReplicaBytes += uint64(len(p))
+		}
+		f.offset = to
+		c.queueFlush()
+	}
+	return false
+}
+
+// Close aborts the RDB transfers to replicas, so that their background goroutines end. The server must not be used
+// afterwards.
+func (s *Server) Close() {
+	for _, c := range s.replicaStreams.conns {
+		c.replicaStream.abortCopy()
+	}
+}
+
+const (
+	// busyFrom is the input rate, in bytes per second, from which database moves are throttled in favor of clients.
+	busyFrom = 10_000
+	// pauseMax caps each pause of a database move, so that the move also finishes on an overloaded machine.
+	pauseMax = 50 * time.Millisecond
+)
+
+// PauseAfter returns how long a database move should pause after a step of the given duration. While clients are
+// active, the pause aims to limit the move to 1/19 of the time, but is at most 50 ms. Otherwise the pause is 0.
+func (s *Server) PauseAfter(took time.Duration) time.Duration {
+	if s.stats.InPerSec() < busyFrom {
+		return 0
+	}
+	return min(18*took, pauseMax)
+}
+
+// fullSync is a pipe that passes an RDB file, one chunk at a time, from the goroutine that writes the file to a
+// replica's connection.
+type fullSync struct {
+	wait func(*sync.Cond)
+
+	mu      sync.Mutex
+	changed *sync.Cond
+	piece   []byte // piece is the chunk that waits to be sent, or nil.
+	ended   bool
+	gone    bool // gone is true if the connection was closed before the transfer finished.
+
+	taking bool // taking is true while the next chunk is being fetched. Only the event loop uses this field.
+}
+
+var errGone = errors.New("the client is gone")
+
+// Write waits until the previous chunk has been taken, and then stores a copy of p as the next chunk. It returns
+// errGone if the connection was closed.
+func (w *fullSync) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.piece != nil && !w.gone {
+		w.wait(w.changed)
+	}
+	if w.gone {
+		return 0, errGone
+	}
+	w.piece = slices.Clone(p)
+	w.changed.Broadcast()
+	return len(p), nil
+}
+
+// next waits for the next chunk of the RDB file and returns it. It returns nil when the transfer has ended.
+func (w *fullSync) next() []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.piece == nil && !w.ended && !w.gone {
+		w.wait(w.changed)
+	}
+	piece := w.piece
+	w.piece = nil
+	w.changed.Broadcast()
+	return piece
+}
+
+// end finishes the transfer and wakes the waiting goroutines. gone is true if the connection was closed, and false if
+// the writer has finished.
+func (w *fullSync) end(gone bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = true
+	w.gone = w.gone || gone
+	w.changed.Broadcast()
+}
+
+// offerCopy starts a full synchronization from the snapshot. It replies with an error instead if the snapshot has a
+// value that the replica cannot load, because the replica is too old or lacks a module.
+func (f *replicaStream) offerCopy(state *engine.Snapshot, target value.RDBTarget) {
+	c := f.conn
+	lacked := f.lackedModules()
+	if f.noKeys || f.rdbOnly || f.version.isFoxtail && lacked == nil {
+		f.sendCopy(state, target)
+		return
+	}
+	_, most := f.version.bounds(c.srv.engine())
+	var refusal string
+	var version uint16
+	c.srv.background(func() {
+		if refusal = copyObstacle(state, lacked); refusal == "" {
+			version, refusal = checkCopyVersion(state, target, most)
+		}
+	}, func() {
+		switch {
+		case c.life.Is(flow.Closed):
+			state.Release()
+			return
+		case refusal != "": // the connection stays: after an error to PSYNC, Redis tries SYNC
+			state.Release()
+			c.out.Err(engine.Error("ERR " + refusal))
+			c.srv.replicaStreams.logRefusal(c, refusal)
+			f.stop()
+		default:
+			f.version.loaded = version // A replica that cannot load this version will disconnect.
+			f.sendCopy(state, target)
+		}
+		c.queueFlush()
+	})
+}
+
+// stop turns a replica's connection back into an ordinary client connection.
+func (f *replicaStream) stop() {
+	c := f.conn
+	feeds := &c.srv.replicaStreams
+	feeds.conns = slices.DeleteFunc(feeds.conns, func(other *Conn) bool { return other == c })
+	f.state = replicaInactive
+	f.psync = false
+	c.replyOff = false
+	c.noEvict = false
+}
+
+// sendCopy sends the snapshot to the replica as an RDB file, which a background goroutine writes.
+func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget) {
+	c := f.conn
+	if f.psync {
+		c.out.Raw(fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", f.id, f.offset))
+	}
+	c.srv.stats.FullSyncs++
+	c.srv.log.Info("full synchronization of a Redis replica", "client", c.describe(), "offset", f.offset)
+	c.srv.replicaStreams.bell.Ring()
+	byMark := f.byMark
+	mark := hexID(c.srv.rand)
+	w := &fullSync{wait: c.srv.waitFor}
+	w.changed = sync.NewCond(&w.mu)
+	f.file = w
+	write := func(w io.Writer) (int64, error) { return state.WriteRDBForReplica(w, target) }
+	if f.foxtail {
+		write = state.WriteRDBForFoxtail
+	}
+	if only := f.only; only != nil {
+		only.Selected = state.FeedDB()
+		state.Keep(only.DB)
+		write = func(w io.Writer) (int64, error) { return state.WriteRDBOf(only.DB, w) }
+	}
+	if f.noKeys {
+		write = func(w io.Writer) (int64, error) { return state.WriteRDBWithoutKeys(w, !f.noFunctions) }
+	}
+	progress, release := c.srv.keepView(state, 1+b2i(!byMark), func() {
+		c.srv.log.Warn("giving up a full synchronization that is too slow, to stay within the memory limit",
+			"client", c.describe())
+		c.kill()
+	})
+	c.srv.background(func() {
+		defer w.end(false)
+		head := "$EOF:" + mark + "\r\n"
+		if !byMark {
+			size, err := write(progress)
+			if err != nil {
+				return // the synchronization was given up, and the connection is being closed
+			}
+			head = "$" + strconv.FormatInt(size, 10) + "\r\n"
+		}
+		_, err := w.Write([]byte(head))
+		if err == nil {
+			_, err = write(io.MultiWriter(w, progress))
+		}
+		if err == nil && byMark {
+			_, _ = w.Write([]byte(mark)) // the only error is errGone
+		}
+	}, release)
+}
+
+func (f *replicaStream) takePiece(w *fullSync) {
+	c := f.conn
+	var piece []byte
+	began := c.srv.now.Mono
+	w.taking = true
+	c.srv.background(func() { piece = w.next() }, func() {
+		w.taking = false
+		switch {
+		case c.life.Is(flow.Closed):
+			return
+		case piece != nil:
+			c.out.Raw(piece)
+			c.srv.stats.ReplicaBytes += uint64(len(piece))
+			if f.only != nil {
+				f.nextAt = c.srv.now.Mono + c.srv.PauseAfter(c.srv.now.Mono-began)
+			}
+		default:
+			f.state = replicaOnline
+			f.file = nil
+			if f.byMark {
+				f.state = replicaLoads
+			}
+			if f.rdbOnly {
+				c.life.Advance(flow.Closing)
+			}
+		}
+		c.queueFlush()
+	})
+}
+
+// abortCopy aborts the RDB transfer, if one is in progress.
+func (f *replicaStream) abortCopy() {
+	if f.file != nil {
+		f.file.end(true)
+	}
+}
+
+// Redis and Valkey support JSON, vector sets and Bloom filters only through modules, and a replica does not list its
+// modules. A replica without the module exits when it finds such a value in an RDB file, and skips the module's
+// commands in the replication stream. These values are therefore sent only if the replica is known to support them, or
+// if a directive allows it.
+//
+// Otherwise the node refuses a full synchronization before the first byte, and closes a running stream before the
+// first such value. The replica then reconnects and gets an error with the reason.
+
+// moduleSearch is the engine's number of the module for suggestion dictionaries, which is the last module.
+const moduleSearch, moduleCount = engine.ModuleCount, engine.ModuleCount + 1
+
+// replicaModules lists, for each module, the REPLCONF capability and the directive that allow its values to be
+// replicated, and the texts for the error message when neither applies.
+var replicaModules = [moduleCount]struct {
+	capability, directive string
+	value, advice         string
+}{
+	engine.ModuleJSON: {"json", "repl-json",
+		"a JSON document", "JSON. If it has the module, as Redis 8 mostly does"},
+	engine.ModuleVectorSets: {"vectorset", "repl-vector-sets",
+		"a vector set", "vector sets. If it has them, as Redis 8 does"},
+	engine.ModuleBloom: {"bloom", "repl-bloom",
+		"a Bloom filter", "Bloom filters. If it has the module bf, as Redis 8 mostly does"},
+	moduleSearch: {"search", "repl-search",
+		"a suggestion dictionary", "suggestions. If it has the module search, as Redis 8 mostly does"},
+}
+
+// noteCapability records a capability that a replica announces with REPLCONF capa. Foxtail nodes announce their
+// modules by name. Redis 8 does not, but "rdb-channel-repl" is new in that version and therefore implies its built-in
+// vector sets.
+func (f *replicaStream) noteCapability(word []byte) {
+	for m := range moduleCount {
+		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
+	}
+	if engine.EqualFold(word, "rdb-channel-repl") {
+		f.modules[engine.ModuleVectorSets] = true
+		f.version.hasChannel = true
+	}
+	f.version.isFoxtail = f.version.isFoxtail || engine.EqualFold(word, "vectorset") // also an older Foxtail
+	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")
+	f.byMark = f.byMark || engine.EqualFold(word, "eof")
+}
+
+// lacksModule reports whether the values of module m must not be sent to this replica. A client that requests only the
+// RDB file gets all values, because such a client stores the file without loading it.
+func (f *replicaStream) lacksModule(m engine.Module) bool {
+	return !f.modules[m] && f.only == nil && !f.rdbOnly && !f.conn.srv.cfg.Bool(replicaModules[m].directive)
+}
+
+// lackedModules returns the modules whose values must not be sent to this replica.
+func (f *replicaStream) lackedModules() (lacked []engine.Module) {
+	for m := range moduleCount {
+		if f.lacksModule(m) {
+			lacked = append(lacked, m)
+		}
+	}
+	return lacked
+}
+
+// obstacle returns the reason why the replica cannot process the rest of the replication stream, such as a missing
+// module. It returns "" if replication can continue.
+func (f *replicaStream) obstacle() string {
+	for m := range moduleCount {
+		if f.conn.srv.engine().FeedLog().NeedsModuleAfter(m, f.offset) && f.lacksModule(m) {
+			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +
+				" is set to no"
+		}
+	}
+	return f.version.obstacle(f.conn.srv.engine(), f.offset)
+}
+
+// copyObstacle returns an error text if the snapshot has a key that needs one of the modules that the replica lacks.
+// Otherwise it returns "".
+func copyObstacle(state *engine.Snapshot, lacked []engine.Module) string {
+	for _, m := range lacked {
+		if key, db, found := state.KeyOfModule(m); found {
+			return fmt.Sprintf("key %.64q in database %d is %s, and this replica may not know %s, "+
+				"CONFIG SET %s yes at its master",
+				key, db, replicaModules[m].value, replicaModules[m].advice, replicaModules[m].directive)
+		}
+	}
+	return ""
+}
+
+// refusalPause is the minimum interval between log messages about refused full synchronizations. A refused replica
+// retries twice a second.
+const refusalPause = time.Minute
+
+func (l *replicaStreams) logRefusal(c *Conn, why string) {
+	if l.now.Mono >= l.refusalAt {
+		l.refusalAt = l.now.Mono + refusalPause
+		l.log.Warn("refusing the full synchronization of a Redis replica: "+why, "client", c.describe())
+	}
+}

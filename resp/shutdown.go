@@ -1,0 +1,250 @@
+package resp
+
+import (
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+const errShutdown engine.Error = "ERR Errors trying to SHUTDOWN. Check logs."
+
+var _ = sessionCommand("shutdown", -1, admin|engine.NoMulti|engine.AllowBusy, cmdShutdown)
+
+// cmdShutdown implements SHUTDOWN for this node. As in Redis, success has no reply: client libraries treat a closed
+// connection as success and any reply as an error. An RDB file that SAVE or a save point requires is therefore written
+// first. If that fails, only an in-memory node cancels the shutdown, because other nodes still have their log.
+func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
+	given := map[string]bool{}
+	for _, a := range args[1:] {
+		i := slices.IndexFunc(shutdownOptions, func(o string) bool { return engine.EqualFold(a, o) })
+		if i < 0 {
+			r.Err(engine.ErrSyntax)
+			return
+		}
+		given[shutdownOptions[i]] = true
+	}
+	s := c.srv
+	switch {
+	case given["abort"] && len(given) > 1 || given["save"] && given["nosave"]:
+		r.Err(engine.ErrSyntax)
+	case given["abort"]:
+		err := s.replica.AbortShutdown()
+		if err == nil {
+			s.save.SkipAtEnd(false)
+			s.acks.refuseShutdown()
+		}
+		replyOutcome(r, err)
+	case s.IsBusy() && !given["nosave"]:
+		r.Err(s.busy.err())
+	default:
+		c.block(flow.Stop, &blockedCall{}, 0)
+		s.save.SkipAtEnd(given["nosave"])
+		save := given["save"] || s.save.HasPoints() && !given["nosave"] && s.save.CheckRoom() == nil
+		s.saveAndShutdown(save, given["now"], given["force"] || s.cfg.Bool("appendonly"))
+	}
+}
+
+func (s *Server) saveAndShutdown(save, now, force bool) {
+	// Do not save while loading or copying, because incomplete data must not replace the last RDB file.
+	if !save || s.gate.Has(flow.Loading) || s.engine().Following().Copying {
+		s.replica.Shutdown(now)
+		return
+	}
+	s.save.Schedule(func(err error) {
+		if err != nil && !force {
+			s.acks.refuseShutdown()
+			return
+		}
+		s.replica.Shutdown(now)
+	})
+}
+
+var shutdownOptions = []string{"nosave", "save", "now", "force", "abort"}
+
+// refuseShutdown replies to the clients whose SHUTDOWN was aborted.
+func (a *acks) refuseShutdown() {
+	for _, call := range slices.Clone(a.waiting) {
+		if call.conn.queue.Has(flow.Stop) {
+			call.finish(errShutdown)
+		}
+	}
+}
+
+// draining closes the connections during a graceful shutdown, each when its client is least disturbed:
+//
+//   - A client that is redirected to another node disconnects by itself (redirect.go).
+//   - Other clients get the TCP FIN in the same packet as their next reply, so that no request is in flight then. An
+//     idle client is simply disconnected, because it is unlikely to send a request at that moment.
+//   - A client in MULTI or WATCH gets time to send EXEC, and the UNWATCH that some clients send afterwards.
+//   - Blocked calls end as if they had timed out. Subscribers are disconnected, so that they resubscribe elsewhere.
+//   - The clients of a single node have nowhere else to go, so that node waits only for active clients.
+//
+// A connection ends with a TCP half close. Later input is read and discarded without being executed. This avoids a TCP
+// reset, after which the client's operating system would discard unread replies.
+type draining struct {
+	*env
+	clients *clients
+	ids     *idSource
+	bell    *turn.Bell
+
+	on    bool          // the shutdown has begun, so new connections are refused
+	since time.Duration // when the shutdown began, on the monotonic clock
+	to    destination
+
+	isAlone bool // no other node could take the clients
+}
+
+func (l *draining) init(e *env, clients *clients, ids *idSource) {
+	*l = draining{env: e, clients: clients, ids: ids, bell: e.flushing.AddIdle(l.turn)}
+}
+
+const (
+	leavePause = 20 * time.Millisecond  // the interval between checks of all connections during shutdown
+	leaveIdle  = 200 * time.Millisecond // the idle time after which a shutdown closes a connection
+	leaveAlone = 50 * time.Millisecond  // replaces leaveIdle on a single-node cluster
+	leaveMax   = 2500 * time.Millisecond
+	// leaveDropFor is how long a client's input is read and discarded after the server has closed its side of the
+	// connection. The time slightly exceeds a slow network round trip.
+	leaveDropFor = 200 * time.Millisecond
+)
+
+// BeginShutdown starts to close all connections gracefully, which takes up to a few seconds. Blocked calls are ended
+// through the log, so that an element that was already popped for a call is not lost.
+func (s *Server) BeginShutdown() {
+	l := &s.draining
+	if l.on {
+		return
+	}
+	l.on = true
+	l.since = s.now.Mono
+	l.to = l.destination()
+	st := l.replica.Status()
+	l.isAlone = len(st.data().Members) == 1 && !l.replica.Places().Shards && !l.to.isService
+	l.bell.Ring()
+	s.pause.end()
+	s.interrupts.raise(flow.Shutdown)
+}
+
+// turn periodically flushes every connection during shutdown, which closes those that are ready. After leaveMax it
+// also stops reading and interrupts the requests that still wait.
+func (l *draining) turn(now time.Duration) turn.Wake {
+	if len(l.clients.byID) == 0 {
+		return turn.Idle()
+	}
+	l.clients.each(func(c *Conn) {
+		if now-l.since >= leaveMax {
+			c.life.Advance(flow.InputEnded)
+			c.interrupt(flow.ShutdownLate)
+		}
+		c.queueFlush()
+	})
+	return turn.At(now + leavePause)
+}
+
+// flushLeaving sends a connection's replies during shutdown, and closes the connection if it is ready. The socket is
+// corked so that the TCP FIN can share a packet with the last reply.
+func (c *Conn) flushLeaving() {
+	c.redirect()
+	c.sock.Cork(true)
+	switch replied := c.out.Len() > 0; {
+	case !c.send():
+	case c.isFinished() || c.out.Len() == 0 && c.leaves(replied):
+		c.end(replied)
+	default:
+		c.sock.Cork(false)
+		c.resumeOutput()
+	}
+}
+
+// leaves reports whether a shutting-down server should close this connection now. It is called when the output buffer
+// is empty. replied is true if the last reply was sent in this flush.
+func (c *Conn) leaves(replied bool) bool {
+	// Count idle time only from the start of the shutdown. The leadership transfer delayed requests, so a client may
+	// be about to use a connection that was idle before.
+	idle := c.srv.now.Mono - max(c.active, c.srv.draining.since)
+	switch {
+	case !c.queue.Empty() || c.unparsed:
+		return false
+	case c.receivesPushes():
+		return true
+	case c.isWatching() || c.multi != nil || c.in.Buffered() > 0:
+		return false
+	case c.watchesAtStop.mayUnwatch(c.last):
+		return idle >= leaveIdle
+	case c.srv.draining.isAlone:
+		return replied || c.srv.now.Mono-c.active >= leaveAlone
+	case c.redirected:
+		return idle >= redirectIdle
+	}
+	return replied || idle >= leaveIdle
+}
+
+func (c *Conn) isWatching() bool {
+	return len(c.watches.list) > 0 || c.forwarder.isWatching()
+}
+
+// watchesAtStop tracks whether a shutdown should keep a connection open for an UNWATCH. go-redis sends UNWATCH after
+// EXEC, and reports an error if that fails. The connection is therefore not closed with the reply to an EXEC that is
+// in progress when the shutdown begins, nor to the first EXEC after that. A client that starts another transaction
+// instead is disconnected at its next EXEC.
+type watchesAtStop struct {
+	awaitsUnwatch bool // the last transaction used WATCH, so UNWATCH may follow
+	hasWaited     bool // a transaction with WATCH has ended during the shutdown
+}
+
+// noteEnd records the end of a transaction. EXEC and DISCARD call it before they clear the watched keys. isLeaving is
+// true during shutdown.
+func (w *watchesAtStop) noteEnd(isWatching, isLeaving bool) {
+	w.awaitsUnwatch = isWatching && !w.hasWaited
+	w.hasWaited = w.hasWaited || isWatching && isLeaving
+}
+
+// mayUnwatch reports whether UNWATCH may follow the last command.
+func (w *watchesAtStop) mayUnwatch(last *command) bool {
+	return w.awaitsUnwatch && last != nil && (last.name == "exec" || last.name == "discard")
+}
+
+// end closes the connection for shutdown, unless a final read finds more input. If a reply was just sent (replied),
+// the client may be about to send another request, so only the write side is closed.
+func (c *Conn) end(replied bool) {
+	if c.canRead() {
+		c.Readable()
+		if c.life.Reached(flow.InputEnded) || c.unparsed || !c.queue.Empty() || c.out.Len() > 0 || c.in.Buffered() > 0 {
+			c.sock.Cork(false)
+			return // the next flush looks again
+		}
+	}
+	if !replied {
+		c.kill()
+		return
+	}
+	c.closeWrite()
+}
+
+// closeWrite closes the write side of the socket. Further input from the client is discarded for a short time before
+// the connection is closed fully.
+func (c *Conn) closeWrite() {
+	if c.sock.CloseWrite() != nil {
+		c.kill()
+		return
+	}
+	c.subs.UnsubscribeAll()
+	c.endTracking()
+	c.endMonitor()
+	c.life.Advance(flow.Lingering)
+	c.dropUntil = c.srv.now.Mono + leaveDropFor
+	// The interrupts component, which already tracks this connection, closes it at dropUntil.
+	c.srv.interrupts.bell.Ring()
+	c.watch(c.out.Len() > 0)
+}
+
+// drop discards input that arrives after the server's half close, and closes the connection when the client has closed
+// its side.
+func (c *Conn) drop() {
+	if _, err := c.sock.Read(c.in.Space()); err != nil {
+		c.kill()
+	}
+}

@@ -1,0 +1,330 @@
+package resp
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+func TestShutdownValidatesOptionsAndCanBeAborted(t *testing.T) {
+	h := newHarness(t)
+	op := &h.rep.operator
+	c, other := h.dial(), h.dial()
+	for _, options := range [][]string{{"FOO"}, {"SAVE", "NOSAVE"}, {"ABORT", "NOW"}, {"abort", "nosave"}} {
+		c.expect("-ERR syntax error\r\n", append([]string{"SHUTDOWN"}, options...)...)
+	}
+	if len(op.calls) != 0 {
+		t.Fatalf("a wrong SHUTDOWN calls %q", op.calls)
+	}
+	other.expect("-ERR No shutdown in progress.\r\n", "SHUTDOWN", "ABORT")
+
+	c.expect("", "SHUTDOWN", "nosave")
+	other.expect(":0\r\n", "CLIENT", "UNBLOCK", fmt.Sprint(c.id))
+	other.expect("+OK\r\n", "SHUTDOWN", "ABORT")
+	h.rest(c)
+	if got := c.got(); got != "-"+string(errShutdown)+"\r\n" {
+		t.Errorf("an aborted SHUTDOWN gets %q", got)
+	}
+
+	c.expect("", "SHUTDOWN", "SAVE", "NOW", "FORCE")
+	if want := []string{"shutdown false", "abort", "shutdown true"}; !slices.Equal(op.calls, want) {
+		t.Errorf("calls %q, want %q", op.calls, want)
+	}
+	h.srv.BeginShutdown()
+	h.rest(c)
+	if got := c.got(); got != "" || !c.sock.closed {
+		t.Errorf("the client of SHUTDOWN gets %q, and is closed: %v", got, c.sock.closed)
+	}
+}
+
+// SHUTDOWN SAVE leaves a file where there is nothing else, or the node goes on.
+func TestShutdownInMemorySaves(t *testing.T) {
+	h := newHarness(t, "--appendonly", "no")
+	c := h.dial()
+	if err := h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: nameTooLong}}); err != nil {
+		t.Fatal(err)
+	}
+	c.expect("-"+string(errShutdown)+"\r\n", "SHUTDOWN", "SAVE")
+	if err := h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: "dump.rdb"}}); err != nil {
+		t.Fatal(err)
+	}
+	c.expect("", "SHUTDOWN", "SAVE")
+	if _, err := os.Stat(filepath.Join(h.cfg.Str("dir"), "dump.rdb")); err != nil || !slices.Equal(h.rep.operator.calls, []string{"shutdown false"}) {
+		t.Errorf("%v, calls %q", err, h.rep.operator.calls)
+	}
+}
+
+// leaveFor lets some time pass at a server that shuts down.
+func (h *harness) leaveFor(d time.Duration, conns ...*testConn) {
+	h.now.Mono += d
+	h.rest(conns...)
+}
+
+// Connections end with a reply, or when nothing was sent for a while, and never in the middle of a pipeline or of
+// a transaction.
+func TestShutdownEndsConnectionsBetweenRequests(t *testing.T) {
+	h := newHarness(t)
+	idle, busy, half, multi, watch := h.dial(), h.dial(), h.dial(), h.dial(), h.dial()
+	all := []*testConn{idle, busy, half, multi, watch}
+	idle.expect("+PONG\r\n", "PING")
+	h.leaveFor(time.Second, all...)
+	busy.expect("+PONG\r\n", "PING")
+	multi.expect("+OK\r\n", "MULTI")
+	watch.expect("+OK\r\n", "WATCH", "a")
+
+	h.srv.BeginShutdown()
+	half.sock.in = []byte("*2\r\n$3\r\nGET\r\n")
+	h.rest(all...)
+	busy.send("SET", "a", "1")
+	busy.send("GET", "a")
+	half.sock.in = append(half.sock.in, "$1\r\nb\r\n"...)
+	h.rest(all...)
+	for name, c := range map[string]struct {
+		c    *testConn
+		want string
+	}{"busy": {busy, "+OK\r\n$1\r\n1\r\n"}, "half a request": {half, "$-1\r\n"}} {
+		if got := c.c.got(); got != c.want || !c.c.sock.ended || c.c.sock.closed {
+			t.Errorf("%s: got %q, want %q and the end; ended %v, closed %v", name, got, c.want, c.c.sock.ended,
+				c.c.sock.closed)
+		}
+	}
+	busy.send("SET", "a", "too late")
+	h.rest(all...)
+	busy.sock.eof = true
+	h.leaveFor(leaveDropFor/2, all...)
+	if !busy.sock.closed || len(busy.sock.in) > 0 || half.sock.closed {
+		t.Errorf("the client closes: closed %v, %q unread; the other one: closed %v", busy.sock.closed, busy.sock.in,
+			half.sock.closed)
+	}
+
+	h.leaveFor(leaveIdle/2, all...)
+	if !idle.sock.closed {
+		t.Error("an idle connection goes on")
+	}
+
+	multi.expect("+QUEUED\r\n", "GET", "a")
+	multi.expect("*1\r\n$1\r\n1\r\n", "EXEC")
+	if watch.sock.ended || watch.sock.closed || !multi.sock.ended {
+		t.Errorf("after WATCH: ended %v, closed %v; after EXEC: ended %v", watch.sock.ended, watch.sock.closed,
+			multi.sock.ended)
+	}
+	h.leaveFor(leaveMax, all...)
+	h.leaveFor(leaveDropFor, all...)
+	if h.srv.Clients() != 0 {
+		t.Errorf("%d clients are left", h.srv.Clients())
+	}
+	late := newSocket()
+	if c := h.srv.Accept(late, Standalone); c != nil || !late.closed {
+		t.Errorf("a late client: %v, closed %v", c, late.closed)
+	}
+}
+
+// A client that always has a request under way can't keep the server.
+func TestContinuousPipelineDoesNotBlockShutdown(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	h.rep.atOnce = false
+	c.send("INCR", "a")
+	h.turn(c)
+	h.srv.BeginShutdown()
+	sent := 1
+	for ; !c.life.Reached(flow.InputEnded) && sent < 1000; sent++ {
+		c.send("INCR", "a")
+		h.now.Mono += leavePause
+		h.turn(c)
+		if err := h.rep.applyOne(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.rep.atOnce = true
+	h.rest(c)
+	if got, late := c.got(), h.now.Mono-h.srv.draining.since; !c.sock.ended ||
+		!strings.HasSuffix(got, fmt.Sprintf(":%d\r\n", sent)) || late > leaveMax+leavePause {
+		t.Errorf("after %v: ended %v, %d requests, replies %q", late, c.sock.ended, sent, got)
+	}
+}
+
+func TestShutdownEndsBlockedCallsAndSubscriptions(t *testing.T) {
+	h := newHarness(t)
+	pop, stream, sub := h.dial(), h.dial(), h.dial()
+	for _, blocked := range []struct {
+		c    *testConn
+		args []string
+	}{{pop, []string{"BLPOP", "q", "0"}}, {stream, []string{"XREAD", "BLOCK", "0", "STREAMS", "s", "$"}}} {
+		if got := blocked.c.do(blocked.args...); got != "" {
+			t.Fatalf("%q: got %q", blocked.args, got)
+		}
+	}
+	sub.do("SUBSCRIBE", "news")
+	h.srv.BeginShutdown()
+	h.rest(pop, stream, sub)
+	if a, b := pop.got(), stream.got(); a != "*-1\r\n" || b != "*-1\r\n" || !pop.sock.ended || !stream.sock.ended {
+		t.Errorf("BLPOP ends with %q, XREAD with %q; ended %v, %v", a, b, pop.sock.ended, stream.sock.ended)
+	}
+	if !sub.sock.closed {
+		t.Error("a subscriber goes on")
+	}
+}
+
+// Clients that asked for it are told where to go, and may take their time for it.
+func TestShutdownSendsMovingNotification(t *testing.T) {
+	h := newHarness(t)
+	h.rep.status.Number = 1
+	h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{
+		{Number: 1, Host: "10.0.0.1", Port: 6379, Serves: true, Since: 9},
+		{Number: 2, Host: "10.0.0.2", Port: 6379, Serves: true, Since: 5},
+		{Number: 3, Host: "10.0.0.3", Port: 6379, Serves: true, Since: 7},
+		{Number: 4, Host: "10.0.0.4", Port: 6379, Since: 8},
+	}}}
+	dial := func(lib string, args ...string) *testConn {
+		c := h.dial()
+		c.do("HELLO", "3")
+		c.expect("+OK\r\n", append([]string{"CLIENT", "MAINT_NOTIFICATIONS"}, args...)...)
+		c.expect("+OK\r\n", "CLIENT", "SETINFO", "lib-name", lib)
+		return c
+	}
+	told, nowhere, stays, off, watch := dial("redis-py", "ON", "moving-endpoint-type", "internal-ip"),
+		dial("go-redis", "on", "moving-endpoint-type", "none"),
+		dial("node-redis", "ON", "moving-endpoint-type", "internal-ip"), dial("redis-py", "OFF"), dial("redis-py", "ON")
+	watch.do("WATCH", "a")
+	h.face = Cluster
+	cluster := dial("redis-py", "ON")
+	all := []*testConn{told, nowhere, stays, off, watch, cluster}
+	h.srv.BeginShutdown()
+	h.rest(all...)
+	begin := fmt.Sprintf(">4\r\n$6\r\nMOVING\r\n:%d\r\n", h.srv.draining.to.seq)
+	if got, want := told.got(), begin+":15\r\n$13\r\n10.0.0.3:6379\r\n"; got != want {
+		t.Errorf("with an address: got %q, want %q", got, want)
+	}
+	if got, want := nowhere.got(), begin+":2\r\n_\r\n"; got != want {
+		t.Errorf("without one: got %q, want %q", got, want)
+	}
+	for name, c := range map[string]*testConn{"a client that would stay there": stays, "one that has said OFF": off,
+		"one that watches": watch, "one of Redis Cluster": cluster} {
+		if got := c.got(); got != "" {
+			t.Errorf("%s gets %q", name, got)
+		}
+	}
+	told.expect("_\r\n", "GET", "a")
+	h.leaveFor(leaveIdle, all...)
+	if told.sock.ended || told.sock.closed || !stays.sock.closed {
+		t.Errorf("a client on its way: ended %v, closed %v; one that is not told: closed %v", told.sock.ended,
+			told.sock.closed, stays.sock.closed)
+	}
+	if got := watch.do("UNWATCH"); !strings.Contains(got, "MOVING") {
+		t.Errorf("after UNWATCH, a client gets %q", got)
+	}
+	h.leaveFor(redirectIdle, all...)
+	if !told.sock.closed {
+		t.Error("a connection that is not used any more goes on")
+	}
+}
+
+func TestMovingEndpointChoosesWhoIsRedirected(t *testing.T) {
+	for _, test := range []struct {
+		endpoint, lib, db string
+		want              string // the end of the message
+	}{
+		{"fox.shop.svc:6379", "redis-py", "1", "fox.shop.svc:6379\r\n"},
+		{"fox.shop.svc:6379", "node-redis", "0", "fox.shop.svc:6379\r\n"},
+		{"fox.shop.svc:6379", "node-redis", "1", ""},
+		{"none", "redis-py", "0", ""},
+	} {
+		h := newHarness(t)
+		h.rep.status.Number = 1
+		h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{
+			{Number: 1, Serves: true}, {Number: 2, Host: "fox-2.fox-nodes", Port: 6379, Serves: true},
+		}}}
+		c := h.dial()
+		c.do("HELLO", "3")
+		c.expect("+OK\r\n", "CONFIG", "SET", "moving-endpoint", test.endpoint)
+		c.expect("+OK\r\n", "SELECT", test.db)
+		c.expect("+OK\r\n", "CLIENT", "SETINFO", "lib-name", test.lib)
+		c.expect("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
+		h.srv.BeginShutdown()
+		h.rest(c)
+		if got := c.got(); !strings.HasSuffix(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
+
+// A node without others waits for no idle client, and still ends a connection at work with a reply.
+func TestSingleNodeShutdownDrainsOnlyActiveClients(t *testing.T) {
+	h := newHarness(t)
+	h.rep.status.Number = 1
+	h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{{Number: 1, Serves: true}}}}
+	idle, busy, told := h.dial(), h.dial(), h.dial()
+	told.do("HELLO", "3")
+	told.expect("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", "none")
+	h.leaveFor(leaveAlone, idle, busy, told)
+	busy.expect("+PONG\r\n", "PING")
+	h.srv.BeginShutdown()
+	h.rest(idle, busy, told)
+	if !idle.sock.closed || busy.sock.closed || busy.sock.ended {
+		t.Errorf("idle: closed %v; at work: closed %v, ended %v", idle.sock.closed, busy.sock.closed, busy.sock.ended)
+	}
+	busy.expect("+PONG\r\n", "PING")
+	h.leaveFor(leaveAlone, busy, told)
+	if !busy.sock.ended || !told.sock.ended && !told.sock.closed {
+		t.Errorf("at work: ended %v; told to come again: ended %v", busy.sock.ended, told.sock.ended)
+	}
+}
+
+// go-redis sends UNWATCH after EXEC. A client that does not is closed with its next transaction.
+func TestShutdownWaitsForUnwatch(t *testing.T) {
+	h := newHarness(t)
+	unwatches, repeats, stops := h.dial(), h.dial(), h.dial()
+	all := []*testConn{unwatches, repeats, stops}
+	commit := func(c *testConn) {
+		c.expect("+OK\r\n", "MULTI")
+		c.expect("*0\r\n", "EXEC")
+	}
+	for _, c := range all {
+		c.expect("+OK\r\n", "WATCH", "a")
+	}
+	h.srv.BeginShutdown()
+	h.rest(all...)
+	for _, c := range all {
+		commit(c)
+		if c.sock.ended || c.sock.closed {
+			t.Fatal("the connection ends with the reply to EXEC")
+		}
+	}
+	unwatches.expect("+OK\r\n", "UNWATCH")
+	repeats.expect("+OK\r\n", "WATCH", "a")
+	commit(repeats)
+	h.leaveFor(leaveIdle, all...)
+	if !unwatches.sock.ended || !repeats.sock.ended || !stops.sock.closed {
+		t.Errorf("ended: %v after UNWATCH, %v after another transaction, %v when idle", unwatches.sock.ended,
+			repeats.sock.ended, stops.sock.closed)
+	}
+}
+
+// The shutdown begins while EXEC waits for its entry, when the connection watches no keys any more.
+func TestShutdownDuringExecWaitsForUnwatch(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.expect("+OK\r\n", "WATCH", "a")
+	c.expect("+OK\r\n", "MULTI")
+	h.rep.atOnce = false
+	c.send("EXEC")
+	h.turn(c)
+	h.srv.BeginShutdown()
+	h.rep.atOnce = true
+	h.rest(c)
+	if got := c.got(); got != "*0\r\n" || c.sock.ended || c.sock.closed {
+		t.Fatalf("EXEC: got %q, and the connection has ended: %v", got, c.sock.ended || c.sock.closed)
+	}
+	c.expect("+OK\r\n", "UNWATCH")
+	if !c.sock.ended {
+		t.Error("the connection does not end with the reply to UNWATCH")
+	}
+}

@@ -1,0 +1,436 @@
+package resp
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/startup"
+	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// nodeStart brings the configuration of a starting node into the log. Package startup has the rule, and chooses the
+// lines. There are three steps, with one operation at a time: the directives and the users of the node's files, its
+// requirepass (startup_users.go), and what follows from a survey of the members (memberSurvey).
+type nodeStart struct {
+	*env
+	authorizer *authorizer
+	topology   *topology
+	writes     *writes
+	loading    *loading
+	bell       *turn.Bell
+
+	file     startup.File  // the configuration with which the node was started
+	lastRead startup.File  // the configuration as RAFT STATUS has last read it
+	notes    startup.Notes // the cluster's notes, as of the last applied change of settings
+	record   startup.Record
+	saved    string            // the text of the record on disk
+	save     func(text string) // keeps the record for the next start; nil until SetStart
+	isFirst  bool              // the data directory was empty
+
+	// plannedAt is the feature level at which the node's lines were proposed, or 0. A node proposes its lines again
+	// when the level reaches engine.ConfigureLevel.
+	plannedAt int
+	isBusy    bool // an operation or a survey is in flight
+	// isDelayingStart is true while the node keeps loading until its password and its users are applied.
+	isDelayingStart bool
+
+	password startup.Password // password is the requirepass with which the node was started.
+	// isPasswordOpen is true until the password's proposal has been applied or found unnecessary.
+	isPasswordOpen bool
+	onUserReset    func() // Options.OnUserReset; nil once the reset is applied
+
+	survey memberSurvey
+}
+
+const (
+	// startPoll is how often a node that is loading because of its configuration checks whether it can propose.
+	startPoll = 5 * time.Millisecond
+	// levelPoll is how often a node checks whether an upgrade has ended.
+	levelPoll = 250 * time.Millisecond
+)
+
+func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, writes *writes, loading *loading) {
+	*p = nodeStart{env: e, authorizer: authorizer, topology: topology, writes: writes, loading: loading}
+	p.bell = e.proposing.AddIdle(p.turn)
+	p.notes = startup.ReadNotes(nil)
+	p.password = startup.NewPassword(e.cfg.Str("requirepass"), e.cfg.Given("requirepass"))
+	loading.start = p
+}
+
+// setFile notes the node's configuration, before a command or the cluster changes it.
+func (p *nodeStart) setFile() {
+	p.file = startup.NewFile(p.cfg, p.loading.fileUsers)
+	p.lastRead = p.file
+}
+
+// onSettings is called when the replicated settings have changed.
+func (p *nodeStart) onSettings(settings map[string]string) {
+	p.notes = startup.ReadNotes(settings)
+	p.wake()
+}
+
+// SetStart gives the server the record of the configuration at the node's previous start, so that only changed
+// directives are proposed. It must be called before the state is loaded. The server calls save to persist the new
+// record.
+//
+// last is the text most recently passed to save. It is empty at the first start, and "restored" at the first start of
+// a restored directory.
+func (s *Server) SetStart(last string, save func(given string)) {
+	p := &s.start
+	p.record = startup.Parse(last, p.file)
+	p.saved = last
+	p.save = save
+	p.isFirst = last == ""
+	p.plannedAt = 0
+	p.isPasswordOpen = true
+	p.wake()
+}
+
+func (p *nodeStart) wake() { p.bell.Ring() }
+
+// describe describes this node for package startup. The node that bootstraps a cluster has the number 1.
+func (p *nodeStart) describe() startup.Start {
+	status := p.replica.Status()
+	s := startup.Start{NodeID: status.NodeID, File: p.file, IsInMemory: p.isFirst && !p.cfg.Bool("appendonly")}
+	if p.isFirst && status.Number == 1 {
+		// A bootstrap needs a majority of the other listed nodes.
+		listed := strings.Count(p.cfg.Str("join"), ",") + 1
+		s.Founders = min(listed, (listed-1)/2+2)
+	}
+	return s
+}
+
+// awaitsBootstrapNode reports whether this node has joined a new cluster whose log lacks the lines of the bootstrap
+// node so far.
+func (p *nodeStart) awaitsBootstrapNode() bool { return p.notes.Author == "" && p.isJoining() }
+
+// isJoining reports whether this node has just joined a cluster that is not being upgraded.
+func (p *nodeStart) isJoining() bool {
+	status := p.replica.Status()
+	isOlder := func(m MemberStatus) bool { return m.Level > 0 && m.Level < engine.ConfigureLevel }
+	return p.isFirst && status.Number != 1 && !slices.ContainsFunc(p.members(&status), isOlder)
+}
+
+// members returns the members of all shards.
+func (p *nodeStart) members(status *Status) []MemberStatus {
+	members := p.topology.withAdmitted(status.data()).Members
+	for _, shard := range p.topology.otherShards() {
+		members = slices.Concat(members, shard.Members)
+	}
+	return members
+}
+
+// importsUsers reports whether the aclfile of this node gives the cluster its first users. A node with a record of its
+// users proposes only edits, and a joining node adopts the users of the cluster.
+func (p *nodeStart) importsUsers() bool { return !p.record.HasLines() && !p.isJoining() }
+
+// delaysServing reports whether a node whose state is restored must keep loading. A single node loads until its new
+// requirepass and users are applied, because connection pools reconnect at once and would get sessions with the old
+// passwords. In a larger cluster those are valid at the other nodes until then, so nothing is gained by waiting.
+func (p *nodeStart) delaysServing() bool {
+	was := p.isDelayingStart
+	p.isDelayingStart = false
+	if p.isPasswordOpen {
+		n := p.node()
+		proposal, ok := p.proposal(n)
+		p.isDelayingStart = n.IsAlone && (p.onUserReset != nil || p.record.IsEdited(p.password) ||
+			p.record.HasUserEdits(p.file) || ok && proposal.Condition == engine.ProposeAlways)
+	}
+	if p.isDelayingStart && !was {
+		p.wake()
+	}
+	return p.isDelayingStart
+}
+
+// turn takes the next step, once the node knows the current settings, users and members.
+func (p *nodeStart) turn(now time.Duration) turn.Wake {
+	switch {
+	case p.save == nil || p.isBusy:
+		return turn.Idle()
+	case p.isDelayingStart:
+		// A loading node makes no linearizable read, but a sole member that leads has applied the whole log.
+		if !p.replica.Status().Ready {
+			return turn.At(now + startPoll)
+		}
+	case p.gate.Has(flow.Loading) || !p.loading.upToDate:
+		return turn.Idle()
+	}
+	p.authorizer.changes.begin(p.engine())
+	p.proposeLines()
+	if !p.isBusy && p.isPasswordOpen {
+		p.proposePassword()
+	}
+	isSurveyDue := !p.isBusy && !p.isDelayingStart && p.continueSurvey(now)
+	switch {
+	case p.isBusy:
+	case p.isDelayingStart:
+		return turn.At(now + startPoll)
+	case p.engine().Level() < settingsLevel: // A new cluster is about to raise its level.
+		return turn.Each(turn.Never)
+	case isSurveyDue:
+		return turn.At(max(p.survey.askAt, now+startPoll))
+	case p.plannedAt < engine.ConfigureLevel:
+		return turn.At(now + levelPoll)
+	}
+	return turn.Idle()
+}
+
+// whenApplied calls done when the operation that was just added is applied. After a failure, the next turn tries again.
+func (p *nodeStart) whenApplied(done func()) {
+	p.isBusy = true
+	p.writes.own(func(failed bool) {
+		p.isBusy = false
+		if !failed {
+			done()
+		}
+		p.wake()
+	})
+}
+
+// proposeLines proposes the directives and users that this start changes. Only nodes of the first shard do so, because
+// that shard manages both.
+func (p *nodeStart) proposeLines() {
+	level := p.engine().Level()
+	if level < settingsLevel || min(level, engine.ConfigureLevel) <= p.plannedAt || p.awaitsBootstrapNode() {
+		return
+	}
+	var lines map[string]string
+	if p.topology.isHome() {
+		lines = p.describe().Plan(&p.record, p.engine())
+	}
+	p.propose(lines, func() {
+		p.plannedAt = level
+		p.record.KeepLines(p.file, p.engine(), level)
+		p.keepRecord()
+		p.logDifferences()
+	})
+}
+
+// propose adds the operation that gives lines their values, and calls done when the lines are in force, or at once if
+// there are none. If another change has come first, done is not called, and the next turn chooses the lines again.
+func (p *nodeStart) propose(lines map[string]string, done func()) {
+	if lines == nil {
+		done()
+		return
+	}
+	p.logLines(lines)
+	if p.engine().Level() < engine.ConfigureLevel {
+		p.writes.batch.enc.SetSettings(lines)
+	} else {
+		p.writes.batch.enc.Configure(p.engine(), lines)
+	}
+	p.whenApplied(func() {
+		if settings, _ := p.engine().Settings(); settings[engine.StartupSetting] == lines[engine.StartupSetting] {
+			done()
+		}
+	})
+}
+
+func (p *nodeStart) logLines(lines map[string]string) {
+	var directives, users []string
+	for _, name := range slices.Sorted(maps.Keys(lines)) {
+		if user, isUser := strings.CutPrefix(name, engine.UserLine); isUser {
+			users = append(users, user)
+		} else if name != engine.StartupSetting {
+			directives = append(directives, name)
+		}
+	}
+	if directives != nil {
+		p.log.Info("a change of cluster-wide directives is requested", "origin", "the configuration at startup",
+			"directives", strings.Join(directives, ", "))
+	}
+	if users != nil {
+		p.log.Info("a change of users is requested", "origin", "aclfile at startup", "users", listUsers(users))
+	}
+}
+
+// onUsersFile is called when ACL LOAD or ACL SAVE has made the users and the lines of the aclfile equal.
+func (p *nodeStart) onUsersFile(lines []string) {
+	if p.plannedAt > 0 && len(startup.DifferingUsers(p.authorizer.users.All(), lines)) == 0 {
+		p.record.KeepUsers(lines, p.engine())
+		p.keepRecord()
+	}
+}
+
+// onRewrite is called when CONFIG REWRITE has written the values in force to the configuration file.
+func (p *nodeStart) onRewrite() {
+	rewritten, err := p.cfg.LoadAgain()
+	if err != nil {
+		p.log.Warn("the configuration has an error, so the node would not start again", "error", err)
+	} else if p.plannedAt > 0 {
+		p.record.KeepRewritten(startup.NewFile(rewritten, nil), p.engine())
+		p.keepRecord()
+	}
+}
+
+// keepRecord persists the record of this start's configuration, which the next start compares with its own. An
+// unchanged record is not written.
+func (p *nodeStart) keepRecord() {
+	p.record.BeginHistory(p.node(), p.engine())
+	if text := p.record.String(); text != p.saved {
+		p.saved = text
+		p.save(text)
+	}
+}
+
+// memberSurvey is the state of the last step of a start, in which the node asks all members about their configurations.
+type memberSurvey struct {
+	queries   *peerQueries
+	ownStatus func() []string // Server.NodeStatus
+
+	result *startup.Survey // result is nil unless a survey has ended, and the node has yet to act on it.
+	askAt  time.Duration   // the earliest time of the next survey
+	pause  time.Duration   // the time between two surveys, which doubles while a member is down
+	// isSettled is true once a complete survey has left nothing to do.
+	isSettled bool
+	// isLimitConfirmed is true if a survey has shown that an upgraded node may evict by its own maxmemory and policy.
+	isLimitConfirmed bool
+}
+
+const (
+	surveyWait     = time.Second // how long a survey waits for a connected member
+	surveyPauseMax = 2 * time.Second
+)
+
+// withholdsEviction reports whether this node has a policy by which it must not evict yet. A new or upgraded cluster
+// may have members with other values, and must not lose keys because this node has become the leader.
+func (p *nodeStart) withholdsEviction() bool {
+	if !p.notes.IsOpen || p.save == nil || p.survey.isLimitConfirmed || p.lim.eviction.By == engine.EvictNone {
+		return false
+	}
+	settings, _ := p.engine().Settings()
+	return !p.notes.MayEvict(p.file, settings)
+}
+
+// needsSurvey reports whether the replies of the members could change anything now.
+func (p *nodeStart) needsSurvey() bool {
+	switch {
+	case p.plannedAt == 0:
+		return false
+	case !p.topology.isHome():
+		return p.withholdsEviction()
+	}
+	return !p.survey.isSettled && p.describe().NeedsSurvey(&p.notes, p.engine())
+}
+
+// continueSurvey acts on the result of a survey, or starts a survey. It reports whether a later turn has more to do.
+func (p *nodeStart) continueSurvey(now time.Duration) bool {
+	s := &p.survey
+	if !p.needsSurvey() {
+		s.result = nil
+		return false
+	}
+	if s.result == nil && now >= s.askAt {
+		s.pause = min(max(2*s.pause, startPoll), surveyPauseMax)
+		s.askAt = now + s.pause
+		p.askMembers()
+	}
+	if s.result == nil {
+		return true
+	}
+	survey := *s.result
+	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
+	if !p.topology.isHome() {
+		s.result = nil
+		return !s.isLimitConfirmed
+	}
+	if lines := p.describe().Agree(survey, p.engine()); lines != nil {
+		p.propose(lines, func() {}) // The next turn continues with the same survey.
+		return true
+	}
+	s.result = nil
+	s.isSettled = survey.IsComplete && !p.notes.IsOpen
+	return !s.isSettled
+}
+
+func (p *nodeStart) askMembers() {
+	s := &p.survey
+	end := func(replies [][]string) {
+		status := p.replica.Status()
+		shardOf := map[string]uint32{status.NodeID: p.topology.ownShard()}
+		for _, m := range p.members(&status) {
+			shardOf[m.ID] = p.topology.ownShard()
+		}
+		for _, shard := range p.topology.otherShards() {
+			for _, m := range shard.Members {
+				shardOf[m.ID] = shard.Number
+			}
+		}
+		survey := startup.NewSurvey(append(replies, s.ownStatus()), shardOf)
+		s.result = &survey
+		p.isBusy = false
+	}
+	p.isBusy = true
+	q := &peerQuery{wait: surveyWait, end: func(_ engine.Reply, replies [][]string) {
+		end(replies)
+		p.wake()
+	}}
+	q.send(s.queries, p.peers.others.Nodes(), [][]byte{[]byte("RAFT"), []byte("STATUS")}, surveyWait)
+	if !q.await(s.queries) {
+		end(nil)
+	}
+}
+
+// differences returns the directives of a file whose values are not in force, each as its name, the file's value and
+// the value in force. Secrets are hidden.
+func (p *nodeStart) differences(f startup.File) (list [][3]string) {
+	settings, _ := p.engine().Settings()
+	for _, name := range slices.Sorted(maps.Keys(f.Lines)) {
+		if strings.HasPrefix(name, engine.UserLine) {
+			continue
+		}
+		inForce, isShared := p.notes.Value(settings, name)
+		if !isShared && !(startup.IsLimit(name) && p.withholdsEviction()) {
+			inForce = p.cfg.Str(name)
+		}
+		switch {
+		case f.Lines[name] == inForce:
+		case config.IsSecret(name):
+			list = append(list, [3]string{name, stats.Redacted, stats.Redacted})
+		default:
+			list = append(list, [3]string{name, f.Lines[name], inForce})
+		}
+	}
+	return list
+}
+
+// logDifferences tells the operator which lines of the files are not in force after this start.
+func (p *nodeStart) logDifferences() {
+	for _, d := range p.differences(p.file) {
+		if !startup.IsLimit(d[0]) || !p.withholdsEviction() { // Otherwise the members have yet to choose the limit.
+			p.log.Warn("a directive of this node differs from the value of the cluster, which stays in effect: "+
+				"apply the directive with CONFIG SET, or correct it", "name", d[0], "node", d[1], "cluster", d[2])
+		}
+	}
+	if names := startup.DifferingUsers(p.authorizer.users.All(), p.loading.fileUsers); p.file.HasUsers && names != nil {
+		p.log.Warn("aclfile differs from the users of the cluster, which stay in effect: see foxtail status",
+			"aclfile", p.authorizer.path(), "users", listUsers(names))
+	}
+}
+
+// statusFields returns the RAFT STATUS fields on this node's configuration, as alternating names and values. Package
+// health and the surveys of other nodes read these fields.
+//
+// An operator corrects a file without restarting the node, so statusFields reads the configuration again before it
+// reports a difference. If the configuration is invalid now, the last one counts: the next start reports the error.
+func (p *nodeStart) statusFields() []string {
+	texts := p.file.SurveyFields(p.plannedAt > 0 && p.plannedAt >= min(p.engine().Level(), engine.ConfigureLevel))
+	if p.plannedAt == 0 || p.differences(p.lastRead) == nil {
+		return texts
+	}
+	if cfg, err := p.cfg.LoadAgain(); err == nil {
+		p.lastRead = startup.NewFile(cfg, nil)
+	}
+	if list := p.differences(p.lastRead); list != nil {
+		text, _ := json.Marshal(list) // cannot fail for strings
+		texts = append(texts, "directives_differ", string(text))
+	}
+	return texts
+}

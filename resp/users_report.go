@@ -1,0 +1,173 @@
+package resp
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/acl"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/startup"
+)
+
+// The node tells operators about the users: it logs changes of users, and finds the unsafe or contradictory settings
+// that foxtail status shows. The output names users, and never contains a password, a hash or a rule.
+
+// logUserChange logs a command that changes users, at the node that proposes the change. names are the affected users.
+// The line is written before the outcome is known, so that a crash cannot leave a change without an origin.
+func logUserChange(c *Conn, command string, names ...string) {
+	attrs := []any{"origin", command, "by", c.userName, "client", c.sock.RemoteAddr()}
+	if len(names) > 0 {
+		attrs = append(attrs, "users", listUsers(names))
+	}
+	c.srv.log.Info("a change of users is requested", attrs...)
+}
+
+// userChanges logs the changes of users that a node applies, whichever node has proposed them.
+type userChanges struct {
+	known map[string]*engine.ACLUser // nil until begin
+}
+
+// begin starts the logging at the current users, unless the logging has started already. A node calls begin when it has
+// caught up, so that a restart does not repeat old changes.
+func (c *userChanges) begin(state *engine.Engine) {
+	if c.known == nil {
+		c.remember(state)
+	}
+}
+
+func (c *userChanges) remember(state *engine.Engine) {
+	c.known = map[string]*engine.ACLUser{}
+	for _, user := range state.Users() {
+		c.known[user.Name] = user
+	}
+}
+
+// log logs how the users differ from those of the previous call.
+func (c *userChanges) log(log *slog.Logger, state *engine.Engine) {
+	before := c.known
+	if before == nil {
+		return
+	}
+	c.remember(state)
+	var created, changed []string
+	for _, user := range state.Users() {
+		switch old := before[user.Name]; {
+		case old == nil && user.Name != "default":
+			created = append(created, user.Name)
+		case old == nil || old != user && old.Describe() != user.Describe():
+			changed = append(changed, user.Name)
+		}
+		delete(before, user.Name)
+	}
+	var attrs []any
+	for i, names := range [][]string{created, changed, slices.Sorted(maps.Keys(before))} {
+		if len(names) > 0 {
+			attrs = append(attrs, []string{"created", "changed", "deleted"}[i], listUsers(names))
+		}
+	}
+	if attrs != nil {
+		log.Info("the users have changed", append(attrs, "entry", state.UsersChanged())...)
+	}
+}
+
+// These limits keep a line short, whatever a client sends.
+const (
+	userNamesMax     = 20
+	userNameBytesMax = 64
+)
+
+// listUsers joins the names of users for a message, and shortens a long list.
+func listUsers(names []string) string {
+	var shown []string
+	for _, name := range names[:min(len(names), userNamesMax)] {
+		shown = append(shown, name[:min(len(name), userNameBytesMax)])
+	}
+	if more := len(names) - userNamesMax; more > 0 {
+		shown = append(shown, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(shown, ", ")
+}
+
+// usersWithoutPassword names the users as which a client on another machine can use this node without a password. The
+// result is empty if there are none. users include the user default.
+func usersWithoutPassword(cfg *config.Config, users []*engine.ACLUser) string {
+	var names []string
+	for _, user := range users {
+		if user.On && user.NoPass {
+			names = append(names, user.Name)
+		}
+	}
+	// While the user default needs no password, protected mode refuses every remote connection.
+	if slices.Contains(names, "default") && cfg.Bool("protected-mode") || !listensToOthers(cfg) {
+		return ""
+	}
+	return listUsers(names)
+}
+
+// listensToOthers reports whether a port that takes commands is bound to an address that other machines may reach.
+func listensToOthers(cfg *config.Config) bool {
+	isReachable := func(bind config.Bind) bool {
+		ip, err := netip.ParseAddr(bind.Host)
+		return bind.Host != "localhost" && (err != nil || !ip.IsLoopback())
+	}
+	return slices.ContainsFunc(cfg.Binds(), isReachable)
+}
+
+// userFiles is what the configuration of a node says about users.
+type userFiles struct {
+	password startup.Password // requirepass
+	lines    []string         // of aclfile
+}
+
+// differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster, and the names of
+// the users concerned. The results are empty if there is none. users include the user default, and readLines reads
+// aclfile.
+//
+// An operator corrects a file without restarting the node, so differing reads a file again before it reports the file.
+// If the file is unreadable now, the last content counts: the next start reports the error.
+func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
+	readLines func() ([]string, error)) (directive, names string) {
+	if cfg.Str("aclfile") != "" && startup.DifferingUsers(users, f.lines) != nil {
+		if lines, err := readLines(); err == nil {
+			f.lines = lines
+		}
+		if differing := startup.DifferingUsers(users, f.lines); differing != nil {
+			return "aclfile", listUsers(differing)
+		}
+	}
+	user := users[slices.IndexFunc(users, func(u *engine.ACLUser) bool { return u.Name == "default" })]
+	differs := func() bool {
+		return f.password.IsGiven && !f.password.IsAcceptedBy(user) && !startup.HasDefaultUser(f.lines)
+	}
+	if differs() {
+		if now, err := cfg.LoadAgain(); err == nil {
+			f.password = startup.NewPassword(now.Str("requirepass"), now.Given("requirepass"))
+		}
+	}
+	if differs() {
+		return "requirepass", "default"
+	}
+	return "", ""
+}
+
+// statusFields returns the RAFT STATUS fields that report problems with users, as alternating names and values.
+// Package health reads these fields.
+func (a *authorizer) statusFields() (texts []string) {
+	if a.files == nil {
+		return nil
+	}
+	users := a.users.All()
+	if names := usersWithoutPassword(a.cfg, users); names != "" {
+		texts = append(texts, "users_without_password", names)
+	}
+	readLines := func() ([]string, error) { return acl.ReadFile(a.path(), a.knownRule) }
+	if directive, names := a.files.differing(a.cfg, users, readLines); directive != "" {
+		texts = append(texts, "users_differ_from", directive, "users_differing", names)
+	}
+	return texts
+}
