@@ -16,6 +16,10 @@ import (
 // constructor assign, so that a reader finds all changes of the state in one file.
 var components = map[string]componentSet{
 	"cluster/node/internal/replicaof": {names: []string{"linkFailures"}},
+	"resp": {
+		names:        []string{"forwarder", "pipelineEffects", "replicaStream"},
+		constructors: []string{"Server.newConn"},
+	},
 }
 
 // componentSet lists the components of one package.
