@@ -79,7 +79,7 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 		!slices.ContainsFunc(l.otherShards(), func(s Shard) bool { return s.Number == shard }):
 		r.Err("ERR there is no such shard")
 	case c.operator(r) != nil:
-		call := &forwardedCall{shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
+		call := &forwardedCall{conn: c, shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
 		c.forwarder.push(c.forwarder.sessionTo(shard), call, c.last, argsMemory(rest), true)
 	}
 }
