@@ -222,6 +222,7 @@ func (b *balanced) configuration(t *testing.T) string {
 		case ok:
 			delete(lines, line)
 			line = replacement
+		case word == "#": // a comment has no address, and HAProxy must accept it as the page has it
 		case word == "bind" || word == "server" || strings.ContainsAny(line, ":."):
 			t.Fatalf("the page has an address that the test does not replace: %s", line)
 		case (word == "user" || word == "group") && os.Getuid() != 0:

@@ -167,7 +167,7 @@ func dnsRecipe(t *testing.T) (name string) {
 	return records[0][1]
 }
 
-// TestDNS checks the DNS table of docs/operate/load-balancer.md. The fault always hits the leader, which is the
+// TestDNS checks the DNS recipe of docs/operate/load-balancer.md. The fault always hits the leader, which is the
 // client's node and the first address. The test replaces the process' resolver, so it must not run in parallel.
 func TestDNS(t *testing.T) {
 	tier.Slow(t)
