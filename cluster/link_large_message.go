@@ -46,8 +46,8 @@ func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 		} else {
 			b = append(b, m.spans[0][:k]...)
 		}
-		room = room - k
-		m.left = m.left - k
+		room -= k
+		m.left -= k
 		if m.spans[0] = m.spans[0][k:]; len(m.spans[0]) == 0 {
 			m.spans = m.spans[1:]
 		}
@@ -138,7 +138,7 @@ func (p *reassembly) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lac
 func (p *reassembly) filled(n int) error {
 	p.sum = crc32.Update(p.sum, crcTable, p.space()[:n])
 	p.buf = p.buf[:len(p.buf)+n]
-	p.lacking = p.lacking - n
+	p.lacking -= n
 	if p.lacking == 0 && p.sum != p.wantSum {
 		return fmt.Errorf("%w: wrong checksum", errFrame)
 	}

@@ -300,7 +300,7 @@ func (s *slowRegister) Checkpoint() Measured {
 func (s *slowRegister) finish(c *testCluster) {
 	e := s.backlog[0]
 	s.backlog = s.backlog[1:]
-	s.applyTime = s.applyTime + time.Second
+	s.applyTime += time.Second
 	if err := s.register.Apply([]Entry{e}); err != nil {
 		c.t.Fatal(err)
 	}

@@ -352,7 +352,7 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 			n += k
 		}
 		p.data = p.data[k:]
-		p.off = p.off + int64(k)
+		p.off += int64(k)
 	}
 	if p.off > f.reached.Load() {
 		f.reached.Store(p.off)

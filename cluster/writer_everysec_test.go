@@ -67,7 +67,7 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 	for _, d := range c.nodes {
 		if hang > 1 && d != l {
 			d.delay = true
-			hang = hang - 1
+			hang--
 		}
 	}
 	at := c.acknowledged(4 * time.Second)

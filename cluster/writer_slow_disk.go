@@ -97,8 +97,8 @@ func (w *writer) tookSync(d time.Duration) {
 	p.tookAt = w.proc.now.Mono
 	p.mean += (d - p.mean) / weight
 	tick := time.Duration(w.cfg.TickMs) * time.Millisecond
-	p.slowRun = p.slowRun + 1
-	p.slowFor = p.slowFor + d
+	p.slowRun++
+	p.slowFor += d
 	if d < tick/4 {
 		p.slowRun = 0
 		p.slowFor = 0

@@ -132,7 +132,7 @@ func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bo
 		return false
 	}
 	t.open = append(t.open, entry)
-	t.bytes = t.bytes + len(entry)
+	t.bytes += len(entry)
 	return true
 }
 
@@ -152,7 +152,7 @@ func (t *placeholders) redeem(messages []*pb.Message) {
 			}
 			e.Data = t.open[binary.LittleEndian.Uint32(e.Data)]
 			t.unacked = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)})
-			t.bytes = t.bytes + len(e.Data)
+			t.bytes += len(e.Data)
 		}
 	}
 	clear(t.open)

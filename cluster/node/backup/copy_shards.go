@@ -84,8 +84,8 @@ func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration
 			s := copies[i]
 			s.history = h
 			s.whole = began
-			s.bytes = s.bytes + c.bytes
-			s.took = s.took + time.Since(start)
+			s.bytes += c.bytes
+			s.took += time.Since(start)
 			again = again || c.snapshots > 0
 		}
 	}

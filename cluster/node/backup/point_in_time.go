@@ -189,7 +189,7 @@ func parsePeriod(text string) (d time.Duration, ok bool) {
 		if err != nil || periodUnits[m[2]] == 0 {
 			return 0, false
 		}
-		sum = sum + n*float64(periodUnits[m[2]])
+		sum += n * float64(periodUnits[m[2]])
 		text = text[len(m[0]):]
 	}
 	if sum < 1 || sum >= math.MaxInt64 {

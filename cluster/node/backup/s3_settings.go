@@ -39,10 +39,10 @@ func readAWS() (*awsSettings, error) {
 		case err == nil:
 			err = a.add(path, string(text), f[1] == "credentials")
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-			path = path + " (not there)"
+			path += " (not there)"
 			err = nil
 		case errors.Is(err, fs.ErrPermission) && named == "": // services are often kept out of home directories
-			path = path + " (not readable)"
+			path += " (not readable)"
 			err = nil
 		}
 		if err != nil {

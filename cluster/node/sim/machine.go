@@ -96,7 +96,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		m.checker.applied(m.p, e)
 		m.p.chargeRequests(1)
 		m.given = e.Index
-		m.givenBytes = m.givenBytes + int64(len(data))
+		m.givenBytes += int64(len(data))
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]
 		}

@@ -66,7 +66,7 @@ func (q *query) readGroups(groups []client.Value, written []*write) (fault strin
 			if i < 0 || written[i].Color != color {
 				return fmt.Sprintf("the group %q has the document %q", color, id.Str)
 			}
-			sum = sum + written[i].N
+			sum += written[i].N
 			most = max(most, written[i].N)
 			q.hits = append(q.hits, hit{written[i].key, written[i].document})
 		}

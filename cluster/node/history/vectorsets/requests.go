@@ -64,9 +64,9 @@ func (v vector) words() []string {
 func (v vector) score(w vector) float64 {
 	var vw, vv, ww int
 	for i := range v {
-		vw = vw + v[i]*w[i]
-		vv = vv + v[i]*v[i]
-		ww = ww + w[i]*w[i]
+		vw += v[i] * w[i]
+		vv += v[i] * v[i]
+		ww += w[i] * w[i]
 	}
 	return (1 + float64(vw)/math.Sqrt(float64(vv*ww))) / 2
 }

@@ -85,8 +85,8 @@ func (c *Client) Sent(now time.Duration) { c.waits, c.sentAt = true, now }
 func (c *Client) Done(now time.Duration, err error) {
 	took := now - c.sentAt
 	c.waits = false
-	c.replies = c.replies + 1
-	c.total = c.total + took
+	c.replies++
+	c.total += took
 	switch w := c.watch; {
 	case err != nil:
 		w.Disturb(now, "a request of %s failed: %w", c.name, err)

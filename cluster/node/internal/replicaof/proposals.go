@@ -96,7 +96,7 @@ func (l *sourceLink) proposeAgain() {
 // too large, Failed closes the replication connection instead.
 func (s *stretch) Failed(err error) {
 	l := s.link
-	l.inFlight = l.inFlight - 1
+	l.inFlight--
 	l.largeInFlight = false
 	if errors.Is(err, cluster.ErrNoSpace) || errors.Is(err, cluster.ErrTooBig) { // to propose it again would not help
 		l.close(fmt.Errorf("the cluster did not accept the replicated data: %w", err))
@@ -110,7 +110,7 @@ func (s *stretch) Failed(err error) {
 func (s *stretch) Applied(index uint64) {
 	l := s.link
 	f := s.link.f.Machine.State().Followed()
-	l.inFlight = l.inFlight - 1
+	l.inFlight--
 	l.largeInFlight = false
 	isCurrent := f.Began == l.began && f.Fault == ""
 	worked := isCurrent && (f.Offset == s.after || s.again && f.Offset > s.after)
