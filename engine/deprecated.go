@@ -131,3 +131,8 @@ func (b *Batch) Reset() {
 	}
 	b.BatchWriter.Reset()
 }
+
+// Timers returns the result of Engine.Timers.
+//
+// Deprecated: Use Engine.Timers, whose result has a type.
+func Timers(e *Engine) any { return e.Timers() }

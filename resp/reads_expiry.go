@@ -15,7 +15,7 @@ type expiryGuard struct {
 	srv *Server
 }
 
-// timers is the part of engine.Timers that concerns reads (engine/internal/core/expire_schedule.go).
+// timers is the part of Engine.Timers that concerns reads (engine/internal/core/expire_schedule.go).
 type timers interface {
 	Held() (firstMs, lastMs int64)
 	Meets(db int, cmd *engine.Command, args [][]byte, upToMs int64) (meets, mayMeet bool)
@@ -23,7 +23,7 @@ type timers interface {
 	WalkBacklog(visit func(key []byte) bool) (more bool)
 }
 
-func timersOf(e *engine.Engine) timers { return engine.Timers(e).(timers) }
+func timersOf(e *engine.Engine) timers { return e.Timers() }
 
 // dueMs checks for keys whose TTL has passed by the leader's estimated clock, but which no log entry has expired yet.
 // It returns the Unix time up to which deadlines count as passed, or 0 if there is no such key.

@@ -18,7 +18,7 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 	return m.timers().NextEntry()
 }
 
-func (m *machine) timers() sweep.Timers { return engine.Timers(m.engine).(sweep.Timers) }
+func (m *machine) timers() sweep.Timers { return m.engine.Timers() }
 
 // sweep proposes a log entry that removes expired keys, if ordinary entries have left a backlog of such keys. It
 // reports whether it proposed an entry. The leader calls sweep once per iteration of the event loop, so that no

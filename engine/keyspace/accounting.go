@@ -9,26 +9,44 @@ import (
 // A Space keeps two sums over its keys: Record.Size, by which feature levels up to 5 account for memory, and the
 // footprint. Both are always up to date, so raising the level needs no walk over the keys.
 
-func init() {
-	footprint.OfSpace = func(space any) *footprint.Sums { return &settled(space).footprints }
-	footprint.OfRef = func(space any, ref uint64) int { return settled(space).At(Ref(ref)).footprint() }
-	footprint.OfKey = func(space any, key []byte) int {
-		if r, found := settled(space).Get(key); found {
-			return r.footprint()
-		}
-		return 0
-	}
+// Footprint returns the estimated heap of all keys, in bytes.
+func (s *Space) Footprint() int {
+	s.settle()
+	return s.footprints.Total()
 }
 
-// settled converts its argument to a *Space and measures the modified objects again, so that the memory totals of the
-// Space are current.
-func settled(space any) *Space {
-	s := space.(*Space)
+// UnblessedFootprint returns the footprint of the keys that are not blessed, or only of those with a deadline among
+// them.
+func (s *Space) UnblessedFootprint(onlyExpiring bool) int {
+	s.settle()
+	return s.footprints.Unblessed(onlyExpiring)
+}
+
+// FootprintAt returns the footprint of the key that ref names.
+func (s *Space) FootprintAt(ref Ref) int {
+	s.settle()
+	return s.At(ref).footprint()
+}
+
+// FootprintOf returns the footprint of a key, or 0 if the key is absent.
+func (s *Space) FootprintOf(key []byte) int {
+	s.settle()
+	if r, found := s.Get(key); found {
+		return r.footprint()
+	}
+	return 0
+}
+
+// settle measures the modified objects again, so that the memory totals of the Space are current.
+func (s *Space) settle() {
 	if len(s.dirty) > 0 {
 		s.recountDirty()
 	}
-	return s
 }
+
+// footprinter is an Object that estimates its own heap, without its key, in constant time. The footprint of any other
+// Object is its accounted size (sizeOf).
+type footprinter interface{ Footprint() int }
 
 // heapUnit is the unit of side.heap, in bytes. It lets that field fit into the padding of its struct.
 const heapUnit = 16
@@ -36,7 +54,10 @@ const heapUnit = 16
 // measure stores the current size and heap footprint of the entry's object in the entry.
 func (x *side) measure() {
 	x.bytes = sizeOf(x.obj)
-	heap := footprint.OfObject(x.obj, x.bytes)
+	heap := x.bytes
+	if obj, ok := x.obj.(footprinter); ok {
+		heap = obj.Footprint()
+	}
 	x.heap = uint32(min(uint64(heap+heapUnit/2)/heapUnit, math.MaxUint32))
 }
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
-	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 )
 
 // Resident memory follows the spans of Go's allocator, including the free parts of spans that are still in use.
@@ -29,10 +28,10 @@ func TestHeapFollowsTheChargeWhileLargeValuesReplaceTinyKeys(t *testing.T) {
 	for i := range keys {
 		s.Set(key('k', i), large[:1], SetOptions{Version: 1})
 	}
-	limit := footprint.OfSpace(s).Total()
+	limit := s.Footprint()
 	for i, victim := range victims {
 		s.Delete(key('k', victim), 2)
-		if footprint.OfSpace(s).Total() < limit {
+		if s.Footprint() < limit {
 			s.Set(key('l', i), large, SetOptions{Version: 2})
 		}
 		if i%64 == 0 {

@@ -3,14 +3,15 @@ package search
 import (
 	"fmt"
 
-	"github.com/laurocaetano/foxtail/engine/internal/synonyms"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-func init() {
-	synonyms.ParseSearch = func(d any, t synonyms.Table, args [][]byte, work func(steps int)) (any, error) {
-		return parseSearch(d.(*Definition), t, args, work)
-	}
+// Synonyms is the table of synonyms of an index.
+type Synonyms interface {
+	// Len returns 0 if the table is empty.
+	Len() int
+	// EachSynonym yields the terms of each group of a word, including the word itself, until yield returns false.
+	EachSynonym(word string, yield func(term string) bool)
 }
 
 // These limits bound the synonyms of all words of one query, and thus the memory that a short query can take.
@@ -26,7 +27,7 @@ var errTooManySynonyms = fmt.Errorf("The words of the query have more than %d sy
 // highlighting then need no knowledge of synonyms.
 func (p *requestParser) expandSynonyms() (err error) {
 	// SBSTEM selects the stemmer alone, in Redis too.
-	if p.synonyms.Len() == 0 || p.options.Verbatim || p.given["EXPANDER"] == "SBSTEM" {
+	if p.synonyms == nil || p.synonyms.Len() == 0 || p.options.Verbatim || p.given["EXPANDER"] == "SBSTEM" {
 		return nil
 	}
 	count, size := 0, 0

@@ -17,6 +17,16 @@ func (j *LargeJSON) Clone() keyspace.Object { return &LargeJSON{j.Doc.Clone()} }
 // Bytes implements keyspace.Object.
 func (j *LargeJSON) Bytes() int { return j.Value().Memory() }
 
+// Footprint estimates the heap of the document. A changed formula needs a new feature level.
+func (j *LargeJSON) Footprint() int {
+	const memberBytes = 4 // Only the members of the root can be counted in constant time.
+	n := j.Bytes()
+	if root := j.Value(); root.Packed() == nil && root.Kind() == jsondoc.Object {
+		n += memberBytes * root.Len()
+	}
+	return n
+}
+
 // ReadJSON returns the document of a record of TypeJSON. It is valid as long as the record's bytes.
 func ReadJSON(rec keyspace.Record) jsondoc.Value {
 	if j, ok := rec.Object().(*LargeJSON); ok {

@@ -70,6 +70,13 @@ func (l *List) Clone() keyspace.Object {
 // the same on every node.
 func (l *List) Bytes() int { return l.bytes + 64*len(l.blocks()) + 64 }
 
+// Footprint estimates the heap of the list. A changed formula needs a new feature level.
+func (l *List) Footprint() int {
+	const endRoomMax = 512 // The blocks at the ends have room for more elements.
+	n := l.Bytes()
+	return n + n/16 + min(n/4, endRoomMax)
+}
+
 func (l *List) Len() int             { return l.count }
 func (l *List) blocks() []*listBlock { return l.spine[l.first:] }
 

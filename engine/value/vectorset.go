@@ -66,6 +66,12 @@ func (s *VectorSet) Padding() int {
 	return vectorSetPadding + s.index.SpareBytes() + bytesPerEnd*min(free, (nameindex.NamesPerBlock-1)*s.Len())
 }
 
+// Footprint estimates the heap of the set, including its unused slots. A changed formula needs a new feature level.
+func (s *VectorSet) Footprint() int {
+	n := s.Bytes() + s.Padding()
+	return n + n/16
+}
+
 // NeedsWork implements keyspace.Unfinished. It reports whether the search graph has deferred work, such as linking new
 // vectors.
 func (s *VectorSet) NeedsWork() bool { return s.index.NeedsWork() }

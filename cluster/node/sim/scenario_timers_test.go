@@ -9,7 +9,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
-	"github.com/laurocaetano/foxtail/cluster/node/internal/sweep"
 	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
@@ -200,7 +199,7 @@ func TestTimersInvalidateCachesAheadOfABacklog(t *testing.T) {
 		if got := writer.pipeline("WATCH k;MULTI;EXISTS k;EXEC"); got != "+OK;+OK;+QUEUED;*1 0" {
 			s.failf("C30: the retry of a transaction that watches an expired key gets %q", got)
 		}
-		if _, exists := engine.Timers(s.state()).(sweep.Timers).Backlog(); !exists {
+		if _, exists := s.state().Timers().Backlog(); !exists {
 			s.failf("the backlog has ended too early for this test")
 		}
 	})
@@ -235,7 +234,7 @@ func TestTimersRemoveMassExpiryInSteps(t *testing.T) {
 		c.expect("0", "DBSIZE")
 		var left []int
 		s.until("C30: all keys are removed", 200*time.Millisecond, func() bool {
-			n, _ := engine.Timers(s.state()).(sweep.Timers).Backlog()
+			n, _ := s.state().Timers().Backlog()
 			left = append(left, n)
 			return n == 0
 		})
@@ -258,7 +257,7 @@ func TestTimersNeedFewEntriesOnAFullDisk(t *testing.T) {
 			}
 		}
 		s.runFor(expiresAt + 500*time.Millisecond - s.now)
-		if left, _ := engine.Timers(s.state()).(sweep.Timers).Backlog(); left > 0 {
+		if left, _ := s.state().Timers().Backlog(); left > 0 {
 			s.failf("C30: %d expired keys are left", left)
 		}
 	})

@@ -73,7 +73,7 @@ func cmdBlessScan(c *Call) {
 	}
 	blessed := c.e.data.blessedIn(c.db)
 	// A frozen view does not know the number of blessed keys, so a view must be scanned even if the count is 0.
-	if blessed == 0 && !c.e.indexes.frozen && (c.db != 0 || !c.e.data.lacksPart()) {
+	if blessed == 0 && !c.e.data.isView && (c.db != 0 || !c.e.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}

@@ -57,7 +57,7 @@ func (c *Call) figures(def *definition, numbers []int) (sum search.Figures, ok b
 	ix := &c.e.indexes
 	switch {
 	case def.state == indexFailed:
-	case c.applying || ix.frozen:
+	case c.applying || ix.data.isView:
 		c.Charge(ix.buildPrice(def, numbers))
 		if _, ok = completeIndex(c, def, numbers); !ok {
 			return sum, false

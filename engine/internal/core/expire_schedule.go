@@ -7,13 +7,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// The methods in this file tell the node when expiries and timeouts need a log entry, and which reads must wait for
-// that entry. The leader may hold back (delay) the entry briefly, so that several deadlines share it. Package timers
-// has the rules.
+// Timers tells the node when expiries and timeouts need a log entry, and which reads must wait for that entry. The
+// leader may hold back (delay) the entry briefly, so that several deadlines share it. Package timers has the rules, and
+// this file has the methods.
+type Timers struct{ *expiry }
 
-// Timers returns the engine's expiry component, whose exported methods tell the node when expiries and timeouts need a
-// log entry. Callers assert the result to an interface with the methods that they need.
-func Timers(e *Engine) any { return &e.expiry }
+// Timers returns the schedule of the engine's expiries and timeouts, for a server that proposes the log entries. Other
+// programs need only Engine.Deadline.
+func (e *Engine) Timers() Timers { return Timers{&e.expiry} }
 
 // schedule caches when the next key expires and when the leader must propose a log entry for a deadline. The cache is
 // valid until the next entry is applied, and is not replicated.

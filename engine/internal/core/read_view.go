@@ -61,7 +61,8 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
 	v.e.data.used, v.e.memory.viewRoom = e.data.used, e.memory.roomForScript(false)
 	v.e.opt.Overdue = e.opt.Overdue.forView(&e.data, dbs, e.entry.clockMs)
-	v.e.indexes.frozen, v.e.settings.values = true, e.settings.values
+	v.e.data.isView = true
+	v.e.settings.values = e.settings.values
 	for _, of := range dbs {
 		v.e.data.dbs[of].catalog, v.e.data.dbs[of].unremoved = e.data.dbs[of].catalog, e.expiry.unremoved(of)
 		for db, space := range e.data.spaces(of) {

@@ -162,7 +162,7 @@ func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.V
 }
 
 func (s *searchRun) MemoryLeft() int {
-	if s.c.e.indexes.frozen {
+	if s.c.e.data.isView {
 		return s.c.e.memory.viewRoom
 	}
 	return s.c.e.memory.roomForScript(s.c.applying)

@@ -4,7 +4,6 @@ import (
 	"hash/crc64"
 	"math/bits"
 
-	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -142,7 +141,7 @@ func (n *Need) Plan(m Memory, taken int, hasEvicted bool) (evictTo, retryAt int,
 // Exceeds reports whether the need so far is above the limit, so that further measuring is useless.
 func (n *Need) Exceeds(limit, taken int) bool { return n.total(taken) > limit }
 
-// BytesOf returns the share of a key in footprint.Sums.Unblessed for a policy.
+// BytesOf returns the share of a key in Space.UnblessedFootprint for a policy.
 func BytesOf(space *keyspace.Space, key []byte, p Policy) int {
 	rec, found := space.Get(key)
 	if !found || rec.Blessed() {
@@ -151,5 +150,5 @@ func BytesOf(space *keyspace.Space, key []byte, p Policy) int {
 	if _, expires := rec.DeadlineMs(); p.Volatile && !expires {
 		return 0
 	}
-	return footprint.OfKey(space, key)
+	return space.FootprintOf(key)
 }

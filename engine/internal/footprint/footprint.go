@@ -1,6 +1,9 @@
 // Package footprint estimates the heap that keys take. From feature level 6 on, maxmemory is compared with this
 // estimate. A footprint is computed from lengths and counts alone, so it is the same on every node and after a snapshot
 // is restored. Footprints decide which writes are refused, so a changed formula needs a new feature level.
+//
+// This package has the formulas for keys. Each type of package value states the footprint of its objects in a method
+// Footprint. The constants were fitted to the live heap: see TestAccountedMemoryApproximatesLiveHeap in package core.
 package footprint
 
 // Level is the feature level from which footprints count.
@@ -18,10 +21,6 @@ const (
 // OfBytes returns the footprint of a key without a deadline, whose name and value have n bytes together. The size
 // classes of the arena and of Go's allocator add 3 % on average, and half a page to a large value.
 func OfBytes(n int) int { return KeyOverhead + n + min(n>>5, 4<<10) }
-
-// OfObject returns the heap of a keyspace.Object, without its key, in constant time. bytes is the size that older
-// feature levels charge for the object. Package objects knows the types, and core installs its function here.
-var OfObject = func(obj any, bytes int) int { return bytes }
 
 // Class has the properties of a key that decide whether a policy may evict the key.
 type Class uint8
@@ -44,14 +43,3 @@ func (s *Sums) Unblessed(onlyExpiring bool) int {
 	}
 	return s[0] + s[Expires]
 }
-
-// Package keyspace sets these functions when it is initialized. They are not methods, because other modules can import
-// that package, and its methods would have to stay for ever. space is a *keyspace.Space.
-var (
-	// OfSpace returns the sums of a space, which are valid until its next change.
-	OfSpace func(space any) *Sums
-	// OfRef returns the footprint of the key that a keyspace.Ref names.
-	OfRef func(space any, ref uint64) int
-	// OfKey returns the footprint of a key, or 0 if the key is absent.
-	OfKey func(space any, key []byte) int
-)

@@ -10,11 +10,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/ordered"
 )
 
-// ParseSearch is search.ParseSearchCounting for an index with synonyms. It takes a *search.Definition and returns a
-// *search.Request. Package search sets the variable when it is initialized, which keeps the function out of the
-// public API of that package.
-var ParseSearch func(definition any, t Table, args [][]byte, work func(steps int)) (request any, err error)
-
 // Table is a set of memberships of terms in groups. The zero value is empty.
 type Table struct {
 	byTerm  ordered.Map // the keys are term, separator, group

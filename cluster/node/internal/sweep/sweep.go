@@ -80,7 +80,7 @@ func (p *Pacer) Failed(err error) {
 	p.isDiskFull = errors.Is(err, cluster.ErrNoSpace)
 }
 
-// Timers is the part of engine.Timers that a leader needs (engine/internal/core/expire_schedule.go).
+// Timers is the part of Engine.Timers that a leader needs (engine/internal/core/expire_schedule.go).
 type Timers interface {
 	NextEntry() (unixMs int64, ok bool)
 	Backlog() (expiring int, exists bool)
