@@ -6,7 +6,8 @@
 // functions of package core that take a Call:
 //
 //	arguments     Args, ArgInt, ArgFloat, ArgIs, ArgTimeout, ArgTimeoutMs, ArgCursor, ArgDeadline, ArgScanOptions,
-//	              EndsWithOption, ToUnixMs, Command, core.ImmutableArg, core.SilentCopy, core.NewGlobFilter
+//	              EndsWithOption, ToUnixMs, Command, core.ImmutableArg, core.SilentCopy, core.NewGlobFilter,
+//	              core.ScanElements
 //	replies       the methods of Reply, Err, ReplyValue, ReplyElement, ReplyStreamID, ReplySubcommandSyntax,
 //	              core.ReplyString, core.HandleHelp
 //	any key       Find, Lookup, Peek, Exists, Delete, DeleteKeys, Deadline, SetDeadline, Notify, Prefetch,
@@ -34,7 +35,6 @@
 package commands
 
 import (
-	// Each family registers its rows when it is initialized.
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/aggregation"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/bitmaps"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/blooms"

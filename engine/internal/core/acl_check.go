@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/internal/keywords"
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
@@ -128,10 +127,10 @@ func keysOK(s *ACLSelector, cmd *Command, args [][]byte) (bad string, ok bool) {
 	}
 	if cmd.readsByPattern() && !slices.ContainsFunc(s.Keys, func(k ACLKey) bool { return k.Read && k.Pattern == "*" }) {
 		// The arguments do not show which keys these options read.
-		switch w := keywords.InSort(args); {
-		case w.By > 0:
+		switch w := findSortOptions(args); {
+		case w.by > 0:
 			return "BY" + sortOption, false
-		case w.Get > 0:
+		case w.get > 0:
 			return "GET" + sortOption, false
 		}
 	}

@@ -1,13 +1,11 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/internal/retention"
-
 // Bounds limits the work (meter.go) and the memory (memory.go) that log entries may use. The node that hosts the
 // engine calls its methods.
 type Bounds struct {
 	meter  meter
 	memory memory
-	viewed retention.Snapshots // the keyspaces of all ReadViews
+	viewed openSnapshots // the keyspaces of all ReadViews
 }
 
 // Running returns the index of the entry that is being applied, and the name of the entry's latest command that does

@@ -5,7 +5,6 @@ import (
 	"math/big"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/internal/keywords"
 	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -85,7 +84,21 @@ func (c *Call) deadlineAfter(ms int64) (deadlineMs int64, ok bool) {
 const ErrLexRange Error = "ERR min or max not valid string range item"
 
 // EqualFold reports whether b equals word, ignoring ASCII case. REQUIRES: word is in lower case.
-func EqualFold(b []byte, word string) bool { return keywords.EqualFold(b, word) }
+func EqualFold(b []byte, word string) bool {
+	if len(b) != len(word) {
+		return false
+	}
+	for i := 0; i < len(b); i++ {
+		c := b[i]
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		if c != word[i] {
+			return false
+		}
+	}
+	return true
+}
 
 // ArgCursor parses argument i as the cursor of a scan. If it returns false, ArgCursor has replied with an error.
 func (c *Call) ArgCursor(i int) (uint64, bool) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
-	"github.com/laurocaetano/foxtail/engine/internal/keypick"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -38,7 +37,7 @@ func cmdClusterscan(c *Call) {
 	if !ok {
 		return
 	}
-	want := keypick.TypeNamed(o.typeName)
+	want := typeNamed(o.typeName)
 	if o.typeName != nil && (want == value.TypeNone || c.Level() < typeLevels[want]) {
 		c.Err(Error(OneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
 		return

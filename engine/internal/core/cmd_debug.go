@@ -40,7 +40,7 @@ func cmdDebugObject(c *Call) {
 		return p[:0]
 	}
 	count(encodeState(nil, rec, count))
-	idle := max(c.shownMs-c.e.entry.indexTimes.TimeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
+	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		rec.Version(), value.EncodingOf(rec), size,
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))

@@ -3,8 +3,6 @@ package core
 import (
 	"fmt"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/engine/internal/indextimes"
 )
 
 type eventLog []string
@@ -120,16 +118,16 @@ func TestCommandsEmitKeyspaceEvents(t *testing.T) {
 func TestObjectIdletimeTracksLastWrite(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET old 1"))
-	for i := range 3 * indextimes.MarksMax {
+	for i := range 3 * timeMarksMax {
 		n.nowMs += 1000
 		n.do(args(fmt.Sprintf("SET k%d 1", i%50)))
 	}
-	if len(n.e.entry.indexTimes.Marks) > indextimes.MarksMax {
-		t.Errorf("%d marks", len(n.e.entry.indexTimes.Marks))
+	if len(n.e.entry.indexTimes.marks) > timeMarksMax {
+		t.Errorf("%d marks", len(n.e.entry.indexTimes.marks))
 	}
 	n.want("OBJECT IDLETIME k43", ":0")
 	n.want("OBJECT IDLETIME k40", ":3")
-	n.want("OBJECT IDLETIME old", fmt.Sprintf(":%d", 3*indextimes.MarksMax))
+	n.want("OBJECT IDLETIME old", fmt.Sprintf(":%d", 3*timeMarksMax))
 	n.nowMs += 10_000
 	n.want("OBJECT IDLETIME k40", ":13")
 }

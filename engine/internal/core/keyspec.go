@@ -1,11 +1,11 @@
 package core
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/internal/keywords"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -50,7 +50,7 @@ func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
 // KeysOfStreams specifies the first half of the arguments after STREAMS as keys. The second half are IDs.
 func KeysOfStreams(from int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2,
-		begins: keywords.InStreamRead}
+		begins: firstStreamKeyAt}
 }
 
 // KeyOfLastStore specifies the destination key of GEORADIUS for the option named by word, which is STORE or STOREDIST.
@@ -135,7 +135,7 @@ func (k *KeySpec) isPattern() bool { return k.Unknown && !k.Sorted }
 func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 	const none = -1
 	if k.Sorted {
-		if at := keywords.InSort(args).Store; at > 0 {
+		if at := findSortOptions(args).store; at > 0 {
 			return at, at, 1, true
 		}
 	}
@@ -186,4 +186,51 @@ func (k *KeySpec) findKeyword(args [][]byte) int {
 		}
 	}
 	return -1
+}
+
+// Key specifications and ACL checks need the positions of the options that name keys before the command's handler has
+// parsed the arguments. The following functions locate those options.
+
+// firstStreamKeyAt returns the position of the first key of XREAD or XREADGROUP, or 0 if the option STREAMS is absent.
+// It skips the values of other options, because a group or a consumer may also be named STREAMS.
+func firstStreamKeyAt(args [][]byte) int {
+	for i := 1; i+1 < len(args); i++ {
+		switch {
+		case EqualFold(args[i], "streams"):
+			return i + 1
+		case EqualFold(args[i], "group"):
+			i += 2
+		case !EqualFold(args[i], "noack"):
+			i++ // all other options have one value
+		}
+	}
+	return 0
+}
+
+// sortOptionsAt holds the argument positions of the values of SORT's STORE, BY and GET options. Zero means that the
+// option is absent.
+type sortOptionsAt struct{ store, by, get int }
+
+// findSortOptions locates the options of SORT that name keys. As in SORT itself, the last occurrence counts. BY counts
+// only if its pattern contains '*', and so refers to other keys.
+func findSortOptions(args [][]byte) (w sortOptionsAt) {
+	for i := 2; i < len(args); i++ {
+		more := i+1 < len(args)
+		switch {
+		case EqualFold(args[i], "limit"):
+			i += 2
+		case more && EqualFold(args[i], "by"):
+			i++
+			if bytes.IndexByte(args[i], '*') >= 0 {
+				w.by = i
+			}
+		case more && EqualFold(args[i], "get"):
+			i++
+			w.get = i
+		case more && EqualFold(args[i], "store"):
+			i++
+			w.store = i
+		}
+	}
+	return w
 }

@@ -1,9 +1,6 @@
 package core
 
-import (
-	"github.com/laurocaetano/foxtail/engine/internal/retention"
-	"github.com/laurocaetano/foxtail/engine/keyspace"
-)
+import "github.com/laurocaetano/foxtail/engine/keyspace"
 
 // A slow read would delay all clients of the engine's goroutine. View therefore takes a work budget, and a read that
 // exceeds the budget runs on another goroutine against a ReadView, which is a copy-on-write snapshot of the databases.
@@ -46,7 +43,7 @@ func (cmd *Command) CanRunInBackground() bool { return cmd.Flags&CatScripting ==
 type ReadView struct {
 	e     Engine // e is a partial engine, with only the fields that reads need.
 	views []*keyspace.Snapshot
-	owner *retention.Snapshots
+	owner *openSnapshots
 	live  *indexes // live points to the search indexes of the engine that created the view.
 
 	stopped bool // stopped is true after the OnPause callback has cancelled a read.
@@ -67,7 +64,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 		v.e.data.dbs[of].catalog, v.e.data.dbs[of].unremoved = e.data.dbs[of].catalog, e.expiry.unremoved(of)
 		for db, space := range e.data.spaces(of) {
 			if v.e.data.dbs[db].space == nil {
-				view := v.owner.Take(space)
+				view := v.owner.take(space)
 				v.views = append(v.views, view)
 				v.e.data.dbs[db].space = view.View()
 			}
@@ -96,4 +93,4 @@ func (v *ReadView) OnPause(f func() (stop bool)) { v.e.pauses.stops = f }
 func (v *ReadView) UseClock(nowMs func() int64) { v.e.reads.nowMs = nowMs }
 
 // Release frees v after the last View. The engine's goroutine must call it.
-func (v *ReadView) Release() { v.owner.Release(v.views) }
+func (v *ReadView) Release() { v.owner.release(v.views) }

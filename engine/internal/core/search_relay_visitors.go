@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
-	"github.com/laurocaetano/foxtail/engine/internal/searchreply"
 	"github.com/laurocaetano/foxtail/engine/search"
 	searchwords "github.com/laurocaetano/foxtail/engine/search/words"
 )
@@ -131,7 +130,7 @@ func visitSearch(c *Call, v *visit) bool {
 		return false
 	}
 	if v.isLast {
-		searchreply.Write(c.Reply, request, found.result.Total, len(found.result.Hits), func(i int) {
+		writeSearchReply(c.Reply, request, found.result.Total, len(found.result.Hits), func(i int) {
 			replyHit(c.Reply, request, found.content(i))
 		})
 		return false

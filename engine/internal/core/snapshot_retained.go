@@ -3,7 +3,6 @@ package core
 import (
 	"slices"
 
-	"github.com/laurocaetano/foxtail/engine/internal/retention"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -14,10 +13,10 @@ func (b *Bounds) Retained(s *Snapshot) (r keyspace.Retained) {
 		return slices.ContainsFunc(b.memory.data.dbs, func(d database) bool { return frozen.IsOf(d.space) })
 	}
 	if s == nil {
-		return b.viewed.Retained(isLive)
+		return b.viewed.retained(isLive)
 	}
 	for i := range s.dbs {
-		r.Add(retention.Of(s.dbs[i].space, isLive))
+		r.Add(retainedBy(s.dbs[i].space, isLive))
 	}
 	if calls := s.once.frozenCalls; calls != nil {
 		r.Certain += calls.Retained()
@@ -33,4 +32,53 @@ func (s *Snapshot) Bytes() (n int) {
 		}
 	}
 	return n
+}
+
+// openSnapshots is a set of open snapshots of keyspaces. The zero value is empty.
+type openSnapshots struct {
+	bySpace [][]*keyspace.Snapshot // Each list is not empty, and begins with its oldest snapshot.
+}
+
+// take returns a new snapshot of a space.
+func (s *openSnapshots) take(space *keyspace.Space) *keyspace.Snapshot {
+	i := slices.IndexFunc(s.bySpace, func(list []*keyspace.Snapshot) bool { return list[0].IsOf(space) })
+	if i < 0 {
+		i, s.bySpace = len(s.bySpace), append(s.bySpace, nil)
+	}
+	snapshot := space.Snapshot()
+	s.bySpace[i] = append(s.bySpace[i], snapshot)
+	return snapshot
+}
+
+// release releases snapshots that take has returned.
+func (s *openSnapshots) release(snapshots []*keyspace.Snapshot) {
+	isReleased := make(map[*keyspace.Snapshot]bool, len(snapshots))
+	for _, snapshot := range snapshots {
+		snapshot.Release()
+		isReleased[snapshot] = true
+	}
+	for i, list := range s.bySpace {
+		s.bySpace[i] = slices.DeleteFunc(list, func(snapshot *keyspace.Snapshot) bool { return isReleased[snapshot] })
+	}
+	s.bySpace = slices.DeleteFunc(s.bySpace, func(list []*keyspace.Snapshot) bool { return len(list) == 0 })
+}
+
+// retained returns the memory that all snapshots retain together. isLive is as for retainedBy.
+func (s *openSnapshots) retained(isLive func(*keyspace.Snapshot) bool) (r keyspace.Retained) {
+	for _, list := range s.bySpace {
+		r.Add(retainedBy(list[0], isLive))
+	}
+	return r
+}
+
+// retainedBy returns the memory that a snapshot, which may be nil, retains together with the newer ones of its space.
+// isLive reports whether the space is still in use, and was neither flushed nor moved to another shard.
+func retainedBy(snapshot *keyspace.Snapshot, isLive func(*keyspace.Snapshot) bool) keyspace.Retained {
+	switch {
+	case snapshot == nil:
+		return keyspace.Retained{}
+	case isLive(snapshot):
+		return snapshot.Retained()
+	}
+	return keyspace.Retained{Certain: snapshot.Bytes()}
 }

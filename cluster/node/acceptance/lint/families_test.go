@@ -16,7 +16,7 @@ const (
 )
 
 // everyFamilyImports are the packages below engine that any command family may import.
-var everyFamilyImports = []string{"internal/core", "internal/commands/elements", "value", "binread"}
+var everyFamilyImports = []string{"internal/core", "internal/commands/elements", "internal/feature", "value", "binread"}
 
 // familyImports are the other packages below engine that a family may import: its data structure, and algorithms
 // without state. Code that two families share belongs in package elements, so only geo may import another family.
@@ -25,7 +25,7 @@ var familyImports = map[string][]string{
 	"bitmaps":     {"internal/bytekernel"},
 	"blooms":      {"internal/bloom"},
 	"documents":   {"internal/replies", "jsondoc"},
-	"elements":    {"internal/keypick", "internal/radix", "internal/replies", "keyspace"},
+	"elements":    {"internal/radix", "internal/replies", "keyspace"},
 	"geo":         {"internal/commands/zsets", "exactmath", "fpconv", "internal/radix"},
 	"hashes":      {"internal/fieldset", "internal/longdouble"},
 	"hybrid":      {"internal/aggregate", "internal/expression", "search", "search/query", "search/words"},

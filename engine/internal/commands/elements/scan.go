@@ -2,7 +2,6 @@ package elements
 
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/core"
-	"github.com/laurocaetano/foxtail/engine/internal/keypick"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -23,11 +22,6 @@ func ArgScan(c *core.Call, read func(key []byte) (size int, ok bool)) (cursor ui
 	}
 	o, ok = c.ArgScanOptions(3)
 	return cursor, o, ok
-}
-
-// Scan runs one step of HSCAN, SSCAN or ZSCAN, and returns the next cursor. scan calls the collection's method Scan.
-func Scan(c *core.Call, cursor uint64, count int, scan func(position uint64, count int) uint64) uint64 {
-	return keypick.ScanElements(c.Level(), cursor, count, scan)
 }
 
 // ReplyScan replies with one step of HSCAN, SSCAN or ZSCAN.

@@ -359,7 +359,7 @@ func cmdHscan(c *core.Call) {
 		return true
 	}
 	scan := func(position uint64, count int) uint64 { return h.Scan(position, count, keep) }
-	next := elements.Scan(c, cursor, o.Count, scan)
+	next := core.ScanElements(c, cursor, o.Count, scan)
 	if !matcher.Stopped {
 		elements.ReplyScan(c, next, hits)
 	}

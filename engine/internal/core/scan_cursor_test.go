@@ -1,4 +1,4 @@
-package keypick
+package core
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ func TestScanLeavesItsCallbackOnTheStack(t *testing.T) {
 	space.Set([]byte("key"), []byte("value"), keyspace.SetOptions{})
 	allocations := testing.AllocsPerRun(10, func() {
 		seen := 0
-		Scan(space, false, 0, Grain, 10, func(keyspace.Record) bool {
+		scanSpace(space, false, 0, scanGrain, 10, func(keyspace.Record) bool {
 			seen++
 			return true
 		})

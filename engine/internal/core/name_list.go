@@ -1,0 +1,41 @@
+package core
+
+import "encoding/binary"
+
+// nameList collects the names of keys for a reply, in chunks without pointers. A slice of a million slices would stop
+// every goroutine for a tenth of a second when it grows during a garbage collection.
+type nameList struct {
+	chunks [][]byte // of: length, as a uvarint; bytes
+	n      int
+}
+
+const nameChunkBytes = 64 << 10
+
+// len returns the number of names.
+func (s *nameList) len() int { return s.n }
+
+// add appends a copy of a name.
+func (s *nameList) add(name []byte) {
+	k, need := len(s.chunks)-1, len(name)+binary.MaxVarintLen64
+	if k < 0 || cap(s.chunks[k])-len(s.chunks[k]) < need {
+		size := 512
+		if k >= 0 {
+			size = min(2*cap(s.chunks[k]), nameChunkBytes)
+		}
+		s.chunks = append(s.chunks, make([]byte, 0, max(size, need)))
+		k++
+	}
+	s.chunks[k] = append(binary.AppendUvarint(s.chunks[k], uint64(len(name))), name...)
+	s.n++
+}
+
+// each calls f for the names in the order in which they were added.
+func (s *nameList) each(f func(name []byte)) {
+	for _, b := range s.chunks {
+		for len(b) > 0 {
+			n, k := binary.Uvarint(b)
+			f(b[k : k+int(n)])
+			b = b[k+int(n):]
+		}
+	}
+}

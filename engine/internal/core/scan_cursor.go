@@ -1,0 +1,130 @@
+package core
+
+import (
+	"iter"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
+
+// Inside the engine, a scan uses a wide cursor. Its low 32 bits are a position in hash order. In a partitioned database
+// 0, the bits from scanPositionBits on select the keyspace, and scanOwn restricts the scan to one shard.
+//
+// From feature.ShortCursors on, clients get a short cursor, which fits in 31 bits because many programs keep cursors in
+// an int:
+//
+//	5 bits: all set | 1 bit: scanOwn | 7 bits: the keyspace | 18 bits: the position divided by scanGrain
+//
+// A step therefore ends only at a multiple of scanGrain, and returns at least 1 in 262,144 elements on average.
+//
+// Any other number is still read as a wide cursor, so that an iteration continues across an upgrade. No encoding can
+// keep the two forms apart entirely, because a wide cursor may be any number of 32 bits. The short form has few values
+// for that reason: outside a partitioned database, 1 in 16,384 wide cursors looks like a short cursor. Half of those
+// repeat elements, and the other half skip elements.
+const (
+	scanPositionBits = 33
+	scanOwn          = 1 << 40 // leaves out the parts that are elsewhere
+
+	scanGrain = scanPositions >> shortPositionBits
+
+	shortPositionBits = 18
+	shortPrefixShift  = shortPositionBits + 8
+	shortPrefix       = 1<<31 - 1<<shortPrefixShift
+)
+
+// shortenCursor returns the short form of a wide cursor, whose position it rounds down. The end of a scan stays 0.
+func shortenCursor(wide uint64) uint64 {
+	if wide == 0 {
+		return 0
+	}
+	return shortPrefix | wide>>scanPositionBits<<shortPositionBits | wide%scanPositions/scanGrain
+}
+
+// widenCursor returns the wide form of a client's cursor, which may have either form.
+func widenCursor(cursor uint64, isPartitioned bool) uint64 {
+	space := (cursor - shortPrefix) >> shortPositionBits
+	if cursor>>shortPrefixShift != shortPrefix>>shortPrefixShift || space != 0 && !isPartitioned {
+		return cursor
+	}
+	return space<<scanPositionBits | cursor%(1<<shortPositionBits)*scanGrain
+}
+
+// ScanElements runs one step of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan
+// visits count elements from a position on, and returns the hash of the next element, or 0 at the end.
+func ScanElements(c *Call, cursor uint64, count int, scan func(position uint64, count int) uint64) uint64 {
+	if c.Level() < feature.ShortCursors {
+		return scan(cursor, count)
+	}
+	next := scan(widenCursor(cursor, false), count-1)
+	for end := grainEnd(next, scanGrain); next != 0 && next < end; {
+		next = scan(next, 1)
+	}
+	return shortenCursor(next)
+}
+
+// grainEnd returns the first multiple of grain above hash. REQUIRES: grain is a power of two.
+func grainEnd(hash, grain uint64) uint64 { return (hash | (grain - 1)) + 1 }
+
+const (
+	// scanPositions is the number of possible key hashes, and therefore of positions of a scan.
+	scanPositions = 1 << 32
+	// viewCallsMax is the maximum number of SCAN calls for a full iteration over a frozen view of a keyspace. Each
+	// such call examines all keys, so the total work would otherwise be quadratic in the number of keys.
+	viewCallsMax = 256
+)
+
+// scanSpace is like Space.Scan, with the same cursors, but ends the step early after f has returned false. The step
+// ends only at a multiple of grain, which is 1 or scanGrain.
+//
+// scanSpace also works on a view. There it examines all keys, ignores the result of f, and calls f for the keys in a
+// range of hashes that contains at least count keys on average.
+func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count int, f func(Record) bool) uint64 {
+	if isView {
+		return scanView(space, cursor, grain, count, f)
+	}
+	var end uint64  // once the step must end, the first hash that is left to the next step
+	var last []byte // the key that f has seen last
+	isCut, hasVisited := false, false
+	visit := func(rec Record) {
+		// The cursor is a hash, so a step must not end between keys of equal hash.
+		if isCut = isCut || end > 0 && uint64(space.Hash(rec.Key())) >= end; isCut {
+			return
+		}
+		last, hasVisited = rec.Key(), true
+		if !f(rec) {
+			end = grainEnd(uint64(space.Hash(last)), grain)
+		}
+	}
+	next := space.Scan(cursor, count, visit)
+	if hasVisited {
+		end = grainEnd(uint64(space.Hash(last)), grain)
+	}
+	for !isCut && next != 0 && next < end {
+		next = space.Scan(next, 1, visit)
+	}
+	if isCut {
+		return end
+	}
+	return next &^ (grain - 1)
+}
+
+func scanView(space *keyspace.Space, cursor, grain uint64, count int, f func(Record) bool) uint64 {
+	width := max(uint64(max(count, 1))*scanPositions/uint64(max(space.Len(), 1)), scanPositions/viewCallsMax)
+	next := (cursor + width) &^ (grain - 1)
+	// The callback of Prefix escapes to the heap. The records are pulled so that f does not escape with that callback,
+	// which would make every SCAN allocate its state and its list of keys, also outside views.
+	pull, stop := iter.Pull(func(yield func(Record) bool) {
+		space.Prefix(nil, func(rec Record) bool {
+			hash := uint64(space.Hash(rec.Key()))
+			return hash < cursor || hash >= next || yield(rec)
+		})
+	})
+	defer stop()
+	for rec, ok := pull(); ok; rec, ok = pull() {
+		f(rec)
+	}
+	if next >= scanPositions {
+		return 0
+	}
+	return next
+}
