@@ -1,5 +1,7 @@
 package lua
 
+import "github.com/laurocaetano/foxtail/engine/internal/feature"
+
 // stringKey is a constant string whose hash is computed once.
 type stringKey struct {
 	text  string
@@ -38,7 +40,8 @@ func (c *compiler) global(e *eGlobal) evalFn {
 		if v := f.vm.globals.getKey(key); v != nil {
 			return v
 		}
-		if f.vm.script.level >= 2 { // below feature level 2, errors report the statement's line
+		// Below feature level 2, errors report the statement's line.
+		if f.vm.script.level >= feature.LinesOfUnknownNames {
 			f.line = line
 		}
 		return f.vm.index(f.vm.globals, key.value, "")
@@ -215,7 +218,7 @@ func (c *compiler) table(e *eTable) evalFn {
 				t.setKey(fd.name, fd.value.value(f))
 			case fd.key != nil:
 				f.vm.rawSet(t, fd.key(f), fd.value.value(f))
-			case mixed && f.vm.script.level >= 2:
+			case mixed && f.vm.script.level >= feature.TableConstructors:
 				if len(late) == itemsPerFlush {
 					n, late = t.addItems(n, late), late[:0]
 				}

@@ -1,12 +1,10 @@
 package lua
 
+import "github.com/laurocaetano/foxtail/engine/internal/feature"
+
 // Most operations charge steps before they start, and the VM calls Host.Pause after a fixed number of steps. The
 // functions in this file cover the remaining work: single operations on long strings, and work that is free below
 // feature level 5.
-
-// pricedLevel is the first feature level at which extra work, such as scanning long strings, counts against a script's
-// step budget.
-const pricedLevel = 5
 
 // bytesPerProgress is how many bytes a loop handles between two calls of progress.
 const bytesPerProgress = 32 << 10
@@ -32,10 +30,10 @@ func (vm *VM) atIndex(i int) {
 	}
 }
 
-// surcharge charges steps for work that is free below the feature level pricedLevel. At lower levels it only records
+// surcharge charges steps for work that is free below feature.PricedLua. At lower levels it only records
 // progress, because scripts replayed from older logs must stop at the same step as they originally did.
 func (vm *VM) surcharge(steps int) {
-	if vm.level >= pricedLevel {
+	if vm.level >= feature.PricedLua {
 		vm.step(steps)
 	} else {
 		vm.progress(steps)

@@ -1,17 +1,21 @@
 package search
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+)
 
 // A log of feature level 4 must replay to the same results. So a definition has the rules of one level: how texts are
 // cut into words, the length of a query, and the number of words that a pattern may stand for.
 
 // AtLevel returns the definition with the rules of a feature level. ParseCreate gives those of the latest one.
 func (d *Definition) AtLevel(level int) *Definition {
-	if d.schema.Level4 == (level < 5) {
+	if d.schema.Level4 == (level < feature.SearchTextRules) {
 		return d
 	}
 	next, schema := *d, *d.schema
-	next.schema, schema.Level4 = &schema, level < 5
+	next.schema, schema.Level4 = &schema, level < feature.SearchTextRules
 	return &next
 }
 
@@ -37,7 +41,7 @@ func (x *Index) Adopt(d *Definition) bool {
 // definitions exceeds the limit of the given feature level.
 func CheckCatalog(level, indexes, aliases, bytes int) error {
 	indexesMax, aliasesMax, mebibytesMax := 200_000, 400_000, 128
-	if level < 5 {
+	if level < feature.LargeCatalogs {
 		indexesMax, aliasesMax, mebibytesMax = 1024, 4096, 16
 	}
 	switch {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
@@ -21,7 +22,7 @@ func (c *Command) usesSelectedDB(level int) bool {
 		return true
 	case c.DBs != nil: // SELECT and SWAPDB use only the databases that they name
 		return false
-	case level < 6:
+	case level < feature.KeylessCommandsNeedDatabase:
 		return c.Categories()&CatKeyspace != 0
 	}
 	return !c.Has(IgnoresDB) && !strings.HasSuffix(c.Name, "|help")
@@ -55,7 +56,7 @@ func deniedDB(s *ACLSelector, level, db int, cmd *Command, args [][]byte) string
 // tooNewRules returns a syntax error if the ACL rules refer to databases while the feature level is below 2, because
 // some nodes may not support such rules yet. Otherwise it returns "".
 func tooNewRules(level int, rules []string) Error {
-	if level >= 2 {
+	if level >= feature.DatabaseRules {
 		return ""
 	}
 	for _, rule := range rules {

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -27,7 +28,8 @@ func mayTakeMany(call *blocking.Call, rec Record, found bool, level int) bool {
 	}
 	// playTo cannot convert a reply with several streams to RESP2. From level 5 on, a long stream appears only once in
 	// a reply, even if the call repeats its key (isServedOnce).
-	return call.Kind != value.TypeNone && (call.Kind != value.TypeStream || level >= 5 || namesKeysOnce(call))
+	return call.Kind != value.TypeNone &&
+		(call.Kind != value.TypeStream || level >= feature.ServeStreamOnce || namesKeysOnce(call))
 }
 
 func namesKeysOnce(call *blocking.Call) bool {

@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -103,7 +104,7 @@ func EqualFold(b []byte, word string) bool {
 // ArgCursor parses argument i as the cursor of a scan. If it returns false, ArgCursor has replied with an error.
 func (c *Call) ArgCursor(i int) (uint64, bool) {
 	cursor, isInt := value.ParseCursor(c.Args[i])
-	if c.Level() >= 4 && isInt {
+	if c.Level() >= feature.StrictCursors && isInt {
 		isInt = len(c.Args[i]) > 0 && (c.Args[i][0] != '-' || cursor == 0)
 	}
 	if !isInt {

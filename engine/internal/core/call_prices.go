@@ -1,5 +1,7 @@
 package core
 
+import "github.com/laurocaetano/foxtail/engine/internal/feature"
+
 // Helpers with which handlers use the meter (meter.go) and the account of memory (memory.go). TestAmplification checks
 // every row of the command table against these rules:
 //
@@ -64,7 +66,7 @@ const errRepeatedReply Error = "ERR the reply would be too large: the request re
 // A fixed limit is needed because such a command cannot be killed midway: the decision to keep the command is made as
 // soon as the reply outgrows the meter's buffer.
 func MayRepeat(c *Call, price int) bool {
-	if price > repeatedPriceMax && c.applying && c.e.entry.level >= 5 {
+	if price > repeatedPriceMax && c.applying && c.e.entry.level >= feature.RepeatedReplyLimit {
 		c.Err(errRepeatedReply)
 		return false
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -25,7 +26,7 @@ func GapBatch() []byte {
 	var b BatchWriter
 	b.begin(opGap)
 	b.sync()
-	b.SetLevel(3) // the nodes may not all know a later one yet
+	b.SetLevel(feature.ChangeStreamPositions) // the nodes may not all know a later one yet
 	return b.Bytes()
 }
 
@@ -44,7 +45,7 @@ func (cs *changeStreams) nextID(s *value.Stream, since value.StreamID) (id value
 	if last.Before(since) {
 		last = since
 	}
-	if cs.entry.level >= 3 {
+	if cs.entry.level >= feature.ChangeStreamPositions {
 		step = 1 + cs.entry.seed%changeStepMax
 	}
 	id = value.StreamID{Ms: uint64(cs.entry.clockMs), Seq: step}
@@ -75,7 +76,7 @@ func (cs *changeStreams) isPlace(r *changeStream, s *value.Stream, id value.Stre
 	switch {
 	case id.Before(oldest), s.Last.Before(id):
 		return false
-	case cs.entry.level < 3, id == oldest, id == s.Last, id.Seq == 0:
+	case cs.entry.level < feature.ChangeStreamPositions, id == oldest, id == s.Last, id.Seq == 0:
 		return true
 	}
 	_, found := s.Find(id)
@@ -143,5 +144,6 @@ func (cs *changeStreams) moveGroups(db int, key []byte, s *value.Stream) {
 func (c *Call) IsTrimmed(key []byte, s *value.Stream, after value.StreamID) bool {
 	d := &c.e.data.dbs[c.db]
 	i := d.changeStreamAt(key)
-	return i >= 0 && c.e.entry.level >= 3 && !after.IsZero() && !c.e.changes.isPlace(&d.changeStreams[i], s, after)
+	return i >= 0 && c.e.entry.level >= feature.ChangeStreamPositions && !after.IsZero() &&
+		!c.e.changes.isPlace(&d.changeStreams[i], s, after)
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -9,12 +10,12 @@ import (
 
 const noEvict = "NO-EVICT"
 
-var _ = Register("bless", -2, 0, nil).SinceLevel(4)
-var _ = Register("bless|help", 2, Loading|Stale|CatKeyspace, HandleHelp).SinceLevel(4)
+var _ = Register("bless", -2, 0, nil).SinceLevel(feature.Bless)
+var _ = Register("bless|help", 2, Loading|Stale|CatKeyspace, HandleHelp).SinceLevel(feature.Bless)
 var _ = Register("bless|set", 4, Write|DenyOOM|Fast|CatDangerous, cmdBlessSet,
-	KeyAt(2, KeyRW|KeyUpdate)).SinceLevel(4).Verbatim()
+	KeyAt(2, KeyRW|KeyUpdate)).SinceLevel(feature.Bless).Verbatim()
 var _ = Register("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
-	KeyAt(2, KeyRW|KeyUpdate)).SinceLevel(4).Verbatim()
+	KeyAt(2, KeyRW|KeyUpdate)).SinceLevel(feature.Bless).Verbatim()
 
 func cmdBlessSet(c *Call)   { c.changeBlessing(true, "bless") }
 func cmdBlessClear(c *Call) { c.changeBlessing(false, "unbless") }
@@ -33,7 +34,7 @@ func (c *Call) changeBlessing(blessed bool, event string) {
 	}
 }
 
-var _ = Register("bless|get", 3, ReadOnly|Fast|CatKeyspace, cmdBlessGet, KeyAt(2, KeyRO)).SinceLevel(4)
+var _ = Register("bless|get", 3, ReadOnly|Fast|CatKeyspace, cmdBlessGet, KeyAt(2, KeyRO)).SinceLevel(feature.Bless)
 
 func cmdBlessGet(c *Call) {
 	switch rec, found := c.findIn(c.db, c.Args[2]); {
@@ -47,7 +48,7 @@ func cmdBlessGet(c *Call) {
 	}
 }
 
-var _ = Register("bless|scan", -4, ReadOnly|CatKeyspace, cmdBlessScan).SinceLevel(4).Priced(blessScanPrice).
+var _ = Register("bless|scan", -4, ReadOnly|CatKeyspace, cmdBlessScan).SinceLevel(feature.Bless).Priced(blessScanPrice).
 	ForWholeDB(JoinNone, replyEndOfScan).With(ByCursor)
 
 // cmdBlessScan implements BLESS SCAN, which lists the keys that are protected from eviction. It scans all keys,

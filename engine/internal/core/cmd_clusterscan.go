@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -19,7 +20,7 @@ func ParseSlot(arg []byte) (slot int, ok bool) {
 
 // Unlike SCAN, CLUSTERSCAN covers all shards even for a Redis Cluster client. Every node accepts every cursor, so
 // CLUSTERSCAN uses SCAN's cursors, without a hash tag that routes to a node.
-var _ = Register("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).SinceLevel(4).
+var _ = Register("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).SinceLevel(feature.Clusterscan).
 	Priced(func(*Pricer, *Command, [][]byte) int { return scanWork }).
 	ForWholeDB(JoinNone, nil).With(ByCursor)
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -13,7 +14,7 @@ import (
 
 const (
 	// PiecesLevel is the first feature level at which RESTORE accepts a payload in chunks, with the option PIECE.
-	PiecesLevel = 5
+	PiecesLevel = feature.RestoreInPieces
 	// PiecesFrom is the size in bytes from which senders should split a RESTORE payload into chunks.
 	PiecesFrom = 4 << 20
 	// PieceBytes is the size of the chunks into which EachPiece splits a large RESTORE payload.

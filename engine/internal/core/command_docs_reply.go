@@ -1,11 +1,14 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/internal/cmddocs"
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+)
 
 // HandleHelp implements the HELP subcommand of any command. Older feature levels keep their old help texts, because a
 // script can store the reply in a key.
 func HandleHelp(c *Call) {
-	if c.e.entry.level < 5 {
+	if c.e.entry.level < feature.RewordedHelp {
 		cmddocs.ReplyHelpOfLevel4(c, c.Args[0])
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/requirepass"
 )
 
@@ -17,7 +18,7 @@ import (
 // lines have lost. Package resp/internal/startup uses that history to tell an edited file from a stale one.
 const (
 	// ConfigureLevel is the first feature level with BatchWriter.Configure and with a history of the lines.
-	ConfigureLevel = 7
+	ConfigureLevel = feature.ConfigHistory
 	// UserLine precedes the name of a user in the name of its line. The value of that line is ACLUser.Describe, or
 	// empty if the user does not exist.
 	UserLine = "user "

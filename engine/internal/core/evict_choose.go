@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/eviction"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
 )
 
@@ -16,7 +17,7 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 	}
 	step := eviction.Step{Policy: p, Keys: ev, Excess: bytes, Total: ev.data.memoryUsed(), OneOf: oneOf, Use: ev.use,
 		Tick: keyuse.Tick(nowMs), Rand: ev.reads.rand(), Indexes: ev.data.indexes.bytes(), Used: used}
-	if ev.entry.level >= 6 {
+	if ev.entry.level >= feature.ExpiryOnEncounter {
 		step.ExpiredMs = ev.entry.clockMs
 	}
 	if used <= limit.Ceiling() { // Above the ceiling, the bound on memory matters more than a postponed write.
@@ -25,7 +26,7 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 	since := ev.entry.applied
 	// Most keys of the last step changed before they could be evicted. Skip the check for changes, or writers could
 	// outrun eviction (V3).
-	if ev.chooser.MostStayed() && ev.entry.level >= 4 {
+	if ev.chooser.MostStayed() && ev.entry.level >= feature.EvictChangedKeys {
 		since = evictAny
 		if p.Volatile {
 			since = evictExpiring

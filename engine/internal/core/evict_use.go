@@ -1,6 +1,9 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/internal/keyuse"
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
+)
 
 // TrackUse turns the recording of key accesses on or off. Pass false if the eviction policy needs no access
 // statistics.
@@ -63,7 +66,7 @@ func cmdObjectFreq(c *Call) {
 	switch _, found := c.findIn(c.db, key); {
 	case !found:
 		c.Null()
-	case c.applying && c.Level() >= 5:
+	case c.applying && c.Level() >= feature.ObjectFreqError:
 		c.Err("ERR access frequencies differ between nodes: send OBJECT FREQ outside of scripts and transactions")
 	case c.applying || !ev.showsCounts || ev.use == nil:
 		c.Err("ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when " +

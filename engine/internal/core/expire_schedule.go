@@ -3,6 +3,7 @@ package core
 import (
 	"encoding/binary"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/timers"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
@@ -52,7 +53,7 @@ func (x *expiry) expiring(db int) *keyspace.Space {
 // isPaced reports whether the leader may delay the removal of expired keys and spread it over many log entries. That
 // requires feature level 6, because an older node does not make its reads wait for a delayed expiry. The result is
 // false during REPLICAOF, when only the primary removes expired keys.
-func (x *expiry) isPaced() bool { return x.entry.level >= 6 && !x.source.protected }
+func (x *expiry) isPaced() bool { return x.entry.level >= feature.PacedExpiry && !x.source.protected }
 
 // mayHold reports whether the leader may delay the log entry for a deadline, so that several deadlines share one
 // entry. A read of an affected key must wait for that entry, so no delay is allowed while a disk is full or stalled.
@@ -149,7 +150,7 @@ func (x *expiry) SweepEntry(n int) []byte {
 // dueLimit returns how many expired keys and elements the entry may remove. REQUIRES: r is at the start of the batch.
 func (r *batchReader) dueLimit(level int) int {
 	switch {
-	case level < 6:
+	case level < feature.PacedExpiry:
 		return dueMax
 	case !r.more():
 		return dueStep

@@ -19,10 +19,6 @@ import (
 // etcd refuses every entry with an old revision instead. Checking again needs no retry by the client, and keeps the
 // order of a pipeline.
 
-// gateLevel is the feature level from which an ACL user records its creation (Identity.Born), and permissions are
-// checked again when an entry is applied.
-const gateLevel = 6
-
 // Gate enforces ACL permissions in the engine. It hands out Permits, which are snapshots of a user's permissions. If
 // the users have changed since a node accepted a write or a blocked call, Gate checks that request again.
 type Gate struct {

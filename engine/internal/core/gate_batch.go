@@ -3,6 +3,8 @@ package core
 import (
 	"bytes"
 	"encoding/binary"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // A batch says by which permit its operations were admitted. A node cannot know at which level its batch will be
@@ -101,7 +103,7 @@ func (g *Gate) repeatsNote(r *batchReader) bool {
 // the result in g. BatchWriter.Admit and BatchWriter.Request write these records. The record, without its terminator,
 // is batch.data[from:batch.pos].
 func (g *Gate) readNote(batch *batchReader, from int) {
-	if g.entry.level < gateLevel {
+	if g.entry.level < feature.PermissionGate {
 		return
 	}
 	r := batchReader{data: batch.data[from:batch.pos]}

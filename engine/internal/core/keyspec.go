@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -77,15 +78,17 @@ func KeyOfLastStore(word string, from int) KeySpec {
 // permissions in scripts, so old log entries need the old specs: KeySpec.begins is ignored below level 4, and
 // KeySpec.ReadsValue below level 5.
 func (c *Command) keysAt(level int) *Command {
-	isNewer := func(k KeySpec) bool { return k.ReadsValue != nil || level < 4 && k.begins != nil }
-	if level >= 5 || !slices.ContainsFunc(c.Keys, isNewer) {
+	isNewer := func(k KeySpec) bool {
+		return k.ReadsValue != nil || level < feature.ExactKeyPositions && k.begins != nil
+	}
+	if level >= feature.ValueReadPermission || !slices.ContainsFunc(c.Keys, isNewer) {
 		return c
 	}
 	old := *c
 	old.Keys = slices.Clone(c.Keys)
 	for i := range old.Keys {
 		old.Keys[i].ReadsValue = nil
-		if level < 4 {
+		if level < feature.ExactKeyPositions {
 			old.Keys[i].begins = nil
 		}
 	}

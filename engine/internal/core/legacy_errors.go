@@ -2,6 +2,8 @@ package core
 
 import (
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // A script or ONCE can store an error that Apply produces, so the text of such an error is part of the replicated
@@ -20,35 +22,38 @@ type rewording struct {
 // rewordings lists the error texts that changed between feature levels. The newest changes come first, so that a text
 // that changed twice is reverted step by step.
 var rewordings = []rewording{
-	{5, "", string(noIndexCode + errNoTarget), string(errNoTarget)},
-	{5, "", string(errNoSession), "NOSESSION This session of ONCE has ended, or is none of this user: " +
-		"ONCE NEW begins one. The command has not run now"},
-	{5, "", string(errNoReply),
+	{feature.RewordedErrors, "", string(noIndexCode + errNoTarget), string(errNoTarget)},
+	{feature.RewordedErrors, "", string(errNoSession),
+		"NOSESSION This session of ONCE has ended, or is none of this user: " +
+			"ONCE NEW begins one. The command has not run now"},
+	{feature.RewordedErrors, "", string(errNoReply),
 		"NOREPLY The reply to this number of the session is not kept any more. The command has not run again"},
-	{5, "", string(errLongReply),
+	{feature.RewordedErrors, "", string(errLongReply),
 		"NOREPLY The command has run, and its reply was too long to be kept. It has not run again"},
-	{5, "", string(errOnceOther), "ERR this number of the session was for another command"},
-	{5, "", string(errSwapCut), "ERR database 0 is cut by slots, and can't be swapped"},
-	{5, "", string(ErrShared), "ERR users, settings, functions and scripts are the same on all shards, " +
-		"and change on the first one: not inside MULTI here"},
-	{5, "", string(errChangesCut),
+	{feature.RewordedErrors, "", string(errOnceOther), "ERR this number of the session was for another command"},
+	{feature.RewordedErrors, "", string(errSwapCut), "ERR database 0 is cut by slots, and can't be swapped"},
+	{feature.RewordedErrors, "", string(ErrShared),
+		"ERR users, settings, functions and scripts are the same on all shards, " +
+			"and change on the first one: not inside MULTI here"},
+	{feature.RewordedErrors, "", string(errChangesCut),
 		"ERR database 0 is cut by slots, and has no stream of all its changes: use another database"},
-	{5, "", string(errChangesMany), "ERR a database can have 16 streams of changes"},
-	{5, "TRIMMED ", "the stream has restarted since then, for example after a backup was restored. Copy the keys again",
+	{feature.RewordedErrors, "", string(errChangesMany), "ERR a database can have 16 streams of changes"},
+	{feature.RewordedErrors, "TRIMMED ",
+		"the stream has restarted since then, for example after a backup was restored. Copy the keys again",
 		"it has begun anew since then, as after a backup was restored. Copy again"},
-	{5, "", "ERR Aggregations are not supported: use FT.SEARCH",
+	{feature.RewordedErrors, "", "ERR Aggregations are not supported: use FT.SEARCH",
 		"ERR Aggregations are not answered yet: use FT.SEARCH"},
-	{5, "", "ERR Aggregations, and so their cursors, are not supported: use FT.SEARCH",
+	{feature.RewordedErrors, "", "ERR Aggregations, and so their cursors, are not supported: use FT.SEARCH",
 		"ERR Aggregations, and so their cursors, are not answered yet: use FT.SEARCH"},
-	{5, "", "ERR Hybrid queries are not supported: use FT.SEARCH",
+	{feature.RewordedErrors, "", "ERR Hybrid queries are not supported: use FT.SEARCH",
 		"ERR Hybrid queries are not answered yet: use FT.SEARCH"},
-	{5, "", "ERR Profiles of queries are not supported: use FT.SEARCH",
+	{feature.RewordedErrors, "", "ERR Profiles of queries are not supported: use FT.SEARCH",
 		"ERR Profiles of queries are not answered yet: use FT.SEARCH"},
 }
 
 // errorAtLevel returns the wording that an error had at the given feature level.
 func errorAtLevel(e Error, level int) Error {
-	if rest, ok := strings.CutPrefix(string(e), noIndexStart); ok && level < 5 {
+	if rest, ok := strings.CutPrefix(string(e), noIndexStart); ok && level < feature.RewordedErrors {
 		return Error(strings.TrimSuffix(rest, string(noIndexEnd)))
 	}
 	for _, r := range rewordings {

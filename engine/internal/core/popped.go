@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -14,9 +15,6 @@ import (
 //
 // Copies exist only for the databases that this shard owns. They count as used memory, follow their keys in SWAPDB,
 // and end with FLUSHDB.
-
-// popLevel is the feature level from which pop-delivery takes effect.
-const popLevel = 7
 
 // ReceiptTimeoutMs is how long the engine waits for the receipt of a pop. The time covers an election, so that a
 // healthy node can repeat a receipt that the old leader has lost.
@@ -114,7 +112,7 @@ func (p *poppedCopies) announce(pop Pop) {
 // KeepPopped, and finally calls EndPop. REQUIRES: the handler has not replied, and will pop at least one element.
 func BeginPop(c *Call, key []byte, from blocking.Source) {
 	p := &c.e.data.popped
-	if !c.e.opt.keepsPops || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < popLevel {
+	if !c.e.opt.keepsPops || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < feature.PopDelivery {
 		return
 	}
 	// IDs follow the clock, so that a late receipt confirms no other pop after the end of the log was lost.

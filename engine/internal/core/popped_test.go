@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // queueCrowd is a crowd under "pop-delivery at-least-once", which records the pops that the engine announces.
@@ -124,7 +126,7 @@ func TestOtherPopsKeepNoCopy(t *testing.T) {
 	old.batch.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
 	old.batch.Command(0, args("RPUSH q a"))
 	old.batch.Command(0, args("BLPOP q 0"))
-	old.batch.SetLevel(popLevel - 1)
+	old.batch.SetLevel(feature.PopDelivery - 1)
 	old.apply(1)
 	if n := old.e.Stats().PopCopies; n != 0 {
 		t.Errorf("level %d keeps %d copies", old.e.Level(), n)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // The replicated commands of an operation are buffered until the operation ends. From level 5 on, the rules in this
@@ -31,7 +32,7 @@ type repetition struct {
 // replication stream is off, or if so many bytes were repeated that replicas get the whole value instead.
 func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
 	f := &c.e.feed
-	if !f.on || nameBytes <= shortNamesMax || c.e.entry.level < 5 {
+	if !f.on || nameBytes <= shortNamesMax || c.e.entry.level < feature.BoundedFeed {
 		return f.on
 	}
 	r := &f.repeated

@@ -7,6 +7,8 @@ import (
 	"sort"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // PUBLISH in a script returns the number of receivers, which must be the same on all nodes, although subscriptions are
@@ -18,7 +20,7 @@ import (
 // The note has hashes instead of names, because a pattern such as "*" matches all the values that a script is given.
 const (
 	// ReceiversLevel is the first feature level that supports BatchWriter.NoteReceivers.
-	ReceiversLevel = 7
+	ReceiversLevel = feature.ScriptReceivers
 
 	receiversMax  = 1024 // the most channels in one note
 	receiversSize = 16   // the bytes for one channel

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -14,7 +15,7 @@ import (
 // method of Visit requires it to return.
 func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Visit) (continues bool)) *Command {
 	visitor := func(c *Call, v *visit) bool {
-		if c.Level() < 5 {
+		if c.Level() < feature.SearchPipelines {
 			c.Err(refusal)
 			return false
 		}
@@ -24,14 +25,14 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 		return continues
 	}
 	return ftCommand(name, arity, ReadOnly|Slow, func(c *Call) {
-		if c.Level() < 5 {
+		if c.Level() < feature.SearchPipelines {
 			c.Err(refusal)
 		} else if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
 			for v := (visit{def: def, numbers: c.e.data.numbers(c.db), isLast: true}); visitor(c, &v) && v.again; {
 			}
 		}
 	}).querying(firstArgument).visiting(visitor).With(isQuery).Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
-		if h.caller.Level() < 5 {
+		if h.caller.Level() < feature.SearchPipelines {
 			return 0
 		}
 		return searchPrice(h, cmd, args)

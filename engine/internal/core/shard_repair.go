@@ -16,10 +16,6 @@ import (
 // enough nodes of the receiver have them (Forget). Spare marks these keys as a fallback copy, so that FLUSHALL need
 // not wait.
 
-// settleLevel is the feature level that introduced BatchWriter.Take and Spare. From this level on, a move can be
-// cancelled until the database has arrived.
-const settleLevel = 3
-
 // Take adds a repair operation that makes this shard the owner of db, with whatever keys it has. The operation is
 // refused if the shard knows a later move of db than number.
 func (b *BatchWriter) Take(number uint64, db int) { b.move(moveTake, number, db) }

@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/requirepass"
 )
 
@@ -40,7 +41,7 @@ func (u *users) defaultPasswords() []string {
 // proposal. Only passwords change, so a disabled user stays disabled.
 func (u *users) applyProposal(r *batchReader, words []string, reply Reply) {
 	p, ok := requirepass.Parse(words)
-	if !ok || u.entry.level < 6 {
+	if !ok || u.entry.level < feature.RequirepassProposals {
 		r.fail("proposal of requirepass")
 		return
 	}
@@ -64,7 +65,7 @@ func (u *users) applyProposal(r *batchReader, words []string, reply Reply) {
 // recordCommand updates the requirepass history after an ACL command. Its argument holds the users from before the
 // command.
 func (u *users) recordCommand(was users) {
-	if u.entry.level >= 6 && !slices.Equal(was.list, u.list) {
+	if u.entry.level >= feature.RequirepassProposals && !slices.Equal(was.list, u.list) {
 		u.history.OnlyProposals = false
 		u.history.Record(was.defaultPasswords(), u.defaultPasswords(), u.changed, "")
 	}
@@ -73,7 +74,7 @@ func (u *users) recordCommand(was users) {
 // keepingDefault prepends the current default user to the lines of an ACL file, from level 6 on. A file that omits
 // that user then leaves the user unchanged, instead of removing the password.
 func (u *users) keepingDefault(lines []string) []string {
-	if user := u.named("default"); user != nil && u.entry.level >= 6 {
+	if user := u.named("default"); user != nil && u.entry.level >= feature.RequirepassProposals {
 		return append([]string{user.Describe()}, lines...)
 	}
 	return lines

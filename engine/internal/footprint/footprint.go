@@ -6,9 +6,6 @@
 // Footprint. The constants were fitted to the live heap: see TestAccountedMemoryApproximatesLiveHeap in package core.
 package footprint
 
-// Level is the feature level from which footprints count.
-const Level = 6
-
 const (
 	// KeyOverhead is the header of a record, and the key's share of the hash index and of the ordered tree.
 	KeyOverhead = 38

@@ -79,7 +79,7 @@ var inEngine = []Mistake{
 		{core, "Call.newToken", `max(l.last+1, uint64`, `max(0, uint64`},
 	}},
 	{"expired-lock-wakes-nobody", false, "all who wait for a lock get it", []change{
-		{core, "expiry.expired", `if x.entry.level >= 2 && x.blocked.len() > 0 {`, `if false {`},
+		{core, "expiry.expired", `x.blocked.len() > 0`, `false`},
 	}},
 	{"tokens-stay-at-shard", false, "has token|gives client", []change{
 		{core, "locks.pack", `if l.last == 0 {`, `if true {`},

@@ -8,6 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
@@ -26,7 +27,7 @@ func (o *options) parse(c *core.Call) error {
 	o.query = append(o.query, args[0])
 	for at := 1; at < len(args); {
 		used, err := o.steps.Parse(args[at:])
-		if used == 0 && err == nil && c.Level() >= 6 {
+		if used == 0 && err == nil && c.Level() >= feature.AggregateScores {
 			used = o.parseForm(args[at])
 		}
 		if used == 0 && err == nil {

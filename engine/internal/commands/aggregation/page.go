@@ -3,6 +3,7 @@ package aggregation
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // pageReply is a core.Reply that collects one page of an FT.AGGREGATE cursor. The session runs the same command on the
@@ -52,7 +53,8 @@ func (a *aggregation) usesPages(c *core.Call, v *core.Visit) bool {
 	if !a.pipeline.KeepsReferences() {
 		return v.IsLast
 	}
-	return len(a.state.run) == 0 && (v.IsLast || len(a.state.views) > 0 || c.Level() >= 6)
+	return len(a.state.run) == 0 &&
+		(v.IsLast || len(a.state.views) > 0 || c.Level() >= feature.AggregateViewsOnAllShards)
 }
 
 // visitPage runs FT.AGGREGATE WITHCURSOR on this shard. The last shard owns the cursor and fills the page. Any other

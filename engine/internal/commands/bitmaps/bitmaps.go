@@ -10,6 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/bytekernel"
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -120,7 +121,7 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 	if n == 0 {
 		return bitRange{from: 0, to: total*8 - 1}, true
 	}
-	if n > 3 || counts && n < 2 && c.Level() < 4 {
+	if n > 3 || counts && n < 2 && c.Level() < feature.BitRangeArguments {
 		c.Err(core.ErrSyntax)
 		return r, false
 	}
@@ -143,7 +144,8 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 			return r, false
 		}
 	}
-	if counts && r.endGiven && start < 0 && end < 0 && start > end && (!badUnit || c.Level() < 4) {
+	if counts && r.endGiven && start < 0 && end < 0 && start > end &&
+		(!badUnit || c.Level() < feature.BitRangeArguments) {
 		return bitRange{from: 1, to: 0}, true
 	}
 	if badUnit {
@@ -172,7 +174,7 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 // is an error even for a missing key. Below feature level 4, it checks nothing. If isBitRange returns false, it has
 // replied with an error.
 func isBitRange(c *core.Call, i int, counts bool) bool {
-	if c.Level() < 4 {
+	if c.Level() < feature.BitRangeArguments {
 		return true
 	}
 	_, ok := argBitRange(c, i, 0, counts)
@@ -307,10 +309,13 @@ var bitops = []bitop{
 	{name: "or", fold: bytekernel.Or},
 	{name: "xor", fold: bytekernel.Xor},
 	{name: "not"},
-	{name: "one", level: 2},
-	{"diff", 2, bytekernel.Or, func(others, x []byte) { bytekernel.Combine(bytekernel.AndNot, others, x, others) }},
-	{"diff1", 2, bytekernel.Or, func(others, x []byte) { bytekernel.Combine(bytekernel.AndNot, others, others, x) }},
-	{"andor", 2, bytekernel.Or, func(others, x []byte) { bytekernel.Combine(bytekernel.And, others, others, x) }},
+	{name: "one", level: feature.MoreBitops},
+	{"diff", feature.MoreBitops, bytekernel.Or,
+		func(others, x []byte) { bytekernel.Combine(bytekernel.AndNot, others, x, others) }},
+	{"diff1", feature.MoreBitops, bytekernel.Or,
+		func(others, x []byte) { bytekernel.Combine(bytekernel.AndNot, others, others, x) }},
+	{"andor", feature.MoreBitops, bytekernel.Or,
+		func(others, x []byte) { bytekernel.Combine(bytekernel.And, others, others, x) }},
 }
 
 // bitopMemory is the temporary memory of one BITOP.

@@ -7,10 +7,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/bytekernel"
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 var _ = core.Register("bitrangeintarray", -4, core.ReadOnly|core.CatBitmap, cmdBitrangeintarray,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(4)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(feature.Bitrangeintarray)
 
 // bitQuery holds the parsed arguments of BITRANGEINTARRAY, which lists the offsets of the set or clear bits in a
 // range.

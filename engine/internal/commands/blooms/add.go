@@ -6,6 +6,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/bloom"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // The reply shows whether the filter had an item, so these commands also need the permission to read the key.
@@ -192,7 +193,8 @@ func replyOutcomes(c *core.Call, in insertion, outcomes []outcome) {
 		switch {
 		case slices.Contains(outcomes, tooLarge):
 			c.Err(errCannotGrow)
-		case c.Level() >= 6 && slices.Contains(outcomes, full) && !isFullAtPrimary(c, in):
+		case c.Level() >= feature.FullBloomStopsReplication && slices.Contains(outcomes, full) &&
+			!isFullAtPrimary(c, in):
 			c.Err(errFullOnlyHere)
 		default:
 			c.OK()

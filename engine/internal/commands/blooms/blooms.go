@@ -3,6 +3,7 @@ package blooms
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/bloom"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -17,13 +18,14 @@ const (
 )
 
 func readCommand(name string, arity int, flags core.Flags, do func(*core.Call)) *core.Command {
-	return core.Register(name, arity, flags|core.ReadOnly|core.CatBloom, do, core.KeyAt(1, reads)).SinceLevel(5)
+	return core.Register(name, arity, flags|core.ReadOnly|core.CatBloom, do, core.KeyAt(1, reads)).
+		SinceLevel(feature.BloomFilters)
 }
 
 // writeCommand registers a command whose handler calls Call.Replicate for every change.
 func writeCommand(name string, arity int, flags core.Flags, do func(*core.Call), key core.KeyFlags) *core.Command {
 	return core.Register(name, arity, flags|core.Write|core.DenyOOM|core.CatBloom, do, core.KeyAt(1, key)).
-		SinceLevel(5).Multiplies(nil).Verbatim()
+		SinceLevel(feature.BloomFilters).Multiplies(nil).Verbatim()
 }
 
 // find returns the filter of the key for reading, or nil if the key is absent. If ok is false, find has replied.

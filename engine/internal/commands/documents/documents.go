@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -86,7 +87,7 @@ func jsonCommand(name string, arity int, flags core.Flags, do func(*jsonCall) er
 	row := core.Register(name, arity, flags|core.CatJSON, func(c *core.Call) {
 		j := beginJSON(c)
 		j.end(do(j))
-	}, keys...).SinceLevel(4)
+	}, keys...).SinceLevel(feature.JSON)
 	if flags&core.Write != 0 {
 		row.Multiplies(mayMatchMany)
 	}
@@ -120,7 +121,8 @@ func beginJSON(c *core.Call) *jsonCall {
 	}
 	j.Call, j.size, j.argBytes, j.parser.Floats = c, 0, 0, 0
 	j.charged, j.settled, j.refused, j.grown, j.draftsOnly = 0, false, false, 0, false
-	j.budget = jsondoc.Budget{Pause: j.pause, Yield: j.yield, Strict: !c.IsApplying() || c.Level() >= 5}
+	isStrict := !c.IsApplying() || c.Level() >= feature.JSONPatternLimit
+	j.budget = jsondoc.Budget{Pause: j.pause, Yield: j.yield, Strict: isStrict}
 	j.parser.Pause = j.pause
 	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}
 	for _, arg := range c.Args {

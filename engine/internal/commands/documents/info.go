@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
@@ -218,7 +219,8 @@ func replyJSONResp(j *jsonCall, v jsondoc.Value, _ *jsonResult) {
 	}
 }
 
-var _ = core.Register("json.debug|help", 2, core.Loading|core.Stale|core.CatJSON, core.HandleHelp).SinceLevel(4)
+var _ = core.Register("json.debug|help", 2, core.Loading|core.Stale|core.CatJSON, core.HandleHelp).
+	SinceLevel(feature.JSON)
 var _ = jsonCommand("json.debug|memory", -3, core.ReadOnly, cmdJSONMemory, core.KeyAt(2, core.KeyRO))
 
 func cmdJSONMemory(j *jsonCall) error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
@@ -54,7 +55,7 @@ func (j *jsonCall) setOptions(w *jsonWrite) error {
 			if at < 0 {
 				return jsondoc.Error("ERR invalid FPHA type")
 			}
-			if j.Level() >= 5 {
+			if j.Level() >= feature.FloatArrays {
 				j.parser.Floats = jsondoc.FP16 + jsondoc.FloatType(at)
 			}
 		}
@@ -238,7 +239,7 @@ func (j *jsonCall) msetAll() error {
 	}
 	for _, at := range written {
 		j.CountSteps(1)
-		if j.Level() >= 5 {
+		if j.Level() >= feature.JSONMsetInFeed {
 			j.Replicate("JSON.SET", j.Args[at:at+3]...)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/commands/zsets"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -177,7 +178,7 @@ func affordsPolygon(c *core.Call, g *geoSearch, s *value.Zset) bool {
 // each pair of arguments is assumed to be a polygon vertex, which raises the estimate only for long argument lists.
 func geosearchPrice(h *core.Pricer, cmd *core.Command, args [][]byte) int {
 	steps := 1
-	if h.Level() >= 4 {
+	if h.Level() >= feature.GeosearchPolygons {
 		steps += len(args) / 2 / edgesPerStep
 	}
 	return core.StepsTimes(h.SizeOfKeys(cmd, args), steps)
@@ -326,7 +327,7 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 	case c.ArgIs(i, "bybox") && left >= 3 && chooses(c, &g.by, "bybox"):
 		n = 4
 		ok = argBox(c, g, i+1)
-	case c.ArgIs(i, "bypolygon") && left >= 2 && c.Level() >= 4 &&
+	case c.ArgIs(i, "bypolygon") && left >= 2 && c.Level() >= feature.GeosearchPolygons &&
 		chooses(c, &g.from, "bypolygon") && chooses(c, &g.by, "bypolygon"):
 		ok = argPolygon(c, g, i+1)
 		n = 2 + 2*len(g.area.polygon.vertices)
@@ -340,7 +341,7 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 // chooses records option in *chosen, or returns false if an option of the same mutually exclusive group was given
 // before. From feature level 4 on, the same option may be repeated, as go-redis does, and the last occurrence wins.
 func chooses(c *core.Call, chosen *string, option string) bool {
-	if *chosen != "" && (*chosen != option || c.Level() < 4) {
+	if *chosen != "" && (*chosen != option || c.Level() < feature.GeosearchRepeatedOptions) {
 		return false
 	}
 	*chosen = option

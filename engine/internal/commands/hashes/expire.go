@@ -6,6 +6,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -13,22 +14,22 @@ import (
 // log entry, and a remaining time is computed from the clock of the node that replies.
 
 var _ = core.Register("hexpire", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHexpire,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 func cmdHexpire(c *core.Call) { hexpire(c, core.ExpireSeconds) }
 
 var _ = core.Register("hpexpire", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHpexpire,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 func cmdHpexpire(c *core.Call) { hexpire(c, core.ExpireMs) }
 
 var _ = core.Register("hexpireat", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHexpireat,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 func cmdHexpireat(c *core.Call) { hexpire(c, core.ExpireUnixSeconds) }
 
 var _ = core.Register("hpexpireat", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHpexpireat,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 func cmdHpexpireat(c *core.Call) { hexpire(c, core.ExpireUnixMs) }
 
@@ -65,7 +66,7 @@ func putFieldsLast(c *core.Call, i, width int) {
 	for i < len(c.Args) && !c.ArgIs(i, "fields") {
 		i++
 	}
-	if c.Level() < 4 || i+2 >= len(c.Args) {
+	if c.Level() < feature.OptionsAfterFields || i+2 >= len(c.Args) {
 		return
 	}
 	n, _ := value.ParseInt(c.Args[i+1])
@@ -103,7 +104,7 @@ func hexpire(c *core.Call, unit core.ExpireUnit) {
 }
 
 var _ = core.Register("hpersist", -5, core.Write|core.Fast|core.CatHash, cmdHpersist,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 func cmdHpersist(c *core.Call) {
 	if fields, ok := argFields(c, 2, errNumFields); ok {
@@ -175,22 +176,22 @@ func deadlineOfField(h *value.Hash, field []byte) int64 {
 }
 
 var _ = core.Register("httl", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHttl,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(feature.FieldExpiry)
 
 func cmdHttl(c *core.Call) { fieldTimes(c, core.ExpireSeconds) }
 
 var _ = core.Register("hpttl", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHpttl,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(feature.FieldExpiry)
 
 func cmdHpttl(c *core.Call) { fieldTimes(c, core.ExpireMs) }
 
 var _ = core.Register("hexpiretime", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHexpiretime,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(feature.FieldExpiry)
 
 func cmdHexpiretime(c *core.Call) { fieldTimes(c, core.ExpireUnixSeconds) }
 
 var _ = core.Register("hpexpiretime", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHpexpiretime,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(feature.FieldExpiry)
 
 func cmdHpexpiretime(c *core.Call) { fieldTimes(c, core.ExpireUnixMs) }
 
@@ -207,7 +208,7 @@ func fieldTimes(c *core.Call, unit core.ExpireUnit) {
 }
 
 var _ = core.Register("hgetdel", -5, core.Write|core.Fast|core.CatHash, cmdHgetdel,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).SinceLevel(feature.FieldExpiry)
 
 func cmdHgetdel(c *core.Call) {
 	if fields, ok := argFields(c, 2, errNumFields); ok {
@@ -221,7 +222,7 @@ func cmdHgetdel(c *core.Call) {
 }
 
 var _ = core.Register("hgetex", -5, core.Write|core.Fast|core.CatHash, cmdHgetex,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 func cmdHgetex(c *core.Call) {
 	do := elements.FieldChange{Values: true, Decide: func(int64) int64 { return elements.FieldKept }}
@@ -245,7 +246,7 @@ func cmdHgetex(c *core.Call) {
 }
 
 var _ = core.Register("hsetex", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHsetex,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
 // hsetexOptions holds the conditions and the expiry option of HSETEX.
 type hsetexOptions struct {
@@ -326,7 +327,7 @@ func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 		case c.ArgIs(i, "fields"):
 			pairs, ok = argPairs(c, i)
 			return o, pairs, ok
-		case c.Level() >= 4 && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
+		case c.Level() >= feature.HsetexKeyConditions && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
 			if o.nx, o.xx = o.nx || c.ArgIs(i, "nx"), o.xx || c.ArgIs(i, "xx"); o.nx && o.xx {
 				c.Err(core.ErrSyntax)
 				return o, nil, false

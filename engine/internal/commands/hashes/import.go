@@ -4,14 +4,16 @@ import (
 	"bytes"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = core.Register("himport", -2, core.CatHash, nil).SinceLevel(4)
-var _ = core.Register("himport|help", 2, core.Loading|core.Stale|core.CatHash, core.HandleHelp).SinceLevel(4)
+var _ = core.Register("himport", -2, core.CatHash, nil).SinceLevel(feature.Himport)
+var _ = core.Register("himport|help", 2, core.Loading|core.Stale|core.CatHash, core.HandleHelp).
+	SinceLevel(feature.Himport)
 var _ = core.Register("himport|set", -5, core.Write|core.DenyOOM|core.CatHash, cmdHimportSet,
-	core.KeyAt(2, core.KeyOW|core.KeyUpdate)).With(core.UsesFieldsets).SinceLevel(4)
+	core.KeyAt(2, core.KeyOW|core.KeyUpdate)).With(core.UsesFieldsets).SinceLevel(feature.Himport)
 
 func cmdHimportSet(c *core.Call) {
 	key, values := c.Args[2], c.Args[4:]

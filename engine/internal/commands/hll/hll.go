@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -34,7 +35,7 @@ func editHll(c *core.Call, b []byte, found bool) []byte {
 // sparseMax returns the size in bytes above which a sparse HyperLogLog is converted to the dense encoding. The setting
 // hll-sparse-max-bytes applies only from feature level 5 on.
 func sparseMax(c *core.Call) int {
-	if setting := core.Setting(c, "hll-sparse-max-bytes"); setting != "" && c.Level() >= 5 {
+	if setting := core.Setting(c, "hll-sparse-max-bytes"); setting != "" && c.Level() >= feature.HLLSparseLimit {
 		if n, err := strconv.Atoi(setting); err == nil {
 			return n
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/search"
 )
 
@@ -47,7 +48,7 @@ func cmdCreate(c *core.Call) {
 	}
 	// The new name would hide an alias, so the user must also be allowed to use the index behind that alias.
 	hidden := catalog.Aliased(c.Args[1])
-	if c.Level() < 5 || catalog.MayDefine(d) && (hidden == nil || catalog.MayUse(hidden)) {
+	if c.Level() < feature.IndexPermissions || catalog.MayDefine(d) && (hidden == nil || catalog.MayUse(hidden)) {
 		confirm(c, catalog.Define(d))
 	}
 }
@@ -57,7 +58,7 @@ var _ = core.RegisterDefinition("ft._alterifnx", -5, grows, cmdAlter)
 
 func cmdAlter(c *core.Call) {
 	catalog, name := core.CatalogOf(c), c.Args[1]
-	if c.Level() < 5 && catalog.Named(name) == nil && catalog.Aliased(name) == nil {
+	if c.Level() < feature.RewordedErrors && catalog.Named(name) == nil && catalog.Aliased(name) == nil {
 		c.Err(core.ErrUnknownIndex)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -17,7 +18,8 @@ import (
 // handler, which checks them against the prefixes of the index.
 const writesDocument = core.Write | core.CatSearch | core.FiltersKeys
 
-var _ = core.Register("ft.del", -3, writesDocument, cmdDel, core.KeyAt(2, core.KeyRM|core.KeyDelete)).SinceLevel(6)
+var _ = core.Register("ft.del", -3, writesDocument, cmdDel, core.KeyAt(2, core.KeyRM|core.KeyDelete)).
+	SinceLevel(feature.DocumentCommands)
 
 func cmdDel(c *core.Call) {
 	if len(c.Args) > 4 { // Redis ignores the fourth argument, which is DD in old clients.
@@ -42,7 +44,7 @@ func deleteDocument(c *core.Call) (existed bool) {
 }
 
 var _ = core.Register("ft.add", -4, writesDocument|core.DenyOOM, cmdAdd,
-	core.KeyAt(2, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(6)
+	core.KeyAt(2, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(feature.DocumentCommands)
 
 // addition is a parsed FT.ADD.
 type addition struct {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/synonyms"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
@@ -17,11 +18,11 @@ const (
 	errTermTooLong  core.Error = "A synonym or group ID may have at most 1024 bytes"
 )
 
-var _ = core.RegisterDefinition("ft.synadd", -1, core.ReadOnly, cmdSynAdd).SinceLevel(6)
+var _ = core.RegisterDefinition("ft.synadd", -1, core.ReadOnly, cmdSynAdd).SinceLevel(feature.Synonyms)
 
 func cmdSynAdd(c *core.Call) { c.Err("No longer supported, use FT.SYNUPDATE") }
 
-var _ = core.RegisterDefinition("ft.synupdate", -4, grows, cmdSynUpdate).SinceLevel(6).Multiplies(nil).
+var _ = core.RegisterDefinition("ft.synupdate", -4, grows, cmdSynUpdate).SinceLevel(feature.Synonyms).Multiplies(nil).
 	Priced(func(_ *core.Pricer, _ *core.Command, args [][]byte) int { return synonyms.AddSteps * len(args) })
 
 func cmdSynUpdate(c *core.Call) {
@@ -63,7 +64,7 @@ func textOf(arg []byte) string {
 	return string(arg)
 }
 
-var _ = core.RegisterDefinition("ft.syndump", 2, core.ReadOnly, cmdSynDump).SinceLevel(6)
+var _ = core.RegisterDefinition("ft.syndump", 2, core.ReadOnly, cmdSynDump).SinceLevel(feature.Synonyms)
 
 func cmdSynDump(c *core.Call) {
 	x := core.CatalogOf(c).Find(c.Args[1])

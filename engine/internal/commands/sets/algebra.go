@@ -5,6 +5,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -146,12 +147,12 @@ var _ = core.Register("sintercard", -3, core.ReadOnly|core.CatSet, cmdSintercard
 func cmdSintercard(c *core.Call) { setCard(c, elements.Intersection, false) }
 
 var _ = core.Register("sunioncard", -3, core.ReadOnly|core.CatSet, cmdSunioncard,
-	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(2)
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(feature.SetCardinalities)
 
 func cmdSunioncard(c *core.Call) { setCard(c, elements.Union, true) }
 
 var _ = core.Register("sdiffcard", -3, core.ReadOnly|core.CatSet, cmdSdiffcard,
-	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(2)
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(feature.SetCardinalities)
 
 func cmdSdiffcard(c *core.Call) { setCard(c, elements.Difference, false) }
 

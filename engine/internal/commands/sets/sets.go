@@ -5,6 +5,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -244,7 +245,8 @@ func cmdSpop(c *core.Call) {
 	gone := [][]byte{key}
 	for left := int(count); left > 0; {
 		some := left
-		if c.Level() >= 2 { // Popping in batches picks different members, so batching depends on the feature level.
+		// Popping in batches picks different members, so batching depends on the feature level.
+		if c.Level() >= feature.SpopInBatches {
 			some = min(left, core.ChangeMax)
 		}
 		s = c.EditSet(key, rec, true)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/pieces"
 	"github.com/laurocaetano/foxtail/engine/internal/radix"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -241,7 +242,7 @@ func staysInSlot(c *core.Call, pattern []byte) bool {
 	}
 	// Only a hash tag before the "*" fixes the slot. The element that replaces the "*" can contain a hash tag of its
 	// own, and the text after "->" is not part of the key name.
-	if c.Level() >= 6 {
+	if c.Level() >= feature.SortTagBeforeStar {
 		pattern = head
 	}
 	_, tag, _ := bytes.Cut(pattern, []byte("{"))
@@ -275,7 +276,7 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	eachElement(c, rec, add)
 	switch isSet := value.TypeOf(rec) == value.TypeSet; {
 	case !o.unsorted:
-	case isSet && (o.store != nil || c.InScript() && c.Level() >= 2):
+	case isSet && (o.store != nil || c.InScript() && c.Level() >= feature.OrderedSortInScripts):
 		// A stored result and a script's behaviour must not depend on the internal order of a set.
 		o.unsorted, o.alpha, o.by = false, true, nil
 	case !isSet && o.desc:

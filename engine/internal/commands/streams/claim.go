@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -105,7 +106,7 @@ func signalPending(c *core.Call, key []byte) {
 // countDelivery increments the delivery count of p. From feature level 2 on, the count saturates instead of
 // overflowing.
 func countDelivery(c *core.Call, p *value.PendingEntry) {
-	if p.Deliveries < math.MaxInt64 || c.Level() < 2 {
+	if p.Deliveries < math.MaxInt64 || c.Level() < feature.SaturatedDeliveries {
 		p.Deliveries++
 	}
 }
@@ -173,7 +174,7 @@ func parseXnack(c *core.Call) (o xnackOptions, ok bool) {
 }
 
 var _ = core.Register("xnack", -7, core.Write|core.Fast|core.CatStream, cmdXnack,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2).Multiplies(nil)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.Xnack).Multiplies(nil)
 
 func cmdXnack(c *core.Call) {
 	s, _, ok := pendingGroup(c)
@@ -199,7 +200,7 @@ func cmdXnack(c *core.Call) {
 				continue
 			}
 			p.ID = id
-		} else if p.IsReleased() && c.Level() < 5 {
+		} else if p.IsReleased() && c.Level() < feature.XnackOfReleased {
 			continue
 		}
 		p.Deliveries = o.deliveries(p.Deliveries)
@@ -207,7 +208,7 @@ func cmdXnack(c *core.Call) {
 		n++
 	}
 	c.Int(n)
-	if c.Level() < 5 {
+	if c.Level() < feature.StreamCommandsInFeed {
 		c.ReplicateValue(key)
 	} else if n > 0 {
 		c.ReplicateVerbatim()

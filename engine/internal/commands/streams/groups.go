@@ -2,6 +2,7 @@ package streams
 
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -107,7 +108,7 @@ func cmdXgroupCreate(c *core.Call) {
 
 // entriesRead limits the value of ENTRIESREAD to the number of entries that the stream has ever had.
 func entriesRead(c *core.Call, s *value.Stream, read int64) int64 {
-	if c.Level() >= 5 && s.Added >= 0 {
+	if c.Level() >= feature.BoundedEntriesRead && s.Added >= 0 {
 		return min(read, s.Added)
 	}
 	return read

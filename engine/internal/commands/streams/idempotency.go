@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/internal/core"
-	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/zeebo/xxh3"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // This file has XADD IDMP and IDMPAUTO, which add an entry only once even if its producer retries after a lost reply.
@@ -63,20 +65,22 @@ func wasSent(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte) bool
 
 // isReplayed reports whether the command comes from a primary or its AOF. There, XADD IDMP has the ID of the new entry,
 // and a duplicate has "*" or the ID of an old entry.
-func isReplayed(c *core.Call) bool { return c.IsFromPrimary() && c.Level() >= 5 }
+func isReplayed(c *core.Call) bool {
+	return c.IsFromPrimary() && c.Level() >= feature.IdempotenceOfPrimary
+}
 
 // makeStream creates an empty stream at key. From feature level 5 on, the stream's deduplication window is taken from
 // the current values of stream-idmp-duration and stream-idmp-maxsize.
 func makeStream(c *core.Call, key []byte) *value.Stream {
 	s := c.MakeStream(key)
-	if c.Level() >= 5 {
+	if c.Level() >= feature.IdempotenceDefaults {
 		s.SetSentWindow(c.Config().SentSeconds, c.Config().SentPerMax)
 	}
 	return s
 }
 
 var _ = core.Register("xidmprecord", 5, core.Write|core.DenyOOM|core.Fast|core.CatStream, cmdXidmprecord,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(5)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.IdempotenceOfPrimary)
 
 func cmdXidmprecord(c *core.Call) {
 	key, producer, sentID := c.Args[1], c.Args[2], c.Args[3]
@@ -133,7 +137,7 @@ func hashPairs(pairs [][]byte) []byte {
 }
 
 var _ = core.Register("xcfgset", -2, core.Write|core.Fast|core.CatStream, cmdXcfgset,
-	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.IdempotentXadd)
 
 func cmdXcfgset(c *core.Call) {
 	key := c.Args[1]

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -128,11 +129,11 @@ func infoProgress(c *core.Call, s *value.Stream, g *value.StreamGroup) {
 	}
 	c.BulkString("lag")
 	lagOf := s.ExactLag
-	if c.Level() < 4 {
+	if c.Level() < feature.ExactLag {
 		lagOf = s.Lag
 	}
 	if lag, ok := lagOf(g); ok {
-		if c.Level() >= 5 { // ENTRIESREAD and ENTRIESADDED can contradict each other
+		if c.Level() >= feature.BoundedEntriesRead { // ENTRIESREAD and ENTRIESADDED can contradict each other
 			lag = max(lag, 0)
 		}
 		c.Int(lag)

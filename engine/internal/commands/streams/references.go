@@ -2,6 +2,7 @@ package streams
 
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -56,11 +57,11 @@ const (
 )
 
 var _ = core.Register("xdelex", -5, core.Write|core.Fast|core.CatStream, cmdXdelex,
-	core.KeyAt(1, core.KeyRW|core.KeyDelete)).SinceLevel(2).
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).SinceLevel(feature.StreamReferences).
 	Multiplies((*core.Call).HasReplicas)
 
 func cmdXdelex(c *core.Call) {
-	if c.Level() >= 5 {
+	if c.Level() >= feature.XdelexLikeRedis {
 		deleteEntries(c, false)
 		return
 	}
@@ -76,11 +77,11 @@ func cmdXdelex(c *core.Call) {
 }
 
 var _ = core.Register("xackdel", -6, core.Write|core.Fast|core.CatStream, cmdXackdel,
-	core.KeyAt(1, core.KeyRW|core.KeyDelete)).SinceLevel(2).
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).SinceLevel(feature.StreamReferences).
 	Multiplies((*core.Call).HasReplicas)
 
 func cmdXackdel(c *core.Call) {
-	if c.Level() >= 5 {
+	if c.Level() >= feature.XdelexLikeRedis {
 		deleteEntries(c, true)
 		return
 	}

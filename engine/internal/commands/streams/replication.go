@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -22,7 +23,7 @@ func sendsDelivery(c *core.Call, key []byte, g *value.StreamGroup, u *value.Stre
 // sendsLastID sends Redis replicas the group's last delivered ID, after XCLAIM has advanced that ID without claiming
 // an entry. The replicated XCLAIM names the ID 0-0, which no entry has.
 func sendsLastID(c *core.Call, key []byte, g *value.StreamGroup, u *value.StreamConsumer) {
-	if c.HasReplicas() && c.Level() >= 5 {
+	if c.HasReplicas() && c.Level() >= feature.StreamCommandsInFeed {
 		c.Replicate("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), []byte("0-0"), []byte("LASTID"),
 			g.Last.Append(nil))
 	}
@@ -34,7 +35,8 @@ func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup)
 		return
 	}
 	// A replica limits ENTRIESREAD to entries-added, so a higher value needs a higher entries-added for a moment.
-	if c.Level() >= 5 && g.Read > s.Added && s.Added >= int64(s.Length) && !s.Last.Before(s.MaxRemoved) {
+	if c.Level() >= feature.StreamCommandsInFeed && g.Read > s.Added && s.Added >= int64(s.Length) &&
+		!s.Last.Before(s.MaxRemoved) {
 		c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(g.Read))
 		defer c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(s.Added))
 	}
@@ -46,7 +48,7 @@ func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup)
 func sendsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim) {
 	switch {
 	case !c.HasReplicas():
-	case t.Refs != value.KeepRefs && c.Level() < 5:
+	case t.Refs != value.KeepRefs && c.Level() < feature.StreamCommandsInFeed:
 		c.ReplicateValue(key)
 	case t.Refs == value.NoRefs && s.Length > 0 && s.First.Before(t.Last):
 		// An older entry has stayed. XDEL is no equivalent, because it changes max-deleted-entry-id and the lag.
@@ -69,7 +71,7 @@ func sendsEntry(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte, h
 	if !hadWindow && s.Sent != nil {
 		sendsWindow(c, key, s)
 	}
-	if o.producer != nil && c.Level() >= 5 {
+	if o.producer != nil && c.Level() >= feature.StreamCommandsInFeed {
 		c.Replicate("XIDMPRECORD", key, o.producer, o.sentID, id)
 	}
 }
@@ -77,7 +79,7 @@ func sendsEntry(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte, h
 // sendsDuplicate sends a duplicate XADD IDMP to Redis replicas, so that their duplicate counters advance too. The
 // command carries the ID of the original entry, so no replica can add a new entry.
 func sendsDuplicate(c *core.Call, o *xaddOptions, s *value.Stream, id value.StreamID, pairs [][]byte) {
-	if c.HasReplicas() && c.Level() >= 5 && !id.IsZero() && !s.Last.Before(id) {
+	if c.HasReplicas() && c.Level() >= feature.StreamCommandsInFeed && !id.IsZero() && !s.Last.Before(id) {
 		head := [][]byte{c.Args[1], []byte("IDMP"), o.producer, o.sentID, id.Append(nil)}
 		c.Replicate("XADD", append(head, pairs...)...)
 	}
@@ -85,7 +87,7 @@ func sendsDuplicate(c *core.Call, o *xaddOptions, s *value.Stream, id value.Stre
 
 // sendsWindow sends Redis replicas an XCFGSET with the stream's retention time and size limit for idempotent IDs.
 func sendsWindow(c *core.Call, key []byte, s *value.Stream) {
-	if c.HasReplicas() && c.Level() >= 5 {
+	if c.HasReplicas() && c.Level() >= feature.StreamCommandsInFeed {
 		c.Replicate("XCFGSET", key, []byte("IDMP-DURATION"), decimal(s.Sent.DurationMs/1000), []byte("IDMP-MAXSIZE"),
 			decimal(int64(s.Sent.PerMax)))
 	}
@@ -113,7 +115,7 @@ func sendsIDs(c *core.Call, name string, args [][]byte, ids []value.StreamID) {
 // affordsResending reports whether the limits allow sending the whole stream at key to Redis replicas, as some
 // commands do below feature level 5. From that level on, the result is always true.
 func affordsResending(c *core.Call, key []byte) bool {
-	return c.Level() >= 5 || core.AffordsResending(c, key)
+	return c.Level() >= feature.StreamCommandsInFeed || core.AffordsResending(c, key)
 }
 
 func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -58,9 +59,10 @@ options:
 			o.limited = true
 		case xadd && c.ArgIs(i, "nomkstream"):
 			o.noMkstream = true
-		case c.Level() >= 2 && isRefs(c, i) && (!o.hasRefs || c.Level() < 5):
+		case c.Level() >= feature.StreamReferences && isRefs(c, i) &&
+			(!o.hasRefs || c.Level() < feature.TrimWithReferences):
 			o.trim.Refs, o.hasRefs = parseRefs(c.Args[i])
-		case xadd && more && c.Level() >= 2 &&
+		case xadd && more && c.Level() >= feature.IdempotentXadd &&
 			(c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
 			if i, ok = parseSent(c, o, i); !ok {
 				return 0, false
@@ -81,7 +83,7 @@ options:
 			return 0, false
 		}
 	}
-	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.Level() >= 4 {
+	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.Level() >= feature.XtrimArguments {
 		c.Err("ERR syntax error, XTRIM must be called with a trimming strategy")
 		return 0, false
 	}

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -14,7 +15,7 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 	if !t.Applies(s) {
 		return 0
 	}
-	if t.Refs != value.KeepRefs && c.Level() >= 5 {
+	if t.Refs != value.KeepRefs && c.Level() >= feature.TrimWithReferences {
 		return trimByNodes(c, s, t)
 	}
 	if t.Refs != value.KeepRefs {

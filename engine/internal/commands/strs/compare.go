@@ -5,9 +5,11 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"github.com/laurocaetano/foxtail/engine/internal/core"
-	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/zeebo/xxh3"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // This file has the compare-and-set commands, which write only if a string equals, or differs from, an expected value.
@@ -23,7 +25,7 @@ type expected struct {
 // condition and its operand arg in x.
 func (x *expected) parse(word, arg []byte, level int) bool {
 	for _, w := range []string{"ifeq", "ifne", "ifdeq", "ifdne", "ifdin", "ifdnotin"} {
-		if found := (expected{w, arg}); core.EqualFold(word, w) && (level >= 5 || !found.isList()) {
+		if found := (expected{w, arg}); core.EqualFold(word, w) && (level >= feature.DigestLists || !found.isList()) {
 			*x = found
 			return true
 		}
@@ -124,7 +126,7 @@ func digest(c *core.Call, val []byte) []byte {
 }
 
 var _ = core.Register("digest", 2, core.ReadOnly|core.Fast|core.CatString, cmdDigest,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(feature.ConditionalWrites)
 
 func cmdDigest(c *core.Call) {
 	switch val, found, ok := c.GetString(c.Args[1]); {
@@ -137,7 +139,7 @@ func cmdDigest(c *core.Call) {
 }
 
 var _ = core.Register("getmeta", 2, core.ReadOnly|core.Fast|core.CatString, cmdGetmeta,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(4)
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(feature.Getmeta)
 
 // cmdGetmeta handles GETMETA, which atomically returns the results of DIGEST, PTTL and GET. It serves read-only users,
 // who lack the permission for MULTI.
@@ -159,13 +161,13 @@ func cmdGetmeta(c *core.Call) {
 }
 
 var _ = core.Register("delifeq", 3, core.Write|core.Cheap|core.CatString, cmdDelifeq,
-	core.KeyAt(1, core.KeyRM|core.KeyAccess|core.KeyDelete)).SinceLevel(2).
+	core.KeyAt(1, core.KeyRM|core.KeyAccess|core.KeyDelete)).SinceLevel(feature.ConditionalWrites).
 	ConcernsLockIf(core.LocksLast)
 
 func cmdDelifeq(c *core.Call) { deleteIf(c, expected{"ifeq", c.Args[2]}) }
 
 var _ = core.Register("delex", -2, core.Write|core.Fast|core.CatString, cmdDelex,
-	core.KeyAt(1, core.KeyRM|core.KeyAccess|core.KeyDelete)).SinceLevel(2).
+	core.KeyAt(1, core.KeyRM|core.KeyAccess|core.KeyDelete)).SinceLevel(feature.ConditionalWrites).
 	ConcernsLockIf(core.LocksIfEqual)
 
 func cmdDelex(c *core.Call) {
@@ -204,7 +206,7 @@ func deleteIf(c *core.Call, x expected) {
 }
 
 var _ = core.Register("msetex", -4, core.Write|core.DenyOOM|core.CatString, cmdMsetex,
-	core.PairsCounted(1, core.KeyOW|core.KeyUpdate)).SinceLevel(2).Overwrites()
+	core.PairsCounted(1, core.KeyOW|core.KeyUpdate)).SinceLevel(feature.Msetex).Overwrites()
 
 // cmdMsetex handles MSETEX, which sets several strings with a common expiry time. If NX or XX fails for any key, no
 // key is set.

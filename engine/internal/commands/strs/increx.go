@@ -5,12 +5,13 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 var _ = core.Register("increx", -2, core.Write|core.DenyOOM|core.Fast|core.CatString, cmdIncrex,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(2)
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(feature.Increx)
 
 // increxOptions are the options of INCREX.
 type increxOptions struct {
@@ -98,12 +99,12 @@ func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 		replyLongDouble(c, added)
 		return
 	case bound != nil:
-		sum, finite = bound, !bound.F.IsInf() && (finite || c.Level() >= 5)
+		sum, finite = bound, !bound.F.IsInf() && (finite || c.Level() >= feature.IncrexLikeRedis)
 	}
 	if finite {
 		added.F.Sub(&sum.F, &old.F)
 	}
-	if !finite || !added.IsFinite() && c.Level() >= 5 {
+	if !finite || !added.IsFinite() && c.Level() >= feature.IncrexLikeRedis {
 		errFromLevel5(c, "ERR applied increment would be Infinity", "ERR increment would produce NaN or Infinity")
 		return
 	}
@@ -117,7 +118,7 @@ func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 func replyLongDouble(c *core.Call, x *longdouble.Float) {
 	var room [48]byte
 	text := x.AppendTo(room[:0])
-	if c.Level() >= 5 {
+	if c.Level() >= feature.IncrexLikeRedis {
 		longdouble.ReplyDigits(c.Reply, string(text))
 	} else {
 		f, _ := strconv.ParseFloat(string(text), 64) // The text is a valid number, and excess digits are rounded.
@@ -128,7 +129,7 @@ func replyLongDouble(c *core.Call, x *longdouble.Float) {
 // errFromLevel5 replies with its first error text, which matches Redis, from feature level 5 on. Lower levels keep the
 // second, less specific text.
 func errFromLevel5(c *core.Call, now, before core.Error) {
-	if c.Level() < 5 {
+	if c.Level() < feature.IncrexLikeRedis {
 		now = before
 	}
 	c.Err(now)
@@ -174,10 +175,10 @@ func storeIncrex(c *core.Call, sum []byte, o *increxOptions) {
 		encoding = value.StringText
 	}
 	// The event name depends on the feature level because change streams store events.
-	if o.isFloat && c.Level() >= 5 {
+	if o.isFloat && c.Level() >= feature.IncrexLikeRedis {
 		event = "incrbyfloat"
 	}
-	persists := o.persist && c.Level() >= 5 && c.Deadline(key) != 0
+	persists := o.persist && c.Level() >= feature.IncrexLikeRedis && c.Deadline(key) != 0
 	c.SetEncoded(key, sum, encoding, ttl, false)
 	c.Notify(core.NotifyString, event, key)
 	if ttl > 0 {
@@ -283,10 +284,10 @@ func (v *increxNumber) isInfinite() bool { return v.x != nil && v.x.Inf }
 func (v *increxNumber) parseBound(c *core.Call, arg []byte, isFloat bool, limit int64) bool {
 	switch {
 	case arg != nil:
-		return v.parse(arg, isFloat) && (!v.isInfinite() || c.Level() >= 5)
+		return v.parse(arg, isFloat) && (!v.isInfinite() || c.Level() >= feature.IncrexLikeRedis)
 	case !isFloat:
 		v.n = limit
-	case c.Level() >= 5:
+	case c.Level() >= feature.IncrexLikeRedis:
 		v.x = longdouble.Extreme(limit < 0)
 	default:
 		v.x = new(longdouble.Float)

@@ -2,6 +2,7 @@ package strs
 
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -27,7 +28,7 @@ func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 			o.xx = true
 		case core.EqualFold(a, "get") && !getex:
 			o.get = true
-		case !getex && !o.nx && !o.xx && o.when.word == "" && c.Level() >= 2 &&
+		case !getex && !o.nx && !o.xx && o.when.word == "" && c.Level() >= feature.ConditionalWrites &&
 			i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1], c.Level()):
 			i++
 		case core.EqualFold(a, "keepttl") && o.expire == core.ExpireNone && !getex:
@@ -174,7 +175,7 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 // deleteIfPast reports whether a write has an expiry time in the past, and then deletes the key in place of the write.
 // Below level 5 such a value is stored, and expires later.
 func deleteIfPast(c *core.Call, key []byte, ttl int64) bool {
-	if ttl <= 0 || ttl > c.DueMs() || c.Level() < 5 {
+	if ttl <= 0 || ttl > c.DueMs() || c.Level() < feature.PastExpiryDeletes {
 		return false
 	}
 	if c.Delete(key) {
@@ -357,11 +358,11 @@ func mset(c *core.Call, from, to int, ttl int64) {
 		c.Prefetch(i, 2)
 		c.SetEncoded(c.Args[i], c.Args[i+1], value.StringCompact, ttl, true)
 		// Redis sends expire before set. The order depends on the feature level because change streams store events.
-		if ttl > 0 && c.Level() >= 5 {
+		if ttl > 0 && c.Level() >= feature.MsetexEvents {
 			c.Notify(core.NotifyGeneric, "expire", c.Args[i])
 		}
 		c.Notify(core.NotifyString, "set", c.Args[i])
-		if ttl > 0 && c.Level() < 5 {
+		if ttl > 0 && c.Level() < feature.MsetexEvents {
 			c.Notify(core.NotifyGeneric, "expire", c.Args[i])
 		}
 		c.CountSteps(core.StepsFor(len(c.Args[i+1])))

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/suggest"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -24,7 +25,7 @@ const (
 const noArgument = "Expected an argument, but none provided"
 
 func register(name string, arity int, flags core.Flags, do func(*core.Call), key core.KeyFlags) *core.Command {
-	return core.Register(name, arity, flags|core.CatSearch, do, core.KeyAt(1, key)).SinceLevel(6)
+	return core.Register(name, arity, flags|core.CatSearch, do, core.KeyAt(1, key)).SinceLevel(feature.Suggestions)
 }
 
 // find returns the dictionary of the key for reading, or a new one if the key is absent. If ok is false, find has

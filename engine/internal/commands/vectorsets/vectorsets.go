@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
@@ -57,7 +58,7 @@ func vectorCommand(name string, arity int, flags core.Flags, do func(*vectorCall
 			c.Err(fault)
 		}
 		v.Call = nil
-	}, core.KeyAt(1, key)).SinceLevel(4)
+	}, core.KeyAt(1, key)).SinceLevel(feature.VectorSets)
 }
 
 // set returns the vector set at the command's key, for reading only. It returns nil for a missing key, and nil with an

@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -182,7 +183,7 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 				i++
 			}
 		case !diff && left >= 2 && c.ArgIs(i, "aggregate"):
-			count = c.ArgIs(i+1, "count") && c.Level() >= 2
+			count = c.ArgIs(i+1, "count") && c.Level() >= feature.AggregateCount
 			switch {
 			case count || c.ArgIs(i+1, "sum"):
 				o.aggregate = aggregateSum

@@ -7,13 +7,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/fpconv"
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // Commands that move members, with their scores, from the sorted set at argument 1 to the one at argument 2.
 
 var _ = core.Register("zmove", -4, core.Write|core.DenyOOM|core.CatSortedSet, cmdZmove,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).SinceLevel(4).
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
+	SinceLevel(feature.Zmove).
 	Multiplies(elements.MovesMany)
 
 func cmdZmove(c *core.Call) {
@@ -33,7 +35,8 @@ func cmdZmove(c *core.Call) {
 }
 
 var _ = core.Register("bzmove", -5, core.Write|core.DenyOOM|core.Blocking|core.CatSortedSet, cmdBzmove,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).SinceLevel(4).
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
+	SinceLevel(feature.Zmove).
 	Multiplies(elements.MovesMany)
 
 func cmdBzmove(c *core.Call) {
@@ -103,7 +106,8 @@ func zmove(c *core.Call, z zrange) (replied bool) {
 }
 
 var _ = core.Register("zmovemember", -6, core.Write|core.DenyOOM|core.CatSortedSet, cmdZmovemember,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).SinceLevel(4)
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
+	SinceLevel(feature.Zmove)
 
 func cmdZmovemember(c *core.Call) {
 	nx, xx, at := c.ArgIs(3, "nx"), c.ArgIs(3, "xx"), 3

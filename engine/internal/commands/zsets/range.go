@@ -3,6 +3,7 @@ package zsets
 import (
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -97,7 +98,7 @@ func (z *zrange) ranks(c *core.Call, s *value.Zset) (from, n int) {
 
 // countMembers returns how many members come before a bound of a lexicographical range.
 func countMembers(c *core.Call, s *value.Zset, isBefore func(value.Element) bool) int {
-	if c.Level() < 5 {
+	if c.Level() < feature.LexRangesByRank {
 		return s.CountMembersWhile(isBefore)
 	}
 	return s.CountMembersByRank(isBefore)
@@ -183,7 +184,7 @@ func zrangeOptions(c *core.Call, key int, z *zrange, store, free bool) (withScor
 		switch {
 		case !store && c.ArgIs(i, "withscores"):
 			withScores = true
-		case !store && c.Level() >= 4 && c.ArgIs(i, "xx"):
+		case !store && c.Level() >= feature.ZrangeXX && c.ArgIs(i, "xx"):
 			z.needsKey = true
 		case c.ArgIs(i, "limit") && i+2 < len(c.Args):
 			if z.offset, ok = c.ArgInt(i + 1); !ok {
