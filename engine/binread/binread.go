@@ -44,7 +44,11 @@ func From(source io.Reader, size int) Reader {
 func (r *Reader) IsStreaming() bool { return r.more != nil }
 
 // Fail sets Failed, and drops the rest of the input.
-func (r *Reader) Fail() { r.Rest, r.more, r.Failed = nil, nil, true }
+func (r *Reader) Fail() {
+	r.Rest = nil
+	r.more = nil
+	r.Failed = true
+}
 
 // Left returns how many bytes have not been decoded.
 func (r *Reader) Left() int {

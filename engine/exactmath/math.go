@@ -97,7 +97,9 @@ func Pow(x, y float64) float64 {
 // between two floats exact, so that the result rounds to even.
 func power(x float64, n int) float64 {
 	m, k := math.Frexp(x)
-	p, square, exponent := one, pair{m, 0}, k*n
+	p := one
+	square := pair{m, 0}
+	exponent := k * n
 	for ; n > 0; n >>= 1 {
 		if n&1 == 1 {
 			p = p.mul(square)

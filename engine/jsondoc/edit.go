@@ -51,7 +51,12 @@ type Holder interface {
 // there are several matches, the Doc is new or a clone, so that edits do not move the bytes to which the matches
 // refer.
 func (e *Editor) Begin(h Holder, f *Finder) {
-	e.root, e.holder, e.doc, e.found, e.budget, e.chunk = f.root, h, nil, f, f.budget, e.chunk[:0]
+	e.root = f.root
+	e.holder = h
+	e.doc = nil
+	e.found = f
+	e.budget = f.budget
+	e.chunk = e.chunk[:0]
 }
 
 // Result returns the document as it is now, and whether it has changed. It is valid until the next Begin.
@@ -59,7 +64,10 @@ func (e *Editor) Result() (v Value, changed bool) { return e.root, e.doc != nil 
 
 // Reset drops the Editor's references to the document.
 func (e *Editor) Reset() {
-	e.root, e.doc, e.steps, e.parents = Value{}, nil, kept(e.steps), kept(e.parents)
+	e.root = Value{}
+	e.doc = nil
+	e.steps = kept(e.steps)
+	e.parents = kept(e.parents)
 }
 
 func (e *Editor) writable() *Doc {
@@ -94,7 +102,8 @@ func (e *Editor) alloc(n int) []byte {
 // removed the match. It charges the budget for descending to the match and for rewriting its ancestors.
 func (e *Editor) Seek(m Match) (Value, bool) {
 	clear(e.parents)
-	e.steps, e.parents = e.found.appendSteps(e.steps[:0], m), e.parents[:0]
+	e.steps = e.found.appendSteps(e.steps[:0], m)
+	e.parents = e.parents[:0]
 	v := e.root
 	for i, s := range e.steps {
 		e.budget.Spend(2 * (v.StepsToEnter() + len(s.name)/bytesPerStep))
@@ -198,7 +207,8 @@ func (e *Editor) AddMember(p *Path, v Value, s Shape) error {
 // AppendString appends one String to another, and returns the new length.
 func (e *Editor) AppendString(tail Value) (int, error) {
 	v := e.current()
-	n, tag := len(v.Str())+len(tail.Str()), byte(tagString)
+	n := len(v.Str()) + len(tail.Str())
+	tag := byte(tagString)
 	if err := e.admit(Shape{size: n + 8}, 0, v.Size()); err != nil {
 		return 0, err
 	}

@@ -68,7 +68,9 @@ func (f *Finder) Locate(p *Path, doc Value, b *Budget) error { return f.find(p, 
 
 func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
 	f.Reset()
-	f.root, f.budget, f.locates = doc, b, locates
+	f.root = doc
+	f.budget = b
+	f.locates = locates
 	switch {
 	case p.computed == nil:
 		f.places = append(f.places, place{})
@@ -86,7 +88,10 @@ func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
 // Reset clears the matches and drops the Finder's references to the document.
 func (f *Finder) Reset() {
 	f.Matches, f.places, f.values = kept(f.Matches), kept(f.places), kept(f.values)
-	f.root, f.err, f.patterns, f.made = Value{}, nil, nil, 0
+	f.root = Value{}
+	f.err = nil
+	f.patterns = nil
+	f.made = 0
 }
 
 // Bytes estimates the memory of the matches and computed values. It uses counts, not buffer capacities.

@@ -245,7 +245,9 @@ func (p *Parser) floatArray(elements []byte) Value {
 // rounded rounds the packed numeric elements to the type p.Floats and returns them as an array. It sets p.err if a
 // number is out of range.
 func (p *Parser) rounded(elements []byte) Value {
-	t, long, floats := p.Floats, builder{limit: runMax()}, []byte(nil)
+	t := p.Floats
+	long := builder{limit: runMax()}
+	floats := []byte(nil)
 	unpack := func() {
 		t.each(floats, 0, func(_ []byte, v Value) bool { long.add(entry{value: v}); return true })
 		floats = floats[:0]

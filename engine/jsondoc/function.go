@@ -33,7 +33,8 @@ func (e *call) push(f *Finder, current Value) {
 	if e.apply == nil || len(e.args) == 0 || e.arity != 0 && e.arity != len(e.args) || !f.spend(8*len(e.args)) {
 		return
 	}
-	start, args := len(f.values), make([]operand, len(e.args))
+	start := len(f.values)
+	args := make([]operand, len(e.args))
 	for i, arg := range e.args {
 		inner, isCall := arg.(*call)
 		values := f.operands(arg, current)

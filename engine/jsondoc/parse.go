@@ -73,7 +73,11 @@ func (p *Parser) parseAt(text []byte, depth int) (Value, error) {
 		return Value{}, ErrNotUTF8
 	}
 	start := len(p.buf)
-	p.text, p.at, p.checked, p.err, p.members = text, 0, 0, nil, p.members[:0]
+	p.text = text
+	p.at = 0
+	p.checked = 0
+	p.err = nil
+	p.members = p.members[:0]
 	var v Value
 	if p.value(depth) {
 		v = p.valueAt(start)
@@ -206,7 +210,8 @@ func (p *Parser) number() bool {
 	if !ok {
 		return false
 	}
-	text, isInt := p.text[start:p.at], p.at == whole && (n != 0 || !negative)
+	text := p.text[start:p.at]
+	isInt := p.at == whole && (n != 0 || !negative)
 	if p.at == whole && whole-first >= 19 {
 		var err error
 		n, err = strconv.ParseInt(string(text), 10, 64)
@@ -425,7 +430,8 @@ func (p *Parser) setLength(start int) {
 // replace substitutes v for the container at offset start of p.buf. It also drops the container's nested trees by
 // truncating p.trees to the length trees.
 func (p *Parser) replace(start, trees int, v Value) {
-	p.buf, p.trees = append(p.buf[:start], v.b...), p.trees[:trees]
+	p.buf = append(p.buf[:start], v.b...)
+	p.trees = p.trees[:trees]
 	if v.t != nil {
 		p.buf = binary.LittleEndian.AppendUint32(append(p.buf, tagTree), uint32(trees))
 		p.trees = append(p.trees, v.t)

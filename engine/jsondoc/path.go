@@ -144,7 +144,9 @@ func (p *Path) parseExpression(text []byte) error {
 	if plain, ok := e.(*subpath); ok && plain.fromRoot {
 		p.segments = plain.segments
 	} else {
-		p.segments, p.computed, p.isLegacy = p.segments[:0], e, false
+		p.segments = p.segments[:0]
+		p.computed = e
+		p.isLegacy = false
 	}
 	return r.err
 }

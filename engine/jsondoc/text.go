@@ -46,7 +46,9 @@ func (p *Printer) Value(v Value) {
 
 // Open begins a container with a bracket or a brace.
 func (p *Printer) Open(opener byte) {
-	p.Text, p.depth, p.isEmpty = append(p.Text, opener), p.depth+1, true
+	p.Text = append(p.Text, opener)
+	p.depth++
+	p.isEmpty = true
 }
 
 // Close ends a container.

@@ -81,7 +81,10 @@ func (c *compiler) callSite(e expr) *callSite {
 	if m, ok := e.(*eMethod); ok {
 		s := &callSite{callee: c.operand(m.obj), method: c.key(m.name), args: c.list(m.args), line: m.line}
 		s.upvalue = upvalueIndex(m.obj)
-		s.calleeName, s.short, s.name, s.args.lead = describe(m.obj), m.name, "method '"+m.name+"'", 1
+		s.calleeName = describe(m.obj)
+		s.short = m.name
+		s.name = "method '" + m.name + "'"
+		s.args.lead = 1
 		return s
 	}
 	call := e.(*eCall)

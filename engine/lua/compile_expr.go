@@ -122,7 +122,9 @@ func (c *compiler) binary(e *eBin) evalFn {
 	case e.op != tAnd && e.op != tOr:
 		return c.boolean(e)
 	}
-	l, r, decides := c.operand(e.l), c.operand(e.r), e.op == tOr
+	l := c.operand(e.l)
+	r := c.operand(e.r)
+	decides := e.op == tOr
 	return func(f *frame) Value {
 		if v := l.value(f); truthy(v) == decides {
 			return v

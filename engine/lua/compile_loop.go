@@ -10,7 +10,10 @@ func afterLoop(ctl control) control {
 }
 
 func (c *compiler) while(s *sWhile) execFn {
-	cost, line, cond, body := c.price(weigh(s.cond)), s.line, c.cond(s.cond), c.block(s.body)
+	cost := c.price(weigh(s.cond))
+	line := s.line
+	cond := c.cond(s.cond)
+	body := c.block(s.body)
 	return func(f *frame) control {
 		for {
 			f.vm.step(cost)
@@ -26,7 +29,9 @@ func (c *compiler) while(s *sWhile) execFn {
 }
 
 func (c *compiler) repeat(s *sRepeat) execFn {
-	cost, cond, body := c.price(weigh(s.cond)), c.cond(s.cond), c.block(s.body)
+	cost := c.price(weigh(s.cond))
+	cond := c.cond(s.cond)
+	body := c.block(s.body)
 	return func(f *frame) control {
 		for {
 			if ctl := body(f); ctl != goOn {
@@ -49,7 +54,8 @@ func (vm *VM) forNumber(v Value, what string) float64 {
 }
 
 func (c *compiler) numFor(s *sNumFor) execFn {
-	cost, line := c.price(weigh(s.from).and(weigh(s.limit)).and(weigh(s.step))), s.line
+	cost := c.price(weigh(s.from).and(weigh(s.limit)).and(weigh(s.step)))
+	line := s.line
 	from, limit, step := c.expr(s.from), c.expr(s.limit), c.expr(s.step)
 	v, body := s.v, c.block(s.body)
 	return func(f *frame) control {
@@ -100,7 +106,8 @@ type iteration struct {
 var generatorSite = &callSite{short: "(for generator)"}
 
 func (c *compiler) genFor(s *sGenFor) execFn {
-	cost, list := c.price(weighList(s.exprs)), c.list(s.exprs)
+	cost := c.price(weighList(s.exprs))
+	list := c.list(s.exprs)
 	loop := &iteration{s.vars, s.line, c.block(s.body)}
 	return func(f *frame) control {
 		vm := f.vm

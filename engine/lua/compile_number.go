@@ -102,7 +102,9 @@ func (t term) asValue() evalFn {
 }
 
 func (c *compiler) length(e *eUn) term {
-	x, name, line := c.operand(e.e), describe(e.e), e.line
+	x := c.operand(e.e)
+	name := describe(e.e)
+	line := e.line
 	return term{kind: numericTerm, number: func(f *frame) float64 {
 		v := x.value(f)
 		f.line = line
@@ -116,7 +118,9 @@ func (c *compiler) negation(e *eUn) term {
 		number := x.asNumber()
 		return term{kind: numericTerm, number: func(f *frame) float64 { return -number(f) }}
 	}
-	eval, name, line := x.asValue(), describe(e.e), e.line
+	eval := x.asValue()
+	name := describe(e.e)
+	line := e.line
 	return term{kind: evaluatedTerm, eval: func(f *frame) Value {
 		v := eval(f)
 		if n, ok := v.(float64); ok {

@@ -86,7 +86,9 @@ func (vm *VM) callback(p *Program, name string) *Function {
 // buildImage runs the top-level code of the function library p, caches the resulting state if possible, and returns
 // the registered functions.
 func (vm *VM) buildImage(p *Program) []FunctionInfo {
-	cache, im, memory := &vm.libraries, &image{before: vm.meters()}, vm.scratch
+	cache := &vm.libraries
+	im := &image{before: vm.meters()}
+	memory := vm.scratch
 	cache.building, vm.scratch = im, scratch{} // the image outlives the run
 	defer func() { cache.building, vm.scratch = nil, memory }()
 	functions := vm.load(p)

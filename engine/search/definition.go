@@ -107,7 +107,8 @@ func (d *Definition) Alter(args [][]byte, isPath func(string) bool) (*Definition
 	case c.left() == 0:
 		return nil, errors.New("No fields provided")
 	}
-	added, isOption := args[c.at:], slices.Contains(fieldOptions, c.keyword())
+	added := args[c.at:]
+	isOption := slices.Contains(fieldOptions, c.keyword())
 
 	// The fields are checked on their own first: joined with the old ones, a mistake could get another meaning.
 	trial, err := ParseCreate(d.Args(), nil)
@@ -153,7 +154,9 @@ func (d *Definition) Covered() []string { return d.covered }
 
 // CommonPrefix returns the longest common prefix of the index's key prefixes.
 func (d *Definition) CommonPrefix() string {
-	first, last, n := d.covered[0], d.covered[len(d.covered)-1], 0
+	first := d.covered[0]
+	last := d.covered[len(d.covered)-1]
+	n := 0
 	for n < min(len(first), len(last)) && first[n] == last[n] {
 		n++
 	}
@@ -303,7 +306,8 @@ func (d *Definition) finish() {
 	}
 	for i := range d.Fields {
 		at := add(d.Fields[i].Path)
-		d.Fields[i].PathIndex, d.uses[at].fields = at, append(d.uses[at].fields, i)
+		d.Fields[i].PathIndex = at
+		d.uses[at].fields = append(d.uses[at].fields, i)
 	}
 	position := func(path string) int {
 		at := add(path)

@@ -75,7 +75,8 @@ var extractions = sync.Pool{New: func() any { return new(extraction) }}
 
 func newExtraction(d *Definition, work *pace.Meter) *extraction {
 	r := extractions.Get().(*extraction)
-	r.fields, r.work = slices.Grow(r.fields[:0], len(d.Fields))[:len(d.Fields)], work
+	r.fields = slices.Grow(r.fields[:0], len(d.Fields))[:len(d.Fields)]
+	r.work = work
 	r.restart()
 	return r
 }
@@ -110,7 +111,11 @@ type fieldValues struct {
 }
 
 func (v *fieldValues) reset() {
-	v.isPresent, v.strings, v.numbers, v.sortText, v.hasSort = false, v.strings[:0], v.numbers[:0], nil, false
+	v.isPresent = false
+	v.strings = v.strings[:0]
+	v.numbers = v.numbers[:0]
+	v.sortText = nil
+	v.hasSort = false
 	v.taken = 0
 }
 

@@ -81,7 +81,8 @@ func bareOf(d *Definition) []fieldIndex {
 // allocateFields gives an empty index its own structures in place of the shared read-only ones, before the first key
 // is added.
 func (x *Index) allocateFields() {
-	x.fields, x.isBare = make([]fieldIndex, len(x.fields)), false
+	x.fields = make([]fieldIndex, len(x.fields))
+	x.isBare = false
 	for i := range x.fields {
 		if fx, bare := &x.fields[i], &bareOf(x.def)[i]; bare.tags != nil {
 			fx.tags = newTagIndex()

@@ -50,7 +50,8 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 	var room [blockPages*maxPicked + 4]uint16
 	picked := 0
 	for i := range pages {
-		page, mask := uint32(number*blockPages+i), (*pageMask)(b[i*pageWords:])
+		page := uint32(number*blockPages + i)
+		mask := (*pageMask)(b[i*pageWords:])
 		if mask.isEmpty() {
 			continue
 		}
@@ -105,7 +106,9 @@ func (c *numberColumn) keep(number int, docs []uint16, t *numberTest) []uint16 {
 	for i, doc := range docs { // alone in its loop, so that the processor fetches many at once
 		numbers[i] = pages[doc/pageSize].first[doc%pageSize]
 	}
-	low, width, kept := ordinalOf(t.low), ordinalOf(t.high)-ordinalOf(t.low), 0
+	low := ordinalOf(t.low)
+	width := ordinalOf(t.high) - ordinalOf(t.low)
+	kept := 0
 	for i, doc := range docs {
 		docs[kept] = doc
 		kept += int(bit(numbers[i]-low <= width))

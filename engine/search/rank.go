@@ -290,7 +290,8 @@ func (k *ranking) dropWorse(p *numberPage, mask *pageMask) {
 		*mask = pageMask{}
 		return
 	}
-	worst, flip := ordinalOf(k.hits[0].Sort.Number), -ordinal(bit(k.r.Descending))
+	worst := ordinalOf(k.hits[0].Sort.Number)
+	flip := -ordinal(bit(k.r.Descending))
 	asked := *mask
 	for i := range ones(asked[:], 0) {
 		mask[i/64] &^= bit(p.first[i]^flip > worst^flip) << (i % 64)

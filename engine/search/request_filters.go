@@ -76,7 +76,9 @@ func plainNode(kind query.Kind, children ...*query.Node) *query.Node {
 // bindFilter resolves the field name of a FILTER or GEOFILTER and returns its query node. In dialect 1, a field that
 // is unknown or has the wrong type matches nothing instead of causing an error.
 func (p *requestParser) bindFilter(f filter) (*query.Node, error) {
-	field, n, isGeo := p.Definition.Field(f.name), f.node, f.node.Kind == query.Geo
+	field := p.Definition.Field(f.name)
+	n := f.node
+	isGeo := f.node.Kind == query.Geo
 	switch {
 	case field != nil && field.Type == NumericField && !isGeo:
 	case field != nil && field.Type == GeoField && isGeo:

@@ -111,7 +111,8 @@ func (p *requestParser) prepareMarking() error {
 		p.c.work.Spend(steps / 16)
 		return nil
 	}
-	m.marker, m.fields = words.NewMarker(p.Query, options), map[string]markedField{}
+	m.marker = words.NewMarker(p.Query, options)
+	m.fields = map[string]markedField{}
 	for _, r := range candidates {
 		p.c.work.Spend(1)
 		own, ok := m.styles[r.Name]

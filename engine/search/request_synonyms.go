@@ -38,8 +38,10 @@ func (p *requestParser) expandSynonyms() (err error) {
 		if n.Kind != query.Word {
 			return true
 		}
-		union, seen := plainNode(query.Or), map[string]bool{n.Text: true, "": true}
-		union.Mask, union.Children = n.Mask, []*query.Node{new(*n)}
+		union := plainNode(query.Or)
+		seen := map[string]bool{n.Text: true, "": true}
+		union.Mask = n.Mask
+		union.Children = []*query.Node{new(*n)}
 		p.c.work.Spend(4)
 		p.synonyms.EachSynonym(n.Text, func(term string) bool {
 			if count, size = count+1, size+len(term); count > maxSynonyms || size > maxSynonymBytes {
@@ -47,7 +49,8 @@ func (p *requestParser) expandSynonyms() (err error) {
 			} else if !seen[term] {
 				synonym := *n
 				synonym.Text, synonym.Verbatim = term, true // Redis does not stem synonyms either
-				union.Children, seen[term] = append(union.Children, &synonym), true
+				union.Children = append(union.Children, &synonym)
+				seen[term] = true
 			}
 			p.c.work.Spend(4)
 			return err == nil

@@ -78,7 +78,8 @@ func (r *Request) nearestNeeded() int64 {
 // once the field contains a vector.
 func (r *Request) checkClause(n *query.Node) error {
 	const start = "Error parsing vector similarity query: "
-	v, asked := r.Definition.Fields[n.Field.Number].Vector, n.Nearest
+	v := r.Definition.Fields[n.Field.Number].Vector
+	asked := n.Nearest
 	switch size := int64(len(asked.Blob)); {
 	case size != v.Bytes():
 		return fmt.Errorf(start+"query vector blob size (%d) does not match index's expected size (%d).",

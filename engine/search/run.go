@@ -266,7 +266,8 @@ func (r *Request) Merge(results ...Result) Result {
 		slices.SortFunc(all.Hits, func(a, b Hit) int {
 			return cmp.Or(cmp.Compare(a.Distances[0].Number, b.Distances[0].Number), bytes.Compare(a.Key, b.Key))
 		})
-		size, all.Total = r.nearestNeeded(), min(all.Total, r.Query.Nearest.K)
+		size = r.nearestNeeded()
+		all.Total = min(all.Total, r.Query.Nearest.K)
 		all.Hits = all.Hits[:min(int64(len(all.Hits)), size)]
 	}
 	slices.SortFunc(all.Hits, r.Compare)

@@ -102,7 +102,8 @@ type scanner struct {
 func (k *scanner) scanPart(s *searcher, walk Walk) {
 	k.hit.Part, k.stored.x = s.part, s.x
 	if found, d := s.found.count(), s.x.def; walk != nil && 4*found >= s.x.docs.len() && k.err == nil {
-		prefix, visit := sharedPrefix(d.Prefixes), func(keys [][]byte) bool { return k.reportFound(s, keys) }
+		prefix := sharedPrefix(d.Prefixes)
+		visit := func(keys [][]byte) bool { return k.reportFound(s, keys) }
 		hasAllKeys := d.filter == nil && s.x.failures.count == 0 && slices.Equal(d.Prefixes, []string{string(prefix)})
 		if hasAllKeys && found == s.x.docs.len() && !k.r.WithScores && k.r.yields == nil {
 			visit = k.reportAll

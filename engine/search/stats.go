@@ -75,7 +75,9 @@ func (x *Index) Stats() Stats {
 	}
 	if x.words != nil {
 		w := x.words.Stats()
-		s.Words, s.Positions, s.TextBytes = w.Words, w.Positions, x.words.Bytes()
+		s.Words = w.Words
+		s.Positions = w.Positions
+		s.TextBytes = x.words.Bytes()
 		s.Records += w.Records
 	}
 	return s

@@ -138,7 +138,9 @@ func (x *tagIndex) extend(now epoch, doc uint32, values [][]byte) {
 			continue
 		}
 		var room [8]byte
-		n, old, tail := x.join(now, value, doc), x.ofDoc.get(doc), room[:0]
+		n := x.join(now, value, doc)
+		old := x.ofDoc.get(doc)
+		tail := room[:0]
 		if old == 0 {
 			x.ofDoc.set(now, doc, n)
 			continue

@@ -121,7 +121,9 @@ func (x *vectorIndex) clear(now epoch, doc uint32) {
 
 func (x *vectorIndex) freeze() *vectorIndex {
 	frozen := *x
-	frozen.store, frozen.scratch, frozen.work = x.store.Clone(), nil, nil
+	frozen.store = x.store.Clone()
+	frozen.scratch = nil
+	frozen.work = nil
 	return &frozen
 }
 

@@ -28,7 +28,9 @@ type measurement struct {
 // The slice among holds the candidates of each searcher and is modified in place. keepNearest returns false, changing
 // nothing, if there are at most k candidates or the query is aborted before the search.
 func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k int64, mustBeExact bool) bool {
-	first, count, steps := searchers[0], 0, 0
+	first := searchers[0]
+	count := 0
+	steps := 0
 	p := first.measurer.probes[clause]
 	for _, docs := range among {
 		count += docs.count()
@@ -161,7 +163,8 @@ func (s *searcher) candidates(p *probe, among selection, k int, radius float64, 
 // larger count until the results reach beyond the k-th document.
 func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool) (all []candidate) {
 	x, m := s.vectorsOf(p.field), s.measurer
-	look, docs := x.store.Signs, x.docs.len()-x.outsized.len()
+	look := x.store.Signs
+	docs := x.docs.len() - x.outsized.len()
 	if isExact {
 		look = x.store.Scan
 	}

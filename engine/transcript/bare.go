@@ -134,7 +134,10 @@ func (b *Bare) session(c *bareConn, args [][]byte) (Value, bool) {
 }
 
 func (c *bareConn) endMulti() {
-	c.multi, c.faulty, c.queue, c.watches = false, false, nil, nil
+	c.multi = false
+	c.faulty = false
+	c.queue = nil
+	c.watches = nil
 }
 
 func (b *Bare) exec(c *bareConn) Value {

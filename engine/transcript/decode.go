@@ -31,7 +31,8 @@ func readValue(r *bufio.Reader, depth int) (Value, error) {
 	if len(line) == 0 {
 		return Value{}, errors.New("reply: empty line")
 	}
-	v, text := Value{Kind: Kind(line[0])}, string(line[1:])
+	v := Value{Kind: Kind(line[0])}
+	text := string(line[1:])
 	switch v.Kind {
 	case Status, Error, BigNumber, Double:
 		v.Str = []byte(text)

@@ -93,7 +93,9 @@ func emptyText(k Kind) string {
 // appendElems numbers the elements, right-aligned: "1) ", in a set "1~ ", in
 // a map "1# key => value".
 func (v Value) appendElems(out []byte, prefix string) []byte {
-	n, step, sep := len(v.Elems), 1, byte(')')
+	n := len(v.Elems)
+	step := 1
+	sep := byte(')')
 	switch v.Kind {
 	case Map:
 		n, step, sep = n/2, 2, '#'

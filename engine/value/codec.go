@@ -29,7 +29,8 @@ func appendSeed(dst []byte, seed *[4]uint64) []byte {
 var lastSeed atomic.Pointer[[4]uint64]
 
 func (d *decoder) seed() *[4]uint64 {
-	seed, shared := [4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}, lastSeed.Load()
+	seed := [4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}
+	shared := lastSeed.Load()
 	if shared == nil || *shared != seed {
 		shared = &[4]uint64{seed[0], seed[1], seed[2], seed[3]}
 		lastSeed.Store(shared)

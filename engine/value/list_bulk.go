@@ -10,7 +10,8 @@ func (l *List) FillBack(values [][]byte) (n int) {
 		return 0
 	}
 	b, size := l.blocks()[last], 0
-	room, most := l.limits.bytes-packOverhead-b.size(), min(len(values), l.limits.count-b.n)
+	room := l.limits.bytes - packOverhead - b.size()
+	most := min(len(values), l.limits.count-b.n)
 	for ; n < most && len(values[n]) <= shortMax; n++ {
 		grown := size + elementSize(values[n])
 		if grown > room {

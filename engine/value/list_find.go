@@ -79,7 +79,10 @@ type FindOptions struct {
 // Positions returns the indexes of elements that equal s.
 func (l *List) Positions(s []byte, o FindOptions) (hits []int) {
 	w := want(s)
-	i, step, p, more := 0, 1, ListPosition{0, l.blocks()[0].head}, true
+	i := 0
+	step := 1
+	p := ListPosition{0, l.blocks()[0].head}
+	more := true
 	if o.Backward {
 		i, step = l.Len()-1, -1
 		p = l.Seek(i)

@@ -14,7 +14,9 @@ const compareBytes = 256
 // Search compares at most limit elements with s, from the head or from the tail, until f returns false. It calls f for
 // each element that equals s and after each block, with the number of elements that it has compared so far.
 func (l *List) Search(s []byte, backward bool, limit int, f func(compared int, isEqual bool) bool) {
-	w, blocks, compared := want(s), l.blocks(), 0
+	w := want(s)
+	blocks := l.blocks()
+	compared := 0
 	for i := 0; i < len(blocks) && compared < limit; i++ {
 		b := blocks[i]
 		pos := b.head

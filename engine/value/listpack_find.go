@@ -137,7 +137,8 @@ func (x *packIndex) find(p []byte, step int, w wanted) int {
 	if x.end < len(p) {
 		x.extend(p, step)
 	}
-	hash, mask := hashElement(w.Str, w.Num, w.IsInt), uint32(len(x.slots)-1)
+	hash := hashElement(w.Str, w.Num, w.IsInt)
+	mask := uint32(len(x.slots) - 1)
 	for i := hash >> 8 & mask; x.slots[i] != 0; i = (i + 1) & mask {
 		if slot := x.slots[i]; byte(slot) == byte(hash) {
 			if str, num, isInt, _ := decodeAt(p, int(slot>>8)); w.equals(str, num, isInt) {
@@ -152,7 +153,8 @@ func (x *packIndex) find(p []byte, step int, w wanted) int {
 // load factor at or below one half.
 func (x *packIndex) extend(p []byte, step int) {
 	if n := packLen(p) >> (step - 1); 2*n > len(x.slots) {
-		x.slots, x.end = make([]uint32, max(256, 4<<bits.Len(uint(n-1)))), packHead
+		x.slots = make([]uint32, max(256, 4<<bits.Len(uint(n-1))))
+		x.end = packHead
 	}
 	mask := uint32(len(x.slots) - 1)
 	for x.end < len(p) {

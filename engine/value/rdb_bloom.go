@@ -68,7 +68,10 @@ func appendRDBBloom(dst []byte, f *bloom.Filter, out rdbOutput) []byte {
 // bloomFilter decodes a Bloom filter from a Redis module value.
 func (d *rdbReader) bloomFilter() (v Stored, ok bool) {
 	_, encoding := rdbmodule.Split(d.number())
-	count, layers, flags, expansion := d.moduleNumber(), d.moduleNumber(), uint64(0), uint64(bloomExpansionOld)
+	count := d.moduleNumber()
+	layers := d.moduleNumber()
+	flags := uint64(0)
+	expansion := uint64(bloomExpansionOld)
 	if encoding >= bloomWithFlags {
 		flags = d.moduleNumber()
 	}

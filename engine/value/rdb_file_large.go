@@ -66,7 +66,8 @@ type LongPayload struct {
 // longPayload returns the payload of the value that was just read, which has size bytes in the file.
 func (f *RDBFile) longPayload(kind byte, size int) *LongPayload {
 	data := &fileReader{f, f.at() - size, f.at()}
-	footer, sum := binary.LittleEndian.AppendUint16(nil, f.Version), uint64(0)
+	footer := binary.LittleEndian.AppendUint16(nil, f.Version)
+	sum := uint64(0)
 	if f.Values == RDBDumps {
 		sum = continueChecksum(f.checksum(rdbChecksum([]byte{kind}), data.from, data.to), footer)
 	}

@@ -89,7 +89,8 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		f.err = fmt.Errorf("members of the set %.64q have expiry times, which Valkey does not support", rec.Key())
 		return false
 	}
-	out, last := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true, shortBackLens: f.ShortBackLens}, []byte(nil)
+	out := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true, shortBackLens: f.ShortBackLens}
+	last := []byte(nil)
 	f.key, f.isBegun = rec.Key(), false
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
 		last = appendRDBValkeyHash(f.value[:0], hashOf(t, nil), out)
@@ -109,7 +110,9 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 func (f *RDBWriter) piece(p []byte) []byte {
 	rest := p
 	if !f.isBegun {
-		f.buf, rest, f.isBegun = appendRDBRaw(append(f.buf, p[0]), f.key), p[1:], true
+		f.buf = appendRDBRaw(append(f.buf, p[0]), f.key)
+		rest = p[1:]
+		f.isBegun = true
 	}
 	for len(rest) > 0 && f.err == nil {
 		n := min(len(rest), pieceBytes)

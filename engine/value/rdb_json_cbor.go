@@ -7,7 +7,8 @@ import "github.com/laurocaetano/foxtail/engine/internal/cbor"
 func (d *rdbReader) textOfCBOR(p []byte, bytesMax int64) (text []byte, ok bool) {
 	in := decoderIn(p)
 	c := &cbor.Converter{In: &in.Reader, Outer: &d.Reader, BytesPerStep: lzfBytesPerStep, BytesMax: bytesMax}
-	c.Did, d.size = func(steps int) { d.did(steps) }, c.Len
+	c.Did = func(steps int) { d.did(steps) }
+	d.size = c.Len
 	text, ok = c.Convert()
 	return text, ok && in.done() == nil
 }

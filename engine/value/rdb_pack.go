@@ -48,7 +48,10 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 		return false
 	}
 	told := int(binary.LittleEndian.Uint16(p[8:]))
-	pos, end, n, before := ziplistHead, len(p)-1, 0, 0
+	pos := ziplistHead
+	end := len(p) - 1
+	n := 0
+	before := 0
 	for ; pos < end; n++ {
 		start := pos
 		prev, size := int(p[pos]), 1

@@ -9,7 +9,9 @@ import (
 // EachPayloadPiece calls do with consecutive pieces of the payload that DUMP returns for a value, so that no buffer has
 // to hold all of the payload. A piece is valid during the call only. Calls for the same value give the same bytes.
 func EachPayloadPiece(rec keyspace.Record, do func(piece []byte)) {
-	version, sum, isBegun := uint16(RDBVersionMin), uint64(0), false
+	version := uint16(RDBVersionMin)
+	sum := uint64(0)
+	isBegun := false
 	out := rdbOutput{avoidsTwoBackLens: true, flush: func(piece []byte) []byte {
 		if len(piece) > 0 && !isBegun {
 			version, isBegun = rdbVersionOf(piece[0]), true

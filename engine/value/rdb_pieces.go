@@ -55,7 +55,9 @@ func (m RDBMeter) OpenPieces(p RDBPieces, trusted bool) (value RDBPieces, versio
 	if len(footer) < rdbFooter {
 		return nil, 0, false
 	}
-	version, want, sum := binary.LittleEndian.Uint16(footer), binary.LittleEndian.Uint64(footer[2:]), uint64(0)
+	version = binary.LittleEndian.Uint16(footer)
+	want := binary.LittleEndian.Uint64(footer[2:])
+	sum := uint64(0)
 	if trusted && want == 0 {
 		return value, version, true
 	}

@@ -35,7 +35,10 @@ const (
 )
 
 func (l *tableLoader) reset(seed *[4]uint64, n int) {
-	l.seed, l.data, l.offsets, l.bytes = seed, l.data[:0], append(l.offsets[:0], 0), 0
+	l.seed = seed
+	l.data = l.data[:0]
+	l.offsets = append(l.offsets[:0], 0)
+	l.bytes = 0
 	l.spread = uint64(2 * n)
 	l.slots = slices.Grow(l.slots[:0], 3*n+1)[:3*n+1]
 	clear(l.slots)
@@ -185,8 +188,11 @@ type tableReader struct {
 // entries reads an entry count and the entries. It either returns a bulk-loaded table, or passes the entries to r.set
 // or r.build and returns nil. The metered work and memory are the same in both cases.
 func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
-	n, l, size := d.number(), &d.scratch.loader, d.size
-	loads, isTable := n >= loadedMin && n <= uint64(min(loadedMax, d.Left())), false
+	n := d.number()
+	l := &d.scratch.loader
+	size := d.size
+	loads := n >= loadedMin && n <= uint64(min(loadedMax, d.Left()))
+	isTable := false
 	addEach := func() {
 		set := r.set
 		if r.setNew != nil {
@@ -254,7 +260,9 @@ func (d *rdbReader) plainHash(v *Hash) bool {
 
 // plainSet decodes a set of the basic RDB type into v: a count, followed by the members.
 func (d *rdbReader) plainSet(v *Set) bool {
-	limits, allInts, longest := &v.work.Config.Limits, true, 0
+	limits := &v.work.Config.Limits
+	allInts := true
+	longest := 0
 	t, ok := d.entries(&tableReader{
 		seed:      &v.work.Config.Seed,
 		reordered: min(limits.SetMaxIntsetEntries, loadedMax) + 1,

@@ -19,7 +19,9 @@ type template struct {
 
 // readTemplate reads the ID and field names of a hash template, and saves them for the hashes that refer to it.
 func (f *RDBFile) readTemplate() {
-	id, from, t := f.d.number(), f.d.Rest, template{}
+	id := f.d.number()
+	from := f.d.Rest
+	t := template{}
 	f.d.times(func() bool {
 		f.text()
 		t.fields++

@@ -25,7 +25,9 @@ func (m RDBMeter) Read(w *Workspace, p []byte, version uint16, stringBytesMax in
 
 // readRDB decodes a value from d. kind is the value's RDB type byte, which the caller has already read.
 func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
-	d.room, d.itemRoom, d.size = stringBytesMax, stringBytesMax, nil
+	d.room = stringBytesMax
+	d.itemRoom = stringBytesMax
+	d.size = nil
 	if kind >= rdbHashValkey && (version < rdbVersion74 || (version >= rdbVersionValkey) != (kind == rdbHashValkey)) {
 		return v, false
 	}
@@ -281,7 +283,8 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	var names [][]byte
 	add := func(name []byte) bool {
 		const sliceBytes = 32
-		names, d.aside = append(names, bytes.Clone(name)), d.aside+sliceBytes+len(name)
+		names = append(names, bytes.Clone(name))
+		d.aside = d.aside + sliceBytes + len(name)
 		return true
 	}
 	set := func(value []byte) bool {

@@ -134,7 +134,8 @@ func (out rdbOutput) moduleString(dst, s []byte) []byte { return out.raw(append(
 // appendRDBVectorSet writes a vector set as a Redis module value. If graph is nil, the elements have no links, and
 // only Foxtail can use the result.
 func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutput) []byte {
-	x, hasAttributes := s.Index(), s.Columns().Len() > 0
+	x := s.Index()
+	hasAttributes := s.Columns().Len() > 0
 	slots, m := s.slots(out.RDBWork), x.Options().M
 	dst = appendRDBVectorHead(dst, s, out)
 	var raw vectors.Raw
@@ -143,7 +144,8 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 	for node, slot := range slots {
 		numbers = append(numbers[:0], uint64(node+1), 0, 0, uint64(2*m))
 		if graph != nil {
-			slot, numbers = graph.Slot(node), append(numbers[:1], uint64(graph.Level(node)))
+			slot = graph.Slot(node)
+			numbers = append(numbers[:1], uint64(graph.Level(node)))
 			for level, room := 0, 2*m; level <= graph.Level(node); level, room = level+1, m {
 				ids = graph.Links(node, level, ids[:0])
 				numbers = append(numbers, uint64(len(ids)), uint64(max(room, len(ids))))
@@ -170,7 +172,9 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 }
 
 func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
-	o, p, flags := s.Index().Options(), s.Projection(), uint64(0)
+	o := s.Index().Options()
+	p := s.Projection()
+	flags := uint64(0)
 	if p != nil {
 		flags |= vectorsHaveMatrix
 	}
@@ -190,7 +194,8 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 	}
 	var row []float32
 	for i := range p.Out() {
-		dst, row = out.flush.ifFull(dst), p.AppendRow(row[:0], i)
+		dst = out.flush.ifFull(dst)
+		row = p.AppendRow(row[:0], i)
 		for _, f := range row {
 			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(f))
 		}

@@ -10,7 +10,8 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 		return true
 	}
 	work := stepBatch{did: did}
-	alike, more := !s.hidesSome() && (s.kind != setTable || !s.table.isFlat()), true
+	alike := !s.hidesSome() && (s.kind != setTable || !s.table.isFlat())
+	more := true
 	for i := 0; i < len(others) && alike; i++ {
 		o := &others[i]
 		alike = o.kind == s.kind && !o.hidesSome() &&
@@ -85,7 +86,8 @@ func filterTable(t *fieldTable, others []Set, in bool, work *stepBatch, f func(E
 	members:
 		for _, x := range s.index {
 			member, _ := s.entry(uint32(x))
-			hash, steps := uint32(x>>32), 1+len(member)/stepBytes
+			hash := uint32(x >> 32)
+			steps := 1 + len(member)/stepBytes
 			work.add(steps)
 			for j := range others {
 				o := others[j].table

@@ -91,7 +91,8 @@ func (s *Stream) MutableGroup(g *StreamGroup) *StreamGroup {
 	}
 	c := *g
 	c.token = s.token
-	c.Pending, c.Consumers = g.Pending.Copy(), g.Consumers.Copy()
+	c.Pending = g.Pending.Copy()
+	c.Consumers = g.Consumers.Copy()
 	if g.oldest.Exists() {
 		c.oldest = g.oldest.Copy()
 	}

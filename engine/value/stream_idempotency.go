@@ -71,7 +71,10 @@ func (s *SentIDs) clone() *SentIDs {
 		return nil
 	}
 	c := *s
-	c.byID, c.byProducer, c.byAge, c.producers = s.byID.Copy(), s.byProducer.Copy(), s.byAge.Copy(), s.producers.Copy()
+	c.byID = s.byID.Copy()
+	c.byProducer = s.byProducer.Copy()
+	c.byAge = s.byAge.Copy()
+	c.producers = s.producers.Copy()
 	return &c
 }
 

@@ -78,7 +78,8 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 			i > 0 && string(name) <= string(last) {
 			return nil, errMalformed
 		}
-		isNamed[slot], last = true, append(last[:0], name...)
+		isNamed[slot] = true
+		last = append(last[:0], name...)
 		s.names.Insert(name, uint32(slot))
 		if attributes := d.Text(); attributes != "" {
 			s.attributes.Set(uint32(slot), attributes)

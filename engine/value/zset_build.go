@@ -51,7 +51,8 @@ func SortMembers(members []Scored, did func(steps int)) {
 // score of -0 in a large set: such a set starts as a listpack, which stores -0 as 0.
 func (w *Workspace) BuildZset(members []Scored, oneByOne bool, did func(steps int)) Zset {
 	SortMembers(members, did)
-	s, fit := w.Zset(keyspace.Record{}, false, nil), w.packable(members)
+	s := w.Zset(keyspace.Record{}, false, nil)
+	fit := w.packable(members)
 	if fit == len(members) {
 		for _, m := range members {
 			s.pack = appendPair(s.pack, stringBytes(m.Member), m.Score)

@@ -107,7 +107,9 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 // lastLevel returns the largest Hamming distance of sign bits at which a vector of any norm may still be within the
 // search's distance limit, or -1 if there is none.
 func (n *nearest) lastLevel() int {
-	t, metric, own := &n.store.signs, n.store.options.Metric, n.query.head.length
+	t := &n.store.signs
+	metric := n.store.options.Metric
+	own := n.query.head.length
 	cosines := n.query.signs.cosines
 	return sort.Search(len(cosines), func(level int) bool {
 		cosine := cosines[level]

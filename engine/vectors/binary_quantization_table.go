@@ -35,7 +35,8 @@ func newSignTable(o StoreOptions) (t signTable) {
 	t.words = min(max(roundUp(o.Dim, 64), minSigns), maxSigns) / 64
 	t.groups = newRows(8*t.words*kernel.Group, largeRowBlock)
 	if o.Metric != Cosine {
-		t.lengths, t.shortest = newRows(8, smallRowBlock), math.MaxFloat64
+		t.lengths = newRows(8, smallRowBlock)
+		t.shortest = math.MaxFloat64
 	}
 	return t
 }
@@ -44,7 +45,8 @@ func (t *signTable) vectorBytes() int { return 8*t.words + t.lengths.size }
 
 func (t *signTable) clone() signTable {
 	c := *t
-	c.groups, c.lengths = t.groups.clone(), t.lengths.clone()
+	c.groups = t.groups.clone()
+	c.lengths = t.lengths.clone()
 	return c
 }
 

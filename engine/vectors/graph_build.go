@@ -251,7 +251,9 @@ func (l *linker) distancesFrom(from uint32, slots []uint32) []float32 {
 // vector. candidates must be sorted by distance, and most is the maximum number to select.
 func (l *linker) choose(level int, chosen []uint32, candidates []beamItem, most int) []uint32 {
 	l.left, l.toOwn = resized(l.left, len(candidates)), resized(l.toOwn, len(candidates))
-	left, toOwn, share := l.left, l.toOwn, float32(1)
+	left := l.left
+	toOwn := l.toOwn
+	share := float32(1)
 	if level == 0 && l.x.options.Metric != IP { // whose distances have no zero
 		share = clearlyNearer
 	}

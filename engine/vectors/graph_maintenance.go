@@ -66,9 +66,13 @@ func (x *Index) Work(l Limits) []byte {
 		return nil
 	}
 	w := spareWorkers.Get().(*worker)
-	w.x, w.query, w.work = x, &w.own, 0
+	w.x = x
+	w.query = &w.own
+	w.work = 0
 	w.edits = edits{after: x.stamp, isReset: x.needsReset(), changes: w.edits.changes[:0]}
-	w.vectors, w.passed, w.changes = min(cmp.Or(max(l.Vectors, 0), defaultVectors), 1<<20), 0, 0
+	w.vectors = min(cmp.Or(max(l.Vectors, 0), defaultVectors), 1<<20)
+	w.passed = 0
+	w.changes = 0
 	if !w.edits.isReset {
 		w.run()
 	}

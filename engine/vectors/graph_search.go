@@ -68,7 +68,8 @@ func (w *graphSearch) begin(size int) {
 	if words := int(w.x.slots/64) + 1; len(w.seen) < words {
 		w.seen = make([]uint64, words+words/4)
 	}
-	w.beam, w.size = slices.Grow(w.beam[:0], size), size
+	w.beam = slices.Grow(w.beam[:0], size)
+	w.size = size
 }
 
 // start seeds a search with the graph's entry points, using a beam of the given size. It returns the level at which
@@ -124,7 +125,9 @@ func (w *graphSearch) compare() (changed int) {
 	w.x.store.Distances(w.query, slots, w.distances)
 	w.charge(len(slots))
 
-	limit, items, n := beamItem(math.MaxUint64), w.items, 0
+	limit := beamItem(math.MaxUint64)
+	items := w.items
+	n := 0
 	if len(w.beam) == w.size {
 		limit = w.beam[w.size-1]
 	}

@@ -90,7 +90,10 @@ func NewIndex(o IndexOptions) *Index {
 
 // dropLinks discards the graph, so that all vectors are unlinked.
 func (x *Index) dropLinks() {
-	x.linked, x.doomed, x.removed, x.starts = slotSet{}, slotSet{}, 0, nil
+	x.linked = slotSet{}
+	x.doomed = slotSet{}
+	x.removed = 0
+	x.starts = nil
 	for level := range levels {
 		x.layers[level] = lists{width: uint32(min(2*x.options.M, maxWidth)), shift: uint8(level * levelBits)}
 	}
@@ -101,7 +104,10 @@ func (x *Index) dropLinks() {
 func (x *Index) Clone() *Index {
 	c := *x
 	c.store = x.store.Clone()
-	c.used, c.live, c.linked, c.doomed = x.used.clone(), x.live.clone(), x.linked.clone(), x.doomed.clone()
+	c.used = x.used.clone()
+	c.live = x.live.clone()
+	c.linked = x.linked.clone()
+	c.doomed = x.doomed.clone()
 	for i := range x.layers {
 		c.layers[i].pages = x.layers[i].pages.clone()
 	}

@@ -83,8 +83,13 @@ func (r *indexReader) index() (x *Index, err error) {
 		return nil, errIndexDamaged
 	}
 	x = NewIndex(o)
-	x.effort, x.slots, x.edits, x.stamp = int(effort), slots, r.uint64(), r.uint64()
-	x.isLinking, x.compaction, x.starts = r.flag(), r.compaction(), r.slots()
+	x.effort = int(effort)
+	x.slots = slots
+	x.edits = r.uint64()
+	x.stamp = r.uint64()
+	x.isLinking = r.flag()
+	x.compaction = r.compaction()
+	x.starts = r.slots()
 	var reached uint32 // all links lead below
 	for first := uint32(0); first < slots && !r.Failed; first += 64 {
 		reached = max(reached, x.decodeSlots(r, first))

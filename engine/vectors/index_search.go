@@ -49,7 +49,11 @@ func (x *Index) Search(q *Query, s Search, found []Found) (_ []Found, isDone boo
 		return found, true
 	}
 	r := spareSearchers.Get().(*searcher)
-	r.x, r.query, r.meter, r.search, r.isEnded = x, q, s.Work, s, false
+	r.x = x
+	r.query = q
+	r.meter = s.Work
+	r.search = s
+	r.isEnded = false
 	start := len(found)
 	found = r.find(found)
 	isDone = !r.isEnded
@@ -174,7 +178,9 @@ func upperWidth(size int) int { return 2 + size/32 }
 // keepMatches reduces the beam to the nearest live vectors that pass the filter, including duplicates chained to beam
 // entries. wanted is the maximum number to keep.
 func (r *searcher) keepMatches(wanted int) {
-	x, kept, steps := r.x, r.items[:0], 0
+	x := r.x
+	kept := r.items[:0]
+	steps := 0
 	for _, it := range r.beam {
 		for slot, isNew := it.slot(), true; isNew && len(kept) < wanted; {
 			if x.matches(slot, r.search.Within) && x.linked.has(slot) {
@@ -192,7 +198,9 @@ func (r *searcher) keepMatches(wanted int) {
 	if steps > 0 {
 		slices.Sort(kept) // a chain is not in the order of slots
 	}
-	r.beam, r.size, r.items = append(r.beam[:0], kept...), wanted, kept
+	r.beam = append(r.beam[:0], kept...)
+	r.size = wanted
+	r.items = kept
 }
 
 // compareWaiting scans the vectors that are not yet in the graph, and adds those that pass the filter and are near

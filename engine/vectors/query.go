@@ -47,7 +47,8 @@ func (s *Store) Prepare(q *Query, v []float32) error {
 	}
 	length := math.Sqrt(kernel.Dot(v, v))
 	fraction, exponent := math.Frexp(length)
-	q.head, q.fineScale = vectorHead{length: math.Ldexp(float64(float32(fraction)), exponent)}, 0
+	q.head = vectorHead{length: math.Ldexp(float64(float32(fraction)), exponent)}
+	q.fineScale = 0
 	q.steps = resized(q.steps, s.bodyBytes)
 	clear(q.steps)
 	if s.options.Form == Bits {
@@ -85,7 +86,8 @@ func (q *Query) round(v []float32, top float32, length float64) {
 	q.rests = resized(q.rests, len(q.steps))
 	clear(q.rests[len(v):])
 	kernel.Round(v, factor, q.steps, q.rests)
-	q.head.scale, q.fineScale = scaleOf(q.steps), 1/(length*float64(factor))
+	q.head.scale = scaleOf(q.steps)
+	q.fineScale = 1 / (length * float64(factor))
 }
 
 // scaleOf returns the reciprocal of the Euclidean norm of a quantized vector, or 0 for a zero vector.

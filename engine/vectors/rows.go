@@ -194,7 +194,9 @@ func (r *rows) extend(end, callers uint32, has isLive) {
 func (r *rows) ownPage(block uint32) *rowPage {
 	page := &r.pages[block/rowPageBlocks]
 	if !page.isOwn {
-		page.blocks, page.fills, page.isOwn = slices.Clone(page.blocks), slices.Clone(page.fills), true
+		page.blocks = slices.Clone(page.blocks)
+		page.fills = slices.Clone(page.fills)
+		page.isOwn = true
 	}
 	return page
 }

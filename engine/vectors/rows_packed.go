@@ -59,7 +59,9 @@ func copyBytes(to, from unsafe.Pointer, n int) {
 
 // copyOf returns a copy of a block, which must store at least one row.
 func (r *rows) copyOf(block uint32) unsafe.Pointer {
-	p, bytes, tag := r.block(block), int(r.fill(block).stored)*r.size, 0
+	p := r.block(block)
+	bytes := int(r.fill(block).stored) * r.size
+	tag := 0
 	if isPacked(p) {
 		bytes, tag = bytes+r.packedHeadBytes(), 1
 	}
@@ -75,9 +77,11 @@ func (r *rows) pack(block uint32, has isLive) {
 		r.setBlock(block, emptyBlock(), 0)
 		return
 	}
-	p, n := unsafe.Add(newBlock(r.packedHeadBytes()+int(fill.live)*r.size), 1), uint32(0)
+	p := unsafe.Add(newBlock(r.packedHeadBytes()+int(fill.live)*r.size), 1)
+	n := uint32(0)
 	for place := uint32(0); place < r.perBlock && n < uint32(fill.live); place++ {
-		w, row := packedWordAt(p, place), block*r.perBlock+place
+		w := packedWordAt(p, place)
+		row := block*r.perBlock + place
 		if place%32 == 0 {
 			w.before = n
 		}
@@ -95,7 +99,8 @@ func (r *rows) pack(block uint32, has isLive) {
 
 // unpack replaces a block with a dense block. places is the number of rows to allocate.
 func (r *rows) unpack(block, places uint32) {
-	old, p := r.block(block), newBlock(int(places)*r.size)
+	old := r.block(block)
+	p := newBlock(int(places) * r.size)
 	if !isPacked(old) {
 		copyBytes(p, old, int(r.fill(block).stored)*r.size)
 	}

@@ -101,7 +101,9 @@ func (n *nearest) addWord(i int, word uint64) bool {
 func (n *nearest) flush() bool {
 	var bodies [compareBatch]unsafe.Pointer
 	var products [compareBatch]int32
-	s, own, slots := n.store, n.query.head, n.slots[:n.pending]
+	s := n.store
+	own := n.query.head
+	slots := n.slots[:n.pending]
 	n.pending = 0
 	const small = 256 // larger vectors come sooner from memory if they are asked for, even in a run
 	if s.records.size <= small && len(slots) == compareBatch && slots[compareBatch-1]-slots[0] == compareBatch-1 {
@@ -134,10 +136,13 @@ func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 		}
 		return len(bodies)
 	}
-	scale, own, limit := n.query.head.scale, n.query.head.length, n.limit
+	scale := n.query.head.scale
+	own := n.query.head.length
+	limit := n.limit
 	reach := float32(3 * n.slack) // see cosineError
 	ownReach := float32(reach*scale) + 8*cosineNoise
-	metric, least := n.store.options.Metric, float32(1-limit)
+	metric := n.store.options.Metric
+	least := float32(1 - limit)
 	for i, body := range bodies {
 		head := headOf(body)
 		highest := float32((float32(float32(products[i])*scale)+reach)*head.scale) + ownReach

@@ -90,7 +90,8 @@ func NewStore(o StoreOptions) *Store {
 	case Floats:
 		s.floats = newRows(roundUp(4*o.Dim, 8), largeRowBlock)
 	}
-	s.records, s.signs = newRows(vectorHeadBytes+s.bodyBytes, largeRowBlock), newSignTable(o)
+	s.records = newRows(vectorHeadBytes+s.bodyBytes, largeRowBlock)
+	s.signs = newSignTable(o)
 	return s
 }
 
@@ -118,7 +119,9 @@ func (s *Store) Bytes() int {
 // another one changes s. Clone counts as a change of s, unless s is a clone that was never changed.
 func (s *Store) Clone() *Store {
 	c := *s
-	c.records, c.floats, c.present = s.records.clone(), s.floats.clone(), s.present.clone()
+	c.records = s.records.clone()
+	c.floats = s.floats.clone()
+	c.present = s.present.clone()
 	c.signs = s.signs.clone()
 	return &c
 }

@@ -91,7 +91,8 @@ func (c *Cursor) countDropped(page Page) error {
 	if c.isStarted || !page.Pipeline.stages[1].filters() {
 		return nil
 	}
-	order, room := page.Pipeline.stages[0].sorting, heldLimit(page.Source.MemoryLeft())/2
+	order := page.Pipeline.stages[0].sorting
+	room := heldLimit(page.Source.MemoryLeft()) / 2
 	w, err := c.findReferences(page, &census{limit: order.offset + order.count, isFirst: true, room: room})
 	if err != nil || c.end <= order.offset {
 		return err
@@ -138,7 +139,8 @@ func (page Page) readAll(visit func(row Output)) (all Cursor, err error) {
 }
 
 func (c *Cursor) readReferences(page Page) error {
-	run, offset := page.Pipeline.Start(page.Source), page.Pipeline.stages[0].sorting.offset
+	run := page.Pipeline.Start(page.Source)
+	offset := page.Pipeline.stages[0].sorting.offset
 	rows := resolver{run: run, remotes: page.Remotes, loaded: make([]reader, len(page.Remotes))}
 	for page.Count > 0 && !c.IsExhausted() && run.spend(unitsPerStep) {
 		if len(c.references) == 0 {
@@ -193,7 +195,9 @@ func (c *Cursor) findReferences(page Page, counts *census) (*window, error) {
 	c.references = w.rows()
 	c.bytes = w.bytes
 	if !c.isStarted {
-		c.isStarted, c.total, c.end = true, run.passed, min(run.passed, order.offset+order.count)
+		c.isStarted = true
+		c.total = run.passed
+		c.end = min(run.passed, order.offset+order.count)
 		if order.setsTotal {
 			c.total = c.end
 		}
@@ -217,7 +221,9 @@ func (c *Cursor) readFinished(page Page) error {
 		}
 		c.bytes -= c.finished[0].size()
 		c.finished[0] = Output{}
-		c.finished, c.at, page.Count = c.finished[1:], c.at+1, page.Count-1
+		c.finished = c.finished[1:]
+		c.at++
+		page.Count--
 	}
 	return nil
 }

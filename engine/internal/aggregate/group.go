@@ -94,14 +94,16 @@ func (g *grouper) rows() []*Row {
 		if !g.hold(rowOverhead + expression.ValueBytes*g.next.width) {
 			return nil
 		}
-		values, key := make([]expression.Value, g.next.width), &reader{Rest: []byte(each.key)}
+		values := make([]expression.Value, g.next.width)
+		key := &reader{Rest: []byte(each.key)}
 		for j := range g.slots {
 			values[j] = expression.Read(key)
 		}
 		for j, a := range each.accumulators {
 			values[len(g.slots)+j] = a.result(g.meter, g.reducers[j])
 		}
-		rows, g.groups[i] = append(rows, &Row{Values: values}), nil
+		rows = append(rows, &Row{Values: values})
+		g.groups[i] = nil
 	}
 	byValues := &sorter{sorting: new(sorting), meter: g.meter}
 	for i := range g.slots {

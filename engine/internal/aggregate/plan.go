@@ -151,7 +151,8 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	// If the hash is opened anyway, reading a number from it is faster than from the index.
 	for _, f := range c.fields {
 		if c.opensDocuments && f.origin == storedNumber && !in.Definition.JSON {
-			f.origin, f.name = hashNumber, []byte(f.attribute.Path)
+			f.origin = hashNumber
+			f.name = []byte(f.attribute.Path)
 		}
 	}
 	return c.Pipeline, nil
@@ -179,7 +180,8 @@ func (c *compiler) chooseOutput() {
 	delete(c.shown, "")
 	for _, col := range c.stage.scope.columns {
 		if !c.shown[col.name] || col.field == nil {
-			c.output, c.shown[col.name] = append(c.output, col), true
+			c.output = append(c.output, col)
+			c.shown[col.name] = true
 			c.use(col.field)
 		}
 	}
@@ -234,7 +236,8 @@ func (l *loadStep) compile(c *compiler) error {
 	}
 	if l.isAll && c.all == nil {
 		c.all = &field{origin: wholeDocument, slot: s.width}
-		c.fields, s.width = append(c.fields, c.all), s.width+1
+		c.fields = append(c.fields, c.all)
+		s.width++
 	}
 	for rest := l.names; len(rest) > 0; {
 		path := strings.TrimPrefix(rest[0], "@")

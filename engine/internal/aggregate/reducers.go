@@ -48,7 +48,8 @@ const sampleSizeMax = 1000
 
 func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 	r = &reducer{name: strings.ToUpper(clause.name), by: -1}
-	args, shown := clause.args, expression.Shown(clause.name)
+	args := clause.args
+	shown := expression.Shown(clause.name)
 	property := func() (int, error) {
 		if len(args) == 0 {
 			return 0, errors.New("Missing arguments for " + shown)

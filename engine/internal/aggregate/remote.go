@@ -38,7 +38,8 @@ var errRemote = errors.New("The message of a cursor from another shard is damage
 // Answer handles a request that a Cursor on another shard has sent through a Remote. The response holds either the
 // keys and sort values of this shard's next rows, or the full rows for the requested keys.
 func (page Page) Answer(question []byte) (answer []byte, err error) {
-	in, run := &reader{Rest: question}, page.Pipeline.Start(page.Source)
+	in := &reader{Rest: question}
+	run := page.Pipeline.Start(page.Source)
 	switch version, kind := in.Byte(), in.Byte(); {
 	case version == remoteVersion && kind == askWindow:
 		return page.answerWindow(run, in)
@@ -85,7 +86,8 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	if err := page.Scan(run); err != nil {
 		return nil, err
 	}
-	answer, rows := run.appendFailure(appendInt(nil, run.passed)), w.rows()
+	answer := run.appendFailure(appendInt(nil, run.passed))
+	rows := w.rows()
 	if w.census != nil {
 		answer = w.census.appendAnswer(answer)
 	}

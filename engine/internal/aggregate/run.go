@@ -99,7 +99,11 @@ func (r *Run) Expect(hits int) (opened int) {
 func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
 	row, request := &r.scratch, r.p.input.Request
 	clear(row.Values)
-	row.Key, row.part, row.isPartial, r.taken, r.stored = hit.Key, hit.Part, true, 0, stored
+	row.Key = hit.Key
+	row.part = hit.Part
+	row.isPartial = true
+	r.taken = 0
+	r.stored = stored
 	for i, d := range hit.Distances {
 		if d.IsSet {
 			row.Values[i] = expression.NumberOf(d.Number)
@@ -316,7 +320,8 @@ func (r *Run) resultOf(rows []*Row, total int) *Result {
 	result := &Result{Total: int64(total)}
 	for i := 0; i < len(rows) && !r.p.onlyCounts && r.spend(unitsPerStep*len(r.p.output)); i++ {
 		if rows[i] != nil {
-			result.Rows, rows[i] = append(result.Rows, r.outputOf(rows[i])), nil
+			result.Rows = append(result.Rows, r.outputOf(rows[i]))
+			rows[i] = nil
 		}
 	}
 	return result
@@ -324,7 +329,8 @@ func (r *Run) resultOf(rows []*Row, total int) *Result {
 
 // outputOf converts a row that has passed the last stage into the name and value pairs of the reply.
 func (r *Run) outputOf(row *Row) Output {
-	values, out := row.Values, Output{Pairs: make([]Pair, 0, len(r.p.output))}
+	values := row.Values
+	out := Output{Pairs: make([]Pair, 0, len(r.p.output))}
 	if r.p.input.Form.WithScores && !r.p.isGrouped {
 		out.Score = values[len(r.p.input.Given)-1].Number
 	}

@@ -105,7 +105,8 @@ func deviation(count int, sum, squares *exactSum) float64 {
 		return math.NaN()
 	}
 	exact := func() *big.Float { return new(big.Float).SetPrec(allBits) }
-	n, total := big.NewFloat(float64(count)), sum.exact()
+	n := big.NewFloat(float64(count))
+	total := sum.exact()
 	spread := exact().Sub(exact().Mul(n, squares.exact()), exact().Mul(total, total))
 	pairs := exact().Mul(n, big.NewFloat(float64(count-1)))
 	variance, _ := new(big.Float).SetPrec(mantissaBits).Quo(spread, pairs).Float64()

@@ -32,7 +32,10 @@ func newWindow(r *Run, after *Row, count, room int) *window {
 
 func (w *window) add(row *Row) {
 	ref := &w.scratch
-	ref.Key, ref.Rank, ref.part, ref.Values = row.Key, row.Rank, row.part, ref.Values[:0]
+	ref.Key = row.Key
+	ref.Rank = row.Rank
+	ref.part = row.part
+	ref.Values = ref.Values[:0]
 	for _, slot := range w.slots {
 		ref.Values = append(ref.Values, row.Values[slot])
 	}
@@ -93,7 +96,9 @@ func (r *Run) resolve(ref *Row) (out Output, passes bool, err error) {
 	row := &r.scratch
 	clear(row.Values)
 	copy(row.Values, ref.Values[:len(r.p.input.Given)])
-	row.Key, row.part, r.held = ref.Key, ref.part, 0
+	row.Key = ref.Key
+	row.part = ref.part
+	r.held = 0
 	r.spend(len(r.p.fields) + unitsPerStep*len(r.p.output))
 	if err := r.loadOwned(row, early); err != nil {
 		return out, false, err

@@ -78,7 +78,9 @@ func (x *Index) Bytes() int { return x.bytes }
 // Add adds a call. REQUIRES: its ID is new.
 func (x *Index) Add(call *Call) {
 	if !x.byID.Exists() {
-		x.byID, x.byKey, x.lockers = newCallTree(lessID), newKeyTree(lessKey), newKeyTree(lessKey)
+		x.byID = newCallTree(lessID)
+		x.byKey = newKeyTree(lessKey)
+		x.lockers = newKeyTree(lessKey)
 		x.byDeadline, x.byAgain = newCallTree(lessDeadline), newCallTree(lessAgain)
 		x.waiters = new([waiterSlots]int)
 	}

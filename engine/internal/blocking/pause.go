@@ -35,10 +35,12 @@ func (p Pause) Over(keys [][]byte) iter.Seq[[]byte] {
 // Distinct returns copies of the keys without duplicates, in their original order.
 func Distinct(keys [][]byte, p Pause) [][]byte {
 	// The list gets its full capacity now, because append could not pause while it copies a long list.
-	seen, list := map[string]bool{}, make([][]byte, 0, len(keys))
+	seen := map[string]bool{}
+	list := make([][]byte, 0, len(keys))
 	for key := range p.Over(keys) {
 		if !seen[string(key)] {
-			seen[string(key)], list = true, append(list, bytes.Clone(key))
+			seen[string(key)] = true
+			list = append(list, bytes.Clone(key))
 		}
 	}
 	return list

@@ -71,7 +71,8 @@ func (f *forecast) readCommands(count int) {
 	for r := &f.reader; count > 0 && r.err == nil; count-- {
 		r.db()
 		if argc := r.count(); argc > forecastArgsMax {
-			f.mayWait, r.pos = true, len(r.data)
+			f.mayWait = true
+			r.pos = len(r.data)
 		} else if argc > 0 {
 			f.readCommand(argc)
 		}

@@ -140,7 +140,8 @@ func (c *Call) Save(key []byte, s value.Stored) {
 // empty result deletes the key. The key loses its expiry time, and keeps the flag of BLESS.
 func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event string) {
 	defer c.BlessAgain(key, c.IsBlessed(key))
-	overwritten, extra := watchOverwrite(c, c.db, key), c.e.events.extra
+	overwritten := watchOverwrite(c, c.db, key)
+	extra := c.e.events.extra
 	existed := c.Delete(key)
 	if s.Len == 0 {
 		if existed {

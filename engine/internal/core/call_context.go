@@ -70,7 +70,8 @@ func (c *Call) SetSpent(steps int) { c.spent = steps }
 // SilentCopy returns a copy of c that discards replies and changes nothing, for parsing arguments ahead of the handler.
 func SilentCopy(c *Call) Call {
 	silent := *c
-	silent.Reply, silent.applying = Discard, false
+	silent.Reply = Discard
+	silent.applying = false
 	return silent
 }
 

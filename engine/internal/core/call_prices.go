@@ -101,7 +101,8 @@ func (t *Tally) Add(steps int) bool {
 	case t.c.budget > 0:
 		t.Stopped = !Affords(t.c, t.Total)
 	case t.unpaid >= PriceMin:
-		t.Stopped, t.unpaid = !Affords(t.c, t.unpaid), 0
+		t.Stopped = !Affords(t.c, t.unpaid)
+		t.unpaid = 0
 	}
 	return !t.Stopped
 }

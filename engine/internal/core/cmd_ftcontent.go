@@ -110,7 +110,8 @@ func (l *contentLoader) chooseFields() {
 			l.distances[i] = []byte(name)
 		}
 	}
-	returned, by := slices.Clone(l.request.Return), l.request.SortBy
+	returned := slices.Clone(l.request.Return)
+	by := l.request.SortBy
 	if by != nil && l.request.Return == nil {
 		returned = []search.Returned{{Name: by.Name, Path: by.Path, Field: by}}
 	}
@@ -302,7 +303,8 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	if len(matches) == 0 || l.err != nil {
 		return
 	}
-	first, text := matches[0], l.text[:0]
+	first := matches[0]
+	text := l.text[:0]
 	switch kind := first.Kind(); {
 	case l.request.Dialect >= 3:
 		for i := 0; i < len(matches) && len(text) <= contentBytesMax && l.err == nil; i++ {

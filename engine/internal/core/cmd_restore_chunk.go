@@ -110,7 +110,8 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 		c.Err(fault)
 		return
 	}
-	ts, piece := &c.e.data.transfers, c.Args[3]
+	ts := &c.e.data.transfers
+	piece := c.Args[3]
 	t := ts.take(p.name)
 	if t.received > 0 { // A refusal drops the earlier pieces, so this piece could not run again.
 		c.e.memory.postponer.cancel()

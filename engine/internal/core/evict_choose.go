@@ -11,7 +11,9 @@ import (
 // that are sampled for each evicted key. A step frees only part of a large excess, so call Evict again after b has
 // been applied.
 func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
-	ev, used, limit := &e.eviction, e.memory.used(), e.memory.ownLimit
+	ev := &e.eviction
+	used := e.memory.used()
+	limit := e.memory.ownLimit
 	if bytes = max(bytes, ev.demands.Excess(used, limit.Bytes, nowMs)); bytes <= 0 || !e.CanEvict(p) {
 		return 0
 	}
@@ -33,7 +35,8 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 		}
 	}
 	for victims := ev.chooser.Choose(step); len(victims) > 0; ops++ {
-		db, n := victims[0].DB, eviction.CountInFirstDB(victims)
+		db := victims[0].DB
+		n := eviction.CountInFirstDB(victims)
 		b.begin(opEvict)
 		b.uint(since)
 		b.uint(uint64(db))

@@ -33,7 +33,8 @@ func (x *expiry) refresh() {
 	if x.before == x.entry.applied+1 {
 		return
 	}
-	x.before, x.keys = x.entry.applied+1, timers.Keys{NextMs: timers.Never}
+	x.before = x.entry.applied + 1
+	x.keys = timers.Keys{NextMs: timers.Never}
 	for db := range x.data.used {
 		if space := x.expiring(db); space != nil {
 			x.keys.Add(space, x.entry.clockMs)

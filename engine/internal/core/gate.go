@@ -61,7 +61,8 @@ func (g *Gate) Permit(id Identity) *Permit {
 	if g.permits == nil {
 		g.permits = map[string]*Permit{}
 	}
-	p.note, g.permits[id.User] = p.appendNote(nil), p
+	p.note = p.appendNote(nil)
+	g.permits[id.User] = p
 	return p
 }
 

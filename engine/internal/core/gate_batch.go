@@ -118,7 +118,8 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 		a.holds = len(a.user) > 0
 		g.renew()
 	case noteRequest:
-		categories, name := Flags(r.uint()), r.bytes()
+		categories := Flags(r.uint())
+		name := r.bytes()
 		if p := g.renewed; p != nil && p.Limits != nil && g.refused.Err == "" {
 			// The command has the category @fast or @slow by this flag.
 			if categories&CatFast != 0 {

@@ -59,7 +59,10 @@ type keyChange struct {
 // describe fills ch with the fields or the JSON path that the command c changed in an event of the given kind. c may
 // be nil if the command is unknown.
 func (ch *keyChange) describe(c *Call, kind changeKind) {
-	ch.kind, ch.names, ch.patch, ch.appended = changedAnything, nil, nil, 0
+	ch.kind = changedAnything
+	ch.names = nil
+	ch.patch = nil
+	ch.appended = 0
 	switch {
 	case kind == changedNoValue:
 		ch.kind = kind
@@ -113,7 +116,9 @@ func (ch *keyChange) forget() {
 	if ch.kind == changedPath {
 		ch.parser.Reset()
 	}
-	ch.names, ch.patch, ch.merged = nil, nil, jsondoc.Value{}
+	ch.names = nil
+	ch.patch = nil
+	ch.merged = jsondoc.Value{}
 }
 
 // follow updates the index after an existing key has changed. Where possible, it reads only the changed paths.

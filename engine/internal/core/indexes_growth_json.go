@@ -28,7 +28,11 @@ type jsonGrowth struct {
 func (g *growth) ofJSONCommand() {
 	c, w := g.c, &g.json
 	args, name := c.Args, c.cmd.Name
-	w.texts, w.creates, w.inserts, w.joins, w.shifts = nil, false, false, false, false
+	w.texts = nil
+	w.creates = false
+	w.inserts = false
+	w.joins = false
+	w.shifts = false
 	switch name {
 	case "json.mset":
 		g.ofMset()
@@ -99,7 +103,9 @@ func (g *growth) endJSON() {
 	w.change.forget()
 	w.parser.Reset()
 	w.doc.close()
-	w.values, w.isParsed, w.texts = forget(w.values), false, nil
+	w.values = forget(w.values)
+	w.isParsed = false
+	w.texts = nil
 	g.end()
 }
 
@@ -110,7 +116,9 @@ func (g *growth) replaces() bool {
 }
 
 func (g *growth) ofJSONIndex(def *definition, key []byte) {
-	w, replaces, admits := &g.json, g.replaces(), false
+	w := &g.json
+	replaces := g.replaces()
+	admits := false
 	isAppend := w.inserts && !w.shifts
 	for path, read := range def.paths {
 		g.ix.work(1)
@@ -145,7 +153,9 @@ func (w *jsonGrowth) parse() []jsondoc.Value {
 
 // countWritten measures, into c, the values that the JSON write may add at one indexed path.
 func (g *growth) countWritten(c *search.Content, def *definition, path int) {
-	w, read, replaces := &g.json, def.paths[path], g.replaces()
+	w := &g.json
+	read := def.paths[path]
+	replaces := g.replaces()
 	level, isLevel := w.change.path.Depth()
 	if w.inserts {
 		level++

@@ -17,7 +17,8 @@ var bringsValue = []string{"rename", "renamenx", "move", "copy", "restore", "res
 func indexingPrice(c *Call) int {
 	const bytesPerPrice = 4
 	const fieldsPerReader = 16 // several fields may read the same value
-	ix, isMove := &c.e.indexes, c.cmd.Flags&CatKeyspace != 0 && slices.Contains(bringsValue, c.cmd.Name)
+	ix := &c.e.indexes
+	isMove := c.cmd.Flags&CatKeyspace != 0 && slices.Contains(bringsValue, c.cmd.Name)
 	if !isMove && c.cmd.Flags&(CatHash|CatJSON) == 0 && c.cmd.Name != "ft.add" {
 		return 0
 	}

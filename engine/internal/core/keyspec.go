@@ -58,7 +58,8 @@ func KeysOfStreams(from int, does KeyFlags) KeySpec {
 // The parameter from is the position of the first option. Only a command's last STORE or STOREDIST counts, so the
 // specification finds no key if that last option differs from word.
 func KeyOfLastStore(word string, from int) KeySpec {
-	k, lower := keyOfOption(word, from, KeyOW|KeyUpdate), strings.ToLower(word)
+	k := keyOfOption(word, from, KeyOW|KeyUpdate)
+	lower := strings.ToLower(word)
 	k.begins = func(args [][]byte) (at int) {
 		for i := from; i+1 < len(args); i++ {
 			if EqualFold(args[i], "store") || EqualFold(args[i], "storedist") {

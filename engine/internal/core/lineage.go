@@ -13,7 +13,8 @@ type Lineage [sha256.Size]byte
 // ReadLineage reads only the header of a snapshot, and returns the identifier of the cluster history to which the
 // snapshot belongs.
 func ReadLineage(r io.Reader) (Lineage, error) {
-	e, b := New(DefaultOptions()), &blockReader{r: r}
+	e := New(DefaultOptions())
+	b := &blockReader{r: r}
 	b.magic()
 	b.next()
 	e.restoreHeader(b)

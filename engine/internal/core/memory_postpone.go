@@ -97,7 +97,9 @@ type attempt struct {
 func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 	e, s := p.e, p.e.entry.sender
 	if p.waiting[s.session] || s.since != 0 && s.since <= e.entry.lastPostponed {
-		e.Gate.refused, p.isPostponed, p.waiting[s.session] = Refusal{}, true, true
+		e.Gate.refused = Refusal{}
+		p.isPostponed = true
+		p.waiting[s.session] = true
 		r.changes(kind)
 		return false
 	}
@@ -113,7 +115,8 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	e, s := p.e, p.e.entry.sender
 	if p.isPostponed && !p.waiting[s.session] {
-		p.waiting[s.session], e.entry.lastPostponed = true, e.entry.index
+		p.waiting[s.session] = true
+		e.entry.lastPostponed = e.entry.index
 		s.postponements += p.earlier.Weight(e.memory.used(), p.retryAt)
 		if p.evictTo < e.entry.limit.Bytes {
 			s.flags |= senderEvicted
@@ -127,7 +130,8 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	if p.isPostponed && r.err == nil && e.Gate.onPostponed != nil {
 		p.report(r, s, sink, op)
 	}
-	p.attempt, e.entry.sender = attempt{}, sender{}
+	p.attempt = attempt{}
+	e.entry.sender = sender{}
 }
 
 // report passes the postponed operation that r has just read to the node, which proposes it again after eviction. The
@@ -156,7 +160,8 @@ func (p *postponer) noteKeys(db int, cmd *Command, args [][]byte) (written []byt
 	for i := range cmd.Keys {
 		first, last, step, ok := cmd.Keys[i].find(args)
 		for at := first; ok && at <= last; at += step {
-			isRead, space := cmd.Keys[i].Flags&KeyRO != 0, p.e.data.dbs[p.e.data.numberOf(shown(db), args[at])].space
+			isRead := cmd.Keys[i].Flags&KeyRO != 0
+			space := p.e.data.dbs[p.e.data.numberOf(shown(db), args[at])].space
 			if !isRead && written == nil {
 				written = args[at]
 			}

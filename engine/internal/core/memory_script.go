@@ -20,7 +20,8 @@ func (h *scriptHost) mayWait(hasWritten bool) bool {
 // skipsWrite begins or continues a trial run after the current command was refused, and reports whether it has replied
 // to the command. written is the first key that the command writes.
 func (h *scriptHost) skipsWrite(written []byte) bool {
-	e, p := h.caller.e, &h.caller.e.memory.postponer
+	e := h.caller.e
+	p := &h.caller.e.memory.postponer
 	if !h.call.cmd.Flags.Logged() || !h.mayWait(h.hadWritten) {
 		return false
 	}
@@ -30,11 +31,13 @@ func (h *scriptHost) skipsWrite(written []byte) bool {
 		return false
 	}
 	if h.saved == nil { // The skipped write has had no effect, so only earlier writes precede this savepoint.
-		h.saved, h.wroteBefore = e.save(), h.hadWritten
+		h.saved = e.save()
+		h.wroteBefore = h.hadWritten
 	}
 	m := h.caller.machine()
 	if h.trialEnd == 0 {
-		h.trialEnd, m.reply.Reply = m.vm.Steps()+trialStepsMax, Discard
+		h.trialEnd = m.vm.Steps() + trialStepsMax
+		m.reply.Reply = Discard
 	}
 	e.memory.refused = false
 	h.call.Int(1)
@@ -54,7 +57,9 @@ func (h *scriptHost) checkMemory(cmd *Command) {
 	case !m.refused && (cmd.Flags&DenyOOM == 0 || m.room() >= 0):
 		m.postponer.need.Fitted(0)
 	case m.refused && !h.hadWritten:
-		m.refused, h.wrote, h.lackedRoom = false, false, true
+		m.refused = false
+		h.wrote = false
+		h.lackedRoom = true
 	default:
 		h.outgrew = true
 		h.answer.Interrupt()
@@ -64,7 +69,8 @@ func (h *scriptHost) checkMemory(cmd *Command) {
 // undoForMemory rolls back a script that lacked room, and then postpones or refuses the script. taken is the memory
 // that the operation had taken at the script's end.
 func (h *scriptHost) undoForMemory(taken int) {
-	c, p := h.caller, &h.caller.e.memory.postponer
+	c := h.caller
+	p := &h.caller.e.memory.postponer
 	h.wroteBefore = h.wroteBefore && h.trialEnd == 0
 	if h.saved != nil {
 		c.e.restore(h.saved)

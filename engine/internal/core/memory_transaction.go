@@ -27,14 +27,21 @@ type plan struct {
 // plan estimates the memory need of the whole transaction, and decides whether it may start and whether it needs a
 // savepoint.
 func (t transaction) plan() (p plan) {
-	e, m, c := t.e, &t.e.memory, &t.e.write
-	flags, input, growth, writes, restorable := Flags(0), 0, 0, 0, true
+	e := t.e
+	m := &t.e.memory
+	c := &t.e.write
+	flags := Flags(0)
+	input := 0
+	growth := 0
+	writes := 0
+	restorable := true
 	for _, q := range t.queued {
 		cmd, fault := e.resolve(q.Args)
 		if fault != "" || q.DB >= e.data.selectable {
 			continue
 		}
-		flags, input = flags|cmd.Flags, input+inputBytes(cmd, q.Args)
+		flags = flags | cmd.Flags
+		input = input + inputBytes(cmd, q.Args)
 		if !cmd.Flags.Logged() || cmd.Has(Wraps) {
 			continue
 		}
@@ -60,7 +67,9 @@ func (t transaction) plan() (p plan) {
 // runGuarded runs the transaction under a savepoint, and reports whether it was kept. The reply is held back until
 // then.
 func (t transaction) runGuarded(reply Reply) (kept bool) {
-	e, m, saved := t.e, &t.e.memory, t.e.save()
+	e := t.e
+	m := &t.e.memory
+	saved := t.e.save()
 	defer saved.release()
 	defer func() { m.guarded, m.retained = false, 0 }()
 	m.refused, m.guarded = false, true

@@ -26,7 +26,8 @@ func (o *once) snapshot() (s onceSnapshot) {
 	o.storeLatest()
 	s.once = *o
 	if o.calls != nil {
-		s.frozenCalls, s.frozenSessions = o.calls.Snapshot(), o.sessions.Snapshot()
+		s.frozenCalls = o.calls.Snapshot()
+		s.frozenSessions = o.sessions.Snapshot()
 	}
 	return s
 }

@@ -46,7 +46,9 @@ func (p *prefetched) popped() {
 		if cap(p.args) > argsKept {
 			p.args = nil
 		}
-		p.commands, p.next, p.args = p.commands[:0], 0, p.args[:0]
+		p.commands = p.commands[:0]
+		p.next = 0
+		p.args = p.args[:0]
 	}
 }
 
@@ -119,7 +121,9 @@ func (p *prefetched) decode(r *batchReader, most int) {
 // are already decoded, followed by the keys of later operations in the batch. from is the byte offset of the first
 // such operation. loadAhead sets r.prefetchedTo to the end of the last operation that the group covers fully.
 func (p *prefetched) loadAhead(r *batchReader, from, db int) {
-	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	p.keys = p.keys[:0]
+	p.args2 = p.args2[:0]
+	p.args3 = p.args3[:0]
 	for _, x := range p.commands {
 		args, _ := SplitOnce(p.args[x.from:x.to])
 		if x.db == db {
@@ -176,7 +180,9 @@ func (p *prefetched) noteCommand(args [][]byte) bool {
 // loadQueued loads the keys of a transaction's next commands into the CPU cache, and returns the number of commands
 // covered.
 func (p *prefetched) loadQueued(queued []Queued) (n int) {
-	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	p.keys = p.keys[:0]
+	p.args2 = p.args2[:0]
+	p.args3 = p.args3[:0]
 	for n < len(queued) && queued[n].DB == queued[0].DB && p.noteCommand(queued[n].Args) {
 		n++
 	}
@@ -188,7 +194,8 @@ func (p *prefetched) loadQueued(queued []Queued) (n int) {
 // operation, and if the keys do not all fit or belong to another database.
 func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 	const argsMax = 64 // skipping more takes longer than a cache miss
-	kind, commands := r.kindAfterAttrs(), 1
+	kind := r.kindAfterAttrs()
+	commands := 1
 	fits := kind == opCommand || kind == opExec
 	if kind == opExec {
 		r.db()

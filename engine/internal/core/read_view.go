@@ -55,13 +55,16 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v := &ReadView{e: Engine{opt: e.opt, config: e.config}, owner: &e.viewed, live: &e.indexes}
 	v.e.connect()
 	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
-	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
-	v.e.data.used, v.e.memory.viewRoom = e.data.used, e.memory.roomForScript(false)
+	v.e.data.dbs = make([]database, len(e.data.dbs))
+	v.e.data.owned = e.data.owned
+	v.e.data.used = e.data.used
+	v.e.memory.viewRoom = e.memory.roomForScript(false)
 	v.e.opt.Overdue = e.opt.Overdue.forView(&e.data, dbs, e.entry.clockMs)
 	v.e.data.isView = true
 	v.e.settings.values = e.settings.values
 	for _, of := range dbs {
-		v.e.data.dbs[of].catalog, v.e.data.dbs[of].unremoved = e.data.dbs[of].catalog, e.expiry.unremoved(of)
+		v.e.data.dbs[of].catalog = e.data.dbs[of].catalog
+		v.e.data.dbs[of].unremoved = e.expiry.unremoved(of)
 		for db, space := range e.data.spaces(of) {
 			if v.e.data.dbs[db].space == nil {
 				view := v.owner.take(space)

@@ -21,7 +21,8 @@ type scriptSavepoint struct {
 
 func (s *scriptStore) savepoint() scriptSavepoint {
 	j := &s.journal
-	j.savepoints, j.shared = j.savepoints+1, true
+	j.savepoints++
+	j.shared = true
 	return scriptSavepoint{j.savepoints - 1, len(j.undo), s.libraries, s.functions}
 }
 
@@ -38,7 +39,8 @@ func (s *scriptStore) rollback(p *scriptSavepoint) {
 func (s *scriptStore) release(p *scriptSavepoint) {
 	j := &s.journal
 	if j.savepoints = min(j.savepoints, p.depth); j.savepoints == 0 {
-		j.undo, j.shared = forget(j.undo), false
+		j.undo = forget(j.undo)
+		j.shared = false
 	}
 }
 
@@ -93,6 +95,8 @@ func (s *scriptStore) beforeFlush() {
 
 func (s *scriptStore) unshareLibraries() {
 	if s.journal.shared {
-		s.libraries, s.functions, s.journal.shared = maps.Clone(s.libraries), maps.Clone(s.functions), false
+		s.libraries = maps.Clone(s.libraries)
+		s.functions = maps.Clone(s.functions)
+		s.journal.shared = false
 	}
 }

@@ -36,7 +36,9 @@ func (s *scriptStore) snapshot() (out snapshotScripts) {
 		}
 		return list
 	}
-	out.loaded, out.evals, out.libraries = collect(s.loaded), collect(s.evals), s.sorted()
+	out.loaded = collect(s.loaded)
+	out.evals = collect(s.evals)
+	out.libraries = s.sorted()
 	return out
 }
 

@@ -51,7 +51,10 @@ func (s *scriptStore) init() {
 func (s *scriptStore) flushScripts() {
 	s.beforeFlush()
 	s.bySHA = map[string]*linked.Element{}
-	s.evals, s.loaded, s.evalBytes, s.loadedBytes = linked.New(), linked.New(), 0, 0
+	s.evals = linked.New()
+	s.loaded = linked.New()
+	s.evalBytes = 0
+	s.loadedBytes = 0
 }
 
 func (s *scriptStore) flushLibraries() {

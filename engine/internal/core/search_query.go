@@ -126,7 +126,8 @@ func (s *searchRun) walk(part, opened int, prefix []byte, visit func(keys [][]by
 	keys := make([][]byte, 0, len(records))
 	flush := func() bool {
 		batch := keys
-		s.walked, keys = records[:len(keys)], keys[:0]
+		s.walked = records[:len(keys)]
+		keys = keys[:0]
 		return visit(batch)
 	}
 	space.Prefix(prefix, func(rec Record) bool {

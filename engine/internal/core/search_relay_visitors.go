@@ -48,7 +48,8 @@ func readFigures(d *payload, f *search.Figures) {
 	for n := d.count(); n > 0 && d.b.err == nil; n-- {
 		f.FieldBytes = append(f.FieldBytes, int64(d.uint()))
 	}
-	f.FailedKey, f.Failure = d.take(d.count()), string(d.take(d.count()))
+	f.FailedKey = d.take(d.count())
+	f.Failure = string(d.take(d.count()))
 }
 
 // readFound decodes the previous shards' results, if any, with the given function. If they are malformed, it replies
@@ -179,7 +180,8 @@ func (f *searched) content(i int) (l *loadedHit) {
 func (f *searched) passOn(c *Call, v *visit) bool {
 	const chunkBytes = 256 << 10 // One growing slice would leave several times its size as garbage.
 	var chunks [][]byte
-	dst, room := appendBytes(appendBool(nil, f.counted), f.counts.Append(nil)), relayRoom(c)
+	dst := appendBytes(appendBool(nil, f.counted), f.counts.Append(nil))
+	room := relayRoom(c)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(f.result.Total)), uint64(len(f.result.Hits)))
 	for i, hit := range f.result.Hits {
 		dst = binary.AppendUvarint(appendBytes(dst, hit.Key), math.Float64bits(hit.Score))
@@ -197,7 +199,9 @@ func (f *searched) passOn(c *Call, v *visit) bool {
 			c.Err(errRelayLarge)
 			return false
 		} else if len(dst) >= chunkBytes {
-			chunks, room, dst = append(chunks, slices.Clone(dst)), room-len(dst), dst[:0]
+			chunks = append(chunks, slices.Clone(dst))
+			room = room - len(dst)
+			dst = dst[:0]
 		}
 	}
 	v.found = slices.Concat(append(chunks, dst)...)

@@ -43,7 +43,8 @@ func (b *blockReader) readPayload(p []byte) {
 // buffer grows with the bytes that really exist.
 func (b *blockReader) appendPayload(dst []byte, size uint64) []byte {
 	for size > 0 && b.err == nil {
-		at, n := len(dst), int(min(size, uint64(max(len(dst), restoreWindowBytes))))
+		at := len(dst)
+		n := int(min(size, uint64(max(len(dst), restoreWindowBytes))))
 		dst = slices.Grow(dst, n)[:at+n]
 		b.readPayload(dst[at:])
 		size -= uint64(n)
@@ -73,7 +74,8 @@ func (d *payload) load(n int) {
 }
 
 func (d *payload) refill(n int) {
-	b, rest := d.b, slices.Clone(d.in.Rest)
+	b := d.b
+	rest := slices.Clone(d.in.Rest)
 	b.payload = b.appendPayload(rest, min(uint64(max(n-len(rest), restoreWindowBytes)), b.unread))
 	d.in.Rest = b.payload
 	if b.err != nil {

@@ -24,7 +24,8 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		watches = append(watches, Watch{DB: r.db(), Key: r.bytes(), Index: r.uint()})
 	}
-	queued, args := e.multi.queued[:0], e.multi.args[:0]
+	queued := e.multi.queued[:0]
+	args := e.multi.args[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		from := len(args)
 		var db int

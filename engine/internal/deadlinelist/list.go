@@ -42,7 +42,9 @@ func (l List) Next(i int, tag byte) int {
 
 // Insert adds an item before item i, and returns the list, which may have moved. REQUIRES: 0 <= unixMs < 1<<48.
 func (l List) Insert(i int, unixMs int64, pos int, tag byte) List {
-	recordAt, tagAt, size := i*recordSize, l.Len()*recordSize+i, len(l)+recordSize+1
+	recordAt := i * recordSize
+	tagAt := l.Len()*recordSize + i
+	size := len(l) + recordSize + 1
 	l = room.GrowTightly(l, recordSize+1)[:size]
 	copy(l[tagAt+recordSize+1:], l[tagAt:])
 	copy(l[recordAt+recordSize:], l[recordAt:tagAt])

@@ -99,7 +99,9 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 		s.Excess = int(float64(s.Excess)*float64(s.Total)/float64(s.Total+s.Indexes)) + 1
 	}
 	keysFor := func(bytes int) int { return int(float64(keys) * min(1.1*float64(bytes)/float64(s.Total), 1)) }
-	owed, usual, chosen := c.pace.begin(s.Excess), max(min(StepKeys, stepSample/s.OneOf), 1), 0
+	owed := c.pace.begin(s.Excess)
+	usual := max(min(StepKeys, stepSample/s.OneOf), 1)
+	chosen := 0
 	size := max(max(min(keysFor(s.Excess), usual), keysFor(owed))*s.OneOf, sampleMin)
 	victims, chosen = s.expired(usual, owed)
 	// If there are too few expired keys, add live keys, so that eviction keeps up with the writers. Every log entry

@@ -76,7 +76,9 @@ func (ds *Demands) End(origin, session uint64, nowMs int64) (ended Demand) {
 	for i := range ds.list {
 		d := &ds.list[i]
 		if d.isQueued = isBehind; d.isQueued {
-			d.SinceMs, d.metMs, d.hasLapsed = nowMs, 0, false
+			d.SinceMs = nowMs
+			d.metMs = 0
+			d.hasLapsed = false
 		}
 		if d.Origin == origin && d.Session == session {
 			isBehind, ended = true, *d

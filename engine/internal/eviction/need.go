@@ -66,7 +66,8 @@ func (n *Need) EndCommand(written []byte) {
 		if n.byKey == nil {
 			n.byKey = map[uint64]int{}
 		}
-		n.byKey[key], n.sum = n.lacking, min(n.sum+more, needMax)
+		n.byKey[key] = n.lacking
+		n.sum = min(n.sum+more, needMax)
 	}
 	n.BeginCommand()
 }
@@ -104,7 +105,9 @@ func (n *Need) Uses(space *keyspace.Space, key []byte, p Policy, entry uint64) {
 		n.keys = map[uint32]bool{}
 	}
 	bytes := BytesOf(space, key, p)
-	n.keys[hash], n.Hashes, n.keyBytes = true, append(n.Hashes, hash), n.keyBytes+bytes
+	n.keys[hash] = true
+	n.Hashes = append(n.Hashes, hash)
+	n.keyBytes += bytes
 	if rec, found := space.Get(key); found && rec.Version() == entry {
 		n.newBytes += bytes
 	}
@@ -131,7 +134,8 @@ func (m Memory) fixed() int {
 // A need that is only a lower bound does not justify eviction. Such an operation still waits if the cache merely has to
 // return to its limit, or if keys were already evicted for an earlier step of the operation (hasEvicted).
 func (n *Need) Plan(m Memory, taken int, hasEvicted bool) (evictTo, retryAt int, ok bool) {
-	need, margin := n.total(taken), (m.Ceiling-m.Limit)/2
+	need := n.total(taken)
+	margin := (m.Ceiling - m.Limit) / 2
 	evictTo = m.Ceiling - need - margin
 	kept := n.keyBytes - min(n.newBytes, taken+n.undone) // The operation's own results are part of its need.
 	fits := m.fixed()+need <= m.Limit && m.fixed()+kept <= evictTo

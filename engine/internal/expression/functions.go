@@ -121,7 +121,9 @@ func startsWith(_ *Evaluator, args []Value) Value {
 // countMatches implements contains(text, substring), which returns the number of occurrences. Overlapping occurrences
 // count in an aggregation, but not in the FILTER of an index.
 func countMatches(ev *Evaluator, args []Value) Value {
-	text, wanted, count := args[0].Text, args[1].Text, 0
+	text := args[0].Text
+	wanted := args[1].Text
+	count := 0
 	switch {
 	case len(wanted) == 0:
 		return NumberOf(float64(len(text) + 1))

@@ -34,7 +34,8 @@ func (u *Table) Shrink(keys, memoryLimit int) (more bool) {
 		bits--
 	}
 	if bits < u.bits {
-		u.larger, u.merged = &Table{bits: u.bits, ticks: u.ticks, counts: u.counts, decayTicks: u.decayTicks}, 0
+		u.larger = &Table{bits: u.bits, ticks: u.ticks, counts: u.counts, decayTicks: u.decayTicks}
+		u.merged = 0
 		u.bits, u.ticks, u.counts = bits, make([]uint32, 1<<bits), make([]uint8, 1<<bits)
 	}
 	return u.larger != nil

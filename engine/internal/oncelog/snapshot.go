@@ -17,7 +17,8 @@ type Snapshot struct {
 // Snapshot returns an immutable view of the Log's current records, without copying the records.
 func (l *Log) Snapshot() *Snapshot {
 	s := &Snapshot{queue: l.queue, log: l, gone: l.gone}
-	s.chunks, s.replaced = slices.Clone(l.chunks), maps.Clone(l.replaced)
+	s.chunks = slices.Clone(l.chunks)
+	s.replaced = maps.Clone(l.replaced)
 	return s
 }
 

@@ -90,7 +90,8 @@ func (o *TextOrder) loadBits(keys []Key, offset int) (more bool) {
 					word |= uint64(text[j]) << ((56 - 8*(j-offset)) & 63)
 				}
 			}
-			part[i].Bits, more = word, more || len(text) > offset
+			part[i].Bits = word
+			more = more || len(text) > offset
 		}
 		o.CountSteps(len(part))
 	}

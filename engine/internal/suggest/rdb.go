@@ -43,7 +43,9 @@ func (d *Dictionary) ReadRDB(in RDBSource, encoding uint64) bool {
 	}
 	for n := in.Number(); n > 0 && ok; n-- {
 		in.NextItem()
-		text, score, payload := terminated(), in.Double(), ""
+		text := terminated()
+		score := in.Double()
+		payload := ""
 		if encoding >= rdbWithPayloads {
 			payload = string(terminated())
 		}

@@ -49,7 +49,8 @@ func (t Table) With(term, group string) Table {
 // toggle adds the membership with a key of byTerm, or removes the membership if the table has it.
 func (t Table) toggle(key string) Table {
 	term, group, _ := strings.Cut(key, separator)
-	value, bytes := any(true), MembershipBytes(len(term), len(group))
+	value := any(true)
+	bytes := MembershipBytes(len(term), len(group))
 	if t.byTerm.Get(key) != nil {
 		value, bytes = nil, -bytes
 	}

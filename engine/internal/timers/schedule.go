@@ -60,7 +60,8 @@ func First(space *keyspace.Space) (next int64, has bool) {
 // calls, or Never. stateMs is the time of the last applied entry. firedMs is the time of the last entry that expired a
 // key or timed out a call.
 func EntryAt(keys Keys, calls *blocking.Index, stateMs, firedMs int64) int64 {
-	heldUntil, at := min(firedMs, stateMs)+HoldMs, keys.NextMs
+	heldUntil := min(firedMs, stateMs) + HoldMs
+	at := keys.NextMs
 	// A lock may expire late by only a fraction of its lease, but the length of the lease is not stored. So no expiry
 	// is delayed while any call waits for a lock.
 	if calls.Lockers() == 0 {

@@ -78,7 +78,8 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 		c.includeLater(&r.list, o, field)
 	}
 	x.count(&r, -1)
-	o.ends, o.field = movedEnds(r.fieldEnds(), field, cut, c.position), min(o.field, field)
+	o.ends = movedEnds(r.fieldEnds(), field, cut, c.position)
+	o.field = min(o.field, field)
 	c.rewrite(doc, &r, o, cut)
 	r.over, r.content, r.length = o, 0, addUpTo(r.length, c.length)
 	if !s.NoOffsets {
@@ -171,7 +172,9 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 			u.splitAt(cut, x.work)
 			u.insert(f, c.position-cut, x.work)
 		}
-		o.changed, o.size, r.maxCount = append(o.changed, u), o.size+u.size(), max(r.maxCount, u.count)
+		o.changed = append(o.changed, u)
+		o.size = o.size + u.size()
+		r.maxCount = max(r.maxCount, u.count)
 		if fields := shortMask(u.fields); fields != before {
 			w := x.word(f.word)
 			if had {
@@ -244,7 +247,8 @@ func (r *record) merge(stayFrom int, work *pace.Meter) {
 		top.entries = append(top.entries, entry{u.word, uint32(len(top.data))})
 		work.Spend(1)
 	}
-	r.list, r.over = r.merged(&top, len(o.ends), work), nil
+	r.list = r.merged(&top, len(o.ends), work)
+	r.over = nil
 	r.data = append(r.data, o.ends...)
 	if stay != nil {
 		r.over = &overlay{

@@ -67,7 +67,9 @@ func (c *collector) at(i uint32) *found { return &c.found[i/foundChunk][i%foundC
 
 // read tokenizes text and records its words. follows is true if text is not the first value of its field.
 func (c *collector) read(text Text, follows bool) {
-	x, t, f := c.x, &c.tokens, c.schema.Fields[text.Field]
+	x := c.x
+	t := &c.tokens
+	f := c.schema.Fields[text.Field]
 	if follows {
 		c.position = addUpTo(c.position, valueGap-1)
 	}
@@ -153,7 +155,9 @@ func (c *collector) note(number uint32, field int, weight uint32) *word {
 	w := c.include(number)
 	f := c.at(w.slot - 1)
 	f.positions = binary.AppendUvarint(f.positions, uint64(c.position-f.last))
-	f.fields, f.count, f.last = f.fields.With(field), addUpTo(f.count, weight), c.position
+	f.fields = f.fields.With(field)
+	f.count = addUpTo(f.count, weight)
+	f.last = c.position
 	return w
 }
 

@@ -116,7 +116,8 @@ func ParseCounts(b []byte) (Counts, error) {
 	for n := next(int64(len(b))); n > 0 && ok; n-- {
 		step, documents, size := next(1<<30), next(1<<48), next(int64(len(b)))
 		if ok = ok && size <= int64(len(b)); ok {
-			c.having[countKey{int(step), string(b[:size])}], b = documents, b[size:]
+			c.having[countKey{int(step), string(b[:size])}] = documents
+			b = b[size:]
 		}
 	}
 	if !ok || len(b) > 0 {

@@ -58,7 +58,8 @@ func NewMarker(root *query.Node, o Options) *Marker {
 			number := len(m.terms)
 			for i, t := range q.withStems(n.Text, n.Mask.And(o.Mask), isVerbatim) {
 				if _, ok := m.terms[t.text]; !ok {
-					m.terms[t.text], m.hasStems = number, m.hasStems || i > 0
+					m.terms[t.text] = number
+					m.hasStems = m.hasStems || i > 0
 				}
 			}
 		case n.Kind.IsText():
@@ -258,7 +259,9 @@ func (k *marking) appendSummary(b []byte) []byte {
 	text, fragments := k.text, k.fragments
 	pace.SortFunc(fragments, func(a, b fragment) int { return a.start - b.start }, k.meter.spend)
 	for i := 0; i < len(fragments) && k.meter.err == nil; i++ {
-		f, low, high := fragments[i], 0, len(text)-1
+		f := fragments[i]
+		low := 0
+		high := len(text) - 1
 		if i > 0 {
 			low = fragments[i-1].end
 		}

@@ -66,7 +66,9 @@ func (s *Search) candidates(st *step) []*step {
 	if u.look == s.looks {
 		return u.chosen
 	}
-	u.look, u.places, u.chosen = s.looks, append(u.places[:0], u.common...), u.chosen[:0]
+	u.look = s.looks
+	u.places = append(u.places[:0], u.common...)
+	u.chosen = u.chosen[:0]
 	i, _ := slices.BinarySearch(u.pairs, uint64(s.doc)<<32)
 	for ; i < len(u.pairs) && uint32(u.pairs[i]>>32) == s.doc; i++ {
 		u.places = append(u.places, uint32(u.pairs[i]))

@@ -49,7 +49,8 @@ func (c *Census) Add(text []byte, work *pace.Meter) {
 	if len(text) == 0 {
 		c.Words, c.Distinct = c.Words+1, c.Distinct+1
 	}
-	t, chinese := tokenizer{work: work}, tokenizer{work: work, breaks: atHan}
+	t := tokenizer{work: work}
+	chinese := tokenizer{work: work, breaks: atHan}
 	for t.reset(text); t.skip(); work.Spend(1) {
 		word := t.text[t.start:t.end]
 		c.addWord(word)

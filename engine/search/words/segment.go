@@ -136,7 +136,9 @@ func (g *Segmenter) splitHan(n *query.Node) {
 		return
 	}
 	var parts []*query.Node
-	text, hasHan, isCut := []byte(n.Text), false, false
+	text := []byte(n.Text)
+	hasHan := false
+	isCut := false
 	for at := 0; at < len(text) && g.err == nil; g.Work(1) {
 		word, separator := atHan.cut(text[at:])
 		piece := text[at : at+word]
@@ -152,7 +154,9 @@ func (g *Segmenter) splitHan(n *query.Node) {
 		if word > 0 && (kind != query.Word || !g.Schema.StopWords.Has(string(piece))) {
 			parts = append(parts, g.part(n, kind, piece))
 		}
-		at, hasHan, isCut = at+word+separator, hasHan || isHan, isCut || word < len(text)
+		at = at + word + separator
+		hasHan = hasHan || isHan
+		isCut = isCut || word < len(text)
 	}
 	if hasHan || isCut && g.HasChinese {
 		g.join(n, parts)

@@ -31,7 +31,10 @@ func (t *tokenizer) reset(text []byte) {
 
 // skip finds the next run of bytes without a separator, and sets only start and end.
 func (t *tokenizer) skip() bool {
-	text, at, start, isEscaped := t.text, t.at, t.at, false
+	text := t.text
+	at := t.at
+	start := t.at
+	isEscaped := false
 	for ; at < len(text); at++ {
 		c := text[at]
 		length, isWord := 0, false

@@ -121,7 +121,9 @@ func (w *writer) add(json string) {
 // field.
 func (w *writer) addFields(json string) (complete bool) {
 	var room [textFieldsMax]string
-	seen, membersLeft, complete := room[:0], textMembersMax, true
+	seen := room[:0]
+	membersLeft := textMembersMax
+	complete = true
 	eachField(json, func(name string, at int) bool {
 		if len(seen) == textFieldsMax || len(name) > nameLenMax {
 			complete = false

@@ -97,7 +97,9 @@ func (c *Columns) ownBlock(slot uint32) **block {
 		*at = &block{owner: c.owner}
 		c.columnBytes += blockBytes
 	} else if b := **at; b.owner != c.owner {
-		b.owner, b.texts, b.fields = c.owner, slices.Clone(b.texts), slices.Clone(b.fields)
+		b.owner = c.owner
+		b.texts = slices.Clone(b.texts)
+		b.fields = slices.Clone(b.fields)
 		*at = new(b)
 	}
 	return at

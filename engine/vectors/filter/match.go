@@ -224,7 +224,8 @@ func (m *matcher) spread(n *node) {
 	}
 	m.found[n.field].isSpread = true
 	m.spend(2 * blockSlots)
-	c, to := m.found[n.field].column, m.valuesOf(n.field)
+	c := m.found[n.field].column
+	to := m.valuesOf(n.field)
 	fill := func(slots uint64, v value) {
 		for ; slots != 0; slots &= slots - 1 {
 			to[bits.TrailingZeros64(slots)] = v

@@ -221,7 +221,8 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 		c.followed, b.nodes = true, b.nodes[:0]
 		for _, e := range l.edges[c.to] {
 			if b.seenBy[e.to] != b.search {
-				b.seenBy[e.to], b.nodes = b.search, append(b.nodes, e.to)
+				b.seenBy[e.to] = b.search
+				b.nodes = append(b.nodes, e.to)
 			}
 		}
 		for i, distance := range b.measure(node, b.nodes) {
@@ -234,7 +235,8 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 			for ; at > 0 && b.beam[at-1].distance > distance; at-- {
 				b.beam[at] = b.beam[at-1]
 			}
-			b.beam[at], next = candidate{edge: edge{b.nodes[i], distance}}, min(next, at)
+			b.beam[at] = candidate{edge: edge{b.nodes[i], distance}}
+			next = min(next, at)
 		}
 	}
 }

@@ -172,7 +172,8 @@ type progress struct {
 // appendHead appends the encoding of all fields but p.run to dst. The caller appends the pipeline state, if any. The
 // number of views shares an integer with p.isCounted, so that a state without views is the same as at feature level 5.
 func (p *progress) appendHead(dst []byte) []byte {
-	counts, packed := p.counts.Append(nil), uint64(len(p.views))<<1
+	counts := p.counts.Append(nil)
+	packed := uint64(len(p.views)) << 1
 	if p.isCounted {
 		packed |= 1
 	}

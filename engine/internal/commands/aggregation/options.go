@@ -48,7 +48,8 @@ func keyword(arg []byte) string { return strings.ToUpper(string(arg[:min(len(arg
 func (o *options) parseForm(arg []byte) (used int) {
 	switch keyword(arg) {
 	case "WITHSCORES":
-		o.query, o.form.WithScores = append(o.query, arg), true
+		o.query = append(o.query, arg)
+		o.form.WithScores = true
 	case "NOCONTENT":
 		o.form.NoContent = true
 	default:
@@ -83,7 +84,8 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 			}
 		}
 	case "ADDSCORES":
-		o.query, o.addsScores = append(o.query, []byte("WITHSCORES")), true
+		o.query = append(o.query, []byte("WITHSCORES"))
+		o.addsScores = true
 		return 1, nil
 	case "WITHCURSOR":
 		o.withCursor = true

@@ -188,7 +188,9 @@ func (f *bitField) write(b []byte, val int64) {
 	var window [9]byte
 	b = b[f.offset>>3:]
 	copy(window[:], b)
-	skip, mask, v := uint(f.offset&7), ^uint64(0)<<(64-f.width), uint64(val)<<(64-f.width)
+	skip := uint(f.offset & 7)
+	mask := ^uint64(0) << (64 - f.width)
+	v := uint64(val) << (64 - f.width)
 	binary.BigEndian.PutUint64(window[:], binary.BigEndian.Uint64(window[:])&^(mask>>skip)|v>>skip)
 	window[8] = window[8]&^byte(mask<<(8-skip)) | byte(v<<(8-skip))
 	copy(b, window[:])
@@ -228,7 +230,9 @@ func (f *bitField) applyUnsigned(base uint64, add int64) (int64, bool) {
 func (f *bitField) applySigned(base, add int64) (int64, bool) {
 	greatest := int64(math.MaxInt64) >> uint(64-f.width)
 	least := -greatest - 1
-	up, down, narrow := greatest-base, least-base, f.width != 64
+	up := greatest - base
+	down := least - base
+	narrow := f.width != 64
 	over := base > greatest || narrow && add > up || base >= 0 && add > 0 && add > up
 	under := !over && (base < least || narrow && add < down || base < 0 && add < 0 && add < down)
 	switch {

@@ -413,7 +413,8 @@ func cmdBitop(c *core.Call) {
 		if !ok {
 			return
 		}
-		sources, size = append(sources, source), max(size, len(source))
+		sources = append(sources, source)
+		size = max(size, len(source))
 		c.CountSteps(1)
 	}
 	to := c.Args[2]

@@ -90,7 +90,9 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 // before the key changes. If draft is nil, the handler must return.
 func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outcomes []outcome) (
 	draft *bloom.Filter, _ []outcome) {
-	draft, tally, bytesBefore := f.Clone(), core.NewTally(c), f.Bytes()
+	draft = f.Clone()
+	tally := core.NewTally(c)
+	bytesBefore := f.Bytes()
 	if isNew {
 		bytesBefore = 0
 	}

@@ -31,7 +31,8 @@ func isExpansion(n int64) bool      { return n >= 0 && n <= bloom.ExpansionMax }
 // newFilter creates an empty Bloom filter without storing it. If the options are invalid or the filter does not fit
 // into memory, newFilter returns nil, and the handler must return.
 func newFilter(c *core.Call, o bloom.Options) *bloom.Filter {
-	o.ErrorRate, o.NonScaling = min(o.ErrorRate, bloom.ErrorRateMax), o.NonScaling || o.Expansion == 0
+	o.ErrorRate = min(o.ErrorRate, bloom.ErrorRateMax)
+	o.NonScaling = o.NonScaling || o.Expansion == 0
 	switch f, err := bloom.New(o); {
 	case errors.Is(err, bloom.ErrTooLarge):
 		c.Err(errTooLarge)

@@ -119,8 +119,15 @@ func beginJSON(c *core.Call) *jsonCall {
 	if j.pause == nil {
 		j.pause, j.yield = j.onProgress, j.onYield
 	}
-	j.Call, j.size, j.argBytes, j.parser.Floats = c, 0, 0, 0
-	j.charged, j.settled, j.refused, j.grown, j.draftsOnly = 0, false, false, 0, false
+	j.Call = c
+	j.size = 0
+	j.argBytes = 0
+	j.parser.Floats = 0
+	j.charged = 0
+	j.settled = false
+	j.refused = false
+	j.grown = 0
+	j.draftsOnly = false
 	isStrict := !c.IsApplying() || c.Level() >= feature.JSONPatternLimit
 	j.budget = jsondoc.Budget{Pause: j.pause, Yield: j.yield, Strict: isStrict}
 	j.parser.Pause = j.pause
@@ -224,7 +231,11 @@ func (j *jsonCall) end(err error) {
 	j.found.Reset()
 	j.editor.Reset()
 	clear(j.values)
-	j.Call, j.key, j.doc, j.draft, j.inPlace = nil, nil, jsondoc.Value{}, jsondoc.Doc{}, false
+	j.Call = nil
+	j.key = nil
+	j.doc = jsondoc.Value{}
+	j.draft = jsondoc.Doc{}
+	j.inPlace = false
 	j.values, j.results, j.order = emptied(j.values, 1<<10), emptied(j.results, 1<<10), emptied(j.order, 1<<10)
 	j.printer = jsondoc.Printer{Text: emptied(j.printer.Text, 64<<10)}
 }

@@ -217,7 +217,8 @@ func (j *jsonCall) msetAll() error {
 				continue
 			}
 		}
-		drafts[string(key)], changed = v, append(changed, key)
+		drafts[string(key)] = v
+		changed = append(changed, key)
 		written = append(written, 1+3*i)
 	}
 	for _, key := range changed { // each write has also copied its document

@@ -70,9 +70,12 @@ const (
 // countMax must be an upper bound of that number.
 func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
 	room, _ := core.MemoryLeft(c)
-	s.c, s.rangeSize = c, max(room/2/rankedBytes, countMax/passesMax, samplesPerRange)
+	s.c = c
+	s.rangeSize = max(room/2/rankedBytes, countMax/passesMax, samplesPerRange)
 	var sample []bound
-	stride, next, random := uint64(s.rangeSize/samplesPerRange), 0, uint64(1)
+	stride := uint64(s.rangeSize / samplesPerRange)
+	next := 0
+	random := uint64(1)
 	s.Input(func(item *Ranked) {
 		if count == next {
 			text := item.Text.Str

@@ -146,7 +146,8 @@ func (f *geoFinder) narrow() {
 	f.hits = f.hits[:f.count]
 	f.last = &f.hits[f.count-1]
 	if !f.descending && f.window != wholeEarth {
-		w, circle := f.window, (&geoArea{center: f.area.center, radius: f.last.metres}).window()
+		w := f.window
+		circle := (&geoArea{center: f.area.center, radius: f.last.metres}).window()
 		f.window = geoWindow{max(w.west, circle.west), min(w.east, circle.east),
 			max(w.south, circle.south), min(w.north, circle.north)}
 	}

@@ -77,7 +77,8 @@ options:
 	}
 	const scoreDigitsMax = 17
 	places := (len(c.Args) - i) / 3
-	args, scores := append(make([][]byte, 0, i+2*places), c.Args[:i]...), make([]byte, 0, scoreDigitsMax*places)
+	args := append(make([][]byte, 0, i+2*places), c.Args[:i]...)
+	scores := make([]byte, 0, scoreDigitsMax*places)
 	for ; i < len(c.Args); i += 3 {
 		p, ok := argPoint(c, i)
 		if !ok {

@@ -367,7 +367,8 @@ func geoFault(c *core.Call, g *geoSearch) core.Error {
 }
 
 func geoStore(c *core.Call, g *geoSearch, hits []geoHit) {
-	members, bytes := make([]value.Scored, len(hits)), 0
+	members := make([]value.Scored, len(hits))
+	bytes := 0
 	for i, h := range hits {
 		bytes += zsets.ScoredBytes(len(h.member))
 		score := h.score

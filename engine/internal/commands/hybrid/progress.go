@@ -42,7 +42,8 @@ func (p *progress) read(found []byte, work func(steps int) error) (err error) {
 	if in.Byte() != progressVersion {
 		return errProgress
 	}
-	p.isCounted, p.rows = in.Byte() != 0, map[string][]byte{}
+	p.isCounted = in.Byte() != 0
+	p.rows = map[string][]byte{}
 	p.counts, err = words.ParseCounts(in.Bytes())
 	for _, r := range []*ranking{&p.text, &p.nearest} {
 		for n := in.Count(1); n > 0 && !in.Failed && err == nil; n-- {

@@ -149,7 +149,8 @@ func (r *request) parseRange(a *arguments) error {
 	if err == nil && !o.has("RADIUS") {
 		err = errors.New("Missing required argument RADIUS")
 	}
-	r.k, r.vectorName = search.MaxResults, string(o["YIELD_SCORE_AS"])
+	r.k = search.MaxResults
+	r.vectorName = string(o["YIELD_SCORE_AS"])
 	return cmp.Or(err, o.number("RADIUS", 0, math.Inf(1), &r.radius),
 		o.number("EPSILON", math.SmallestNonzeroFloat64, math.Inf(1), new(float64)))
 }

@@ -89,7 +89,9 @@ func pop(c *core.Call, front bool) {
 		c.Err(c.Command().ArityError())
 		return
 	}
-	key, counted, count := c.Args[1], len(c.Args) == 3, int64(1)
+	key := c.Args[1]
+	counted := len(c.Args) == 3
+	count := int64(1)
 	if counted {
 		var ok bool
 		if count, ok = elements.ArgPositive(c, 2); !ok {
@@ -393,7 +395,9 @@ func cmdLpos(c *core.Call) {
 // positions returns the indexes that LPOS asks for. If it returns false, the handler must return.
 func positions(c *core.Call, l *value.List, o value.FindOptions) (hits []int, ok bool) {
 	const elementsPerStep = 4
-	work, steps, paid := core.NewTally(c), core.StepsFor(elementsPerStep*len(c.Args[2])), 0
+	work := core.NewTally(c)
+	steps := core.StepsFor(elementsPerStep * len(c.Args[2]))
+	paid := 0
 	limit := l.Len()
 	if o.Limit != 0 && o.Limit < uint64(limit) {
 		limit = int(o.Limit)

@@ -209,7 +209,9 @@ func cmdSpop(c *core.Call) {
 		c.Err(core.ErrSyntax)
 		return
 	}
-	key, counted, count := c.Args[1], len(c.Args) == 3, int64(1)
+	key := c.Args[1]
+	counted := len(c.Args) == 3
+	count := int64(1)
 	if counted {
 		var ok bool
 		if count, ok = elements.ArgPositive(c, 2); !ok {

@@ -158,7 +158,8 @@ func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool
 	for _, get := range o.gets {
 		patternBytes += len(get)
 	}
-	walk, names := elements.StepsToWalk(c, c.Args[1]), patternBytes/core.BytesPerStep
+	walk := elements.StepsToWalk(c, c.Args[1])
+	names := patternBytes / core.BytesPerStep
 	price := core.StepsTimes(walk, 4+len(o.gets)) + core.StepsTimes(n, names)
 	if o.count >= 0 && o.count < int64(n) {
 		walk = int(o.count) * (walk / n)
@@ -278,7 +279,9 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	case !o.unsorted:
 	case isSet && (o.store != nil || c.InScript() && c.Level() >= feature.OrderedSortInScripts):
 		// A stored result and a script's behaviour must not depend on the internal order of a set.
-		o.unsorted, o.alpha, o.by = false, true, nil
+		o.unsorted = false
+		o.alpha = true
+		o.by = nil
 	case !isSet && o.desc:
 		slices.Reverse(items.order)
 	}
@@ -289,7 +292,8 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 // the handler must return.
 func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
 	const comparisons = 16 // Each weight takes part in about this many comparisons.
-	work, by := core.NewTally(c), parseSortPattern(o.by)
+	work := core.NewTally(c)
+	by := parseSortPattern(o.by)
 	if o.alpha && o.by != nil {
 		items.weights = make([][]byte, len(items.elements))
 	}
@@ -397,7 +401,8 @@ func (p *sortPattern) get(c *core.Call, e value.Element, names *value.Texts) (va
 
 func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 	values := make([][]byte, 0, len(items.order))
-	size, work := elements.NewResultSize(c), core.NewTally(c)
+	size := elements.NewResultSize(c)
+	work := core.NewTally(c)
 	sortOutput(c, o, items, func(val []byte, _ bool) bool {
 		if !size.Add(2*len(val)+valueOverhead) || !work.Add(len(val)/core.BytesPerStep) {
 			return false

@@ -81,7 +81,9 @@ func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []x
 // eachEntryBytes calls f with the RESP2 size of each entry that XREAD or XREADGROUP would return from src, until f
 // returns false.
 func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadRoom, f func(bytes int64) bool) {
-	s, after, more := src.s, src.after, int64(0)
+	s := src.s
+	after := src.after
+	more := int64(0)
 	if o.grouped {
 		g := s.Group(o.group)
 		if after != fromNew {

@@ -369,7 +369,8 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	u := lookupConsumer(c, s, g, c.Args[3], c.Args[1])
 	var gone []value.StreamID
-	claimed, entries := make([]value.StreamID, 0, len(list)), s.Finder()
+	claimed := make([]value.StreamID, 0, len(list))
+	entries := s.Finder()
 	for _, p := range list {
 		if _, exists := findEntry(c, &entries, p.ID); !exists {
 			forgetPending(c, c.Args[1], s, g, p.ID)

@@ -211,7 +211,8 @@ func (v *vectorCall) parseAdd() (o vectorAdd, fault core.Error) {
 // checkAdd returns an error if the quantization, M or dimensions given to VADD differ from those of the existing set
 // s.
 func (v *vectorCall) checkAdd(o *vectorAdd, s *value.VectorSet) core.Error {
-	has, isReduced := s.Index().Options(), s.Projection() != nil
+	has := s.Index().Options()
+	isReduced := s.Projection() != nil
 	switch {
 	case has.Form != o.form:
 		return "ERR asked quantization mismatch with existing vector set"
@@ -228,7 +229,8 @@ func (v *vectorCall) checkAdd(o *vectorAdd, s *value.VectorSet) core.Error {
 // newSet returns an empty set for the arguments of VADD.
 func (v *vectorCall) newSet(o *vectorAdd) (*value.VectorSet, core.Error) {
 	options := vectors.IndexOptions{M: o.m, LinkFrom: v.Config().LinksFrom}
-	options.Dim, options.Form = cmp.Or(o.reduce, len(v.vector)), o.form
+	options.Dim = cmp.Or(o.reduce, len(v.vector))
+	options.Form = o.form
 	var p *vectors.Projection
 	if o.reduce != 0 {
 		if int64(o.reduce)*int64(len(v.vector)) > projectionSizeMax {

@@ -146,7 +146,8 @@ func parseZop(c *core.Call, i int, diff, store bool) (o zopOptions, ok bool) {
 }
 
 func readSource(c *core.Call, s *zsource, key []byte) bool {
-	s.weight, s.isFrozen = 1, elements.ReadsFrozenView(c)
+	s.weight = 1
+	s.isFrozen = elements.ReadsFrozenView(c)
 	rec, found := c.Lookup(key)
 	switch {
 	case !found:
@@ -334,7 +335,8 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	for i := range o.sources {
 		total += o.sources[i].len()
 	}
-	union, did := c.Workspace().ZsetUnion(total), c.CountSteps
+	union := c.Workspace().ZsetUnion(total)
+	did := c.CountSteps
 	lookups := core.NewTally(c)
 	for i := 0; i < len(o.sources) && !o.size.Refused; i++ {
 		source := &o.sources[i]

@@ -110,7 +110,9 @@ var _ = core.Register("zmovemember", -6, core.Write|core.DenyOOM|core.CatSortedS
 	SinceLevel(feature.Zmove)
 
 func cmdZmovemember(c *core.Call) {
-	nx, xx, at := c.ArgIs(3, "nx"), c.ArgIs(3, "xx"), 3
+	nx := c.ArgIs(3, "nx")
+	xx := c.ArgIs(3, "xx")
+	at := 3
 	if nx || xx {
 		at++
 	}
@@ -159,7 +161,9 @@ type movedMember struct {
 // moveMembers moves members from the sorted set at argument 1 to that at argument 2, and replies with them. The
 // members must be distinct and exist in the source. event is the keyspace event for the source key.
 func moveMembers(c *core.Call, members []movedMember, event string) {
-	from, to, added := c.Args[1], c.Args[2], false
+	from := c.Args[1]
+	to := c.Args[2]
+	added := false
 	c.Array(len(members))
 	c.Notify(core.NotifyZset, event, from)
 	for len(members) > 0 {
