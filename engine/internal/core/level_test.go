@@ -69,3 +69,172 @@ func TestNewCommandRequiresItsFeatureLevel(t *testing.T) {
 		}
 	}
 }
+
+// atLevel runs a command as a batch of a level, and returns the reply.
+func (n *node) atLevel(level int, words ...string) string {
+	var b BatchWriter
+	var command [][]byte
+	for _, w := range words {
+		command = append(command, []byte(w))
+	}
+	b.Command(0, command)
+	b.SetLevel(level)
+	n.reply.out = nil
+	entry := Entry{Index: n.e.Applied() + 1, UnixMs: n.nowMs, Data: b.Bytes()}
+	if err := n.e.Apply(entry, oneReply{&n.reply}); err != nil {
+		n.t.Fatal(err)
+	}
+	return string(n.reply.out)
+}
+
+// Options that have come with level 4 are errors in older logs.
+func TestLevel4OptionsAreRejectedAtLowerLevels(t *testing.T) {
+	for line, old := range map[string]string{
+		"SISMEMBER s a XX":            "-ERR wrong number of arguments for 'sismember' command",
+		"MOVE z 1 REPLACE":            "-ERR wrong number of arguments for 'move' command",
+		"HIMPORT HELP":                "-ERR unknown command 'HIMPORT', with args beginning with: 'HELP' ",
+		"ZRANGE z 0 1 XX":             "-ERR syntax error",
+		"ZSCAN z 0 NOSCORES":          "-ERR syntax error",
+		"HSETEX h NX FIELDS 1 a 1":    "-ERR unknown argument: NX",
+		"HSETEX h FIELDS 1 a 1 FNX":   "-ERR wrong number of arguments for 'hsetex' command",
+		"HEXPIRE h 1 FIELDS 1 a NX":   "-ERR The `numfields` parameter must match the number of arguments",
+		"HGETEX h FIELDS 1 a PERSIST": "-ERR The `numfields` parameter must match the number of arguments",
+	} {
+		n := newNode(t)
+		n.atLevel(3, "ZADD", "z", "1", "a")
+		if got := n.atLevel(3, strings.Fields(line)...); got != old+"\r\n" {
+			t.Errorf("level 3: %s: %q, want %q", line, got, old)
+		}
+		if got := n.atLevel(4, strings.Fields(line)...); got[0] == '-' {
+			t.Errorf("level 4: %s: %q", line, got)
+		}
+	}
+}
+
+// A script of an older log gets the same error for an option as for any argument that is too many.
+func TestNewOptionsGiveArityErrorsInOlderScripts(t *testing.T) {
+	n := newNode(t)
+	for _, script := range []string{"return redis.call(unpack(ARGV))", "return redis.pcall(unpack(ARGV)).err"} {
+		got := n.atLevel(3, "EVAL", script, "0", "SISMEMBER", "s", "a", "XX")
+		if want := n.atLevel(3, "EVAL", script, "0", "SCARD", "s", "a", "XX"); got != want {
+			t.Errorf("%s: %q, want %q", script, got, want)
+		}
+	}
+}
+
+// Old commands keep their results until the log reaches level 4. One engine gets both levels, as in an update.
+func TestResultsThatChangeAtLevel4(t *testing.T) {
+	eval := func(script string) [][]byte { return [][]byte{[]byte("EVAL"), []byte(script), []byte("0")} }
+	const library = "#!lua name=l\nredis.register_function{function_name='f', callback=function() end, " +
+		"flags={'allow-key-locking'}}"
+	const capped = `redis.call('DEL', 's') redis.call('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM', 'ENTRIESREAD', 0)
+		for i = 1, 5 do redis.call('XADD', 's', 'MAXLEN', 2, i, 'f', 'v') end
+		redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>')
+		local g = redis.call('XINFO', 'GROUPS', 's')[1] return g[10] .. ' ' .. g[12]`
+	const dumped = `redis.call('XGROUP', 'CREATECONSUMER', 's', 'g', 'idle') return redis.call('DUMP', 's'):byte()`
+	tests := []struct {
+		args        [][]byte
+		before, now string
+	}{
+		{args("GEOSEARCH g FROMLONLAT 1 1 BYRADIUS 1 m BYRADIUS 1 m"), "-ERR syntax", "*0"},
+		{args("GEOSEARCH g BYPOLYGON 3 1 1 2 2 1 2"), "-ERR syntax", "*0"},
+		{args("BITCOUNT none a b"), ":0", "-ERR value is not"},
+		{args("BITPOS none 1 a"), ":-1", "-ERR value is not"},
+		{args("XTRIM none KEEPREF DELREF"), ":0", "trimming strategy"},
+		{args("HSCAN none -1"), "*2", "invalid cursor"},
+		{eval(capped), "2 3\r", "5 0\r"},
+		{eval(dumped), ":19", ":21"},
+		{eval("return redis.REDIS_VERSION"), "7.2.4", "7.4.0"},
+		{eval("return redis.call('INFO', 'server')"), "7.2.4", "7.4.0"},
+		{eval("return redis.SERVER_NAME"), "$-1", "redis"},
+		{eval("return type(server)"), "nonexistent global", "table"},
+		{eval("return type(os)"), "nonexistent global", "table"},
+		{eval("#!lua flags=allow-key-locking\nreturn 1"), "Unexpected flag", ":1"},
+		{[][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte(library)}, "unknown flag", "$1\r\nl"},
+		{eval("return redis.call('XREAD', 'BLOCK', 0, 'STREAMS', 's', '$')"), "not allowed with BLOCK", "$-1"},
+		{eval("return redis.call('WAITAOF', 0, 0, 0)"), "not allowed from script", "*2"},
+		{eval("return redis.call('WAIT', 'x', 0)"), ":0", "-ERR value is not"},
+	}
+	n := newNode(t)
+	for _, level := range []int{3, 4} {
+		for _, test := range tests {
+			n.reply.out = nil
+			n.batch.Command(0, test.args)
+			n.batch.SetLevel(level)
+			n.apply()
+			want := map[int]string{3: test.before, 4: test.now}[level]
+			if !strings.Contains(string(n.reply.out), want) {
+				t.Errorf("level %d: %s: %q, want %q", level, test.args, n.reply.out, want)
+			}
+		}
+	}
+}
+
+// eventNames records the names of events.
+type eventNames []string
+
+func (n *eventNames) Event(ev Event) { *n = append(*n, ev.Name) }
+
+// Change streams record events, and scripts can store replies, so both change only at level 5.
+func TestStringResultsThatChangeAtLevel5(t *testing.T) {
+	for _, test := range []struct{ command, before, now string }{
+		{"SET k 2 PXAT 1", "+OK set expire expired", "+OK del"},
+		{"SET none 2 PXAT 1", "+OK set expire expired", "+OK"},
+		{"MSETEX 1 k 2 EX 9", ":1 set expire", ":1 expire set"},
+		{"INCREX k PXAT 1", "*2 :2 :1 incrby expire expired", "*2 :2 :1 del"},
+		{"INCREX k PERSIST", "*2 :2 :1 incrby", "*2 :2 :1 incrby persist"},
+		{"INCREX none BYFLOAT 1e-7", "*2 $4 1e-7 $4 1e-7 incrby", "*2 $9 0.0000001 $9 0.0000001 incrbyfloat"},
+		{"INCREX k BYFLOAT 1 UBOUND inf", "-ERR value is not a valid float", "*2 $1 2 $1 1 incrbyfloat"},
+		{"INCREX k BYINT x", "-ERR value is not an integer or out of range",
+			"-ERR Increment is not an integer or out of range"},
+		{"OBJECT FREQ k", "-ERR An LFU maxmemory", "-ERR access frequencies differ"},
+		{"STRLEN hll", ":21", ":12304"},
+	} {
+		for level, want := range map[int]string{4: test.before, 5: test.now} {
+			n, events := newNode(t), eventNames{}
+			n.batch.SetSettings(map[string]string{"hll-sparse-max-bytes": "0"})
+			n.batch.Command(0, args("SET k 1 EX 100"))
+			n.batch.Command(0, args("PFADD hll a"))
+			n.batch.SetLevel(level)
+			n.apply()
+			n.e.Listen(&events)
+			n.reply.out = nil
+			n.batch.Command(0, args(test.command))
+			n.batch.SetLevel(level)
+			n.apply()
+			reply := string(n.reply.out)
+			n.batch.Command(0, args("EXISTS k none")) // removes an expired key
+			n.batch.SetLevel(level)
+			n.apply()
+			got := strings.Join(append(strings.Fields(reply), events...), " ")
+			if got != want && (want[0] != '-' || !strings.HasPrefix(got, want)) {
+				t.Errorf("level %d: %s: %q, want %q", level, test.command, got, want)
+			}
+		}
+	}
+}
+
+func TestScoresOfAggregationsChangeAtLevel6(t *testing.T) {
+	const hybrid = "FT.HYBRID i SEARCH * VSIM @v $q COMBINE LINEAR 4 ALPHA 0 BETA 1 LIMIT 0 1 PARAMS 2 q AA"
+	for _, test := range []struct {
+		level       int
+		query, want string
+	}{
+		{5, hybrid, "far"},
+		{6, hybrid, "near"},
+		{5, "FT.AGGREGATE i * WITHSCORES", "Unknown argument `WITHSCORES`"},
+		{5, "FT.AGGREGATE i * NOCONTENT", "Unknown argument `NOCONTENT`"},
+		{6, "FT.AGGREGATE i * NOCONTENT WITHCOUNT", "*1\r\n:2\r\n"},
+	} {
+		n := newNode(t)
+		for _, write := range []string{
+			"HSET far v AA", "HSET near v zz", "FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC IP",
+		} {
+			n.atLevel(test.level, strings.Fields(write)...)
+		}
+		script := append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, strings.Fields(test.query)...)
+		if got := n.atLevel(test.level, script...); !strings.Contains(got, test.want) {
+			t.Errorf("level %d: %s replies %q, want %q in it", test.level, test.query, got, test.want)
+		}
+	}
+}

@@ -1,7 +1,10 @@
 package core
 
 import (
+	"encoding/binary"
+	"math"
 	"slices"
+	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
@@ -253,5 +256,204 @@ func (p *poppedCopies) setBack(ms int64) {
 			earlier.Add(c)
 		}
 		p.ofDB[db] = earlier
+	}
+}
+
+// A return is an ordinary LPUSH, RPUSH or ZADD NX, so blocked calls, change streams, keyspace notifications and Redis
+// replicas see it like any other write. Pops return in the reverse of their order, which restores the order of a list.
+
+const (
+	// returnTogetherMs is how much earlier than its own time a copy returns together with an overdue one. A node that
+	// dies leaves pops of slightly different ages, and returning each at its own time would reverse their order.
+	returnTogetherMs = 1000
+	// returnsMax limits the elements that one entry returns for a lack of receipts. The next entries continue.
+	returnsMax = 1024
+)
+
+// before returns the time at which the next copy is due. If ok is true and unixMs is earlier, it returns unixMs
+// instead. The second result is false if neither time exists.
+func (p *poppedCopies) before(unixMs int64, ok bool) (int64, bool) {
+	if p.count == 0 {
+		return unixMs, ok
+	}
+	for db := range p.ofDB {
+		if copies := &p.ofDB[db]; copies.Len() > 0 {
+			if dueMs := copies.Oldest().DueMs; !ok || dueMs < unixMs {
+				unixMs, ok = dueMs, true
+			}
+		}
+	}
+	return unixMs, ok
+}
+
+// returnOverdue returns the elements whose receipts have not arrived in time.
+func (p *poppedCopies) returnOverdue() {
+	nowMs, left := p.entry.clockMs, returnsMax
+	for db := range p.ofDB {
+		for copies := &p.ofDB[db]; left > 0 && copies.Len() > 0 && copies.Oldest().DueMs <= nowMs; {
+			c := copies.LastDueBy(nowMs + returnTogetherMs)
+			left -= p.giveBack(db, c) + len(c.Data)/BytesPerStep
+		}
+	}
+}
+
+// returnPop returns the elements of one pop, if the pop has copies in the database.
+func (p *poppedCopies) returnPop(db int, id uint64) {
+	for {
+		c, found := p.ofDB[db].LastUpTo(id)
+		if !found || c.Pop != id {
+			return
+		}
+		p.giveBack(db, c)
+	}
+}
+
+// returnAllIn returns the elements of all pops in a database or a part of database 0, before its keys go to another
+// shard. That shard could get no receipts for these pops, so keeping the copies would only delay the return.
+func (p *poppedCopies) returnAllIn(number int) {
+	for _, c := range slices.Backward(p.in(number)) {
+		p.giveBack(shown(number), c)
+	}
+}
+
+// giveBack removes a copy, pushes its elements to their key, and returns their number. The elements are dropped if the
+// key has another type by now, or if the cluster has become a replica.
+func (p *poppedCopies) giveBack(db int, c blocking.Copy) (elements int) {
+	p.remove(db, c.Pop, c.Part)
+	var words [][]byte
+	c.Each(func(element []byte, score float64) {
+		elements++
+		words = append(words, element)
+		if c.Source == blocking.SortedSet {
+			words = append(words, scoreText(score))
+		}
+	})
+	slices.Reverse(words) // This also puts each score in front of its member.
+	var args [][]byte
+	switch c.Source {
+	case blocking.ListHead:
+		args = [][]byte{[]byte("LPUSH"), c.Key()}
+	case blocking.ListTail:
+		args = [][]byte{[]byte("RPUSH"), c.Key()}
+	default: // A member that was added again keeps its newer score.
+		args = [][]byte{[]byte("ZADD"), c.Key(), []byte("NX")}
+	}
+	if p.push(db, append(args, words...)) {
+		p.stats.popsReturned += uint64(elements)
+	} else {
+		p.stats.popsDropped += uint64(elements)
+	}
+	p.pauses.countSteps(elements)
+	return elements
+}
+
+func scoreText(score float64) []byte {
+	if math.IsInf(score, 1) {
+		return []byte("inf")
+	}
+	if math.IsInf(score, -1) {
+		return []byte("-inf")
+	}
+	return strconv.AppendFloat(nil, score, 'g', -1, 64)
+}
+
+// pushBack implements poppedCopies.push. No limit of work or memory applies, because the elements were stored before.
+// Each return is an operation of its own for replicas.
+func (e *Engine) pushBack(db int, args [][]byte) bool {
+	e.meter.on = false
+	e.memory.active = false
+	reply := errorNote{Reply: Discard}
+	e.execute(db, args, &reply, true)
+	e.feed.endOperation(false)
+	return !reply.hasFailed
+}
+
+// errorNote discards a reply, and notes whether the reply was an error.
+type errorNote struct {
+	Reply
+	hasFailed bool
+}
+
+// Err implements Reply.
+func (r *errorNote) Err(Error) { r.hasFailed = true }
+
+// These constants define the snapshot format of the copies of popped elements. The section is omitted if no pop has
+// ever made a copy:
+//
+//	popped = version last count
+//	copies = (db pop part dueMs source length data){...}
+//
+// The record "popped" is one block. The copies follow in further blocks, ordered by database, pop and part.
+const (
+	poppedVersion = 1
+
+	blockPopped       = 23
+	blockPoppedCopies = 24
+)
+
+func (s *poppedState) write(b *blockWriter) {
+	if s.last == 0 {
+		return
+	}
+	dst := binary.AppendUvarint([]byte{poppedVersion}, s.last)
+	b.block(blockPopped, binary.AppendUvarint(dst, uint64(s.count)), nil)
+	dst = dst[:0]
+	for db := range s.ofDB {
+		for c := range s.ofDB[db].All {
+			for _, n := range [...]uint64{uint64(db), c.Pop, uint64(c.Part), uint64(c.DueMs), uint64(c.Source)} {
+				dst = binary.AppendUvarint(dst, n)
+			}
+			dst = binary.AppendUvarint(dst, uint64(len(c.Data)))
+			if len(dst)+len(c.Data) < blockBytesAim {
+				dst = append(dst, c.Data...)
+				continue
+			}
+			b.block(blockPoppedCopies, dst, c.Data)
+			dst = dst[:0]
+		}
+	}
+	if len(dst) > 0 {
+		b.block(blockPoppedCopies, dst, nil)
+	}
+}
+
+// restore reads the copies from a snapshot. It does nothing unless the current block starts that section.
+func (p *poppedCopies) restore(b *blockReader) {
+	if b.err != nil || b.kind != blockPopped {
+		return
+	}
+	d := b.decoder()
+	if version := d.take(1)[0]; b.err == nil && version != poppedVersion {
+		b.fail("its version is %d, this program reads %d", version, poppedVersion)
+	}
+	p.last = d.uint()
+	count := d.uint()
+	d.done()
+	for b.next(); b.err == nil && b.kind == blockPoppedCopies; b.next() {
+		for d = b.decoder(); d.more(); {
+			p.restoreCopy(&d)
+		}
+	}
+	if b.err == nil && uint64(p.count) != count {
+		b.fail("it has %d copies of popped elements, not %d", p.count, count)
+	}
+}
+
+func (p *poppedCopies) restoreCopy(d *payload) {
+	db, pop, part, dueMs, source := d.uint(), d.uint(), d.uint(), d.uint(), d.uint()
+	c := blocking.Copy{Pop: pop, Part: uint32(part), DueMs: int64(dueMs), Source: blocking.Source(source)}
+	c.Data = append([]byte(nil), d.take(d.count())...)
+	isValid := db < uint64(p.data.selectable) && pop != 0 && pop <= p.last && part <= math.MaxUint32 &&
+		dueMs < math.MaxInt64/2 && source <= uint64(blocking.SortedSet) && c.Each(func([]byte, float64) {})
+	if isValid && p.count > 0 {
+		before, exists := p.ofDB[db].LastUpTo(math.MaxUint64)
+		isValid = !exists || before.DueMs <= c.DueMs && (before.Pop < pop || before.Pop == pop && before.Part < c.Part)
+	}
+	switch {
+	case d.b.err != nil:
+	case !isValid:
+		d.b.fail("part %d of the copy of pop %d in database %d is malformed or out of order", part, pop, db)
+	default:
+		p.add(int(db), c)
 	}
 }

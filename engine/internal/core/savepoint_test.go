@@ -150,3 +150,158 @@ func BenchmarkSavepoint(b *testing.B) {
 		n.e.save().release()
 	}
 }
+
+// newNodeWithIndex returns a node whose index h is complete, with the given number of hashes.
+func newNodeWithIndex(t *testing.T, hashes int) *node {
+	n := newSearchNode(t)
+	n.run("FT.CREATE h " + hashSchema)
+	n.fillHashes(hashes)
+	for n.e.Maintain(16) {
+	}
+	return n
+}
+
+// An index stops following the keys when it is dropped or becomes empty. A rollback brings it back, and does not report
+// the keys that have meanwhile returned to their old state.
+func TestUndoingRestoresADetachedIndex(t *testing.T) {
+	const undo, save = "undo", "save"
+	for name, steps := range map[string][]string{
+		"created and deleted":  {save, "HSET d:new t t0", "FT.DROPINDEX h", "DEL d:new", undo},
+		"emptied and restored": {save, "FT.CREATE j " + jsonSchema, save, "DEL d:00000", undo, undo},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNodeWithIndex(t, 1)
+			before, op := map[int][]string{}, 0 // what happens to the savepoints before each operation
+			for _, step := range steps {
+				if step == save || step == undo {
+					before[op] = append(before[op], step)
+				} else {
+					n.batch.Command(0, args(step))
+					op++
+				}
+			}
+			before[-1] = before[op]
+			var points []*savepoint
+			n.applyWith(Level, func(op int) {
+				for _, step := range before[op] {
+					if step == save {
+						points = append(points, n.e.save())
+						continue
+					}
+					last := len(points) - 1
+					n.e.restore(points[last])
+					points[last].release()
+					points = points[:last]
+				}
+			})
+			for n.e.Maintain(16) {
+			}
+			mustBeIndexed(t, n.e)
+			n.want("FT.SEARCH h @t:{t0} NOCONTENT", "*2 :1 $7 d:00000")
+		})
+	}
+}
+
+func TestKilledScriptLeavesNoKeyInAnIndexThatItDropped(t *testing.T) {
+	n := newNodeWithIndex(t, 10)
+	n.killAtPoll(1)
+	n.do(asScript("while true do end", "HSET d:new t t1", "FT.DROPINDEX h", "DEL d:new"))
+	for n.e.Maintain(16) {
+	}
+	n.want("FT.SEARCH h @t:{t1} LIMIT 0 0", "*1 :1")
+}
+
+// killAtPoll makes the next script end when it asks for its verdict for the given time.
+func (n *node) killAtPoll(polls int) {
+	n.e.OnLong(1000, func(_ LongScript, ended bool) Verdict {
+		polls--
+		if polls <= 0 || ended {
+			return Kill
+		}
+		return Undecided
+	})
+}
+
+// killableScript returns a script that needs a verdict before it runs the commands, and never ends by itself.
+func killableScript(lines ...string) [][]byte {
+	script := asScript("while true do end", lines...)
+	script[1] = append([]byte("for i = 1, 2000 do end "), script[1]...)
+	return script
+}
+
+func TestScriptKilledBeforeAnIndexFollowsADeletion(t *testing.T) {
+	for polls := 1; polls < 20; polls++ {
+		n := newNodeWithIndex(t, 10)
+		n.killAtPoll(polls)
+		n.do(killableScript("HSET d:new t t1", "DEL d:new"))
+		mustBeIndexed(t, n.e)
+		n.want("FT.SEARCH h @t:{t1} LIMIT 0 0", "*1 :1")
+	}
+}
+
+// changeOfFewKeys is indexedChange with frequent changes of definitions, and with a key that is often removed soon
+// after its creation.
+func changeOfFewKeys(r *rand.Rand) string {
+	forms := []string{
+		"FLUSHDB", "SWAPDB 0 1", "FT.DROPINDEX h", "FT.DROPINDEX j DD", "FT.ALTER h SCHEMA ADD other TAG", "SELECT 1",
+		"SELECT 0", "FT.SEARCH h *", "FT.CREATE h " + hashSchema,
+	}
+	switch r.IntN(8) {
+	case 0:
+	case 1, 2:
+		forms = []string{"HSET d:new t t1", "HSET d:new t t1", `JSON.SET d:new $ {"t":"t1"}`}
+	case 3, 4:
+		forms = []string{
+			"DEL d:new d:1", "UNLINK d:new", "HDEL d:new t", "HGETDEL d:new FIELDS 1 t", "HPEXPIRE d:new 0 FIELDS 1 t",
+			"HGETEX d:new PXAT 1 FIELDS 1 t", "HSETEX d:new PXAT 1 FIELDS 1 t t2", "PEXPIREAT d:new 1",
+			"JSON.DEL d:new", "RENAME d:new x:new", "MOVE d:new 1", "SORT none STORE d:new", "SINTERSTORE d:new none",
+			"ZUNIONSTORE d:new 1 none", "ZRANGESTORE d:new none 0 1", "BITOP AND d:new none", "SET d:new 1 PXAT 1",
+		}
+	default:
+		return indexedChange(r)
+	}
+	return forms[r.IntN(len(forms))]
+}
+
+// Wherever a verdict ends a script, the indexes equal new ones afterwards, in content and in accounted memory.
+func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
+	t.Parallel()
+	r := testRand(t)
+	for range repeats(10, 1000) {
+		n := newSearchNode(t)
+		n.e.OnPause(1, func(bool) {}) // so that each counted step polls
+		for range 30 {
+			for range r.IntN(8) {
+				n.batch.Command(r.IntN(2), args(indexedChange(r)))
+			}
+			lines := make([]string, 1+r.IntN(25))
+			for i := range lines {
+				lines[i] = changeOfFewKeys(r)
+			}
+			n.killAtPoll(1 + r.IntN(100))
+			if r.IntN(2) == 0 {
+				n.batch.Command(r.IntN(2), killableScript(lines...))
+			} else {
+				n.batch.Exec(0, nil, []Queued{{0, args(indexedChange(r))}, {r.IntN(2), killableScript(lines...)}})
+			}
+			n.nowMs += int64(r.IntN(200))
+			n.apply()
+			if r.IntN(3) == 0 {
+				continue
+			}
+			for n.e.Maintain(16) {
+			}
+			if err := CheckIndexes(n.e); err != nil {
+				t.Fatalf("after %q: %v", lines, err)
+			}
+			before := n.e.indexes.bytes()
+			if r.IntN(3) == 0 {
+				for n.e.indexes.resetAll(); n.e.Maintain(16); {
+				}
+				if rebuilt := n.e.indexes.bytes(); rebuilt != before {
+					t.Fatalf("after %q: the indexes have %d bytes, new ones %d", lines, before, rebuilt)
+				}
+			}
+		}
+	}
+}

@@ -2,6 +2,8 @@ package core
 
 import (
 	linked "container/list"
+	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 
@@ -170,4 +172,208 @@ func (s *scriptStore) sorted() []*library {
 	}
 	slices.SortFunc(out, func(a, b *library) int { return strings.Compare(a.name, b.name) })
 	return out
+}
+
+// scriptJournal lets a savepoint undo changes of the scriptStore, which the commands of a MULTI block can make.
+type scriptJournal struct {
+	savepoints int // savepoints is the number of unreleased savepoints.
+	// undo holds one function for each change of the script cache since the outermost savepoint.
+	undo   []func()
+	shared bool // a savepoint has the maps of libraries and functions, so a change must copy them
+}
+
+// scriptSavepoint marks a state of the cached scripts and function libraries to which scriptStore.rollback can return.
+type scriptSavepoint struct {
+	depth, changes       int
+	libraries, functions map[string]*library
+}
+
+func (s *scriptStore) savepoint() scriptSavepoint {
+	j := &s.journal
+	j.savepoints++
+	j.shared = true
+	return scriptSavepoint{j.savepoints - 1, len(j.undo), s.libraries, s.functions}
+}
+
+func (s *scriptStore) rollback(p *scriptSavepoint) {
+	j := &s.journal
+	for _, undo := range slices.Backward(j.undo[p.changes:]) {
+		undo()
+	}
+	j.undo = slices.Delete(j.undo, p.changes, len(j.undo))
+	s.libraries, s.functions, s.libraryBytes, j.shared = p.libraries, p.functions, -1, true
+}
+
+// release ends a savepoint, and all later ones.
+func (s *scriptStore) release(p *scriptSavepoint) {
+	j := &s.journal
+	if j.savepoints = min(j.savepoints, p.depth); j.savepoints == 0 {
+		j.undo = forget(j.undo)
+		j.shared = false
+	}
+}
+
+// beforeChange records whether and where a script is cached, so that a rollback can undo the coming change. It does
+// nothing without a savepoint.
+func (s *scriptStore) beforeChange(sha string) {
+	if s.journal.savepoints == 0 {
+		return
+	}
+	var script, previous *storedScript
+	if el := s.bySHA[sha]; el != nil {
+		script = el.Value.(*storedScript)
+		if el.Prev() != nil {
+			previous = el.Prev().Value.(*storedScript)
+		}
+	}
+	s.journal.undo = append(s.journal.undo, func() {
+		s.remove(sha)
+		if script != nil {
+			s.insertAfter(script, previous)
+		}
+	})
+}
+
+// insertAfter puts script back into the cache behind previous, or at the front of its list if previous is nil.
+func (s *scriptStore) insertAfter(script, previous *storedScript) {
+	list := s.loaded
+	if script.loaded {
+		s.loadedBytes += len(script.body) + scriptOverhead
+	} else {
+		list = s.evals
+		s.evalBytes += len(script.body)
+	}
+	if previous == nil {
+		s.bySHA[script.sha] = list.PushFront(script)
+	} else {
+		s.bySHA[script.sha] = list.InsertAfter(script, s.bySHA[previous.sha])
+	}
+}
+
+// beforeFlush saves the script cache so that a rollback can undo SCRIPT FLUSH. No copy is needed, because a flush
+// replaces the map and lists instead of modifying them.
+func (s *scriptStore) beforeFlush() {
+	if s.journal.savepoints == 0 {
+		return
+	}
+	bySHA, evals, loaded, evalBytes, loadedBytes := s.bySHA, s.evals, s.loaded, s.evalBytes, s.loadedBytes
+	s.journal.undo = append(s.journal.undo, func() {
+		s.bySHA, s.evals, s.loaded, s.evalBytes, s.loadedBytes = bySHA, evals, loaded, evalBytes, loadedBytes
+	})
+}
+
+func (s *scriptStore) unshareLibraries() {
+	if s.journal.shared {
+		s.libraries = maps.Clone(s.libraries)
+		s.functions = maps.Clone(s.functions)
+		s.journal.shared = false
+	}
+}
+
+// A snapshot stores the cached scripts and the function libraries in one block after the databases. The block is
+// omitted if it would be empty. In its layout, x{n} means n repetitions of x:
+//
+//	scripts   = version nloaded body{nloaded} neval body{neval} nlib library{nlib}
+//	library   = name code nfunction function{nfunction}
+//	function  = name described description nflag flag{nflag}
+//
+// The scripts from SCRIPT LOAD come first. The scripts cached by EVAL follow, the most recently used first. Each
+// string is encoded as its length followed by its bytes.
+const (
+	blockScripts = 7
+
+	scriptsVersion = 1
+)
+
+// snapshotScripts holds the cached scripts and function libraries of a Snapshot. They are immutable, so the snapshot
+// shares them with the engine.
+type snapshotScripts struct {
+	loaded, evals []*storedScript
+	libraries     []*library
+}
+
+func (s *scriptStore) snapshot() (out snapshotScripts) {
+	collect := func(l *linked.List) (list []*storedScript) {
+		for el := l.Front(); el != nil; el = el.Next() {
+			list = append(list, el.Value.(*storedScript))
+		}
+		return list
+	}
+	out.loaded = collect(s.loaded)
+	out.evals = collect(s.evals)
+	out.libraries = s.sorted()
+	return out
+}
+
+func appendText(dst []byte, s string) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
+}
+
+func (s *snapshotScripts) write(b *blockWriter) {
+	if len(s.loaded)+len(s.evals)+len(s.libraries) > 0 {
+		b.longBlock(blockScripts, s.encode)
+	}
+}
+
+func (s *snapshotScripts) encode(dst []byte, flush func([]byte) []byte) []byte {
+	dst = append(dst, scriptsVersion)
+	for _, list := range [][]*storedScript{s.loaded, s.evals} {
+		dst = binary.AppendUvarint(dst, uint64(len(list)))
+		for _, sc := range list {
+			dst = appendTextPieces(dst, sc.body, flush)
+		}
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(s.libraries)))
+	for _, l := range s.libraries {
+		dst = appendTextPieces(appendText(dst, l.name), l.code, flush)
+		dst = binary.AppendUvarint(dst, uint64(len(l.functions)))
+		for _, f := range l.functions {
+			described := uint64(0)
+			if f.Described {
+				described = 1
+			}
+			dst = binary.AppendUvarint(appendText(dst, f.Name), described)
+			dst = binary.AppendUvarint(appendText(dst, f.Description), uint64(len(f.Flags)))
+			for _, flag := range f.Flags {
+				dst = appendText(dst, flag)
+			}
+		}
+	}
+	return dst
+}
+
+// restore loads scripts and function libraries from a snapshot if the current block is blockScripts.
+func (s *scriptStore) restore(b *blockReader) {
+	if b.err != nil || b.kind != blockScripts {
+		return
+	}
+	d := b.decoder()
+	if version := d.uint(); b.err == nil && version != scriptsVersion {
+		b.fail("scripts have version %d, this program reads %d", version, scriptsVersion)
+	}
+	text := func() string { return string(d.take(d.count())) }
+	for n := d.count(); n > 0 && b.err == nil; n-- {
+		body := text()
+		s.load(lua.SHA1Hex(body), body)
+	}
+	var evals []string
+	for n := d.count(); n > 0 && b.err == nil; n-- {
+		evals = append(evals, text())
+	}
+	for i := len(evals) - 1; i >= 0; i-- {
+		s.keep(lua.SHA1Hex(evals[i]), evals[i])
+	}
+	for n := d.count(); n > 0 && b.err == nil; n-- {
+		l := &library{name: text(), code: text()}
+		for n := d.count(); n > 0 && b.err == nil; n-- {
+			f := lua.FunctionInfo{Name: text(), Described: d.uint() == 1, Description: text()}
+			for n := d.count(); n > 0 && b.err == nil; n-- {
+				f.Flags = append(f.Flags, text())
+			}
+			l.functions = append(l.functions, f)
+		}
+		s.addLibrary(l)
+	}
+	d.done()
+	b.next()
 }

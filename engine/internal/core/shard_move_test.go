@@ -5,15 +5,21 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
+	"github.com/laurocaetano/foxtail/engine/transcript/writesamples"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -556,5 +562,276 @@ func TestChangeStreamMovesWithItsDatabase(t *testing.T) {
 	}
 	if got := ask("XREAD", "STREAMS", "changes", "1700000000000-1"); !strings.HasPrefix(string(got.Str), "TRIMMED ") {
 		t.Errorf("reading what was trimmed away before the move: %v", got)
+	}
+}
+
+// withoutSample are the write commands that samples.txt cannot have, and why.
+var withoutSample = map[string]string{
+	"himport|set":    "the session rewrites its arguments, so this test has a sample of its own",
+	"ft._relaywrite": "it carries the other FT. commands from shard to shard",
+}
+
+func TestEveryWriteHasASample(t *testing.T) {
+	has := map[*engine.Command]bool{}
+	for _, s := range writesamples.All() {
+		has[s.Row()] = true
+	}
+	for _, row := range engine.Commands() {
+		if row.Flags&engine.Write != 0 && row.Do != nil && !has[row] && withoutSample[row.Name] == "" {
+			t.Errorf("%s has no sample in engine/transcript/writesamples/samples.txt", row.Name)
+		}
+	}
+}
+
+// replySink records the reply to a command.
+type replySink struct {
+	engine.Sink
+	transcript.Recorder
+}
+
+func (s *replySink) Reply(int) engine.Reply { return &s.Recorder }
+
+// do runs a command in database 0, and returns the text of the reply.
+func (s *shards) do(e *engine.Engine, args ...string) string {
+	s.t.Helper()
+	var b engine.BatchWriter
+	var words [][]byte
+	for _, arg := range args {
+		words = append(words, []byte(arg))
+	}
+	b.Command(0, words)
+	sink := &replySink{engine.NoClients, transcript.Recorder{Version: 2}}
+	s.index++
+	if err := e.Apply(engine.Entry{Index: s.index, Term: 1, UnixMs: s.nowMs, Seed: s.index, Data: b.Bytes()},
+		sink); err != nil {
+		s.t.Fatal(err)
+	}
+	reply := sink.Take()[0]
+	if reply.Kind == transcript.Error {
+		s.t.Fatalf("%.80q: %s", args, reply)
+	} else if reply.Kind == transcript.Bulk {
+		return string(reply.Str)
+	}
+	return reply.String()
+}
+
+var indexName = regexp.MustCompile(`\d[)~] "?(\w+)`)
+
+// indexes returns the definitions of the indexes of database 0.
+func (s *shards) indexes(e *engine.Engine) map[string]string {
+	all := map[string]string{}
+	for _, name := range indexName.FindAllStringSubmatch(s.do(e, "FT._LIST"), -1) {
+		all[name[1]] = s.do(e, "FT.INFO", name[1]) + s.do(e, "FT.ALIASLIST", name[1]) + s.do(e, "FT.SYNDUMP", name[1])
+	}
+	return all
+}
+
+// Each sample runs after the other shard has copied the database, so its effect can arrive only by the feed.
+func TestEveryWriteArrivesAtAnotherShard(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	s, option := &shards{t: t, nowMs: 1_700_000_000_000}, engine.DefaultOptions()
+	home := engine.New(option)
+	option.NoDatabases = true
+	m := &move{shards: s, number: 1, from: home, to: engine.New(option)}
+	for _, args := range writesamples.Fill() {
+		s.do(home, args...)
+	}
+	himport := writesamples.Sample("HIMPORT SET imported " + fieldset.Mark + "1:f v")
+	for _, sample := range slices.Insert(writesamples.All(), 0, himport) {
+		m.catchUp()
+		sent := int64(0)
+		var indexes map[string]string
+		sample.Run(func(args []string, _ bool) string {
+			indexes, sent = s.indexes(home), home.FeedLog().Last()
+			reply := s.do(home, args...)
+			sent = home.FeedLog().Last() - sent
+			return reply
+		})
+		changesIndexes := !maps.Equal(indexes, s.indexes(home))
+		if sent > writesamples.BytesMax || sent == 0 && !changesIndexes {
+			t.Errorf("%s sends %d bytes", sample, sent)
+		}
+		m.catchUp()
+		keys := append(sample.Words(), "changes", "other")
+		if got, want := s.keysOf(m.arrived(), keys), s.keysOf(home, keys); !maps.Equal(got, want) {
+			t.Fatalf("after %s, the other shard has %s", sample, firstDifference(got, want))
+		}
+		s.nowMs++
+		if changesIndexes { // their definitions arrive at the end of the move
+			want := s.indexes(home)
+			for !m.step(false) {
+			}
+			if got := s.indexes(m.to); !maps.Equal(got, want) {
+				t.Fatalf("after %s, the other shard has the index %s", sample, firstDifference(got, want))
+			}
+			for back := (&move{shards: s, number: m.number + 1, from: m.to, to: home}); !back.step(false); {
+			}
+			m = &move{shards: s, number: m.number + 2, from: home, to: m.to}
+		}
+	}
+}
+
+// catchUp continues a move until the other shard has all writes so far.
+func (m *move) catchUp() {
+	for f := m.to.Followed(); f.ID == "" || f.Offset < m.from.FeedLog().Last(); f = m.to.Followed() {
+		m.step(false)
+	}
+}
+
+// arrived returns a copy of the other shard in which clients can read what has arrived so far.
+func (m *move) arrived() *engine.Engine {
+	e, err := sessiontest.Reopen(m.to)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.apply(e, func(b *engine.BatchWriter) { b.MustArrive(m.number, m.db) })
+	e.Detach()
+	return e
+}
+
+// keysOf returns what database 0 has under some keys.
+func (s *shards) keysOf(e *engine.Engine, keys []string) map[string]string {
+	all := contentsOf(e, s.nowMs, keys)
+	maps.DeleteFunc(all, func(key, _ string) bool { return !strings.HasSuffix(key, " in database 0") })
+	return all
+}
+
+func firstDifference(got, want map[string]string) string {
+	for _, key := range slices.Concat(slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got))) {
+		if g, w := got[key], want[key]; g != w {
+			for len(g) > 100 && len(w) > 100 && g[:100] == w[:100] {
+				g, w = g[20:], w[20:]
+			}
+			return fmt.Sprintf("%s: %.300s\ninstead of %.300s", key, g, w)
+		}
+	}
+	return "the same"
+}
+
+// keysOf returns how many keys a database has for clients.
+func keysOf(e *engine.Engine, db int) int {
+	for _, s := range e.Stats().DBs {
+		if s.DB == db {
+			return s.Keys
+		}
+	}
+	return 0
+}
+
+// A database that has left, and does not arrive, returns with all keys. Whatever comes late of the move has no effect.
+// Group 0 may have forgotten that, and cancel it by a later number.
+func TestCanceledMoveReturnsAllKeys(t *testing.T) {
+	for later := range uint64(2) {
+		m := newMove(t)
+		m.until(func(engine.Following) bool { return !m.from.IsHere(m.db) })
+		f, keys, number := m.to.Followed(), 0, m.number+later
+		if e := m.apply(m.to, func(b *engine.BatchWriter) { b.CancelMove(number, m.db) }); e != "" ||
+			m.to.Followed().Began != 0 {
+			t.Fatalf("%v, %+v", e, m.to.Followed())
+		}
+		for range 2 {
+			if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Take(number, m.db) }); e != "" ||
+				!m.from.IsHere(m.db) {
+				t.Fatalf("the database does not return: %v", e)
+			}
+			keys = keysOf(m.from, m.db)
+		}
+		m.apply(m.to, func(b *engine.BatchWriter) { b.Arrive(f.Began, f.Offset, m.nowMs) })
+		m.apply(m.from, func(b *engine.BatchWriter) { b.Leave(m.number, m.db) })
+		m.apply(m.from, func(b *engine.BatchWriter) { b.Forget(m.number, m.db) })
+		if got := keysOf(m.from, m.db); !m.from.IsHere(m.db) || m.to.IsHere(m.db) || got != keys || keys == 0 {
+			t.Errorf("after late steps: here %v, there %v, with %d of %d keys", m.from.IsHere(m.db), m.to.IsHere(m.db),
+				got, keys)
+		}
+		m.number = number + 1
+		m.until(func(engine.Following) bool { return m.to.IsHere(m.db) })
+		if got := keysOf(m.to, m.db); got != keys {
+			t.Errorf("moved again, it has %d of %d keys", got, keys)
+		}
+	}
+}
+
+// A shard takes a database with what there is of it, but not if a later move has taken that elsewhere.
+func TestShardAdoptsPartiallyMovedDatabase(t *testing.T) {
+	m := newMove(t)
+	m.until(func(f engine.Following) bool { return f.ID != "" })
+	arrived, _, _ := m.to.Arriving()
+	if e := m.apply(m.to, func(b *engine.BatchWriter) { b.Take(m.number, m.db) }); e != "" || !m.to.IsHere(m.db) ||
+		m.to.Followed().Began != 0 {
+		t.Fatalf("%v, %+v", e, m.to.Followed())
+	}
+	if got := keysOf(m.to, m.db); got != arrived.Keys || got == 0 {
+		t.Errorf("it has %d of the %d keys that had arrived", got, arrived.Keys)
+	}
+	m.apply(m.to, func(b *engine.BatchWriter) { b.Leave(m.number+2, m.db) })
+	if e := m.apply(m.to, func(b *engine.BatchWriter) { b.Take(m.number+1, m.db) }); e == "" || m.to.IsHere(m.db) {
+		t.Errorf("it is taken back from a later move: %v", e)
+	}
+}
+
+// The keys that the old shard keeps do not hold up FLUSHALL, and do not survive it. Snapshots have them.
+func TestFlushallRemovesSpareCopyOfMovedDatabase(t *testing.T) {
+	m := newMove(t)
+	m.until(func(engine.Following) bool { return m.to.IsHere(m.db) })
+	flush := func() engine.Error {
+		return m.apply(m.from, func(b *engine.BatchWriter) { b.Command(0, [][]byte{[]byte("FLUSHALL")}) })
+	}
+	if e := flush(); e != engine.ErrElsewhere {
+		t.Errorf("FLUSHALL while the database may be on its way: %v", e)
+	}
+	if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Spare(m.number, m.db) }); e != "" || !m.from.IsSpare(m.db) {
+		t.Fatal(e)
+	}
+	again, err := sessiontest.Reopen(m.from)
+	if err != nil || !again.IsSpare(m.db) || again.IsHere(m.db) {
+		t.Fatalf("restored: %v, spare %v, here %v", err, again.IsSpare(m.db), again.IsHere(m.db))
+	}
+	m.from = again
+	if e := flush(); e != "" {
+		t.Errorf("FLUSHALL: %v", e)
+	}
+	m.apply(m.from, func(b *engine.BatchWriter) { b.Take(m.number, m.db) })
+	if got := keysOf(m.from, m.db); got != 0 || !m.from.IsHere(m.db) {
+		t.Errorf("%d keys have survived FLUSHALL", got)
+	}
+}
+
+// A shard that goes on with an old state lets go of what is elsewhere by now, and keeps the rest.
+func TestStaleShardDisownsOnlyMovedDatabases(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		s := &shards{t: t, nowMs: 1_700_000_000_000}
+		e := engine.New(engine.DefaultOptions())
+		for db := range 3 {
+			for _, key := range []string{"a", "b", "c"} {
+				s.apply(e, func(b *engine.BatchWriter) {
+					b.Command(db, [][]byte{[]byte("SET"), []byte(key), []byte("1")})
+				})
+			}
+		}
+		s.apply(e, func(b *engine.BatchWriter) {
+			b.Command(0, [][]byte{[]byte("FOXTAIL"), []byte("CHANGES"), []byte("stream")})
+		})
+		part := engine.PartOf(engine.SlotOf([]byte("a")))
+		gone := []int{1, part}
+		e.Disown(cut, func(db int, last uint64) (uint64, bool) { return 7, db == gone[0] || db == gone[1] })
+		if e.IsCut() != cut || e.Undivided() > 0 || e.IsHere(1) || !e.IsHere(2) || e.IsHere(part) == cut ||
+			e.LastMove(1) != 7 || e.LastMove(2) != 0 {
+			t.Errorf("cut %v: here %v, %v, %v", cut, e.IsHere(1), e.IsHere(2), e.IsHere(part))
+		}
+		left, keys := 0, 0
+		for range e.Left {
+			left++
+		}
+		for _, db := range e.Stats().DBs {
+			keys += db.Keys
+		}
+		if wantLeft, wantKeys := 1,
+			6; cut && (left != wantLeft+1 || keys != wantKeys-1) || !cut && (left != wantLeft || keys != wantKeys) {
+			t.Errorf("cut %v: %+v, and %d have left", cut, e.Stats().DBs, left)
+		}
+		if again, err := sessiontest.Reopen(e); err != nil || again.IsHere(1) {
+			t.Errorf("restored: %v", err)
+		}
 	}
 }

@@ -1,8 +1,6 @@
 package core
 
-import (
-	"testing"
-)
+import "testing"
 
 // A tally states a price whenever unpaid reaches PriceMin, so equal remainders mean equal prices.
 func TestAddRepeatedlyEqualsSingleAdds(t *testing.T) {

@@ -3,6 +3,7 @@ package core
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -229,5 +230,124 @@ func TestJSONReadOnAViewRespectsTheMemoryLimit(t *testing.T) {
 	}
 	if got := read(args("JSON.GET large")); len(got) < 12_000_000 {
 		t.Errorf("a whole document with full memory: %.100s", got)
+	}
+}
+
+// A document with FPHA behaves as one with the rounded numbers, in all commands and indexes and after a restart.
+func TestFloatArraysBehaveLikeRoundedPlainArrays(t *testing.T) {
+	r := testRand(t)
+	for _, as := range []string{"FP16", "BF16", "FP32", "FP64"} {
+		for _, count := range []int{3, 1500} {
+			packed, plain := newSearchNode(t), newSearchNode(t)
+			var numbers []string
+			for range count {
+				numbers = append(numbers, fmt.Sprint(r.NormFloat64()))
+			}
+			for _, n := range []*node{packed, plain} {
+				n.want(fmt.Sprint("FT.CREATE i ON JSON SCHEMA $.v AS n NUMERIC $.v AS v VECTOR FLAT 6 ",
+					"TYPE FLOAT32 DIM ", count, " DISTANCE_METRIC L2"), "+OK")
+			}
+			for range 4 {
+				packed.want(`JSON.SET k $ {"a":1,"v":[`+strings.Join(numbers, ",")+"]} FPHA "+as, "+OK")
+				plain.want("JSON.SET k $ "+strings.Fields(packed.do(args("JSON.GET k")))[1], "+OK")
+				compareFloatArrays(t, r, packed, plain, count)
+			}
+		}
+	}
+}
+
+func compareFloatArrays(t *testing.T, r *rand.Rand, packed, plain *node, count int) {
+	commands := strings.Split(`JSON.ARRAPPEND k $.v 0.5;JSON.ARRINSERT k $.v 1 0.25 2.0;JSON.ARRAPPEND k $.v "x";`+
+		`JSON.ARRPOP k $.v 1;JSON.ARRTRIM k $.v 1 -2;JSON.DEL k $.v[0,2];JSON.DEL k $.v[*];JSON.SET k $.v[1] 1.5;`+
+		`JSON.SET k $.v[-1] 0.123456789012;JSON.NUMMULTBY k $.v[0:3] 2;JSON.CLEAR k $.v[0];JSON.MERGE k $.v[0] 3.0;`+
+		`JSON.ARRINDEX k $.v 0.5 1;JSON.ARRLEN k $..*;JSON.RESP k;JSON.TYPE k $.v[0];JSON.GET k $.v[?(@>1)];`+
+		`JSON.GET k INDENT . $.v[-2:];JSON.DEBUG FIELDS k;JSON.SET k $.a 2;JSON.GET k $.v[9999];DUMP k`, ";")
+	knn := "FT.SEARCH i (@n:[-9\x009])=>[KNN\x001\x00@v\x00$b] DIALECT 2 PARAMS 2 b " + strings.Repeat("AAA?", count)
+	for range 5 {
+		for _, line := range []string{knn, commands[r.IntN(len(commands))], "JSON.GET k"} {
+			line = strings.ReplaceAll(line, "\x00", ",") // separates, as a blank does
+			if got, want := packed.do(args(line)), plain.do(args(line)); got != want {
+				t.Fatalf("%.40s: got %.200q, want %.200q", line, got, want)
+			}
+		}
+	}
+	size := packed.do(args("MEMORY USAGE k"))
+	mustBeIndexed(t, packed.e)
+	packed.restore()
+	if packed.do(args("MEMORY USAGE k")) != size {
+		t.Error("a restart changes the size")
+	}
+}
+
+func TestFloatArraysBeginAtLevel5(t *testing.T) {
+	n, text := newNode(t), "["+strings.Repeat("0.123456789,", 99)+"70000]"
+	if got := n.atLevel(4, "JSON.SET", "k", "$", text, "FPHA", "FP16"); got != "+OK\r\n" {
+		t.Errorf("level 4: got %q", got)
+	}
+	n.want("JSON.GET k $[0]", "$13 [0.123456789]")
+	n.want("JSON.SET k $ "+text+" FPHA FP16", "-value out of range for F16 at line 1 column 1195")
+	n.want("JSON.SET k $ "+text+" FPHA BF16", "+OK")
+	_, payload, _ := strings.Cut(strings.TrimSuffix(n.do(args("DUMP k")), "\r\n"), "\r\n")
+	n.doWords("RESTORE", "copy", "0", payload)
+	n.want("JSON.DEBUG MEMORY k", ":205")
+	n.want("JSON.DEBUG MEMORY copy", ":205")
+}
+
+// jsonWithoutAccess has a request for each JSON command that does not need read permission. P stands for the path.
+var jsonWithoutAccess = map[string]string{
+	"json.set": "JSON.SET w P 1", "json.merge": "JSON.MERGE w P 1", "json.mset": "JSON.MSET rw $[?@.a] 1 w P 1",
+	"json.del": "JSON.DEL w P", "json.forget": "JSON.FORGET w P", "json.clear": "JSON.CLEAR w P",
+	"json.strappend": `JSON.STRAPPEND w P "[?@]"`, "json.arrappend": "JSON.ARRAPPEND w P 1",
+	"json.arrinsert": "JSON.ARRINSERT w P 0 1", "json.arrtrim": "JSON.ARRTRIM w P 0 1", "json.type": "JSON.TYPE w P",
+	"json.strlen": "JSON.STRLEN w P", "json.arrlen": "JSON.ARRLEN w P", "json.objlen": "JSON.OBJLEN w P",
+	"json.debug|memory": "JSON.DEBUG MEMORY w P",
+}
+
+// writerAt returns a node with the user "u", who may write the key w, and read and write the key rw.
+func writerAt(t *testing.T, level int) *node {
+	n := newNode(t)
+	n.batch.SetUser("u", nil, []string{"on", "nopass", "%W~w", "~rw", "+@all"})
+	n.batch.Command(0, args(`JSON.SET w $ {"pin":"4711"}`))
+	n.batch.SetLevel(level)
+	n.apply()
+	return n
+}
+
+func TestJSONFiltersNeedReadPermission(t *testing.T) {
+	n := writerAt(t, Level)
+	paths := map[string]Denial{
+		"$": Allowed, "$..pin[*]": Allowed, "$['[?@]']": Allowed, "pin": Allowed,
+		`$[?(@=~"^47")]`: DeniedKey, "$..a[?@.b].c": DeniedKey, "a[?@>1]": DeniedKey, `match($.pin,"4.*")`: DeniedKey,
+	}
+	for _, cmd := range Commands() {
+		if cmd.Flags&CatJSON == 0 || len(cmd.Keys) == 0 || cmd.Keys[0].Flags&KeyAccess != 0 {
+			continue
+		}
+		line, known := jsonWithoutAccess[cmd.Name]
+		if !known {
+			t.Errorf("%s has no request in jsonWithoutAccess", cmd.Name)
+			continue
+		}
+		for path, want := range paths {
+			request := args(strings.Replace(line, " P", " "+path, 1))
+			if got, _ := n.e.User("u").Check(0, cmd, request); got != want {
+				t.Errorf("%s: denial %q, want %q", request, got, want)
+			}
+		}
+	}
+}
+
+func TestJSONFiltersInScriptsNeedReadPermissionFromLevel5(t *testing.T) {
+	for level, isDenied := range map[int]bool{4: false, 5: true} {
+		n := writerAt(t, level)
+		n.reply.out = nil
+		n.batch.AsUser("u")
+		n.batch.Command(0, args(`EVAL return(redis.call('json.type','w','$[?(@=~"^47")]')) 0`))
+		n.batch.SetLevel(level)
+		n.apply()
+		if got := string(n.reply.out); strings.Contains(got, "No permissions to access a key") != isDenied ||
+			strings.Contains(got, "string") == isDenied {
+			t.Errorf("level %d: %q", level, got)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -250,5 +251,18 @@ func TestHashFieldExpiryEmitsEvents(t *testing.T) {
 		if have := fmt.Sprint(got); have != want {
 			t.Errorf("fields expire: events %s, want %s", have, want)
 		}
+	}
+}
+
+// HSET of a new key with many fields starts with a table, which must not show if fields repeat.
+func TestHsetOfRepeatedFieldsStaysPacked(t *testing.T) {
+	for distinct, encoding := range map[int]string{512: "$8 listpack", 513: "$9 hashtable"} {
+		line := "HSET h"
+		for i := range 600 {
+			line += " f" + strconv.Itoa(i%distinct) + " v"
+		}
+		n := newNode(t)
+		n.want(line, ":"+strconv.Itoa(distinct))
+		n.want("OBJECT ENCODING h", encoding)
 	}
 }
