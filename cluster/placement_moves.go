@@ -310,7 +310,7 @@ func (m *meta) abandon(shard, to uint32) {
 }
 
 // disowner is a state machine that can release, during a disaster recovery, the databases that may have moved to
-// another shard (engine/internal/core/shard_repair.go).
+// another shard (engine/internal/core/shard_move.go).
 type disowner interface {
 	Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool))
 }

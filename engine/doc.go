@@ -19,6 +19,11 @@
 //	value                   the data types with their encodings, and the RDB format
 //	jsondoc, vectors        JSON documents, and vector storage with its graph index
 //	keyspace                the keys of one database: hash table, order, expiry times and snapshots
+//	internal/feature        the name and feature level of every change of behaviour
+//
+// The other packages below internal are formats, data structures and algorithms that need no engine, such as eviction,
+// blocking and rights. To change a command, edit its handler in internal/commands or in internal/core/cmd_*.go. If a
+// reply or the state changes, add a constant to internal/feature and guard the change with it.
 //
 // testdata has the session scripts, which state how each command behaves, and package transcript runs them.
 package engine

@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// This section builds the replies of COMMAND INFO from the command table.
+// This file builds the replies of COMMAND INFO from the command table.
 
 var flagNames = []struct {
 	flag Flags

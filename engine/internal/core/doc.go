@@ -4,16 +4,27 @@
 //
 // # Files
 //
-//	engine.go, batch*.go, transaction.go   apply a log entry, decode its operations, and run MULTI/EXEC with WATCH
-//	reads.go, read_view.go                 run reads: short ones at once, and long ones on a frozen view
-//	snapshot*.go, rdb.go                   write and restore the whole state, and write RDB files
-//	level.go, legacy_errors.go             list what each feature level changes, and keep older error texts
-//	call*.go                               everything that a command handler may use
-//	command*.go, keyspec.go, table.go      rows of the command table, and the replies of COMMAND
-//	cmd_*.go                               commands on any key, scripts, locks and search
-//	acl*.go                                users and permission checks; package rights parses and matches the rules
-//	slots.go, partition.go, shard_*.go     hash slots, and the placement, moves, merging and repair of shards
-//	search_relay*.go                       take a search command through all shards that hold a part of database 0
+//	engine.go, transaction.go           apply a log entry, and run MULTI/EXEC with WATCH
+//	batch*.go, admin.go, large_args.go  encode and decode the operations of an entry
+//	reads.go                            run reads: short ones at once, and long ones on a frozen view (ReadView)
+//	snapshot*.go                        write and restore the whole state
+//	rdb.go, loading.go                  write RDB files, and load the data of another server
+//	level.go                            raise the feature level; package feature names the changes of each level
+//	errors.go                           shared error replies, and their texts at older feature levels
+//	clock.go, stats.go                  the time of scripts and of old entries, and the figures of INFO
+//	call*.go                            everything that a command handler may use
+//	command*.go                         the rows of the command table, their keys, and the replies of COMMAND
+//	cmd_*.go                            commands on any key, and those of scripts, locks, change streams and search
+//	scan_cursor.go, name_list.go        cursors and steps of scans, and long lists of keys for a reply
+//	acl.go                              the permissions of one user; package rights parses and matches the rules
+//	script_*.go                         compile, store, price and run scripts and functions
+//	savepoint.go                        undo a script, a command or a transaction
+//	slots.go, partition.go, shard_*.go  hash slots, and the placement, moves, merging and repair of shards
+//	search_relay.go                     take a search command through all shards that hold a part of database 0
+//	vector_packer.go                    shorten VADD before it enters the log
+//
+// The next section has the other files. A test file has the name of its subject. family_*_test.go test the command
+// families that need access to the engine's state, and amplify_*_test.go send amplifying requests to every command.
 //
 // # Components
 //
@@ -24,29 +35,29 @@
 //	dataset          dataset.go           the keys, and which databases and slot ranges are on this shard
 //	events           event.go             delivers key changes to the listener, replicas, change streams and indexes
 //	expiry           expire*.go           removes expired keys and elements, and schedules the entries for that
-//	evictor          evict*.go            evicts keys when memory is full
+//	evictor          evict.go             evicts keys when memory is full; package eviction chooses them
 //	blockedCalls     blocked*.go          commands that wait for data, such as BLPOP
-//	poppedCopies     popped*.go           keeps what blocking pops have taken until their replies are sent
-//	changeStreams    changestream*.go     change data capture: appends key changes to streams
+//	poppedCopies     popped.go            keeps what blocking pops have taken until their replies are sent
+//	changeStreams    changestream.go      change data capture: appends key changes to streams
 //	indexes          indexes*.go          definitions of search indexes, and the indexes that each node derives
 //	Builds           indexes_state.go     decides whether a pending index fits in memory, and indexes large documents
 //	Links            vector_graph.go      stores the graph edges that the leader has chosen for large vector sets
 //	replicationFeed  replication*.go      "the feed": the replication stream that Redis replicas receive
-//	primaryLink      replicaof*.go        "the source": makes the cluster a replica of a Redis primary
+//	primaryLink      replicaof.go         "the source": makes the cluster a replica of a Redis primary
 //	shardMoves       shard_move.go        moves a database to another shard, with its dbMetadata
 //	clusterMetadata  cluster_metadata.go  the state that is the same on all shards
-//	users            users*.go            ACL users, and the proposals of requirepass
-//	Gate             gate*.go, permit.go  checks writes and blocked calls again after the users have changed
+//	users            users.go             ACL users, and the proposals of requirepass
+//	Gate             gate.go, permit.go   checks writes and blocked calls again after the users have changed
 //	settings         settings.go          the directives that all nodes share
 //	lineHistory      config_lines.go      the values that settings and users have lost, which no stale file may restore
 //	scriptStore      script_store.go      cached scripts and function libraries
 //	scripting        script_run.go        compiled scripts and their Lua machines
-//	longScripts      long_*.go            asks the node for verdicts, which keep or kill long scripts and commands
+//	longScripts      long_scripts.go      asks the node for verdicts, which keep or kill long scripts and commands
 //	meter            meter.go             adds up the prices of an entry, so that a verdict can end a long command
 //	memory           memory*.go           decides by accounted memory whether a write is refused or postponed
 //	locks            cmd_lock.go          locks with fencing tokens
 //	lockDurability   lock_durability.go   holds back the reply that grants a lock until the entry is on disk
-//	once             once*.go             keeps replies, so that a retried command does not run twice
+//	once             once.go              keeps replies, so that a retried command does not run twice
 //	chunkedRestores  restore_chunks.go    collects the chunks of a RESTORE payload that is too long for one entry
 //	pauses           yield.go             lets the node do other work during a long entry
 //	prefetched       prefetch.go          loads the keys of the next commands into the CPU cache
@@ -58,7 +69,13 @@
 //
 // docs/contributing.md has the steps for a command. Permissions, sharding, change streams and replication derive from
 // the command's row. Replicas get the new values of the changed keys, unless the row has an Effect. A command without
-// keys states its scope in its row (command_scope.go).
+// keys states its scope in its row (Traits in command.go).
+//
+// A changed reply or result needs a constant in package feature, and a branch on that constant in the handler. A
+// changed error text needs the constant and a row in rewordings (errors.go).
+//
+// A new eviction policy is an Order in package eviction (choose.go), which evict.go applies and package engine exports.
+// Its name is in resp/config/check.go and in resp/internal/memory/limit.go.
 //
 // A feature with state beside the keys is a new component: a field of Engine, a line in connect, and a block of the
 // snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If that state belongs to a database, the component implements
@@ -83,7 +100,7 @@
 // A blocking command that finds no data becomes a blocked call (blocked.go). Blocked calls are replicated state: they
 // are in the snapshot, and are the same on every node. Every operation that stores or removes a value signals the key
 // (Call.Signal). After the command or transaction, the calls that are blocked on signalled keys run again in arrival
-// order (blocked_serve.go). On the node to which the client is connected, Sink.Unblock delivers the reply. A timeout
+// order (Engine.serve). On the node to which the client is connected, Sink.Unblock delivers the reply. A timeout
 // takes effect only when a log entry advances the clock: see Engine.Deadline.
 //
 // A new blocking command needs the flag Blocking. Its handler examines the keys that Call.WaitKeys returns, replies

@@ -13,7 +13,7 @@ import (
 // result of that admission check holds for one revision of the users only. From level 6 on, the gate therefore repeats
 // the check where the request takes effect:
 //
-//   - G1 A batch names the identity and the revision by which its operations were admitted (gate_batch.go). If that
+//   - G1 A batch names the identity and the revision by which its operations were admitted. If that
 //     revision is still current when an operation is applied, nothing is checked. Otherwise every node checks the
 //     operation again, and a refused operation changes nothing.
 //   - G2 A blocked call keeps its identity. The operation that changes the users ends the calls that are no longer
@@ -238,7 +238,7 @@ func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
 //	admitted = 1 revision born name: holds for the following commands and transactions of the batch
 //	request  = 2 categories (length command) argument: the next operation stands for this session command
 //
-// All other operations are the node's own, and are never checked. script_receivers.go describes the third kind of note.
+// All other operations are the node's own, and are never checked. script_session.go describes the third kind of note.
 const (
 	noteAdmitted  = 1
 	noteRequest   = 2

@@ -230,7 +230,7 @@ func (n Need) Postpone(bytesMax int) {
 // A script shows its need for memory one command at a time, but a cache may evict only if the whole need fits. When a
 // write of a script lacks room, the script therefore continues as a trial run. Each write that does not fit is skipped,
 // its price is added to the need, and the script gets the integer 1 as its reply. A trial run is always rolled back,
-// and its reply is dropped. The script is then postponed or refused as a whole (memory_postpone.go).
+// and its reply is dropped. The script is then postponed or refused as a whole.
 
 // trialStepsMax ends the trial run of a long script, because a script may loop until a skipped write has an effect.
 // The prices of expensive commands count as steps (meter.exceeds).

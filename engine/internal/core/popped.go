@@ -13,7 +13,7 @@ import (
 
 // With "pop-delivery at-least-once", from level 7 on, a blocking pop outside scripts and transactions keeps a copy of
 // its elements. The node that has proposed the pop later reports the fate of the reply in the log (opReceipts). The
-// engine then forgets the copy, or returns the elements to their key (popped_return.go). The elements also return if
+// engine then forgets the copy, or returns the elements to their key. The elements also return if
 // no report arrives, because the node may have died.
 //
 // Copies exist only for the databases that this shard owns. They count as used memory, follow their keys in SWAPDB,

@@ -212,7 +212,7 @@ const (
 
 	// Keys and replication.
 
-	// RewordedErrors changes the error texts that core/legacy_errors.go lists, and the error of FT.ALTER for an unknown
+	// RewordedErrors changes the error texts that core/errors.go lists, and the error of FT.ALTER for an unknown
 	// index.
 	RewordedErrors = 5
 	// RewordedHelp changes the replies of HELP.
@@ -298,7 +298,7 @@ const (
 )
 
 // Level 6 is version 0.6. It also lets a cache postpone writes that need room (core/memory_postpone.go), and continue a
-// script that lacks room as a trial run (core/memory_script.go).
+// script that lacks room as a trial run (core/memory_postpone.go).
 const (
 	// Memory and expiry.
 

@@ -43,7 +43,7 @@ var standardTerms = map[string]string{
 // wordingExempt lists the paths that are not checked: code that only tests and measures, and the
 // error texts that old feature levels must keep.
 var wordingExempt = []string{"bench", "cluster/node/sim", "cluster/node/acceptance",
-	"engine/internal/core/legacy_errors.go"}
+	"engine/internal/core/errors.go"}
 
 // matchedByStatus starts a reason that nodes report and that foxtail status of released versions looks for.
 const matchedByStatus = "it hangs up at once"
