@@ -52,7 +52,7 @@ var inLiveness = []Mistake{
 		{"resp", "expiryGuard.IsCached", `return `, `return false && `},
 	}},
 	{"stall-short-timeout-is-held", true, "C30: ", []change{
-		{core, "Call.Block", `want.DeadlineMs-c.nowMs`, `want.DeadlineMs`},
+		{core, "Call.Block", `want.DeadlineMs - c.nowMs`, `want.DeadlineMs`},
 	}},
 	{"stall-expiry-held-in-upgrade", true, "C30: ", []change{
 		{core, "expiry.mayHold", `x.isPaced() && `, ``},
