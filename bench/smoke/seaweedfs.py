@@ -86,7 +86,7 @@ class Writer(threading.Thread):
 
 def start_seaweedfs(cluster, weed):
     """Starts a master, a volume server and a filer, with the guide's filer.toml."""
-    (cluster.directory / "filer.toml").write_text(servers.block("applications/seaweedfs.md", "toml"))
+    (cluster.directory / "filer.toml").write_text(servers.block("applications.md", "toml"))
     (cluster.directory / "volumes").mkdir()
     # SeaweedFS has Unix sockets with fixed names in /tmp. A private /tmp keeps it away from any other instance.
     script = """
