@@ -77,8 +77,8 @@ func TestOldFiltersGrowByPowersOfTwo(t *testing.T) {
 	}
 }
 
-// With TEST_LONG=1 and -v, this test prints the table in docs/develop/bloom.md. It adds the numbers below 1,000,000 as
-// decimal strings, and looks up 10,000,000 other strings.
+// With TEST_LONG=1 and -v, this test prints the figures in docs/develop/bloom.md. It adds the numbers below 1,000,000
+// as decimal strings, and looks up 10,000,000 other strings.
 func TestFalsePositiveRate(t *testing.T) {
 	items, lookups := 10_000, 100_000
 	if testmain.IsLong() {
