@@ -11,7 +11,10 @@ SMOKE_INTERVAL seconds. A receiver catches no error. So every retry and every re
 A trial fails if a receiver stays deaf after a fault, a refusal ends a process, a node that resumes after a pause
 repeats a write, or an acknowledged write is lost. Lost and repeated jobs are only counted, because the libraries
 themselves lose and repeat jobs. So are exits after -UNCERTAIN: a node must send that error for a write in flight,
-because a library would repeat the write after a close.
+because a library would repeat the write after a close. Celery workers with a backlog quit in 4 of 4 partitions.
+
+Keeping a worker's connections on one node, with "stick on src" in HAProxy, does not help: Celery lost one job in 12
+faults with either configuration.
 """
 import collections
 import contextlib
