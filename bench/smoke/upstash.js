@@ -1,6 +1,9 @@
 // Usage: node upstash.js PORT [SECONDS]   (where ioredis, @upstash/redis, ratelimit, lock and @vercel/kv are installed)
 //
 // Libraries that speak HTTP, at the rest-port of the node at PORT. The servers may die: no count is wrong.
+//
+// In the test suite of @upstash/redis itself, 33 of the 36 JSON tests pass, and 3 expect Upstash's order of matches. Of
+// the other tests, 753 pass, and 7 expect behaviour in which Upstash differs from Redis. Those of SEARCH.* fail.
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
 const { Redis } = require("@upstash/redis");

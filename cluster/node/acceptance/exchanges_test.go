@@ -70,8 +70,8 @@ const (
 )
 
 // bench/smoke cannot install Jedis, Lettuce, Redisson and StackExchange.Redis. This test sends what their source code
-// sends on connecting, for locks, in a failover with Sentinel, and without a quorum. docs/reference/libraries.md names
-// the versions that were read.
+// sends on connecting, for locks, in a failover with Sentinel, and without a quorum. The sources were read in August
+// 2026: Jedis after 8.0.0-beta1, Lettuce after 7.7.0, Redisson after 4.7.0, and StackExchange.Redis 3.1.31.
 func TestExchangesOfJavaAndDotNetLibraries(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
