@@ -28,8 +28,8 @@ require (
 )
 
 require (
-	github.com/chromedp/cdproto v0.161.4
-	github.com/chromedp/chromedp v0.24.8
+	github.com/chromedp/cdproto v0.161.4 // tests: the messages of the browser
+	github.com/chromedp/chromedp v0.24.8 // tests: a browser for the console
 )
 
 require (

@@ -4,7 +4,7 @@
 //	citool report RESULTS                turns the output of go test -json into a report, and records the results
 //	citool skips RESULTS LIST DIR...     fails if a test has run in no step, unless the list gives a reason
 //
-// A mark is a line such as "//ci:quiet" in the doc comment of a test. docs/contributing.md explains each mark.
+// A mark is a line such as "//ci:quiet" in the doc comment of a test. The header of .ci/run explains each mark.
 package main
 
 import (
