@@ -15,6 +15,20 @@ import (
 // components has the components of each package. A component is a struct whose fields only its own methods and its
 // constructor assign, so that a reader finds all changes of the state in one file.
 var components = map[string]componentSet{
+	"cluster": {
+		names: []string{
+			// The components of a group.
+			"arrivals", "backpressure", "backups", "catchUp", "checkpoints", "election", "fragments", "frozenViews",
+			"gaps", "levelRaise", "logMatch", "placeholders", "proposals", "reads", "reconciler", "replayCost",
+			"singleNodePath", "snapshotLoader", "snapshotReceiver", "snapshotSender", "snapshots", "stateCheck",
+			"transfer",
+			// The components of a Node.
+			"ArchiveTracker", "bootstrapper", "broadcasts", "clocks", "epochs", "fastBootstrap", "forcedRecovery",
+			"joinCheck", "keyring", "leadership", "lossDetector", "memberLog", "outbox", "problemLog", "replicas",
+			"roster", "stopPermission", "store",
+		},
+		constructors: []string{"group.connectComponents", "newNode"},
+	},
 	"cluster/node/internal/replicaof": {names: []string{"linkFailures"}},
 	"resp": {
 		names:        []string{"forwarder", "pipelineEffects", "replicaStream"},
