@@ -72,7 +72,13 @@
 // keys states its scope in its row (Traits in command.go).
 //
 // A changed reply or result needs a constant in package feature, and a branch on that constant in the handler. A
-// changed error text needs the constant and a row in rewordings (errors.go).
+// changed error text needs the constant and a row in rewordings (errors.go). A row matches the text, whichever command
+// sends it, so a change to a text that other commands already use needs a branch in the handler instead.
+//
+// Three places check a write before its handler runs, each on its own: Engine.execute (engine.go) for entries and
+// transactions, scriptHost.run (script_run.go) for scripts, and the command inside ONCE (once.go). A rule for all
+// writes belongs in all three, and needs a constant in package feature. A blocked call that is served (blocked.go) runs
+// again without these checks. A directive that such a rule reads is listed in EngineSettings (settings.go).
 //
 // A new eviction policy is an Order in package eviction (choose.go), which evict.go applies and package engine exports.
 // Its name is in resp/config/check.go and in resp/internal/memory/limit.go.
