@@ -284,7 +284,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	add := func(name []byte) bool {
 		const sliceBytes = 32
 		names = append(names, bytes.Clone(name))
-		d.aside = d.aside + sliceBytes + len(name)
+		d.aside += sliceBytes + len(name)
 		return true
 	}
 	set := func(value []byte) bool {

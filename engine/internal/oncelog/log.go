@@ -225,8 +225,8 @@ func (q *queue) extend(size int) (position, Record) {
 
 func (l *Log) uncount(r Record) {
 	l.n--
-	l.bytes = l.bytes - len(r) + keyAt
-	l.gone = l.gone + len(r)
+	l.bytes -= len(r) - keyAt
+	l.gone += len(r)
 	l.sessions.change(&l.sessions.removed, r.Session(), -1)
 }
 

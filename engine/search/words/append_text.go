@@ -173,7 +173,7 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 			u.insert(f, c.position-cut, x.work)
 		}
 		o.changed = append(o.changed, u)
-		o.size = o.size + u.size()
+		o.size += u.size()
 		r.maxCount = max(r.maxCount, u.count)
 		if fields := shortMask(u.fields); fields != before {
 			w := x.word(f.word)

@@ -154,7 +154,7 @@ func (g *Segmenter) splitHan(n *query.Node) {
 		if word > 0 && (kind != query.Word || !g.Schema.StopWords.Has(string(piece))) {
 			parts = append(parts, g.part(n, kind, piece))
 		}
-		at = at + word + separator
+		at += word + separator
 		hasHan = hasHan || isHan
 		isCut = isCut || word < len(text)
 	}

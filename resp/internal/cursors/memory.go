@@ -36,7 +36,7 @@ func (s *Store) charge(c *cursor) engine.Error {
 			s.remove(s.unread.Front().Value.(*cursor))
 		}
 	}
-	s.bytes = s.bytes - c.bytes + size
+	s.bytes += size - c.bytes
 	c.bytes = size
 	return ""
 }

@@ -51,7 +51,7 @@ func (u *Upload) HoldsInput(buffered int, isBackedUp bool) bool {
 	if u.window == 0 {
 		return isBackedUp && u.Memory == 0 // A finished request must not keep its memory for the sake of its reply.
 	}
-	u.drained = u.drained + max(u.last-buffered, 0)
+	u.drained += max(u.last-buffered, 0)
 	u.last = buffered
 	return buffered >= SmallMax && u.drained <= 2*u.window
 }

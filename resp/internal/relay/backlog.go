@@ -80,7 +80,7 @@ func (l *backlog) drop(m mark, class Class) {
 func (l *backlog) dropOldest() {
 	b := &l.batches[0]
 	l.dropped[b.class] = b.mark
-	l.size = l.size - len(b.records) - batchOverhead
+	l.size -= len(b.records) + batchOverhead
 	*b = batch{}
 	if l.batches = l.batches[1:]; len(l.batches) == 0 {
 		l.batches = nil
