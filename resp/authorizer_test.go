@@ -465,7 +465,7 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 		return // The node of the client has checked the password.
 	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
 		cmd.setsUpForwarding() && cell.path == "forwarded":
-		return // These are the exceptions of package clearance.
+		return // These are the exceptions in clearanceGroups.
 	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
 		return // These need no login, and the late node closes the connection for the login that precedes them.
 	case cell.path == "cluster" && cmd.name == "move":

@@ -199,7 +199,7 @@ const (
 	// Bounded work and memory.
 
 	// MeteredEntries adds verdicts on long commands and queries (core/meter.go), and the memory limit of an entry
-	// (core/memory.go).
+	// (core/memory.go). A script pays for the index updates that its writes cause.
 	MeteredEntries = 5
 	// PricedLua charges a script for more operations, such as the scan of a long string.
 	PricedLua = 5
@@ -297,8 +297,8 @@ const (
 	CanonicalNaN = 5
 )
 
-// Level 6 is version 0.6. It also lets a cache postpone writes that need room (core/memory_postpone.go), and continue a
-// script that lacks room as a trial run (core/memory_postpone.go).
+// Level 6 is version 0.6. It also lets a cache postpone writes that need room, and continue a script that lacks room as
+// a trial run (core/memory_postpone.go).
 const (
 	// Memory and expiry.
 
