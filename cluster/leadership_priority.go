@@ -9,7 +9,8 @@ import (
 )
 
 // preference holds the state that decides when a voter with a higher Config.Priority gets the leadership
-// (leadership_fitness.go). Such a transfer is optional, so its rules are cautious:
+// (leadership_fitness.go). Each shard, and the metadata group, compares the priorities of its own voters. Such a
+// transfer is optional, so its rules are cautious:
 //
 //   - The voter must have been caught up, and as healthy as the leader, for Config.StableTicks without interruption.
 //   - That time doubles with each further failure of the voter: a handover that failed, or a leadership that it lost.

@@ -11,6 +11,7 @@ import (
 //
 // The node that knows of a loss first stores it in its identity, and proposes it until group 0 has it. So a loss
 // survives a restart, and waits while group 0 has no leader, or has members that are too old to know such entries.
+// Until group 0 has the loss, only that node reports the loss.
 
 // lossLevel is the first feature level at which the cluster metadata records data loss events.
 const lossLevel = 6

@@ -304,7 +304,8 @@ const (
 // A network disk takes a millisecond or more for an fsync. A read needs three turns of the event loops of two nodes,
 // and each turn would wait for an fsync of other clients' writes. But handing an fsync to another goroutine costs CPU
 // time and delays the write, so a node does that only while its fsyncs are long and clients are reading. The clients of
-// every node count, because this node may have to confirm their reads.
+// every node count, because this node may have to confirm their reads. A read therefore still waits for an fsync if no
+// client has read for readerTicks.
 type syncChooser struct {
 	longSyncs  int    // the number of consecutive long fsyncs up to now, at most longSyncsMin
 	readsUntil uint64 // the tick from which clients no longer count as reading

@@ -10,6 +10,8 @@ import (
 // A login is a linearizable read. AUTH, HELLO, a connection without a password, RESET, HTTP and forwarded sessions all
 // get their identity from authorizer.logIn. If the node cannot prove that its users are current, the session is
 // unconfirmed: it may only diagnose and repair (clearance.go), and is judged again as soon as the node can read.
+// Meanwhile, CONFIG GET hides secret directives from remote clients. A command for another shard is forwarded, and that
+// shard checks the password itself (authorizer.isJudgedElsewhere).
 
 // standing is the authentication state of a session.
 type standing uint8

@@ -86,7 +86,7 @@ func isOutage(e engine.Error) bool {
 }
 
 // isAbandoned reports whether e ends a blocked call because its node has lost contact with the leader. REPLICAOF ends
-// blocked calls with the same -UNBLOCKED as the engine does for an absent node.
+// blocked calls with the same -UNBLOCKED as the engine does for a node that has been absent for 10 s.
 func (e *env) isAbandoned(reply engine.Error) bool {
 	return reply == errUncertain ||
 		strings.HasPrefix(string(reply), "UNBLOCKED force") && e.engine().Following().Began == 0

@@ -14,7 +14,8 @@ import (
 // FloatType, and the floats in little-endian order. It is never empty, and never a tree.
 //
 // An element reads as the shortest decimal that rounds to the float, so only sizes show whether an array is a float
-// array. An edit that brings any other value turns it into an ordinary array.
+// array. An edit that brings any other value turns it into an ordinary array. DUMP, RDB files and full synchronizations
+// contain the rounded numbers as text, and RESTORE packs them again (Parser.PacksFloats).
 
 // FloatType is the element format of a float array. The numeric values are stored in snapshots.
 type FloatType uint8

@@ -150,7 +150,8 @@ func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool
 	return nil
 }
 
-// isExact reports whether a vector clause requires an exhaustive search instead of an approximate one.
+// isExact reports whether a vector clause requires an exhaustive search instead of an approximate one. HNSW and
+// SVS-VAMANA are approximate, because they preselect by one bit per component.
 func isExact(v *Vector, asked *query.Nearest) bool {
 	return v.Algorithm == "FLAT" || slices.ContainsFunc(asked.Options, func(option [2]string) bool {
 		return query.Lower(option[0]) == "hybrid_policy" && query.Lower(option[1]) == "adhoc_bf"

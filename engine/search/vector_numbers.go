@@ -135,7 +135,8 @@ func sumOfSquares(numbers []float64) float64 {
 	return (a + b) + (c + d)
 }
 
-// normalize scales the vector in numbers to unit length. sum is the sum of the squares of its components.
+// normalize scales the vector in numbers to unit length. sum is the sum of the squares of its components. Unlike in
+// Redis, the results are not rounded to FLOAT16 or BFLOAT16 again.
 func (v *Vector) normalize(numbers []float64, sum float64) {
 	if sum < 0x1p-200 || sum > 0x1p200 {
 		_, exponent := math.Frexp(max(slices.Max(numbers), -slices.Min(numbers)))

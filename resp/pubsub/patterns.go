@@ -10,7 +10,8 @@ import (
 // prefixMax is how many bytes of a pattern's literal prefix are indexed. It bounds the lookups per message.
 const prefixMax = 128
 
-// patternIndex finds the patterns that may match a channel, by their literal prefix. The zero value is ready.
+// patternIndex finds the patterns that may match a channel, by their literal prefix, so that other patterns cost
+// nothing. The zero value is ready.
 type patternIndex struct {
 	byPrefix map[string][]*topic
 	lengths  [prefixMax + 1]int32 // the number of prefixes of each length
@@ -134,7 +135,7 @@ func matchWithin(pattern, name []byte, left *int) bool {
 func readOnly(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 // Filter returns the names that match a glob pattern, and overwrites the slice names to do so. The result ok is false
-// if matching exceeds the work limit.
+// if matching exceeds the work limit, and PUBSUB CHANNELS then replies with an error.
 func Filter(names []string, pattern []byte) (matching []string, ok bool) {
 	matching = names[:0]
 	left := reserveSteps

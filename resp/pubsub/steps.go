@@ -10,7 +10,8 @@ import (
 )
 
 // One client can have millions of subscriptions, and a pass over them would stop the event loop for seconds. Such work
-// is therefore done in steps of input.StepArgs names, and each call of Hub.News takes the next step.
+// is therefore done in steps of input.StepArgs names, and each call of Hub.News takes the next step. Until the last
+// step, PUBLISH and PUBSUB report wrong numbers of subscribers, but messages are still delivered.
 
 // someNames returns up to limit names of a map. They are sorted unless they are too many for one step.
 func someNames[T any](m map[string]T, limit int) []string {

@@ -74,7 +74,8 @@ func (r *planner) planList(p *plan, h *head) fault {
 	return ""
 }
 
-// listReplies converts the reply to RANGE into a JSON page of keys.
+// listReplies converts the reply to RANGE into a JSON page of keys. Bytes that are not UTF-8 appear as U+FFFD, and the
+// member "binary" then has the exact keys in base64, by their position.
 type listReplies struct {
 	*exchange
 	keys  int // number of keys in the reply

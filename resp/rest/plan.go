@@ -135,7 +135,8 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 	return r.planPath(p, h, body)
 }
 
-// takeForm reads the requested result format from the Upstash-Encoding and Upstash-Response-Format headers.
+// takeForm reads the requested result format from the Upstash-Encoding and Upstash-Response-Format headers. The format
+// resp2 selects the raw reply.
 func (p *plan) takeForm(h *head) fault {
 	p.base64 = h.has(fieldEncoding)
 	p.raw = engine.EqualFold(h.fields[fieldFormat], "resp2")

@@ -14,10 +14,11 @@ import (
 // With "pop-delivery at-least-once", from level 7 on, a blocking pop outside scripts and transactions keeps a copy of
 // its elements. The node that has proposed the pop later reports the fate of the reply in the log (opReceipts). The
 // engine then forgets the copy, or returns the elements to their key. The elements also return if
-// no report arrives, because the node may have died.
+// no report arrives, because the node may have died. A client can therefore get an element twice, for example if the
+// reply takes longer than ReceiptTimeoutMs to send.
 //
 // Copies exist only for the databases that this shard owns. They count as used memory, follow their keys in SWAPDB,
-// and end with FLUSHDB.
+// and end with FLUSHDB. Snapshots and backups contain the copies, but RDB files and a restore of single keys do not.
 
 // ReceiptTimeoutMs is how long the engine waits for the receipt of a pop. The time covers an election, so that a
 // healthy node can repeat a receipt that the old leader has lost.

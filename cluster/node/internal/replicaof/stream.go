@@ -147,7 +147,8 @@ func (s *stream) isTooNew(name []byte) bool {
 }
 
 // translate replaces a search index command from the primary with Foxtail's equivalent, and reports whether one
-// exists. If none does, it logs a warning and replication continues, because keys matter more than indexes.
+// exists. If none does, it logs a warning and replication continues, because keys matter more than indexes. The cluster
+// receives only the indexes that are created while it replicates, because the definitions in the RDB file are not read.
 func (s *stream) translate(args *[][]byte) bool {
 	here, err := engine.IndexCommandFor(*args)
 	if err == nil && s.isTooNew(here[0]) {
