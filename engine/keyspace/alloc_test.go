@@ -41,6 +41,9 @@ func TestOperationsMeetAllocationBudgets(t *testing.T) {
 		{"Delete and Set", func(k []byte) { s.Delete(k, 5); s.Set(k, value, SetOptions{Version: 5}) }},
 		{"SetDeadline", func(k []byte) { s.SetDeadline(k, int64(1+i), 5) }},
 		{"Set changing its size", func(k []byte) { s.Set(k, value[:i%64], SetOptions{Version: 2}) }},
+		{"Set changing its size and deadline", func(k []byte) {
+			s.Set(k, value[:i%64], SetOptions{DeadlineMs: int64(1 + i)})
+		}},
 	} {
 		for _, k := range keys { // pages, leaves and tree nodes are there
 			c.f(k)

@@ -288,3 +288,36 @@ func BenchmarkPrefetched(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkRenew reports the time per key of pipelines that give keys a later deadline, with or without a value of
+// another size.
+func BenchmarkRenew(b *testing.B) {
+	s, keys, value := New(testSeed), make([][]byte, PrefetchMax), make([]byte, 300)
+	r, now := rand.New(rand.NewSource(1)), int64(1000)
+	set := func(key []byte) { s.Set(key, value[:100+r.Intn(201)], SetOptions{Version: 1, DeadlineMs: now / 1000}) }
+	for i := range *benchKeys {
+		now++
+		keys[0] = shuffled(keys[0], i, *benchKeys)
+		set(keys[0])
+	}
+	s.sort()
+	p := Prefetcher{In: [PrefetchMax]*Space{s}}
+	for _, name := range []string{"Set", "SetDeadline"} {
+		b.Run(name, func(b *testing.B) {
+			for n := 0; n < b.N; n += len(keys) {
+				for i := range keys {
+					keys[i] = numbered(keys[i], uint64(r.Intn(*benchKeys)))
+				}
+				p.Load(keys)
+				for _, key := range keys {
+					now++
+					if name == "Set" {
+						set(key)
+					} else {
+						s.SetDeadline(key, now/1000, 1)
+					}
+				}
+			}
+		})
+	}
+}

@@ -13,12 +13,12 @@ var testSeed = [4]uint64{0x9f86d081884c7d65, 0x9a2feaa0c55ad015, 0xa3bf4f1b2b0b8
 // check verifies the invariants that tie the parts of s together (K1) and the counters.
 func check(t *testing.T, s *Space) {
 	t.Helper()
+	s.flushMoves()
 	seen := map[handle]bool{}
 	var last []byte
 	leaves, order := 0, 0
 	var lastLeaf leaf
-	s.order.tree.Scan(func(it leafItem) bool {
-		l := it.l
+	s.order.tree.ascend(nil, func(l leaf) bool {
 		leaves++
 		order += len(l)
 		if l.n() == 0 || l.n() > l.cap() || l.cap() > leafKeys || l.prefix() > l.sepLen() {
@@ -75,7 +75,7 @@ func check(t *testing.T, s *Space) {
 			footprints[r.class()] += r.footprint()
 			if ms, ok := r.DeadlineMs(); ok {
 				expires++
-				if !s.deadlines.tree.has(deadlineItem{ms, hash, h}) {
+				if !s.deadlines.current().has(newDeadlineItem(ms, hash, h)) {
 					t.Fatalf("key %.40q is not in the deadlines", r.Key())
 				}
 			}
@@ -85,7 +85,7 @@ func check(t *testing.T, s *Space) {
 				if _, next, _ := s.NextElement(); next > ms {
 					t.Fatalf("key %.40q: an element expires at %d, before the first one at %d", r.Key(), ms, next)
 				}
-				if !s.elements.tree.has(deadlineItem{ms, hash, h}) || r.elementMs() != ms {
+				if !s.elements.current().has(newDeadlineItem(ms, hash, h)) || r.elementMs() != ms {
 					t.Fatalf("key %.40q is not in the elements", r.Key())
 				}
 			}
@@ -104,10 +104,10 @@ func check(t *testing.T, s *Space) {
 		t.Fatalf("keys with elements that expire, by type: %v, counted %v", s.withElements, byType)
 	}
 	if n != s.index.n || slots != s.index.slots || data != s.data || expires != s.Expires() ||
-		elements != s.elements.tree.n {
+		elements != s.elements.n || expires != s.deadlines.current().n || elements != s.elements.current().n {
 		t.Fatalf("keys %d counted %d, slots %d counted %d, data %d counted %d, expires %d counted %d, "+
 			"elements %d counted %d",
-			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.elements.tree.n, elements)
+			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.elements.n, elements)
 	}
 	checkArena(t, s)
 }

@@ -28,7 +28,7 @@ func (n *deadlineNode) nodes() int {
 func TestDeadlineTreeMatchesSortedList(t *testing.T) {
 	tier.Medium(t)
 	const size = 12_000 // three levels
-	compare := func(a, b deadlineItem) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.ref(), b.ref())) }
+	compare := func(a, b deadlineItem) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.ref, b.ref)) }
 	r := rand.New(rand.NewPCG(1, 2))
 	times := []func(i int) int{
 		func(i int) int { return i / 100 }, func(i int) int { return 1<<40 - i }, func(int) int { return r.IntN(500) },
@@ -39,14 +39,14 @@ func TestDeadlineTreeMatchesSortedList(t *testing.T) {
 		var want []deadlineItem
 		for i := 0; i < 2*size || len(want) > 0; i++ {
 			if i < 2*size {
-				it := deadlineItem{int64(1 + times[round%3](i)), r.Uint32(), handle(i + 1)}
+				it := newDeadlineItem(int64(1+times[round%3](i)), r.Uint32(), handle(i+1))
 				at, _ := slices.BinarySearchFunc(want, it, compare)
 				want = slices.Insert(want, at, it)
-				tree.insert(it)
+				tree.insert(it, deadlinePath(r.Uint64())&0x3f3f3f)
 			}
 			if i >= size {
 				at := victims[round/3](len(want))
-				tree.remove(want[at])
+				tree.remove(want[at], deadlinePath(r.Uint64())&0x3f3f3f)
 				want = slices.Delete(want, at, at+1)
 			}
 			if i%1999 != 0 {

@@ -11,12 +11,13 @@ import (
 // deadlineItem is an entry of an expiry index. It pairs a record with the time at which the key, or the earliest
 // element of its value, expires.
 type deadlineItem struct {
-	ms   int64
-	hash uint32
-	h    handle
+	ms  int64
+	ref Ref
 }
 
-func (d deadlineItem) ref() Ref { return Ref(d.hash)<<32 | Ref(d.h) }
+func newDeadlineItem(ms int64, hash uint32, h handle) deadlineItem {
+	return deadlineItem{ms, Ref(hash)<<32 | Ref(h)}
+}
 
 // Timed is an Object whose elements can expire individually, such as a hash with field TTLs. A caller that changes
 // such an object through Mutate must call ElementsChanged afterwards.
@@ -35,22 +36,28 @@ func elementMs(obj Object) int64 {
 
 // isTiedWith reports whether two items have the same deadline and hash, so that their keys must be compared to order
 // them (K8).
-func (d deadlineItem) isTiedWith(o deadlineItem) bool { return d.ms == o.ms && d.hash == o.hash }
+func (d deadlineItem) isTiedWith(o deadlineItem) bool {
+	return d.ms == o.ms && d.ref.Hash() == o.ref.Hash()
+}
 
 // deadlines is an expiry index, which contains exactly the records that have a deadline (K1). Its tree orders items of
 // equal time and hash by their handles, which differ between replicas. Keys must therefore be read through itemAt and
 // ascend, which order such ties by key (K8).
 type deadlines struct {
-	tree         deadlineTree
+	tree    deadlineTree     // lacks the changes in queue, so readers get it from current
+	queue   []deadlineChange // fewer than queueMax
+	addedMs int64            // the last inserted deadline that findPaths has seen
+
+	n            int // n and the sum include the queued changes
 	sumHi, sumLo uint64
 }
 
 // itemAt returns the item at a zero-based rank in the order (deadline, hash, key), which is the same on all replicas
-// (K8). REQUIRES: 0 <= rank < d.tree.n.
+// (K8). REQUIRES: 0 <= rank < d.n.
 func (s *Space) itemAt(d *deadlines, rank int) deadlineItem {
-	items := d.tree.from(rank)
+	items := d.current().from(rank)
 	it, first := items[0], rank
-	for first > 0 && d.tree.from(first - 1)[0].isTiedWith(it) {
+	for first > 0 && d.current().from(first - 1)[0].isTiedWith(it) {
 		first--
 	}
 	if first == rank && len(items) > 1 && !items[1].isTiedWith(it) {
@@ -63,15 +70,15 @@ func (s *Space) itemAt(d *deadlines, rank int) deadlineItem {
 // appendTies collects the item at the given rank and all following items with the same deadline and hash, and returns
 // them sorted by key. The buffer ties must be empty.
 func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadlineItem {
-	for ; rank < d.tree.n; rank++ {
-		it := d.tree.from(rank)[0]
+	for ; rank < d.n; rank++ {
+		it := d.current().from(rank)[0]
 		if len(ties) > 0 && !it.isTiedWith(ties[0]) {
 			break
 		}
 		ties = append(ties, it)
 	}
 	slices.SortFunc(ties, func(a, b deadlineItem) int {
-		return bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key())
+		return bytes.Compare(s.At(a.ref).Key(), s.At(b.ref).Key())
 	})
 	return ties
 }
@@ -80,8 +87,8 @@ func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadli
 // REQUIRES: the first item differs from its predecessor in deadline or hash.
 func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
 	var room [2]deadlineItem
-	for rank < d.tree.n {
-		items, untied := d.tree.from(rank), 0
+	for rank < d.n {
+		items, untied := d.current().from(rank), 0
 		for untied+1 < len(items) && !items[untied].isTiedWith(items[untied+1]) {
 			untied++
 		}
@@ -98,8 +105,7 @@ func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
 	}
 }
 
-// change updates d when a record gets another handle or deadline (0: none). REQUIRES: both handles still hold the
-// record.
+// change updates d when a record gets another handle or deadline (0: none).
 func (d *deadlines) change(hash uint32, from handle, fromMs int64, to handle, toMs int64) {
 	if fromMs|toMs != 0 && (from != to || fromMs != toMs) {
 		d.move(hash, from, fromMs, to, toMs)
@@ -108,24 +114,30 @@ func (d *deadlines) change(hash uint32, from handle, fromMs int64, to handle, to
 
 func (d *deadlines) move(hash uint32, from handle, fromMs int64, to handle, toMs int64) {
 	if fromMs != 0 {
-		d.tree.remove(deadlineItem{fromMs, hash, from})
+		d.enqueue(deadlineChange{item: newDeadlineItem(fromMs, hash, from)})
+		d.n--
 		var borrow uint64
 		d.sumLo, borrow = bits.Sub64(d.sumLo, uint64(fromMs), 0)
 		d.sumHi -= borrow
 	}
 	if toMs != 0 {
-		d.tree.insert(deadlineItem{toMs, hash, to})
-		var carry uint64
-		d.sumLo, carry = bits.Add64(d.sumLo, uint64(toMs), 0)
-		d.sumHi += carry
+		d.enqueue(deadlineChange{item: newDeadlineItem(toMs, hash, to), isAdded: true})
+		d.countAdded(toMs)
 	}
 }
 
+func (d *deadlines) countAdded(ms int64) {
+	d.n++
+	var carry uint64
+	d.sumLo, carry = bits.Add64(d.sumLo, uint64(ms), 0)
+	d.sumHi += carry
+}
+
 // Expires returns the number of keys with a deadline.
-func (s *Space) Expires() int { return s.deadlines.tree.n }
+func (s *Space) Expires() int { return s.deadlines.n }
 
 // HasDeadlines reports whether any key, or any element of a collection, has a deadline.
-func (s *Space) HasDeadlines() bool { return s.deadlines.tree.n > 0 || s.elements.tree.n > 0 }
+func (s *Space) HasDeadlines() bool { return s.deadlines.n > 0 || s.elements.n > 0 }
 
 // DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average
 // time to live.
@@ -136,10 +148,10 @@ func (s *Space) NextDeadline() (int64, bool) { return s.deadlines.msAt(0) }
 
 // msAt returns the deadline at a zero-based rank. It returns false if the rank is past the last item.
 func (d *deadlines) msAt(rank int) (int64, bool) {
-	if rank >= d.tree.n {
+	if rank >= d.n {
 		return 0, false
 	}
-	return d.tree.from(rank)[0].ms, true
+	return d.current().from(rank)[0].ms, true
 }
 
 // NextDeadlineAfter returns the earliest deadline later than ms among the keys and the first-expiring element of each
@@ -154,7 +166,7 @@ func (s *Space) NextDeadlineAfter(ms int64) (next int64, ok bool) {
 }
 
 func (d *deadlines) after(ms int64) (int64, bool) {
-	return d.msAt(d.tree.rankAfter(deadlineItem{max(ms, 0), math.MaxUint32, math.MaxUint32}))
+	return d.msAt(d.current().rankAfter(newDeadlineItem(max(ms, 0), math.MaxUint32, math.MaxUint32)))
 }
 
 // ElementsChanged updates the expiry index of elements for a key. It must be called after a Timed object was changed
@@ -204,32 +216,32 @@ func (s *Space) WithExpiringElements(kind uint8) int { return s.withElements[kin
 // NextElement returns the record that contains the next element to expire, and the deadline of this element. It
 // returns false if no element has a deadline.
 func (s *Space) NextElement() (Record, int64, bool) {
-	if s.elements.tree.n == 0 {
+	if s.elements.n == 0 {
 		return Record{}, 0, false
 	}
 	d := s.itemAt(&s.elements, 0)
-	return s.record(d.h), d.ms, true
+	return s.At(d.ref), d.ms, true
 }
 
 // RandomExpiring returns a key with a deadline, chosen by the random number r; false only if there is none.
 func (s *Space) RandomExpiring(r uint64) (Ref, bool) {
-	n := s.deadlines.tree.n
+	n := s.deadlines.n
 	if n == 0 {
 		return 0, false
 	}
-	return s.itemAt(&s.deadlines, int(r%uint64(n))).ref(), true
+	return s.itemAt(&s.deadlines, int(r%uint64(n))).ref, true
 }
 
 // EachExpiring calls f for the keys with a deadline, the earliest first, until it returns false.
 func (s *Space) EachExpiring(f func(Ref) bool) {
-	s.ascend(&s.deadlines, 0, func(d deadlineItem) bool { return f(d.ref()) })
+	s.ascend(&s.deadlines, 0, func(d deadlineItem) bool { return f(d.ref) })
 }
 
 // PopDue removes at most max keys whose deadline is not after nowMs, in the order (ms, hash, key) (K8), and returns how
 // many. f, if not nil, sees each record before it is removed and must not change s.
 func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int {
 	n := 0
-	for loaded := 0; n < max && s.deadlines.tree.n > 0; n++ {
+	for loaded := 0; n < max && s.deadlines.n > 0; n++ {
 		d := s.itemAt(&s.deadlines, 0)
 		if d.ms > nowMs {
 			break
@@ -237,11 +249,11 @@ func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int
 		if n == loaded {
 			loaded += s.loadDue(nowMs, min(max-n, PrefetchMax))
 		}
-		r := s.record(d.h)
+		r := s.At(d.ref)
 		if f != nil {
 			f(r)
 		}
-		s.remove(d.hash, d.h, r, version&versionMax)
+		s.remove(d.ref.Hash(), handle(d.ref), r, version&versionMax)
 	}
 	return n
 }
@@ -249,10 +261,10 @@ func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int
 // loadDue gets the records and index slots of the first keys that are due into the CPU cache, with cache misses that
 // overlap. It returns how many keys it has loaded.
 func (s *Space) loadDue(nowMs int64, most int) (n int) {
-	items, sum := s.deadlines.tree.from(0), uint64(0)
+	items, sum := s.deadlines.current().from(0), uint64(0)
 	for ; n < min(most, len(items)) && items[n].ms <= nowMs; n++ {
-		g := s.index.segment(items[n].hash)
-		sum += g.slots[g.home(items[n].hash)] + uint64(s.arena.at(items[n].h)[0])
+		g := s.index.segment(items[n].ref.Hash())
+		sum += g.slots[g.home(items[n].ref.Hash())] + uint64(s.arena.at(handle(items[n].ref))[0])
 	}
 	runtime.KeepAlive(sum)
 	return n

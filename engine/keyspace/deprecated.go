@@ -24,6 +24,6 @@ func (sn *Snapshot) Seed() [4]uint64 { return sn.seed }
 func (s *Space) Due(nowMs int64, max int, f func(Record) bool) {
 	s.ascend(&s.deadlines, 0, func(d deadlineItem) bool {
 		max--
-		return max >= 0 && d.ms <= nowMs && f(s.record(d.h))
+		return max >= 0 && d.ms <= nowMs && f(s.At(d.ref))
 	})
 }

@@ -12,7 +12,7 @@
 // # Structure
 //
 //	           hash (keyed)                       key order
-//	key ----> INDEX: directory -> segments       ORDER: B-tree of leaves of at most 256 keys
+//	key ----> INDEX: directory -> segments       ORDER: tree of leaves of at most 256 keys
 //	          slot = hash32 | handle32           leaf = heads []uint32, handles []uint32
 //	                   |                         BUCKETS: handles of new keys, by key range, unsorted
 //	                    \                          /
@@ -30,7 +30,8 @@
 // # Invariants
 //
 //   - K1 Every live record is in the index once. It is in a leaf once, or waits in the bucket of its range. It
-//     is in the deadlines iff it has one, and in the elements iff an element of its object has one.
+//     is in the deadlines iff it has one, and in the elements iff an element of its object has one. Each of the three
+//     trees may lag by a queue of fewer than queueMax changes, which is applied before anything reads that tree.
 //   - K2 A record that a live snapshot may see is never written or freed: a change makes a new record, and the old one
 //     goes to the newest snapshot's limbo.
 //   - K3 When the oldest snapshot is released, its limbo is freed; that of another one goes to the next older snapshot.
@@ -50,7 +51,9 @@
 //
 // A key of 16 bytes with a value of 64 bytes takes 110 bytes: 90 for the record, 10 in the hash index and 10 in the
 // ordered tree. Get, and Set of a value that fits its slot, cost one index lookup and allocate nothing. Deleting a key
-// or changing the size class of its value also costs a search of the tree.
+// or changing the size class of its value also costs a search of the tree. Moves of records and changes of deadlines
+// are queued, and a tree applies its queue as a group, so that the cache misses of the searches overlap. The queues are
+// short, because eviction and expiry need the exact ranks of the deadlines in bounded time.
 //
 // A new key is only appended to an unsorted bucket, and a full bucket is split into four. The key is inserted into the
 // tree when a Range reaches its bucket, or when Maintain finds that new keys have become rare. If keys arrive in
@@ -60,6 +63,3 @@
 // TestBytesPerKey and the benchmarks measure these costs. In a large space, cache misses take nearly all of the time;
 // a Prefetcher overlaps the misses of several keys.
 package keyspace
-
-//go:generate go run ../internal/treegen
-//treegen:tree leafTree leafItem

@@ -9,7 +9,7 @@ type DueCursor struct {
 }
 
 func (c DueCursor) isBefore(d deadlineItem) bool {
-	return c.ms < d.ms || c.ms == d.ms && c.hash < d.hash
+	return c.ms < d.ms || c.ms == d.ms && c.hash < d.ref.Hash()
 }
 
 // EachDueKey calls f for the keys after cursor c whose deadline is not after nowMs, and advances the cursor past them.
@@ -43,8 +43,8 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 		if it.ms > nowMs || !more && c.isBefore(it) {
 			return false
 		}
-		*c = DueCursor{it.ms, it.hash}
-		more = f(s.record(it.h)) && more
+		*c = DueCursor{it.ms, it.ref.Hash()}
+		more = f(s.At(it.ref)) && more
 		return true
 	})
 }
@@ -52,7 +52,7 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 // firstDue returns the rank of the first deadline after cursor c, and whether such a deadline exists and is at or
 // before nowMs.
 func (d *deadlines) firstDue(c DueCursor, nowMs int64) (rank int, isDue bool) {
-	rank = d.tree.rankAfter(deadlineItem{c.ms, c.hash, math.MaxUint32})
+	rank = d.current().rankAfter(newDeadlineItem(c.ms, c.hash, math.MaxUint32))
 	ms, found := d.msAt(rank)
 	return rank, found && ms <= nowMs
 }

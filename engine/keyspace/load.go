@@ -83,7 +83,7 @@ func (b *loader) add(it *Item) {
 	hash := s.hashOf(it.Key)
 	s.latest = max(s.latest, l.version)
 	if l.deadline != 0 {
-		b.noteDeadline(deadlineItem{l.deadline, hash, h})
+		b.noteDeadline(newDeadlineItem(l.deadline, hash, h))
 	}
 	s.changeElements(hash, 0, firstElement{}, h, s.record(h).firstElement())
 	b.append(it.Key, h)
@@ -102,9 +102,10 @@ func (b *loader) noteDeadline(d deadlineItem) {
 }
 
 func (b *loader) flushDeadlines() {
-	slices.SortFunc(b.due, func(x, y deadlineItem) int { return atMost(&y, x) - atMost(&x, y) })
+	slices.SortFunc(b.due, func(x, y deadlineItem) int { return atMost(y, x) - atMost(x, y) })
 	for _, d := range b.due {
-		b.s.deadlines.change(d.hash, 0, 0, d.h, d.ms)
+		b.s.deadlines.current().insert(d, 0)
+		b.s.deadlines.countAdded(d.ms)
 	}
 	b.due = b.due[:0]
 }
@@ -145,7 +146,7 @@ func (b *loader) flush() {
 		return
 	}
 	b.leaf = nil
-	b.s.order.tree.Load(itemOf(l))
+	b.s.order.tree.put(l)
 	b.s.order.bytes += len(l)
 	b.s.order.leaves++
 }

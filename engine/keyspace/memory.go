@@ -27,7 +27,7 @@ func (s *Space) Memory() Memory {
 		Free:      s.arena.bytes - s.arena.used,
 		Index:     s.index.bytes(),
 		Order:     s.order.bytes + s.order.freeLeavesBytes + s.order.leaves*treeItem*3/2 + s.unsorted.memory(),
-		Deadlines: (s.deadlines.tree.n + s.elements.tree.n) * 16 * 3 / 2,
+		Deadlines: (s.deadlines.n + s.elements.n) * 16 * 3 / 2,
 		Side:      s.sides.bytes + 8*len(s.sides.entries),
 		Objects:   s.sides.objects,
 		Deletions: s.deleted.bytes(),

@@ -2,7 +2,9 @@ package keyspace
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"math"
 	"math/rand"
 	"slices"
 	"sort"
@@ -124,6 +126,8 @@ func (m *model) step() {
 	k := m.nextKey()
 	e, ok := m.m[string(k)]
 	switch op := m.rnd.Intn(100); {
+	case op == 0:
+		m.overwriteRun()
 	case op < 35:
 		v, o := m.value(), m.options()
 		m.s.Set(k, v, o)
@@ -192,6 +196,91 @@ func (m *model) step() {
 	}
 }
 
+// overwriteRun renews and moves a run of keys, some of them repeatedly, without reading a tree. It leaves changes in
+// the queues of the trees for the next steps.
+func (m *model) overwriteRun() {
+	var keys [][]byte
+	note := func(r Record) { keys = append(keys, bytes.Clone(r.Key())) }
+	m.s.Scan(uint64(m.rnd.Uint32()), 1+m.rnd.Intn(3*queueMax), note)
+	ms := int64(1 + m.rnd.Intn(1000))
+	spread := 1 + m.rnd.Intn(2)*500
+	for range 2 * len(keys) {
+		k := keys[m.rnd.Intn(len(keys))]
+		o := m.options()
+		o.DeadlineMs = ms + int64(m.rnd.Intn(spread))
+		if m.rnd.Intn(4) == 0 {
+			e := m.m[string(k)]
+			m.s.SetDeadline(k, o.DeadlineMs, m.v)
+			e.deadline, e.version = o.DeadlineMs, m.v
+			m.m[string(k)] = e
+		} else {
+			v := make([]byte, 40*m.rnd.Intn(4)) // With few sizes, keys take the slots that others have just left.
+			m.s.Set(k, v, o)
+			m.setModel(k, modelEntry{value: v}, o)
+		}
+	}
+	if m.rnd.Intn(2) == 0 {
+		m.checkExpiring()
+	}
+}
+
+// expiring returns the keys that have a deadline, in the order of K8.
+func (m *model) expiring() (keys []string) {
+	for k, e := range m.m {
+		if e.deadline != 0 {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, func(a, b string) int {
+		if c := cmp.Compare(m.m[a].deadline, m.m[b].deadline); c != 0 {
+			return c
+		}
+		return cmp.Or(cmp.Compare(m.s.hashOf([]byte(a)), m.s.hashOf([]byte(b))), cmp.Compare(a, b))
+	})
+	return keys
+}
+
+// checkExpiring compares the totals of the deadlines, and then one of their readers, which is thus the first to meet
+// the queued changes.
+func (m *model) checkExpiring() {
+	want, sum := m.expiring(), uint64(0)
+	for _, k := range want {
+		sum += uint64(m.m[k].deadline)
+	}
+	if hi, lo := m.s.DeadlineSumMs(); m.s.Expires() != len(want) || hi != 0 || lo != sum {
+		m.t.Fatalf("%d deadlines have the sum %d, want %d and %d", m.s.Expires(), lo, len(want), sum)
+	}
+	if len(want) == 0 {
+		return
+	}
+	rank := m.rnd.Intn(len(want))
+	ms := m.m[want[rank]].deadline
+	switch m.rnd.Intn(4) {
+	case 0:
+		if ref, _ := m.s.RandomExpiring(uint64(rank)); string(m.s.At(ref).Key()) != want[rank] {
+			m.t.Fatalf("RandomExpiring(%d): %.40q, want %.40q", rank, m.s.At(ref).Key(), want[rank])
+		}
+	case 1:
+		if next, _ := m.s.NextDeadline(); next != m.m[want[0]].deadline {
+			m.t.Fatalf("NextDeadline: %d, want %d", next, m.m[want[0]].deadline)
+		}
+	case 2:
+		// The elements of the model's objects expire before 4 ms.
+		if next, _ := m.s.NextDeadlineAfter(ms - 1); next != ms && ms > 4 {
+			m.t.Fatalf("NextDeadlineAfter(%d): %d, want %d", ms-1, next, ms)
+		}
+	default:
+		var got []string
+		m.s.EachDueKey(new(DueCursor), math.MaxInt64, func(r Record) bool {
+			got = append(got, string(r.Key()))
+			return true
+		})
+		if !slices.Equal(got, want) {
+			m.t.Fatalf("EachDueKey: %d keys, want %d, or another order", len(got), len(want))
+		}
+	}
+}
+
 func (m *model) extend(k []byte, e modelEntry, ok bool) {
 	n := len(e.value) + m.rnd.Intn(20)
 	if m.rnd.Intn(30) == 0 {
@@ -243,32 +332,14 @@ func (m *model) popDue() {
 	}
 	now, limit := int64(m.rnd.Intn(300)), m.rnd.Intn(20)
 	next, some := m.s.NextDeadline()
-	least, any := int64(0), false
-	var due []string
-	for k, e := range m.m {
-		if e.deadline == 0 {
-			continue
-		}
-		if !any || e.deadline < least {
-			least, any = e.deadline, true
-		}
-		if e.deadline <= now {
-			due = append(due, k)
-		}
+	due, least := m.expiring(), int64(0)
+	if len(due) > 0 {
+		least = m.m[due[0]].deadline
 	}
-	if some != any || next != least {
-		m.t.Fatalf("NextDeadline: %d %v, want %d %v", next, some, least, any)
+	if some != (len(due) > 0) || next != least {
+		m.t.Fatalf("NextDeadline: %d %v, want %d", next, some, least)
 	}
-	sort.Slice(due, func(i, j int) bool {
-		a, b := m.m[due[i]], m.m[due[j]]
-		if a.deadline != b.deadline {
-			return a.deadline < b.deadline
-		}
-		if x, y := m.s.hashOf([]byte(due[i])), m.s.hashOf([]byte(due[j])); x != y {
-			return x < y
-		}
-		return due[i] < due[j]
-	})
+	due = slices.DeleteFunc(due, func(k string) bool { return m.m[k].deadline > now })
 	due = due[:min(limit, len(due))]
 	var got []string
 	n := m.s.PopDue(now, limit, m.v, func(r Record) { got = append(got, string(r.Key())) })

@@ -75,6 +75,14 @@ func (a *Prefetcher) Load(keys [][]byte) {
 	for i, h := range handles[:n] {
 		records[i] = a.space(i).arena.at(h) // handle 0 has no bytes
 	}
+	if arena := &a.In[0].arena; arena.hasFreed && !a.Several {
+		// Writes are moving or deleting records, so these keys will probably need the bookkeeping of their pages too.
+		arena.hasFreed = false
+		for _, h := range handles[:n] {
+			m := &arena.meta[h>>8]
+			sum += m.used[0] + uint64(m.at) // the first and the last cache line
+		}
+	}
 	flags, sizes := byte(0), 0
 	for _, b := range records {
 		if last := len(b) - 1; last > 0 { // a record of 66 bytes may be in three cache lines

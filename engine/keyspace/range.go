@@ -6,6 +6,7 @@ import "bytes"
 // returns false. A nil bound is open. f must not change s. As a side effect, Range moves the keys of each unsorted
 // bucket that it reaches into the ordered tree.
 func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
+	s.flushMoves()
 	u := &s.unsorted
 	// The leaves must not change if they belong to a snapshot (K2) or an outer Range is iterating over them.
 	if s.frozen || u.walking {
@@ -57,14 +58,13 @@ func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 		s.descend(from, to, f)
 		return
 	}
-	first := s.order.leafFor(from)
-	if first == nil {
-		return
-	}
-	i := s.seek(first, from)
-	s.order.tree.Ascend(itemOf(first), func(it leafItem) bool {
-		handles := it.l.handles()
-		for n := it.l.n(); i < n; i++ {
+	i := -1
+	s.order.tree.ascend(from, func(l leaf) bool {
+		if i < 0 {
+			i = s.seek(l, from)
+		}
+		handles := l.handles()
+		for n := l.n(); i < n; i++ {
 			r := s.record(handles.at(i))
 			if to != nil && bytes.Compare(r.Key(), to) >= 0 || !f(r) {
 				return false
@@ -76,11 +76,9 @@ func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 }
 
 func (s *Space) descend(from, to []byte, f func(Record) bool) {
-	var last leaf
+	last := s.order.tree.last()
 	if to != nil {
-		last = s.order.leafFor(to)
-	} else if it, ok := s.order.tree.Max(); ok {
-		last = it.l
+		last = s.order.tree.find(to)
 	}
 	if last == nil {
 		return
@@ -89,10 +87,10 @@ func (s *Space) descend(from, to []byte, f func(Record) bool) {
 	if to != nil {
 		end = s.seek(last, to)
 	}
-	s.order.tree.Descend(itemOf(last), func(it leafItem) bool {
-		handles := it.l.handles()
+	s.order.tree.descend(last.sep(), func(l leaf) bool {
+		handles := l.handles()
 		if end < 0 {
-			end = it.l.n()
+			end = l.n()
 		}
 		for i := end - 1; i >= 0; i-- {
 			r := s.record(handles.at(i))
