@@ -58,8 +58,10 @@ func (x *side) measure() {
 	if obj, ok := x.obj.(footprinter); ok {
 		heap = obj.Footprint()
 	}
-	x.heap = uint32(min(uint64(heap+heapUnit/2)/heapUnit, math.MaxUint32))
+	x.heap = heapUnits(heap)
 }
+
+func heapUnits(heap int) uint32 { return uint32(min(uint64(heap+heapUnit/2)/heapUnit, math.MaxUint32)) }
 
 func (r Record) class() footprint.Class {
 	return footprint.Class(r.b[0]/flagDeadline&1)*footprint.Expires | footprint.Class(r.blessing())*footprint.Blessed
@@ -70,16 +72,24 @@ func (r Record) class() footprint.Class {
 func (r Record) sizes() (size, heap int) {
 	from, _, end := offsets(r.b)
 	n := end - from
-	if r.x != nil {
+	if r.isInlined() {
+		n = len(r.Key())
+		size, heap = objectSizes(r.inlinedHead())
+	} else if r.x != nil {
 		n = len(r.Key()) + len(r.Value())
 		if r.x.obj != nil {
-			size, heap = sideOverhead+r.x.bytes, footprint.ObjectOverhead+int(r.x.heap)*heapUnit
+			size, heap = objectSizes(r.x.bytes, r.x.heap)
 		}
 	}
 	if r.b[0]&flagDeadline != 0 {
 		heap += footprint.DeadlineOverhead
 	}
 	return size + recordOverhead + n, heap + footprint.OfBytes(n)
+}
+
+// objectSizes returns what an object adds to the two estimates, given its size and its footprint in units of heapUnit.
+func objectSizes(bytes int, units uint32) (size, heap int) {
+	return sideOverhead + bytes, footprint.ObjectOverhead + int(units)*heapUnit
 }
 
 func (r Record) footprint() int {

@@ -38,11 +38,11 @@ func (s *Space) SetDeadline(key []byte, ms int64, version uint64) bool {
 }
 
 // Extend returns the value bytes of key for writing in place, grown with zeros to newLen if they are shorter, and sets
-// encoding and version. Growth is amortized. It returns false if the key is absent or holds an object. The bytes may be
-// written until the next call of any method of s.
+// encoding and version. Growth is amortized. It returns false if the key is absent or holds an object, even an inlined
+// one. The bytes may be written until the next call of any method of s.
 func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) ([]byte, bool) {
 	hash, h, r := s.locate(key)
-	if h == 0 || r.word()&flagObject != 0 {
+	if h == 0 || r.word()&(flagObject|flagInlined) != 0 {
 		return nil, false
 	}
 	return s.extend(hash, h, r, key, newLen, encoding, version), true
@@ -53,7 +53,7 @@ func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) (
 // the value has spare capacity: those readers never look beyond the length that they know.
 func (s *Space) Append(key, tail []byte, encoding uint8, version uint64) bool {
 	hash, h, r := s.locate(key)
-	if h == 0 || r.word()&flagObject != 0 {
+	if h == 0 || r.word()&(flagObject|flagInlined) != 0 {
 		return false
 	}
 	size := len(r.Value())

@@ -19,7 +19,7 @@
 //	           ARENA: handle = page<<8 | slot; a record = header, key, value; pages hold no pointers
 //	           DEADLINES: B+-tree of (ms, hash, handle), only keys with a deadline
 //	           ELEMENTS: the same for objects with elements that expire before the key, by the first of these
-//	           SIDE TABLE: big values, big keys, objects; the record holds an id
+//	           SIDE TABLE: big values, big keys, objects that are not inlined; the record holds an id
 //
 // # Threads
 //

@@ -130,6 +130,10 @@ func (m *model) step() {
 		m.overwriteRun()
 	case op < 35:
 		v, o := m.value(), m.options()
+		if op < 5 && len(v) < 4<<10 {
+			v = append(AppendInlinedHead(nil, m.rnd.Intn(4<<10), m.rnd.Intn(4<<10)), v...)
+			o.Encoding |= Inlined
+		}
 		m.s.Set(k, v, o)
 		m.setModel(k, modelEntry{value: v}, o)
 	case op < 40:
@@ -288,7 +292,7 @@ func (m *model) extend(k []byte, e modelEntry, ok bool) {
 	}
 	enc := uint8(m.rnd.Intn(16))
 	b, got := m.s.Extend(k, n, enc, m.v)
-	if got != (ok && !e.isObject) {
+	if got != (ok && !e.isObject && e.enc&Inlined == 0) {
 		m.t.Fatalf("Extend(%.40q): %v", k, got)
 	}
 	if !got {

@@ -33,7 +33,7 @@ func sizeOf(obj Object) int {
 // SetOptions says how a value is stored.
 type SetOptions struct {
 	Type         uint8  // 4 bits; 0 is the string
-	Encoding     uint8  // 4 bits that the Space stores but does not interpret
+	Encoding     uint8  // 4 bits that the Space stores but does not interpret; Set also takes the flag Inlined
 	Version      uint64 // log index of the change, 48 bits
 	DeadlineMs   int64  // expiry time in Unix milliseconds, or 0 for none
 	KeepDeadline bool   // an existing key keeps its deadline; DeadlineMs is used only for a new key

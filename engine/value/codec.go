@@ -28,8 +28,13 @@ func appendSeed(dst []byte, seed *[4]uint64) []byte {
 // lastSeed caches the most recently decoded hash seed, so that restored values share one copy of the seed.
 var lastSeed atomic.Pointer[[4]uint64]
 
-func (d *decoder) seed() *[4]uint64 {
-	seed := [4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}
+func (d *decoder) seed() *[4]uint64 { return sharedSeed(d.seedWords()) }
+
+func (d *decoder) seedWords() [4]uint64 {
+	return [4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}
+}
+
+func sharedSeed(seed [4]uint64) *[4]uint64 {
 	shared := lastSeed.Load()
 	if shared == nil || *shared != seed {
 		shared = &[4]uint64{seed[0], seed[1], seed[2], seed[3]}
@@ -82,11 +87,7 @@ func (t *fieldTable) EncodePieces(dst []byte, flush func([]byte) []byte) []byte 
 	out := flusher(flush)
 	dst = appendSeed(append(dst, codecVersion), t.seed)
 	if t.isFlat() {
-		dst = appendLength(append(dst, 0), t.count)
-		t.each(func(field, value []byte) bool {
-			dst = out.bytes(out.bytes(dst, field), value)
-			return true
-		})
+		return out.ifFull(t.encodeFlat(dst))
 	}
 	t.segments(func(s *segment) bool {
 		dst = appendLength(append(dst, s.depth), len(s.index))
@@ -94,6 +95,17 @@ func (t *fieldTable) EncodePieces(dst []byte, flush func([]byte) []byte) []byte 
 			field, value := s.entry(uint32(x))
 			dst = out.bytes(out.bytes(dst, field), value)
 		}
+		return true
+	})
+	return dst
+}
+
+// encodeFlat appends the entries of a flat table as one segment of depth 0.
+func (t *fieldTable) encodeFlat(dst []byte) []byte {
+	dst = appendLength(append(dst, 0), t.count)
+	t.each(func(field, value []byte) bool {
+		dst = append(appendLength(dst, len(field)), field...)
+		dst = append(appendLength(dst, len(value)), value...)
 		return true
 	})
 	return dst
@@ -135,7 +147,7 @@ func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) boo
 		}
 		field, value := s.entry(offset)
 		hash := hashField(t.seed, field)
-		inOrder := i == 0 || hash > lastHash || hash == lastHash && string(field) > string(last)
+		inOrder := i == 0 || follows(hash, field, lastHash, last)
 		if !inOrder || uint64(hash) < from || uint64(hash) > to {
 			return false
 		}
@@ -145,6 +157,11 @@ func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) boo
 		t.bytes += len(field) + len(value)
 	}
 	return true
+}
+
+// follows reports whether a field comes after the field last in the order of a table.
+func follows(hash uint32, field []byte, lastHash uint32, last []byte) bool {
+	return hash > lastHash || hash == lastHash && string(field) > string(last)
 }
 
 // entry decodes one field and its value into segment s, and returns the entry's offset. A long entry is read directly

@@ -6,9 +6,10 @@
 // collection is a copy-on-write object that shares its parts with its clones. A snapshot therefore needs additional
 // memory only for the parts that change while the snapshot is written.
 //
-// Memory is part of the design: a table of a few fields is one buffer (fieldtable_flat.go), a sorted set stores each
-// member once (zset_big.go), and packed fields keep their deadlines by position (field_deadlines.go). These forms do
-// not show in replies or snapshots. TestCollectionsAreCompact prints the heap of each type at many sizes.
+// Memory is part of the design: a table of a few fields is one buffer (fieldtable_flat.go), which a hash stores as a
+// byte string (hash_inlined.go). A sorted set stores each member once (zset_big.go), and packed fields keep their
+// deadlines by position (field_deadlines.go). These forms do not show in replies or snapshots.
+// TestCollectionsAreCompact prints the heap of each type at many sizes.
 //
 //	h := value.ReadHash(rec, found)       // a read-only view
 //	v, ok := h.Get(field)

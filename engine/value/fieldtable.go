@@ -100,7 +100,7 @@ func (t *fieldTable) place(hash uint32) int {
 // get returns the value of a field. It is valid until the table changes.
 func (t *fieldTable) get(field []byte) (value []byte, ok bool) {
 	if t.isFlat() {
-		value, _, end := t.flatFind(field)
+		value, _, end := flatFind(t.flat.Bytes(), field)
 		return value, end > 0
 	}
 	hash := hashField(t.seed, field)
@@ -164,11 +164,11 @@ func (t *fieldTable) insert(s *segment, i int, hash, offset uint32, size int) {
 
 // delete removes a field and reports whether it was there.
 func (t *fieldTable) delete(field []byte) bool {
-	if t.staged {
-		t.settle()
-	}
 	if t.isFlat() {
 		return t.flatDelete(field)
+	}
+	if t.staged {
+		t.settle()
 	}
 	hash := hashField(t.seed, field)
 	at := t.place(hash)
@@ -446,11 +446,11 @@ func (t *fieldTable) each(f func(field, value []byte) bool) {
 // many, and returns the next cursor. 0 is the cursor at the start and at the end.
 // Entries with the same hash are visited in one call.
 func (t *fieldTable) scan(cursor uint64, count int, f func(field, value []byte)) uint64 {
+	if t.isFlat() {
+		return t.flatScan(t.seed, cursor, count, f)
+	}
 	if cursor > 1<<32-1 {
 		return 0
-	}
-	if t.isFlat() {
-		return t.flatScan(cursor, count, f)
 	}
 	at := t.place(uint32(cursor))
 	i := t.dir[at].lower(uint32(cursor))

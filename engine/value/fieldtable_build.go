@@ -7,9 +7,9 @@ import (
 )
 
 // A hash table that a command creates starts out staged: its segments have their own indexes, but store their entries
-// in one shared Workspace buffer, so splitting a segment moves no entries. A staged table is read like any other. Any
-// change except adding a short entry settles the table, which copies each segment's entries into its own buffer. The
-// resulting segments are the same as if fieldTable.set had added every entry.
+// in one shared Workspace buffer, so splitting a segment moves no entries. A staged table is read like any other. Once
+// it has segments, any change except adding a short entry settles the table, which copies each segment's entries into
+// its own buffer. The resulting segments are the same as if fieldTable.set had added every entry.
 
 // stagedEntriesMax and stagedBytesMax limit the size of a table that is built in the Workspace buffer, because copying
 // the table out of this buffer cannot be interrupted.
@@ -19,9 +19,14 @@ const (
 )
 
 // newTable returns an empty hash table that borrows the Workspace buffer, to be filled with put. The caller must call
-// finishTable afterwards.
+// finishTable afterwards, unless it inlines the table.
 func (w *Workspace) newTable() *fieldTable {
-	t := newFieldTable(&w.Config.Seed)
+	t := w.spareTable
+	w.spareTable = nil
+	if t == nil {
+		t = new(fieldTable)
+	}
+	*t = *newFieldTable(&w.Config.Seed)
 	w.staged = w.staged[:0]
 	t.staged, t.flat = true, room.SmallOf(w.staged)
 	return t

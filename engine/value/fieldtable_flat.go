@@ -9,7 +9,8 @@ import (
 // One long value turns a hash of a few fields into a table, whose directory, segment and index would then take more
 // memory than the fields. Such a table is flat: it has no directory, and one buffer holds the entries in the table's
 // order, each after the first byte of its hash. A flat table behaves exactly like a table of one segment, also in
-// snapshots and random picks, so replicas may differ in which tables are flat.
+// snapshots and random picks, so replicas may differ in which tables are flat. A short hash without deadlines keeps its
+// flat table in the keyspace's arena (hash_inlined.go).
 
 const (
 	flatEntriesMax = 8    // a linear search of this many entries is as fast as hashing the field
@@ -41,9 +42,10 @@ func flatLength(b []byte, pos int) (n, next int) {
 	return n&0x7F | int(b[pos+1])<<7, pos + 2
 }
 
-// flatFind returns the value of a field and the bounds of its entry. end is 0 if the field is absent.
-func (t *fieldTable) flatFind(field []byte) (value []byte, pos, end int) {
-	for b := t.flat.Bytes(); pos < len(b); pos = end {
+// flatFind returns the value of a field and the bounds of its entry in a flat table's buffer. end is 0 if the field is
+// absent.
+func flatFind(b, field []byte) (value []byte, pos, end int) {
+	for ; pos < len(b); pos = end {
 		n, from := flatLength(b, pos+1)
 		size, at := flatLength(b, from+n-1)
 		// Fields of equal length usually differ in their last byte, which saves the call that compares them.
@@ -74,7 +76,7 @@ func (t *fieldTable) flatPlace(field []byte) (pos int, lead byte) {
 // flatSet sets a field in a flat (single-buffer) table. If the entry does not fit, it converts the table to segments
 // without storing the entry, and ok is false.
 func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
-	old, pos, end := t.flatFind(field)
+	old, pos, end := flatFind(t.flat.Bytes(), field)
 	count, size := t.count, t.bytes+len(value)-len(old)
 	if isNew = end == 0; isNew {
 		count, size = count+1, size+len(field)
@@ -98,27 +100,34 @@ func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
 	}
 	b = room.OpenGap(b, pos, end-pos, gap)
 	appendEntry(append(b[:pos], lead), field, value) // fills the gap
-	if !t.staged {
-		b = room.Fitted(b)
-	}
-	t.flat, t.count, t.bytes = room.SmallOf(b), count, size
+	t.keepFlat(b)
+	t.count, t.bytes = count, size
 	return isNew, true
 }
 
+// keepFlat makes b the buffer of a flat table. A staged table must stay in the Workspace's buffer.
+func (t *fieldTable) keepFlat(b []byte) {
+	if !t.staged {
+		b = room.Fitted(b)
+	}
+	t.flat = room.SmallOf(b)
+}
+
 func (t *fieldTable) flatDelete(field []byte) bool {
-	value, pos, end := t.flatFind(field)
+	value, pos, end := flatFind(t.flat.Bytes(), field)
 	if end > 0 {
 		t.count, t.bytes = t.count-1, t.bytes-len(field)-len(value)
-		t.flat = room.SmallOf(room.Fitted(room.OpenGap(t.flat.Bytes(), pos, end-pos, 0)))
+		t.keepFlat(room.OpenGap(t.flat.Bytes(), pos, end-pos, 0))
 	}
 	return end > 0
 }
 
-func (t *fieldTable) flatScan(cursor uint64, count int, f func(field, value []byte)) (next uint64) {
+// flatScan implements scan. It takes the seed, because the view of an inlined hash has none.
+func (t *fieldTable) flatScan(seed *[4]uint64, cursor uint64, count int, f func(field, value []byte)) (next uint64) {
 	last, all := uint64(0), cursor == 0 && count >= t.count
 	t.each(func(field, value []byte) bool {
 		if !all {
-			hash := uint64(hashField(t.seed, field))
+			hash := uint64(hashField(seed, field))
 			if hash < cursor {
 				return true
 			}

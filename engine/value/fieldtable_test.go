@@ -372,6 +372,7 @@ func FuzzDecodeValue(f *testing.F) {
 		if o, err := codecFor(decodeHash).Decode(b); err == nil {
 			checkCodec(t, "hash", o, encodeObject, codecFor(decodeHash).Decode)
 		}
+		checkDecodeInlined(t, b)
 	})
 }
 

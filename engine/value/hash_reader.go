@@ -12,7 +12,7 @@ type FieldReader struct {
 
 // Get returns the value of a field. It is valid until the next call.
 func (r *FieldReader) Get(h *Hash, field []byte) (text []byte, found bool) {
-	if h.table != nil || h.hidesSome() {
+	if h.table != nil || h.inlined != nil || h.hidesSome() {
 		v, found := h.Get(field)
 		return r.text(&v), found
 	}

@@ -118,6 +118,9 @@ func (d *rdbReader) finish(v Stored) bool {
 	if v.Object != nil {
 		return d.reserve(v.Object.Bytes())
 	}
+	if isInlined(v.Encoding) {
+		return d.reserve(inlinedHash(v.Blob).view(new(fieldTable)).Bytes())
+	}
 	return d.reserve(len(v.Blob))
 }
 

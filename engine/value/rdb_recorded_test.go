@@ -156,10 +156,13 @@ func TestPayloadsAreReadAsRecorded(t *testing.T) {
 				continue
 			}
 			valid++
-			if v.Object != nil {
+			isObject := v.Object != nil || isInlined(v.Encoding)
+			if isInlined(v.Encoding) {
+				v.Encoding, v.Blob = 0, EncodeInlined(nil, v.Blob)
+			} else if isObject {
 				v.Blob = encodeObject(nil, v.Object)
 			}
-			fmt.Fprintf(out, "%d %d %d %t %s\n", v.Type, v.Encoding, v.Len, v.Object != nil, v.Blob)
+			fmt.Fprintf(out, "%d %d %d %t %s\n", v.Type, v.Encoding, v.Len, isObject, v.Blob)
 		}
 	})
 	if valid < 1250 {

@@ -194,11 +194,12 @@ func appendRDBHash(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	if h.timed != nil && h.timed.NextDeadlineMs() != 0 {
 		return appendRDBTimedHash(dst, &h, out)
 	}
-	if h.table == nil {
+	table := h.readTable(new(fieldTable))
+	if table == nil {
 		return out.pack(append(dst, rdbHashListpack), h.pack[packHead:], packLen(h.pack))
 	}
 	dst = appendRDBLen(append(dst, rdbHash), h.Len())
-	h.table.each(func(field, value []byte) bool {
+	table.each(func(field, value []byte) bool {
 		dst = out.string(out.string(dst, field), value)
 		out.wrote(len(field) + len(value))
 		return true

@@ -19,6 +19,9 @@ func (s Stored) Hash() Hash {
 	if s.Object != nil {
 		return hashOf(s.Object, nil)
 	}
+	if isInlined(s.Encoding) {
+		return Hash{inlined: s.Blob}
+	}
 	return Hash{pack: s.Blob}
 }
 

@@ -114,6 +114,9 @@ func EncodingOf(rec keyspace.Record) string {
 			return "quicklist"
 		}
 	case nil:
+		if isInlined(rec.Encoding()) {
+			return "hashtable"
+		}
 		if TypeOf(rec) == TypeSet && rec.Encoding() == setInts {
 			return "intset"
 		}

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 )
 
@@ -128,6 +129,9 @@ func BenchmarkApplyRecordedSet(b *testing.B) {
 	applySets(b, e)
 }
 
+// longValue is too long for a listpack.
+var longValue = strings.Repeat("v", 100)
+
 // collectionOps are writes that change small and big collections again and
 // again without growing them.
 var collectionOps = []struct {
@@ -136,6 +140,8 @@ var collectionOps = []struct {
 }{
 	{"hash/small", "HSET h a 1 b 2 c 3 d 4 e 5", []string{"HSET h c 7", "HSET h c 8"}},
 	{"hash/count", "HSET h n 1", []string{"HINCRBY h n 1"}},
+	{"hash/long value", "HSET h a 1 b " + longValue, []string{"HSET h a 22 c 3", "HDEL h c", "HINCRBY h a 1"}},
+	{"hash/reads of long value", "HSET h a 1 b " + longValue, []string{"HGET h b", "HGETALL h", "HLEN h"}},
 	{"set/ints", "SADD s 1 2 3 4", []string{"SADD s 9", "SREM s 9"}},
 	{"set/strings", "SADD s a b c d", []string{"SADD s x", "SREM s x"}},
 	{"zset/small", "ZADD z 1 a 2 b 3 c", []string{"ZADD z 5 b", "ZADD z 2 b"}},

@@ -61,6 +61,9 @@ func encodeState(dst []byte, rec Record, flush func([]byte) []byte) []byte {
 	case value.Piecewise:
 		return obj.EncodePieces(dst, flush)
 	}
+	if isInlined(rec) {
+		return value.EncodeInlined(dst, rec.Value())
+	}
 	dst = flush(dst)
 	flush(rec.Value())
 	return dst

@@ -29,8 +29,8 @@ func cmdMemoryUsage(c *Call) {
 		return
 	}
 	size := keyOverhead + len(rec.Key())
-	if obj := rec.Object(); obj != nil {
-		size += obj.Bytes()
+	if n, isObject := rec.ObjectBytes(); isObject {
+		size += n
 	} else {
 		size += len(rec.Value())
 	}
