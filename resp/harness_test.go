@@ -291,7 +291,7 @@ func (h *harness) turn(conns ...*testConn) {
 	}
 	if !h.withholdsProofs && h.srv.gate.Holds(flow.Users) > 0 {
 		h.rep.readsReady()
-		h.srv.clients.process()
+		h.srv.clients.process(&h.srv.reads.slice)
 	}
 	h.srv.ProposeBatch()
 	if h.rep.atOnce {

@@ -48,12 +48,8 @@ func (c *Conn) release() (args [][]byte) {
 	return args
 }
 
-// resume dispatches the connection's held request again, or continues a read that paused to let other clients run.
+// resume dispatches the connection's held request again.
 func (c *Conn) resume() {
-	if c.queue.Front().Op.yielded {
-		c.drain()
-		return
-	}
 	if then := c.held.then; then != nil {
 		c.release()
 		then()

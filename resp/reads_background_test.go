@@ -343,6 +343,61 @@ func TestPipelineOfReadsYields(t *testing.T) {
 	}
 }
 
+// Each reading of this clock takes a millisecond, so one read of each client would delay the heartbeats for 200 ms.
+func TestReadsOfManyClientsTakeTurns(t *testing.T) {
+	const clients, each = 200, 20
+	const perTurnMax = 2 * (int(roundSliceMax/time.Millisecond) + 2)
+	for name, test := range map[string]struct {
+		lines       []string
+		needsQuorum bool
+	}{
+		"at once":        {[]string{"SINTERCARD 1 none"}, false},
+		"in a series":    {[]string{"BITCOUNT none"}, false},
+		"after a quorum": {[]string{"SINTERCARD 1 none"}, true},
+		"transactions":   {[]string{"MULTI", "SINTERCARD 1 none", "EXEC"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			now := time.Duration(0)
+			h.srv.clock = func() time.Duration { now += time.Millisecond; return now }
+			var conns []*testConn
+			for range clients {
+				c := h.dial()
+				c.do("BITCOUNT", "none") // a series continues the connection's last command
+				c.sendLines(slices.Repeat(test.lines, each)...)
+				conns = append(conns, c)
+			}
+			cheap := h.dial()
+			cheap.sendLines("GET none")
+			h.rep.atOnce = !test.needsQuorum
+			if test.needsQuorum {
+				h.turn(append(conns, cheap)...)
+				h.rep.readsReady()
+			}
+			replies := make([]int, clients)
+			for turns := 0; slices.Min(replies) < each; turns++ {
+				h.turn(append(conns, cheap)...)
+				h.rep.readsReady()
+				if got := cheap.got(); turns == 0 && got != "$-1\r\n" {
+					t.Fatalf("the GET has the reply %q after one turn", got)
+				}
+				ran := 0
+				for i, c := range conns {
+					n := strings.Count(c.got(), ":0")
+					replies[i] += n
+					ran += n
+				}
+				if ran == 0 || ran > perTurnMax {
+					t.Fatalf("%d reads ran in turn %d, want 1 to %d", ran, turns, perTurnMax)
+				}
+				if slices.Min(replies) == 0 && slices.Max(replies) == each {
+					t.Fatalf("a client has all replies after turn %d, and another client has none", turns)
+				}
+			}
+		})
+	}
+}
+
 // streamingNode is a node with so little free memory that it streams replies of more than 1 MB.
 type streamingNode struct {
 	*harness
