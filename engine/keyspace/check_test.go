@@ -18,7 +18,8 @@ func check(t *testing.T, s *Space) {
 	var last []byte
 	leaves, order := 0, 0
 	var lastLeaf leaf
-	s.order.tree.ascend(nil, func(l leaf) bool {
+	s.order.tree.Scan(func(it leafItem) bool {
+		l := it.l
 		leaves++
 		order += len(l)
 		if l.n() == 0 || l.n() > l.cap() || l.cap() > leafKeys || l.prefix() > l.sepLen() {

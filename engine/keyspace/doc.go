@@ -12,7 +12,7 @@
 // # Structure
 //
 //	           hash (keyed)                       key order
-//	key ----> INDEX: directory -> segments       ORDER: tree of leaves of at most 256 keys
+//	key ----> INDEX: directory -> segments       ORDER: B-tree of leaves of at most 256 keys
 //	          slot = hash32 | handle32           leaf = heads []uint32, handles []uint32
 //	                   |                         BUCKETS: handles of new keys, by key range, unsorted
 //	                    \                          /
@@ -63,3 +63,6 @@
 // TestBytesPerKey and the benchmarks measure these costs. In a large space, cache misses take nearly all of the time;
 // a Prefetcher overlaps the misses of several keys.
 package keyspace
+
+//go:generate go run ../internal/treegen
+//treegen:tree leafTree leafItem

@@ -66,14 +66,15 @@ func (s *Space) enter(handles []handle) {
 // comparison with a leaf's separator shows whether the next key belongs to the same leaf.
 func (s *Space) insertSorted(keys []unsortedKey) {
 	n := 0
-	if l := s.order.tree.last(); l != nil {
-		last := s.keyAt(l, l.n()-1)
+	if it, ok := s.order.tree.Max(); ok {
+		last := s.keyAt(it.l, it.l.n()-1)
 		n, _ = slices.BinarySearchFunc(keys, last, func(k unsortedKey, last []byte) int {
 			return bytes.Compare(s.record(k.h).Key(), last)
 		})
 	}
 	for i := n; i < len(keys); i++ {
-		s.orderInsert(s.order.tree.last(), s.record(keys[i].h).Key(), keys[i].h)
+		it, _ := s.order.tree.Max()
+		s.orderInsert(it.l, s.record(keys[i].h).Key(), keys[i].h)
 	}
 	for n > 0 {
 		from := max(0, n-PrefetchMax)
@@ -90,7 +91,7 @@ func (s *Space) insertDescending(keys []unsortedKey) {
 	sum := byte(0)
 	for i := len(keys) - 1; i >= 0; i-- {
 		if key := s.record(keys[i].h).Key(); l == nil || bytes.Compare(key, l.sep()) < 0 {
-			l = s.order.tree.find(key)
+			l = s.order.leafFor(key)
 			for at := 0; at < len(l); at += cacheLine {
 				sum += l[at]
 			}
@@ -103,7 +104,7 @@ func (s *Space) insertDescending(keys []unsortedKey) {
 		key, l := s.record(keys[i].h).Key(), leaves[i]
 		// An earlier insertion may have replaced or split the prefetched leaf.
 		if found != s.order.changes {
-			l = s.order.tree.find(key)
+			l = s.order.leafFor(key)
 		}
 		s.orderInsert(l, key, keys[i].h)
 	}

@@ -146,7 +146,7 @@ func (b *loader) flush() {
 		return
 	}
 	b.leaf = nil
-	b.s.order.tree.put(l)
+	b.s.order.tree.Load(itemOf(l))
 	b.s.order.bytes += len(l)
 	b.s.order.leaves++
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// order is the ordered index of the keys: a tree of leaves that hold record handles. Each live record is in exactly
+// order is the ordered index of the keys: a B-tree of leaves that hold record handles. Each live record is in exactly
 // one leaf, unless it is still in an unsorted bucket (K1).
 //
 // A leaf that is older than the newest live snapshot is never modified (K2). The leaf's epoch gives its age.
@@ -16,10 +16,30 @@ type order struct {
 	bytes   int
 	leaves  int
 	changes int // counts added, replaced and removed leaves, to detect stale leaf references
+	shrunk  int // counts the leaves that have shrunk since the nodes of the tree were last renewed
 
 	// freeLeaves holds unused leaves for reuse, with one list for each size in leafSteps.
 	freeLeaves      [len(leafSteps)][]leaf
 	freeLeavesBytes int
+
+	// probe, found and take are scratch state that lets searches run without allocating. Readers of snapshots do not
+	// share them.
+	probe leaf
+	found leafItem
+	take  func(leafItem) bool
+}
+
+// leafItem is the B-tree's entry for a leaf. It holds the first 32 bytes of the leaf's separator key inline, so that
+// few comparisons read the leaf. With only 16 bytes, keys such as counter:000000123456 would cause a cache miss for
+// each compared leaf with the same prefix.
+type leafItem struct {
+	h0, h1, h2, h3 uint64
+	l              leaf
+}
+
+func itemOf(l leaf) leafItem {
+	sep := l.sep()
+	return leafItem{wordOf(sep, 0), wordOf(sep, 8), wordOf(sep, 16), wordOf(sep, 24), l}
 }
 
 // wordOf returns key[at:at+8] as a big-endian number. Bytes beyond the end of the key count as zeros.
@@ -30,13 +50,69 @@ func wordOf(key []byte, at int) uint64 {
 	return uint64(headOf(key, at))<<32 | uint64(headOf(key, at+4))
 }
 
+// leafLess orders leaves by their separator keys. It must read only its arguments, because snapshots call it from
+// other goroutines.
+func leafLess(a, b leafItem) bool {
+	if a.h0 != b.h0 {
+		return a.h0 < b.h0
+	}
+	if a.h1 != b.h1 {
+		return a.h1 < b.h1
+	}
+	if a.h2 != b.h2 {
+		return a.h2 < b.h2
+	}
+	if a.h3 != b.h3 {
+		return a.h3 < b.h3
+	}
+	return bytes.Compare(a.l.sep(), b.l.sep()) < 0
+}
+
+func (o *order) init() {
+	o.tree = newLeafTree(leafLess)
+	o.take = func(it leafItem) bool {
+		o.found = it
+		return false
+	}
+}
+
+// pivot wraps key in a leafItem with which the tree can be searched. The item is valid until the next call.
+func (o *order) pivot(key []byte) leafItem {
+	n := leafHeader + len(key)
+	if cap(o.probe) < n || cap(o.probe) > 64<<10 {
+		o.probe = make(leaf, n, n+64)
+	}
+	o.probe = o.probe[:n]
+	fillProbe(o.probe, key)
+	return itemOf(o.probe)
+}
+
+func fillProbe(l leaf, key []byte) {
+	n := len(key)
+	l[12], l[13], l[14], l[15] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
+	copy(l[leafHeader:], key)
+}
+
+// leafFor returns the leaf whose range covers key, or nil if the tree is empty.
+func (o *order) leafFor(key []byte) leaf {
+	o.found.l = nil
+	o.tree.Descend(o.pivot(key), o.take)
+	if o.found.l == nil {
+		it, _ := o.tree.Min()
+		return it.l
+	}
+	return o.found.l
+}
+
 // leafAfter returns the leaf after l, nil if l is the last.
-func (o *order) leafAfter(l leaf) (next leaf) {
-	o.tree.ascend(l.sep(), func(other leaf) bool {
-		if &other[0] != &l[0] {
-			next = other
+func (o *order) leafAfter(l leaf) leaf {
+	var next leaf
+	o.tree.Ascend(itemOf(l), func(it leafItem) bool {
+		if len(it.l) > 0 && &it.l[0] == &l[0] {
+			return true
 		}
-		return next == nil
+		next = it.l
+		return false
 	})
 	return next
 }
@@ -45,18 +121,18 @@ func (o *order) leafAfter(l leaf) (next leaf) {
 func (s *Space) putLeaf(l leaf) {
 	o := &s.order
 	o.changes++
-	old := o.tree.put(l)
+	old, replaced := o.tree.Set(itemOf(l))
 	o.bytes += len(l)
-	if old != nil {
-		o.bytes -= len(old)
-		s.recycleLeaf(old)
+	if replaced {
+		o.bytes -= len(old.l)
+		s.recycleLeaf(old.l)
 	} else {
 		o.leaves++
 	}
 }
 
 func (s *Space) dropLeaf(l leaf) {
-	s.order.tree.remove(l)
+	s.order.tree.Delete(itemOf(l))
 	s.order.bytes -= len(l)
 	s.order.leaves--
 	s.order.changes++
@@ -123,7 +199,7 @@ func (s *Space) seek(l leaf, key []byte) int {
 // find returns the leaf that holds a record, and the record's position in the leaf. It panics if the record is missing
 // (K1).
 func (s *Space) find(key []byte, h handle) (leaf, int) {
-	if l := s.order.tree.find(key); l != nil {
+	if l := s.order.leafFor(key); l != nil {
 		if i := l.indexOf(h); i >= 0 {
 			return l, i
 		}
@@ -261,6 +337,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 	if room := n + n/8 + 2; n < l.cap()*3/4 && leafSize(l.sepLen(), room) < len(l) {
 		l = s.copyLeaf(l, room)
 		s.putLeaf(l)
+		s.order.noteShrunkLeaf()
 	} else if s.leafPinned(l) {
 		l = s.copyLeaf(l, n+1)
 		s.putLeaf(l)
@@ -268,6 +345,20 @@ func (s *Space) orderRemove(r Record, h handle) {
 	l.remove(i)
 	if n < leafKeys/8 && n%8 == 0 {
 		s.merge(l)
+	}
+}
+
+// noteShrunkLeaf counts a leaf that was replaced by a smaller leaf. After many replacements, it copies the B-tree so
+// that the old leaves can be garbage collected.
+//
+// In tidwall/btree, the halves of a split node share one array, and a half that outgrows the array leaves stale items
+// there. The stale items keep old leaves and their heap spans alive. In a copy of the tree, each node gets its own
+// array when the node is next written.
+func (o *order) noteShrunkLeaf() {
+	const leavesMin = 256 // A smaller tree retains too little to justify the allocations.
+	o.shrunk++
+	if o.leaves >= leavesMin && o.shrunk > o.leaves/8 {
+		o.tree, o.shrunk = o.tree.Copy(), 0
 	}
 }
 

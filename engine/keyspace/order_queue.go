@@ -54,7 +54,9 @@ func (s *Space) applyMoves() {
 		keys[i] = s.record(h).Key()
 	}
 	var leaves [queueMax]leaf
-	s.order.tree.findAll(keys[:m.n], leaves[:m.n])
+	for i, key := range keys[:m.n] {
+		leaves[i] = s.order.leafFor(key)
+	}
 	sum := uint32(0)
 	for _, l := range leaves[:m.n] {
 		sum += l.epoch()
@@ -97,7 +99,7 @@ func (s *Space) applyMoves() {
 
 // writableLeaf returns the leaf that holds key. It first replaces the leaf by a copy if a snapshot may read it (K2).
 func (s *Space) writableLeaf(key []byte) leaf {
-	l := s.order.tree.find(key)
+	l := s.order.leafFor(key)
 	if s.leafPinned(l) {
 		l = s.copyLeaf(l, l.n())
 		s.putLeaf(l)

@@ -58,13 +58,14 @@ func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 		s.descend(from, to, f)
 		return
 	}
-	i := -1
-	s.order.tree.ascend(from, func(l leaf) bool {
-		if i < 0 {
-			i = s.seek(l, from)
-		}
-		handles := l.handles()
-		for n := l.n(); i < n; i++ {
+	first := s.order.leafFor(from)
+	if first == nil {
+		return
+	}
+	i := s.seek(first, from)
+	s.order.tree.Ascend(itemOf(first), func(it leafItem) bool {
+		handles := it.l.handles()
+		for n := it.l.n(); i < n; i++ {
 			r := s.record(handles.at(i))
 			if to != nil && bytes.Compare(r.Key(), to) >= 0 || !f(r) {
 				return false
@@ -76,9 +77,11 @@ func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 }
 
 func (s *Space) descend(from, to []byte, f func(Record) bool) {
-	last := s.order.tree.last()
+	var last leaf
 	if to != nil {
-		last = s.order.tree.find(to)
+		last = s.order.leafFor(to)
+	} else if it, ok := s.order.tree.Max(); ok {
+		last = it.l
 	}
 	if last == nil {
 		return
@@ -87,10 +90,10 @@ func (s *Space) descend(from, to []byte, f func(Record) bool) {
 	if to != nil {
 		end = s.seek(last, to)
 	}
-	s.order.tree.descend(last.sep(), func(l leaf) bool {
-		handles := l.handles()
+	s.order.tree.Descend(itemOf(last), func(it leafItem) bool {
+		handles := it.l.handles()
 		if end < 0 {
-			end = l.n()
+			end = it.l.n()
 		}
 		for i := end - 1; i >= 0; i-- {
 			r := s.record(handles.at(i))

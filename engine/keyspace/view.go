@@ -11,6 +11,7 @@ func (sn *Snapshot) View() *Space {
 	v := &Space{seed: sn.seed, epoch: sn.epoch, frozen: true}
 	v.arena.pages, v.sides.entries = sn.pages, sn.sides
 	v.index.init()
+	v.order.init()
 	v.order.tree = sn.tree
 	v.index.n = sn.n
 	v.unsorted.buckets = sn.waiting
