@@ -41,9 +41,9 @@ func TestStatusDuringAReplacement(t *testing.T) {
 		replaced.wipe()
 		s.faults.slowLinks(replaced, time.Millisecond, 8<<10)
 		expected, seen := []string{"leaving", "joining", "loading", "behind"}, 0
-		s.until("the node is admitted", settleLimit, func() bool { return len(leader.node.Status().Leaving) > 0 })
-		s.until("the leader reaches the node", settleLimit, func() bool { return len(leader.of(1).Members) == 4 })
-		for s.runFor(time.Second); len(leader.node.Status().Leaving) > 0 && seen < 10; s.runFor(200 * time.Millisecond) {
+		listsBoth := func() bool { return len(leader.of(1).Members) == 4 }
+		s.until("the leader reaches the node", settleLimit, listsBoth)
+		for s.runFor(time.Second); listsBoth() && seen < 10; s.runFor(200 * time.Millisecond) {
 			said, nodes := s.judge(leader)
 			s.checkFindings(leader, said, nodes)
 			for _, trouble := range said.Troubles {
