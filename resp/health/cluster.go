@@ -77,7 +77,7 @@ func setAside(v *view) (found []finding) {
 
 // levelWaits finds a feature level that all members support, and that a group cannot use yet.
 func levelWaits(v *view) []finding {
-	_, by := v.said("level_next")
+	_, by := v.said("level_waits_for") // If the level waits for no node, the next leader raises it.
 	if by == nil {
 		return nil
 	}

@@ -160,6 +160,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			"Reads and writes fail for shard 2 on fox1", "acknowledged writes are lost|FOXTAIL ABANDON SHARD 2"},
 		"level waits": {first("level_next=3 level_waits_for=2~3"), Warning,
 			but + "the cluster feature level cannot be raised", "wait for fox2 and fox3"},
+		"level is about to rise": {first("level_next=3"), Well, available, "3 of 3 up"},
 		"stopping": {lines(up, up+"stopping=1", up), Warning, but + "fox2 is stopping",
 			"3 of 3 up, no fault tolerance"},
 		"two slow disks": {lines(up+"raft_disk_slow=1 raft_fsync_mean_usec=30000",
