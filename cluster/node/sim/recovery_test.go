@@ -58,8 +58,9 @@ type recoveryRun struct {
 	isPause bool // the sides are hidden from each other because the side that started first is paused
 
 	isRecovered  bool
-	paused       bool    // clients do not write
-	withoutAside []*proc // nodes that need not have set files aside, because they were recovered or wiped
+	leadsAt      time.Duration // when the recovered node was first seen to lead, or 0
+	paused       bool          // clients do not write
+	withoutAside []*proc       // nodes that need not have set files aside, because they were recovered or wiped
 	writes       []*recoveryWrite
 	archives     map[string]map[uint64]uint64 // the terms of archived entries, by BackupID and index
 }
@@ -135,6 +136,9 @@ func (x *recoveryRun) run() (outcome string) {
 	kept, dropped := x.strike()
 	metAt := x.restart()
 	w.runFor(meetingTime + 2*time.Second)
+	if !x.isHidden && x.leadsAt != 0 { // The old members have stopped before the recovered node leads (E5).
+		metAt = min(metAt, x.leadsAt)
+	}
 	x.checkOneSideServes(metAt)
 
 	outcome, side := "rejoined", sideOf(x.nodes[0])
@@ -159,6 +163,11 @@ func (x *recoveryRun) run() (outcome string) {
 
 // write lets a client of each running node write, and lets each node archive its log, until the run ends.
 func (x *recoveryRun) write() {
+	if p := x.nodes[0]; x.isRecovered && x.leadsAt == 0 && p.node != nil {
+		if _, leads := p.node.Leads(1); leads {
+			x.leadsAt = x.w.now
+		}
+	}
 	for _, p := range x.nodes {
 		if !p.member() || p.node.Joining() {
 			continue
