@@ -10,6 +10,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/eviction"
+	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
 )
 
 // newCache returns a node that notes the use of keys. Its hashes are as well mixed as in production.
@@ -75,6 +76,24 @@ func TestEvictionKeepsHotKeys(t *testing.T) {
 	}
 	if hot := evictHalf(t, Eviction{By: EvictRandom}).countKeys(0, 200); hot < 60 || hot > 140 {
 		t.Errorf("at random, %d of 200 are left", hot)
+	}
+}
+
+// With a log factor of 0, a new key has the count 5, and each further command adds 1, as in Redis.
+func TestWriteCountsAsOneUse(t *testing.T) {
+	for _, line := range []string{
+		"SET k v", "SET k v GET", "INCR k", "RPUSH k v", "ZINCRBY k 1 v", "HSET k f v", "HSET k f " + longValue,
+		"HSET k f " + strings.Repeat("v", 3000),
+	} {
+		n := newCache(t)
+		SetLFU(n.e, LFU{Selected: true})
+		for range 11 {
+			n.do(args(line))
+		}
+		hash := n.e.data.dbs[0].space.Hash([]byte("k"))
+		if count, _ := n.e.eviction.use.Of(hash, keyuse.Tick(n.nowMs)); count != 15 {
+			t.Errorf("after %.20s, the count is %d, want 15", line, count)
+		}
 	}
 }
 
