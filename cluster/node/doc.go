@@ -46,6 +46,14 @@
 // replicates from a source. The state machine keeps a pointer to the Core, because it is created before the Raft node
 // and uses most of the Core.
 //
+// # Recovery
+//
+// recover.go checks the directory, probes the other members, prints the report and asks for confirmation. The rules on
+// whether a recovery is needed and safe are in cluster/recover_quorum.go. foxtail recover reads no directives, so it
+// builds a cluster.Config of its own, without what serve.go and core.go fill in. foxtail control recover (control.go)
+// begins with a dry run at the running node. A durable node then restarts, and recovers its directory through
+// recover.go, while an in-memory node recovers without a restart (operator.go).
+//
 // # Files
 //
 // The core, which the simulator drives too:
@@ -99,10 +107,4 @@
 //	directory.go   foxtail check and foxtail refill
 //	recover.go     foxtail recover: a surviving node continues without the others, or without the end of its log
 //	user_reset.go  resetting the user default when its password is lost
-//
-// recover.go checks the directory, probes the other members, prints the report and asks for confirmation. The rules on
-// whether a recovery is needed and safe are in cluster/recover_quorum.go. foxtail recover reads no directives, so it
-// builds a cluster.Config of its own, without what serve.go and core.go fill in. foxtail control recover (control.go)
-// begins with a dry run at the running node. A durable node then restarts, and recovers its directory through
-// recover.go, while an in-memory node recovers without a restart (operator.go).
 package node
