@@ -54,7 +54,8 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// TestHunt is the process of TestPlanted: it runs seeds until one fails.
+// TestHunt is the process of TestPlanted: it runs seeds until one fails by the check for the mistake. A mistake has
+// further consequences, so another check may fail first in some seeds.
 func TestHunt(t *testing.T) {
 	var want *regexp.Regexp
 	for _, m := range planted.Mistakes {
@@ -91,13 +92,14 @@ func TestHunt(t *testing.T) {
 		}
 		if r := run(opt); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {
-				t.Fatalf("seed %d failed, but not by the check for it (%s): %v", s, want, r.Err)
+				t.Logf("seed %d failed, but not by the check for the mistake (%s): %v", s, want, r.Err)
+				continue
 			}
 			t.Logf("caught: seed %d after %v: %v", s, time.Since(began).Round(time.Millisecond), r.Err)
 			return
 		}
 	}
-	t.Fatalf("%v and no seed failed", longest)
+	t.Fatalf("%v and no seed failed by the check for the mistake", longest)
 }
 
 // isOver reports whether a hunt has used its time. On a busy machine the limit applies to CPU time, so that the hunt
