@@ -1,10 +1,6 @@
 package keyspace
 
-import (
-	"math"
-
-	"github.com/laurocaetano/foxtail/engine/internal/footprint"
-)
+import "math"
 
 // A Space keeps two sums over its keys: Record.Size, by which feature levels up to 5 account for memory, and the
 // footprint. Both are always up to date, so raising the level needs no walk over the keys.
@@ -12,14 +8,14 @@ import (
 // Footprint returns the estimated heap of all keys, in bytes.
 func (s *Space) Footprint() int {
 	s.settle()
-	return s.footprints.Total()
+	return s.footprints.total()
 }
 
 // UnblessedFootprint returns the footprint of the keys that are not blessed, or only of those with a deadline among
 // them.
 func (s *Space) UnblessedFootprint(onlyExpiring bool) int {
 	s.settle()
-	return s.footprints.Unblessed(onlyExpiring)
+	return s.footprints.unblessed(onlyExpiring)
 }
 
 // FootprintAt returns the footprint of the key that ref names.
@@ -63,8 +59,8 @@ func (x *side) measure() {
 
 func heapUnits(heap int) uint32 { return uint32(min(uint64(heap+heapUnit/2)/heapUnit, math.MaxUint32)) }
 
-func (r Record) class() footprint.Class {
-	return footprint.Class(r.b[0]/flagDeadline&1)*footprint.Expires | footprint.Class(r.blessing())*footprint.Blessed
+func (r Record) class() evictionClass {
+	return evictionClass(r.b[0]/flagDeadline&1)*classExpires | evictionClass(r.blessing())*classBlessed
 }
 
 // sizes returns the two memory estimates of a record in bytes: Record.Size and the heap footprint. For an object, both
@@ -82,14 +78,14 @@ func (r Record) sizes() (size, heap int) {
 		}
 	}
 	if r.b[0]&flagDeadline != 0 {
-		heap += footprint.DeadlineOverhead
+		heap += deadlineFootprint
 	}
-	return size + recordOverhead + n, heap + footprint.OfBytes(n)
+	return size + recordOverhead + n, heap + footprintOfBytes(n)
 }
 
 // objectSizes returns what an object adds to the two estimates, given its size and its footprint in units of heapUnit.
 func objectSizes(bytes int, units uint32) (size, heap int) {
-	return sideOverhead + bytes, footprint.ObjectOverhead + int(units)*heapUnit
+	return sideOverhead + bytes, objectFootprint + int(units)*heapUnit
 }
 
 func (r Record) footprint() int {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"math/bits"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 )
 
 var testSeed = [4]uint64{0x9f86d081884c7d65, 0x9a2feaa0c55ad015, 0xa3bf4f1b2b0b822c, 0xd15d6c15b0f00a08}
@@ -54,7 +52,7 @@ func check(t *testing.T, s *Space) {
 		t.Fatalf("order: bytes %d counted %d, leaves %d counted %d, keys %d in index %d", order, s.order.bytes, leaves, s.order.leaves, len(seen), s.index.n)
 	}
 	n, slots, data, expires, elements := 0, 0, 0, 0, 0
-	var footprints footprint.Sums
+	var footprints footprintSums
 	var byType [16]int
 	s.recountDirty()
 	for d := 0; d < len(s.index.dir); {

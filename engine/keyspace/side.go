@@ -1,10 +1,6 @@
 package keyspace
 
-import (
-	"slices"
-
-	"github.com/laurocaetano/foxtail/engine/internal/footprint"
-)
+import "slices"
 
 // side is an entry of the side table, which holds the parts of a record that are not in the arena: a long key, a large
 // value or an object. Only the goroutine that owns the Space accesses refs, the sizes, elementMs and the flags.
@@ -18,9 +14,9 @@ type side struct {
 	// elementMs is the earliest deadline of obj's elements as registered in Space.elements, or 0 if no element
 	// expires.
 	elementMs int64
-	heap      uint32          // the footprint of obj in units of heapUnit, as last counted
-	class     footprint.Class // accounting class of the live record that uses the entry
-	dirty     bool            // the entry is in Space.dirty, because obj may have changed since it was measured
+	heap      uint32        // the footprint of obj in units of heapUnit, as last counted
+	class     evictionClass // accounting class of the live record that uses the entry
+	dirty     bool          // the entry is in Space.dirty, because obj may have changed since it was measured
 
 	shared bool // others may refer to data or obj, so these must never change
 	// lacksRoom forbids appending to data in place, because a newer entry owns the spare capacity of the same array.

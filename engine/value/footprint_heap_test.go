@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
-	"github.com/laurocaetano/foxtail/engine/internal/footprint"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -136,7 +135,9 @@ func TestHashesWithDeadlinesAreCompact(t *testing.T) {
 	tier.Medium(t)
 	for _, c := range []struct{ count, length, limit int }{{5, 20, 434}, {20_000, 20, 1_980_000}, {4, 100, 900}} {
 		heap, obj := heapPerKey(heapShapes[1].add, c.count, c.length, 5_000_000)
-		estimate := footprint.OfBytes(16) + footprint.ObjectOverhead + obj.(*timedValue).Footprint()
+		space := keyspace.New([4]uint64{})
+		space.SetObject(make([]byte, 16), obj, keyspace.SetOptions{Type: uint8(TypeHash)})
+		estimate := space.Footprint()
 		t.Logf("%d fields: a heap of %d bytes, and a footprint of %d", c.count, heap, estimate)
 		if heap > c.limit || estimate < heap*85/100 || estimate > heap*115/100 {
 			t.Errorf("want a heap of at most %d bytes, and a footprint within 15 %% of the heap", c.limit)

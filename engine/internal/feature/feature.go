@@ -302,7 +302,7 @@ const (
 const (
 	// Memory and expiry.
 
-	// Footprints accounts for keys by their estimated heap (package footprint).
+	// Footprints accounts for keys by their estimated heap (engine/keyspace/footprint.go).
 	Footprints = 6
 	// PostponedWrites stores the index of the last postponed write in the header of a snapshot.
 	PostponedWrites = 6
