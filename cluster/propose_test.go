@@ -83,6 +83,25 @@ func TestUnblockingProposalPassesALeaderWithoutAReserve(t *testing.T) {
 	}
 }
 
+// A push that waits behind the cancellation of a blocked call must not be applied before the repeated cancellation.
+func TestProposalsFailWithAnUnblockingProposalBeforeThem(t *testing.T) {
+	for _, unblocks := range []bool{false, true} {
+		c := newTestCluster(t, 814, 3, withGrace)
+		d := c.node(3)
+		c.kill(1)
+		c.kill(2)
+		first := &call{}
+		d.n.Propose(1, &Proposal{Data: []byte("first"), Proposer: first, Unblocks: unblocks})
+		hold := time.Duration(d.n.cfg.HoldMs) * time.Millisecond
+		c.run(hold / 2)
+		push := d.propose("push")
+		c.until("the first proposal times out", hold, func() bool { return first.err != nil })
+		if errors.Is(push.err, ErrDropped) != unblocks {
+			t.Errorf("behind a proposal with Unblocks %v, the push has the result %+v", unblocks, push)
+		}
+	}
+}
+
 // Followers whose disks hang still reply to heartbeats. Meanwhile the leader's log does not
 // grow, however many proposals are made and given up, and there is no election. When the
 // disks are back, each write is applied once or not at all.

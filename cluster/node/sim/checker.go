@@ -213,7 +213,6 @@ func (b *stateChecker) failed(t *batch, err error) (sure bool) {
 	if sure {
 		r.outcome = dropped
 	}
-	t.p.failedAt = b.w.now
 	b.w.trace.add(t.p.i, "failed", "group %d proposal %d: %v", b.group, t.id, err)
 	return sure
 }

@@ -12,7 +12,6 @@ import (
 // In some runs a worker blocks on a key of its own, and leaves. Once its node has closed the connection, another client
 // of that node pushes an element to the key. The element must stay there: the node knew that nobody would receive it.
 // A push at another node may rightly overtake the cancellation, and so may a push that is forwarded to another shard.
-// If the proposal of the cancellation fails, the proposals that were already behind it overtake its repetition too.
 
 func init() {
 	actorFactories = append(actorFactories, func(w *world) actor {
@@ -33,7 +32,6 @@ type departures struct {
 	pusher, worker userConn
 	onReply        func(respclient.Value) // the next step of the round
 	rounds, passed int
-	leftAt         time.Duration // when the worker of this round left
 	stopped        bool
 }
 
@@ -110,7 +108,6 @@ func (x *departures) block(id respclient.Value) {
 func (x *departures) leave() {
 	nodesEnd := x.worker.sock.other
 	x.worker.hangUp()
-	x.leftAt = x.w.now
 	var look func()
 	look = func() {
 		if nodesEnd.closed {
@@ -125,7 +122,7 @@ func (x *departures) leave() {
 func (x *departures) push() {
 	x.ask(&x.pusher, func(respclient.Value) {
 		x.ask(&x.pusher, func(v respclient.Value) {
-			if v.Str != "job" && x.pusher.p.failedAt < x.leftAt {
+			if v.Str != "job" {
 				x.w.failf("node %d has seen the worker on %s leave, and a later push was popped for that worker",
 					x.pusher.p.i, x.key())
 			}

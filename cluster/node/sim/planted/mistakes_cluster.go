@@ -26,7 +26,7 @@ var inCluster = []Mistake{
 		{"cluster", "proposals.acceptForwarded", `g.term != term ||`, ``},
 	}},
 	{"skipped-forgotten", false, "is applied twice", []change{
-		{"cluster", "proposals.skipped", `ps.failWhere(`, `return; ps.failWhere(`},
+		{"cluster", "proposals.skipped", `ps.failWhere(isSent,`, `return; ps.failWhere(isSent,`},
 	}},
 	{"owner-by-number", true, "is given to the owner|interface conversion", []change{
 		{"cluster", "proposals.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
