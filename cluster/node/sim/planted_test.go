@@ -17,6 +17,9 @@ import (
 
 var plantedMax = flag.Duration("planted", 3*time.Minute, "the CPU time in which each planted mistake must be caught")
 
+// otherFailure matches the lines in which a hunt reports a seed that has failed by another check.
+var otherFailure = regexp.MustCompile(`seed \d+ failed, but not by .*`)
+
 // TestPlanted makes each mistake in a process of its own and looks for a seed
 // that fails. A soak run adds the mistakes that take many seeds, and starts from three different seeds.
 //
@@ -46,6 +49,9 @@ func TestPlanted(t *testing.T) {
 				_, caught, ok := strings.Cut(string(out), "caught: ")
 				if err != nil || !ok {
 					t.Fatalf("not caught: %v\n%s", err, out)
+				}
+				for _, other := range otherFailure.FindAll(out, -1) {
+					t.Logf("%s", other)
 				}
 				caught, _, _ = strings.Cut(caught, "\n")
 				t.Log(caught)

@@ -166,5 +166,4 @@ var inCluster = []Mistake{
 }
 
 // staleRead matches the reports of all checks that can see a stale read. A login is a read too.
-const staleRead = "not linearizable|acknowledged the value .* and then|outdated users|by a revoked password|" +
-	"cannot log in with its password"
+const staleRead = "not linearizable|acknowledged the value .* and then|outdated users|by a revoked password"

@@ -11,7 +11,7 @@ var inRecovery = []Mistake{
 	{"recovery-expiry-counts-as-write", true, "no reason to keep", []change{
 		{"cluster", "group.unrecovered", `h.fragment.total != 0 ||`, `true ||`},
 	}},
-	{"recovery-rival-keeps-serving", true, "two clusters serve|has yielded", []change{
+	{"recovery-rival-keeps-serving", true, "two clusters serve", []change{
 		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
 	}},
 	{"recovery-choice-is-declined", true, "liveness", []change{
