@@ -52,8 +52,8 @@
 // A key of 16 bytes with a value of 64 bytes takes 110 bytes: 90 for the record, 10 in the hash index and 10 in the
 // ordered tree. Get, and Set of a value that fits its slot, cost one index lookup and allocate nothing. Deleting a key
 // or changing the size class of its value also costs a search of the tree. Moves of records and changes of deadlines
-// are queued, and a tree applies its queue as a group, so that the cache misses of the searches overlap. The queues are
-// short, because eviction and expiry need the exact ranks of the deadlines in bounded time.
+// are queued, and a tree applies its queue as a group, so that most cache misses of the searches overlap. The queues
+// are short, because eviction and expiry need the exact ranks of the deadlines in bounded time.
 //
 // A new key is only appended to an unsorted bucket, and a full bucket is split into four. The key is inserted into the
 // tree when a Range reaches its bucket, or when Maintain finds that new keys have become rare. If keys arrive in

@@ -45,8 +45,8 @@ type leafSearch struct {
 	at             int // not beyond the key's position
 }
 
-// applyMoves writes the queued handles to their leaves. Each loop does one step for all moves, so that the cache misses
-// of that step overlap.
+// applyMoves writes the queued handles to their leaves. Within the leaves, each loop does one step for all moves, so
+// that the cache misses of that step overlap.
 func (s *Space) applyMoves() {
 	m := &s.order.moves
 	var keys [queueMax][]byte
