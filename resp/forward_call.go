@@ -81,6 +81,14 @@ func (call *forwardedCall) wait() flow.Wait {
 
 func (call *forwardedCall) isWhole() bool { return call.steps == nil && call.cmd.row.Spread != nil }
 
+// commands returns the commands of the call's transaction, or else its only command.
+func (call *forwardedCall) commands() []queuedCommand {
+	if call.steps != nil {
+		return call.steps
+	}
+	return []queuedCommand{{cmd: call.cmd, args: call.args, db: call.db}}
+}
+
 // place returns the shard to which the call should be sent, according to this node's current view of the data
 // placement.
 func (call *forwardedCall) place(l *topology) uint32 {
@@ -90,18 +98,26 @@ func (call *forwardedCall) place(l *topology) uint32 {
 	if call.shard != 0 {
 		return call.shard
 	}
-	steps := call.steps
-	if steps == nil {
-		steps = []queuedCommand{{cmd: call.cmd, args: call.args, db: call.db}}
-	}
-	for i := range steps {
-		if st := &steps[i]; st.cmd.data || st.cmd.shared {
+	for _, st := range call.commands() {
+		if st.cmd.data || st.cmd.shared {
 			if shard, _ := l.placeOf(st.db, st.cmd, st.args); shard != 0 { // The shard reports any routing error.
 				return shard
 			}
 		}
 	}
 	return l.places.withPart()
+}
+
+// number returns the database or the part of database 0 that the call reads or writes first, or -1 if a shard runs the
+// call wherever the data is.
+func (call *forwardedCall) number(l *topology) int {
+	for _, st := range call.commands() {
+		if st.cmd.kind != kindSession && st.cmd.data && !st.cmd.row.Has(engine.IgnoresDB) {
+			number, _ := l.places.numberOf(st.db, st.cmd, st.args) // The shard reports any routing error.
+			return number
+		}
+	}
+	return -1
 }
 
 // beginAnew restarts a multi-shard command from the first shard before a retry, because data may have moved to a shard
