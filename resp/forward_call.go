@@ -108,8 +108,10 @@ func (call *forwardedCall) place(l *topology) uint32 {
 	return l.places.withPart()
 }
 
-// number returns the database or the part of database 0 that the call reads or writes first, or -1 if a shard runs the
-// call wherever the data is.
+// noNumber is the number of a call that a shard runs wherever the data is. It differs from anyPart.
+const noNumber = -2
+
+// number returns the database or the part of database 0 that the call reads or writes first, or noNumber.
 func (call *forwardedCall) number(l *topology) int {
 	for _, st := range call.commands() {
 		if st.cmd.kind != kindSession && st.cmd.data && !st.cmd.row.Has(engine.IgnoresDB) {
@@ -117,7 +119,7 @@ func (call *forwardedCall) number(l *topology) int {
 			return number
 		}
 	}
-	return -1
+	return noNumber
 }
 
 // beginAnew restarts a multi-shard command from the first shard before a retry, because data may have moved to a shard
