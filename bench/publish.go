@@ -17,41 +17,49 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// publishTimeMax ends the published run in time to stay within 30 minutes, including compilation and cleanup.
-const publishTimeMax = 28 * time.Minute
+// publishTimeMax ends the published run, including the build of Foxtail, even if benchmarks remain.
+const publishTimeMax = 20 * time.Minute
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
 // step is a benchmark of the published run, with its parameters.
 type step struct {
-	name      string
-	rounds    int // 0 if the benchmark has no rounds
-	readingMs int // 0 if the benchmark has no samples of a given length
-	full      bool
-	limitS    int // well above the usual duration, so that a hung benchmark leaves time for the others
+	name    string
+	rounds  int           // 0 if the benchmark has no rounds
+	reading time.Duration // 0 if the benchmark has no samples of a given length
+	keys    int           // 0 for the keys of the run
+	rows    []string      // the rows to measure; nil for all
+	full    bool
+	limit   time.Duration // well above the usual duration, so that a hung benchmark leaves time for the others
 }
 
 // published lists the benchmarks whose results -publish writes to docs/reference/benchmarks.md. They are ordered by
 // importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
-	{"replicated", 3, 800, false, 180},
-	{"applications", 3, 250, false, 300},
-	{"slow-disk", 3, 1000, false, 40},
-	{"timers", 0, 1000, false, 40},
-	{"floor", 5, 500, false, 60},
-	{"reply-thread", 3, 1000, false, 120},
-	{"exporter", 3, 200, false, 30},
-	{"handshakes", 3, 500, false, 30},
-	{"upkeep", 0, 1000, false, 200},
-	{"upkeep-cluster", 0, 1000, false, 260},
-	{"collections", 0, 0, false, 360},
-	{"failover", 0, 0, true, 90},
-	{"valkey", 3, 300, false, 90},
-	{"everything", 3, 12, false, 420},
-	{"idle", 0, 0, false, 30},
-	{"round-trips", 0, 200, false, 60},
-	{"hostile", 0, 400, true, 60},
-	{"large-values", 2, 0, false, 180},
+	{name: "replicated", rounds: 3, reading: 800 * time.Millisecond, limit: 3 * time.Minute},
+	{name: "applications", rounds: 3, reading: 2 * time.Second, rows: publishedWorkloads, limit: 11 * time.Minute},
+	{name: "per-gigabyte", limit: 4 * time.Minute},
+	{name: "failover", full: true, limit: 150 * time.Second},
+	{name: "slow-disk", rounds: 3, reading: time.Second, limit: time.Minute},
+	{name: "round-trips", reading: 200 * time.Millisecond, limit: time.Minute},
+	{name: "collections", rows: publishedSizes, limit: 3 * time.Minute},
+	{name: "upkeep", reading: time.Second, keys: 300_000, limit: 2 * time.Minute},
+	{name: "upkeep-cluster", reading: time.Second, keys: 300_000, limit: 3 * time.Minute},
+}
+
+// publishedWorkloads is a selection, so that each workload can run for longer. Every kind of application has a row, and
+// the workloads in which Foxtail has compared worst must stay.
+var publishedWorkloads = []string{
+	"list queue", "reliable queue", "Lua queue", "string sessions", "hash sessions", "batched cache reads",
+	"pipelined SET with TTL", "page cache", "fixed-window limiter", "leaderboard", "cache with eviction",
+	"full cache of hashes",
+}
+
+// publishedSizes has every type, and the sizes at which Foxtail has compared worst.
+var publishedSizes = []string{
+	"string of 16 bytes, 1", "string of 200 bytes with TTL, 1", "session hash, 4", "session hash with field TTLs, 4",
+	"hash, 200", "hash with field TTLs, 5", "list, 200", "set, 200", "set of integers, 200", "sorted set, 400",
+	"stream, 200",
 }
 
 // publish replaces the recorded run by a new one, and regenerates the benchmark page and README's figures after every
@@ -60,7 +68,8 @@ var published = []step{
 func publish(ctx context.Context, opt options, match *regexp.Regexp) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeMax)
 	defer cancel()
-	opt.out, opt.keys = page.ResultsDir, cmp.Or(opt.keys, 1_000_000)
+	opt.out = page.ResultsDir
+	opt.limit = publishTimeMax // each step has a limit of its own
 	record, err := newRecord(opt)
 	if err != nil {
 		return err
@@ -93,23 +102,34 @@ func publish(ctx context.Context, opt options, match *regexp.Regexp) error {
 
 // configure returns the step's benchmark with its parameters applied, and those parameters for the record.
 func (s step) configure(opt options) (measurement, page.Benchmark) {
-	settings := page.Benchmark{Name: s.name}
+	settings := page.Benchmark{Name: s.name, Keys: cmp.Or(opt.keys, s.keys, 1_000_000)}
 	if s.rounds > 0 {
 		settings.Rounds = cmp.Or(opt.rounds, s.rounds)
 	}
-	if s.readingMs > 0 {
-		settings.Reading = cmp.Or(opt.reading, time.Duration(s.readingMs)*time.Millisecond)
+	if s.reading > 0 {
+		settings.Reading = cmp.Or(opt.reading, s.reading)
 	}
 	m := measurements[slices.IndexFunc(measurements, func(m measurement) bool { return m.name == s.name })]
 	run := m.run
 	m.run = func(ctx context.Context, b *bench) error {
-		b.full, b.rounds, b.reading = s.full, max(1, settings.Rounds), settings.Reading
-		b.everything.rounds, b.everything.reading = b.rounds, b.reading
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.limitS)*time.Second)
+		b.full = s.full
+		b.rounds = max(1, settings.Rounds)
+		b.reading = settings.Reading
+		b.keys = settings.Keys
+		b.everything.rows = cmp.Or(opt.everything.rows, s.rowPattern())
+		ctx, cancel := context.WithTimeout(ctx, s.limit)
 		defer cancel()
 		return cmp.Or(run(ctx, b), ctx.Err())
 	}
 	return m, settings
+}
+
+// rowPattern returns the value of -rows that selects the step's rows, in every deployment.
+func (s step) rowPattern() string {
+	if s.rows == nil {
+		return ""
+	}
+	return "(^|: )(" + strings.Join(s.rows, "|") + ")$"
 }
 
 // newRecord describes the run that starts now. It fails unless all compared servers are installed, so that a mistake
@@ -118,7 +138,7 @@ func newRecord(opt options) (*page.Run, error) {
 	if opt.alone || opt.everything.reference != "" {
 		return nil, errors.New("-publish takes the other servers from the PATH: omit -alone and -reference")
 	}
-	record := &page.Run{Date: time.Now().UTC().Format(time.DateOnly), Machine: server.Describe(), Keys: opt.keys}
+	record := &page.Run{Date: time.Now().UTC().Format(time.DateOnly), Machine: server.Describe()}
 	for program, version := range map[string]*string{
 		"redis-server": &record.Redis, "valkey-server": &record.Valkey, etcd: &record.Etcd,
 	} {

@@ -3,11 +3,15 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/bench/internal/applications"
+	"github.com/laurocaetano/foxtail/bench/internal/sizes"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
@@ -15,6 +19,28 @@ func TestPublishedBenchmarksExist(t *testing.T) {
 	for _, s := range published {
 		if !slices.ContainsFunc(measurements, func(m measurement) bool { return m.name == s.name }) {
 			t.Errorf("there is no benchmark %s", s.name)
+		}
+	}
+}
+
+func TestPublishedRowsExist(t *testing.T) {
+	var names []string
+	for _, set := range applications.DataSets(0) {
+		for _, w := range set.Workloads {
+			names = append(names, "one node: "+w.Name)
+		}
+	}
+	for _, row := range sizes.Rows() {
+		names = append(names, fmt.Sprintf("%s, %d", row.Name, row.Elements))
+	}
+	for _, s := range published {
+		if s.rows == nil {
+			continue
+		}
+		pattern := regexp.MustCompile(s.rowPattern())
+		chosen := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !pattern.MatchString(name) })
+		if len(chosen) != len(s.rows) {
+			t.Errorf("%s selects %q, want %q", s.name, chosen, s.rows)
 		}
 	}
 }

@@ -52,7 +52,6 @@ func (u upkeep) compare(ctx context.Context, all []contender) error {
 	if err != nil {
 		return err
 	}
-	u.sample("data", all[0].name, metric{"keys", "", float64(u.total)})
 	for _, situation := range []struct {
 		name, counter string
 		run           func(context.Context, string) (load.Result, error)

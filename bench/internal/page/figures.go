@@ -1,7 +1,6 @@
 package page
 
 import (
-	"cmp"
 	"encoding/csv"
 	"fmt"
 	"math"
@@ -69,9 +68,6 @@ func (f figure) Whole() string {
 
 // Times returns f multiplied by n.
 func (f figure) Times(n int) figure { return f * figure(n) }
-
-// Per returns f divided by n.
-func (f figure) Per(n int) figure { return f / figure(n) }
 
 // group holds the samples of one benchmark, in the order in which they were taken.
 type group []report.Sample
@@ -152,54 +148,47 @@ func (g group) Ratio(cell, dividend, divisor, metric string) figure {
 	return median(ratios)
 }
 
-// Ratios returns the result of Ratio for each measured workload whose name starts with prefix.
-func (g group) Ratios(prefix, dividend, divisor, metric string) ranking {
-	return g.rank(prefix, func(cell string) figure { return g.Ratio(cell, dividend, divisor, metric) })
-}
-
-// Medians returns the result of Median for each measured workload.
-func (g group) Medians(who, metric string) ranking {
-	return g.rank("", func(cell string) figure { return g.Median(cell, who, metric) })
-}
-
-// ranking has one figure for each workload, in ascending order.
-type ranking []ranked
-
-type ranked struct {
-	Name  string
-	Value figure
-}
-
-func (g group) rank(prefix string, of func(cell string) figure) (r ranking) {
+// Medians returns the result of Median for each workload whose name starts with prefix, and that has the metric.
+func (g group) Medians(prefix, who, metric string) (all figures) {
 	for _, cell := range g.Cells() {
-		if value := of(cell); strings.HasPrefix(cell, prefix) && !value.isMissing() {
-			r = append(r, ranked{cell, value})
+		if value := g.Median(cell, who, metric); strings.HasPrefix(cell, prefix) && !value.isMissing() {
+			all = append(all, value)
 		}
 	}
-	slices.SortStableFunc(r, func(a, b ranked) int { return cmp.Compare(a.Value, b.Value) })
-	return r
+	return all
 }
 
-// Mean returns the geometric mean, which is missing if r is empty.
-func (r ranking) Mean() figure {
+// Sum returns the total of a metric over all rounds of the workloads whose name starts with prefix.
+func (g group) Sum(prefix, who, metric string) figure {
+	sum, isMeasured := 0.0, false
+	for _, s := range g {
+		if strings.HasPrefix(s.Cell, prefix) && s.Who == who && s.Metric == metric {
+			sum += s.Value
+			isMeasured = true
+		}
+	}
+	if !isMeasured {
+		return missing
+	}
+	return figure(sum)
+}
+
+// figures has one figure for each workload.
+type figures []figure
+
+// Mean returns the geometric mean, which is missing if all is empty.
+func (all figures) Mean() figure {
 	sum := 0.0
-	for _, row := range r {
-		sum += math.Log(float64(row.Value))
+	for _, value := range all {
+		sum += math.Log(float64(value))
 	}
-	return figure(math.Exp(sum / float64(len(r))))
+	return figure(math.Exp(sum / float64(len(all))))
 }
 
-// Below returns the workloads whose figure is less than limit.
-func (r ranking) Below(limit figure) ranking {
-	return slices.DeleteFunc(slices.Clone(r), func(row ranked) bool { return row.Value >= limit })
-}
-
-// Lowest returns the n workloads with the lowest figures, and the named workloads wherever they rank.
-func (r ranking) Lowest(n int, names ...string) (rows ranking) {
-	for i, row := range r {
-		if i < n || slices.Contains(names, row.Name) {
-			rows = append(rows, row)
-		}
+// Min returns the lowest figure.
+func (all figures) Min() figure {
+	if len(all) == 0 {
+		return missing
 	}
-	return rows
+	return slices.Min(all)
 }

@@ -1,8 +1,7 @@
 // Package page generates the benchmark page and README's section on performance from the recorded run.
 //
-// The prose is in the templates, and every result and verdict comes from the recorded samples. The prose must therefore
-// hold for any result: it explains methods and causes, and never says which system is faster. The causes come from
-// separate CPU profiles, and need a review after each new run.
+// The prose is in the templates, and every result comes from the recorded samples. The prose must therefore hold for
+// any result: it explains methods, and never says which system is faster.
 package page
 
 import (
@@ -35,17 +34,30 @@ var templates embed.FS
 type Run struct {
 	Date, Machine                string
 	Foxtail, Redis, Valkey, Etcd string // versions
-	Keys                         int
 	Benchmarks                   []Benchmark
 }
 
 // Benchmark holds the parameters and the outcome of one benchmark. Parameters that do not apply are zero.
 type Benchmark struct {
 	Name            string
+	Keys            int
 	Rounds          int
 	Reading         time.Duration
 	IsComplete      bool
 	Rows, NoisyRows int
+}
+
+// Seconds returns the time for which each server is measured in one row.
+func (b Benchmark) Seconds() float64 { return (time.Duration(b.Rounds) * b.Reading).Seconds() }
+
+// Benchmark returns the parameters of the named benchmark, which are zero if the run lacks the benchmark.
+func (r *Run) Benchmark(name string) Benchmark {
+	for _, b := range r.Benchmarks {
+		if b.Name == name {
+			return b
+		}
+	}
+	return Benchmark{}
 }
 
 // Finish records the outcome of the named benchmark, which must be in r.Benchmarks.
@@ -57,6 +69,22 @@ func (r *Run) Finish(name string, rows []report.Row) {
 			b.NoisyRows++
 		}
 	}
+}
+
+// Rows returns the number of results of all benchmarks.
+func (r *Run) Rows() (sum int) {
+	for _, b := range r.Benchmarks {
+		sum += b.Rows
+	}
+	return sum
+}
+
+// NoisyRows returns the number of results that other programs or the host have disturbed.
+func (r *Run) NoisyRows() (sum int) {
+	for _, b := range r.Benchmarks {
+		sum += b.NoisyRows
+	}
+	return sum
 }
 
 // Incomplete returns the names of the benchmarks that have failed or have not run.
