@@ -89,7 +89,7 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 	}
 	b.row(report.Row{
 		Name:  fmt.Sprintf("%s: peak of resident memory of the largest node with maxmemory %d MB", policy, memory/mb),
-		Value: float64(largest) / mb, Unit: "MB", Goal: atMost(1.25*float64(memory)/mb+128, 0), // docs/develop/cache.md
+		Value: float64(largest) / mb, Unit: "MB", Goal: atMost(1.25*float64(memory)/mb+128, 0), // docs/operate/capacity.md
 	})
 	return nil
 }
