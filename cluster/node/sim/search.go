@@ -62,6 +62,8 @@ func (x *searchers) check() {
 	}
 	for _, p := range w.procs {
 		if p.used && p.core != nil {
+			// The check counts its work like an entry, so it cannot run while an entry is suspended.
+			w.until("the last entry has ended", readLimit, func() bool { return !p.core.IsBehind() })
 			p.machines[p.group()].checkIndexes()
 		}
 	}
