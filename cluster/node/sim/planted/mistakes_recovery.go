@@ -11,7 +11,8 @@ var inRecovery = []Mistake{
 	{"recovery-expiry-counts-as-write", true, "no reason to keep", []change{
 		{"cluster", "group.unrecovered", `h.fragment.total != 0 ||`, `true ||`},
 	}},
-	{"recovery-rival-keeps-serving", true, "two clusters serve", []change{
+	// The hunts show this mistake as a rival that gives up its acknowledged writes, never as two serving sides.
+	{"recovery-rival-keeps-serving", true, "has yielded", []change{
 		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
 	}},
 	{"recovery-choice-is-declined", true, "liveness", []change{
