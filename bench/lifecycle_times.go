@@ -147,7 +147,7 @@ func (t *copyTimes) restore(ctx context.Context) error {
 	return t.healthy(ctx)
 }
 
-// startEmptyCluster replaces the running nodes by three empty ones, of which the first is the leader.
+// startEmptyCluster replaces the running nodes by a new cluster of three empty nodes. The first node is the leader.
 func (t *copyTimes) startEmptyCluster(ctx context.Context) error {
 	t.directives = append(t.directives, patientElections...)
 	err := t.destroy()

@@ -19,7 +19,7 @@ type clearance struct {
 	unconfirmed reach
 }
 
-// reach selects clients by where they connect from: none, only those on this machine, or all.
+// reach says which clients may run a command: no client, only the clients on this machine, or all clients.
 type reach uint8
 
 const (
