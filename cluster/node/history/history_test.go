@@ -23,6 +23,21 @@ func TestCheck(t *testing.T) {
 			{Kind: Write, Arg: "1", Reply: OK, Begin: 0, End: 1},
 			{Kind: Read, Reply: Null, Begin: 2, End: 3},
 		}},
+		{"stale read inside a long read of the same value", Register, Illegal, []Call{
+			{Kind: Read, Reply: Null, Begin: 0, End: 9},
+			{Kind: Write, Arg: "1", Reply: OK, Begin: 1, End: 2},
+			{Kind: Read, Reply: Null, Begin: 3, End: 4},
+		}},
+		{"two stale reads at the same time", Register, Illegal, []Call{
+			{Kind: Write, Arg: "1", Reply: OK, Begin: 0, End: 1},
+			{Kind: Read, Reply: Null, Begin: 2, End: 3},
+			{Kind: Read, Reply: Null, Begin: 2, End: 3},
+		}},
+		{"stale read around a current read", Register, Illegal, []Call{
+			{Kind: Write, Arg: "1", Reply: OK, Begin: 0, End: 1},
+			{Kind: Read, Reply: Null, Begin: 2, End: 9},
+			{Kind: Read, Reply: "1", Begin: 3, End: 4},
+		}},
 		{"a script refused without a reason", Register, Illegal, []Call{
 			{Kind: Replace, Arg: "1", Reply: "0", Begin: 0, End: 5},
 		}},
@@ -117,5 +132,20 @@ func TestCheck(t *testing.T) {
 		if html, err := os.ReadFile(page); err != nil || !strings.Contains(string(html), "<html") {
 			t.Errorf("%s: the page: %d bytes, %v", c.name, len(html), err)
 		}
+	}
+}
+
+// The first order that the search tries is wrong, and it must not try the 2^40 subsets of the reads to find that out.
+func TestReadsThatWaitThroughAStallAreCheckedQuickly(t *testing.T) {
+	calls := []*Call{
+		{Kind: Write, Arg: "1", Reply: OK, Begin: 0, End: 100},
+		{Kind: Write, Arg: "2", Reply: OK, Begin: 1, End: 100},
+		{Kind: Read, Reply: "1", Begin: 101, End: 102},
+	}
+	for i := range time.Duration(40) {
+		calls = append(calls, &Call{Kind: Read, Reply: "2", Begin: 2 + i, End: 99 - i})
+	}
+	if got := (Key{Type: Register}).Check(calls, time.Minute); got != Legal {
+		t.Errorf("the verdict is %v, want %v", got, Legal)
 	}
 }

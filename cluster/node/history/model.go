@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,10 +35,22 @@ func (k Key) Draw(path string, calls []*Call, limit time.Duration) error {
 
 func operations(calls []*Call) (ops []porcupine.Operation) {
 	for _, c := range calls {
-		ops = append(ops, porcupine.Operation{ClientId: c.Client, Input: c, Output: c, Call: int64(c.Begin), Return: int64(c.End)})
+		if !slices.ContainsFunc(calls, c.isImpliedBy) {
+			ops = append(ops, porcupine.Operation{ClientId: c.Client, Input: c, Output: c, Call: int64(c.Begin), Return: int64(c.End)})
+		}
 	}
 	return ops
 }
+
+// isImpliedBy reports whether c is a read that can be linearized next to other, wherever other is linearized: other is
+// a read with the same reply that began after c and ended before c. The search leaves such reads out, because it
+// would try every subset of the reads that waited through the same stall.
+func (c *Call) isImpliedBy(other *Call) bool {
+	return c.onlyReads() && other.onlyReads() && c.Begin < other.Begin && other.End < c.End && c.Reply == other.Reply
+}
+
+// onlyReads reports whether c is an answered read that neither watches the key nor has a place in a pipeline.
+func (c *Call) onlyReads() bool { return c.Kind == Read && !c.Unknown && !c.Watches && c.Seq == 0 }
 
 // clientsMax is the maximum number of clients that may use WATCH or pipelining on one key.
 const clientsMax = 16
@@ -100,6 +113,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 			}
 		}
 	}
+	seed := maphash.MakeSeed()
 	return porcupine.Model{
 		Init: func() any { return state{} },
 		Step: func(before, _, call any) (bool, any) {
@@ -107,6 +121,8 @@ func (k Key) model(calls []*Call) porcupine.Model {
 			ok := h.step(&s, call.(*Call))
 			return ok, s
 		},
+		// Without a hash, porcupine compares each new state with all states that the same set of calls has reached.
+		Hash:              func(s any) uint64 { return maphash.Comparable(seed, s.(state)) },
 		DescribeOperation: func(_, call any) string { return call.(*Call).String() },
 		DescribeState:     func(s any) string { return short(s.(state).value) },
 	}

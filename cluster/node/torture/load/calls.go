@@ -139,6 +139,11 @@ func (l *Load) consume(id int) {
 			kind = history.BlockingPop
 		}
 		l.call(c, k, history.Call{Kind: kind, Arg: "0.5"})
+		if kind == history.BlockingMove {
+			// No reply shows whether the move came before or after a concurrent push. Each such pair doubles the
+			// orders that the check must try, until a read shows the queue.
+			l.call(c, k, history.Call{Kind: history.Read})
+		}
 		l.give(k)
 		if c.rng.IntN(50) == 0 {
 			c.close()
