@@ -31,6 +31,10 @@ type forwardedCall struct {
 	reply   []byte // a reply that was read before the call reached the front of the queue, or nil
 	then    func(isNull bool)
 
+	// refusedIn is the ownership of the call's data at the time when this node's shard refused the request. It is nil if
+	// the request was forwarded from the start.
+	refusedIn *ownership
+
 	scriptFailed bool // the reply is an error that a script returned (scripts.go)
 
 	pop popName // the pop for which the reply needs a receipt (receipts.go)
@@ -39,7 +43,7 @@ type forwardedCall struct {
 	unblocks  *engine.UnblockMode // the unblock request that is repeated until the shard replies, or nil
 	unblockAt time.Duration       // when to repeat the unblock request
 	isDropped bool                // If the call was blocked there, the connection closes without a reply to it.
-	canceled  engine.Error        // the reply to a read that was canceled
+	canceled  engine.Error        // the reply to a read that was canceled, or to a call that was overtaken
 
 	pause, retryAt, until time.Duration
 }
@@ -120,6 +124,35 @@ func (call *forwardedCall) number(l *topology) int {
 		}
 	}
 	return noNumber
+}
+
+// ownership says whether this node's shard owns a database or a part of database 0, and since which move.
+type ownership struct {
+	isHere   bool
+	lastMove uint64
+}
+
+// ownership returns the current ownership of the call's data. It asks the engine, because the placement can lag behind
+// the log and skip moves.
+func (call *forwardedCall) ownership(l *topology) ownership {
+	number := call.number(l)
+	if number == noNumber || number == anyPart {
+		return ownership{}
+	}
+	return ownership{isHere: l.engine().IsHere(number), lastMove: l.engine().LastMove(number)}
+}
+
+// mayHaveReturned reports whether this node's shard has refused the call, and may have owned the call's data since.
+func (call *forwardedCall) mayHaveReturned(l *topology) bool {
+	return call.refusedIn != nil && *call.refusedIn != call.ownership(l)
+}
+
+// failAsOvertaken ends the call's time for retries, because a later request of its connection may have run before it.
+func (call *forwardedCall) failAsOvertaken() {
+	call.until = call.conn.srv.now.Mono
+	if !call.ran { // Otherwise the outcome is unknown (fault).
+		call.canceled = errOvertaken
+	}
 }
 
 // beginAnew restarts a multi-shard command from the first shard before a retry, because data may have moved to a shard
