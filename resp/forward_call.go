@@ -32,7 +32,7 @@ type forwardedCall struct {
 	then    func(isNull bool)
 
 	// refusedIn is the ownership of the call's data at the time when this node's shard refused the request. It is nil if
-	// the request was forwarded from the start.
+	// the request was forwarded from the start, or if no local request can have overtaken it.
 	refusedIn *ownership
 
 	scriptFailed bool // the reply is an error that a script returned (scripts.go)

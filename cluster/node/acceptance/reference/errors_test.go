@@ -24,8 +24,8 @@ var errorSections = []struct {
 				"[cannot prove](../concepts/guarantees.md#was-my-write-applied) that the write was not applied."},
 	}},
 	{"Temporary errors", []errorPrefix{
-		{"MASTERDOWN", "The node found no leader or did not catch up within `failover-hold`, or the shard has lost " +
-			"all its data.", "No",
+		{"MASTERDOWN", "The node found no leader or did not catch up within `failover-hold`, the shard has lost " +
+			"all its data, or a later request of the pipeline overtook the command while its database moved.", "No",
 			"Yes, preferably on another node. If the error persists, run `foxtail status`."},
 		{"CLUSTERDOWN", "The node knows no leader to which it could redirect a cluster-mode client.", "No",
 			"Yes, preferably on another node."},
