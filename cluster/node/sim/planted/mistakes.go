@@ -21,8 +21,9 @@ type Focus struct {
 
 // Focuses maps the name of each mistake that needs a rare coincidence to the kind of run that finds it quickly.
 var Focuses = map[string]Focus{
-	"read-without-quorum":      {"pause the leader, cut it off, and resume it", 5},
-	"command-needs-no-verdict": {"kill scripts", 3},
+	"read-without-quorum":        {"pause the leader, cut it off, and resume it", 5},
+	"read-confirms-later-rounds": {"pause the leader, cut it off, and resume it", 3},
+	"command-needs-no-verdict":   {"kill scripts", 3},
 }
 
 // change replaces a fragment of a function's source with faulty code. The fragment must occur exactly once in the
