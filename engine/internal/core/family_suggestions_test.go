@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -33,6 +34,28 @@ func TestRefusedTransactionUndoesSuggestionsAndSynonyms(t *testing.T) {
 	if field := n.e.indexes.catalogOf(0).named("i").ScoreField; field != "" {
 		t.Errorf("the index has kept the score field %q", field)
 	}
+}
+
+func TestShortReadStopsExpandingSynonyms(t *testing.T) {
+	const terms = 10_000
+	n := newSearchNode(t)
+	n.want("FT.CREATE i SCHEMA t TEXT", "+OK")
+	n.want(fmt.Sprint("HSET d t w", terms-1), ":1")
+	group := args("FT.SYNUPDATE i g")
+	for i := range terms {
+		group = append(group, fmt.Append(nil, "w", i))
+	}
+	n.wantOK(group)
+	query := args("FT.SEARCH i w0 NOCONTENT")
+	allocations := testing.AllocsPerRun(1, func() {
+		if n.e.View(0, Lookup(query[0]), query, 0, Discard, ShortRead) {
+			t.Error("the query is a short read")
+		}
+	})
+	if allocations > 3*ShortRead { // Each synonym takes two allocations.
+		t.Errorf("the short read has made %v allocations", allocations)
+	}
+	n.want("FT.SEARCH i w0 NOCONTENT", "*2 :1 $1 d")
 }
 
 func TestOnlySuggestionsNeedTheSearchModuleInReplicas(t *testing.T) {
