@@ -25,7 +25,7 @@ import (
 // At ten times the size, a single walk through one key exceeds the time between two yields.
 // With TEST_LONG=1, one row runs by -run 'TestAmplification/1x/^sort$', and -seed chooses other options.
 //
-//ci:all it takes longer than all other tests of the engine together
+//ci:quiet on a virtual machine, other load multiplies the CPU time of page faults and cache misses
 func TestAmplification(t *testing.T) {
 	tier.Slow(t)
 	for _, scale := range []int{1, 10} {
