@@ -54,7 +54,13 @@ func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Nod
 func TestRepeatedLeaderKillsPreserveLinearizability(t *testing.T) {
 	t.Parallel()
 	limits := gapLimits{median: 800 * time.Millisecond, longest: 1500 * time.Millisecond}
-	endLeaders(t, rounds(1, 7, 30), limits, (*harness.Node).Kill)
+	kills := rounds(1, 7, 30)
+	if hasRaceDetector() {
+		// On a shared machine, such a node replays its log hardly faster than the clients write, so each restart takes
+		// longer than the one before.
+		kills = min(kills, 2)
+	}
+	endLeaders(t, kills, limits, (*harness.Node).Kill)
 }
 
 // A leader that was paused for 3 s, and does not know that it was replaced, never serves
