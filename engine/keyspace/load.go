@@ -3,7 +3,6 @@ package keyspace
 import (
 	"bytes"
 	"errors"
-	"slices"
 )
 
 // ErrUnsorted is returned by Load for a stream whose keys are not strictly ascending.
@@ -102,7 +101,7 @@ func (b *loader) noteDeadline(d deadlineItem) {
 }
 
 func (b *loader) flushDeadlines() {
-	slices.SortFunc(b.due, func(x, y deadlineItem) int { return atMost(y, x) - atMost(x, y) })
+	sortDeadlines(b.due)
 	for _, d := range b.due {
 		b.s.deadlines.current().insert(d, 0)
 		b.s.deadlines.countAdded(d.ms)
