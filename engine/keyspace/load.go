@@ -3,6 +3,7 @@ package keyspace
 import (
 	"bytes"
 	"errors"
+	"slices"
 )
 
 // ErrUnsorted is returned by Load for a stream whose keys are not strictly ascending.
@@ -95,7 +96,11 @@ func (b *loader) add(it *Item) {
 const loadDeadlines = 1 << 20
 
 func (b *loader) noteDeadline(d deadlineItem) {
-	if b.due = append(b.due, d); len(b.due) == loadDeadlines {
+	if len(b.due) == cap(b.due) { // append grows by a quarter, and would allocate five times the final size
+		b.due = slices.Grow(b.due, min(3*len(b.due), loadDeadlines-len(b.due)))
+	}
+	b.due = append(b.due, d)
+	if len(b.due) == loadDeadlines {
 		b.flushDeadlines()
 	}
 }
