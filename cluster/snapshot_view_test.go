@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,6 +87,33 @@ func TestStalledSnapshotOfAFollowerPausesOnlyThatFollower(t *testing.T) {
 	}
 	f.endStall()
 	c.until("the follower has caught up", 5*time.Second, c.settled)
+}
+
+// Backpressure cannot slow the replay of the log, so a snapshot during the replay would retain the whole old state.
+func TestRestartTakesItsSnapshotAfterTheReplay(t *testing.T) {
+	snapshotBytes := int64(1 << 30)
+	c := newTestCluster(t, 74, 1, func(cfg *Config) {
+		fullCache(false)(cfg)
+		cfg.SnapshotBytes = snapshotBytes
+	})
+	const entries = 100
+	c.fill(entries, strings.Repeat("x", 256<<10))
+	c.kill(1)
+	snapshotBytes = 1 << 20
+	c.restart(1)
+	d := c.node(1)
+	d.delay = true
+	g := d.n.groups.all[1]
+	c.until("the replay has begun", time.Second, func() bool { return len(d.sm.entries) > 0 })
+	if len(d.sm.entries) == entries {
+		t.Fatal("the replay took only one turn")
+	}
+	g.snapshots.tick()
+	c.until("the replay has ended", time.Second, func() bool { return len(d.sm.entries) == entries })
+	c.until("a snapshot has begun", time.Second, func() bool { return g.snapshots.isTaking })
+	if n := g.backpressure.retainedByViews(); n != 0 {
+		t.Errorf("the snapshot retains %d bytes", n)
+	}
 }
 
 func TestViewFileIsReadInAnyOrder(t *testing.T) {
