@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"flag"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/internal/relocate"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/redistest"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
@@ -55,6 +57,30 @@ func TestSessionsRestoredBetweenCommands(t *testing.T) {
 			})
 			rep, err := f.Run(b, transcript.Options{Bare: true, Between: b.Reopen})
 			sessiontest.Report(t, rep, err)
+		})
+	}
+}
+
+// Defragmentation moves every value of one engine between every two commands. The replies and the state stay the same.
+func TestSessionsDefragmentedBetweenCommands(t *testing.T) {
+	t.Parallel()
+	for _, f := range sessiontest.Files(t, "testdata") {
+		t.Run(filepath.Base(f.Name), func(t *testing.T) {
+			b := transcript.NewBare(2, sessiontest.Reopen)
+			rep, err := f.Run(b, transcript.Options{Bare: true, Between: func() error {
+				e := b.Engines()[1]
+				for range relocate.Phases {
+					if !e.BeginDefragment() {
+						return errors.New("the previous pass has not ended")
+					}
+					e.Defragment(math.MaxInt)
+				}
+				return nil
+			}})
+			sessiontest.Report(t, rep, err)
+			if e := b.Engines(); !bytes.Equal(sessiontest.Snapshot(t, e[0]), sessiontest.Snapshot(t, e[1])) {
+				t.Error("the engines' snapshots differ")
+			}
 		})
 	}
 }

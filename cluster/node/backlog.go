@@ -135,7 +135,9 @@ func (m *machine) work(yield func(struct{}) bool) {
 			m.err = m.applyNow(&m.entry)
 			m.watch.end()
 		}
+		size := len(m.entry.Data)
 		m.entry, m.running = cluster.Entry{}, false
+		m.defragmentation.afterEntry(m.engine, size) // A panic here must not be blamed on the entry.
 		if m.suspended {
 			m.suspended = false
 			m.core.server.EntryDone()

@@ -27,6 +27,8 @@ type machine struct {
 	sweeps      sweep.Pacer
 	applyTime   time.Duration // the total time spent applying entries
 
+	defragmentation defragmentation
+
 	beforeEntry func(*cluster.Entry) // called before each entry is applied; may be nil
 
 	extraTimeout, extraUntil time.Duration // see replica.ExtendTimeout
@@ -179,6 +181,7 @@ func (m *machine) maintain() (more bool) {
 		m.hookEngine() // so that an index build leaves large documents to the coroutine
 	}
 	more = m.engine.Maintain(maintainBudget)
+	more = m.engine.Defragment(defragmentTurn) || more
 	if m.engine.Builds.NeedPause() {
 		m.beginSlice()
 		_ = m.begin(indexSlice) // only entries fail

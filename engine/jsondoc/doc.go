@@ -26,7 +26,8 @@
 // number for the order in which it was added. So a write at a path copies one run, whatever the size of the document,
 // and no choice of names makes it slow.
 //
-// Nodes and their runs change in place only for the Doc that owns them (edit.go).
+// Nodes and their runs change in place only for the Doc that owns them (edit.go). Doc.Relocate changes only their
+// addresses.
 //
 // # Paths
 //

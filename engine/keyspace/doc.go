@@ -25,7 +25,7 @@
 //
 // One goroutine, the owner, calls every method of Space, and makes and releases each Snapshot. Another goroutine may
 // read the Snapshot while the Space changes. The bytes of a Record of a Space are valid until the next change of the
-// Space or the next call of Maintain; those of a Record of a Snapshot are valid until its Release.
+// Space or the next call of Maintain or Relocate; those of a Record of a Snapshot are valid until its Release.
 //
 // # Invariants
 //

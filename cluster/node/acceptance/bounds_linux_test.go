@@ -17,7 +17,6 @@ import (
 
 const (
 	boundsMaxMemory = 64 << 20
-	residentMax     = boundsMaxMemory*5/4 + 128<<20
 	pingMax         = 250 * time.Millisecond
 )
 
@@ -190,7 +189,7 @@ func TestExpensiveRequestsKeepClusterResponsive(t *testing.T) {
 				t.Errorf("there was an election: the term was %d, and is %d", term, now)
 			}
 			keys := do(t, c.Nodes[0], "DBSIZE")
-			checkResident(t, c, "under the request")
+			checkResident(t, c, boundsMaxMemory, "under the request")
 			for _, n := range c.Nodes {
 				n.Kill()
 			}
@@ -203,9 +202,25 @@ func TestExpensiveRequestsKeepClusterResponsive(t *testing.T) {
 					t.Errorf("%s has %s keys after a restart, and had %s", n.Name, got, keys)
 				}
 			}
-			checkResident(t, c, "after a restart")
+			checkResident(t, c, boundsMaxMemory, "after a restart")
 		})
 	}
+}
+
+// Eviction leaves the memory of the hashes full of holes, into which the strings do not fit.
+//
+//ci:norace
+//ci:quiet
+func TestCacheStaysWithinItsMemoryWhenValueSizesChange(t *testing.T) {
+	tier.Slow(t)
+	const maxMemory = 1 << 30
+	c := harness.Start(t, 1, "--appendonly", "no", "--maxmemory", strconv.Itoa(maxMemory),
+		"--maxmemory-policy", "allkeys-lru")
+	cache := talkTo(t, c.Nodes[0].Addr())
+	text := strings.Repeat("x", 4000)
+	cache.each(600_000, func(i int) []string { return []string{"HSET", fmt.Sprint("h", i), "data", text[:2000]} })
+	cache.each(200_000, func(i int) []string { return []string{"SET", fmt.Sprint("s", i), text} })
+	checkResident(t, c, maxMemory, "after strings have replaced most hashes")
 }
 
 func number(t *testing.T, n *harness.Node, field string) int {
@@ -252,8 +267,9 @@ func slowestPing(t *testing.T, c *harness.Cluster, run func()) time.Duration {
 	return slices.Max(slowest)
 }
 
-func checkResident(t *testing.T, c *harness.Cluster, when string) {
+func checkResident(t *testing.T, c *harness.Cluster, maxMemory int, when string) {
 	t.Helper()
+	residentMax := maxMemory*5/4 + 128<<20
 	most := 0
 	for _, n := range c.Nodes {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", number(t, n, "process_id")))

@@ -6,6 +6,8 @@ type Bounds struct {
 	meter  meter
 	memory memory
 	viewed openSnapshots // the keyspaces of all ReadViews
+
+	defragmenter defragmenter
 }
 
 // Running returns the index of the entry that is being applied, and the name of the entry's latest command that does

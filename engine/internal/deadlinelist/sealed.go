@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"unsafe"
 
+	"github.com/laurocaetano/foxtail/engine/internal/relocate"
 	"github.com/laurocaetano/foxtail/engine/internal/room"
 )
 
@@ -45,6 +46,11 @@ func (s *Sealed) Set(pack, deadlines []byte, accounted int) {
 	copy(b[sealedHead:], pack)
 	copy(b[end:], deadlines)
 	s.head = (*[sealedHead]byte)(b)
+}
+
+// Relocate moves the buffer to defragment the heap. REQUIRES: Set has been called.
+func (s *Sealed) Relocate(p *relocate.Pass) {
+	s.head = (*[sealedHead]byte)(relocate.Slice(p, unsafe.Slice(&s.head[0], s.numbers()&numberMax)))
 }
 
 // Parts returns the arguments of the last Set. The slices are valid until the next Set.

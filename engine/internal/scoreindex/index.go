@@ -20,7 +20,8 @@ const loadMin, loadMax = 16, 40
 type Index struct {
 	// buckets is indexed by the leading bits of a hash in reverse order, so that a split appends the new bucket.
 	buckets []*bucket
-	// generation rises on both sides of a Clone. A bucket of an earlier generation may be shared, and never changes.
+	// generation rises on both sides of a Clone. A bucket of an earlier generation may be shared, so its members
+	// and scores never change.
 	generation uint64
 	count      int
 }

@@ -1,7 +1,7 @@
 package infotext
 
 // zeros lists, by section, the INFO fields that are always 0. They measure Redis features that Foxtail does not
-// have, such as forks, defragmentation and I/O threads, and are reported so that monitoring tools find a number.
+// have, such as forks, `activedefrag` and I/O threads, and are reported so that monitoring tools find a number.
 var zeros = map[string][]string{
 	"Memory": {
 		"used_memory_startup", "used_memory_lua", "used_memory_vm_eval", "used_memory_vm_functions",

@@ -1,0 +1,39 @@
+package node
+
+import (
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/collector"
+)
+
+// defragmentation decides when the engine defragments the heap. A pass begins when a garbage collection has found
+// fragmentation that endangers the memory limit, so a healthy node does no such work. Each collection causes at most
+// one pass, which bounds the cost if the holes are in memory that the engine cannot move.
+type defragmentation struct {
+	finding uint64 // the result of collector.Fragmented that caused the last pass
+	written int    // bytes of the entries since the last pass began
+}
+
+const (
+	// defragmentWrittenMin is the least size of the entries between two passes. A pass makes garbage, so an idle node
+	// would otherwise alternate between passes and collections.
+	defragmentWrittenMin = 1 << 20
+	// defragmentFactor is the size of the values that a pass visits for each written byte. A pass frees a sixteenth of
+	// the visited memory, so it is faster than writers that replace all data.
+	defragmentFactor = 64
+
+	// These sizes of the values that are visited after one entry, and in one turn of the event loop, limit the delay of
+	// clients.
+	defragmentEntryMax = 8 << 20
+	defragmentTurn     = 1 << 20
+)
+
+// afterEntry lets an entry of the given size pay for a part of a pass. The turns of the event loop alone would not keep
+// up with large batches, or with the replay of the log.
+func (d *defragmentation) afterEntry(e *engine.Engine, size int) {
+	d.written += size
+	finding := collector.Fragmented()
+	if finding != d.finding && d.written >= defragmentWrittenMin && e.BeginDefragment() {
+		*d = defragmentation{finding: finding}
+	}
+	e.Defragment(min(size, defragmentEntryMax/defragmentFactor) * defragmentFactor)
+}

@@ -1,0 +1,59 @@
+package core
+
+import "github.com/laurocaetano/foxtail/engine/internal/relocate"
+
+// defragmenter runs the passes that relocate the objects of all databases. It holds no replicated state.
+type defragmenter struct {
+	pass    relocate.Pass
+	running bool
+	db, at  int // the position of the running pass
+
+	snapshots int // the number of unreleased results of Engine.Snapshot
+}
+
+// BeginDefragment begins a pass that moves a part of the collections and documents into the holes of Go's heap. The
+// first garbage collection after the pass frees the emptied memory. BeginDefragment returns false if the previous pass
+// has not ended.
+func (b *Bounds) BeginDefragment() bool { return b.defragmenter.begin() }
+
+// Defragment continues the running pass, if there is one, by visiting values of about budget bytes. It reports whether
+// another call could continue at once. The pass waits while a Snapshot or a ReadView of any database exists, because
+// COPY makes databases share the parts of a value. Defragment changes no replicated state. Don't call it during Apply.
+func (b *Bounds) Defragment(budget int) (more bool) {
+	d := &b.defragmenter
+	if d.snapshots > 0 || len(b.viewed.bySpace) > 0 {
+		d.releaseMemory()
+		return false
+	}
+	return d.advance(b.memory.data, budget)
+}
+
+func (d *defragmenter) begin() bool {
+	wasRunning := d.running
+	d.running = true
+	return !wasRunning
+}
+
+func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
+	if !d.running {
+		return false
+	}
+	for ; d.db < data.used; d.db++ {
+		if space := data.dbs[d.db].space; space != nil {
+			if d.at, budget = space.Relocate(&d.pass, d.at, budget); budget <= 0 {
+				return true
+			}
+		}
+		d.at = 0
+	}
+	d.running = false
+	d.db, d.at = 0, 0
+	d.pass.Next()
+	return false
+}
+
+// releaseMemory keeps a pass that cannot continue from holding deleted values.
+func (d *defragmenter) releaseMemory() { d.pass.Unplug() }
+
+// countSnapshot notes that a Snapshot was taken if sign is 1, or released if sign is -1.
+func (d *defragmenter) countSnapshot(sign int) { d.snapshots += sign }
