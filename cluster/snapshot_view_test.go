@@ -89,6 +89,33 @@ func TestStalledSnapshotOfAFollowerPausesOnlyThatFollower(t *testing.T) {
 	c.until("the follower has caught up", 5*time.Second, c.settled)
 }
 
+// Throttling new writes does not slow a follower that catches up, so the follower must pause for its snapshot.
+func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
+	const reserve, entries = 4 * reserveTest, 600
+	c := newPreferring(t, 75, 3, func(cfg *Config) {
+		fullCache(false)(cfg)
+		cfg.Spare = func() MemoryBudget { return MemoryBudget{Reserve: reserve} }
+	})
+	l, f := c.node(1), c.node(2)
+	c.fill(1, "first")
+	f.delay = true
+	f.n.Snapshot(1, func(error) {})
+	f.paused = true
+	for range entries {
+		l.propose(strings.Repeat("x", 64<<10))
+		c.step()
+	}
+	c.until("the other nodes have the entries", time.Second, func() bool { return len(l.sm.entries) > entries })
+	f.paused = false
+	b := &f.n.groups.all[1].backpressure
+	c.until("the follower has stopped applying", 5*time.Second, func() bool { return b.pausesApply })
+	if n := b.retainedByViews(); n > reserve+reserve/4 {
+		t.Errorf("the view retains %d bytes, and the reserve is %d", n, reserve)
+	}
+	f.endStall()
+	c.until("the follower has caught up", 5*time.Second, c.settled)
+}
+
 // Backpressure cannot slow the replay of the log, so a snapshot during the replay would retain the whole old state.
 func TestRestartTakesItsSnapshotAfterTheReplay(t *testing.T) {
 	snapshotBytes := int64(1 << 30)
