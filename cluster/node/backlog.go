@@ -62,7 +62,8 @@ const (
 	// whether to suspend the entry.
 	quickCommands = 256
 
-	// backlogMax limits the bytes of committed entries in the backlog. Further entries wait in the Raft log.
+	// backlogMax limits the bytes of committed entries in the backlog. Further entries wait in the Raft log. A node
+	// with little memory has a lower limit (backlogLimit).
 	backlogMax = 64 << 20
 )
 
@@ -72,7 +73,7 @@ func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 || b.un
 
 // isFull reports whether package cluster should stop delivering committed entries. The size limit is ignored while a
 // long script awaits the decision to keep or kill it, because that decision arrives in a later entry.
-func (b *backlog) isFull() bool { return b.size > backlogMax && !b.isLong }
+func (m *machine) isFull() bool { return m.size > 0 && !m.isLong && int64(m.size) > m.backlogLimit() }
 
 func (b *backlog) add(run []cluster.Entry) {
 	for i := range run {

@@ -38,7 +38,19 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2), Unlimited: true}
 	}
 	limit = min(limit, 1<<60)
-	return cluster.MemoryBudget{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}
+	return cluster.MemoryBudget{Reserve: reserveFor(limit), Free: max(limit-used, 0)}
+}
+
+func reserveFor(dataLimit int64) int64 { return dataLimit/reserveShare + reserveBytes }
+
+// backlogLimit returns the bytes of entries that may wait for the engine. The backlog stays full while a node catches
+// up, and is still applied when the node pauses for a snapshot. Its entries and the values that they replace must
+// therefore fit into the quarter of the reserve that snapshots leave.
+func (m *machine) backlogLimit() int64 {
+	if limit := m.dataLimit(); limit > 0 {
+		return min(backlogMax, reserveFor(limit)/8)
+	}
+	return backlogMax
 }
 
 // HasRoomFor reports whether dataLimit leaves room for the state in a snapshot beside the present state. A snapshot

@@ -37,3 +37,21 @@ func TestRoomForTwoStates(t *testing.T) {
 		}
 	}
 }
+
+func TestBacklogShrinksWithTheMemoryLimit(t *testing.T) {
+	for maxmemory, limit := range map[string]int{"0": 64 << 20, "320mb": 8 << 20, "100gb": 64 << 20} {
+		m := &machine{core: newLoneIn(t, 0, "--maxmemory", maxmemory).Core}
+		m.size = limit
+		if m.isFull() {
+			t.Errorf("maxmemory %s: the backlog is full at %d bytes", maxmemory, m.size)
+		}
+		m.size++
+		if !m.isFull() {
+			t.Errorf("maxmemory %s: the backlog is not full at %d bytes", maxmemory, m.size)
+		}
+		m.isLong = true
+		if m.isFull() {
+			t.Errorf("maxmemory %s: the verdict on a long script cannot arrive", maxmemory)
+		}
+	}
+}
