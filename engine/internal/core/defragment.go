@@ -7,6 +7,7 @@ type defragmenter struct {
 	pass    relocate.Pass
 	running bool
 	db, at  int // the position of the running pass
+	debt    int // by how much a large value has exceeded the budget; the next calls do less
 
 	snapshots int // the number of unreleased results of Engine.Snapshot
 }
@@ -38,9 +39,12 @@ func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 	if !d.running {
 		return false
 	}
+	budget -= d.debt
+	d.debt = 0
 	for ; d.db < data.used; d.db++ {
 		if space := data.dbs[d.db].space; space != nil {
 			if d.at, budget = space.Relocate(&d.pass, d.at, budget); budget <= 0 {
+				d.debt = -budget
 				return true
 			}
 		}

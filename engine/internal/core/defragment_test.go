@@ -72,6 +72,21 @@ func TestDefragmentFreesTheHolesOfDeletedKeys(t *testing.T) {
 	}
 }
 
+// A value is moved in one step. Small budgets must add up to its size before the next value is moved.
+func TestDefragmentChargesLaterCallsForALargeValue(t *testing.T) {
+	n := newSearchNode(t)
+	s := shape{keys: 10, items: 100, add: "HSET K I V", valueBytes: 1000}
+	s.each(n, s.add, func(int) bool { return true })
+	n.e.BeginDefragment()
+	calls := 1
+	for n.e.Defragment(1000) {
+		calls++
+	}
+	if calls < 1000 || calls > 1100 {
+		t.Errorf("visiting a megabyte took %d calls with a budget of a kilobyte", calls)
+	}
+}
+
 // Copies share their parts, and a snapshot leaves dead records that have the objects of live records.
 func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
 	forms := [][]string{
