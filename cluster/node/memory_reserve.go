@@ -44,8 +44,8 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 func reserveFor(dataLimit int64) int64 { return dataLimit/reserveShare + reserveBytes }
 
 // backlogLimit returns the bytes of entries that may wait for the engine. The backlog stays full while a node catches
-// up, and is still applied when the node pauses for a snapshot. Its entries and the values that they replace must
-// therefore fit into the quarter of the reserve that snapshots leave.
+// up, and is still applied when the node pauses for a snapshot. Its entries and the values that they replace
+// therefore come on top of the snapshot's budget, and must be a small part of the reserve.
 func (m *machine) backlogLimit() int64 {
 	if limit := m.dataLimit(); limit > 0 {
 		return min(backlogMax, reserveFor(limit)/8)
