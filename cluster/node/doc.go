@@ -64,6 +64,7 @@
 //	backlog.go         the entries that wait while one entry takes long
 //	expiry.go          the entries that expire keys, and reads of keys whose expiry cannot commit
 //	memory_reserve.go  the memory for catching up and for snapshots, and dropping the state to make room for one
+//	defragment.go      when the engine defragments the heap
 //	replica.go         the node as the sessions see it: their writes, their reads, and the leader
 //	status.go          the facts that the sessions report in INFO and in the status, and readiness
 //	operator.go        operators' requests to the cluster
