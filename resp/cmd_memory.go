@@ -29,7 +29,7 @@ func cmdMemoryDoctor(c *Conn, _ [][]byte, r engine.Reply) { c.srv.memory.report(
 
 // report returns the current memory statistics for INFO and MEMORY, and updates the recorded peak.
 func (x *maxMemory) report() *memory.Report {
-	used := emptyBytes + x.engine().MemoryUsed()
+	used := x.used()
 	x.peak = max(x.peak, used)
 	return &memory.Report{Process: x.process.Sample(x.now.Mono), Engine: x.engine(), Used: uint64(used),
 		Peak: uint64(x.peak), Limit: uint64(x.lim.maxMemory), Policy: x.cfg.Str("maxmemory-policy"),

@@ -45,6 +45,19 @@ func TestWritesAreRefusedWhileEvictionStalls(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "a", "1")
 }
 
+func TestEvictionBeginsOneByteAboveMaxmemory(t *testing.T) {
+	h := newHarness(t, "--maxmemory-policy", "allkeys-lru")
+	c := h.dial()
+	c.expect("+OK\r\n", "SET", "k", strings.Repeat("x", 1000))
+	used := emptyBytes + h.rep.eng.MemoryUsed()
+	for excess, exists := range []string{":1\r\n", ":0\r\n"} {
+		c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", fmt.Sprint(used-excess))
+		h.srv.EvictKeys()
+		c.expect("+PONG\r\n", "PING")
+		c.expect(exists, "EXISTS", "k")
+	}
+}
+
 // Without maxmemory, the smallest container of all nodes limits the data.
 func TestSmallestContainerSetsDefaultMemoryLimit(t *testing.T) {
 	h := newHarness(t)
