@@ -24,8 +24,11 @@
 // # Threads
 //
 // One goroutine, the owner, calls every method of Space, and makes and releases each Snapshot. Another goroutine may
-// read the Snapshot while the Space changes. The bytes of a Record of a Space are valid until the next change of the
-// Space or the next call of Maintain or Relocate; those of a Record of a Snapshot are valid until its Release.
+// read the Snapshot while the Space changes.
+//
+// A Record points into the memory of the Space, and is not a copy. A Record that was read from a Space becomes invalid
+// when the Space changes, or when Maintain or Relocate is called, because both methods move data. A Record that was
+// read from a Snapshot stays valid until that Snapshot is released.
 //
 // # Invariants
 //

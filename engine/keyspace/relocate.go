@@ -13,10 +13,11 @@ type relocatable interface {
 }
 
 const (
-	// relocatedBytesMax is the size of the largest object that is relocated. An object is relocated in one step, which
-	// takes about a millisecond at this size.
+	// relocatedBytesMax is the size of the largest object that is relocated. An object is relocated in one step, so a
+	// larger object would delay clients.
 	relocatedBytesMax = 8 << 20
-	// unusedEntryCost is the budget for visiting an entry of the side table that has no relocatable object.
+	// unusedEntryCost is charged to the budget for every entry of the side table, so that a long run of unused entries
+	// cannot make one call slow.
 	unusedEntryCost = 32
 )
 
@@ -26,7 +27,8 @@ const (
 //
 // REQUIRES: no savepoint exists, and no Space that shares objects with s has a snapshot.
 func (s *Space) Relocate(p *relocate.Pass, at, budget int) (next, left int) {
-	// A dead record may have the same object as a live record, which must remain the only reference to that object.
+	// Free the dead records first. After a rename, a dead record and a live record can point to the same object.
+	// Moving that object would leave the dead record with an outdated copy, which this pass would then walk.
 	for ; s.limbo.n > 0 && budget > 0; budget -= sideOverhead {
 		h, _ := s.limbo.pop()
 		s.free(h)
@@ -42,7 +44,8 @@ func (s *Space) Relocate(p *relocate.Pass, at, budget int) (next, left int) {
 			x.obj = obj.Relocate(p)
 			budget -= sideOverhead + x.bytes
 		}
-		// s.dirty refers to a dirty entry, and an entry with its own sideBytes refers to itself.
+		// Two kinds of entries must stay in place. The list s.dirty points to each dirty entry. An entry with a long
+		// key or a large value shares one allocation with its sideBytes, so a copy would free nothing.
 		if !x.dirty && x.sideBytes == &noSideBytes {
 			s.sides.entries[at] = relocate.Pointer(p, x)
 		}

@@ -6,11 +6,14 @@ import (
 )
 
 const (
-	// regionBytes is much larger than a span, so few spans lie in two regions.
+	// regionBytes is the size of the address ranges that a pass empties. A span that crosses the border of a region is
+	// emptied only in part, so a region is much larger than a span.
 	regionBytes = 256 << 10
 	// Phases is the number of passes that together empty all regions.
 	Phases = 16
-	// sharedSpanMax is the size of the largest allocation that shares its span with others.
+	// sharedSpanMax is the largest size in bytes that Go's allocator packs together with other allocations into one
+	// block of memory, which Go calls a span. A larger allocation has its own span, and leaves no hole when it is
+	// freed, so a pass does not move it.
 	sharedSpanMax = 32 << 10
 )
 
