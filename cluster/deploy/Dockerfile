@@ -21,7 +21,9 @@ COPY --from=files --chown=65532:65532 /out/writable/ /
 # For: docker exec CONTAINER foxtail status
 ENV PATH=/:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # As in Redis' image, anyone who can reach the container may connect. Set FOXTAIL_REQUIREPASS before publishing a port.
-ENV FOXTAIL_DIR=/data FOXTAIL_BIND="* -::*" FOXTAIL_PROTECTED_MODE=no FOXTAIL_HTTP_PORT=9121 FOXTAIL_HTTP_BIND="* -::*"
+# A mounted configuration file overrides these defaults.
+ENV FOXTAIL_DEFAULT_DIR=/data FOXTAIL_DEFAULT_BIND="* -::*" FOXTAIL_DEFAULT_PROTECTED_MODE=no
+ENV FOXTAIL_DEFAULT_HTTP_PORT=9121 FOXTAIL_DEFAULT_HTTP_BIND="* -::*"
 USER 65532:65532
 VOLUME /data
 # Clients, other nodes, metrics with the console, and data by HTTP. The last needs FOXTAIL_REST_PORT=8079, best with a

@@ -8,6 +8,9 @@
 // reason. An unknown environment variable is only a warning, because other programs set variables too. CONFIG GET and
 // CONFIG SET use the same table. CONFIG REWRITE writes changes back into the file, and keeps its comments and order.
 //
+// The node logs every override (overrides.go). The image and the systemd unit have defaults of their own
+// (deployment.go).
+//
 // A redis.conf either works unchanged, or the error says what to write instead (errors.go). If a node starts but
 // behaves differently from Redis, it logs a warning (warnings.go). persistence.go defines what appendonly and save
 // mean.

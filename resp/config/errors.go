@@ -112,8 +112,8 @@ func distance(a, b string) int {
 }
 
 var (
-	assignment = regexp.MustCompile(`^[\w-]+\s*[=:](\s|$)|^[\w-]+[=:]`)
-	comment    = regexp.MustCompile(`\s(#|//|;)`)
+	assignmentSyntax = regexp.MustCompile(`^[\w-]+\s*[=:](\s|$)|^[\w-]+[=:]`)
+	comment          = regexp.MustCompile(`\s(#|//|;)`)
 )
 
 // withCause appends the likely cause, such as a stray "=" or an invisible character, to the error for a configuration
@@ -123,7 +123,7 @@ func withCause(err error, text string) error {
 	case errors.As(err, new(cannot)):
 	case odd != "":
 		return fmt.Errorf("%w; it has %s", err, odd)
-	case assignment.MatchString(text):
+	case assignmentSyntax.MatchString(text):
 		return fmt.Errorf("%w; separate a directive from its value with only a space", err)
 	case comment.MatchString(" " + text):
 		return fmt.Errorf("%w; a comment begins with #, and needs a line of its own", err)

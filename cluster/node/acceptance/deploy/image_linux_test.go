@@ -73,6 +73,26 @@ func TestImageIsHealthy(t *testing.T) {
 	})
 }
 
+func TestMountedFileOverridesTheImage(t *testing.T) {
+	if !isIsolated(t) {
+		return
+	}
+	c := newContainer(t)
+	write(t, c.root+"/redis.conf", "bind 127.0.0.1\nprotected-mode yes\ndir ./\n")
+	c.run("redis-server", "/redis.conf")
+	c.waitHealthy()
+
+	for name, want := range map[string]string{
+		"bind": "127.0.0.1", "http-bind": "127.0.0.1 -::1", "protected-mode": "yes", "dir": "/data",
+	} {
+		reply, err := harness.Ask("127.0.0.1:6379", "CONFIG", "GET", name)
+		must(t, err)
+		if got := reply.Elems[1].Str; got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}
+
 func TestImageHasWhatCommandsNeed(t *testing.T) {
 	if !isIsolated(t) {
 		return

@@ -1,0 +1,120 @@
+package config
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A deployment, such as the container image or the systemd unit, has defaults of its own, which rank below the
+// configuration file.
+
+// defaultVariables maps the environment variables that hold such defaults to their directives.
+var defaultVariables = map[string]string{
+	"FOXTAIL_DEFAULT_DIR":            "dir",
+	"FOXTAIL_DEFAULT_BIND":           "bind",
+	"FOXTAIL_DEFAULT_PROTECTED_MODE": "protected-mode",
+	"FOXTAIL_DEFAULT_HTTP_PORT":      "http-port",
+	"FOXTAIL_DEFAULT_HTTP_BIND":      "http-bind",
+}
+
+func (l *loader) loadDefaults() {
+	for _, e := range l.environ {
+		name, value, _ := strings.Cut(e, "=")
+		if directive, ok := defaultVariables[name]; ok {
+			l.giveRaw("environment variable "+name, directive, []string{value})
+		}
+	}
+}
+
+// confineConsole drops a deployment's default of http-bind if the file binds the node to loopback addresses. That line
+// may be the only protection of a node without a password, and the console can administer the cluster.
+func (l *loader) confineConsole() {
+	hasDefault := l.given["http-bind"] && l.from["http-bind"] == fromDefault
+	isFileLocal := l.from["bind"] == fromFile && l.OnlyLoopback()
+	if hasDefault && isFileLocal {
+		l.values["http-bind"] = byName["http-bind"].Default
+		l.inform("http-port accepts only local connections, as bind does; set http-bind to accept others")
+	}
+}
+
+// chooseDir decides between the data directory of the deployment and the dir that the user has set. The user's dir
+// counts unless the data is in the deployment's directory: up to version 0.7.0 the image and the unit overrode the
+// file, and an upgrade must not start a node without its data.
+func (l *loader) chooseDir() {
+	standard, own := l.splitDirs()
+	if len(own) == 0 {
+		return
+	}
+
+	wanted := &own[len(own)-1]
+	if !filepath.IsAbs(wanted.value) { // The "dir ./" of redis.conf means the volume in Redis' image too.
+		wanted.value = filepath.Join(standard.value, wanted.value)
+	}
+
+	held := l.contentOf(standard.value)
+	wouldLeaveData := held != noData && held >= l.contentOf(wanted.value) && !isSameFile(standard.value, wanted.value)
+	if wouldLeaveData {
+		l.values["dir"] = standard.value
+		l.assigned["dir"] = own
+		l.warn("dir is ignored, because the default directory holds data: remove the directive, or stop the node "+
+			"and move all files", "ignored", wanted.describe("dir"), "used", standard.describe("dir"))
+		return
+	}
+
+	l.values["dir"] = wanted.value
+	l.assigned["dir"] = append([]assignment{standard}, own...)
+}
+
+// splitDirs returns the deployment's assignment of dir, and the user's assignments that compete with it, if any.
+//
+// A service's default is a flag that names systemd's StateDirectory. The unit cannot use FOXTAIL_DEFAULT_DIR, because
+// after a rollback an older program would ignore that variable, and start on an empty directory.
+func (l *loader) splitDirs() (standard assignment, own []assignment) {
+	all := l.assigned["dir"]
+	if len(all) < 2 {
+		return assignment{}, nil
+	}
+
+	first, last := all[0], all[len(all)-1]
+	isOfService := last.source == fromFlags && slices.Contains(l.environ, "STATE_DIRECTORY="+last.value)
+	switch {
+	case isOfService && all[len(all)-2].source != fromDefault:
+		return last, all[:len(all)-1]
+	case first.source == fromDefault && last.source == fromFile:
+		return first, all[1:]
+	}
+	return assignment{}, nil
+}
+
+// content ranks the files of a data directory.
+type content uint8
+
+const (
+	noData     content = iota
+	startFiles         // files that a node without a log reads at its start
+	raftLog
+)
+
+// contentOf returns the highest rank of the files in a directory.
+func (l *loader) contentOf(dir string) content {
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return startFiles // The directory may hold data. If the node uses the directory, the node reports the error.
+	}
+
+	named := []string{l.Str("dbfilename"), l.Str("appenddirname"), l.Str("appendfilename"), l.Str("aclfile")}
+	found := noData
+	for _, f := range files {
+		switch name := f.Name(); {
+		case strings.HasPrefix(name, "wal-"), strings.HasPrefix(name, "snap-"):
+			return raftLog
+		case strings.HasPrefix(name, "members-"), slices.Contains(named, name):
+			found = startFiles
+		}
+	}
+	return found
+}

@@ -1,0 +1,81 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestDefaultsOfDeploymentRankBelowTheFile(t *testing.T) {
+	const image = "FOXTAIL_DEFAULT_BIND=*|FOXTAIL_DEFAULT_PROTECTED_MODE=no|FOXTAIL_DEFAULT_HTTP_BIND=*|"
+	for given, want := range map[start]string{
+		{"", image, ""}: "*, no, *",
+		{"bind 127.0.0.1\nprotected-mode yes", image, ""}: "127.0.0.1, yes, 127.0.0.1 -::1",
+		{"bind 127.0.0.1\nhttp-bind *", image, ""}:        "127.0.0.1, no, *",
+		{"bind 127.0.0.1", image + "FOXTAIL_BIND=*", ""}:  "*, no, *",
+	} {
+		c, _, err := given.load(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := c.Str("bind") + ", " + c.Str("protected-mode") + ", " + c.Str("http-bind")
+		if got != want || c.unknownEnv != nil {
+			t.Errorf("%q: got %q and the unknown variables %q, want %q", given, got, c.unknownEnv, want)
+		}
+	}
+}
+
+func TestDirOfTheFileCountsUnlessTheDefaultHoldsData(t *testing.T) {
+	for _, test := range []struct {
+		files, line, want string
+		warns             bool
+	}{
+		{"", "ROOT/own", "own", false},
+		{"standard/LOCK standard/lost+found own/wal-1", "ROOT/own", "own", false},
+		{"standard/dump.rdb own/wal-1", "ROOT/own", "own", false},
+		{"standard/wal-1", "ROOT/own", "standard", true},
+		{"standard/wal-1 own/wal-1", "ROOT/own", "standard", true},
+		{"standard/dump.rdb", "ROOT/own", "standard", true},
+		{"standard/members-1", "ROOT/own", "standard", true},
+		{"standard/wal-1", "ROOT/standard/", "standard", false},
+		{"standard/wal-1", "./", "standard", false},
+		{"", "./", "standard", false},
+	} {
+		root := t.TempDir()
+		files := fstest.MapFS{}
+		for name := range strings.FieldsSeq(test.files) {
+			files[name] = &fstest.MapFile{}
+		}
+		if err := os.CopyFS(root, files); err != nil {
+			t.Fatal(err)
+		}
+
+		file := "dir " + strings.Replace(test.line, "ROOT", root, 1)
+		standard := filepath.Join(root, "standard")
+		image := start{file, "FOXTAIL_DEFAULT_DIR=" + standard, ""}
+		unit := start{file, "STATE_DIRECTORY=" + standard, "--dir|" + standard}
+		for _, given := range []start{image, unit} {
+			c, log, err := given.load(t)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := filepath.Clean(c.Str("dir"))
+			if got != filepath.Join(root, test.want) || strings.Contains(log, "WARN") != test.warns {
+				t.Errorf("%+v with %s: dir is %s\n%s", test, given.env, got, log)
+			}
+		}
+	}
+}
+
+func TestOwnFlagOverridesDirOfTheFile(t *testing.T) {
+	c, log, err := start{"dir /a", "FOXTAIL_DEFAULT_DIR=/b|STATE_DIRECTORY=/c", "--dir|/b"}.load(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Str("dir") != "/b" || !strings.Contains(log, `WARN msg="dir is overridden"`) {
+		t.Errorf("dir is %s, want /b and a warning:\n%s", c.Str("dir"), log)
+	}
+}
