@@ -100,5 +100,6 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# Names of Secrets whose keys become environment variables, such as the credentials for backups to S3.
+# Names of Secrets whose keys become environment variables, such as the credentials for backups to S3. Kubernetes
+# ignores a key if the chart, config or extraEnv sets the same variable.
 envSecrets: []

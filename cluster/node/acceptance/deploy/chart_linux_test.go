@@ -139,6 +139,9 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"terminationGracePeriodSeconds: 10":      "at least 30",
 		"nameOverride: a.b":                      "no dots",
 		"config: {port: 7000}":                   "is set by the chart",
+
+		"{config: {timeout: 1}, extraEnv: [{name: FOXTAIL_TIMEOUT, value: '2'}]}": "would override config.timeout",
+		"{maxmemory: 1gb, extraEnv: [{name: FOXTAIL_MAXMEMORY, value: 2gb}]}":     "would override maxmemory",
 	} {
 		out, err := helm(t, values, "template", "foxtail", chart).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
