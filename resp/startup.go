@@ -27,7 +27,7 @@ type nodeStart struct {
 	bell       *turn.Bell
 
 	file     startup.File  // the configuration with which the node was started
-	lastRead startup.File  // the configuration as RAFT STATUS has last read it
+	lastRead startup.File  // the configuration as currentDifferences has last read it
 	notes    startup.Notes // the cluster's notes, as of the last applied change of settings
 	record   startup.Record
 	saved    string            // the text of the record on disk
@@ -68,6 +68,7 @@ func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, wri
 func (p *nodeStart) setFile() {
 	p.file = startup.NewFile(p.cfg, p.loading.fileUsers)
 	p.lastRead = p.file
+	p.warnOfUsersFile()
 }
 
 // onSettings is called when the replicated settings have changed.
@@ -379,23 +380,21 @@ func (p *nodeStart) askMembers() {
 }
 
 // differences returns the directives of a file whose values are not in force, each as its name, the file's value and
-// the value in force. Secrets are hidden.
+// the value in force. An absent line stands for its default. Secrets are hidden.
 func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 	settings, _ := p.engine().Settings()
-	for _, name := range slices.Sorted(maps.Keys(f.Lines)) {
-		if strings.HasPrefix(name, engine.UserLine) {
-			continue
-		}
+	own := f.Directives()
+	for _, name := range slices.Sorted(maps.Keys(own)) {
 		inForce, isShared := p.notes.Value(settings, name)
 		if !isShared && !(startup.IsLimit(name) && p.withholdsEviction()) {
 			inForce = p.cfg.Str(name)
 		}
 		switch {
-		case f.Lines[name] == inForce:
+		case own[name] == inForce:
 		case config.IsSecret(name):
 			list = append(list, [3]string{name, stats.Redacted, stats.Redacted})
 		default:
-			list = append(list, [3]string{name, f.Lines[name], inForce})
+			list = append(list, [3]string{name, own[name], inForce})
 		}
 	}
 	return list
@@ -417,20 +416,35 @@ func (p *nodeStart) logDifferences() {
 
 // statusFields returns the RAFT STATUS fields on this node's configuration, as alternating names and values. Package
 // health and the surveys of other nodes read these fields.
-//
-// An operator corrects a file without restarting the node, so statusFields reads the configuration again before it
-// reports a difference. If the configuration is invalid now, the last one counts: the next start reports the error.
 func (p *nodeStart) statusFields() []string {
 	texts := p.file.SurveyFields(p.plannedAt > 0 && p.plannedAt >= min(p.engine().Level(), engine.ConfigureLevel))
-	if p.plannedAt == 0 || p.differences(p.lastRead) == nil {
-		return texts
-	}
-	if cfg, err := p.cfg.LoadAgain(); err == nil {
-		p.lastRead = startup.NewFile(cfg, nil)
-	}
-	if list := p.differences(p.lastRead); list != nil {
+	if list := p.currentDifferences(); list != nil {
 		text, _ := json.Marshal(list) // cannot fail for strings
 		texts = append(texts, "directives_differ", string(text))
 	}
 	return texts
+}
+
+// currentDifferences reads the configuration file again, because an operator edits a file without restarting the node,
+// and returns its differences. If the file is invalid now, the last one counts: the next start reports the error.
+func (p *nodeStart) currentDifferences() [][3]string {
+	if p.plannedAt == 0 {
+		return nil
+	}
+
+	if p.cfg.File() != "" {
+		if cfg, err := p.cfg.LoadAgain(); err == nil {
+			p.lastRead = startup.NewFile(cfg, nil)
+		}
+	}
+	return p.differences(p.lastRead)
+}
+
+// infoConfig returns a section of INFO that is not a default section, because the section reads files.
+func infoConfig(s *infoSource) []infoField {
+	count := len(s.start.currentDifferences())
+	if directive, _ := s.authorizer.differingFile(); directive != "" {
+		count++
+	}
+	return []infoField{{"config_differences", count}}
 }

@@ -254,7 +254,7 @@ func TestDirectivesAtStart(t *testing.T) {
 	expand := strings.NewReplacer(" m", " maxmemory=", " lru", " maxmemory-policy=allkeys-lru",
 		" none", " maxmemory-policy=noeviction", " SET", " CONFIG SET maxmemory", " POLICY", " CONFIG SET maxmemory-policy")
 	for _, test := range []struct{ name, steps, want, differing string }{
-		{"a joining node adopts the values", "0 m1 lru; 1", "1 allkeys-lru", ""},
+		{"a joining node adopts the values", "0 m1 lru; 1", "1 allkeys-lru", "1"},
 		{"a joining node adopts the defaults", "0; 1 m1 lru", "0 noeviction", "1"},
 		{"a joined node's restart changes nothing", "0; 1 m1 lru; 1 m1 lru", "0 noeviction", "1"},
 		{"a restart undoes no command", "0 m1; SET 2; 0 m1", "2 noeviction", "0"},
@@ -265,7 +265,10 @@ func TestDirectivesAtStart(t *testing.T) {
 		{"an edit can be rolled back", "0 m1; 1 m1; 0 m2; 1 m2; 0 m1", "1 noeviction", "1"},
 		{"a rewritten line can be edited back", "0 m1; SET 2; CONFIG REWRITE; 0 m1", "1 noeviction", ""},
 		{"a removed line restores the default", "0 m1 lru; 0 m1", "1 noeviction", ""},
-		{"a removed line that differed has no effect", "0 m1; 1 m2; 1", "1 noeviction", ""},
+		{"a removed line that differed has no effect", "0 m1; 1 m2; 1", "1 noeviction", "1"},
+		{"a command differs from an absent line", "0; SET 2", "2 noeviction", "0"},
+		{"replacing all nodes keeps a value", "0 m1 lru; 1 m1 lru; wipe 1; 1 m1; wipe 0; 0 m1", "1 allkeys-lru", "01"},
+		{"a restored value differs from an absent line", "0 m1 lru; restore; 0", "1 allkeys-lru", "0"},
 		{"a replaced node undoes nothing", "0 m1; 1 m1; wipe 1; 1 m2 lru", "1 noeviction", "1"},
 		{"a successor of the bootstrap node changes nothing", "0; 1 m1 lru; wipe 0; 0 m1 lru", "0 noeviction", "01"},
 		{"a restored cluster undoes nothing", "0 m1; SET 2; restore; 0 m3; 1 m3", "2 noeviction", "01"},
@@ -278,10 +281,10 @@ func TestDirectivesAtStart(t *testing.T) {
 		{"founding nodes that agree evict", "founders 3; 0 m1 lru; 1 m1 lru; 2 m1 lru", "1 allkeys-lru", ""},
 		{"a founding node without a policy prevails", "founders 3; 0 m1 lru; 1 m1 lru; 2", "0 noeviction", "01"},
 		{"founding nodes take the highest limit", "founders 2; 0 m1 lru; 1 m2 lru", "2 allkeys-lru", "0"},
-		{"a later node adopts the founders' policy", "founders 2; 0 m1 lru; 1 m1 lru; 2", "1 allkeys-lru", ""},
+		{"a later node adopts the founders' policy", "founders 2; 0 m1 lru; 1 m1 lru; 2", "1 allkeys-lru", "2"},
 		{"a missing founder leaves no node its own values",
 			"founders 3; 0 m1 lru; 1 hll-sparse-max-bytes=1; POLICY allkeys-lru; SET 1", "1 allkeys-lru", "1"},
-		{"an upgrade keeps a common policy", "level 6; founders 2; 0 m1 lru; 1 m1 lru; level 7; 2", "1 allkeys-lru", ""},
+		{"an upgrade keeps a common policy", "level 6; founders 2; 0 m1 lru; 1 m1 lru; level 7; 2", "1 allkeys-lru", "2"},
 		{"an upgrade spreads no policy", "level 6; founders 2; 0; 1 m1 lru; level 7", "0 noeviction", "1"},
 		{"an edit during an upgrade applies at once", "level 6; founders 2; 0 m1; 1 m1; 1 m2", "2 noeviction", "0"},
 		{"an edit during an upgrade reaches empty nodes",
@@ -311,7 +314,12 @@ func TestUsersAtStart(t *testing.T) {
 			"0 a:>p b:>p c:>p; ACL SETUSER a >q; ACL SETUSER d on >p; 0 a:>p b:>q", "a:p a:q b:q d:p", "0"},
 		{"an unchanged line revives no user", "0 a:>p; ACL DELUSER a; 0 a:>p", "", "0"},
 		{"a late rollout revives no user", "0 a:>p; 1 a:>p; 0 a:>p b:nopass; ACL DELUSER b; 1 a:>p b:nopass", "a:p", "01"},
-		{"a late rollout deletes no new user", "0 a:>p; 1 a:>p; 0 :; ACL SETUSER a on >q; 1 :", "a:q", "01"},
+		{"a late rollout deletes no new user", "0 a:>p; 1 a:>p; 0 b:>p; ACL SETUSER a on >q; 1 b:>p", "a:q b:p", "01"},
+		{"an empty aclfile deletes no user", "0 a:>p; 1 a:>p; 1 :", "a:p", "1"},
+		{"empty aclfiles of in-memory nodes delete no user",
+			"memory; 0 a:>p; 1 a:>p; wipe 1; 1 :; wipe 0; 0 :", "a:p", "01"},
+		{"an edit after an empty aclfile applies", "0 a:>p b:>p; 0 :; 0 a:>q", "a:q", ""},
+		{"ACL LOAD applies an empty aclfile", "0 a:>p; 0 :; ACL LOAD", "", ""},
 		{"an edit revives no revoked password", "0 a:>p; ACL SETUSER a <p >q; 0 a:>p; 0 a:>p,+get", "a:q", "0"},
 		{"an edit can be rolled back", "0 a:>p; 0 a:>q; 0 a:>p", "a:p", ""},
 		{"a forgotten aclfile deletes no user", "0 a:>p; 0", "a:p", ""},
@@ -339,6 +347,28 @@ func TestUsersAtStart(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInfoCountsDifferencesFromTheCurrentFiles(t *testing.T) {
+	c := newFileCluster(t)
+	want := func(count string) {
+		t.Helper()
+		if got := c.running[0].dial().do("INFO", "config"); !strings.Contains(got, "config_differences:"+count) {
+			t.Errorf("INFO config is %q, want %s differences", got, count)
+		}
+	}
+
+	c.do("0 a:>p")
+	want("0")
+	c.do("CONFIG SET maxmemory 1gb lfu-log-factor 3; ACL DELUSER a")
+	want("3")
+	c.do("CONFIG REWRITE; ACL SAVE")
+	want("0")
+
+	if err := os.Truncate(c.running[0].cfg.File(), 0); err != nil {
+		t.Fatal(err)
+	}
+	want("2")
 }
 
 // The bootstrap node leads before the other founding nodes have joined.

@@ -56,6 +56,23 @@ func (p *nodeStart) proposePassword() {
 	p.whenApplied(done)
 }
 
+// warnOfUsersFile tells the operator if the aclfile has no effect, or if the aclfile overrides requirepass.
+func (p *nodeStart) warnOfUsersFile() {
+	path := p.authorizer.path()
+	if path != "" && !p.file.HasUsers {
+		p.log.Warn("aclfile has no users, so the start deletes none: restore the file, or delete users with "+
+			"ACL DELUSER", "aclfile", path)
+	}
+
+	line, hasDefault := p.file.Lines[engine.UserLine+"default"]
+	if !hasDefault || !p.password.IsGiven {
+		return
+	}
+	if user, fault := engine.ParseACLUser(line, nil); fault == "" && !p.password.IsAcceptedBy(user) {
+		p.log.Warn("requirepass is overridden by the user default in aclfile", "aclfile", path)
+	}
+}
+
 // logUnusedPassword tells the operator if the cluster has another password than the configuration suggests.
 func (p *nodeStart) logUnusedPassword() {
 	user := p.engine().User("default")

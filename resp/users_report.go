@@ -155,18 +155,25 @@ func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 	return "", ""
 }
 
+// differingFile returns the results of userFiles.differing, which are empty while the node is loading.
+func (a *authorizer) differingFile() (directive, names string) {
+	if a.files == nil {
+		return "", ""
+	}
+	readLines := func() ([]string, error) { return acl.ReadFile(a.path(), a.knownRule) }
+	return a.files.differing(a.cfg, a.users.All(), readLines)
+}
+
 // statusFields returns the RAFT STATUS fields that report problems with users, as alternating names and values.
 // Package health reads these fields.
 func (a *authorizer) statusFields() (texts []string) {
 	if a.files == nil {
 		return nil
 	}
-	users := a.users.All()
-	if names := usersWithoutPassword(a.cfg, users); names != "" {
+	if names := usersWithoutPassword(a.cfg, a.users.All()); names != "" {
 		texts = append(texts, "users_without_password", names)
 	}
-	readLines := func() ([]string, error) { return acl.ReadFile(a.path(), a.knownRule) }
-	if directive, names := a.files.differing(a.cfg, users, readLines); directive != "" {
+	if directive, names := a.differingFile(); directive != "" {
 		texts = append(texts, "users_differ_from", directive, "users_differing", names)
 	}
 	return texts

@@ -209,6 +209,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks the archive that other nodes have"
           description: While this node is the leader, the writes of its shard are not archived. Give it the directive archive of the other nodes, and restart it.
+      - alert: FoxtailConfigurationDiffers
+        expr: max by (job) (foxtail_config_differences) > 0
+        for: 30m # a change reaches the files of one node at a time
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} runs with other directives or users than its nodes are configured with"
+          description: "`foxtail status` names the nodes and the values. Correct the files, or apply their values with the command that it prints."
       - alert: FoxtailCertificateExpiresSoon
         expr: foxtail_tls_cert_renewal_due == 1
         for: 5m

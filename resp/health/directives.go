@@ -3,10 +3,14 @@ package health
 import (
 	"encoding/json"
 	"slices"
+	"sync"
 
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
+
+// defaults returns the defaults of the cluster-wide directives, which a node reports for absent lines.
+var defaults = sync.OnceValue(func() []config.Pair { return config.New().Shared() })
 
 // differingDirectives returns the cluster-wide directives of a node's configuration that are not in force, each as its
 // name, the node's value and the cluster's value.
@@ -31,15 +35,21 @@ func directivesDiffer(v *view) (found []finding) {
 	for _, d := range all {
 		nodes := v.where(func(n *Node) bool { return slices.Contains(n.differingDirectives(), d) })
 		name, given, inForce := d[0], launch.Quote(d[1]), launch.Quote(d[2])
-		detail := "The configuration has " + name + " " + given + ", but " + inForce + " is in effect on all nodes."
-		if config.IsSecret(name) {
-			detail, given = "The value of the cluster stays in effect.", "PASSWORD"
+		own := "The configuration has " + name + " " + given
+		if slices.Contains(defaults(), config.Pair{Name: name, Value: d[1]}) {
+			own = "The configuration leaves " + name + " at its default of " + given
 		}
+		detail := own + ", but " + inForce + " is in effect on all nodes."
+		if config.IsSecret(name) {
+			detail = "The value of the cluster stays in effect."
+			given, inForce = "PASSWORD", "PASSWORD"
+		}
+
 		found = append(found, finding{
 			Kind: "directive-differs", Nodes: ids(nodes), Detail: detail,
 			Headline: "The " + name + " of " + names(nodes) + " differs from that of the cluster",
 			Steps: []Step{
-				step(FixConfig, "If the cluster is right, correct or remove "+name+" in the configuration of "+
+				step(FixConfig, "If the cluster is right, set "+name+" to "+inForce+" in the configuration of "+
 					names(nodes)+". A corrected file needs no restart", "", nodes...),
 				step(FixConfig, "If the configuration is right, apply its value to all nodes",
 					cli(v.host, "CONFIG SET "+name+" "+given)),

@@ -157,13 +157,15 @@ func (m *directiveModel) compare(n *harness.Node, want directiveLines) error {
 		return err
 	}
 	defer conn.Close()
+	own := defaultLines()
+	maps.Copy(own, m.files[n])
 	var wantReported []string
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		reply, err := conn.Do("CONFIG", "GET", name)
 		if err != nil || len(reply.Elems) != 2 || reply.Elems[1].Str != want[name] {
 			return fmt.Errorf("%s is %v (%v), want %q", name, reply.Elems, err, want[name])
 		}
-		if value, isGiven := m.files[n][name]; isGiven && value != want[name] {
+		if own[name] != want[name] {
 			wantReported = append(wantReported, name)
 		}
 	}
@@ -280,8 +282,6 @@ func TestEveryClusterWideDirectiveCanBeEditedInMemory(t *testing.T) {
 }
 
 // Version 0.6 has kept most values of a node's configuration outside the log. Only the first node has any lines here.
-//
-//ci:norace
 func TestEveryClusterWideDirectiveSurvivesAnUpgrade(t *testing.T) {
 	tier.Slow(t)
 	older := build(t, "3f2646fb")

@@ -228,6 +228,8 @@ var table = []row{
 		help: "Time since the last successful run of foxtail backup began. Absent until the first run."},
 	{field: "archive_enabled", name: "foxtail_archive_enabled", kind: gauge,
 		help: "1 if the node has the directive archive."},
+	{field: "config_differences", name: "foxtail_config_differences", kind: gauge,
+		help: "Cluster-wide directives whose value on this node, or default, is not in effect. The users count as one."},
 	{field: "tls_server_cert_expires_in_seconds", name: "foxtail_tls_server_cert_expires_in_seconds", kind: gauge,
 		help: "Time until a certificate in tls-cert-file expires, or 0 if one has expired."},
 	{field: "tls_client_cert_expires_in_seconds", name: "foxtail_tls_client_cert_expires_in_seconds", kind: gauge,

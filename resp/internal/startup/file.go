@@ -16,19 +16,31 @@ import (
 type File struct {
 	// Lines holds the given directives by name, and the users of aclfile by engine.UserLine and name.
 	Lines map[string]string
-	// HasUsers is false without an aclfile. A forgotten directive then deletes no user.
+	// HasUsers is false without an aclfile, and with an aclfile that has no users. Neither a forgotten directive nor
+	// a file that a failed template has left empty must delete the users of all nodes.
 	HasUsers bool
 }
 
 // NewFile returns the File of a configuration that no command has changed. users are the result of acl.ReadFile.
 func NewFile(cfg *config.Config, users []string) File {
-	f := File{Lines: userLines(users), HasUsers: cfg.Str("aclfile") != ""}
+	f := File{Lines: userLines(users), HasUsers: len(users) > 0}
 	for _, pair := range cfg.Shared() {
 		if cfg.Given(pair.Name) {
 			f.Lines[pair.Name] = pair.Value
 		}
 	}
 	return f
+}
+
+// Directives returns the value of every cluster-wide directive, which is the default if the File has no line for it.
+func (f File) Directives() map[string]string {
+	values := maps.Clone(defaults)
+	for name, value := range f.Lines {
+		if !isUser(name) {
+			values[name] = value
+		}
+	}
+	return values
 }
 
 const defaultUser = engine.UserLine + "default"

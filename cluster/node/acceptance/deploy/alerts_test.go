@@ -149,6 +149,10 @@ var days = []struct {
 	{"one node lacks the archive", series{
 		"@ab foxtail_archive_enabled": "1x180", "@c foxtail_archive_enabled": "0x180",
 	}, "ArchiveIsMissing@c"},
+	{"a changed directive is rolled out", series{"@abc foxtail_config_differences": "1x20 0x159"}, ""},
+	{"a file differs from the cluster", series{
+		"@a foxtail_config_differences": "0x180", "@bc foxtail_config_differences": "1x180",
+	}, "ConfigurationDiffers"},
 	{"a short-lived certificate is renewed in time", series{
 		"@a foxtail_tls_cert_renewal_due": "0x180",
 

@@ -95,6 +95,7 @@ var infoFields = []struct{ section, name, text string }{
 		"replicated index), `lag` (in entries; only the leader knows), `fsync_mean_usec`, `level` (highest feature " +
 		"level that the member supports) and `memory` (its container memory limit in bytes)."},
 	{"raft", "raft_peerN_trouble", "Reason why this node cannot communicate with that member."},
+	{"config", "config_differences", "Cluster-wide directives that `foxtail status` names as different on this node."},
 }
 
 // ofSnapshotList are the fields of RAFT SNAPSHOT LIST and RAFT BACKUP, which use the type of the fields of INFO.
