@@ -105,7 +105,8 @@
 //
 // Commands for a stopped node:
 //
-//	directory.go   foxtail check and foxtail refill
-//	recover.go     foxtail recover: a surviving node continues without the others, or without the end of its log
-//	user_reset.go  resetting the user default when its password is lost
+//	check_config.go  foxtail check-config
+//	directory.go     foxtail check and foxtail refill
+//	recover.go       foxtail recover: a surviving node continues without the others, or without the end of its log
+//	user_reset.go    resetting the user default when its password is lost
 package node

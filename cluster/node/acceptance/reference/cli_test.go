@@ -18,7 +18,7 @@ func TestCommandLinePage(t *testing.T) {
 		"[Configuration](configuration.md).")
 	p.code(config.Usage)
 	names := []string{"serve", "version"}
-	for _, m := range regexp.MustCompile(`(?m)^  foxtail ([a-z]+) `).FindAllStringSubmatch(config.Usage, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^  foxtail ([a-z][a-z-]*) `).FindAllStringSubmatch(config.Usage, -1) {
 		if m[1] != "help" && !slices.Contains(names, m[1]) {
 			names = append(names, m[1])
 		}

@@ -1,0 +1,197 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/backup"
+	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/config"
+)
+
+const checkConfigUsage = `foxtail check-config [FILE.conf] [--directive value ...] checks a configuration, with its aclfile and
+certificates, and shows which line, variable or flag overrides another. Give the command the
+arguments, environment and user of the node. The command opens no port and changes no file, so the
+node may be running. foxtail status shows where the values of the cluster differ.
+
+Exit codes: 0 valid, possibly with warnings; 1 a file is unusable, or directives conflict; 64 a
+directive is invalid.
+`
+
+// CheckConfig runs "foxtail check-config", which checks the arguments of a node without starting the node. It returns
+// the exit code.
+func CheckConfig(args []string) int {
+	if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
+		fmt.Print(checkConfigUsage)
+		return 0
+	}
+
+	cfg, err := config.Load(args, os.Environ())
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "foxtail check-config:", err)
+		return access.ExitUsage
+	}
+	if err := checkConfig(cfg, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "foxtail check-config:", err)
+		return 1
+	}
+
+	fmt.Println("The configuration is valid.")
+	return 0
+}
+
+// checkConfig takes the steps of a start that have no side effects. It writes their warnings to out, and returns all
+// their errors.
+func checkConfig(cfg *config.Config, out io.Writer) error {
+	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
+	cfg.LogIgnored(log)
+	cfg.LogRemarks(log)
+	warnOfUnusedData(cfg, log)
+	warnOfMissingDirectories(cfg, log)
+
+	return errors.Join(checkUsers(cfg, log), checkCertificates(cfg, log), checkPorts(cfg), checkControl(cfg),
+		checkArchive(cfg, log), checkDataDirectory(cfg))
+}
+
+func withoutTime(_ []string, a slog.Attr) slog.Attr {
+	if a.Key == slog.TimeKey {
+		return slog.Attr{}
+	}
+	return a
+}
+
+// warnOfMissingDirectories only warns, because a supervisor may create such a directory when it starts the node.
+func warnOfMissingDirectories(cfg *config.Config, log *slog.Logger) {
+	for _, name := range []string{"logfile", "pidfile", "unixsocket", "control-socket"} {
+		if cfg.Str(name) == "" {
+			continue
+		}
+		if _, err := os.Stat(filepath.Dir(cfg.Str(name))); err != nil {
+			log.Warn("the directory of "+name+" must exist when the node starts", "error", err)
+		}
+	}
+}
+
+// checkUsers builds a Core, because only its command table can judge aclfile and rename-command.
+func checkUsers(cfg *config.Config, log *slog.Logger) error {
+	_, err := NewCore(CoreOptions{
+		Config: cfg, Log: log, Rand: rand.New(rand.NewPCG(0, 0)), Clock: func() time.Duration { return 0 },
+	})
+	return err
+}
+
+// checkCertificates also refuses certificates with which a node would start, but with which no handshake succeeds.
+func checkCertificates(cfg *config.Config, log *slog.Logger) error {
+	var s security
+	if err := s.configure(cfg); err != nil {
+		return err
+	}
+	current := s.current.Load()
+	if current == nil {
+		return nil
+	}
+
+	now := time.Now()
+	expiry := expiryLog{log: log}
+	expiry.check(s.certificates(now), now)
+	for _, c := range current.Expiring {
+		isValid := now.After(c.NotBefore) && now.Before(c.NotAfter)
+		if !isValid && c.Kind != "ca" { // A bundle may hold expired authorities that nobody uses.
+			return fmt.Errorf("%s: the certificate is valid only from %s to %s", c.File,
+				c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
+		}
+	}
+	if !s.peers {
+		return nil
+	}
+
+	roots := current.Peers.ClientCAs
+	if err := verifyChain(current.Peers.Certificates[0], roots, x509.ExtKeyUsageServerAuth); err != nil {
+		return fmt.Errorf("nodes with these CA certificates would refuse tls-cert-file: %w", err)
+	}
+	if err := verifyChain(current.Dial.Certificates[0], roots, x509.ExtKeyUsageClientAuth); err != nil {
+		return fmt.Errorf("nodes with these CA certificates would refuse this node as a client "+
+			"(tls-client-cert-file, or else tls-cert-file): %w", err)
+	}
+	return nil
+}
+
+func verifyChain(pair tls.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
+	chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
+	if err != nil {
+		return err
+	}
+
+	opt := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}}
+	for _, cert := range chain[1:] {
+		opt.Intermediates.AddCert(cert)
+	}
+	_, err = chain[0].Verify(opt)
+	return err
+}
+
+// checkPorts finds the conflicts that a starting node would notice when it listens.
+func checkPorts(cfg *config.Config) error {
+	if cfg.BusPort() > math.MaxUint16 {
+		return fmt.Errorf("cluster-port defaults to port + 10000, and %d is too high: set cluster-port", cfg.BusPort())
+	}
+
+	names := []string{"port", "tls-port", "cluster-client-port", "sentinel-port", "rest-port"}
+	overlapsBind := func(web config.Bind) bool {
+		return slices.ContainsFunc(cfg.Binds(), func(b config.Bind) bool {
+			return b.Network == web.Network && (b.Host == web.Host || b.Host == "" || web.Host == "")
+		})
+	}
+	if slices.ContainsFunc(cfg.HTTPBinds(), overlapsBind) {
+		names = append(names, "http-port")
+	}
+
+	owners := map[int64]string{int64(cfg.BusPort()): "cluster-port"}
+	for _, name := range names {
+		port := cfg.Int(name)
+		if owner, isTaken := owners[port]; isTaken && port != 0 {
+			return fmt.Errorf("%s and %s are both %d: change one of them", owner, name, port)
+		}
+		owners[port] = name
+	}
+	return nil
+}
+
+func checkControl(cfg *config.Config) error {
+	awaitsControl := cfg.Bool("await-restore") || cfg.Bool("await-refill")
+	if awaitsControl && cfg.Str("control-socket") == "" {
+		return errors.New("await-restore and await-refill require control-socket")
+	}
+	return nil
+}
+
+// checkArchive checks the syntax of archive and archive-keep. It sends no request.
+func checkArchive(cfg *config.Config, log *slog.Logger) error {
+	if cfg.Str("archive") == "" {
+		return nil
+	}
+	if _, err := backup.NewArchive(nil, cfg.Str("archive"), cfg.Str("archive-keep"), nil, log); err != nil {
+		return fmt.Errorf("archive: %w", err)
+	}
+	return nil
+}
+
+// checkDataDirectory accepts a missing directory, which the node creates.
+func checkDataDirectory(cfg *config.Config) error {
+	_, err := os.ReadDir(cfg.Str("dir"))
+	isUnusable := err != nil && !errors.Is(err, os.ErrNotExist)
+	if isUnusable && cfg.Given("dir") && cfg.Bool("appendonly") {
+		return fmt.Errorf("dir: %w", err)
+	}
+	return nil
+}
