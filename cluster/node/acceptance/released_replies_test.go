@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-var recordReplies = flag.Bool("record-replies", false, "build all released versions, and record their replies again")
+var recordReplies = flag.Bool("record-replies", false, "record the replies of each released version that lacks one")
 
 const (
 	repliesFile     = "testdata/released/replies.txt"
@@ -194,11 +195,17 @@ func parseExchanges(text string) (list []*exchange, err error) {
 	return list, nil
 }
 
-// recordSession builds each released version, and rewrites the session with the replies of those programs.
+// recordSession builds each released version that lacks a reply, and rewrites the session with the replies of those
+// programs.
 func recordSession(t *testing.T) {
 	t.Helper()
 	session := readExchanges(t, repliesFile)
 	for _, r := range releases {
+		lacksReply := func(x *exchange) bool { return x.replies[r.level] == "" }
+		if !slices.ContainsFunc(session, lacksReply) {
+			continue
+		}
+
 		n := harness.NewNode(t, fmt.Sprint("version 0.", r.level), "--appendonly", "no")
 		n.Exe = build(t, r.commit)
 		conn := startForSession(t, n, r.level)

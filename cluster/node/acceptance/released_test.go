@@ -25,7 +25,7 @@ type release struct {
 
 var releases = []release{
 	{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}, {"e6fd0aa3", 4, true}, {"3224819a", 5, true},
-	{"3f2646fb", 6, true},
+	{"3f2646fb", 6, true}, {"a4afa512", 7, true},
 }
 
 // testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The

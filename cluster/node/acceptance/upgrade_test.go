@@ -13,13 +13,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Nodes are updated one after the other while the others go on, and can go back until the last one is
-// updated. What is new waits for that.
-//
-//ci:norace
+// Nodes are upgraded one at a time while the others serve. A node can be rolled back until the feature level rises,
+// which happens after the last upgrade. A release of the current level always remains usable.
 func TestRollingUpgradeAllowsRollbackUntilLastNode(t *testing.T) {
 	tier.Slow(t)
-	before := releases[len(releases)-1]
+	for _, before := range releases {
+		if before.level >= engine.Level-1 {
+			t.Run(fmt.Sprint("from level ", before.level), func(t *testing.T) { upgradeAndRollBack(t, before) })
+		}
+	}
+}
+
+func upgradeAndRollBack(t *testing.T, before release) {
 	older, newer := build(t, before.commit), harness.Binary(t)
 	c := alike(t, 3)
 	for _, n := range c.Nodes {
@@ -67,7 +72,11 @@ func TestRollingUpgradeAllowsRollbackUntilLastNode(t *testing.T) {
 	last.Kill()
 	last.Exe = older
 	last.Launch()
-	if err := last.WaitExit(); err == nil || !strings.Contains(last.Log(), "install a newer one") {
+	if before.level == engine.Level {
+		last.WaitReady()
+		hasIndexAndVectors(t, last)
+		last.Kill()
+	} else if err := last.WaitExit(); err == nil || !strings.Contains(last.Log(), "install a newer one") {
 		t.Errorf("the old version ended with %v, and must say why", err)
 	}
 	last.Exe = newer

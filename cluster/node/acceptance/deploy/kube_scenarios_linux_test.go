@@ -17,7 +17,7 @@ import (
 )
 
 // The release from which the test upgrades.
-const oldVersion, oldCommit = "0.6.0", "3f2646fb"
+const oldVersion, oldCommit = "0.7.0", "a4afa512"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
