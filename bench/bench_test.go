@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -17,9 +18,17 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
+func needLinux(t *testing.T) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("the benchmarks read the /proc file system of Linux")
+	}
+}
+
 // smallest are options of a run that needs nothing but Go.
 func smallest(t *testing.T) options {
 	t.Helper()
+	needLinux(t)
 	return options{
 		alone: true, out: filepath.Join(t.TempDir(), "out"), tmp: t.TempDir(), foxtail: harness.Binary(t),
 		port:   18000, // below those that other tests reserve

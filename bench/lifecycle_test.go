@@ -13,6 +13,7 @@ import (
 )
 
 func TestLifecycleDetectsExcessMemory(t *testing.T) {
+	needLinux(t)
 	peaks, stop := startPeaks()
 	defer stop()
 	peaks.watch("this test", os.Getpid(), "")

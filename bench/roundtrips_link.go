@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/laurocaetano/foxtail/bench/internal/precise"
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
@@ -69,10 +69,7 @@ func (l *longLinks) carry(from, to net.Conn) {
 	l.running.Go(func() {
 		defer to.Close()
 		for p := range line {
-			for wait := time.Until(p.due); wait > 0; wait = time.Until(p.due) {
-				// Go's timers round up to a millisecond. The loop repeats a sleep that a signal has interrupted.
-				_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(wait))), nil)
-			}
+			precise.SleepUntil(p.due)
 			if _, err := to.Write(p.data); err != nil {
 				from.Close()
 			}

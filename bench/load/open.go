@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/laurocaetano/foxtail/bench/internal/precise"
 )
 
 // Open is an open loop: requests leave on a fixed schedule, spread over the
@@ -79,15 +79,14 @@ func addProcessors(n int) {
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + n)
 }
 
-// send writes each request at its scheduled time. It uses nanosleep on a dedicated thread, which is accurate to tens
-// of microseconds, because Go's timers may be a millisecond late.
+// send writes each request at its scheduled time, from a dedicated thread.
 func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0); err != nil {
+	if err := precise.SetTimerSlack(time.Nanosecond); err != nil {
 		return 0, err
 	}
-	defer unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the thread's default again
+	defer precise.SetTimerSlack(0)
 	rnd, step := newRand(), float64(time.Second)/l.Rate
 	var buf []byte
 	for {
@@ -95,13 +94,7 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 		if due >= l.For {
 			return sent, nil
 		}
-		if wait := due - time.Since(began); wait > 0 {
-			ts := unix.NsecToTimespec(wait.Nanoseconds())
-			if err := unix.Nanosleep(&ts, nil); err != nil && err != unix.EINTR {
-				return sent, err
-			}
-			continue // it may have been interrupted
-		}
+		precise.SleepUntil(began.Add(due))
 		line := lines[sent%len(lines)]
 		buf = l.Command(buf[:0], rnd)
 		line.due <- due

@@ -19,7 +19,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -124,7 +123,7 @@ func (p *Process) Start() error {
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir = out, out, filepath.Dir(p.log)
 	// A separate process group keeps Ctrl-C from reaching the child. The benchmark handles the signal and stops its
 	// children.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	p.cmd.SysProcAttr = childAttributes()
 	p.Began = time.Now()
 	if err := p.cmd.Start(); err != nil {
 		return err

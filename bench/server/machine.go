@@ -106,10 +106,10 @@ func Describe() string {
 		}
 	}
 	var u unix.Utsname
-	var s unix.Sysinfo_t
-	if unix.Uname(&u) != nil || unix.Sysinfo(&s) != nil {
+	memory, err := memoryBytes()
+	if err != nil || unix.Uname(&u) != nil {
 		return model
 	}
-	return fmt.Sprintf("%s, %d cores, %d GiB, Linux %s, %s", model, runtime.NumCPU(), s.Totalram*uint64(s.Unit)>>30,
+	return fmt.Sprintf("%s, %d cores, %d GiB, Linux %s, %s", model, runtime.NumCPU(), memory>>30,
 		unix.ByteSliceToString(u.Release[:]), runtime.Version())
 }

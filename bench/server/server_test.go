@@ -11,6 +11,10 @@ import (
 
 func started(t *testing.T, program string, args ...string) (*Fleet, *Process) {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("the benchmarks read the /proc file system of Linux")
+	}
+
 	f, err := NewFleet(t.TempDir(), 22000)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,6 @@ import (
 	"io"
 	"math/big"
 	"net"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"testing"
@@ -40,6 +39,13 @@ func each(t *testing.T, f func(t *testing.T, r *Reactor)) {
 			f(t, r)
 		})
 	}
+}
+
+// socketPath returns a path for a Unix socket. The path is relative, because macOS allows only 104 bytes, which the
+// path of a test's temporary directory can exceed.
+func socketPath(t *testing.T) string {
+	t.Chdir(t.TempDir())
+	return "socket"
 }
 
 // withSender adds a sender that takes even single writes, so that tests with one connection use it too.
@@ -160,7 +166,7 @@ func TestEcho(t *testing.T) {
 			t.Run(network, func(t *testing.T) {
 				addr := map[string]string{"tcp4": "127.0.0.1:0", "tcp6": "[::1]:0"}[network]
 				if network == "unix" {
-					addr = filepath.Join(t.TempDir(), "s")
+					addr = socketPath(t)
 				}
 				l, err := r.Listen(network, addr)
 				if err != nil && network == "tcp6" {
@@ -573,7 +579,7 @@ func TestAdoptedConnectionsWorkOnEveryReactor(t *testing.T) {
 
 func TestListenUnixAfterKill(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
-		path := filepath.Join(t.TempDir(), "s")
+		path := socketPath(t)
 		left, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 		if err != nil {
 			t.Fatal(err)

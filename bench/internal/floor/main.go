@@ -1,3 +1,5 @@
+//go:build linux
+
 // Floor does only the kernel work of a replicated, durable write, as a baseline for the CPU time of three nodes:
 //
 //	floor ADDRESS                        a follower
