@@ -10,9 +10,26 @@ on:
       all: {type: boolean, default: false}
 permissions: {contents: read}
 jobs:
-  run:
+  plan:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", cache: false}
+      - id: list
+        run: |
+          .ci/run -l ${{ (inputs.all || github.event_name == 'schedule') && 'all' || '' }} |
+            jq -Rnr '"steps=\([inputs] - ["skips"])"' >>"$GITHUB_OUTPUT"
+  step:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.plan.outputs.steps) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
         with: {fetch-depth: 0} # The tests build released versions from the history.
@@ -23,4 +40,34 @@ jobs:
           "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/mamba" --override-channels -c conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/micromamba
       - name: Run the checks as root, because the tests of deployments create namespaces and mounts
-        run: sudo env "PATH=$PATH" .ci/run -k ${{ (inputs.all || github.event_name == 'schedule') && 'all' || '' }}
+        run: sudo env "PATH=$PATH" .ci/run ${{ matrix.step }}
+      - uses: actions/upload-artifact@v6
+        with: {name: "${{ matrix.step }}", path: .ci/results/*/*.json, include-hidden-files: true}
+  skips:
+    if: inputs.all || github.event_name == 'schedule'
+    needs: step
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v7
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
+      - uses: actions/download-artifact@v7
+        with: {path: .ci/results, merge-multiple: true}
+      - run: .ci/run skips
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
+      - run: go test ./...
+  vulnerabilities:
+    if: github.event_name == 'schedule' # The verdict changes with the vulnerability database, not only with the code.
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
+      - run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...

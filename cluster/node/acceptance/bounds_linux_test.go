@@ -170,7 +170,6 @@ func (c talk) awaits(line, part string) {
 // node must answer PING in time and stay within its memory, and all must start again afterwards. The test needs a quiet
 // machine.
 //
-//ci:norace
 //ci:quiet
 func TestExpensiveRequestsKeepClusterResponsive(t *testing.T) {
 	tier.Slow(t)
@@ -209,7 +208,6 @@ func TestExpensiveRequestsKeepClusterResponsive(t *testing.T) {
 
 // Eviction leaves the memory of the hashes full of holes, into which the strings do not fit.
 //
-//ci:norace
 //ci:quiet
 func TestCacheStaysWithinItsMemoryWhenValueSizesChange(t *testing.T) {
 	tier.Slow(t)

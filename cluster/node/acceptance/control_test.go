@@ -135,6 +135,7 @@ func TestControlRecoversBesideEmptyNodesWithTLS(t *testing.T) {
 	wantEverywhere(t, c, "precious")
 }
 
+//ci:race
 func TestControlRefillsAWaitingNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

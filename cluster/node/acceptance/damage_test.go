@@ -110,6 +110,8 @@ func TestDamagedNodeIsRefilled(t *testing.T) {
 // A node whose state is not that of the others stops by itself, does not start
 // again, and is refilled. It has the same log as the others but for the data of
 // one entry, as if it had been applied wrongly.
+//
+//ci:race
 func TestDivergedNodeIsRefilled(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

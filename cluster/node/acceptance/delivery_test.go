@@ -38,8 +38,6 @@ func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
 }
 
 // The log of this test has the number of repeated jobs.
-//
-//ci:norace such nodes take minutes to work off the jobs
 func TestKillsUnderABusyQueueLoseNoJob(t *testing.T) {
 	tier.Slow(t)
 	kills := 9

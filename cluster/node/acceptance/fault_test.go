@@ -54,13 +54,7 @@ func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Nod
 func TestRepeatedLeaderKillsPreserveLinearizability(t *testing.T) {
 	t.Parallel()
 	limits := gapLimits{median: 800 * time.Millisecond, longest: 1500 * time.Millisecond}
-	kills := rounds(1, 7, 30)
-	if hasRaceDetector() {
-		// On a shared machine, such a node replays its log hardly faster than the clients write, so each restart takes
-		// longer than the one before.
-		kills = min(kills, 2)
-	}
-	endLeaders(t, kills, limits, (*harness.Node).Kill)
+	endLeaders(t, rounds(1, 7, 30), limits, (*harness.Node).Kill)
 }
 
 // A leader that was paused for 3 s, and does not know that it was replaced, never serves
@@ -120,7 +114,6 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 // node replays its log hardly faster than the clients write, so each round would take longer than the one before.
 //
 //ci:quiet
-//ci:norace
 func TestSigtermTransfersLeadership(t *testing.T) {
 	tier.Slow(t)
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the
@@ -135,6 +128,8 @@ func TestSigtermTransfersLeadership(t *testing.T) {
 
 // A node that was away finds its way back, by log or by snapshot, while the
 // others go on.
+//
+//ci:race
 func TestFollowerCatchesUp(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)

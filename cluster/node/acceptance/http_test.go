@@ -29,6 +29,7 @@ func page(url string, secure *tls.Config, status int, mention string) error {
 	return err
 }
 
+//ci:race
 func TestHTTPPortServesProbesAndMetrics(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -49,6 +49,8 @@ func waitVoters(t *testing.T, c *harness.Cluster, want int) {
 
 // The same arguments serve for the first start, for later ones, and after a disk was lost,
 // also the first node's.
+//
+//ci:race
 func TestSameArgumentsBootstrapRestartAndRejoin(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 3)
@@ -131,6 +133,8 @@ func TestShutdownWaitsUntilRestartedPeerIsVoter(t *testing.T) {
 }
 
 // Nodes that all stop do not wait for each other, nor for a majority to end the calls of blocked clients.
+//
+//ci:race
 func TestSimultaneousShutdownDoesNotWaitForPeers(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

@@ -12,8 +12,6 @@ import (
 )
 
 // A key moves in pieces. In thorough runs, the leader of the shard that gets it is killed meanwhile.
-//
-//ci:norace
 func TestLargeKeyMoves(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -153,6 +153,8 @@ func writeWhileMoving(c *harness.Cluster) (writers []movedWriter, stop func()) {
 
 // TestDatabaseMoveLosesAndRefusesNoWrites: a database moves to and fro while clients write to it at all nodes. No write
 // is lost, and none is refused.
+//
+//ci:race
 func TestDatabaseMoveLosesAndRefusesNoWrites(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -199,8 +201,6 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 }
 
 // TestDatabaseMovesUnderLoad: a move ends however much is written, and its clients hardly notice.
-//
-//ci:norace The target shard would take minutes to catch up with the writers.
 func TestDatabaseMovesUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	c := harness.Start(t, 1)
@@ -282,8 +282,6 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 
 // TestDatabaseMovesWhileLeadersDie: a leader of either shard is killed at any point of a move. The move ends, and no
 // acknowledged write is lost.
-//
-//ci:norace The target shard would take minutes to catch up with the writers.
 func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -32,6 +32,8 @@ func TestNodesJoinUnderLoad(t *testing.T) {
 }
 
 // What one node acknowledged is there after kill -9.
+//
+//ci:race
 func TestSingleNodeKeepsAcknowledgedWritesAfterKill(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
@@ -79,6 +81,8 @@ func TestBadDirectiveStopsTheStart(t *testing.T) {
 
 // In memory mode a node that ends has lost its log, and its vote: it comes back
 // as a new member, and gets everything from the others.
+//
+//ci:race
 func TestMemoryModeNodeComesBackAsNewMember(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -11,6 +11,8 @@ import (
 // All machines lose power at once, again and again, and then a follower alone. With everysec the last
 // writes may be gone, but what two disks had is there. All nodes come back by themselves,
 // with the same data.
+//
+//ci:race
 func TestEverysecClusterConvergesAfterPowerLoss(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

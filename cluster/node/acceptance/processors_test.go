@@ -13,8 +13,6 @@ import (
 
 // Nodes on different processors make the same state of one log. They compare it themselves, and one
 // that differs stops.
-//
-//ci:norace
 func TestMixedArchitecturesReachSameState(t *testing.T) {
 	tier.Slow(t)
 	const emulator = "qemu-aarch64"

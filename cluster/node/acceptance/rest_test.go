@@ -153,6 +153,8 @@ func TestRESTReportsAccurateOutcomesDuringFailover(t *testing.T) {
 }
 
 // A blob goes by TLS, in chunks, through a node of another shard, as a user with a token and without a certificate.
+//
+//ci:race
 func TestRESTByTLSAtAnotherShard(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -56,6 +56,8 @@ func TestPackagedRedisConfigPersistsData(t *testing.T) {
 }
 
 // A database that moves changes two files, without a write.
+//
+//ci:race
 func TestSavePointsFollowADatabase(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -14,6 +14,8 @@ import (
 
 // A script without an end stops no node: another leader takes over while it runs, and SCRIPT KILL at any
 // node undoes all that it has written.
+//
+//ci:race
 func TestInfiniteScriptCanBeKilledFromAnyNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -63,6 +65,8 @@ func TestInfiniteScriptCanBeKilledFromAnyNode(t *testing.T) {
 }
 
 // SHUTDOWN does not wait for a script that never ends.
+//
+//ci:race
 func TestShutdownEndsAScript(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1, "--busy-reply-threshold", "200", "--shutdown-timeout", "600")

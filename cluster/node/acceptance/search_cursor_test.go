@@ -24,8 +24,6 @@ func (c talk) value(line string) client.Value {
 }
 
 // The pages of a cursor over three shards add up to the result from the time of the first page.
-//
-//ci:norace Beside other tests, such nodes need longer than the timeout to merge 30 MB of sort values.
 func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

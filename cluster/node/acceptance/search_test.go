@@ -77,6 +77,8 @@ func (c talk) want(line, part string) {
 }
 
 // Database 0 is cut while it has an index, and half of it moves. All nodes reply as before, meanwhile and afterwards.
+//
+//ci:race
 func TestSearchResultsSurviveSplitAndMove(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -61,8 +61,6 @@ func (w *cutWriter) check(t *testing.T, db redis.UniversalClient) {
 
 // Database 0 is cut, and its slots go to and fro between two shards, while a client of Redis Cluster and a plain one
 // write. The leaders of both shards are killed meanwhile. No write is lost, and no key is there twice.
-//
-//ci:norace The target shard would take minutes to catch up with the writers.
 func TestSlotMigrationLosesNoWritesDuringFailover(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)

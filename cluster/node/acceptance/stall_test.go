@@ -97,6 +97,8 @@ func TestSharedDiskStallDelaysWritesWithoutElection(t *testing.T) {
 }
 
 // A leader whose own disk stays stalled hands over, and its client learns that the outcome is unknown.
+//
+//ci:race
 func TestLeaderWithStalledDiskTransfersLeadership(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -141,6 +141,8 @@ func startTLS(t *testing.T, ca *authority) (c *harness.Cluster, ports []string) 
 
 // Three nodes that speak TLS with each other and with clients: strangers get
 // nowhere, big values pass, and a leader may die.
+//
+//ci:race
 func TestTLSClusterAuthenticatesAndSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	ca, other := newAuthority(t), newAuthority(t)
@@ -203,6 +205,8 @@ func TestTLSClusterAuthenticatesAndSurvivesFailover(t *testing.T) {
 
 // CONFIG SET takes a new certificate for new connections, and a wrong one not
 // at all.
+//
+//ci:race
 func TestTLSCertificateIsReplaced(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
@@ -231,6 +235,8 @@ func TestTLSCertificateIsReplaced(t *testing.T) {
 
 // SIGHUP takes certificates from files that were replaced, and goes on with the log in a new file. It ends
 // no node.
+//
+//ci:race
 func TestSIGHUPReloadsCertificatesAndReopensLog(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)

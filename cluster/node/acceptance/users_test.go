@@ -136,8 +136,6 @@ func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
 
 // Version 0.5 keeps requirepass outside the log. The test changes other users only, so that an upgrade from that
 // version has to move the password into the log while sessions are open.
-//
-//ci:norace
 func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
 	tier.Slow(t)
 	for _, before := range releases {

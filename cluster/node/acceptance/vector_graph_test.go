@@ -87,7 +87,7 @@ func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (grap
 // The leader is killed right after many writes. The next one goes on with their links, and all nodes have one graph:
 // also the one that starts again, and one that is restored from the log of a backup.
 //
-//ci:quiet The large size, which runs without the race detector, keeps all cores busy.
+//ci:quiet Linking the vectors keeps all cores busy.
 func TestVectorGraphSurvivesLeaderFailure(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -104,7 +104,7 @@ func TestVectorGraphSurvivesLeaderFailure(t *testing.T) {
 	backup, restored := filepath.Join(t.TempDir(), "backup"), harness.NewNode(t, "restored")
 	client.addVectors("v", 0, 200)
 	run("backup", "--from", leader.Addr(), backup)
-	size := graphSize(2000, 20_000)
+	size := 20_000
 	client.addVectors("v", 200, size)
 	leader.Kill()
 	c.Leader()
@@ -128,7 +128,7 @@ func TestVectorGraphSurvivesLeaderFailure(t *testing.T) {
 
 // A set moves with its database, and another one with its slot. They are right at once, and get links at the new shard.
 //
-//ci:quiet The large size, which runs without the race detector, keeps all cores busy.
+//ci:quiet Linking the vectors keeps all cores busy.
 func TestVectorSetsMove(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -136,7 +136,7 @@ func TestVectorSetsMove(t *testing.T) {
 	for _, shard := range []string{"1", "2", "2"}[:rounds(2, 3, 3)] {
 		c.Add("--shard", shard, "--vector-set-links-from", "100")
 	}
-	size, client := graphSize(400, 50_000), talkTo(t, c.Nodes[0].Addr())
+	size, client := 50_000, talkTo(t, c.Nodes[0].Addr())
 	// move adds vectors all the while, and compares the replies with those of a set that stays in database 2.
 	stays := talkTo(t, c.Nodes[0].Addr())
 	stays.want("SELECT 2", "OK")
@@ -183,13 +183,4 @@ func TestVectorSetsMove(t *testing.T) {
 			return nil
 		})
 	}
-}
-
-// graphSize returns the number of vectors for the default or the slow tier. Nodes with the race detector link vectors
-// too slowly for the large size.
-func graphSize(quick, slow int) int {
-	if hasRaceDetector() {
-		slow = 5000
-	}
-	return tier.Size(quick, slow, slow)
 }

@@ -95,6 +95,8 @@ func killWhenBusy(t *testing.T, n *harness.Node) {
 }
 
 // Long queries in the log end by their time limit and by SCRIPT KILL at a follower, and do not return with a restart.
+//
+//ci:race
 func TestLongQueriesInTheLogEnd(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -68,16 +68,8 @@ func startWriters(t *testing.T, nodes []*harness.Node) *observed {
 	return l
 }
 
-// repeat has n clients write side by side until stop is called, or the test ends. The clients are paced, because
-// a node with the race detector replays a log hardly faster than clients can extend that log. Each backup and restore
-// would otherwise take longer than the one before.
+// repeat has n clients write side by side until stop is called, or the test ends.
 func repeat(t *testing.T, n int, write func(client int, r *rand.Rand) error) (stop func()) {
-	period := time.Microsecond
-	if os.Getenv("TEST_RACE") != "" {
-		period = 10 * time.Millisecond
-	}
-	turns := time.NewTicker(period)
-	t.Cleanup(turns.Stop)
 	done, wg := make(chan struct{}), sync.WaitGroup{}
 	for i := range n {
 		wg.Go(func() {
@@ -85,7 +77,7 @@ func repeat(t *testing.T, n int, write func(client int, r *rand.Rand) error) (st
 				select {
 				case <-done:
 					return
-				case <-turns.C:
+				default:
 				}
 				if err := write(i, r); err != nil {
 					t.Error(err)
@@ -180,6 +172,8 @@ func TestBackupUnderLoad(t *testing.T) {
 }
 
 // A cluster whose data are in memory is backed up as any other, and restored to disks.
+//
+//ci:race
 func TestInMemoryClusterBackupRestoresToDisk(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
@@ -219,6 +213,8 @@ func TestDocumentedBackupUserHasSufficientPermissions(t *testing.T) {
 }
 
 // Keys that were lost go back into the running cluster, and others stay as they are.
+//
+//ci:race
 func TestKeysAreRestored(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, 1).Nodes[0]
@@ -275,6 +271,8 @@ func TestKeysAreRestored(t *testing.T) {
 }
 
 // The leader archives, and dies. The next one goes on, so that each moment can be restored.
+//
+//ci:race
 func TestArchivingContinuesAfterFailover(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

@@ -11,6 +11,8 @@ import (
 )
 
 // REPLICAOF NO ONE replies OK when the cluster has the data of its source, or when nothing is there to have.
+//
+//ci:race
 func TestCutoverRequiresCompletedFullSync(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

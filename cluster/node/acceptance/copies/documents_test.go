@@ -39,6 +39,8 @@ func replicaOf(t *testing.T, replica, master string) {
 }
 
 // Documents go from a cluster to another one by each way, and indexes by an import from the running one.
+//
+//ci:race
 func TestDocumentsAreCopied(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -54,6 +54,8 @@ func aofIn(dir string) string {
 }
 
 // What redis-server has written, as an RDB file and as an AOF, is the same here afterwards.
+//
+//ci:race
 func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -141,6 +143,8 @@ func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 }
 
 // A cluster that begins where Redis ran has its data from the start, and only then.
+//
+//ci:race
 func TestRedisDataIsImportedOnlyAtFirstStart(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -24,8 +24,6 @@ func mustAsk(t *testing.T, addr string, args ...string) client.Value {
 }
 
 // A key that is larger than an argument may be arrives in pieces: by foxtail import, in a full copy, and in the stream.
-//
-//ci:norace
 func TestLargeKeyArrivesInPieces(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -81,6 +81,8 @@ func findsAlike(t *testing.T, copy, original string, size int) {
 }
 
 // Vector sets go from a cluster to another one by each way.
+//
+//ci:race
 func TestVectorSetsAreCopied(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

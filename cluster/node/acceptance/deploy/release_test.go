@@ -96,6 +96,7 @@ func TestWorkflowsUseActionsThatStillRun(t *testing.T) {
 	// The first versions that are not made for Node 20.
 	oldest := map[string]int{
 		"actions/checkout": 5, "actions/setup-go": 6, "docker/setup-qemu-action": 4, "docker/setup-buildx-action": 4,
+		"actions/upload-artifact": 6, "actions/download-artifact": 7,
 	}
 	paths, err := filepath.Glob(module + "/.github/workflows/*.yml")
 	must(t, err)

@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -94,6 +95,11 @@ func (n *Node) Log() string {
 
 func (n *Node) cleanup() {
 	n.Cleanup()
+	// A test of faults tolerates the death of a node, so only the log shows that the race detector has ended the node.
+	if strings.Contains(n.Log(), "WARNING: DATA RACE") {
+		n.t.Errorf("%s has a data race", n.Name)
+	}
+
 	if !n.t.Failed() {
 		return
 	}

@@ -32,14 +32,14 @@ func reportOn(t *testing.T, events ...string) (text, results string) {
 }
 
 func TestMarksSelectTests(t *testing.T) {
-	enterPackage(t, "func TestMain()\nfunc FuzzA()\n//ci:norace too slow\nfunc TestB()\n"+
-		"// Text.\n//\n//ci:quiet\n//ci:norace\nfunc TestC()\n")
+	enterPackage(t, "func TestMain()\nfunc FuzzA()\n//ci:race a reason\nfunc TestB()\n"+
+		"// Text.\n//\n//ci:quiet\n//ci:race\nfunc TestC()\n")
 	tests, err := readTests(".")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for conditions, want := range map[string]string{
-		"quiet": "TestC", "-quiet": "FuzzA TestB", "norace,-quiet": "TestB", "arm": "",
+		"quiet": "TestC", "-quiet": "FuzzA TestB", "race,-quiet": "TestB", "arm": "",
 	} {
 		if got := strings.Join(selectTests(tests, conditions), " "); got != want {
 			t.Errorf("%s selects %q, want %q", conditions, got, want)

@@ -25,8 +25,7 @@ func run(args []string) error {
 	case len(args) >= 3 && args[0] == "select":
 		return execSelected(args[1], args[2:])
 	case len(args) == 2 && args[0] == "report":
-		// Concurrent steps share the file, which is safe because each result is appended by a single write.
-		results, err := os.OpenFile(args[1], os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+		results, err := os.Create(args[1])
 		if err != nil {
 			return err
 		}

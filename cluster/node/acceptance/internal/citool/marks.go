@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-var knownMarks = []string{"all", "arm", "kubernetes", "norace", "quiet", "race", "redis8"}
+var knownMarks = []string{"all", "arm", "kubernetes", "quiet", "race", "redis8"}
 
 // readTests returns the marks of each test and fuzz test in a directory, including those with the tag integration.
 func readTests(dir string) (map[string][]string, error) {
@@ -60,8 +60,8 @@ func isTest(fn *ast.FuncDecl) bool {
 	return fn.Recv == nil && name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
 }
 
-// selectTests returns the sorted names of the tests that meet all conditions. For example, "norace,-quiet" selects the
-// tests that have the mark norace and lack the mark quiet.
+// selectTests returns the sorted names of the tests that meet all conditions. For example, "race,-quiet" selects the
+// tests that have the mark race and lack the mark quiet.
 func selectTests(tests map[string][]string, conditions string) (names []string) {
 	for name, marks := range tests {
 		isViolated := func(condition string) bool {
