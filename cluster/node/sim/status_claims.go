@@ -55,14 +55,14 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 }
 
 // isExplained reports whether a problem in the status is expected, because the simulation never repairs it. Such
-// problems are low memory on the host, a maxmemory set by clients, wrong clocks, files that were set aside, and
+// problems are low memory on the host, directives set by clients, wrong clocks, files that were set aside, and
 // reported data losses. A data loss is expected only if some disk was rolled back.
 func (w *world) isExplained(t health.Trouble) bool {
 	if t.Kind == "data-lost" {
 		return slices.ContainsFunc(w.procs, func(p *proc) bool { return len(p.wentBack) > 0 })
 	}
 	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" ||
-		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
+		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead" || t.Kind == "directive-differs"
 }
 
 // killNodeThatMayFail kills a node if the status says that any one node may fail, and keeps it down until all other

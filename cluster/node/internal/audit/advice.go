@@ -40,6 +40,9 @@ var remedies = map[health.Action][]Remedy{
 // loss and read on, but the audit must leave the record in place for the checks at the end of the run.
 func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool {
+		if t.Kind == "directive-differs" { // This notice follows every CONFIG SET, and explains no failure.
+			return false
+		}
 		return len(t.Steps) > 0 && (t.Kind != "data-lost" || len(s.report.Outages) > 0)
 	})
 	if i < 0 {
