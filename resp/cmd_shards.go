@@ -161,13 +161,14 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
 	case c.operator(r) != nil:
 		c.askShards(r, func(r engine.Reply, list []shardView) {
-			if e := s.topology.lacksRoom(list, numbers, uint32(to)); e != "" {
-				r.Err(e)
-				return
-			}
 			var moves []balance.Move
 			for _, number := range numbers {
 				moves = append(moves, balance.Move{DB: number, To: uint32(to)})
+			}
+
+			if e := s.topology.lacksRoom(list, moves); e != "" {
+				r.Err(e)
+				return
 			}
 			s.topology.wantMoves(moves, c.awaitOutcome())
 		})
@@ -217,26 +218,68 @@ func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Er
 	return parts, ""
 }
 
-// lacksRoom returns an error if moving the given databases would take the destination shard above maxmemory while
-// eviction is off. Otherwise it returns "".
-func (l *topology) lacksRoom(list []shardView, numbers []int, to uint32) engine.Error {
-	there := 0
-	bytes := 0
-	for i := range list {
-		for _, d := range list[i].dbs {
-			if list[i].Number == to {
-				there += d.Bytes
-			} else if slices.Contains(numbers, d.DB) {
-				bytes += d.Bytes
+// canFill reports whether a shard with too much data refuses writes, because it has a limit and does not evict.
+func (l *topology) canFill() bool {
+	return l.lim.maxMemory > 0 && l.lim.eviction.By == engine.EvictNone
+}
+
+// lacksRoom returns an error if the moves, together with those in progress, would take a shard above maxmemory while
+// eviction is off. Otherwise it returns "". Data that leaves a shard makes no room, because that data may leave last.
+func (l *topology) lacksRoom(list []shardView, moves []balance.Move) engine.Error {
+	if !l.canFill() {
+		return ""
+	}
+
+	running := slices.DeleteFunc(slices.Clone(l.moves()), func(old balance.Move) bool {
+		return slices.ContainsFunc(moves, func(m balance.Move) bool { return includesDB(m.DB, old.DB) })
+	})
+	for _, to := range list {
+		arriving := bytesArriving(list, moves, to.Number)
+		there := bytesArriving(list, running, to.Number)
+		for _, db := range to.dbs {
+			there += db.Bytes
+		}
+
+		switch {
+		case arriving == 0:
+		case !to.heard:
+			return errSilentShard(to.Number)
+		case there+arriving > l.lim.maxMemory:
+			return engine.Error(fmt.Sprintf("ERR shard %d would get %d bytes in addition to %d: "+
+				"that is more than maxmemory (%d). Raise maxmemory, or add a shard",
+				to.Number, arriving, there, l.lim.maxMemory))
+		}
+	}
+	return ""
+}
+
+// bytesArriving returns the size of the data that the moves bring to a shard from the other shards.
+func bytesArriving(list []shardView, moves []balance.Move, to uint32) (bytes int) {
+	for _, from := range list {
+		if from.Number == to {
+			continue
+		}
+		for _, db := range from.dbs {
+			for _, m := range moves {
+				switch {
+				case m.To != to:
+				case includesDB(m.DB, db.DB):
+					bytes += db.Bytes
+				case includesDB(db.DB, m.DB): // Database 0 is not partitioned yet, so the size is an estimate.
+					bytes += db.Bytes / engine.Parts
+				}
 			}
 		}
 	}
-	limit := l.lim.maxMemory
-	if limit == 0 || bytes == 0 || there+bytes <= limit || l.lim.eviction.By != engine.EvictNone {
-		return ""
-	}
-	return engine.Error(fmt.Sprintf("ERR %s has %d bytes, and shard %d has %d: that is more than maxmemory (%d)",
-		nameOf(numbers[0], numbers[len(numbers)-1]), bytes, to, there, l.lim.maxMemory))
+	return bytes
+}
+
+// includesDB reports whether number is the database db itself, or one of its slot blocks.
+func includesDB(db, number int) bool { return number == db || db == 0 && number >= engine.PartsFrom }
+
+// errSilentShard returns the refusal of a command that needs the sizes of a shard's databases.
+func errSilentShard(number uint32) engine.Error {
+	return engine.Error(fmt.Sprintf("ERR no node of shard %d has replied: try again once it is up", number))
 }
 
 // wantMoves requests the moves from the metadata Raft group one at a time, and stops at the first refusal. It calls

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -122,5 +123,57 @@ func TestMoveIgnoresMetadataOfAMoveWithALongerNumber(t *testing.T) {
 	}
 	if packed, ok := engine.ReadBelongings(ping, 23); !ok || string(packed) != " \x01data" {
 		t.Errorf("move 23 gets %q, %v", packed, ok)
+	}
+}
+
+func TestMovesNeedRoom(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		sizesKB          map[int]int // by database; shard 2 has database 2, and shard 1 has the others
+		earlier, command string
+	}{
+		{"drain", map[int]int{1: 60, 2: 60}, "PING", "FOXTAIL DRAIN SHARD 2"},
+		{"dry run", map[int]int{1: 60, 2: 60}, "PING", "FOXTAIL DRAIN SHARD 2 DRYRUN"},
+		{"balance", map[int]int{1: 120, 2: 60, 3: 60}, "PING", "FOXTAIL BALANCE"},
+		{"partitioning", map[int]int{0: 180, 2: 60}, "PING", "FOXTAIL BALANCE CUT"},
+		{"second move", map[int]int{1: 60, 3: 60}, "FOXTAIL MOVE DB 1 TO 2", "FOXTAIL MOVE DB 3 TO 2"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			l := newSharded(t, 2)
+			l.settle(time.Second)
+			home := l.nodes[0]
+			for db, size := range test.sizesKB {
+				c := l.nodes[b2i(db == 2)].dial()
+				c.do("SELECT", strconv.Itoa(db))
+				c.expect("+OK\r\n", "SET", "key", strings.Repeat("x", size<<10))
+			}
+
+			shards := home.srv.topology.shards.(*stubShards)
+			for db := range home.rep.places.Of {
+				shards.put(db, 1)
+			}
+			shards.put(2, 2)
+			c := home.dial()
+			ask := func(command string) string {
+				now := c.do(strings.Fields(command)...)
+				l.deliver()
+				return plain(now + c.got())
+			}
+			ask(test.earlier)
+			running := len(shards.moves)
+
+			home.srv.lim.maxMemory = 100 << 10
+			if got := ask(test.command); !strings.Contains(got, "more than maxmemory") {
+				t.Errorf("without room: %s", got)
+			}
+			if len(shards.moves) != running || home.rep.places.Cut {
+				t.Errorf("the refused command has begun its plan: %v", shards.moves)
+			}
+
+			home.srv.lim.maxMemory = 160 << 10
+			if got := ask(test.command); strings.HasPrefix(got, "ERR") {
+				t.Errorf("with room: %s", got)
+			}
+		})
 	}
 }
