@@ -30,6 +30,9 @@ type storedScript struct {
 	sha    string
 	body   string
 	loaded bool
+	// version is the Shared.Version that first had this loaded script, or 0 if the script came with a snapshot or from
+	// another shard. The field is local to this node, and no result of Apply depends on it.
+	version uint64
 }
 
 // library is a set of functions with the code that registers them.
@@ -113,13 +116,13 @@ func (s *scriptStore) keep(sha, body string) (dropped uint64) {
 }
 
 // load stores a script until SCRIPT FLUSH.
-func (s *scriptStore) load(sha, body string) {
+func (s *scriptStore) load(sha, body string, version uint64) {
 	if el := s.bySHA[sha]; el != nil && el.Value.(*storedScript).loaded {
 		return
 	}
 	s.beforeChange(sha)
 	s.remove(sha)
-	s.bySHA[sha] = s.loaded.PushBack(&storedScript{sha: sha, body: body, loaded: true})
+	s.bySHA[sha] = s.loaded.PushBack(&storedScript{sha: sha, body: body, loaded: true, version: version})
 	s.loadedBytes += len(body) + scriptOverhead
 }
 
@@ -354,7 +357,7 @@ func (s *scriptStore) restore(b *blockReader) {
 	text := func() string { return string(d.take(d.count())) }
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		body := text()
-		s.load(lua.SHA1Hex(body), body)
+		s.load(lua.SHA1Hex(body), body, 0)
 	}
 	var evals []string
 	for n := d.count(); n > 0 && b.err == nil; n-- {

@@ -1,0 +1,60 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/lua"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// Many libraries load their scripts whenever a process starts. Loading a script again changes nothing, so that
+// SCRIPT LOAD succeeds while a shard is down, unlike other changes of the shared state (shared_state.go).
+
+// scriptToLoad returns the SHA-1 of the script of a SCRIPT LOAD request, or "" for any other command.
+func scriptToLoad(cmd *command, args [][]byte) string {
+	if cmd.row.Name != "script|load" {
+		return ""
+	}
+	return lua.SHA1Hex(string(args[2]))
+}
+
+// isReload reports whether an applied change has only loaded a script that all shards had already. A shard that has
+// been down since this node started counts as having the older scripts, and fetches any missing script on its return.
+func (h *shared) isReload(change *sharedChange) bool {
+	version, isLoaded := h.engine().LoadedScript(change.script)
+	if !isLoaded || version > change.before {
+		return false
+	}
+
+	return !slices.ContainsFunc(h.topology.otherShards(), func(shard Shard) bool {
+		newest, isKnown := h.newest[shard.Number]
+		return isKnown && newest < version
+	})
+}
+
+// reloadsWithoutHome reports whether this node answers a request instead of the first shard, because that shard is
+// down and the request loads a script that this node has received from there.
+func (s *Server) reloadsWithoutHome(cmd *command, args [][]byte) bool {
+	mayAnswer := cmd.shared && s.serving.isAvailable() && !s.gate.Has(flow.Applying)
+	if !mayAnswer {
+		return false
+	}
+
+	isHomeUp := slices.ContainsFunc(s.topology.allShards(), func(shard Shard) bool {
+		return shard.Number == homeShard &&
+			slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.isAvailable() })
+	})
+	if isHomeUp {
+		return false
+	}
+
+	_, isLoaded := s.engine().LoadedScript(scriptToLoad(cmd, args))
+	return isLoaded
+}
+
+// answerReload replies to a SCRIPT LOAD for which reloadsWithoutHome is true.
+func (c *Conn) answerReload(cmd *command, args [][]byte) {
+	c.calls(cmd, c.in.CommandSize(), args)
+	c.reply(func(r engine.Reply) { r.BulkString(scriptToLoad(cmd, args)) })
+}
