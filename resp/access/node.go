@@ -14,6 +14,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/address"
+	"github.com/laurocaetano/foxtail/resp/internal/hangup"
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
@@ -23,6 +24,7 @@ type Node struct {
 	secure  *tls.Config
 	login   [][]string    // AUTH, if there is a password
 	timeout time.Duration // the value of --timeout; 0 selects the defaults
+	remedy  hangup.Remedy // how to turn TLS on; empty if TLS is on
 
 	database    int
 	hasDatabase bool
@@ -49,7 +51,7 @@ func (f *Flags) Node(addr string) (*Node, error) {
 		}
 		at.HasPassword = at.Password != "" || at.User != ""
 	}
-	return f.nodeAt(at)
+	return f.nodeAt(at, hangup.UseFlag)
 }
 
 // URL returns the node at redis://[USER:PASSWORD@]HOST[:PORT], or rediss:// by TLS. Unlike Node, URL takes credentials
@@ -59,10 +61,10 @@ func (f *Flags) URL(at *url.URL) (*Node, error) {
 	return f.nodeAt(address.Address{
 		Host: at.Hostname(), Port: cmp.Or(at.Port(), "6379"), TLS: at.Scheme == "rediss",
 		User: at.User.Username(), Password: password, HasPassword: hasPassword,
-	})
+	}, hangup.UseURL)
 }
 
-func (f *Flags) nodeAt(at address.Address) (n *Node, err error) {
+func (f *Flags) nodeAt(at address.Address, remedy hangup.Remedy) (n *Node, err error) {
 	n = &Node{Addr: at.String(), timeout: f.timeout, database: at.Database, hasDatabase: at.HasDatabase}
 	switch {
 	case at.HasPassword && at.User != "":
@@ -72,6 +74,8 @@ func (f *Flags) nodeAt(at address.Address) (n *Node, err error) {
 	}
 	if at.TLS {
 		n.secure, err = f.config(at.Host)
+	} else {
+		n.remedy = remedy
 	}
 	return n, err
 }
@@ -142,7 +146,7 @@ func (n *Node) Dial(ctx context.Context) (net.Conn, *bufio.Reader, error) {
 	if err != nil {
 		return nil, nil, n.explain(ctx, err)
 	}
-	watched := &watchedConn{Conn: conn, addr: n.Addr, timeout: cmp.Or(n.timeout, transferTimeout)}
+	watched := &watchedConn{Conn: conn, addr: n.Addr, timeout: cmp.Or(n.timeout, transferTimeout), remedy: n.remedy}
 	return watched, bufio.NewReader(watched), nil
 }
 
@@ -153,7 +157,7 @@ func (n *Node) explain(ctx context.Context, err error) error {
 	if errors.Is(err, net.ErrClosed) && ctx.Err() != nil { // the end of ctx has closed the connection
 		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
 	}
-	return fmt.Errorf("%s: %w", n.Addr, err)
+	return fmt.Errorf("%s: %w", n.Addr, hangup.Explain(err, n.remedy))
 }
 
 func noProgress(timeout time.Duration) error {
@@ -166,12 +170,22 @@ type watchedConn struct {
 	net.Conn
 	addr    string
 	timeout time.Duration
+	remedy  hangup.Remedy // Read clears the remedy at the first reply, which shows that TLS is not missing.
 }
 
 // writeBytesMax is the size of the parts of a write. Each part that the node takes counts as progress.
 const writeBytesMax = 64 << 10
 
-func (c *watchedConn) Read(p []byte) (int, error) { return c.move(c.Conn.Read, p, c.SetDeadline) }
+func (c *watchedConn) Read(p []byte) (int, error) {
+	n, err := c.move(c.Conn.Read, p, c.SetDeadline)
+	if n > 0 {
+		c.remedy = ""
+	}
+	if c.remedy != "" && hangup.Is(err) {
+		err = fmt.Errorf("%s: %w", c.addr, hangup.Explain(err, c.remedy))
+	}
+	return n, err
+}
 
 // Write writes p in parts, and renews the write deadline for each part. From the second part on, it also extends the
 // deadline of a waiting Read, because a node sends no reply until a large request is complete. Small requests do not

@@ -16,6 +16,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/health"
+	"github.com/laurocaetano/foxtail/resp/internal/hangup"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
@@ -177,7 +178,7 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 		report = unanswered(a.node.Addr, err, os.DirFS("/"))
 		health.Reader{Program: a.reader.Program}.Adapt(&report, nil)
 		// A node that stops serving closes its connections once, and accepts new ones.
-		report.IsPassing = strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ") || isHangup(err)
+		report.IsPassing = strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ") || hangup.Is(err)
 		return report, nil
 	}
 	if report = health.Judge(nodes); len(report.Outages)+len(report.Unknown) > 0 && report.Level != health.Failure {

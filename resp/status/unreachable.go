@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"io"
 	"io/fs"
 	"net"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/laurocaetano/foxtail/resp/health"
+	"github.com/laurocaetano/foxtail/resp/internal/hangup"
 )
 
 // unanswered returns the report for a node that has given no status.
@@ -82,7 +82,7 @@ func whyUnreached(err error) (because, advice string) {
 	case isUnanswered(err):
 		return "it accepts the connection and does not reply", "The process hangs, is overloaded, " +
 			"or is under CLIENT PAUSE ALL. With --tls, the port may also be one without TLS."
-	case isHangup(err):
+	case hangup.Is(err):
 		return "it closes the connection", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
 			"Otherwise the node is starting or stopping, or a proxy has no backend."
 	}
@@ -95,12 +95,6 @@ const runs = "The node is running. "
 func isUnanswered(err error) bool {
 	var timeout net.Error
 	return errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout()
-}
-
-// isHangup reports whether the other side has closed the connection.
-func isHangup(err error) bool {
-	hangups := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
-	return slices.ContainsFunc(hangups, func(e error) bool { return errors.Is(err, e) })
 }
 
 // howToStart returns advice for a default local address at which nothing listens. It suggests systemctl if the file

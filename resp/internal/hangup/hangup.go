@@ -1,0 +1,46 @@
+// Package hangup explains a connection that a server has closed before its first reply. A TLS port treats a client
+// without TLS in that way, and the bare error, "EOF", does not tell the user what to change.
+package hangup
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"syscall"
+)
+
+// Remedy says how the user turns TLS on.
+type Remedy string
+
+// These are the remedies for a node of a command, for the source of an import, and for the Go client.
+const (
+	UseFlag   Remedy = "give --tls"
+	UseURL    Remedy = "use a rediss:// address, because --tls applies only to the target"
+	UseOption Remedy = "set Options.TLS or use a rediss:// address"
+)
+
+// Is reports whether the other side has closed the connection.
+func Is(err error) bool {
+	hangups := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(hangups, func(e error) bool { return errors.Is(err, e) })
+}
+
+// Explain wraps a hang-up in an error that suggests TLS. It returns any other error unchanged, and also every error if
+// the remedy is empty, as it is for a connection with TLS.
+func Explain(err error, remedy Remedy) error {
+	if remedy == "" || !Is(err) {
+		return err
+	}
+	return explained{err, remedy}
+}
+
+type explained struct {
+	cause  error
+	remedy Remedy
+}
+
+func (e explained) Error() string {
+	return "the server closed the connection without a reply; if this is its TLS port, " + string(e.remedy)
+}
+
+func (e explained) Unwrap() error { return e.cause }
