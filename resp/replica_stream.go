@@ -176,6 +176,10 @@ func (f *replicaStream) configure(args [][]byte, r engine.Reply) {
 				}
 			}
 			f.noKeys, f.noFunctions = true, len(parts) == 0
+		case is("get-shard"): // The user of foxtail export may lack the permission for INFO, which has these fields too.
+			l := &c.srv.topology
+			r.BulkString(fmt.Sprintf("raft_shard:%d\r\nraft_shards:%d\r\n", l.ownShard(), len(l.allShards())))
+			return
 		case is("ip-address"), is("getack"):
 		default:
 			r.Err(engine.Error("ERR Unrecognized REPLCONF option: " + cutText(args[i])))

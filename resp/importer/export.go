@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -8,11 +9,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/address"
+	"github.com/laurocaetano/foxtail/resp/internal/hangup"
 	link "github.com/laurocaetano/foxtail/resp/source"
 )
 
@@ -20,6 +24,7 @@ const exportUsage = `foxtail export FILE writes all data of a running cluster in
 The file has the lowest RDB version that can hold the data: version 10 (Redis 7.0), unless hash
 fields expire (Redis 7.4) or set members expire (Redis 8.12; not supported by Valkey). JSON
 documents and vector sets need a server with those modules. Search indexes are not exported.
+A cluster with several shards needs one export for each shard, with --shard.
 
 ` + access.Usage + "\n\n"
 
@@ -30,6 +35,7 @@ func Export(args []string) int {
 	from := flags.String("from", "127.0.0.1:6379", "address of any node of the cluster")
 	reader := flags.String("for", "redis",
 		"server that will load the file, redis or valkey; their formats differ for hash fields that expire")
+	shard := flags.Uint("shard", 0, "export only the shard with this `number`; --from must be a node of that shard")
 	reach.Add(flags)
 	return run(flags, exportUsage, args, func(ctx context.Context, path string) error {
 		if address.IsURL(path) { // an error about the file would print the password
@@ -46,8 +52,46 @@ func Export(args []string) int {
 		to := node.Source()
 		to.CopyOnly = true
 		to.Valkey = *reader == "valkey"
+		to.Check = func(ask askFunc) error { return checkShard(ask, *shard) }
 		return export(ctx, to, path)
 	})
+}
+
+// askFunc sends a command to the node, and returns the reply.
+type askFunc = func(command ...string) (client.Value, error)
+
+// checkShard returns an error unless the node has the wanted shard or, if wanted is 0, all data of its cluster.
+func checkShard(ask askFunc, wanted uint) error {
+	info, err := ask("INFO", "raft")
+	if err == nil && info.IsError() {
+		info, err = ask("REPLCONF", "get-shard", "*")
+	}
+	if err != nil {
+		return err
+	}
+	if info.IsError() {
+		fmt.Fprintln(os.Stderr, "foxtail export: if the cluster has several shards, the file has only the shard of "+
+			"this node. To check the shards of this server, the user needs +info")
+		return nil
+	}
+
+	field := func(name string) string {
+		_, rest, _ := strings.Cut(info.Str, name+":")
+		text, _, _ := strings.Cut(rest, "\r")
+		return cmp.Or(text, "1") // Redis has no such fields.
+	}
+	own := field("raft_shard")
+	hasOthers := own != "1" || field("raft_shards") != "1"
+
+	switch {
+	case wanted == 0 && hasOthers:
+		return fmt.Errorf("the cluster has several shards, and this node has only the data of shard %s: give "+
+			"--shard %[1]s, and export each other shard from one of its nodes, which FOXTAIL SHARDS lists", own)
+	case wanted != 0 && own != fmt.Sprint(wanted):
+		return fmt.Errorf("this node belongs to shard %s: --from must be a node of shard %d (see FOXTAIL SHARDS)",
+			own, wanted)
+	}
+	return nil
 }
 
 // export downloads an RDB file over the replication protocol into a temporary file, verifies it, and then renames it
@@ -58,6 +102,8 @@ func export(ctx context.Context, to link.Options, path string) error {
 	var timeout net.Error
 	if errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout() {
 		err = fmt.Errorf("%s: no progress in time (see --timeout): %w", to.Addr, err)
+	} else if to.TLS == nil && hangup.Is(err) {
+		err = fmt.Errorf("%s: %w", to.Addr, hangup.Explain(err, hangup.UseFlag))
 	}
 	if err != nil {
 		return err

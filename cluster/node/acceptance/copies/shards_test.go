@@ -247,3 +247,71 @@ func TestBackupLocationSeparatesUnrelatedClusters(t *testing.T) {
 		t.Errorf("beside a stranger:\n%s", out)
 	}
 }
+
+func TestExportOfOneShardNeedsTheFlag(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	c := harness.Start(t, 1)
+	first := c.Nodes[0]
+	file := filepath.Join(t.TempDir(), "dump.rdb")
+	expect := func(code int, want string, args ...string) {
+		t.Helper()
+		if said := foxtail(t, code, append([]string{"export", file}, args...)...); !strings.Contains(said, want) {
+			t.Errorf("%q: got %q, want %q", args, said, want)
+		}
+	}
+
+	const withoutInfo = "redis://replica:word@"
+	do(t, first, "ACL", "SETUSER", "replica", "on", ">word", "~*", "+ping", "+psync", "+replconf")
+	do(t, first, "MSET", "a", "1", "b", "2")
+	inDatabase(t, first, 2, "redis.call('set', 'c', 3)")
+	expect(0, "keys: 3", "--from", withoutInfo+first.Addr())
+
+	second := c.Add("--shard", "2")
+	do(t, first, "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
+	within(t, harness.WaitMax, "the move", func() error { return hasDatabase(first, 2, 2) })
+
+	for _, login := range []string{"", withoutInfo} {
+		expect(1, "--shard 1", "--from", login+first.Addr())
+		expect(1, "--shard 2", "--from", login+second.Addr())
+		expect(1, "belongs to shard 1", "--from", login+first.Addr(), "--shard", "2")
+		expect(0, "keys: 2", "--from", login+first.Addr(), "--shard", "1")
+		expect(0, "keys: 1", "--from", login+second.Addr(), "--shard", "2")
+	}
+}
+
+func TestClientsCanStartWhileAShardIsDown(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for dead := range 2 {
+		ports := []string{strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t))}
+		c := harness.Start(t, 1, "--cluster-client-port", ports[0])
+		nodes := []*harness.Node{c.Nodes[0], c.Add("--shard", "2", "--cluster-client-port", ports[1])}
+		moved := 1 - dead // The shard that dies has database 0.
+		inDatabase(t, nodes[0], moved, "redis.call('set', 'k', 1)")
+		do(t, nodes[0], "FOXTAIL", "MOVE", "DB", strconv.Itoa(moved), "TO", "2")
+		within(t, harness.WaitMax, "the move", func() error { return hasDatabase(nodes[0], 2, moved) })
+		sha := do(t, nodes[0], "SCRIPT", "LOAD", "return 1")
+
+		nodes[dead].Kill()
+		survivor := nodes[1-dead]
+		clusterAddr := "127.0.0.1:" + ports[1-dead]
+		within(t, harness.WaitMax, "the failure", func() error {
+			if v, err := harness.Ask(clusterAddr, "CLUSTER", "NODES"); !strings.Contains(v.Str, "master,fail") {
+				return fmt.Errorf("%q, %v", v.Str, err)
+			}
+			return nil
+		})
+
+		slots, err := harness.Ask(clusterAddr, "CLUSTER", "SLOTS")
+		if len(slots.Elems) != 1 || len(slots.Elems[0].Elems) != 3 {
+			t.Errorf("without shard %d, CLUSTER SLOTS names no master: %v, %v", dead+1, slots, err)
+		}
+		if got := do(t, survivor, "SCRIPT", "LOAD", "return 1"); got != sha {
+			t.Errorf("without shard %d, a known script gets %s", dead+1, got)
+		}
+		if v, err := harness.Ask(survivor.Addr(), "SCRIPT", "LOAD", "return 2"); err == nil && !v.IsError() {
+			t.Errorf("without shard %d, a new script gets %s", dead+1, v.Str)
+		}
+	}
+}
