@@ -113,12 +113,16 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 	}
 	open := slices.Clone(steps)
 	quiet := c.quiet
+	rejections := 0
 	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
 		err := c.attemptSteps(ctx, batch, open, quiet)
 		if open = slices.DeleteFunc(open, func(s *step) bool { return s.isFinal }); len(open) == 0 {
 			return nil
 		}
-		if errors.Is(err, ErrClosed) || !c.mayRetry(ctx, steps) {
+		if isRejection(err) {
+			rejections++
+		}
+		if errors.Is(err, ErrClosed) || rejections >= len(c.pool.addrs) || !c.mayRetry(ctx, steps) {
 			break
 		}
 		if errors.Is(err, errSilent) {
