@@ -30,6 +30,16 @@ func (r *readiness) mustYield() bool {
 	})
 }
 
+// HandsOverVote reports whether this in-memory node still has a vote that it must hand over before it stops.
+// The handover includes the joint configuration, which cannot end without a majority of the outgoing voters.
+func (s Serving) HandsOverVote() bool {
+	return s.n.cfg.InMemory && slices.ContainsFunc(s.n.groups.all, func(g *group) bool {
+		outgoing := g.conf.GetVotersOutgoing()
+		isOutgoing := slices.Contains(outgoing, s.n.Number) && g.isMajorityUp(outgoing)
+		return isOutgoing || g.hasToYield()
+	})
+}
+
 // hasToYield reports whether the group would lose its quorum permanently if this in-memory voter stopped, although
 // another running member could take over.
 func (g *group) hasToYield() bool {

@@ -128,6 +128,7 @@ func (n Node) String() string { return n.node.String() }
 func (n Node) Kill() { n.node.Kill() }
 
 // Stop ends the node as SIGTERM does: it hands leadership over, and closes connections between requests.
+// Unlike SIGTERM, Stop does not wait for stopped nodes to return if the quorum depends on this node.
 func (n Node) Stop() { n.node.Stop() }
 
 // Restart starts the node again, and kills it first if it is running. It returns when the node accepts writes and

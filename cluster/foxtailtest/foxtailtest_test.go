@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/foxtailtest"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -380,6 +381,29 @@ func TestNodesInOneProcessShareNoState(t *testing.T) {
 	for range servers {
 		if said := <-ended; said != "" {
 			t.Error(said)
+		}
+	}
+}
+
+func TestStopDoesNotWaitForStoppedNodes(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	for _, durable := range []string{"no", "yes"} {
+		srv := foxtailtest.StartCluster(t, 3, "--appendonly", durable, "--shutdown-timeout", "40")
+		expect(t, srv.Addr(), "OK", "SET", "k", "kept")
+
+		for i, n := range srv.Nodes() {
+			if durable == "no" && i == 2 { // The second node has handed over its vote.
+				expect(t, n.Addr(), "kept", "GET", "k")
+			}
+
+			began := time.Now()
+			n.Stop()
+			took := time.Since(began)
+			t.Logf("appendonly %s: %v stops in %v", durable, n, took)
+			if took >= 30*time.Second {
+				t.Errorf("%v has waited for its shutdown-timeout", n)
+			}
 		}
 	}
 }

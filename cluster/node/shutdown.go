@@ -64,7 +64,13 @@ func (db *Node) abortStop() error {
 const shutdownNoticeDelay = 300 * time.Millisecond
 
 func (db *Node) mayLeave() bool {
-	return db.node == nil || db.node.MayStop() || db.now().Mono >= db.stayBy
+	switch {
+	case db.node == nil || db.now().Mono >= db.stayBy:
+		return true
+	case db.embedded != nil: // A test gives up the quorum on purpose, and restarts no node while it waits for this one.
+		return !db.node.Serving().HandsOverVote()
+	}
+	return db.node.MayStop()
 }
 
 // mayStop reports whether the shutdown is done, or has taken too long.
