@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/access"
@@ -17,6 +19,11 @@ import (
 
 // inspect verifies the directory of a stopped node.
 func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
+	return inspectWithProgress(context.Background(), dir, own)
+}
+
+// inspectWithProgress is inspect as a step of the progress line in ctx.
+func inspectWithProgress(ctx context.Context, dir string, own cluster.Addr) (*cluster.Directory, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
 	}
@@ -25,7 +32,9 @@ func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
 		return nil, err
 	}
 	defer unlock()
-	return cluster.Inspect(wal.OS, dir, own, func(shard uint32) cluster.StateMachine {
+
+	defer progress.Step(ctx, "reading the data directory", 0)()
+	return cluster.Inspect(progress.Disk(ctx), dir, own, func(shard uint32) cluster.StateMachine {
 		return &machine{engine: firstState(shard, engine.Level), opening: true}
 	})
 }
@@ -68,7 +77,7 @@ func Check(args []string) int {
 			"foxtail check: --max-age and --cluster apply only to backups, and %s is a data directory\n", dir)
 		return access.ExitUsage
 	}
-	d, err := inspect(dir, cluster.Addr{})
+	d, err := inspectWithProgress(progress.OnTerminal(context.Background()), dir, cluster.Addr{})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "foxtail check:", err)
 		return 2

@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -187,8 +188,11 @@ func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool
 }
 
 // loggedSince returns the size of the logs that follow a snapshot.
-func (h *history) loggedSince(snapshot file) (bytes int64) {
-	for _, f := range h.spanFrom(snapshot).logs {
+func (h *history) loggedSince(snapshot file) int64 { return sizeOf(h.spanFrom(snapshot).logs) }
+
+// sizeOf returns the total size of the files.
+func sizeOf(files []file) (bytes int64) {
+	for _, f := range files {
 		bytes += f.Size
 	}
 	return bytes
@@ -204,6 +208,8 @@ func (c *copier) isSnapshotDue(newest *file, logged int64) bool {
 // copyLog copies the node's entries that follow b into the store, up to the index goal, or to the end of the log if
 // goal is 0. It returns an empty logFile for the entries that come next.
 func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *logFile, err error) {
+	defer progress.Step(ctx, "copying the log", 0)()
+
 	for heard := time.Now(); goal == 0 || b.last.Index < goal; {
 		piece, err := c.node.Log(ctx, b.cluster, b.last)
 		if err == nil {
@@ -212,6 +218,7 @@ func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *lo
 		if err != nil {
 			return nil, err
 		}
+		progress.Add(ctx, len(piece.Encoded))
 		if piece.isEmpty() && goal == 0 {
 			break
 		}
@@ -302,6 +309,8 @@ func (c *copier) copySnapshot(ctx context.Context) (f file, err error) {
 }
 
 func (c *copier) openSnapshot(ctx context.Context) (f file, err error) {
+	defer progress.Step(ctx, "waiting for a snapshot", 0)()
+
 	s, err := c.node.OpenSnapshot(ctx)
 	if err != nil {
 		return f, err
@@ -322,8 +331,10 @@ func (c *copier) copyOpened(ctx context.Context, f *file) error {
 	if f.Size == 0 {
 		return c.writeEmpty(ctx, f)
 	}
+
+	defer progress.Step(ctx, "copying the snapshot", f.Size)()
 	p := &pieces{ctx: ctx, node: c.node, at: f.last, size: f.Size}
-	checked, err := checkSnapshot(p, f.Size, f.name())
+	checked, err := checkSnapshot(progress.Reader(ctx, p), f.Size, f.name())
 	if err == nil {
 		err = c.to.Write(ctx, f.name(), checked, f.Size)
 	}

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -110,7 +111,7 @@ func readLog(ctx context.Context, from Store, f *file, each func(*pb.Entry) erro
 		return err
 	}
 	defer in.Close()
-	r := entryReader{from: bufio.NewReaderSize(in, 256<<10), name: f.Name, at: f.before}
+	r := entryReader{from: bufio.NewReaderSize(progress.Reader(ctx, in), 256<<10), name: f.Name, at: f.before}
 	h := make([]byte, logHeader)
 	_, err = io.ReadFull(r.from, h)
 	if short := err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF); err != nil && !short {

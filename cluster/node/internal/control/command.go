@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -67,7 +69,15 @@ func Command(args []string) int {
 	}
 	time.Sleep(*minWait) // before the request, so that the permission is fresh when the command ends
 	path := cmp.Or(*socket, os.Getenv("FOXTAIL_CONTROL_SOCKET"), launch.ServiceSocket)
-	last, err := call(path, r, *timeout, os.Stdout)
+
+	ctx := context.Background()
+	if r.Action == Restore {
+		ctx = progress.OnTerminal(ctx)
+	}
+	endStep := progress.Step(ctx, "the node is restoring the backup", 0)
+	last, err := call(path, r, *timeout, progress.Writer(ctx, os.Stdout))
+	endStep()
+
 	if err != nil {
 		last = lastReply(err)
 	}
