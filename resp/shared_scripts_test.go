@@ -14,7 +14,8 @@ func TestKnownScriptLoadsWhileAShardIsDown(t *testing.T) {
 		t.Helper()
 		got := c.do(args...)
 		l.settle(3 * time.Second)
-		if got += c.got(); !strings.HasPrefix(got, want) {
+		got += c.got()
+		if !strings.HasPrefix(got, want) {
 			t.Fatalf("%q: got %q, want %q", args, got, want)
 		}
 	}
