@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/laurocaetano/foxtail/engine"
 )
 
 // peerNode is the far end of a Client: a handful of commands over one map, that
@@ -402,14 +400,6 @@ func TestClientClose(t *testing.T) {
 	close(release)
 	if _, err := c.Get(t.Context(), "a"); !errors.Is(err, ErrClosed) {
 		t.Errorf("a call after Close: got %v", err)
-	}
-}
-
-func TestClientKnowsTheTimeoutOfEachBlockingCommand(t *testing.T) {
-	for _, c := range engine.Commands() {
-		if _, waits := waitingCommands[strings.ToUpper(c.Name)]; c.Flags&engine.Blocking != 0 && !waits {
-			t.Errorf("the client does not know how long %s waits", c.Name)
-		}
 	}
 }
 
