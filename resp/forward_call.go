@@ -2,9 +2,11 @@ package resp
 
 import (
 	"bytes"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/blocktimeout"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
@@ -42,6 +44,7 @@ type forwardedCall struct {
 	// These fields are set when an event, such as CLIENT UNBLOCK or a shutdown, interrupts the call (interrupt.go).
 	unblocks  *engine.UnblockMode // the unblock request that is repeated until the shard replies, or nil
 	unblockAt time.Duration       // when to repeat the unblock request
+	isWoken   bool                // CLIENT UNBLOCK has reached the call.
 	isDropped bool                // If the call was blocked there, the connection closes without a reply to it.
 	canceled  engine.Error        // the reply to a read that was canceled, or to a call that was overtaken
 
@@ -197,6 +200,17 @@ func (call *forwardedCall) unblock(mode engine.UnblockMode) {
 	c.forwarder.awaitRetry()
 }
 
+// isStoppedBy reports whether a reply means that the shutdown of either node has ended a call without a timeout. Only
+// CLIENT UNBLOCK and ONCE, inside which nothing blocks, give such a call nil for another reason.
+func (call *forwardedCall) isStoppedBy(message []byte) bool {
+	if !isNullReply(message) || call.wait() != flow.RemoteElement {
+		return false
+	}
+
+	takesNil := call.isWoken || call.isOnce() || call.conn.recency.hasFront
+	return !takesNil && blocktimeout.Parse(strings.ToUpper(call.cmd.name), call.args).Length == blocktimeout.Forever
+}
+
 // finish writes the final reply of a forwarded call to the client, unless silent is set, and removes the call from the
 // front of the queue.
 func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
@@ -226,8 +240,13 @@ func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
 		c.noteRefusedWatch()
 	}
 	if call.then != nil && message[0] != '-' {
-		call.then(message[0] == '_' || bytes.HasPrefix(message, []byte("*-1")))
+		call.then(isNullReply(message))
 	}
+}
+
+// isNullReply reports whether a reply is the null of RESP3, or the null array of RESP2.
+func isNullReply(message []byte) bool {
+	return message[0] == '_' || bytes.HasPrefix(message, []byte("*-1"))
 }
 
 // errorIn returns the error that a reply consists of, or "" for any other reply.

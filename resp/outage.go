@@ -15,7 +15,8 @@ import (
 //
 //   - the refusal of a command that sets up the connection, such as SUBSCRIBE or AUTH (refuseSetup);
 //   - -MASTERDOWN for a client that has named its library, and the errors with which an outage ends a blocking pop of
-//     any client (closesInPlaceOf).
+//     any client (closesInPlaceOf);
+//   - errWaitStopped, at every port, and whatever close-clients-when-unavailable says.
 //
 // After a close, libraries repeat their request, and many repeat its whole pipeline. The node therefore sends the error
 // instead if any other request of the pipeline may have taken effect (Conn.effects). It also sends the error if the
@@ -131,13 +132,16 @@ func (c *Conn) dismiss(from flow.Phase) {
 // closesInPlaceOf closes the connection, and returns true, if the close takes the place of the error e for a request
 // of cmd. awaitsElement is the result of command.awaitsElement for the request.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
-	isRefused := codeOf(e) == "MASTERDOWN" && (awaitsElement || c.libName != "") && c.effects.areNone()
+	isStopped := e == errWaitStopped
+	isRefused := codeOf(e) == "MASTERDOWN" && (isStopped || awaitsElement || c.libName != "") && c.effects.areNone()
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.areOne() // The call itself is the only effect.
+	mayClose := isStopped || c.mode == Standalone && c.mayDismiss()
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
-	if !isRefused && !isAbandoned || wantsError || c.mayForgetWatch() || c.mode != Standalone || !c.mayDismiss() {
+	if !isRefused && !isAbandoned || wantsError || c.mayForgetWatch() || !mayClose {
 		return false
 	}
+
 	c.srv.stats.CountError(string(e))
 	c.dismiss(flow.Closing)
 	return true
@@ -153,7 +157,8 @@ func (c *Conn) mayForgetWatch() bool {
 // closesAt reports whether the connection ends at the oldest request of its queue, which has failed. That request then
 // stays in the queue, so that the requests behind it neither run nor reply.
 func (c *Conn) closesAt(op *operation) bool {
-	if op.endsConn || op.silent || !op.awaitsElement && c.libName == "" {
+	prefersClose := op.awaitsElement || op.err == errWaitStopped || c.libName != ""
+	if op.endsConn || op.silent || !prefersClose {
 		return op.endsConn
 	}
 	// In an outage of only another shard, no other node would serve the client better.

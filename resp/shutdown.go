@@ -11,6 +11,12 @@ import (
 
 const errShutdown engine.Error = "ERR Errors trying to SHUTDOWN. Check logs."
 
+// errWaitStopped ends a blocked call without a timeout at a shutdown, because programs expect no nil from such a call.
+// A close normally takes the place of the error, as at a Redis that stops (Conn.closesInPlaceOf). HTTP clients get
+// nil, because no library would repeat their request.
+const errWaitStopped engine.Error = "MASTERDOWN the node at which the command waited is shutting down, " +
+	"the command was not applied"
+
 var _ = sessionCommand("shutdown", -1, admin|engine.NoMulti|engine.AllowBusy, cmdShutdown)
 
 // cmdShutdown implements SHUTDOWN for this node. As in Redis, success has no reply: client libraries treat a closed
@@ -79,7 +85,8 @@ func (a *acks) refuseShutdown() {
 //   - Other clients get the TCP FIN in the same packet as their next reply, so that no request is in flight then. An
 //     idle client is simply disconnected, because it is unlikely to send a request at that moment.
 //   - A client in MULTI or WATCH gets time to send EXEC, and the UNWATCH that some clients send afterwards.
-//   - Blocked calls end as if they had timed out. Subscribers are disconnected, so that they resubscribe elsewhere.
+//   - Blocked calls end as if they had timed out, or with errWaitStopped if they have no timeout.
+//   - Subscribers are disconnected, so that they resubscribe elsewhere.
 //   - The clients of a single node have nowhere else to go, so that node waits only for active clients.
 //
 // A connection ends with a TCP half close. Later input is read and discarded without being executed. This avoids a TCP

@@ -157,7 +157,7 @@ func TestShutdownEndsBlockedCallsAndSubscriptions(t *testing.T) {
 	for _, blocked := range []struct {
 		c    *testConn
 		args []string
-	}{{pop, []string{"BLPOP", "q", "0"}}, {stream, []string{"XREAD", "BLOCK", "0", "STREAMS", "s", "$"}}} {
+	}{{pop, []string{"BLPOP", "q", "9"}}, {stream, []string{"XREAD", "BLOCK", "9000", "STREAMS", "s", "$"}}} {
 		if got := blocked.c.do(blocked.args...); got != "" {
 			t.Fatalf("%q: got %q", blocked.args, got)
 		}
@@ -326,5 +326,82 @@ func TestShutdownDuringExecWaitsForUnwatch(t *testing.T) {
 	c.expect("+OK\r\n", "UNWATCH")
 	if !c.sock.ended {
 		t.Error("the connection does not end with the reply to UNWATCH")
+	}
+}
+
+func TestShutdownGivesNoNilToCallsWithoutTimeout(t *testing.T) {
+	const refusal = "-" + string(errWaitStopped) + "\r\n"
+	tests := []struct {
+		setup, pipeline string
+		want            string // the replies to the pipeline
+	}{
+		{"PING", "BRPOP q 0", ""},
+		{"HELLO 3", "BZMPOP 0.0 1 z MIN", ""},
+		{"PING", "BLMOVE q other LEFT LEFT 0", ""},
+		{"PING", "XREAD BLOCK 0 STREAMS s $", ""},
+		{"LOCK l 60000", "LOCK l 1 BLOCK 0", ""},
+		{"PING", "EXISTS q;BRPOP q 0;PING", ":0\r\n"},
+		{"PING", "BRPOP q 60", "*-1\r\n"},
+		{"PING", "INCR n;BRPOP q 0", ":1\r\n" + refusal},
+		{"CLIENT SETINFO LIB-NAME " + ownLibrary, "BRPOP q 0", refusal},
+	}
+
+	for name, route := range map[string]struct {
+		db       string
+		stopsFar bool
+	}{"local": {"0", false}, "forwarding node": {"3", false}, "other shard": {"3", true}} {
+		t.Run(name, func(t *testing.T) {
+			s := newShardPair(t)
+			var conns []*testConn
+			for _, test := range tests {
+				c := s.here.dial()
+				c.sendLines("SELECT "+route.db, test.setup)
+				s.rest(c)
+				c.got()
+
+				c.sendLines(strings.Split(test.pipeline, ";")...)
+				s.rest(c)
+				conns = append(conns, c)
+			}
+
+			stopping := s.here
+			if route.stopsFar {
+				stopping = s.far
+			}
+			stopping.srv.BeginShutdown()
+			s.rest(conns...)
+
+			for i, test := range tests {
+				c := conns[i]
+				isAnswered := test.want == "*-1\r\n" || strings.HasSuffix(test.want, refusal)
+				staysOpen := route.stopsFar && isAnswered
+				isOpen := !c.sock.closed && !c.sock.ended
+				if got := c.got(); got != test.want || isOpen != staysOpen {
+					t.Errorf("%s: got %q, want %q; the connection is open: %v", test.pipeline, got, test.want, isOpen)
+				}
+			}
+			if left := s.here.rep.eng.Blocked() + s.far.rep.eng.Blocked(); left > 0 {
+				t.Errorf("%d calls can still take an element", left)
+			}
+		})
+	}
+}
+
+func TestShutdownDeliversWhatWasPoppedBeforeTheCallEnded(t *testing.T) {
+	h := newHarness(t, "--close-clients-when-unavailable", "no")
+	h.face = Cluster
+	served, unserved := h.dial(), h.dial()
+	served.block("BLPOP", "q", "0")
+	unserved.block("BLPOP", "q", "0")
+
+	h.srv.BeginShutdown()
+	h.foreign(7, "RPUSH", "q", "x")
+	h.rest(served, unserved)
+
+	if got := served.got(); got != popped {
+		t.Errorf("the served call got %q", got)
+	}
+	if got := unserved.got(); got != "" || !unserved.sock.closed {
+		t.Errorf("the other call got %q; its connection is closed: %v", got, unserved.sock.closed)
 	}
 }

@@ -210,7 +210,7 @@ func TestStoppingNodeLosesNothing(t *testing.T) {
 		if err := n.Stop(); err != nil {
 			t.Errorf("%s: %v", n.Name, err)
 		}
-		if got := <-w.got; got != "" { // as at the timeout
+		if got := <-w.got; !strings.HasSuffix(got, "EOF") {
 			t.Errorf("the blocked client got %q", got)
 		}
 		do(t, followers[1], "RPUSH", "q", "x")
