@@ -6,7 +6,7 @@ const assert = require("node:assert/strict");
 const Once = require("./page/once.js");
 
 (async () => {
-  const redis = new Redis({ port: process.argv[2] });
+  const redis = new Redis({ port: process.argv[2], commandTimeout: 5000 });
   redis.on("error", () => {}); // it connects again
   const once = new Once(redis);
   await once.run("DEL", "once-ioredis");
