@@ -214,6 +214,7 @@ func (call *forwardedCall) isStoppedBy(message []byte) bool {
 // finish writes the final reply of a forwarded call to the client, unless silent is set, and removes the call from the
 // front of the queue.
 func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
+	call.followPop()
 	if !call.scriptFailed {
 		message = call.result(message)
 	}
@@ -229,9 +230,6 @@ func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
 		c.out.Raw(message)
 	}
 	c.queue.Pop()
-	if call.pop.id != 0 {
-		c.srv.receipts.follow(c, call.pop)
-	}
 	// The call may have changed this shard through another node. Later reads must see that change, so they cannot rely
 	// on an earlier proof that the local state is up to date (S2).
 	c.recency.received()
@@ -241,6 +239,14 @@ func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
 	}
 	if call.then != nil && message[0] != '-' {
 		call.then(isNullReply(message))
+	}
+}
+
+// followPop is called before the call's reply enters the client's output, which the receipt of a pop depends on.
+func (call *forwardedCall) followPop() {
+	if call.pop.id != 0 {
+		call.conn.srv.receipts.follow(call.conn, call.pop)
+		call.pop = popName{}
 	}
 }
 

@@ -242,6 +242,8 @@ func (f *forwardSession) beginRelay() bool {
 	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
 		return false
 	}
+
+	call.followPop()
 	f.relay, f.in = stream.NewRelay(f.in, f.sock), nil
 	c.out.BeginStream(c.srv.scratch)
 	return true

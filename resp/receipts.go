@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -14,9 +13,9 @@ import (
 )
 
 // With "pop-delivery at-least-once", the engine keeps a copy of what a blocking pop has taken. The node of the client
-// follows the reply until the operating system has taken its last byte, and then reports a receipt in the log. If the
-// client has left before, the node reports that instead, and the engine returns the elements at once. A report that is
-// lost costs a repeat, because the elements return after engine.ReceiptTimeoutMs.
+// follows the reply until the client's machine has acknowledged its last byte, and then reports a receipt in the log.
+// If the client has left before the reply is written, the node reports that instead, and the engine returns the
+// elements at once. Without a report, the elements return after engine.ReceiptTimeoutMs.
 //
 // The reply to a forwarded pop has not reached the client when it leaves the node that ran the pop. That node therefore
 // puts a mark in front of the reply. The client's node follows the reply, and sends its report back (castPopReport).
@@ -54,6 +53,16 @@ type popReply struct {
 	conn  *Conn
 	end   uint64        // the value of Conn.bytesOut at which the reply is written; 0 until that is known
 	until time.Duration // when the engine will have returned the elements anyway
+
+	askedAt time.Duration // when the socket was last asked for the acknowledgement
+}
+
+// acknowledgingSocket is a Socket that knows how much of its output has yet to reach the peer (see reactor.Conn). With
+// other sockets, a reply counts as delivered when the operating system has taken it.
+type acknowledgingSocket interface {
+	Retain()
+	Release() error
+	Unacknowledged() int
 }
 
 // popReport lists the pops whose replies were sent, and those whose replies will not be sent.
@@ -109,13 +118,20 @@ func (l *receipts) onPop(pop engine.Pop) {
 	}
 }
 
-// follow starts to follow the reply of a pop. REQUIRES: the last byte of the reply has not been written to the socket.
+// follow starts to follow the reply of a pop. REQUIRES: no byte of the reply is in the output of c.
 func (l *receipts) follow(c *Conn, pop popName) {
-	// A write to a connection that the client has closed still succeeds, and a node does not read from a connection
-	// while its pop is being committed. So the socket has to be asked.
+	// A node does not read from a connection while its pop is being committed, so the socket has to be asked. A client
+	// that has only closed its sending side looks the same, and must not get elements that return. Sending the reply
+	// would not tell the two apart, because a proxy acknowledges the bytes for a client that has left.
 	if hasLeft(c) {
+		c.cutOutput()
 		l.report(pop, false)
 		return
+	}
+
+	// The acknowledgement may come after the node has closed the connection, as for QUIT.
+	if sock, ok := transportOf(c).(acknowledgingSocket); ok {
+		sock.Retain()
 	}
 	until := l.now.Mono + engine.ReceiptTimeoutMs*time.Millisecond
 	l.replies = append(l.replies, popReply{popName: pop, conn: c, until: until})
@@ -191,19 +207,73 @@ func (l *receipts) locate(r *popReply) bool {
 	return true
 }
 
-// collect reports the replies that have left this process, and those that never will.
+// collect reports the replies that have reached their clients, and those that will never leave this process.
 func (l *receipts) collect() {
-	l.replies = slices.DeleteFunc(l.replies, func(r popReply) bool {
+	pending := l.replies[:0]
+	for _, r := range l.replies {
+		isWritten := r.end != 0 && r.conn.bytesOut >= r.end && isFlushed(r.conn.sock)
 		switch {
-		case r.end != 0 && r.conn.bytesOut >= r.end && isFlushed(r.conn.sock):
+		case isWritten && r.pollAcknowledgement(l.now.Mono):
 			l.report(r.popName, true)
-		case r.conn.life.Is(flow.Closed):
+		case !isWritten && r.conn.life.Is(flow.Closed):
 			l.report(r.popName, false)
-		default:
-			return l.now.Mono >= r.until
+		case l.now.Mono < r.until:
+			pending = append(pending, r)
+			continue
 		}
+		l.release(r.conn)
+	}
+
+	clear(l.replies[len(pending):])
+	l.replies = pending
+}
+
+// pollAcknowledgement reports whether the client's machine is known to have the whole reply. REQUIRES: the operating
+// system has taken all output that the socket has accepted, including the reply.
+func (r *popReply) pollAcknowledgement(now time.Duration) bool {
+	c := r.conn
+	sock, ok := transportOf(c).(acknowledgingSocket)
+	if !ok {
 		return true
-	})
+	}
+
+	// The acknowledgement comes with the client's next request, or some 40 ms later. Asking for every batch would
+	// multiply the system calls by the number of busy workers.
+	if c.active < r.askedAt && now < r.askedAt+receiptDelay {
+		return false
+	}
+	r.askedAt = now
+
+	laterBytes := c.bytesOut - r.end
+	if c.recency.hasFront { // An HTTP response may be shorter than the replies that bytesOut counts.
+		laterBytes = 0
+	}
+	return uint64(sock.Unacknowledged()) <= laterBytes
+}
+
+// release gives up the socket that follow has retained for one reply.
+func (l *receipts) release(c *Conn) {
+	if sock, ok := transportOf(c).(acknowledgingSocket); ok {
+		if err := sock.Release(); err != nil {
+			l.log.Warn("closing a client's socket has failed", "client", c.sock.RemoteAddr(), "error", err)
+		}
+	}
+}
+
+// retainsClosed reports whether at least n closed connections wait for an acknowledgement. They still have their
+// descriptors, and therefore count toward maxclients.
+func (l *receipts) retainsClosed(n int) bool {
+	if len(l.replies) < n {
+		return false
+	}
+
+	closed := map[*Conn]bool{}
+	for _, r := range l.replies {
+		if r.conn.life.Is(flow.Closed) {
+			closed[r.conn] = true
+		}
+	}
+	return len(closed) >= n
 }
 
 // isFlushed reports whether the operating system has taken all bytes that the socket has accepted.

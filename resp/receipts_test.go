@@ -34,6 +34,16 @@ func (h *harness) hasPops(copies int, returned uint64) {
 type bufferedSocket struct {
 	*stubSocket
 	holds bool
+
+	unacknowledged, retains int
+}
+
+func (s *bufferedSocket) Retain()             { s.retains++ }
+func (s *bufferedSocket) Unacknowledged() int { return s.unacknowledged }
+
+func (s *bufferedSocket) Release() error {
+	s.retains--
+	return nil
 }
 
 func (s *bufferedSocket) IsFlushed() bool { return !s.holds }
@@ -173,4 +183,67 @@ func TestForwardedPopIsConfirmedByTheNodeOfTheClient(t *testing.T) {
 	s.rest()
 	s.far.awaitReports()
 	s.far.hasPops(0, 1)
+}
+
+func TestReceiptWaitsForTheAcknowledgement(t *testing.T) {
+	h := newHarness(t, "--maxclients", "1").keepPops()
+	a := h.dial()
+	sock := a.buffer()
+	h.foreign(7, "RPUSH", "q", "x")
+
+	sock.unacknowledged = len("+OK\r\n") + 1
+	a.expect(popped, "BLPOP", "q", "0")
+	a.expect("+OK\r\n", "QUIT")
+	h.awaitReports()
+	h.hasPops(1, 0)
+	if !sock.closed || sock.retains != 1 || h.srv.Accept(newSocket(), Standalone) != nil {
+		t.Errorf("the socket does not count toward maxclients; closed: %v, retains: %d", sock.closed, sock.retains)
+	}
+
+	sock.unacknowledged-- // Only the reply to QUIT is left.
+	h.awaitReports()
+	h.hasPops(0, 0)
+	if sock.retains != 0 || h.srv.Accept(newSocket(), Standalone) == nil {
+		t.Errorf("the socket is not released; retains: %d", sock.retains)
+	}
+}
+
+func TestUnacknowledgedReplyGetsNoReceipt(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a := h.dial()
+	sock := a.buffer()
+	h.foreign(7, "RPUSH", "q", "x")
+
+	sock.unacknowledged = 1
+	a.expect(popped, "BLPOP", "q", "0")
+	h.now.Mono += engine.ReceiptTimeoutMs * time.Millisecond
+	h.rest()
+
+	h.hasPops(1, 0)
+	if h.srv.OwesReceipts() || sock.retains != 0 {
+		t.Errorf("the server still follows the reply; retains: %d", sock.retains)
+	}
+}
+
+func TestHalfClosedClientGetsNoElementThatReturns(t *testing.T) {
+	for _, db := range []string{"0", "3"} {
+		s := newShardPair(t)
+		s.far.rep.status.Number = 2
+		s.here.srv.peers.sendTo = func(_ uint64, data []byte) bool {
+			s.far.srv.Deliver(data)
+			return true
+		}
+		owner := map[string]*harness{"0": s.here, "3": s.far}[db].keepPops()
+		a := s.here.dial()
+		s.expect(a, "+OK\r\n", "SELECT "+db)
+
+		a.sock.eof = true
+		s.expect(a, ":2\r\n", "RPUSH q x y", "BLPOP q 0", "BLPOP q 0")
+		owner.awaitReports()
+
+		owner.hasPops(0, 1)
+		if !a.sock.closed {
+			t.Errorf("database %s: the connection stays open", db)
+		}
+	}
 }

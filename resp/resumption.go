@@ -97,15 +97,19 @@ func (r *resumption) noteAccepted(now time.Duration) { r.acceptedAt, r.hasAccept
 
 // hasLeft reports whether the client has closed its connection, or its side of the connection.
 func hasLeft(c *Conn) bool {
-	sock := c.sock
-	switch outer := sock.(type) {
-	case *rest.Front:
-		sock = outer.Socket
-	case forwardSocket:
-		sock = outer.Socket
-	}
-	watcher, ok := sock.(peerWatcher)
+	watcher, ok := transportOf(c).(peerWatcher)
 	return ok && watcher.HasPeerClosed()
+}
+
+// transportOf returns the socket of a connection without the wrappers for HTTP and for forwarded sessions.
+func transportOf(c *Conn) Socket {
+	switch outer := c.sock.(type) {
+	case *rest.Front:
+		return outer.Socket
+	case forwardSocket:
+		return outer.Socket
+	}
+	return c.sock
 }
 
 // abort closes a connection, and discards its input.

@@ -25,6 +25,7 @@ type epollConn struct {
 	unix   string // path of the Unix socket, else ""
 
 	gathers gathering
+	retains int // the calls of Conn.Retain that are not released yet
 }
 
 // conn creates a connection for the socket fd and adds it to the epoll set.
@@ -247,6 +248,9 @@ func (c *epollConn) close() error {
 	c.sendAll()
 	if len(c.gathers.unsent) > 0 && c.p.gather.leaving.Load() < unsentConns {
 		return c.closeLater()
+	}
+	if c.retains > 0 {
+		return c.detach()
 	}
 	c.p.forget(c.fd)
 	return os.NewSyscallError("close", unix.Close(c.fd))

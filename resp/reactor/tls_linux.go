@@ -209,7 +209,13 @@ func (c *tlsConn) closeWrite() error {
 }
 
 func (c *tlsConn) close() error {
-	_ = c.notifyClose() // fails if the peer is gone
+	// The alert fails if the peer is gone, which must not make the earlier output count as unsent (Conn.IsFlushed).
+	c.sendAll()
+	earlierErr := c.gathers.unsentErr
+	_ = c.notifyClose()
+	c.sendAll()
+	c.gathers.unsentErr = earlierErr
+
 	return c.epollConn.close()
 }
 

@@ -1,0 +1,60 @@
+package reactor
+
+import (
+	"math"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+func (c *epollConn) retain() { c.retains++ }
+
+func (c *epollConn) release() error {
+	c.retains--
+	if c.retains > 0 || !c.p.detached[c] {
+		return nil
+	}
+
+	delete(c.p.detached, c)
+	return os.NewSyscallError("close", unix.Close(c.fd))
+}
+
+// detach ends a retained connection, and leaves its descriptor for release to close.
+func (c *epollConn) detach() (err error) {
+	if !c.parted {
+		err = c.p.control(unix.EPOLL_CTL_DEL, c.fd, 0)
+	}
+	c.p.forget(c.fd)
+	c.p.detached[c] = true
+
+	_ = unix.Shutdown(c.fd, unix.SHUT_WR) // This fails only if the connection has ended already.
+	return err
+}
+
+func (c *epollConn) unacknowledged() int {
+	const unknown = math.MaxInt
+	switch {
+	case c.unix != "": // A write puts the bytes into the peer's socket.
+		return 0
+	case c.closed && !c.p.detached[c]: // closeLater has taken the descriptor.
+		return unknown
+	}
+
+	queued, err := unix.IoctlGetUint32(c.fd, unix.SIOCOUTQ)
+	switch {
+	case err != nil:
+		return unknown
+	case queued > 0 && c.closed && c.wasResetPromptly():
+		return 0
+	}
+	return int(queued)
+}
+
+// wasResetPromptly reports whether the peer has reset the connection after all output was sent, and before any output
+// had to be sent again. Such a reset counts as an acknowledgement. A client with a zero SO_LINGER, such as Jedis, ends
+// each connection with a reset, which cancels the delayed acknowledgement of the last reply.
+func (c *epollConn) wasResetPromptly() bool {
+	const stateClosed = unix.BPF_TCP_CLOSE // Package unix has the states of TCP only under these names.
+	info, err := unix.GetsockoptTCPInfo(c.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && info.State == stateClosed && info.Retransmits == 0 && info.Notsent_bytes == 0
+}
