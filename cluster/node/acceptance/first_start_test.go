@@ -52,6 +52,9 @@ func TestFirstStartWarnsOnlyAboutAChosenMaxclients(t *testing.T) {
 		if got := strings.Count(log, "level=WARN"); got != want || !strings.Contains(log, ready) {
 			t.Errorf("flags %q: got %d warnings, want %d and a ready node:\n%s", flags, got, want, log)
 		}
+		if !strings.Contains(log, "Ready to accept connections") {
+			t.Errorf("flags %q: the log lacks the words for which Testcontainers waits:\n%s", flags, log)
+		}
 		if err := node.Process.Kill(); err != nil {
 			t.Error(err)
 		}
