@@ -7,12 +7,14 @@ import (
 
 // A leaf holds the handles of consecutive keys of the ordered tree, in one block without pointers:
 //
-//	n u16 | cap u16 | prefix u32 | epoch u32 | sepLen u32 | sep, padded to 4 | heads cap x u32 | handles cap x u32
+//	n u16 | epoch u48 | prefix u32 | sepLen u32 | sep, padded to 4 | heads cap x u32 | handles cap x u32
 //
 // sep is the separator by which the tree orders the leaf, and never changes. It is greater than the last key of the
 // preceding leaf, and not greater than this leaf's first key. Only the first leaf may hold keys below its separator.
 // All keys of the leaf begin with sep[:prefix]. A head is the next four bytes of a key as a number, padded with zeros,
-// so most comparisons read no record.
+// so most comparisons read no record. The capacity (cap) follows from the size of the block.
+//
+// An epoch of 48 bits lasts for 89 years in a process that takes 100,000 snapshots of one database per second.
 type leaf []byte
 
 const (
@@ -27,10 +29,10 @@ var leafSteps = [...]int{128, 256, 384, 512, 768, 1024, 1280, 1536, 1792, leafBl
 
 func (l leaf) n() int           { return int(binary.LittleEndian.Uint16(l)) }
 func (l leaf) setN(n int)       { binary.LittleEndian.PutUint16(l, uint16(n)) }
-func (l leaf) cap() int         { return int(binary.LittleEndian.Uint16(l[2:])) }
-func (l leaf) prefix() int      { return int(binary.LittleEndian.Uint32(l[4:])) }
-func (l leaf) setPrefix(n int)  { binary.LittleEndian.PutUint32(l[4:], uint32(n)) }
-func (l leaf) epoch() uint32    { return binary.LittleEndian.Uint32(l[8:]) }
+func (l leaf) cap() int         { return min((len(l)-leafStart(l.sepLen()))>>3, leafKeys) }
+func (l leaf) prefix() int      { return int(binary.LittleEndian.Uint32(l[8:])) }
+func (l leaf) setPrefix(n int)  { binary.LittleEndian.PutUint32(l[8:], uint32(n)) }
+func (l leaf) epoch() uint64    { return binary.LittleEndian.Uint64(l) >> 16 }
 func (l leaf) sepLen() int      { return int(binary.LittleEndian.Uint32(l[12:])) }
 func (l leaf) sep() []byte      { return l[leafHeader : leafHeader+l.sepLen()] }
 func (l leaf) handlesAt() int   { return leafStart(l.sepLen()) + 4*l.cap() }
@@ -72,10 +74,9 @@ func leafSize(sepLen, room int) int {
 }
 
 // reset initializes l as an empty leaf with the given separator key and snapshot epoch.
-func (l leaf) reset(sep []byte, epoch uint32) {
+func (l leaf) reset(sep []byte, epoch uint64) {
 	clear(l[:leafHeader])
-	binary.LittleEndian.PutUint16(l[2:], uint16(min((len(l)-leafStart(len(sep)))/8, leafKeys)))
-	binary.LittleEndian.PutUint32(l[8:], epoch)
+	binary.LittleEndian.PutUint64(l, epoch<<16)
 	binary.LittleEndian.PutUint32(l[12:], uint32(len(sep)))
 	copy(l[leafHeader:], sep)
 }

@@ -59,7 +59,7 @@ func (s *Space) applyMoves() {
 	}
 	sum := uint32(0)
 	for _, l := range leaves[:m.n] {
-		sum += l.epoch()
+		sum += uint32(l.n())
 	}
 	var room [queueMax]leafSearch
 	searches := room[:m.n]

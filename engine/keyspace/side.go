@@ -8,7 +8,7 @@ import "slices"
 type side struct {
 	*sideBytes
 	obj   Object
-	epoch uint32 // Space.epoch at creation; snapshots of this or a later epoch may see the entry
+	epoch uint64 // Space.epoch at creation; snapshots of this or a later epoch may see the entry
 	refs  int32  // number of records that use the entry; above 1 only while an older record is retained
 	bytes int    // size of obj when it was last measured
 	// elementMs is the earliest deadline of obj's elements as registered in Space.elements, or 0 if no element
@@ -34,7 +34,7 @@ var noSideBytes sideBytes
 
 // newSide allocates a side table entry. The entry gets its own sideBytes only if the record flags indicate a long key
 // or a large value.
-func newSide(flags uint64, epoch uint32) *side {
+func newSide(flags uint64, epoch uint64) *side {
 	if flags&(flagKeySide|flagValSide) == 0 {
 		return &side{sideBytes: &noSideBytes, epoch: epoch}
 	}

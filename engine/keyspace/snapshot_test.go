@@ -7,6 +7,7 @@ import (
 	"math/rand"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
@@ -174,4 +175,32 @@ func TestCompactionFreesPagesInBoundedSteps(t *testing.T) {
 		}
 	}
 	t.Logf("arena %d -> %d in %d slices", before.Arena, after.Arena, slices)
+}
+
+// Each long read takes a snapshot, so 137 long reads per second reach this epoch within a year.
+func TestSnapshotsStayIsolatedBeyond32BitsOfEpochs(t *testing.T) {
+	m := newModel(t, 1, keyShapes["short"])
+	m.s.epoch = 1<<32 - 2
+	for range 3000 {
+		m.mutate()
+	}
+
+	for range 4 {
+		sn := m.s.Snapshot()
+		want, wantKeys := checksum(sn)
+		for range 1000 {
+			m.mutate()
+		}
+
+		if got, keys := checksum(sn); got != want || keys != wantKeys {
+			t.Fatalf("epoch %d: %d keys with checksum %x, want %d with %x", sn.epoch, keys, got, wantKeys, want)
+		}
+		sn.Release()
+	}
+}
+
+func TestSideEntryFitsItsSizeClass(t *testing.T) {
+	if size := unsafe.Sizeof(side{}); size > 64 {
+		t.Errorf("a side entry has %d bytes, want at most 64", size)
+	}
 }
