@@ -274,8 +274,9 @@ func (s *Step) rank(space *keyspace.Space, r keyspace.Ref) uint64 {
 		return 0
 	}
 	count, used := s.Use.Of(r.Hash(), s.Tick)
+	recency := uint64(keyuse.Recency(used, s.Tick))
 	if s.By == LFU { // of many keys with the same count, those go first that were used longest ago
-		return uint64(count)<<32 | uint64(used)
+		return uint64(count)<<32 | recency
 	}
-	return uint64(used)
+	return recency
 }

@@ -29,8 +29,19 @@ const (
 	tickMs     = 100
 )
 
-// Tick converts Unix milliseconds to the 100 ms ticks in which a Table measures time.
+// Tick converts Unix milliseconds to the 100 ms ticks in which a Table measures time. Ticks wrap around every 13.6
+// years, next in January 2038, so only their differences may be compared.
 func Tick(unixMs int64) uint32 { return uint32(unixMs / tickMs) }
+
+// Recency converts the tick of an access, as Table.Of returns it, to a number that is higher for a later access. An
+// unknown access gets the lowest number. The present gets the middle number, because the clock that has recorded an
+// access may be ahead.
+func Recency(used, now uint32) uint32 {
+	if used == 0 {
+		return 0
+	}
+	return used - now + 1<<31
+}
 
 // New returns an empty table with the defaults of Redis.
 func New() *Table {

@@ -91,3 +91,26 @@ func TestNewKeysDoNotInheritTheCountersOfFlushedHotKeys(t *testing.T) {
 		t.Errorf("an unused key has the count %d, want %d", count, countFirst)
 	}
 }
+
+func TestAccessesKeepTheirOrderAndDecayWhenTicksWrap(t *testing.T) {
+	const wrapMs, minute = 5 << 32 * tickMs, 60_000
+	u := New()
+	u.MakeRoom(1, 0)
+	now := Tick(wrapMs + 2*minute)
+
+	previous := Recency(0, now)
+	for i, test := range []struct {
+		atMs      int64
+		wantCount uint8
+	}{{wrapMs - minute, 2}, {wrapMs + minute, 4}, {wrapMs + 3*minute, 5}} {
+		hash := uint32(i) << 30
+		u.Note(hash, Tick(test.atMs), false)
+
+		count, used := u.Of(hash, now)
+		recency := Recency(used, now)
+		if count != test.wantCount || recency <= previous {
+			t.Errorf("%+v: count %d, recency %d after %d", test, count, recency, previous)
+		}
+		previous = recency
+	}
+}
