@@ -41,9 +41,9 @@ type Ticker struct {
 	offsetMs int64
 	stateMs  int64 // the time of the last applied entry, as of the last call of Observe
 
-	proposed, ended uint32 // the numbers of the last proposed tick and of the last one that has ended
+	proposed, ended uint64 // the numbers of the last proposed tick and of the last one that has ended
 	waiting         []func()
-	wakings         uint32 // how often the waiting reads have been resumed
+	wakings         uint64 // how often the waiting reads have been resumed
 
 	// In eager mode, which lasts until eagerUntil, the node proposes a tick as soon as any key is due. Reads that may
 	// examine any key, such as SCAN, then need not wait. The node enters eager mode when such reads follow each other
@@ -53,10 +53,9 @@ type Ticker struct {
 }
 
 // Wait records which tick (empty log entry) a read is waiting for. The zero value means that the read has not waited.
-// Both counters may wrap around.
 type Wait struct {
-	tick   uint32 // the first tick that was proposed after the read had arrived
-	waking uint32 // the value that Ticker.wakings will have when the read is next resumed
+	tick   uint64 // the first tick that was proposed after the read had arrived
+	waking uint64 // the value that Ticker.wakings will have when the read is next resumed
 }
 
 // LeaderMs converts a time of this node's wall clock to the estimated time of the leader's clock.
@@ -65,7 +64,7 @@ func (t *Ticker) LeaderMs(unixMs int64) int64 { return unixMs + t.offsetMs }
 // IsOver reports whether the tick (empty log entry) for which a read waits has been applied or has failed. The read
 // then runs even if further keys have become due, because those keys had not expired when the read arrived. If the
 // tick has failed, expired keys are still stored, and engine.Overdue refuses a read that would return their values.
-func (t *Ticker) IsOver(w Wait) bool { return w.tick != 0 && int32(t.ended-w.tick) >= 0 }
+func (t *Ticker) IsOver(w Wait) bool { return w.tick != 0 && t.ended >= w.tick }
 
 // Await makes a read wait for a tick (an empty log entry), and proposes a tick unless one is in flight. It calls
 // resume once, when the read should be tried again.
