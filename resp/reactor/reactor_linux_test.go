@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"runtime"
@@ -251,5 +252,27 @@ func TestWriteAfterHalfCloseReportsOnlyBytesSent(t *testing.T) {
 	}
 	if n := len(c.s.(*epollConn).gathers.unsent); n > 0 {
 		t.Errorf("Write has taken %d bytes that the socket has not", n)
+	}
+}
+
+// The generation has 32 bits, and counts all connections since the start.
+func TestConnectionsAreServedWhenTheGenerationWraps(t *testing.T) {
+	r, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	l := listen(t, r, "tcp", "127.0.0.1:0")
+
+	for _, generation := range []int32{math.MaxInt32, -1} {
+		r.poll.(*epoll).generation = generation
+		if _, err := dial(t, l).Write([]byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		c := accept(t, r)
+
+		isReadable := false
+		turn(t, r, func(ev *Event) { isReadable = ev.Conn == c && ev.Readable }, func() bool { return isReadable })
+		c.Close()
 	}
 }

@@ -1,6 +1,7 @@
 package lzf
 
 import (
+	"bytes"
 	"hash/crc32"
 	"math/rand/v2"
 	"testing"
@@ -28,5 +29,18 @@ func TestOutputNeverChanges(t *testing.T) {
 	}
 	if compressed != 1240 || sum.Sum32() != 0x5458e18 {
 		t.Errorf("%d strings were compressed, to bytes with the checksum %#x", compressed, sum.Sum32())
+	}
+}
+
+// The positions in the hash table have 32 bits, and count the bytes of all earlier inputs.
+func TestOutputIsTheSameWhenPositionsStartAgain(t *testing.T) {
+	in := bytes.Repeat([]byte("some text, some more text"), 20)
+	want := new(Compressor).Compress(in)
+
+	z := &Compressor{base: 1<<31 - 1}
+	for i := range 3 {
+		if got := z.Compress(in); !bytes.Equal(got, want) {
+			t.Errorf("input %d: %q, want %q", i, got, want)
+		}
 	}
 }
