@@ -385,3 +385,27 @@ func TestSlowSnapshotsAreRare(t *testing.T) {
 		t.Errorf("the next snapshot began after %d s of work", work)
 	}
 }
+
+// A log that is smaller than the newest snapshot makes no snapshot due, before and after a restart.
+func TestRestartRemembersTheSizeOfTheSnapshot(t *testing.T) {
+	c := newTestCluster(t, 61, 1, func(cfg *Config) { cfg.SnapshotBytes = 4 << 10 })
+	for i, size := range []int{100 << 10, 20 << 10} {
+		write := c.leader().propose(fmt.Sprintf("1-%d %s", i+1, strings.Repeat("x", size)))
+		c.until("applied", time.Second, func() bool { return write.applied == 1 })
+		c.run(time.Second)
+	}
+	before := c.leader().n.Status().Groups[1]
+	if before.SnapshotBytes < 100<<10 || before.LogBytes < 20<<10 {
+		t.Fatalf("the snapshot has %d bytes, and the log %d", before.SnapshotBytes, before.LogBytes)
+	}
+
+	c.kill(1)
+	c.restart(1)
+	c.run(3 * time.Second)
+
+	after := c.leader().n.Status().Groups[1]
+	if after.SnapshotIndex != before.SnapshotIndex || after.SnapshotBytes != before.SnapshotBytes {
+		t.Errorf("snapshot %d of %d bytes, want snapshot %d of %d bytes",
+			after.SnapshotIndex, after.SnapshotBytes, before.SnapshotIndex, before.SnapshotBytes)
+	}
+}
