@@ -50,9 +50,10 @@ func find(h *history, at pointInTime) (s span, err error) {
 func (h *history) coveredMs(s span) int64 {
 	ms := s.endMs
 	for _, f := range h.marksOf(s) {
-		if compareEnds(f.last, s.end) <= 0 {
-			ms = max(ms, f.toMs)
+		if compareEnds(f.last, s.end) > 0 {
+			break
 		}
+		ms = max(ms, f.toMs)
 	}
 	return ms
 }

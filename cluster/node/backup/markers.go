@@ -40,7 +40,7 @@ const addressChars = 150 // limits the address in a file name, which may have at
 var errOldMark = errors.New("cannot delete an old marker file")
 
 // writeMark writes the empty marker file that records until when a backup is complete, and deletes the older marker
-// files that it replaces.
+// files that it replaces, which must be listed oldest first.
 func writeMark(ctx context.Context, to Store, mark file, older []file) error {
 	if err := to.Write(ctx, mark.name(), strings.NewReader(""), 0); err != nil {
 		return err
@@ -49,7 +49,12 @@ func writeMark(ctx context.Context, to Store, mark file, older []file) error {
 		if f.name() == mark.name() {
 			continue
 		}
-		if err := to.Remove(ctx, f.name()); err != nil && err != errKept {
+
+		err := to.Remove(ctx, f.name())
+		if err == errKept { // The store protects the newer files too, and there are thousands for each day.
+			return nil
+		}
+		if err != nil {
 			return errors.Join(errOldMark, err)
 		}
 	}
@@ -68,7 +73,10 @@ func (h *history) lastMark() (mark file, ok bool) {
 // marksOf returns the marker files at or after the snapshot that starts s. A new marker file replaces only these.
 // Earlier ones must stay, because they prove until when the backup was complete before a gap in its log.
 func (h *history) marksOf(s span) []file {
-	return slices.DeleteFunc(slices.Clone(h.marks), func(f file) bool { return compareEnds(f.last, s.base.last) < 0 })
+	first, _ := slices.BinarySearchFunc(h.marks, s.base.last, func(f file, base wal.End) int {
+		return compareEnds(f.last, base)
+	})
+	return h.marks[first:]
 }
 
 // unreachable returns the newest log or marker file that lies beyond the last restorable entry, if there is one. Such

@@ -36,7 +36,7 @@ func prune(ctx context.Context, from Store, own string, since time.Time) (remove
 				files = append(files, h.unneeded(since.UnixMilli())...)
 			} else if c.isGone(list[i], since) {
 				// Snapshots are deleted last, because they identify the cluster as a predecessor.
-				files = slices.Concat(files, h.marks, h.logs, h.snapshots)
+				files = append(files, slices.Concat(h.marks, h.logs, h.snapshots)...)
 			}
 		}
 	}

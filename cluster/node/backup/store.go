@@ -91,7 +91,7 @@ func (s dirStore) Write(ctx context.Context, name string, from io.Reader, _ int6
 	if err := wal.OS.MkdirAll(s.dir); err != nil {
 		return err
 	}
-	if !strings.HasPrefix(name, logPrefix) { // log files are written too often to scan the directory each time
+	if strings.HasPrefix(name, snapshotPrefix) { // other files are written too often to scan the directory each time
 		if err := s.removeUnfinished(ctx); err != nil {
 			return err
 		}
