@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/reclaim"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
@@ -20,8 +21,11 @@ const logGrace = 4 << 20
 // openDisk returns the file system for the data directory. It wraps the operating system's file system as the
 // directives require: dir-quota limits the space, kill-loses-unsynced makes a kill lose unsynced writes, and
 // stall-fsync-file and debug-sync-delay delay fsyncs.
-func openDisk(cfg *config.Config) (disk wal.FS, err error) {
-	disk = wal.OS
+func (db *Node) openDisk(cfg *config.Config) (disk wal.FS, err error) {
+	reclaiming := reclaim.New(wal.OS, &db.others, db.log)
+	db.undo = append(db.undo, reclaiming.Stop)
+
+	disk = reclaiming
 	if cfg.Bool("kill-loses-unsynced") {
 		disk = wal.NewUnsynced(disk)
 	}

@@ -1,0 +1,131 @@
+package reclaim
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+const (
+	stepBytes = 2 << 20
+	pauseMax  = 100 * time.Millisecond
+	// freeBytesMin is the free space below which files are freed at once. It is more than a node writes in one pause.
+	freeBytesMin = 512 << 20
+	// waitingMax bounds the open descriptors. It suffices for 64 GiB of log segments.
+	waitingMax = 1024
+)
+
+// FS is a file system whose Remove does not wait until the space of a large file is free. It is safe for concurrent
+// use.
+type FS struct {
+	wal.FS
+	log     *slog.Logger
+	workers *sync.WaitGroup
+
+	waiting    chan *os.File // removed files whose space is still in use
+	freeing    sync.Mutex    // held while a file is freed, so that the disk rests during the pauses
+	isStopping atomic.Bool
+}
+
+// New wraps disk, which must keep its files in the operating system's file system. The goroutines that free space
+// are added to workers.
+func New(disk wal.FS, workers *sync.WaitGroup, log *slog.Logger) *FS {
+	return &FS{FS: disk, log: log, workers: workers, waiting: make(chan *os.File, waitingMax)}
+}
+
+// Stop makes the workers free the remaining space at once, so that they end soon. Later removals start no worker.
+func (fs *FS) Stop() { fs.isStopping.Store(true) }
+
+// Remove implements wal.FS. The name is gone when Remove returns.
+func (fs *FS) Remove(name string) error {
+	if fs.isStopping.Load() {
+		return fs.FS.Remove(name)
+	}
+
+	file, ok := openLarge(name)
+	if !ok {
+		return fs.FS.Remove(name)
+	}
+
+	if err := fs.removeDurably(name); err != nil {
+		file.Close()
+		return err
+	}
+
+	select {
+	case fs.waiting <- file:
+		fs.workers.Go(fs.freeNext)
+		return nil
+	default:
+		return file.Close()
+	}
+}
+
+// openLarge opens a regular file that is larger than one step. A file that cannot be opened can still be removed, so the
+// cause of a failure does not matter.
+func openLarge(name string) (file *os.File, ok bool) {
+	info, err := os.Lstat(name)
+	isLarge := err == nil && info.Mode().IsRegular() && info.Size() > stepBytes
+	if !isLarge {
+		return nil, false
+	}
+
+	file, err = os.OpenFile(name, os.O_WRONLY, 0)
+	return file, err == nil
+}
+
+func (fs *FS) removeDurably(name string) error {
+	if err := fs.FS.Remove(name); err != nil {
+		return err
+	}
+	return fs.SyncDir(filepath.Dir(name))
+}
+
+// freeNext frees the file that has waited longest.
+func (fs *FS) freeNext() {
+	fs.freeing.Lock()
+	defer fs.freeing.Unlock()
+
+	file := <-fs.waiting
+	defer file.Close() // Closing the last descriptor frees the remaining space.
+
+	if err := fs.shorten(file); err != nil {
+		fs.log.Warn("cannot free a removed file in steps; freeing the file at once", "err", err)
+	}
+}
+
+// shorten truncates a removed file in steps for as long as that is safe and there is time. Each pause is as long as the
+// step before it, so the log has the disk to itself for half of the time.
+func (fs *FS) shorten(file *os.File) error {
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+
+	dir := filepath.Dir(file.Name())
+	for size := info.Size(); size > 0 && isSoleUser(file) && !fs.isUrgent(dir); {
+		began := time.Now()
+		size = max(size-stepBytes, 0)
+		if err := file.Truncate(size); err != nil {
+			return err
+		}
+		// Without a sync, a journal would collect the blocks of many steps, and discard them together.
+		if err := file.Sync(); err != nil {
+			return err
+		}
+
+		time.Sleep(min(time.Since(began), pauseMax))
+	}
+	return nil
+}
+
+// isUrgent reports whether the node is stopping, or the disk may be nearly full.
+func (fs *FS) isUrgent(dir string) bool {
+	free, err := fs.FreeBytes(dir)
+	return fs.isStopping.Load() || err != nil || free < freeBytesMin
+}

@@ -1,0 +1,114 @@
+package reclaim
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+const fileBytes = 3*stepBytes + 1
+
+// testDisk is the real file system, except for its free space and the result of syncing a directory.
+type testDisk struct {
+	wal.FS
+	free    func() int64 // called before each step
+	syncErr error
+}
+
+func (d *testDisk) FreeBytes(string) (int64, error) { return d.free(), nil }
+func (d *testDisk) SyncDir(string) error            { return d.syncErr }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// withLargeFile returns a file system with enough free space, and the name of a file that takes four steps.
+func withLargeFile(t *testing.T) (fs *FS, disk *testDisk, name string) {
+	name = filepath.Join(t.TempDir(), "large")
+	must(t, os.WriteFile(name, nil, 0o600))
+	must(t, os.Truncate(name, fileBytes))
+
+	disk = &testDisk{FS: wal.OS, free: func() int64 { return freeBytesMin }}
+	fs = New(disk, new(sync.WaitGroup), slog.New(slog.NewTextHandler(t.Output(), nil)))
+	t.Cleanup(fs.workers.Wait)
+	return fs, disk, name
+}
+
+func TestReaderKeepsItsData(t *testing.T) {
+	fs, _, name := withLargeFile(t)
+	reader, err := os.Open(name)
+	must(t, err)
+	defer reader.Close()
+
+	must(t, fs.Remove(name))
+	fs.workers.Wait()
+
+	_, err = reader.ReadAt(make([]byte, 1), fileBytes-1)
+	must(t, err)
+}
+
+func TestOtherNameKeepsItsData(t *testing.T) {
+	for kind, link := range map[string]func(string, string) error{"hard": os.Link, "symbolic": os.Symlink} {
+		fs, _, name := withLargeFile(t)
+		must(t, link(name, name+".link"))
+
+		must(t, fs.Remove(name+".link"))
+		fs.workers.Wait()
+
+		info, err := os.Stat(name)
+		must(t, err)
+		if info.Size() != fileBytes {
+			t.Errorf("removing a %s link has left %d bytes, want %d", kind, info.Size(), fileBytes)
+		}
+	}
+}
+
+func TestNameIsGoneBeforeTheSpaceIsFree(t *testing.T) {
+	fs, _, name := withLargeFile(t)
+	fs.freeing.Lock()
+	defer fs.freeing.Unlock()
+
+	must(t, fs.Remove(name))
+
+	if err := fs.Remove(name); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the second removal returns %v", err)
+	}
+}
+
+func TestFileIsNotShortenedIfACrashCouldRestoreItsName(t *testing.T) {
+	fs, disk, name := withLargeFile(t)
+	disk.syncErr = errors.New("the sync has failed")
+	disk.free = func() int64 {
+		t.Error("a step has begun")
+		return 0
+	}
+
+	if err := fs.Remove(name); err != disk.syncErr {
+		t.Errorf("Remove returns %v, want %v", err, disk.syncErr)
+	}
+}
+
+func TestStopEndsTheSteps(t *testing.T) {
+	fs, disk, name := withLargeFile(t)
+	checks := 0
+	disk.free = func() int64 {
+		checks++
+		fs.Stop()
+		return freeBytesMin
+	}
+
+	must(t, fs.Remove(name))
+	fs.workers.Wait()
+
+	if checks > 1 {
+		t.Errorf("%d steps have followed Stop", checks-1)
+	}
+}
