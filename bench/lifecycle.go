@@ -298,7 +298,8 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 func (l *lifecycle) backup(ctx context.Context) ([]*member, error) {
 	leader, err := l.write(ctx)
 	if err == nil {
-		err = l.compareWrites(ctx, leader, "backup", func() error {
+		// The share has no goal, because a nearly full in-memory node must hold writes to stay within its memory.
+		err = l.compareWrites(ctx, leader, "backup", report.Goal{}, func() error {
 			return l.tool(ctx, l.backups, "backup", "--from", leader.Addr, l.backups)
 		})
 	}

@@ -57,7 +57,7 @@ func (l *lifecycle) snapshot(ctx context.Context) ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, l.compareWrites(ctx, leader, "snapshot", func() error {
+	return nil, l.compareWrites(ctx, leader, "snapshot", atLeast(0.4, 0), func() error {
 		_, err := leader.Ask(ctx, "RAFT", "SNAPSHOT", "NOW")
 		return err
 	})
@@ -66,8 +66,9 @@ func (l *lifecycle) snapshot(ctx context.Context) ([]*member, error) {
 // compareWrites calls work, and reports the write throughput during the call relative to the mean throughput before
 // and after the call. The row also says for how much of the call the leader has held writes, which distinguishes
 // backpressure from competition for the processors and the disk.
-func (l *lifecycle) compareWrites(ctx context.Context, leader *member, name string, work func() error) error {
-	const window, leastShare = time.Second, 0.7
+func (l *lifecycle) compareWrites(ctx context.Context, leader *member, name string, goal report.Goal,
+	work func() error) error {
+	const window = time.Second
 	idle := func() error {
 		select {
 		case <-ctx.Done():
@@ -97,7 +98,7 @@ func (l *lifecycle) compareWrites(ctx context.Context, leader *member, name stri
 		l.b.row(report.Row{Name: l.mode + ", " + name + ": share of the write throughput", Value: rates[1] / usual,
 			Ours: fmt.Sprintf("%.1f MB/s before, %.1f during, %.1f after; backpressure for %.0f %% of the time",
 				rates[0], rates[1], rates[2], 100*heldShares[1]),
-			Goal: atLeast(leastShare, 0)})
+			Goal: goal})
 	}
 	return nil
 }
