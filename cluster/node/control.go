@@ -273,7 +273,7 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 		close(used)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, restoreWait, errors.New("nothing was restored, because this node "+
-		"cannot bootstrap the cluster: its log names the nodes that it waits for"))
+		"cannot bootstrap the cluster: its log names the nodes that are missing or that refuse its login"))
 	defer cancel()
 	for db.offeredBackup.Store(state); db.offeredBackup.Load() != nil; time.Sleep(controlPoll) {
 		err := cmp.Or(db.callOnLoop(db.mayRestore), context.Cause(ctx))

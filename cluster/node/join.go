@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,8 +54,29 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 			ctx, cancel := context.WithTimeout(db.life, limit)
 			defer cancel()
 			reply, err = resp.AskNodeAs(ctx, addr, login, secret, secure, string(q), string(body))
-		}, func() { done(reply, explainHangUp(q, err)) })
+		}, func() { done(reply, explainRefusedLogin(q, user, explainHangUp(q, err))) })
 	}
+}
+
+// explainRefusedLogin names the login as the cause of an error with which another node has refused this node's
+// credentials. It returns other errors unchanged. An empty user means the user default.
+func explainRefusedLogin(q cluster.Question, user string, err error) error {
+	if err == nil || q == cluster.Who {
+		return err
+	}
+
+	switch code := client.ReplyError(err.Error()).Code(); {
+	case code == "LOADING" && q == cluster.Found:
+		// An empty node replies LOADING to every login that its files lack, because a cluster might know the user.
+		err = errors.New("empty nodes need the same requirepass, or the join-user in their aclfile")
+	case code == "DENIED":
+		err = errors.New("that node has no requirepass, and is in protected mode (DENIED)")
+	case code == "WRONGPASS", code == "NOAUTH", code == "NOPERM", strings.HasPrefix(err.Error(), "ERR AUTH"):
+	default:
+		return err
+	}
+
+	return fmt.Errorf("the login was refused for the user %s: %w", cmp.Or(user, "default"), err)
 }
 
 // explainHangUp adds likely causes to the error from an address that accepts a connection but does not speak the

@@ -71,6 +71,19 @@ func TestStatusReportsPasswordMismatch(t *testing.T) {
 	statusSays(t, 2, "running, and requires a password", "", first.Addr())
 }
 
+func TestStatusReportsRefusedLoginBetweenEmptyNodes(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	c := alike(t, 3)
+	for i, password := range []string{"secret", "secret", "typo"} {
+		c.Nodes[i].Args = append(c.Nodes[i].Args, "--requirepass", password)
+		c.Nodes[i].Launch()
+	}
+
+	statusSays(t, 2, "(?s)another node refuses its login.*"+c.Nodes[2].Addr(), "secret", c.Nodes[0].Addr())
+	statusSays(t, 2, "Read the log of the first node", "typo", c.Nodes[2].Addr())
+}
+
 // A node with a certificate of another authority runs: nobody is told to start it, or to go on without the others.
 func TestStatusReportsCertificateAuthorityMismatch(t *testing.T) {
 	tier.Slow(t)
