@@ -58,6 +58,8 @@ class BehindHAProxy(Foxtail):
         lines = block("operate/load-balancer.md", "haproxy").splitlines()
         # A user namespace has no haproxy user.
         lines = [line for line in lines if line.split()[:1] not in (["user"], ["group"])]
+        # These nodes have no TLS.
+        lines = [line for line in lines if "check-ssl" not in line]
         (self.directory / "haproxy.cfg").write_text("\n".join(["global", "stats socket /run/haproxy", *lines, ""]))
         self.spawn("haproxy", "haproxy", "-db", "-f", "haproxy.cfg")
 

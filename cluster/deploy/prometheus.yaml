@@ -1,13 +1,17 @@
-# What Prometheus needs for the nodes of kubernetes.yaml, in the same namespace. Elsewhere, change the targets.
+# The Prometheus configuration for the cluster of docs/operate/production.md.
 rule_files: [alerts.yaml]
 scrape_configs:
+  # Use one job per cluster. The alerts select the jobs whose names start with "foxtail".
   - job_name: foxtail
     scrape_interval: 15s
-    # The metrics need credentials if clients do. Mount the secret "foxtail" here, or better the password of a user
-    # that may do no more: ACL SETUSER prometheus on >SECRET +info
+    # For nodes without TLS, delete the next two lines. For mutual TLS, add cert_file and key_file.
+    scheme: https
+    tls_config: {ca_file: /etc/prometheus/foxtail-ca.crt}
+    # The user needs only one command: ACL SETUSER prometheus on >SECRET +info
     basic_auth:
-      username: default
-      password_file: /etc/prometheus/secrets/foxtail/password
-    # By their names, so that a node that is gone stays a target, and is missed.
+      username: prometheus
+      password_file: /etc/prometheus/foxtail-password
+    # The targets are static, so that a missing node raises an alert. Each name must be in the node's certificate.
+    # The nodes of kubernetes.yaml are foxtail-0.foxtail-nodes, foxtail-1.foxtail-nodes and foxtail-2.foxtail-nodes.
     static_configs:
-      - targets: ["foxtail-0.foxtail-nodes:9121", "foxtail-1.foxtail-nodes:9121", "foxtail-2.foxtail-nodes:9121"]
+      - targets: ["fox1:9121", "fox2:9121", "fox3:9121"]

@@ -223,6 +223,8 @@ func (b *balanced) configuration(t *testing.T) string {
 			delete(lines, line)
 			line = replacement
 		case word == "#": // a comment has no address, and HAProxy must accept it as the page has it
+		case strings.Contains(line, "check-ssl"):
+			continue // these nodes have no TLS
 		case word == "bind" || word == "server" || strings.ContainsAny(line, ":."):
 			t.Fatalf("the page has an address that the test does not replace: %s", line)
 		case (word == "user" || word == "group") && os.Getuid() != 0:

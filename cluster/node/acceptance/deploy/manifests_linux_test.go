@@ -75,7 +75,7 @@ func startScrapeTargets(t *testing.T) {
 		// Kubernetes sets the last two variables for a Service with the name foxtail, and the node must ignore them.
 		nodes = append(nodes, newContainer(t, "FOXTAIL_REQUIREPASS=secret",
 			"FOXTAIL_PORT=tcp://127.0.0.9:6379", "FOXTAIL_SERVICE_HOST=127.0.0.9"))
-		names = append(names, fmt.Sprintf("foxtail-%d.foxtail-nodes", i))
+		names = append(names, fmt.Sprint("fox", i+1))
 	}
 	hosts := t.TempDir() + "/hosts"
 	write(t, hosts, nameNodes(nodes, names))
@@ -96,9 +96,11 @@ func TestNodesAreScraped(t *testing.T) {
 	}
 	startScrapeTargets(t)
 	dir := t.TempDir()
-	write(t, dir+"/secrets/foxtail/password", "secret")
+	write(t, dir+"/foxtail-password", "secret")
 	write(t, dir+"/alerts.yaml", read(t, files+"alerts.yaml"))
-	quick := strings.NewReplacer("/etc/prometheus", dir, "15s", "1s")
+	// These nodes have neither TLS nor users. The tests of the manual use the file unchanged.
+	quick := strings.NewReplacer("/etc/prometheus", dir, "15s", "1s",
+		"scheme:", "# scheme:", "tls_config:", "# tls_config:", "username: prometheus", "username: default")
 	write(t, dir+"/prometheus.yaml", quick.Replace(read(t, files+"prometheus.yaml")))
 	start(t, exec.Command("prometheus", "--config.file", dir+"/prometheus.yaml", "--storage.tsdb.path", dir+"/data",
 		"--web.listen-address", "127.0.0.1:9090"))

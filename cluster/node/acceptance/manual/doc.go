@@ -42,6 +42,11 @@
 //	varies: A B        The words A and B stand for IDs, tokens or times. The first output that shows such a word
 //	                   defines its value, which replaces the word in all later commands and outputs of the page.
 //	node: FLAGS        On a page's first redis block: the node's command-line flags.
-//	setup: COMMANDS    Shell commands that establish what the page assumes, such as a running cluster.
+//	main step          TestVerificationsNeedTheirMainSteps runs the page without this block, and the next verification
+//	                   must then fail. "main step: TEXT" leaves out only the lines that contain TEXT.
+//	verification       The block proves that its runbook has worked.
+//	follow: PAGE#PART  Runs the blocks of a section of another page in the same directory, and needs no block after it.
+//	                   The runbooks get their cluster in this way. With "on", those machines replace fox1 to fox3.
+//	setup: COMMANDS    Shell commands that establish what the page assumes, such as a dead node.
 //	                   This instruction comes last, as it takes the rest of the comment. It needs no block after it.
 package manual

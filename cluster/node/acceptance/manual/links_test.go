@@ -26,8 +26,7 @@ func (p page) anchors() map[string]bool {
 		if m == nil {
 			continue
 		}
-		title := strings.ToLower(link.ReplaceAllString(m[1], "$1"))
-		anchor := strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
+		anchor := anchorOf(m[1])
 		seen[anchor]++
 		if seen[anchor] > 1 {
 			anchor = fmt.Sprint(anchor, "-", seen[anchor]-1)
@@ -35,6 +34,11 @@ func (p page) anchors() map[string]bool {
 		all[anchor] = true
 	}
 	return all
+}
+
+func anchorOf(title string) string {
+	text := strings.ToLower(link.ReplaceAllString(title, "$1"))
+	return strings.ReplaceAll(notInAnchor.ReplaceAllString(text, ""), " ", "-")
 }
 
 func exists(file string) bool {

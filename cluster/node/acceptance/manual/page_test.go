@@ -33,12 +33,14 @@ type page struct {
 	blocks []block
 }
 
-// block is a fenced block with its instructions. A setup instruction becomes an sh block of its own.
+// block is a fenced block with its instructions. A setup instruction becomes an sh block of its own, and a
+// follow instruction becomes a block without text.
 type block struct {
 	place        string // file:line
 	language     string
 	text         string
 	instructions map[string]string
+	sections     []string // the anchors of the enclosing headings, from the title downward
 }
 
 func (b block) has(instruction string) bool {
@@ -103,21 +105,33 @@ var (
 func parsePage(path, text string) (page, error) {
 	p := page{path: path, prose: strings.Split(text, "\n")}
 	comment := ""
+	var sections []string
 	for i := 0; i < len(p.prose); i++ {
 		place := fmt.Sprint(path, ":", i+1)
+		if m := heading.FindStringSubmatch(p.prose[i]); m != nil {
+			parents := min(strings.Index(m[0], " ")-1, len(sections))
+			sections = append(slices.Clone(sections[:parents]), anchorOf(m[1]))
+		}
+
 		if m := commentLine.FindStringSubmatch(p.prose[i]); m != nil {
-			p.prose[i], comment = "", m[1]
-			if before, commands, ok := strings.Cut(comment, "setup:"); ok {
-				comment = before
-				all, err := parseInstructions(before)
-				if err != nil {
-					return p, fmt.Errorf("%s: %w", place, err)
-				}
-				maps.DeleteFunc(all, func(name, _ string) bool { return name != "on" && name != "one at a time" })
-				p.blocks = append(p.blocks, block{place, "sh", commands, all})
+			before, commands, isSetup := strings.Cut(m[1], "setup:")
+			p.prose[i] = ""
+			comment = before
+			if !isSetup && !strings.HasPrefix(comment, "follow:") {
+				continue
 			}
+
+			all, err := parseInstructions(comment)
+			if err != nil {
+				return p, fmt.Errorf("%s: %w", place, err)
+			}
+			if isSetup {
+				maps.DeleteFunc(all, func(name, _ string) bool { return name != "on" && name != "one at a time" })
+			}
+			p.blocks = append(p.blocks, block{place, "sh", commands, all, sections})
 			continue
 		}
+
 		if m := fenceLine.FindStringSubmatch(p.prose[i]); m != nil {
 			instructions, err := parseInstructions(comment)
 			if err != nil {
@@ -127,7 +141,7 @@ func parsePage(path, text string) (page, error) {
 			if length < 0 {
 				return p, fmt.Errorf("%s: the block has no closing fence at the same indentation", place)
 			}
-			b := block{place: place, language: m[3], instructions: instructions}
+			b := block{place: place, language: m[3], instructions: instructions, sections: sections}
 			for _, line := range p.prose[i+1 : i+1+length] {
 				b.text += strings.TrimPrefix(line, m[1]) + "\n"
 			}
@@ -141,6 +155,7 @@ func parsePage(path, text string) (page, error) {
 
 var instructionNames = []string{
 	"not run", "run by", "on", "one at a time", "background", "retry", "file", "append", "varies", "node",
+	"main step", "verification", "follow",
 }
 
 func parseInstructions(comment string) (map[string]string, error) {
@@ -182,11 +197,11 @@ func (b block) exchanges(prompt string) (all []exchange, err error) {
 }
 
 func TestParsePage(t *testing.T) {
-	p, err := parsePage("p.md", "text\n  <!-- on: fox1; retry; setup: a; b -->\n"+
+	p, err := parsePage("p.md", "# Text\n  <!-- on: fox1; retry; setup: a; b -->\n"+
 		"  ```console\n  $ c \\\n  d\n  e\n  ```\n")
 	must(t, err)
-	want := "[{p.md:2 sh  a; b map[on:fox1]} {p.md:3 console $ c \\\nd\ne\n map[on:fox1 retry:]}]"
-	if got := fmt.Sprint(p.blocks); got != want || strings.Join(p.prose, "") != "text" {
+	want := "[{p.md:2 sh  a; b map[on:fox1] [text]} {p.md:3 console $ c \\\nd\ne\n map[on:fox1 retry:] [text]}]"
+	if got := fmt.Sprint(p.blocks); got != want || strings.Join(p.prose, "") != "# Text" {
 		t.Fatalf("got the blocks %q and the prose %q", got, p.prose)
 	}
 	if got, err := p.blocks[1].exchanges("$ "); err != nil || !slices.Equal(got, []exchange{{"c \\\nd\n", "e\n"}}) {

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -23,30 +24,30 @@ const stepTimeMax = 5 * time.Minute
 
 func TestShellBlocks(t *testing.T) {
 	tier.Slow(t)
-	for _, p := range readPages(t) {
-		blocks := slices.DeleteFunc(p.blocks, func(b block) bool { return !b.needsMachine() })
-		if len(blocks) == 0 {
-			continue
+	pages := readPages(t)
+	for _, p := range pages {
+		if blocks := p.shellBlocks(t, pages); len(blocks) > 0 {
+			runInLab(t, p.name(), func(t *testing.T, lab *lab) { runBlocks(t, lab, blocks) })
 		}
-		t.Run(p.name(), func(t *testing.T) {
-			if os.Getenv(binaryVariable) == "" {
-				t.Parallel()
-				runIsolated(t, p)
-				return
-			}
-			lab, vars := newLab(t), variables{}
-			for _, b := range blocks {
-				vars.declare(b)
-				runBlock(t, lab, vars, b)
-			}
-		})
 	}
 }
 
-// runIsolated runs the page's test again in new namespaces, so that its network, mounts and processes end with it.
-func runIsolated(t *testing.T, p page) {
+// runInLab runs a parallel subtest that has machines of its own.
+func runInLab(t *testing.T, name string, test func(*testing.T, *lab)) {
+	t.Run(name, func(t *testing.T) {
+		if os.Getenv(binaryVariable) == "" {
+			t.Parallel()
+			runIsolated(t)
+			return
+		}
+		test(t, newLab(t))
+	})
+}
+
+// runIsolated runs the subtest again in new namespaces, so that its network, mounts and processes end with it.
+func runIsolated(t *testing.T) {
 	for _, name := range strings.Fields("unshare nsenter ip bash useradd openssl curl redis-cli redis-server " +
-		"/usr/lib/systemd/systemd") {
+		"haproxy prometheus promtool /usr/lib/systemd/systemd") {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skip(err)
 		}
@@ -58,7 +59,8 @@ func runIsolated(t *testing.T, p page) {
 	if out, err := isolated("ip", "link", "add", "lab", "type", "bridge").CombinedOutput(); err != nil {
 		t.Skipf("it takes the permission to create namespaces and a bridge: %v %s", err, out)
 	}
-	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-test.run=^TestShellBlocks$/^"+p.name()+"$")
+	pattern := "^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$"
+	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-test.run="+pattern)
 	cmd.Env = append(os.Environ(), binaryVariable+"="+harness.Binary(t), "TMPDIR="+t.TempDir())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -67,6 +69,7 @@ func runIsolated(t *testing.T, p page) {
 	if strings.Contains(string(out), "--- SKIP") {
 		t.Skip(string(out))
 	}
+	t.Log(string(out))
 }
 
 // steps returns the scripts of a block, each with the output that the page shows.
@@ -85,7 +88,19 @@ func (b block) steps() ([]exchange, error) {
 	return []exchange{{command: b.text}}, nil
 }
 
-func runBlock(t *testing.T, lab *lab, vars variables, b block) {
+// runBlocks runs blocks that must all succeed, and returns the variables that they have defined.
+func runBlocks(t *testing.T, lab *lab, blocks []block) variables {
+	vars := variables{}
+	for _, b := range blocks {
+		must(t, runBlock(t, lab, vars, b, retryTimeMax(lab)))
+	}
+	return vars
+}
+
+// runBlock runs a block to its end, and returns the results that differ from the page. Unless retryTime is 0, a block
+// with the instruction retry repeats each command, and fails the test after that time.
+func runBlock(t *testing.T, lab *lab, vars variables, b block, retryTime time.Duration) (failures error) {
+	vars.declare(b)
 	var shells []*shell
 	for _, host := range strings.Fields(cmp.Or(b.instructions["on"], "admin")) {
 		shells = append(shells, lab.shell(host))
@@ -95,11 +110,12 @@ func runBlock(t *testing.T, lab *lab, vars variables, b block) {
 		together = 1
 	}
 	for group := range slices.Chunk(shells, together) {
-		runSteps(t, lab, vars, b, group)
+		failures = errors.Join(failures, runSteps(t, vars, b, group, retryTime))
 	}
+	return failures
 }
 
-func runSteps(t *testing.T, lab *lab, vars variables, b block, shells []*shell) {
+func runSteps(t *testing.T, vars variables, b block, shells []*shell, retryTime time.Duration) (failures error) {
 	steps, err := b.steps()
 	must(t, err)
 	for _, step := range steps {
@@ -120,16 +136,17 @@ func runSteps(t *testing.T, lab *lab, vars variables, b block, shells []*shell) 
 				return vars.match(step.output, output)
 			}
 			err := check()
-			if err != nil && b.has("retry") {
-				harness.Within(t, retryTimeMax(lab), b.place+" on "+s.host+": "+script, func() error {
+			if err != nil && b.has("retry") && retryTime > 0 {
+				harness.Within(t, retryTime, b.place+" on "+s.host+": "+script, func() error {
 					s.start(script)
 					return check()
 				})
 			} else if err != nil {
-				t.Fatalf("%s on %s: %s\n%v", b.place, s.host, script, err)
+				failures = errors.Join(failures, fmt.Errorf("%s on %s: %s\n%w", b.place, s.host, script, err))
 			}
 		}
 	}
+	return failures
 }
 
 // retryTimeMax returns how long a command is retried: longer while a background block may still be compiling.

@@ -41,13 +41,29 @@ install_service() {
 		systemctl daemon-reload
 }
 
-# start_node [LINE...] starts the service with the configuration of docs/operate/cluster.md, and further lines.
-start_node() {
-	install_service &&
-		printf '%s\n' 'bind 0.0.0.0' 'requirepass change-me' 'join fox1:6379,fox2:6379,fox3:6379' 'save ""' \
-			'http-port 9121' "node-name $(hostname -s)" "$@" >/etc/foxtail.conf &&
-		systemctl start foxtail &&
-		export REDISCLI_AUTH=change-me
+# mount_disk mounts an empty file system at the data directory. Like a new ext4 volume, it belongs to root.
+mount_disk() {
+	mkdir /var/lib/foxtail &&
+		mount -t tmpfs -o mode=755 disk /var/lib/foxtail &&
+		mkdir -m 700 /var/lib/foxtail/lost+found
+}
+
+# install_package NAME LINE... creates the user, the configuration directory and the unit of a Debian package, because
+# a machine has only the host's programs. The lines are the unit's [Service] section.
+install_package() {
+	useradd --system --user-group "$1" &&
+		mkdir "/etc/$1" &&
+		printf '%s\n' '[Service]' "${@:2}" >"/etc/systemd/system/$1.service" &&
+		systemctl daemon-reload
+}
+
+install_haproxy() {
+	install_package haproxy Type=notify 'ExecStart=haproxy -Ws -f /etc/haproxy/haproxy.cfg'
+}
+
+install_prometheus() {
+	install_package prometheus User=prometheus StateDirectory=prometheus \
+		'ExecStart=prometheus --config.file /etc/prometheus/prometheus.yml --storage.tsdb.path /var/lib/prometheus'
 }
 
 # await COMMAND... repeats a command until it succeeds, for 30 seconds at most.
@@ -59,10 +75,18 @@ await() {
 	done
 }
 
-# await_cluster logs in to the nodes of start_node, and waits until the cluster is healthy.
+# await_cluster waits until the cluster of docs/operate/production.md is healthy.
 await_cluster() {
-	export REDISCLI_AUTH=change-me
-	await foxtail status fox1
+	await foxtail status $ADMIN fox1
+}
+
+# After an omitted step, a node may never become ready. The operator then interrupts systemctl, and reads on.
+systemctl() {
+	if [ -e /lab/homes/step-omitted ]; then
+		timeout 10 systemctl "$@"
+	else
+		command systemctl "$@"
+	fi
 }
 
 while read -r _; do

@@ -1,0 +1,50 @@
+package manual
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+)
+
+// A verification must keep failing for failingTime, because a cluster that is still electing a leader fails any
+// verification at first.
+const (
+	failingTime  = 5 * time.Second
+	failingPause = 500 * time.Millisecond
+)
+
+// An operator leaves out the main step of a runbook, and overlooks the errors of the following steps.
+//
+//ci:all Every omitted step needs new machines.
+func TestVerificationsNeedTheirMainSteps(t *testing.T) {
+	tier.Slow(t)
+	pages := readPages(t)
+	for _, p := range pages {
+		for i, o := range omissions(t, p.shellBlocks(t, pages)) {
+			runInLab(t, fmt.Sprint(p.name(), "-", i+1, "-", o.section), o.run)
+		}
+	}
+}
+
+func (o omission) run(t *testing.T, lab *lab) {
+	vars := runBlocks(t, lab, o.before)
+
+	must(t, os.WriteFile(filepath.Join(lab.dir, "homes", "step-omitted"), nil, 0o644)) // for testdata/shell.sh
+	for _, b := range o.after {
+		if err := runBlock(t, lab, vars, b, 0); err != nil {
+			t.Log("the operator overlooks:", err)
+		}
+	}
+
+	var err error
+	for begin := time.Now(); time.Since(begin) < failingTime; time.Sleep(failingPause) {
+		if err = runBlock(t, lab, vars, o.verification, 0); err == nil {
+			t.Fatalf("%s passes without the step at %s", o.verification.place, o.after[0].place)
+		}
+	}
+	t.Log("the verification fails:", err)
+}
