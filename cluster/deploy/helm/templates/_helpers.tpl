@@ -78,15 +78,6 @@ none
 {{- if and .Values.tls.requireClientCertificates (not .Values.tls.secretName) -}}
   {{- fail "tls.requireClientCertificates needs tls.secretName" -}}
 {{- end -}}
-{{- range .Values.extraEnv -}}
-  {{- $directive := trimPrefix "FOXTAIL_" .name | lower | replace "_" "-" -}}
-  {{- if and (hasPrefix "FOXTAIL_" .name) (hasKey $.Values.config $directive) -}}
-    {{- fail (printf "%s in extraEnv would override config.%s: remove one of them" .name $directive) -}}
-  {{- end -}}
-  {{- if and (eq .name "FOXTAIL_MAXMEMORY") $.Values.maxmemory -}}
-    {{- fail "FOXTAIL_MAXMEMORY in extraEnv would override maxmemory: remove one of them" -}}
-  {{- end -}}
-{{- end -}}
 {{- range $name, $_ := .Values.config -}}
   {{- if has $name (list "requirepass" "masterauth") -}}
     {{- fail (printf "config.%s would expose a password: use password.secretName or envSecrets" $name) -}}

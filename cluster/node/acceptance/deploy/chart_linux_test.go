@@ -139,9 +139,6 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"terminationGracePeriodSeconds: 10":      "at least 30",
 		"nameOverride: a.b":                      "no dots",
 		"config: {port: 7000}":                   "is set by the chart",
-
-		"{config: {timeout: 1}, extraEnv: [{name: FOXTAIL_TIMEOUT, value: '2'}]}": "would override config.timeout",
-		"{maxmemory: 1gb, extraEnv: [{name: FOXTAIL_MAXMEMORY, value: 2gb}]}":     "would override maxmemory",
 	} {
 		out, err := helm(t, values, "template", "foxtail", chart).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
@@ -173,6 +170,22 @@ func TestChartRendersItsValues(t *testing.T) {
 		if n := strings.Count(rendered, endpoint); n != 1 {
 			t.Errorf("%s: the pods have the variable %s %d times", values, endpoint, n)
 		}
+	}
+}
+
+func TestChartNamesValuesThatExtraEnvOverrides(t *testing.T) {
+	needHelm(t)
+	// helm template omits the notes, so a copy of the chart renders them as an object.
+	copied := t.TempDir()
+	must(t, os.CopyFS(copied, os.DirFS(chart)))
+	write(t, copied+"/templates/notes.yaml", `notes: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}`)
+
+	const values = `{maxmemory: 1gb, config: {tcp-keepalive: 1}, extraEnv: [{name: FOXTAIL_MAXMEMORY, value: 1mb},
+  {name: FOXTAIL_TCP_KEEPALIVE, value: "2"}, {name: FOXTAIL_TIMEOUT, value: "2"}]}`
+	rendered := output(t, helm(t, values, "template", "fox", copied))
+	got := regexp.MustCompile(`WARNING: \w+`).FindAllString(rendered, -1)
+	if want := []string{"WARNING: FOXTAIL_MAXMEMORY", "WARNING: FOXTAIL_TCP_KEEPALIVE"}; !reflect.DeepEqual(got, want) {
+		t.Errorf("the notes have %q, want %q", got, want)
 	}
 }
 
