@@ -3,6 +3,7 @@ package resp
 import (
 	"encoding/json"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ type nodeStart struct {
 
 	file     startup.File  // the configuration with which the node was started
 	lastRead startup.File  // the configuration as currentDifferences has last read it
+	lastEdit time.Time     // the modification time of the configuration file at that moment
 	notes    startup.Notes // the cluster's notes, as of the last applied change of settings
 	record   startup.Record
 	saved    string            // the text of the record on disk
@@ -47,6 +49,9 @@ type nodeStart struct {
 	onUserReset    func() // Options.OnUserReset; nil once the reset is applied
 
 	survey memberSurvey
+
+	differenceCount int           // the last result of countDifferences
+	recountAt       time.Duration // when that result expires
 }
 
 const (
@@ -74,6 +79,7 @@ func (p *nodeStart) setFile() {
 // onSettings is called when the replicated settings have changed.
 func (p *nodeStart) onSettings(settings map[string]string) {
 	p.notes = startup.ReadNotes(settings)
+	p.recountAt = 0
 	p.wake()
 }
 
@@ -425,26 +431,48 @@ func (p *nodeStart) statusFields() []string {
 	return texts
 }
 
-// currentDifferences reads the configuration file again, because an operator edits a file without restarting the node,
-// and returns its differences. If the file is invalid now, the last one counts: the next start reports the error.
+// currentDifferences returns the differences of the configuration as it is now. An operator edits files without
+// restarting the node, so the files are read again after an edit of the main file, and before a difference is reported.
+// If the configuration is invalid now, the last one counts: the next start reports the error.
 func (p *nodeStart) currentDifferences() [][3]string {
 	if p.plannedAt == 0 {
 		return nil
 	}
+	list := p.differences(p.lastRead)
+	if p.cfg.File() == "" {
+		return list
+	}
 
-	if p.cfg.File() != "" {
-		if cfg, err := p.cfg.LoadAgain(); err == nil {
-			p.lastRead = startup.NewFile(cfg, nil)
-		}
+	info, err := os.Stat(p.cfg.File())
+	mayBeOutdated := err == nil && (list != nil || !info.ModTime().Equal(p.lastEdit))
+	if !mayBeOutdated {
+		return list
+	}
+
+	p.lastEdit = info.ModTime()
+	if cfg, err := p.cfg.LoadAgain(); err == nil {
+		p.lastRead = startup.NewFile(cfg, nil)
 	}
 	return p.differences(p.lastRead)
 }
 
-// infoConfig returns a section of INFO that is not a default section, because the section reads files.
-func infoConfig(s *infoSource) []infoField {
-	count := len(s.start.currentDifferences())
-	if directive, _ := s.authorizer.differingFile(); directive != "" {
-		count++
+// recountPause limits how often INFO reads the files, because the event loop waits meanwhile.
+const recountPause = time.Second
+
+// countDifferences returns the number of directives that differ from the cluster. The users count as one.
+func (p *nodeStart) countDifferences() int {
+	if p.now.Mono < p.recountAt {
+		return p.differenceCount
 	}
-	return []infoField{{"config_differences", count}}
+
+	p.recountAt = p.now.Mono + recountPause
+	p.differenceCount = len(p.currentDifferences())
+	if directive, _ := p.authorizer.differingFile(); directive != "" {
+		p.differenceCount++
+	}
+	return p.differenceCount
+}
+
+func infoConfig(s *infoSource) []infoField {
+	return []infoField{{"config_differences", s.start.countDifferences()}}
 }

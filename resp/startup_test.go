@@ -365,9 +365,14 @@ func TestInfoCountsDifferencesFromTheCurrentFiles(t *testing.T) {
 	c.do("CONFIG REWRITE; ACL SAVE")
 	want("0")
 
-	if err := os.Truncate(c.running[0].cfg.File(), 0); err != nil {
+	path := c.running[0].cfg.File()
+	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Chtimes(path, time.Time{}, time.Now().Add(time.Minute)); err != nil { // File times are coarse.
+		t.Fatal(err)
+	}
+	c.run()
 	want("2")
 }
 
