@@ -84,8 +84,13 @@ func warnOfMissingDirectories(cfg *config.Config, log *slog.Logger) {
 
 // checkUsers builds a Core, because only its command table can judge aclfile and rename-command.
 func checkUsers(cfg *config.Config, log *slog.Logger) error {
-	_, err := NewCore(CoreOptions{
-		Config: cfg, Log: log, Rand: rand.New(rand.NewPCG(0, 0)), Clock: func() time.Duration { return 0 },
+	seed, err := randomSeed()
+	if err != nil {
+		return err
+	}
+
+	_, err = NewCore(CoreOptions{
+		Config: cfg, Log: log, Rand: rand.New(rand.NewChaCha8(seed)), Clock: func() time.Duration { return 0 },
 	})
 	return err
 }
