@@ -38,10 +38,7 @@ var errNodeEnded = errors.New("the node has stopped or is restarting: its log ha
 func (db *Node) serveControl() error {
 	path := db.cfg.Str("control-socket")
 	if path == "" {
-		if db.cfg.Bool("await-restore") || db.cfg.Bool("await-refill") {
-			return errors.New("await-restore and await-refill require control-socket")
-		}
-		return nil
+		return checkControl(db.cfg)
 	}
 	controlled.node.Store(db)
 	stop, err := control.Listen(path, handleControl)
