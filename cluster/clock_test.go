@@ -85,3 +85,36 @@ func TestOperatorCanSetClusterTimeBack(t *testing.T) {
 		t.Errorf("after a restart the time is %d ms, at %d ms", other.sm.lastMs, now)
 	}
 }
+
+func TestEntryHasTheSameTimeOnAllNodes(t *testing.T) {
+	c := newTestCluster(t, 1, 3, nil)
+	leader := c.leader()
+	follower := c.node(leader.i%3 + 1)
+	follower.wrong = 50 * time.Millisecond
+
+	write := follower.propose("x")
+	c.until("the write is applied", time.Second, func() bool { return write.applied == 1 })
+
+	if follower.sm.lastMs != leader.sm.lastMs {
+		t.Errorf("the entry has the time %d at the follower, and %d at the leader", follower.sm.lastMs, leader.sm.lastMs)
+	}
+}
+
+// No entry follows the snapshot, so only the snapshot knows the time of the log.
+func TestTimeOfASnapshotSurvivesARestart(t *testing.T) {
+	c := newTestCluster(t, 1, 1, nil)
+	d := c.node(1)
+	d.wrong = 10 * time.Second
+	c.writeTo(1, "before", 1)
+	snapshotMs := d.sm.lastMs
+	d.awaitSnapshot()
+
+	c.kill(1)
+	d.wrong = 0
+	c.restart(1)
+	c.writeTo(1, "after", 1)
+
+	if d.sm.lastMs < snapshotMs {
+		t.Errorf("the time of the log goes back from %d to %d", snapshotMs, d.sm.lastMs)
+	}
+}

@@ -221,3 +221,20 @@ func TestOldShardMembersRejectRecoveredEpoch(t *testing.T) {
 		t.Errorf("the old members have a leader beside the recovered node:\n%s", c)
 	}
 }
+
+// The member that answers late may be a recovered node, beside which the old quorum must not serve (E5).
+func TestRestartedQuorumWaitsForASlowMember(t *testing.T) {
+	c := newTestCluster(t, 407, 3, withEpochs)
+	c.node(3).paused = true
+	c.kill(1)
+	c.kill(2)
+
+	began := c.net.now
+	c.restart(1)
+	c.restart(2)
+	c.until("a leader", 5*time.Second, func() bool { return c.leader() != nil })
+
+	if waited := c.net.now - began; waited < memberWaitMs*time.Millisecond*9/10 {
+		t.Errorf("the quorum waits only %v for the slow member", waited)
+	}
+}

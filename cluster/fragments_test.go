@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -206,5 +207,37 @@ func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
 		if isKept := batches[0].data != nil; isKept != (file != nil) {
 			t.Errorf("the batch is kept: %v; the view has a virtual file: %v", isKept, file != nil)
 		}
+	}
+}
+
+// The leader may have received every fragment, and may still commit the batch (I3).
+func TestLargeBatchThatWasSentWhollyIsUncertain(t *testing.T) {
+	c := newTestCluster(t, 27, 3, inFragments)
+	follower := c.node(c.leader().i%3 + 1)
+
+	c.isolate(c.net.cut, follower.i)
+	large := follower.proposeLarge(strings.Repeat("v", fragmentBytesTest+1))
+	c.until("the batch fails", 20*time.Second, func() bool { return large.err != nil })
+
+	if !errors.Is(large.err, ErrUncertain) {
+		t.Errorf("the batch fails with %q, want ErrUncertain", large.err)
+	}
+}
+
+// A node that applies old entries must keep the same fragments as the nodes that applied the entries on time (P3).
+func TestFragmentsAreDroppedByTheTimeOfTheEntry(t *testing.T) {
+	c := newTestCluster(t, 28, 1, inFragments)
+	g := c.node(1).n.groups.all[1]
+	dueMs := g.n.proc.now.UnixMs - 100
+	g.unfinished = []partialBatch{{origin: 1, total: 100, dueMs: dueMs, warned: true}}
+
+	g.dropAbandoned(dueMs - 1)
+	if len(g.unfinished) != 1 {
+		t.Fatal("an entry before the deadline drops the fragments")
+	}
+
+	g.dropAbandoned(dueMs)
+	if len(g.unfinished) != 0 {
+		t.Error("the entry at the deadline keeps the fragments")
 	}
 }

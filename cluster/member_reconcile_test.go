@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -52,4 +53,18 @@ func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	behind.delay = false
 	behind.posts = append(behind.posts, behind.delayed...)
 	c.until("the vote has gone", 5*time.Second, func() bool { return hasEnded && !demoted.n.groups.byID(1).isVoter() })
+}
+
+// A voter without the log would enlarge the quorum before it can contribute to the quorum.
+func TestNewMemberBeginsAsALearner(t *testing.T) {
+	c := newTestCluster(t, 1, 3, nil)
+	g := c.leader().n.groups.all[1]
+	d := c.addNode()
+
+	c.join(d.i, 1)
+	c.until("the group has the new member", 5*time.Second, func() bool { return len(g.members()) == 4 })
+
+	if slices.Contains(g.conf.GetVoters(), d.n.Number) {
+		t.Error("the new member begins as a voter")
+	}
 }

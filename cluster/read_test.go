@@ -125,3 +125,44 @@ func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
 		}
 	}
 }
+
+// The other three voters may have elected a leader and acknowledged writes (I7).
+func TestLeaderAndFollowerOfFiveConfirmNoRead(t *testing.T) {
+	c := newTestCluster(t, 149, 5, nil)
+	leader := c.leader()
+	follower := c.node(leader.i%5 + 1)
+
+	c.isolate(c.net.cut, leader.i, follower.i)
+	read := follower.read()
+	c.until("the read ends", 10*time.Second, func() bool { return read.done })
+
+	if read.err == nil {
+		t.Error("two of five voters have confirmed a read")
+	}
+}
+
+// A confirmation that was requested before a read arrived may lack a write that precedes the read (I7).
+func TestReadIsNotConfirmedByAnEarlierRound(t *testing.T) {
+	const roundTrip = 40 * time.Millisecond
+	c := newTestCluster(t, 150, 3, nil)
+	c.net.delay = roundTrip / 2
+	follower := c.node(c.leader().i%3 + 1)
+
+	arrivals := map[*testRead]time.Duration{}
+	answered := 0
+	c.until("20 rounds", 5*time.Second, func() bool {
+		for read, arrival := range arrivals {
+			if !read.done {
+				continue
+			}
+			if took := c.net.now - arrival; took < roundTrip {
+				t.Fatalf("a read is confirmed after %v, which is less than a round trip", took)
+			}
+			delete(arrivals, read)
+			answered++
+		}
+
+		arrivals[follower.read()] = c.net.now
+		return answered >= 20
+	})
+}

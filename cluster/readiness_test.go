@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -109,5 +110,18 @@ func TestNodesThatAllStopDoNotWait(t *testing.T) {
 		c.until("the node may stop", 200*time.Millisecond, d.n.MayStop)
 		c.kill(d.i)
 		c.run(100 * time.Millisecond)
+	}
+}
+
+// A rolling restart stops the next node as soon as the new member serves.
+func TestNewMemberServesOnlyWithItsVote(t *testing.T) {
+	c := newTestCluster(t, 1, 2, nil)
+	d := c.addNode()
+
+	c.join(d.i, 1)
+	c.until("the new member serves", 10*time.Second, d.n.MayServe)
+
+	if !slices.Contains(d.n.groups.all[1].conf.GetVoters(), d.n.Number) {
+		t.Error("the new member serves without its vote")
 	}
 }

@@ -168,3 +168,18 @@ func TestUnauthenticatedLinksLeaveRoomForMembers(t *testing.T) {
 		t.Fatalf("%d strangers are still there", n)
 	}
 }
+
+// The metadata cannot record the new addresses, because the two voters that have moved are needed for a quorum.
+func TestMovedVotersFindEachOtherThroughALearner(t *testing.T) {
+	c := newTestCluster(t, 8, 4, nil)
+	for i := 1; i <= 3; i++ {
+		c.kill(i)
+	}
+
+	for _, i := range []int{2, 3} {
+		c.node(i).addr.Host += "-moved"
+		c.restart(i)
+	}
+
+	c.until("the moved voters elect a leader", 10*time.Second, func() bool { return c.leader() != nil })
+}

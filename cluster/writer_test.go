@@ -351,3 +351,16 @@ func TestLeaderStopsOnCorruptLogEntry(t *testing.T) {
 	c.until("the leader stops", 5*time.Second, func() bool { return l.err != nil })
 	c.until("the others go on", 5*time.Second, func() bool { return c.leader() != nil && c.leader() != l })
 }
+
+// WAITAOF waits until the entry counts as durable.
+func TestPeriodicSyncMakesEntriesDurable(t *testing.T) {
+	c := newTestCluster(t, 7, 1, func(cfg *Config) { cfg.Sync = EverySec })
+	c.run(2 * time.Second) // The node saves its identity with a separate sync.
+
+	c.writeTo(1, "x", 1)
+	c.run(2 * time.Second)
+
+	if g := c.node(1).n.Status().Groups[1]; g.Durable != g.Last {
+		t.Errorf("after the periodic sync, entries are durable up to %d of %d", g.Durable, g.Last)
+	}
+}

@@ -143,3 +143,28 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 		}
 	}
 }
+
+// A read must not see a half-applied entry (B1).
+func TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd(t *testing.T) {
+	h := newHarness(t)
+	writer, reader := h.dial(), h.dial()
+	h.rep.atOnce = false
+	reader.send("GET", "k")
+	h.rest(reader)
+
+	isConfirmed := false
+	h.suspended(func() {
+		if !isConfirmed {
+			isConfirmed = true
+			h.rep.readsReady()
+		}
+	})
+	writer.sendAll("MULTI|SET k half|SET k whole|EXEC")
+	h.commitAll(writer)
+	h.srv.CaughtUp()
+	h.rest(reader)
+
+	if got := reader.got(); got != "$5\r\nwhole\r\n" {
+		t.Errorf("the read sees a half-applied entry: %q", got)
+	}
+}

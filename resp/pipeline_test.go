@@ -217,3 +217,23 @@ func TestHugeTimeoutsDoNotOverflow(t *testing.T) {
 	c.expect("+OK\r\n", "CLIENT", "PAUSE", "10000000000000", "WRITE")
 	c.expect("", "SET", "a", "1")
 }
+
+// A read that waits for its round must not see a later write of its connection (S3).
+func TestWriteDoesNotOvertakePendingRead(t *testing.T) {
+	h := newHarness(t)
+	h.rep.atOnce = false
+	c := h.dial()
+
+	c.send("GET", "n")
+	h.rest(c)
+	c.send("INCR", "n")
+	h.rest(c)
+	if len(h.rep.queue) > 0 {
+		t.Fatal("the write is proposed before the read has run")
+	}
+
+	h.commitAll(c)
+	if got, want := c.got(), "$-1\r\n:1\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

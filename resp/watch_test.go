@@ -130,3 +130,22 @@ func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 		})
 	}
 }
+
+// The watched key is still unchanged when EXEC is proposed, so only the log can decide.
+func TestExecAbortsBehindAnUnappliedWrite(t *testing.T) {
+	h := newHarness(t)
+	watcher, writer := h.dial(), h.dial()
+	watcher.do("WATCH", "k")
+	watcher.do("MULTI")
+	watcher.do("SET", "k", "watcher")
+
+	h.rep.atOnce = false
+	writer.send("SET", "k", "writer")
+	h.turn(writer)
+	watcher.send("EXEC")
+	h.commitAll(watcher, writer)
+
+	if got := watcher.got(); got != "*-1\r\n" {
+		t.Errorf("EXEC replies %q, want an abort", got)
+	}
+}

@@ -85,6 +85,9 @@ func searchFor(t testing.TB, x *Index, v []float32, s Search) (found []Found, wo
 	found, _ = x.Search(&q, s, nil)
 	slots := map[uint32]bool{}
 	for i, f := range found {
+		if !x.live.has(f.Slot) {
+			t.Fatalf("the search finds the removed vector in slot %d", f.Slot)
+		}
 		if slots[f.Slot] || !x.matches(f.Slot, s.Within) || i > 0 && f.Distance < found[i-1].Distance {
 			t.Fatalf("result %d is there twice, unwanted or out of order: %v", i, found)
 		}

@@ -165,3 +165,19 @@ func TestFollowerCatchesUpWhenItsLinkWidens(t *testing.T) {
 		s.requireService(current, lagging)
 	})
 }
+
+// The write is in the log of the former leader, which cannot know whether a follower has received the entry.
+func TestLeaderThatIsCutOffReportsAnUnknownOutcomeAndIsUnready(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader := s.leader(1)
+		c := s.connect(leader)
+		c.expect(history.OK, "SET", "key", "first")
+
+		s.cutOff(leader)
+		if reply := c.do("SET", "key", "second"); !strings.HasPrefix(reply, "-UNCERTAIN") {
+			s.failf("the reply is %q, want an unknown outcome", reply)
+		}
+
+		s.until("/readyz fails", healLimit, func() bool { return leader.core.Readiness() != nil })
+	})
+}

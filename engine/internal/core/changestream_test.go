@@ -545,3 +545,16 @@ func TestExpiredChangeStreamStopsRecording(t *testing.T) {
 		t.Errorf("the new recording has %s entries: %s", got, n.in(0, "FOXTAIL CHANGES"))
 	}
 }
+
+func TestExpiryInAnEmptyEntryIsRecorded(t *testing.T) {
+	n := newNode(t)
+	f := n.consumer(t)
+	n.in(0, "SET k 1 PX 10")
+
+	n.nowMs += 1000
+	n.apply()
+
+	if got := f.readOn(); !slices.Contains(got, "expired k") {
+		t.Errorf("the stream has %q, want the expiry, too", got)
+	}
+}

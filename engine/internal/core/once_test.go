@@ -397,3 +397,14 @@ func TestOnceLossesSurviveASnapshot(t *testing.T) {
 		n.wantOnce(a, 6, "INCR a", ":4")
 	}
 }
+
+func TestRepeatedOnceTransactionPushesNothing(t *testing.T) {
+	n := newNode(t)
+	begin := Queued{0, OnceArgs(args("ONCE "+n.newSession()+" 1"), "default", 2)}
+
+	for range 2 {
+		n.exec(nil, begin, Queued{0, args("RPUSH list x")})
+	}
+
+	n.want("LLEN list", ":1")
+}

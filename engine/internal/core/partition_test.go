@@ -295,3 +295,15 @@ func TestReturningPartitionHasNoStaleKeys(t *testing.T) {
 		t.Errorf("%d keys are left to be divided; it follows %+v", left, n.e.Followed())
 	}
 }
+
+func TestPartitioningMovesTheLastKey(t *testing.T) {
+	n := newNode(t)
+	n.wantIn(0, "MSET a 1 b 1 c 1", "+OK")
+
+	n.cut()
+	for range 3 {
+		n.divide(1)
+	}
+
+	n.wantIn(0, "DBSIZE", ":3")
+}

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 func TestSearchWritesOfAPrimaryAreSkippedUntilTheLevelRises(t *testing.T) {
@@ -22,6 +24,26 @@ func TestSearchWritesOfAPrimaryAreSkippedUntilTheLevelRises(t *testing.T) {
 		}
 		if want := "there is no " + strings.TrimPrefix(string(args[0]), "_"); !strings.Contains(log.String(), want) {
 			t.Errorf("the log has %q, want %q", log.String(), want)
+		}
+	}
+}
+
+func TestEachWriteReachesOneMovingPart(t *testing.T) {
+	write := bytes.Fields([]byte("SET key value"))
+	for _, inTransaction := range []bool{false, true} {
+		s := stream{link: new(sourceLink), inside: inTransaction}
+		s.link.from.Move = 1
+
+		reached := 0
+		for part := engine.PartsFrom; part < engine.Numbers; part++ {
+			s.link.from.Into = part
+			if !s.isForOthers(write) {
+				reached++
+			}
+		}
+
+		if reached != 1 {
+			t.Errorf("in a transaction: %v: the write reaches %d parts, want 1", inTransaction, reached)
 		}
 	}
 }
