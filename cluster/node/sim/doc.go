@@ -157,118 +157,15 @@
 //	C34 With pop-delivery at-least-once, each acknowledged job is written to a worker or is in its queue, and no job
 //	    repeats without a fault or a move. Otherwise no job repeats at all. No outage gives a worker an error that ends
 //	    its process (queues.go). A push serves no worker that its node has seen leave (queues_departure.go).
+//	C35 Without a fault, no member of a full cache refuses a request during snapshots and consistency checks, and a
+//	    check holds no writes. The runs with evictions end with this phase (full_cache.go).
 //
-// # What catches what
+// # Testing the checks
 //
-// A planted mistake is a deliberate bug that tests the checks. The table lists each mistake, the check that caught it,
-// and the number of seeds, counted from 1, that passed first. Package planted builds the faulty code. This test
-// searches for each mistake from three starting seeds, for at most three minutes:
+// Package planted builds the simulator with deliberate bugs, and proves for each check that a scenario or a search
+// through seeds (hunt_test.go) makes the check fail. A new check needs such a bug too.
 //
-//	TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted -timeout 1h
-//
-//	a new member serves before it has its vote              C9 126
-//	two nodes begin a cluster from one list                 C3   3
-//	a member's new address is ignored                       C9   6
-//
-//	session reports an unknown outcome as a failure         C7   0
-//	acknowledgement before the commit                       C4   0
-//	a read rides on a write that was proposed before        C7  11
-//	a write overtakes a read of its connection              C8   0 (resp's own assertion)
-//	replies out of order                                    C10  0
-//	a pop served by another node's entry gets no reply      C10  5
-//	waiting calls forgotten when the leader changes         C10 13
-//	WATCH compared when EXEC is proposed                    C7   0
-//	WATCH fooled by DEL and SET                             C7   0
-//	log cut beyond its snapshot                             C8   0
-//	read before its index is applied                        C7   2
-//
-//	follower serves reads from its own state                C7   0
-//	leader serves reads without a round                     C7   9
-//	leader and follower of five confirm a read alone        C7
-//	a confirmed round confirms later rounds                 C7
-//	WATCH at the leader notes too late an index             C7
-//	acknowledgement before the sync                         C3   0
-//	failed sync ignored                                     C8   1
-//	forwarded proposal taken twice in one term              C4   3
-//	forwarded proposal taken in another term                C4   4
-//	proposals sent again within their term (by hand)        C4  17
-//	owner found by number without incarnation               C5   0
-//	outstanding forgotten when a snapshot is installed      C4  18
-//	vote not written                                        C3   3
-//	learners vote                                           C9   7
-//	an append that the power cut short counts as lost       C9  51
-//	unknown outcome reported as not applied                 C4   0
-//	snapshot drops a key                                    C6   0
-//	restore keeps the old state                             C1   0
-//	time of a snapshot forgotten at a restart               C2   0
-//	entries applied with the local clock                    C1   0
-//	deadline never proposed                                 C9   7
-//	a leader trusts its clock, years ahead of the others    C2  24
-//	a removed node is not told so                           C9   1
-//	MULTI applied in part                                   C7   0
-//	what is new is used as soon as one node knows it        C8   3
-//	an entry means what the program knows, not its batch    C6   5
-//	EXEC runs after a refused WATCH                         C7  19
-//	a killed script is not undone                           C17  0
-//	a killed command is not undone                          C20 79
-//	a long command does not wait for its verdict            C6   0
-//	a node refuses writes by its own maxmemory              C6  13
-//	WATCH ignored                                           C7   0
-//	the source's commands applied at any place              C15 36
-//	eviction takes keys that must not vanish                C7   9
-//	everysec's sync is not noted as durable                 C14  0
-//	expired keys are not among the changes                  C17  0
-//	reading after changes that were trimmed away            C17 38
-//	a shard goes on with a database that has left           C16  6
-//	a shard replies to reads of a database that has left    C7   6
-//	a write to another shard is sent again when that breaks C7  66
-//	a key is left behind when the database is cut           C7   6
-//	a part arrives without what a transaction has changed   C7 205
-//	a move's last step comes late, and deletes (by hand)    C7 145
-//	ONCE runs a command again                               C7   5
-//	a shard gets no replies of ONCE with a database         C7  53
-//	fencing tokens are the time alone                       C18 27
-//	a lock that expires wakes no blocked call               C18 27
-//	eviction takes locks                                    C18 80
-//	a database moves without the last token of its locks    C18  9
-//	RANGE does not merge the replies of shards              C19 23
-//	an index misses what expires                            C20  0
-//	a query reads half of an index                          C20  0
-//	no index is built after a snapshot                      C20  0
-//	a database moves without its indexes                    C20  6
-//	a query leaves out a shard                              C20 23
-//	links are written into another vector set               C21
-//	a removal frees its slot at once                        C21
-//	a search returns a removed vector                       C21
-//	a clone shares its links without copying them           C21
-//	a node that starts forgets which sets wait for links    C21
-//	a node is ready while behind, or without a leader       C22
-//	/readyz ignores the serving state                       C22
-//	the verdict ignores followers, or failing writes        C22
-//	the first step does not help                            C22
-//	the first step revives an abandoned cluster             C13
-//	leaders hand over to an equal priority                  C24
-//	an operator's transfer outlasts a new priority          C24
-//	a batch carries no revision of the users                C25
-//	a user that is created again counts as the same user    C25
-//	a blocked call outlives its user's permission           C25
-//	a login takes no read ticket                            C25
-//	an unconfirmed session is not checked again             C25
-//	a read is not checked again when its ticket is ready    C25
-//	old members ignore an epoch, or yield despite writes    C26
-//	old members serve in a conflict, or too early           C26
-//	an expiry causes a conflict; a choice does not end it   C26
-//	a recovered cluster shares the old members' archive     C26
-//	only the recovered node knows of the loss               C26
-//	a name is ignored, or a running member is replaced      C29
-//	a stale size wins; a removed node joins early, or never C29
-//	a bootstrap does not hear from every pod                C29
-//	a permission to stop ignores a rival, or the quorum     C27
-//	a worker that has left keeps waiting                    C34
-//	no receipt is proposed                                  C34
-//
-// Each planted mistake that breaks liveness, or one of C30 to C33, is caught by a scenario, which
-// scenario_planted_test.go names.
+//	TEST_LONG=1 go test ./cluster/node/sim/planted -v
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -39,12 +39,16 @@ func init() { flag.TextVar(&mode, "mode", Any, "of the nodes; any: the seed deci
 
 // TestSeeds runs one simulation for each seed.
 func TestSeeds(t *testing.T) {
+	runSeeds(t, optionsFromFlags(t), cmp.Or(*seeds, tier.Sample(2, 4)))
+}
+
+func optionsFromFlags(t *testing.T) Options {
 	opt := Options{Seed: *seed, Faulty: *faulty, Nodes: *nodes, Mode: mode, Disaster: *strike, Skip: skipped(t)}
 	opt.Audit, opt.Priorities, opt.Only = *audits, *prefer, *only
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
-	runSeeds(t, opt, cmp.Or(*seeds, tier.Sample(2, 4)))
+	return opt
 }
 
 func TestAuditedSeeds(t *testing.T) {

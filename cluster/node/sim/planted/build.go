@@ -21,41 +21,57 @@ import (
 // after the test.
 func Build(t testing.TB, pkg string, command ...string) string {
 	t.Helper()
-	return build(t, Mistakes, pkg, command...)
+	return newOverlay(t).build(t, pkg, command...)
 }
 
-func build(t testing.TB, mistakes []Mistake, pkg string, command ...string) string {
+// overlay is a temporary directory with the modified source files, and with the binaries that are built from them.
+type overlay struct {
+	root string // of the module
+	dir  string
+}
+
+// index returns the path of the file that maps the original source files to the modified files.
+func (o overlay) index() string { return filepath.Join(o.dir, "overlay.json") }
+
+func newOverlay(t testing.TB) overlay {
 	t.Helper()
 	root, err := harness.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := testcache.DependOn(root, "-test", pkg); err != nil {
-		t.Fatal(err)
-	}
-	sources, err := plant(root, mistakes)
+	sources, err := plant(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
+
+	o := overlay{root: root, dir: t.TempDir()}
 	replace := map[string]string{}
 	for path, text := range sources {
-		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), "-", filepath.Base(path)))
+		replace[path] = filepath.Join(o.dir, fmt.Sprint(len(replace), "-", filepath.Base(path)))
 		if err := os.WriteFile(replace[path], []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	overlay := filepath.Join(dir, "overlay.json")
-	bin := filepath.Join(dir, "planted")
+
 	text, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(overlay, text, 0o600); err != nil {
+	if err := os.WriteFile(o.index(), text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("go", append(command, "-overlay", overlay, "-o", bin, pkg)...)
-	cmd.Dir = root
+	return o
+}
+
+func (o overlay) build(t testing.TB, pkg string, command ...string) string {
+	t.Helper()
+	if err := testcache.DependOn(o.root, "-test", pkg); err != nil {
+		t.Fatal(err)
+	}
+
+	bin := filepath.Join(o.dir, "planted"+strings.ReplaceAll(pkg, "/", "-"))
+	cmd := exec.Command("go", append(command, "-overlay", o.index(), "-o", bin, pkg)...)
+	cmd.Dir = o.root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %v\n%s", cmd, err, out)
 	}
@@ -73,16 +89,16 @@ var plantedMistake = os.Getenv("PLANT_MISTAKE")
 
 // plant inserts the mistakes into copies of the source files, and returns the modified texts by path. Its error names
 // every mistake whose quoted text no longer matches the code.
-func plant(root string, mistakes []Mistake) (map[string]string, error) {
+func plant(root string) (map[string]string, error) {
 	changed := map[string]string{}
 	var errs []error
-	for _, m := range mistakes {
+	for _, m := range rows {
 		bodies := map[string]string{} // modified function bodies, by path and signature
 		for _, c := range m.changes {
 			dir := filepath.Join(root, c.dir)
 			changed[filepath.Join(dir, "planted_mistake.go")] = fmt.Sprintf(header, filepath.Base(dir))
-			if err := c.plant(dir, m.Name, bodies, changed); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %s: %w: %s", m.Name, c.function, err, c.text))
+			if err := c.plant(dir, m.name, bodies, changed); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %s: %w: %s", m.name, c.function, err, c.text))
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package planted
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,11 +14,11 @@ func TestEveryMistakeStillAppliesToTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sources, err := plant(root, slices.Concat(Mistakes, inFlow))
+	sources, err := plant(root)
 	if err != nil {
 		t.Errorf("%v\nMend these rows in cluster/node/sim/planted: "+
 			"plant the mistake where the code does the same now. "+
-			"Then see that it is caught: TEST_LONG=soak go test ./cluster/node/sim -run TestPlanted/NAME", err)
+			"Then see that it is caught: TEST_LONG=1 go test ./cluster/node/sim/planted -run /NAME", err)
 	}
 	// A mistake chooses one body of a function, so that all of its changes there are in that one.
 	for path, text := range sources {

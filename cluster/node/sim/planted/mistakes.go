@@ -2,28 +2,32 @@ package planted
 
 import "slices"
 
-// Mistake is a deliberate bug that the simulator must find within minutes, from each of three starting seeds.
+// Mistake describes a deliberate bug.
 type Mistake struct {
-	// Name selects the runs: "everysec-..." is looked for in that mode, "disaster-..." in runs with a disaster, and
-	// "...audit-..." in audited runs. "priority-..." is looked for in runs with leader priorities, and
-	// "recovery-..." in the runs of TestRecoveries. "pods-..." is looked for in the runs of TestPods.
-	Name    string
-	Seed1   bool   // the run with seed 1 already detects the mistake
-	Caught  string // pattern that the expected failure message must match
-	changes []change
+	Name string // the value of PLANT_MISTAKE that activates the bug
+	// Deprecated: Seed1 is always false, because no mistake depends on a seed of the simulator.
+	Seed1  bool
+	Caught string // pattern that the expected failure message must match
 }
 
-// Focus restricts simulator runs to one kind of fault and one cluster size, so that a mistake is found much sooner.
-type Focus struct {
-	Fault string // the only kind of fault
-	Nodes int    // cluster size; 0 lets the seed decide
+// Mistakes lists all deliberate bugs.
+var Mistakes = describe(rows)
+
+func describe(rows []row) (mistakes []Mistake) {
+	for _, r := range rows {
+		mistakes = append(mistakes, Mistake{Name: r.name, Caught: r.caughtBy.failure})
+	}
+	return mistakes
 }
 
-// Focuses maps the name of each mistake that needs a rare coincidence to the kind of run that finds it quickly.
-var Focuses = map[string]Focus{
-	"read-without-quorum":        {"pause the leader, cut it off, and resume it", 5},
-	"read-confirms-later-rounds": {"pause the leader, cut it off, and resume it", 3},
-	"command-needs-no-verdict":   {"kill scripts", 3},
+// rows defines the mistakes, with one file for each package or topic.
+var rows = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers,
+	inPods, inRecovery, inLiveness, inPostponing, inStopPermission, inMembers, inQueues, inFlow)
+
+type row struct {
+	name     string
+	changes  []change
+	caughtBy catcher
 }
 
 // change replaces a fragment of a function's source with faulty code. The fragment must occur exactly once in the
@@ -33,6 +37,34 @@ type change struct {
 	text, mistake string
 }
 
-// Mistakes lists all deliberate bugs. They are defined in one file for each package or topic.
-var Mistakes = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers,
-	inPods, inRecovery, inLiveness, inPostponing, inStopPermission, inMembers, inQueues)
+// catcher is a test that passes without a mistake, and fails with the mistake.
+type catcher struct {
+	dir     string
+	test    string // the full name of a test or subtest
+	failure string // a pattern for the test's output, which rules out a failure for an unrelated reason
+	isSlow  bool   // the test runs in the slow tier instead of the default tier
+	flags   []string
+}
+
+// simulator is the directory of the package with the scenarios and hunts.
+const simulator = "cluster/node/sim"
+
+// test names a test of the default tier.
+func test(dir, name, failure string) catcher {
+	return catcher{dir: dir, test: name, failure: failure}
+}
+
+// slowTest names a test that the default tier skips.
+func slowTest(dir, name, failure string) catcher {
+	return catcher{dir: dir, test: name, failure: failure, isSlow: true}
+}
+
+// seededTest names a test that would otherwise take the seed of its input from the clock.
+func seededTest(dir, name, failure string) catcher {
+	return catcher{dir: dir, test: name, failure: failure, flags: []string{"-seed=1"}}
+}
+
+// scenario names a scripted run of the simulator. The pattern applies to the failed check, and not to the trace.
+func scenario(name, failure string) catcher {
+	return slowTest(simulator, name, "scenario failed: .*("+failure+")")
+}

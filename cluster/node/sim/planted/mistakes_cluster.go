@@ -1,74 +1,78 @@
 package planted
 
-var inCluster = []Mistake{
+var inCluster = []row{
 	// Deliberate bugs in linearizable reads.
-	{"follower-read", true, "is not linearizable", []change{
+	{"follower-read", []change{
 		{"cluster", "Node.Read", `if g.readable() {`, `if true {`},
-	}},
-	{"leader-read", false, "is not linearizable", []change{
+	}, test("cluster", "TestLeaderAndFollowerOfFiveConfirmNoRead", "have confirmed a read")},
+	{"leader-read", []change{
 		{"cluster", "Node.Read", `if g.readable() {`, `if g.readable() || g.isLeader() {`},
-	}},
-	{"read-unapplied", false, "is not linearizable", []change{
+	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/paused_leader", `found:\s+1 entries, the last is old`)},
+	{"read-unapplied", []change{
 		{"cluster", "reads.finish", `&& g.applied >= round.index`, ``},
-	}},
-	{"read-without-quorum", true, "is not linearizable", []change{
+	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/paused_leader", `found:\s+1 entries, the last is old`)},
+	{"read-without-quorum", []change{
 		{"cluster", "reads.answer", `!g.isQuorumWith(m.GetFrom())`, `g.direct.isOn`},
-	}},
-	{"read-confirms-later-rounds", true, staleRead, []change{
+	}, test("cluster", "TestLeaderAndFollowerOfFiveConfirmNoRead", "have confirmed a read")},
+	{"read-confirms-later-rounds", []change{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
-	}},
+	}, test("cluster", "TestReadIsNotConfirmedByAnEarlierRound", "less than a round trip")},
 
 	// Deliberate bugs in the handling of proposals.
-	{"forward-twice", false, "is applied twice", []change{
+	{"forward-twice", []change{
 		{"cluster", "proposals.acceptForwarded", `|| f.seq <= ps.acceptedSeq[f.incarnation]`, ``},
-	}},
-	{"forward-any-term", false, "is applied twice", []change{
+	}, test("cluster", "TestRepeatedProposalIsAppliedOnce", `applied \["first" "first"`)},
+	{"forward-any-term", []change{
 		{"cluster", "proposals.acceptForwarded", `g.term != term ||`, ``},
-	}},
-	{"skipped-forgotten", false, "is applied twice", []change{
+	}, test("cluster", "TestProposalForAnotherTermIsIgnored", `applied \["late"`)},
+	{"skipped-forgotten", []change{
 		{"cluster", "proposals.skipped", `ps.failWhere(isSent,`, `return; ps.failWhere(isSent,`},
-	}},
-	{"owner-by-number", true, "is given to the owner|interface conversion", []change{
+	}, test("cluster", "TestProposalCoveredByASnapshotIsUncertain", "want ErrUncertain")},
+	{"owner-by-number", []change{
 		{"cluster", "proposals.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
-	}},
-	{"unknown-as-failed", true, "reported as not applied|failed with: the write was not applied", []change{
+	}, test("cluster", "TestEntryOfAnotherProcessAnswersNoProposal", `answered by the entry "of the leader"`)},
+	{"unknown-as-failed", []change{
 		{"cluster", "proposals.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
-	}},
-	{"deadline-never", true, "liveness|is well, and does not answer", []change{
+	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/forwarding",
+		`found:\s+failed: the write was not applied`)},
+	{"deadline-never", []change{
 		{"cluster", "proposals.proposeDeadline", `ps.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)`, ``},
-	}},
+	}, test("cluster", "TestSingleNodeAppliesInTheTurnOfTheProposal", "deadline entry not applied")},
 
 	// Deliberate bugs in snapshots that are taken while an entry is partly applied.
-	{"forecast-misses-scripts", true, "against its forecast", []change{
+	{"forecast-misses-scripts", []change{
 		{"engine/internal/core", "forecast.note", `f.mayWait = true`, `f.mayWait = cmd.runs == 0`},
-	}},
+	}, scenario("TestSnapshotDuringEachKindOfOpenEntry", "against its forecast")},
+
+	// Deliberate bugs in the event loop.
+	{"idle-node-spins", []change{
+		{"cluster", "Node.Turn", `return n.wake(), nil`, `return now.Mono, nil`},
+	}, test("cluster", "TestSingleNodeAppliesInTheTurnOfTheProposal", "a deadline far away")},
 
 	// Deliberate bugs in rolling upgrades.
-	{"level-raised-early", false, "install a newer one", []change{
+	{"level-raised-early", []change{
 		{"cluster", "meta.raiseLevel", `a.Level - b.Level`, `b.Level - a.Level`},
-	}},
-	{"level-reaches-the-removed", false, "install the newer one again", []change{
+	}, test("cluster", "TestFeatureLevelRisesAfterLastNodeIsUpgraded", "feature level is too high")},
+	{"level-reaches-the-removed", []change{
 		{"cluster", "levelRaise.propose", `|| g.hasOlder(to)`, ``},
-	}},
+	}, test("cluster", "TestRemovingLastOldNodeRaisesFeatureLevel", "still has the old node")},
 
 	// Deliberate bugs in the handling of nodes that lost entries in a power failure.
-	{"everysec-loser-votes", false, "lost power soon after|which is in no entry|is not linearizable", []change{
+	{"everysec-loser-votes", []change{
 		{"cluster", "group.mayElect", `case !some:`, `case !some || true:`},
-	}},
-	{"loser-not-filled", false, "liveness|is well, and does not answer", []change{
+	}, test("cluster", "TestVoterRejectsCandidateLackingItsLostEntry", "leads without the entry")},
+	{"loser-not-filled", []change{
 		{"cluster", "group.newTermFor", `if p == nil`, `if true`},
-	}},
-	{"everysec-replaced-is-kept", false,
-		"entries that were replaced|QUARANTINED|stopped|liveness|is not that of node|lost power soon after",
-		[]change{
-			{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
-		}},
-	{"everysec-durable-unnoticed", true, "all that is written is durable", []change{
+	}, test("cluster", "TestLeaderRepairsNodeWithRolledBackDirectory", "in vain: settled again")},
+	{"everysec-replaced-is-kept", []change{
+		{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
+	}, test("cluster", "TestNodeWithDivergentLogDoesNotCountForQuorum", "in vain: .* its history is another")},
+	{"everysec-durable-unnoticed", []change{
 		{"cluster", "writer.syncPeriodically", `max(g.durable, g.syncingUpTo)`, `g.durable`},
-	}},
+	}, test("cluster", "TestPeriodicSyncMakesEntriesDurable", "entries are durable up to")},
 
 	// Deliberate bugs in the fragmentation of large batches.
-	{"part-missing", true, "is not linearizable|can't be decoded", []change{
+	{"part-missing", []change{
 		{"cluster", "fragments.cutNext", `l.cut = end`,
 			`if l.cut != 0 && end != len(l.Data) && p.seq%8 == 0 {
 				g.proposals.local = g.proposals.local[:len(g.proposals.local)-1]
@@ -79,91 +83,86 @@ var inCluster = []Mistake{
 				u.data = append(u.data, make([]byte, gap)...)
 			}
 			if u.first != h.fragment.first ||`},
-	}},
-	{"parts-unknown-as-failed", true, "failed with: the write was not applied|reported as not applied", []change{
+	}, test("cluster", "TestMalformedFragmentsAreDiscarded", `"ab\\x00d"`)},
+	{"parts-unknown-as-failed", []change{
 		{"cluster", "largeProposal.Failed", `if lacking &&`, `if (lacking || true) &&`},
-	}},
-	{"parts-not-in-snapshot", true, `entry \d+ is \(term|applies entry|the state of node`, []change{
+	}, test("cluster", "TestLargeBatchThatWasSentWhollyIsUncertain", "not applied.*want ErrUncertain")},
+	{"parts-not-in-snapshot", []change{
 		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.unfinished {`,
 			`for _, u := range s.unfinished { u.data = nil`},
-	}},
-	{"parts-dropped-by-clock", true, `entry \d+ is \(term|applies entry|QUARANTINED`, []change{
+	}, test("cluster", "TestAllNodesDropFragmentsOfAbandonedBatch", "the new node has 0 bytes")},
+	{"parts-dropped-by-clock", []change{
 		{"cluster", "group.dropAbandoned", `g.unfinished = slices.DeleteFunc(`,
 			`unixMs = g.n.proc.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
-	}},
+	}, test("cluster", "TestFragmentsAreDroppedByTheTimeOfTheEntry", "before the deadline drops")},
 
 	// Deliberate bugs in node startup and address changes.
-	{"serves-without-vote", false, "liveness|never|waited", []change{
+	{"serves-without-vote", []change{
 		{"cluster", "readiness.mayServe", `r.id.Filling && !r.isFilled()`, `false`},
-	}},
-	{"two-founders", false, "two leaders|is \\(term|liveness", []change{
+	}, test("cluster", "TestNewMemberServesOnlyWithItsVote", "serves without its vote")},
+	{"two-founders", []change{
 		{"cluster", "discovery.mayBootstrap", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
 		{"cluster", "bootstrapper.agree", `case now.Founder == "":`, `case true:`},
-	}},
-	{"moved-unknown", false, "liveness", []change{
+	}, test("cluster", "TestEmptyNodeSupportsOneFounderAtATime", "want agreement false")},
+	{"moved-unknown", []change{
 		{"cluster", "peers.learn", `p != nil &&`, `false &&`},
-	}},
+	}, test("cluster", "TestMovedVotersFindEachOtherThroughALearner", "in vain: the moved voters elect")},
 
 	// Deliberate bugs in disk persistence.
-	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
-		`continued without its entries|` +
-		`entry \d+ is \(term|others have skipped|does not start|takes the place of a lost one`, []change{
+	{"ack-before-sync", []change{
 		{"cluster", "writer.persist", `StartWrite(w.updates, sync)`, `StartWrite(w.updates, false)`},
 		{"cluster", "writer.finish", `w.appended(err, w.write.Syncs())`, `w.appended(err, true)`},
-	}},
-	{"sync-error-ignored", false, "goes on after a failed sync", []change{
+	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/single", `expected:\s+100 entries`)},
+	{"sync-error-ignored", []change{
 		{"cluster", "writer.syncLog", `return err`, ``},
 		{"cluster/wal", "Write.Run", `w.err = err`, ``},
-	}},
-	{"vote-forgotten", false, "two leaders", []change{
+	}, test("cluster", "TestBackgroundSyncErrorStopsNode", "after a failed sync: applied 1")},
+	{"vote-forgotten", []change{
 		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`,
 			`u.HardState.Commit = m.Term, m.Commit`},
 		{"cluster", "Node.start", `if restarted {`, `if false {`},
-	}},
-	{"unfinished-append-lost", false, "no leader without node", []change{
+	}, test("cluster", "TestVotesAreDurableWhateverAppendfsyncSays", `after a power cut: term \d+ vote 0`)},
+	{"unfinished-append-lost", []change{
 		{"cluster/wal", "replay.stopped", `unwritten, valid := sc.unwritten(s.used)`,
 			`unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
-	}},
-	{"log-cut-too-far", true, "stopped|panic|does not start", []change{
+	}, test("cluster/wal", "TestUnfinishedAppendLosesNothing", "may be lost")},
+	{"log-cut-too-far", []change{
 		{"cluster", "snapshots.cutLog", `s.compactTo(g.checkpoints.compactable(info.Index))`, `g.lastWritten()`},
-	}},
+	}, test("cluster", "TestInMemoryLogKeepsTheEntriesBehindASnapshot", "panic: wal: .* compact to")},
 
 	// Deliberate bugs in the replicated state machine.
-	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
+	{"local-clock", []change{
 		{"cluster", "group.addToRun", `g.proposals.noteCommitted(h)`,
 			`h.unixMs = g.n.proc.now.UnixMs; g.proposals.noteCommitted(h)`},
-	}},
-	{"clock-unchecked", false, "the time of a wrong clock", []change{
+	}, test("cluster", "TestEntryHasTheSameTimeOnAllNodes", "the entry has the time")},
+	{"clock-unchecked", []change{
 		{"cluster", "clocks.compare", `c.aheadMs = -low`, ``},
-	}},
-	{"removal-untold", false, "liveness|is well, and does not answer|ends at entry", []change{
+	}, test("cluster", "TestLeaderWithWrongClockIsReplaced", "in vain: another leader")},
+	{"removal-untold", []change{
 		{"cluster", "transport.checkPeer", `return removedNode`, `return welcome`},
-	}},
-	{"snapshot-time-forgotten", false, "the one before it", []change{
+	}, test("cluster", "TestExcludedNodeReportsRemedy", "in vain: the log says was removed")},
+	{"snapshot-time-forgotten", []change{
 		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastMs = 0`},
-	}},
-	{"learner-votes", false, "liveness", []change{
+	}, test("cluster", "TestTimeOfASnapshotSurvivesARestart", "the time of the log goes back")},
+	{"learner-votes", []change{
 		{"cluster", "single", `return`, `if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
-	}},
+	}, test("cluster", "TestNewMemberBeginsAsALearner", "begins as a voter")},
 
 	// Deliberate bugs in change streams.
-	{"everysec-gap-unsaid", false, "does not say so", []change{
+	{"everysec-gap-unsaid", []change{
 		{"cluster", "gaps.mayLack", `some > 0 &&`, `false &&`},
-	}},
+	}, test("cluster", "TestGapEntryIsLoggedFirstAfterDataLoss", `are lost, and "new" comes instead`)},
 
 	// Deliberate bugs in the modes that do not sync every write.
-	{"everysec-ahead", false, "everysec loses a second", []change{
+	{"everysec-ahead", []change{
 		{"cluster", "writer.isSyncOverdue", `return w.cfg.Sync == EverySec &&`, `return false &&`},
-	}},
-	{"memory-votes-kept", false, "liveness|is well, and does not answer", []change{
+	}, test("cluster", "TestEverySecLosesAtMostOneSecondOfWrites/a_node_alone", "writes are lost")},
+	{"memory-votes-kept", []change{
 		{"cluster", "group.hasToYield", `if !g.n.cfg.InMemory ||`, `if true ||`},
-	}},
+	}, test("cluster", "TestGracefulInMemoryRestartsLoseNothing/two_nodes", "in vain: .* there is a leader")},
 
 	// Deliberate bugs in the handling of disks that are rolled back.
-	{"disaster-term-again", false, "is lost, though|liveness|is not that of|two leaders", []change{
+	{"disaster-term-again", []change{
 		{"cluster", "group.dateTerm", `now > g.term+1`, `now == 0`},
-	}},
+	}, test("cluster", "TestTermsAreNotReusedAfterFullRestart", "the first new entry has term")},
 }
-
-// staleRead matches the reports of all checks that can see a stale read. A login is a read too.
-const staleRead = "not linearizable|acknowledged the value .* and then|outdated users|by a revoked password"

@@ -3,146 +3,144 @@ package planted
 // core is the directory of the package that applies log entries.
 const core = "engine/internal/core"
 
-var inEngine = []Mistake{
+var inEngine = []row{
 	// Deliberate bugs in sharding.
-	{"old-owner-writes", true, "is not linearizable|two shards have|which is in no entry", []change{
+	{"old-owner-writes", []change{
 		{core, "shardMoves.leave", `m.data.owned.set(db, false, number, len(m.data.dbs))`,
 			`m.data.owned.set(db, true, number, len(m.data.dbs))`},
-	}},
-	{"old-owner-reads", true, "is not linearizable|which is not so", []change{
+	}, test(core, "TestCommandsOnUnownedDatabaseHaveNoEffect", "here true")},
+	{"old-owner-reads", []change{
 		{core, "Engine.View", `if e.data.owned.isSharded() {`, `if false {`},
-	}},
-	{"cut-leaves-key", false, "is not linearizable", []change{
+	}, test(core, "TestCommandsOnUnownedDatabaseHaveNoEffect", `GET a .*\s+got .*\s+want -TRYAGAIN`)},
+	{"cut-leaves-key", []change{
 		{core, "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
-	}},
+	}, test(core, "TestPartitioningMovesTheLastKey", "got :2")},
 
 	// Deliberate bugs in search indexes.
-	{"index-misses-expiry", false, "the query|an index is not|has a key that is gone", []change{
+	{"index-misses-expiry", []change{
 		{core, "events.observe", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
-	}},
-	{"index-half-built", false, "the query", []change{
+	}, test(core, "TestHsetRemovesExpiredFieldsFromIndex", `got \*1 :2\s+want \*1 :1`)},
+	{"index-half-built", []change{
 		{core, "completeIndex", `!ix.advance(def, numbers)`, `false`},
-	}},
-	{"index-empty-after-snapshot", false, "the query|an index is not", []change{
+	}, test(core, "TestQueryWaitsForItsIndex", "a query does not wait")},
+	{"index-empty-after-snapshot", []change{
 		{core, "Restore", `e.events.setObserved()`,
 			`e.events.setObserved(); e.indexes.of(0).isSwept = true`},
-	}},
-	{"index-lost-in-move", false, "the query", []change{
+	}, test(core, "TestIndexesAreBuiltAfterRestore", "has .Documents:0")},
+	{"index-lost-in-move", []change{
 		{core, "catalogCopies.pack", `yield(packCatalog(cat))`, `yield(packCatalog(nil))`},
-	}},
-	{"relay-skips-shard", false, "the query", []change{
+	}, seededTest(core, "TestIndexesMoveWithTheirDatabase", "Index not found")},
+	{"relay-skips-shard", []change{
 		{core, "relay.visit", `isLast: r.todo&^here == 0`, `isLast: true`},
-	}},
-	{"group-misses-row", false, "the query", []change{
+	}, seededTest(core, "TestShardedSearchMatchesSingleEngine", "One shard replies")},
+	{"group-misses-row", []change{
 		{"engine/internal/aggregate", "Run.Add", `r.collector.add(row)`,
 			`if r.passed != 3 || r.p.stages[0].grouping == nil { r.collector.add(row) }`},
-	}},
-	{"aggregation-forgets-shards", false, "the query", []change{
+	}, seededTest(core, "TestShardedAggregationsMatchSingleShard", "(?s)GROUPBY.*One shard replies")},
+	{"aggregation-forgets-shards", []change{
 		{"engine/internal/commands/aggregation", "aggregation.scan", `len(a.state.run) > 0`, `false`},
-	}},
+	}, seededTest(core, "TestShardedAggregationsMatchSingleShard", "One shard replies")},
 
 	// Deliberate bugs in rolling upgrades.
-	{"level-of-the-program", false, "is not that of", []change{
+	{"level-of-the-program", []change{
 		{core, "currentEntry.lookup", `cmd.level <= en.level`, `cmd.level <= en.levelMax`},
-	}},
+	}, test(core, "TestNewCommandRequiresItsFeatureLevel", `want "-ERR Unknown Redis command`)},
 
 	// Deliberate bugs in replication from a Redis primary (REPLICAOF).
-	{"source-applied-again", false, "not what the source had", []change{
+	{"source-applied-again", []change{
 		{core, "Following.isAt", `offset == f.Offset &&`, ``},
-	}},
+	}, test(core, "TestNewIDIsForOneOffset", "after a new ID for offset")},
 
 	// Deliberate bugs in change streams.
-	{"expiry-unrecorded", true, "the stream has no entry|is not what the database was", []change{
+	{"expiry-unrecorded", []change{
 		{core, "Engine.passTime", `e.changes.addNoted()`, ``},
-	}},
-	{"recording-forgotten", true, "the state of node|the stream has no entry|is not what the database was", []change{
+	}, test(core, "TestExpiryInAnEmptyEntryIsRecorded", "want the expiry")},
+	{"recording-forgotten", []change{
 		{core, "changeStreams.restore",
 			`cs.data.dbs[db].changeStreams = append(cs.data.dbs[db].changeStreams, readChangeStream(&d))`,
 			`readChangeStream(&d)`},
-	}},
-	{"trimmed-unnoticed", false, "is not what the database was", []change{
+	}, seededTest(core, "TestChangeStreamConsumerMirrorsDatabase", `with the entries \[\]`)},
+	{"trimmed-unnoticed", []change{
 		{core, "changeStreams.trim", `d.lostChanges(r.key, t.Last)`, ``},
-	}},
-	{"everysec-gap-unheard", false, "the copy of the consumer is not what the database was|" +
-		"the consumer has all changes", []change{
+	}, slowTest(core, "TestChangeStreamIsBounded", "reading what was trimmed away")},
+	{"everysec-gap-unheard", []change{
 		{core, "changeStreams.applyGap", `for db := range cs.data.dbs {`, `for db := range cs.data.dbs[:0] {`},
 		{core, "changeStreams.isPlace", `return found`, `return found || true`},
-	}},
+	}, test(core, "TestChangeStreamPositionsInLostHistoryReportLoss", "reading on after")},
 
 	// Deliberate bugs in eviction.
-	{"evicts-any-key", false, "is not linearizable", []change{
+	{"evicts-any-key", []change{
 		{"engine/internal/eviction", "eachCandidate", `onlyExpiring := p.Volatile`, `onlyExpiring := false`},
-	}},
+	}, test(core, "TestEvictionKeepsHotKeys", "a key without a deadline is gone")},
 
 	// Deliberate bugs in locks.
-	{"token-by-clock", false, "has token|gives client", []change{
+	{"token-by-clock", []change{
 		{core, "Call.newToken", `max(l.last+1, uint64`, `max(0, uint64`},
-	}},
-	{"expired-lock-wakes-nobody", false, "all who wait for a lock get it", []change{
+	}, test(core, "TestFencingTokensIncreaseWithAnyClock", `token \d+ after \d+`)},
+	{"expired-lock-wakes-nobody", []change{
 		{core, "expiry.expired", `x.blocked.len() > 0`, `false`},
-	}},
-	{"tokens-stay-at-shard", false, "has token|gives client", []change{
+	}, test(core, "TestLockIsFair", "is not served")},
+	{"tokens-stay-at-shard", []change{
 		{core, "locks.pack", `if l.last == 0 {`, `if true {`},
-	}},
-	{"evicts-locks", false, "ms left", []change{
+	}, test(core, "TestLocksMoveWithTheirDatabase", `token \d+ after \d+`)},
+	{"evicts-locks", []change{
 		{core, "locks.has", `if !l.given.WasUsed() || l.given.Len() == 0 {`, `if true {`},
-	}},
+	}, test(core, "TestEvictionSparesLocks", "leaves :0")},
 
 	// Deliberate bugs in the replicated state machine.
-	{"snapshot-drops-key", true, "the state of node|is not what the database was|the stream has no entry", []change{
+	{"snapshot-drops-key", []change{
 		{core, "blockWriter.database", `uint64(space.Len()))
 			b.block(blockDatabase, space.AppendDeletions(head), nil)
 			space.Each(func(rec keyspace.Record) bool {`, `uint64(max(1, space.Len())-1))
 			b.block(blockDatabase, space.AppendDeletions(head), nil)
 			drop := space.Len() > 0
 			space.Each(func(rec keyspace.Record) bool { if drop { drop = false; return true }`},
-	}},
-	{"multi-torn", true, "is not linearizable|the reply to (RPUSH|LRANGE) is", []change{
+	}, test(core, "TestRestoreKeepsEverything", `restored \d+ bytes, want`)},
+	{"multi-torn", []change{
 		{core, "Engine.execAll", `for i, q := range queued {`, `for i, q := range queued {
 			if i > 0 && e.entry.index%4 == 0 { reply.OK(); continue }`},
-	}},
-	{"watch-aba", true, "is not linearizable", []change{
+	}, test(core, "TestTransactionWritesAllItsKeys", "LLEN b")},
+	{"watch-aba", []change{
 		{core, "Call.SetEncoded", `o.Immutable =`,
 			`if _, there := c.Lookup(key); !there { o.Version = 1 }; o.Immutable =`},
-	}},
-	{"killed-script-stays", true, "the state of node|is not linearizable|is not that of|has changed keys|" +
-		"the copy of the consumer", []change{
+	}, test(core, "TestExecAbortsWhenWatchedKeyChanges", "EXEC after SET b 1")},
+	{"killed-script-stays", []change{
 		{core, "savedDatabase.rollback", `isIndexed := ix.catalogOf(d.number).len() > 0`,
 			`if d.space != nil { return }; isIndexed := false`},
-	}},
-	{"killed-command-stays", false, "the state of node|is not linearizable|is not that of|the query", []change{
+	}, test(core, "TestKilledScriptIsRolledBack", "has changed the state")},
+	{"killed-command-stays", []change{
 		{core, "meter.undo", `e.restore(w.saved)`, ``},
-	}},
-	{"command-needs-no-verdict", true, "the state of node|is not linearizable|is not that of|the query", []change{
+	}, test(core, "TestLongCommandResultIsIndependentOfVerdictTiming", "write killed: the state differs")},
+	{"command-needs-no-verdict", []change{
 		{core, "meter.settle", `m.long.decide(w.id, true); v != Keep`,
 			`m.long.decide(w.id, false); v != Keep && v != Undecided`},
-	}},
-	{"memory-by-own-limit", false, "the state of node|is not linearizable|is not that of", []change{
+	}, test(core, "TestLongCommandResultIsIndependentOfVerdictTiming", "the state differs when the verdict")},
+	{"memory-by-own-limit", []change{
 		{core, "memory.admits", `full := used > limit.Bytes`,
 			`full := m.ownLimit.Bytes > 0 && m.accounted() > m.ownLimit.Bytes`},
-	}},
-	{"waits-dropped", false, "is well, and does not answer", []change{
+	}, test(core, "TestMemoryLimitIsEnforcedWithinAnEntry", "3 keys, want 2")},
+	{"waits-dropped", []change{
 		{core, "Engine.begin", `e.blocked.allAbsent(e.entry.clockMs)`,
 			`e.blocked = blockedCalls{last: e.blocked.last, entry: &e.entry}`},
-	}},
+	}, test(core, "TestNewTermKeepsBlockedCallsOfLiveNodes", `was answered "", want`)},
 
 	// Deliberate bugs in the ONCE command.
-	{"once-runs-again", true, "is not linearizable", []change{
+	{"once-runs-again", []change{
 		{core, "onceRun.asked", `case !found:`, `case !found || true:`},
-	}},
-	{"belongings-stay-behind", false, "is not linearizable|has changed keys", []change{
+	}, test(core, "TestOnceGivesTheFirstReply", `INCR a\s+got ":2"`)},
+	{"belongings-stay-behind", []change{
 		{core, "ReadBelongings", `if move == 0 ||`, `if true ||`},
-	}},
+	}, test(core, "TestOnceRepliesMoveWithTheirDatabase", "a command has run twice")},
 
 	// Deliberate bugs in multi-key or list operations, which only the transaction checker finds.
-	{"transaction-in-part", true, "transactions is not linearizable", []change{
+	{"transaction-in-part", []change{
 		{core, "Engine.execAll", `e.execute(q.DB, q.Args, reply, true)`, `e.execute(q.DB, q.Args, reply, true)
 			if first := queued[0].Args; e.entry.index%4 == 0 && string(q.Args[0]) == "RPUSH" &&
 				len(first) > 1 && string(first[1]) != string(q.Args[1]) {
 				e.execute(q.DB, [][]byte{[]byte("RPOP"), q.Args[1]}, Discard, true)
 			}`},
-	}},
-	{"read-before-write", true, "transactions is not linearizable", []change{
+	}, test(core, "TestTransactionWritesAllItsKeys", "LLEN b")},
+	{"read-before-write", []change{
 		{core, "Call.ReadList", `return c.ListOf(rec), true`,
 			`l, at := c.ListOf(rec), c.e.data.dbs[c.db].space.Version(key)
 			if c.cmd.Name == "lrange" && c.inExec && c.applying && at == c.e.entry.index && at%4 == 0 {
@@ -150,15 +148,15 @@ var inEngine = []Mistake{
 				l.Pop(false)
 			}
 			return l, true`},
-	}},
-	{"transaction-runs-again", false, "transactions is not linearizable", []change{
+	}, test(core, "TestTransactionReadsItsOwnWrites", "misses the write before it")},
+	{"transaction-runs-again", []change{
 		{core, "Engine.execOnce", `case !mayRun:`,
 			`case !mayRun && string(queued[len(queued)-1].Args[0]) == "RPUSH":
 				e.execAll(queued[1:], Discard)
 			case !mayRun:`},
-	}},
-	{"watch-misses-lists", true, "transactions is not linearizable", []change{
+	}, test(core, "TestRepeatedOnceTransactionPushesNothing", `LLEN list\s+got :2`)},
+	{"watch-misses-lists", []change{
 		{core, "dataset.hasChanged", `rec.Version() > w.Index`,
 			`rec.Version() > w.Index && rec.Type() != uint8(value.TypeList)`},
-	}},
+	}, test(core, "TestWatchSeesChangesOfCollections", "EXEC after RPUSH")},
 }

@@ -1,60 +1,59 @@
 package planted
 
-// inLiveness are mistakes that stop or slow a healthy quorum. A scripted scenario catches each of them
-// (scenario_planted_test.go of package sim).
-var inLiveness = []Mistake{
-	{"stall-slow-member-sets-the-rate", true, "C28: ", []change{
+// inLiveness are mistakes that stop or slow a healthy quorum.
+var inLiveness = []row{
+	{"stall-slow-member-sets-the-rate", []change{
 		{"cluster", "backpressure.grantFor", `d.cause == forSnapshot && b.quorumNeeds(d.member)`, `true`},
-	}},
-	{"stall-leader-keeps-slow-link", true, "C28: ", []change{
+	}, scenario("TestSlowMemberCostsAtMostHalf/learner", "C28: ")},
+	{"stall-leader-keeps-slow-link", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != slowNetwork {`},
-	}},
-	{"stall-leader-keeps-full-disk", true, "C28: ", []change{
+	}, scenario("TestWriteRateSurvivesOneNode/always-leader-slow-link", "C28: ")},
+	{"stall-leader-keeps-full-disk", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != fullDisk {`},
-	}},
-	{"stall-busy-leader-counts-as-slow", true, "C31: ", []change{
+	}, scenario("TestWriteRateSurvivesOneNode/always-leader-full-disk", "C28: ")},
+	{"stall-busy-leader-counts-as-slow", []change{
 		{"cluster", "leadership.hasSlowNetwork", `ls.proc.ticks-ls.proc.lateAt > pingWindowTicks`, `true`},
-	}},
-	{"stall-lagging-node-leads", true, "C30: ", []change{
+	}, scenario("TestBusyLeaderKeepsTheLeadership", "C31: ")},
+	{"stall-lagging-node-leads", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != longLag && h != unready {`},
-	}},
-	{"stall-late-read-waits-for-timer", true, "C28: ", []change{
+	}, scenario("TestKeysExpireBesideANodeThatStillAppliesOldEntries", "C30: ")},
+	{"stall-late-read-waits-for-timer", []change{
 		{"cluster", "Serving.NextReadAt", `g != nil &&`, `false && g != nil &&`},
-	}},
-	{"stall-long-copy-is-cut-off", true, "C28: ", []change{
+	}, scenario("TestFirstReadOfAConnectionWaitsForNoTimer", "C28: ")},
+	{"stall-long-copy-is-cut-off", []change{
 		{"cluster", "backpressure.hasAttemptFor", `< attemptsPerHour`, `< 0`},
-	}},
-	{"stall-missed-voter-counts-as-broken", true, "C28: ", []change{
+	}, test("cluster", "TestFastCopiesAreFinishedThreeTimesPerHour", "the grants are")},
+	{"stall-missed-voter-counts-as-broken", []change{
 		{"cluster", "leadership.mayBegin", `|| ls.misses(g, ls.id.Number, v)`, `|| false`},
-	}},
-	{"stall-leader-misses-a-member", true, "the move is recorded", []change{
+	}, scenario("TestStalledLeaderThatMissesAVoterGivesWay", "C28: ")},
+	{"stall-leader-misses-a-member", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h > missesVoter {`},
-	}},
-	{"stall-snapshot-waits-for-entry", true, "C28: ", []change{
+	}, scenario("TestMoveEndsWhileTwoLeadersAreCutApart", "the move is recorded")},
+	{"stall-snapshot-waits-for-entry", []change{
 		{"cluster", "checkpoints.take", `c.drop()`, `return`},
-	}},
-	{"stall-full-disk-refuses-verdict", true, "a reply to EVAL", []change{
+	}, scenario("TestLeaderDiesInScriptWhileFollowerNeedsSnapshot/memory", "C28: ")},
+	{"stall-full-disk-refuses-verdict", []change{
 		{"cluster", "writer.refuses", `if !unblocks {`, `if true {`},
-	}},
-	{"stall-state-released-despite-room", true, "the survivor serves", []change{
+	}, scenario("TestScriptThatFillsTheDiskStopsNoReads", "a reply to EVAL")},
+	{"stall-state-released-despite-room", []change{
 		{"cluster", "snapshotLoader.unloadsFor", `knowsLimit &&`, `false && knowsLimit &&`},
-	}},
-	{"stall-session-stays-at-slow-node", true, "C28: ", []change{
+	}, scenario("TestSurvivorOfAnUnfinishedSnapshotHasItsKeys", "the survivor serves")},
+	{"stall-session-stays-at-slow-node", []change{
 		{"resp", "forwardSession.followLeader", `return true`, `return false`},
-	}},
-	{"stall-session-stays-at-full-node", true, "to GET", []change{
+	}, scenario("TestForwardedSessionFollowsTheLeader", "C28: ")},
+	{"stall-session-stays-at-full-node", []change{
 		{"resp", "serving.sample", `|| v.progress.OthersHaveRoom`, `|| false`},
-	}},
-	{"stall-read-sees-held-expiry", true, "C30: ", []change{
+	}, scenario("TestForwardedSessionLeavesAFullNode", "to GET")},
+	{"stall-read-sees-held-expiry", []change{
 		{"resp", "expiryGuard.meets", `return meets ||`, `return meets && false ||`},
-	}},
-	{"stall-cache-keeps-held-expiry", true, "C30: ", []change{
+	}, scenario("TestTimersHideExpiredKeysFromAllReads", "C30: ")},
+	{"stall-cache-keeps-held-expiry", []change{
 		{"resp", "expiryGuard.IsCached", `return `, `return false && `},
-	}},
-	{"stall-short-timeout-is-held", true, "C30: ", []change{
+	}, scenario("TestTimersInvalidateCachesOnTime", "C30: ")},
+	{"stall-short-timeout-is-held", []change{
 		{core, "Call.Block", `want.DeadlineMs - c.nowMs`, `want.DeadlineMs`},
-	}},
-	{"stall-expiry-held-in-upgrade", true, "C30: ", []change{
+	}, scenario("TestTimersAreLateByATenthAtMost", "C30: ")},
+	{"stall-expiry-held-in-upgrade", []change{
 		{core, "expiry.mayHold", `x.isPaced() && `, ``},
-	}},
+	}, scenario("TestTimersAreNotHeldDuringAnUpgrade", "C30: ")},
 }

@@ -1,14 +1,14 @@
 package planted
 
-// inMembers lists deliberate bugs in the removal and the replacement of members. A scripted scenario catches each.
-var inMembers = []Mistake{
-	{"members-removal-confirmed-early", true, "C32: ", []change{
+// inMembers lists deliberate bugs in the removal and the replacement of members.
+var inMembers = []row{
+	{"members-removal-confirmed-early", []change{
 		{"cluster", "roster.checkAwaited", `c.done(ErrStillVotes)`, `c.done(nil)`},
-	}},
-	{"members-leaving-voter-gets-no-vote", true, "C28: ", []change{
+	}, scenario("TestLeavingVoterCompletesAQuorum", "C32: ")},
+	{"members-leaving-voter-gets-no-vote", []change{
 		{"cluster", "election.muted", `g.n.meta.isGone(`, `g.n.meta.isFormer(`},
-	}},
-	{"members-status-forgets-the-replaced", true, "C33: ", []change{
+	}, scenario("TestLeavingVoterCompletesAQuorum", "C28: ")},
+	{"members-status-forgets-the-replaced", []change{
 		{"cluster", "Node.leavingStatus", `&& !isListed`, `&& !isListed && false`},
-	}},
+	}, scenario("TestStatusDuringAReplacement", "C33: ")},
 }

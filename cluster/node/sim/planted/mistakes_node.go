@@ -1,27 +1,24 @@
 package planted
 
-var inNode = []Mistake{
+var inNode = []row{
 	// Deliberate bugs in the handling of proposals.
-	{"session-unknown-as-failed", false, "is not linearizable", []change{
+	{"session-unknown-as-failed", []change{
 		{"cluster/node", "sessionError", `return resp.ErrUncertain`, `return resp.ErrDropped`},
-	}},
+	}, scenario("TestLeaderThatIsCutOffReportsAnUnknownOutcomeAndIsUnready", "want an unknown outcome")},
 
 	// Deliberate bugs in sharding.
-	{"part-lacks-transactions", false, "is not linearizable", []change{
+	{"part-lacks-transactions", []change{
 		{"cluster/node/internal/replicaof", "stream.isForOthers", `from.Move != 0 && (`,
 			`from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
-	}},
+	}, test("cluster/node/internal/replicaof", "TestEachWriteReachesOneMovingPart", "reaches 0 parts")},
 
 	// Deliberate bugs in the replicated state machine.
-	{"restore-ignored", true, `the state of node|entry \d+ is \(term`, []change{
+	{"restore-ignored", []change{
 		{"cluster/node", "machine.use", `m.engine = e`, `if m.opening { m.engine = e }`},
 		{"cluster/node/sim", "machine.Restore", `take()`, `_ = take`},
-	}},
-	{"watch-ignored", true, "is not linearizable", []change{
-		{"cluster/node/sim", "op.encode", `if o.Kind == history.Exec {`, `if false {`},
-	}},
-	{"read-while-suspended", false, "is not linearizable", []change{
+	}, scenario("TestSurvivorOfAnUnfinishedSnapshotHasItsKeys", `entry \d+ is \(term|the state of node`)},
+	{"read-while-suspended", []change{
 		{"cluster/node", "machine.readsReady", `if m.isBehind() {`, `if false {`},
 		{"resp", "Conn.drain", `if c.srv.busy.suspended {`, `if false {`},
-	}},
+	}, test("resp", "TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd", "half-applied entry: .*half")},
 }

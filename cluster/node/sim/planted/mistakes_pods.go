@@ -2,33 +2,33 @@ package planted
 
 // inPods lists deliberate bugs in the handling of node names, of the desired cluster size, and of a bootstrap from a
 // seed.
-var inPods = []Mistake{
-	{"pods-name-is-no-identity", true, "two members have the name", []change{
+var inPods = []row{
+	{"pods-name-is-no-identity", []change{
 		{"cluster", "meta.predecessor", `r != nil`, `false`},
-	}},
-	{"pods-running-member-is-replaced", true, "wanted member .* was removed", []change{
+	}, test("cluster", "TestNameIdentifiesAMember", "the same name at another address")},
+	{"pods-running-member-is-replaced", []change{
 		{"cluster", "roster.checkReplacement", `old == nil ||`, `true ||`},
-	}},
-	{"pods-stale-size-wins", true, "wanted member .* was removed", []change{
+	}, scenario("TestNamesakeDoesNotReplaceARunningPod", "wanted member .* was removed")},
+	{"pods-stale-size-wins", []change{
 		{"cluster/internal/ordinal", "Set.Next", `agreeing <= common/2`, `agreeing < 0`},
-	}},
-	{"pods-removed-node-is-admitted", true, "has joined again|wanted member .* was removed", []change{
+	}, test("cluster/internal/ordinal", "TestNext", "a stale copy")},
+	{"pods-removed-node-is-admitted", []change{
 		{"cluster", "meta.checkWanted", `m.Wanted.Excludes(name)`, `false`},
-	}},
-	{"pods-removed-node-drops-its-data", true, "has given up its data|liveness", []change{
+	}, scenario("TestEmptyPodWithAStaleSizeIsNotAdmitted", "has joined again")},
+	{"pods-removed-node-drops-its-data", []change{
 		{"cluster", "discovery.rejoinIfWanted", `m.Wanted.Excludes(s.cfg.Name)`, `false`},
-	}},
-	{"pods-retained-volume-stays-out", true, "liveness", []change{
+	}, scenario("TestRemovedPodKeepsItsData", "has given up its data")},
+	{"pods-retained-volume-stays-out", []change{
 		{"cluster", "discovery.onSeen", `s.rejoinIfWanted()`, ``},
-	}},
-	{"pods-majority-bootstraps", true, "second cluster", []change{
+	}, scenario("TestPodWithARetainedVolumeRejoins", "in vain: the members are the pods")},
+	{"pods-majority-bootstraps", []change{
 		{"cluster", "discovery.checkAllAnswered", `len(missing) > 0`, `false`},
 		{"cluster", "discovery.mayBootstrap", `s.cfg.Seed != ""`, `false`},
-	}},
-	{"pods-any-node-answers-for-a-name", true, "second cluster", []change{
+	}, scenario("TestEmptyPodsDoNotBootstrapBesideHiddenData/missing-name", "second cluster")},
+	{"pods-any-node-answers-for-a-name", []change{
 		{"cluster", "discovery.checkAnswerer", `s.cfg.Seed != ""`, `false`},
-	}},
-	{"pods-surplus-nodes-are-not-asked", true, "second cluster|is empty and has no", []change{
+	}, scenario("TestEmptyPodsDoNotBootstrapBesideHiddenData/stale-name", "second cluster")},
+	{"pods-surplus-nodes-are-not-asked", []change{
 		{"cluster", "discovery.followSeed", `s.id.Number != 0`, `true`},
-	}},
+	}, scenario("TestEmptyPodsDoNotBootstrapBesideHiddenData/beyond-the-size", "second cluster")},
 }

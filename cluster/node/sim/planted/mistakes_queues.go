@@ -1,29 +1,29 @@
 package planted
 
 // inQueues are the mistakes in the delivery of jobs and messages.
-var inQueues = []Mistake{
-	{"overdue-pop-is-forgotten", false, "job[0-9]+ is lost", []change{
+var inQueues = []row{
+	{"overdue-pop-is-forgotten", []change{
 		{core, "poppedCopies.returnOverdue", `left -= p.giveBack(db, c) +`, `p.remove(db, c.Pop, c.Part); left -=`},
-	}},
-	{"pop-of-a-sorted-set-keeps-no-copy", false, "job[0-9]+ is lost", []change{
+	}, test(core, "TestPopReturnsUnlessItIsConfirmed", `got "7 c", want "a 7 c"`)},
+	{"pop-of-a-sorted-set-keeps-no-copy", []change{
 		{core, "BeginPop", `c.inExec ||`, `c.inExec || from == blocking.SortedSet ||`},
-	}},
-	{"move-forgets-unconfirmed-pops", false, "job[0-9]+ is lost", []change{
+	}, test(core, "TestPopReturnsUnlessItIsConfirmed", `BZPOPMIN.*\n.*the engine announced \[\]`)},
+	{"move-forgets-unconfirmed-pops", []change{
 		{core, "shardMoves.leave", `m.data.popped.returnAllIn(db)`, `m.data.popped.flush(db)`},
-	}},
-	{"snapshot-omits-popped-copies", false, "job[0-9]+ is lost|state", []change{
+	}, test(core, "TestOnlyThePartThatLeavesReturnsItsPops", `got "", want "a"`)},
+	{"snapshot-omits-popped-copies", []change{
 		{core, "Engine.Snapshot", `e.data.popped.clone()`, `poppedState{last: e.data.popped.last}`},
-	}},
-	{"receipt-before-the-last-byte", false, "job[0-9]+ is lost", []change{
+	}, test(core, "TestCopiesSurviveASnapshot", "the restored state differs")},
+	{"receipt-before-the-last-byte", []change{
 		{"resp", "receipts.collect", `r.conn.bytesOut >= r.end &&`, ``},
-	}},
-	{"receipt-by-the-forwarded-session", false, "job[0-9]+ is lost", []change{
+	}, test("resp", "TestReceiptWaitsForTheLastByte", "0 copies and 0 returns, want 1")},
+	{"receipt-by-the-forwarded-session", []change{
 		{"resp", "receipts.onPop", `case c.mode == Forwarded:`, `case false:`},
-	}},
-	{"receipt-is-never-proposed", false, "delivered twice without any fault", []change{
+	}, test("resp", "TestForwardedPopIsConfirmedByTheNodeOfTheClient", "0 copies and 0 returns, want 1")},
+	{"receipt-is-never-proposed", []change{
 		{"resp", "receipts.addTo", `b.enc.Receipts(report.sent,`, `b.enc.Receipts(nil,`},
-	}},
-	{"departed-worker-keeps-waiting", false, "a later push was popped for that worker", []change{
+	}, test("resp", "TestReceiptJoinsTheNextBatch", "1 copies and 0 returns, want 0")},
+	{"departed-worker-keeps-waiting", []change{
 		{"resp", "blockedCall.forget", `s.blocked.drop(call.id)`, ``},
-	}},
+	}, test("resp", "TestDisconnectedBlockedClientPopsNothing", "1 calls wait, 0 clients")},
 }

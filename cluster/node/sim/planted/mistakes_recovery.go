@@ -1,30 +1,29 @@
 package planted
 
 // inRecovery lists deliberate bugs in how a recovered node and the members of its old cluster react to each other.
-var inRecovery = []Mistake{
-	{"recovery-epoch-is-ignored", true, "two clusters serve|liveness", []change{
+var inRecovery = []row{
+	{"recovery-epoch-is-ignored", []change{
 		{"cluster", "epochs.hear", `es.note(p.epochs)`, ``},
-	}},
-	{"recovery-old-quorum-yields", true, "has yielded", []change{
+	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
+	{"recovery-old-quorum-yields", []change{
 		{"cluster", "epochs.suspend", `if hasWrite &&`, `if false && hasWrite &&`},
-	}},
-	{"recovery-expiry-counts-as-write", true, "no reason to keep", []change{
+	}, test("cluster", "TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks", "stopped: cluster: QUARANTINED")},
+	{"recovery-expiry-counts-as-write", []change{
 		{"cluster", "group.unrecovered", `h.fragment.total != 0 ||`, `true ||`},
-	}},
-	// The hunts show this mistake as a rival that gives up its acknowledged writes, never as two serving sides.
-	{"recovery-rival-keeps-serving", true, "has yielded", []change{
+	}, test("cluster", "TestOnlyCommittedClientWritesKeepOldMembersOut", "in vain: the old leader gives up")},
+	{"recovery-rival-keeps-serving", []change{
 		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
-	}},
-	{"recovery-choice-is-declined", true, "liveness", []change{
+	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
+	{"recovery-choice-is-declined", []change{
 		{"cluster", "epochs.next", `lastMs = math.MaxInt64`, `lastMs = 0`},
-	}},
-	{"recovery-serves-before-members-answer", true, "two clusters serve", []change{
+	}, test("cluster", "TestEpochConflictIsDetectedInMemoryMode", "in vain: the other nodes give up")},
+	{"recovery-serves-before-members-answer", []change{
 		{"cluster", "epochs.restarted", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
-	}},
-	{"recovery-loss-is-not-replicated", true, "reports the losses", []change{
+	}, test("cluster", "TestRestartedQuorumWaitsForASlowMember", "the quorum waits only")},
+	{"recovery-loss-is-not-replicated", []change{
 		{"cluster", "roster.reportLosses", `ro.meta.Level >= lossLevel`, `false`},
-	}},
-	{"recovery-shares-the-archive", true, "mixes two histories", []change{
+	}, test("cluster", "TestRecoveryIsReportedUntilAcknowledged", "after a recovery, the nodes report")},
+	{"recovery-shares-the-archive", []change{
 		{"cluster", "identity.BackupID", `ok && p.backupID`, `false && ok && p.backupID`},
-	}},
+	}, test("cluster", "TestRecoveredLearnerKeepsItsCluster", "a new ID for backups")},
 }

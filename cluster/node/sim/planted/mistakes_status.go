@@ -1,38 +1,37 @@
 package planted
 
 // inStatus lists deliberate bugs in the nodes' health reports, and in the advice of foxtail status.
-var inStatus = []Mistake{
+var inStatus = []row{
 	// Deliberate bugs in the readiness check.
 	// A follower that hears its leader may still be far behind, or wait for its disk.
-	{"audit-ready-while-behind", true, "A1: .* ready although GET fails", []change{
+	{"audit-ready-while-behind", []change{
 		{"resp", "serving.unavailable", `case c.isLocal() ||`,
 			`case c.isLocal() && (v.progress.Leads || !v.progress.HearsLeader) ||`},
-	}},
-	{"audit-ready-without-leader", true, "A1: .* ready although GET fails", []change{
+	}, test("resp", "TestServingStateNamesTheCause/disk-stalled", "Ready returns <nil>")},
+	{"audit-ready-without-leader", []change{
 		{"resp", "serving.unavailable", `case c.isLocal() ||`, `case c.isLocal() && c != causeNoLeader ||`},
-	}},
-	{"audit-readyz-always", true, "A1: .* PING and /readyz disagree", []change{
+	}, test("resp", "TestServingStateNamesTheCause/no-leader", "Ready returns <nil>")},
+	{"audit-readyz-always", []change{
 		{"cluster/node", "Core.Readiness", `return c.server.Ready()`, `return nil`},
-	}},
+	}, scenario("TestLeaderThatIsCutOffReportsAnUnknownOutcomeAndIsUnready", "in vain: /readyz fails")},
 
 	// Deliberate bugs in the overall verdict of foxtail status.
-	{"audit-verdict-ignores-followers", true, "A2: .* the result of GET", []change{
+	{"audit-verdict-ignores-followers", []change{
 		{"resp/health", "observe", `outages, isUnsure := n.outages(views)`,
 			`outages, isUnsure := n.outages(views); if n.Role != "leader" { outages, isUnsure = nil, false }`},
-	}},
-	{"audit-verdict-ignores-writes", true, "A2: .* the result of SET", []change{
+	}, test("resp/health", "TestVerdict", "got warning, .* want failure")},
+	{"audit-verdict-ignores-writes", []change{
 		{"resp/health", "Node.outages", `o.Reads == "" && o.Writes == ""`, `o.Reads == ""`},
-	}},
+	}, test("resp/health", "TestVerdict", `want failure, "Writes fail`)},
 
 	// Deliberate bugs in the repair steps that foxtail status advises.
-	{"audit-useless-first-step", true, "A3: service does not return", []change{
+	{"audit-useless-first-step", []change{
 		{"resp/health", "noMajority", `v.regainQuorum(down, here, v.voters)`,
 			`append([]Step{v.log(down[0])}, v.regainQuorum(down, here, v.voters)...)`},
-	}},
-	// The simulator sees the second cluster in its log before a client does.
-	{"disaster-audit-revives-old-cluster", true, "A4: |place of a lost one|is lost, though|two leaders", []change{
+	}, test("resp/health", "TestFirstStepRestoresService", "got no-majority inspect")},
+	{"disaster-audit-revives-old-cluster", []change{
 		{"resp/health", "view.regainQuorum", `if recovered := withSign(missing, otherCluster);`,
 			`if ended := absent(missing, Ended); len(ended) > 0 { return v.start("", ended...) }
 			if recovered := withSign(missing, otherCluster);`},
-	}},
+	}, test("resp/health", "TestNoStepCreatesASecondCluster", "started beside a recovered node")},
 }

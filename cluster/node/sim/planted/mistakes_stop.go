@@ -1,15 +1,15 @@
 package planted
 
-// inStopPermission are mistakes in the permission to stop. They are looked for in the runs of TestStopPermissions.
-var inStopPermission = []Mistake{
-	{"permission-ignores-competing-entry", true, "C27: nodes .* at the same time", []change{
+// inStopPermission are mistakes in the permission to stop.
+var inStopPermission = []row{
+	{"permission-ignores-competing-entry", []change{
 		{"cluster", "meta.changeStopHolders", `op.Seen != holders.Changes`, `op.Seen > holders.Changes`},
-	}},
-	{"permission-counts-own-vote", true, "C27: the quorum depends", []change{
+	}, test("cluster", "TestStopPermissionGoesToOneVoterAtATime", "may stop, want 1 of them")},
+	{"permission-counts-own-vote", []change{
 		{"cluster", "stopPermission.checkQuorum", `case number == s.id.Number:`,
 			`case number == s.id.Number: present = append(present, number)`},
-	}},
-	{"permission-ignores-broken-links", true, "C27: ", []change{
+	}, test("cluster", "TestStopPermissionCountsAFrozenVoterAsDown", "may stop, want 0 of them")},
+	{"permission-ignores-broken-links", []change{
 		{"cluster", "stopPermission.reaches", `return r`, `return true || r`},
-	}},
+	}, scenario("TestNoStopWithoutAConnectedRest", "C27: ")},
 }

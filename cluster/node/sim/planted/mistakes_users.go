@@ -1,24 +1,24 @@
 package planted
 
 // inUsers are the mistakes in the check of permissions.
-var inUsers = []Mistake{
-	{"batch-has-no-revision", false, "judged by outdated users", []change{
+var inUsers = []row{
+	{"batch-has-no-revision", []change{
 		{core, "Gate.renew", `a.revision != g.users.changed`, `false`},
-	}},
-	{"born-is-ignored", false, "judged by outdated users", []change{
+	}, test(core, "TestWriteIsAuthorizedAtApply", "key, level .* EXISTS replies :1")},
+	{"born-is-ignored", []change{
 		{core, "Gate.Permit", `u == nil || u.born != id.Born`, `u == nil`},
-	}},
-	{"blocked-call-outlives-its-user", false, "judged by outdated users.*BLPOP", []change{
+	}, test(core, "TestWriteIsAuthorizedAtApply", "created again, .* EXISTS replies :1")},
+	{"blocked-call-outlives-its-user", []change{
 		{core, "Gate.usersChanged", `call.User == ""`, `true`},
-	}},
-	{"login-without-a-ticket", false, "by a revoked password|cannot log in", []change{
+	}, test(core, "TestChangeOfUsersEndsBlockedCalls", "want one refused call")},
+	{"login-without-a-ticket", []change{
 		{"resp", "authorizer.authorize", `cmd.clearance.skipsRead || !mayLogIn`, `mayLogIn || true`},
 		{"resp", "authorizer.authenticate", `a.prove(&c.recency, true) == proven`, `true`},
-	}},
-	{"unconfirmed-session-is-not-checked-again", false, "by a revoked password", []change{
+	}, test("resp", "TestLaggingNodeAuthorizesLikeCurrentNode/once", `password added:\s+got .reply:-NOAUTH`)},
+	{"unconfirmed-session-is-not-checked-again", []change{
 		{"resp", "authorizer.confirm", `case a.accepts(cr):`, `case true:`},
-	}},
-	{"read-is-not-checked-again", false, "judged by outdated users.*LLEN", []change{
+	}, test("resp", "TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes", "the revoked session is closed: false")},
+	{"read-is-not-checked-again", []change{
 		{"resp", "authorizer.isOutdated", `op.permit != nil &&`, `false &&`},
-	}},
+	}, test("resp", "TestLaggingNodeAuthorizesLikeCurrentNode/forwarded", "want .reply:-NOPERM")},
 }

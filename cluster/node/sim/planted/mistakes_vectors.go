@@ -1,25 +1,25 @@
 package planted
 
 // inVectors lists deliberate bugs in how the graph links of vector sets are replicated through the log.
-var inVectors = []Mistake{
+var inVectors = []row{
 	// Edits apply to the set that they were chosen for.
-	{"links-for-another-set", false, "changes another vector set", []change{
+	{"links-for-another-set", []change{
 		{core, "Links.find", `isSet && set.ID() == id`, `isSet && set != nil`},
-	}},
+	}, test(core, "TestEditsApplyToTheirOwnSet", "the job is wanted: true")},
 	// Only edits free slots.
-	{"removal-frees-its-slot", false, "links of a vector set are wrong", []change{
+	{"removal-frees-its-slot", []change{
 		{"engine/vectors", "Index.Remove", `x.removed++`, `x.removed++; x.free(slot)`},
-	}},
+	}, test("engine/vectors", "TestReplicasStayEqual", "which has no links")},
 	// Searches pass through removed vectors, and do not return them.
-	{"removed-vector-is-found", false, "the query for vectors", []change{
+	{"removed-vector-is-found", []change{
 		{"engine/vectors", "Index.matches", `x.live.has(slot) &&`, `x.used.has(slot) &&`},
-	}},
+	}, test("engine/vectors", "TestManyRemoved", "finds the removed vector")},
 	// Data that a clone shares is copied before it changes.
-	{"clone-shares-links", false, "the state of node|links of a vector set are wrong", []change{
+	{"clone-shares-links", []change{
 		{"engine/vectors", "Index.Clone", `c.layers[i].pages = x.layers[i].pages.clone()`, `_ = i`},
-	}},
+	}, test("engine/vectors", "TestReplicasStayEqual", "leads to one that waits or is free")},
 	// A new leader continues to link the remaining vectors.
-	{"links-forgotten-at-restart", false, "waits for links, and is forgotten", []change{
+	{"links-forgotten-at-restart", []change{
 		{"engine/keyspace", "loader.add", `if needsWork(it.Object) {`, `if false {`},
-	}},
+	}, test(core, "TestEditsApplyToTheirOwnSet", "work is left: false")},
 }

@@ -1,0 +1,83 @@
+package sim
+
+import (
+	"flag"
+	"regexp"
+	"runtime/debug"
+	"slices"
+	"testing"
+)
+
+var (
+	huntedFailure = flag.String("hunt", "", "the pattern of the failure that TestHunt looks for")
+	huntedRuns    = flag.String("runs", "any", "the kind of runs of TestHunt: a key of huntedKinds")
+)
+
+// huntRunsMax is far more runs than any hunt needs, because each change of the code changes the events of a seed.
+// The limit is a count instead of a time, so that a busy machine gives the same verdict.
+const huntRunsMax = 200
+
+// runKind selects the runs in which a check applies.
+type runKind struct {
+	run   func(Options) Result
+	suits func(*world) bool // nil if the world of every seed suits
+}
+
+var huntedKinds = map[string]runKind{
+	"any":      {run: Run},
+	"sessions": {Run, func(w *world) bool { return w.sessions && !w.shards && !w.updates && !w.audited }},
+	"direct":   {Run, func(w *world) bool { return !w.sessions }},
+	"shards":   {Run, func(w *world) bool { return w.shards }},
+	"parts":    {Run, func(w *world) bool { return w.cuts }},
+	"source":   {Run, func(w *world) bool { return w.source != nil }},
+	"vectors":  {Run, func(w *world) bool { return w.vectors != nil }},
+	"receipts": {Run, func(w *world) bool { return w.returnsPops && !w.shards }},
+	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
+	"users":    {Run, hasActor[*users]},
+	"pubsub":   {Run, hasActor[*audience]},
+	"evicts":   {Run, func(w *world) bool { return w.evicts }},
+	"pods":     {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
+	"stops":    {run: func(opt Options) Result { return runStops(opt.Seed) }},
+	"recoveries": {run: func(opt Options) Result {
+		_, result := runRecovery(opt.Seed)
+		return result
+	}},
+}
+
+func hasActor[A actor](w *world) bool {
+	return slices.ContainsFunc(w.actors, func(a actor) bool {
+		_, ok := a.(A)
+		return ok
+	})
+}
+
+// TestHunt runs seeds with the flags of TestSeeds, and fails at the first seed whose failure matches the flag -hunt.
+// Other failures are only logged, because a planted mistake has further consequences, which another check may see first.
+func TestHunt(t *testing.T) {
+	if *huntedFailure == "" {
+		t.Skip("package planted runs this for each mistake that it hunts")
+	}
+	hunted := regexp.MustCompile(*huntedFailure)
+	kind, ok := huntedKinds[*huntedRuns]
+	if !ok {
+		t.Fatalf("-runs: there is no kind %q", *huntedRuns)
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+
+	opt := optionsFromFlags(t)
+	for runs := 0; runs < huntRunsMax; opt.Seed++ {
+		if kind.suits != nil && !kind.suits(newWorld(opt)) {
+			continue
+		}
+		runs++
+
+		err := kind.run(opt).Err
+		if err == nil {
+			continue
+		}
+		if hunted.MatchString(err.Error()) {
+			t.Fatalf("run %d, seed %d: %v", runs, opt.Seed, err)
+		}
+		t.Logf("seed %d fails by another check: %.150q", opt.Seed, err)
+	}
+}

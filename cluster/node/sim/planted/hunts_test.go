@@ -1,0 +1,77 @@
+package planted
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+)
+
+// hunt is a search through the seeds of the simulator, which proves that a check can fire.
+type hunt struct {
+	check   string // its number in sim/doc.go
+	mistake string
+	failure string // a pattern that matches only the messages of this check
+	flags   flags  // for sim.TestHunt
+}
+
+type flags = []string
+
+// hunts has one hunt for each check of the simulator, and for each independent part of C7 and C22. The flags select
+// runs in which the mistake shows often, so that no hunt depends on a lucky seed.
+//
+// C11 needs no hunt, because C1 and C6 report the damage. C28 and C30 to C33 fire in the scenarios that rows name.
+var hunts = []hunt{
+	{"C1", "local-clock", `entry \d+ is \(term`, nil},
+	{"C2", "clock-unchecked", "the time of a wrong clock",
+		flags{"-runs=direct", "-only=set a leader's clock years ahead or back"}},
+	{"C3", "vote-forgotten", "two leaders", flags{"-runs=direct", "-only=kill voters between two candidates"}},
+	{"C4", "unknown-as-failed", "reported as not applied|and failed with: ", flags{"-runs=direct"}},
+	{"C5", "owner-by-number", "is given to the owner", flags{"-runs=direct"}},
+	{"C6", "snapshot-drops-key", "the state of node .* is not that of", flags{"-runs=direct"}},
+	{"C7", "follower-read", "key .* is not linearizable", flags{"-runs=direct", "-faulty=3s"}},
+	{"C7", "transaction-in-part", "transactions is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
+	{"C8", "sync-error-ignored", "goes on after a failed sync", flags{"-runs=direct", "-only=fail a sync"}},
+	{"C9", "learner-votes", "liveness: waited", flags{"-runs=direct", "-only=add a node"}},
+	{"C10", "reply-order", "out of order|answers .* want", flags{"-runs=sessions"}},
+	{"C12", "idle-node-spins", "asks for turns again and again", nil},
+	{"C13", "everysec-ahead", "everysec loses a second",
+		flags{"-runs=direct", "-mode=everysec", "-only=let syncs hang, and then cut the power"}},
+	{"C14", "everysec-durable-unnoticed", "all that is written is durable",
+		flags{"-runs=direct", "-mode=everysec", "-faulty=3s"}},
+	{"C15", "source-applied-again", "not what the source had", flags{"-runs=source"}},
+	{"C16", "old-owner-writes", "two shards have", flags{"-runs=shards"}},
+	{"C17", "expiry-unrecorded", "the stream has no entry", flags{"-runs=sessions"}},
+	{"C18", "token-by-clock", "has token|gives client",
+		flags{"-runs=locks", "-nodes=1", "-only=set all clocks back, take snapshots, and kill every process"}},
+	{"C19", "range-out-of-order", "which is not so", flags{"-runs=parts", "-nodes=1"}},
+	{"C20", "group-misses-row", "the query", flags{"-runs=sessions", "-nodes=1"}},
+	{"C21", "removal-frees-its-slot", "links of a vector set are wrong", flags{"-runs=vectors", "-nodes=1"}},
+	{"C22", "audit-readyz-always", "A1: .* PING and /readyz disagree", flags{"-audit"}},
+	{"C22", "audit-verdict-ignores-followers", "A2: .* the result of GET", flags{"-audit"}},
+	{"C22", "audit-useless-first-step", "A3: service does not return", flags{"-audit"}},
+	{"C23", "gap-is-skipped", "has missed message", flags{"-runs=pubsub", "-only=break connections", "-faulty=5s"}},
+	{"C24", "priority-flaps-among-equals", "C24: ", flags{"-runs=direct", "-priorities", "-faulty=3s"}},
+	{"C25", "login-without-a-ticket", "by a revoked password|cannot log in",
+		flags{"-runs=users", "-only=hold up what a leader tells a follower"}},
+	{"C26", "recovery-epoch-is-ignored", "two clusters serve", flags{"-runs=recoveries", "-seed=12"}},
+	{"C27", "permission-counts-own-vote", "C27: ", flags{"-runs=stops"}},
+	{"C29", "pods-name-is-no-identity", "two members have the name", flags{"-runs=pods"}},
+	{"C34", "receipt-is-never-proposed", "delivered twice without any fault",
+		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
+}
+
+//ci:all
+func TestEveryCheckOfTheSimulatorFires(t *testing.T) {
+	tier.Slow(t)
+	runner := newRunner(t)
+
+	for _, h := range hunts {
+		t.Run(h.check+"-"+h.mistake, func(t *testing.T) {
+			t.Parallel()
+			c := test(simulator, "TestHunt", h.failure)
+			c.flags = slices.Concat(flags{"-hunt", h.failure, "-test.v", "-nodes=3", "-mode=always"}, h.flags)
+			runner.expectCaught(t, h.mistake, c)
+		})
+	}
+}

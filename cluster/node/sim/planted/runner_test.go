@@ -1,0 +1,58 @@
+package planted
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+)
+
+// runner runs tests with an active mistake. The runner builds the test binary of a package at its first use.
+type runner struct {
+	overlay overlay
+
+	mu       sync.Mutex        // also keeps two builds from compiling their common dependencies twice
+	binaries map[string]string // by the directory of the package
+}
+
+func newRunner(t *testing.T) *runner {
+	return &runner{overlay: newOverlay(t), binaries: map[string]string{}}
+}
+
+func (r *runner) binary(t *testing.T, dir string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if r.binaries[dir] == "" {
+		r.binaries[dir] = r.overlay.build(t, "./"+dir, "test", "-c", "-vet=off", "-ldflags=-s -w")
+	}
+	return r.binaries[dir]
+}
+
+// expectCaught fails unless the catcher fails with its message. The catcher is not repeated without the mistake,
+// because the ordinary tests of its package do that.
+func (r *runner) expectCaught(t *testing.T, mistake string, c catcher) {
+	exactName := "^" + strings.ReplaceAll(regexp.QuoteMeta(c.test), "/", "$/^") + "$"
+	tier := "0"
+	if c.isSlow {
+		tier = "1"
+	}
+
+	cmd := child.Command(r.binary(t, c.dir), append([]string{"-test.run", exactName}, c.flags...)...)
+	cmd.Dir = filepath.Join(r.overlay.root, c.dir)
+	cmd.Env = append(os.Environ(), "PLANT_MISTAKE="+mistake, "TEST_LONG="+tier)
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		t.Fatalf("%s of %s passes despite the mistake, or is skipped:\n%s", c.test, c.dir, out)
+	}
+
+	failure := regexp.MustCompile(".*(" + c.failure + ").*").FindString(string(out))
+	if failure == "" {
+		t.Fatalf("%s of %s ends with %v, but without %#q:\n%s", c.test, c.dir, err, c.failure, out)
+	}
+	t.Logf("after %.1f s of CPU time: %.200s", cmd.ProcessState.UserTime().Seconds(), strings.TrimSpace(failure))
+}
