@@ -1,0 +1,55 @@
+package cluster
+
+import pb "go.etcd.io/raft/v3/raftpb"
+
+// logIntake bounds the in-memory log of a follower that receives entries faster than it applies them. While that log is
+// full, the follower delays its acknowledgement, so the leader sends at most inflightBytesMax more, plus the
+// entries that raft does not count (zerocopy.go). The leader then sees the lag, and treats the follower like one behind
+// a slow link (catchup.go).
+//
+// Raft tolerates any delay or loss of an acknowledgement. Dropping the leader's appends would be safe too, but the
+// leader would send the same entries many times.
+type logIntake struct {
+	g *group
+
+	held *pb.Message // the newest delayed acknowledgement, or nil
+}
+
+// reset forgets the acknowledgement for a log that was replaced.
+func (in *logIntake) reset() { in.held = nil }
+
+// hold keeps the outgoing message m and returns true, if m acknowledges entries while the log is full.
+func (in *logIntake) hold(m *pb.Message) bool {
+	isAck := m.GetType() == pb.MsgAppResp && !m.GetReject()
+	if !isAck || !in.isFull() {
+		return false
+	}
+	in.held = m
+	return true
+}
+
+// release sends the delayed acknowledgement once the log has room.
+func (in *logIntake) release() {
+	if in.held != nil && !in.isFull() {
+		in.g.n.outbox.sendRaft(in.g, in.held)
+		in.held = nil
+	}
+}
+
+// isFull reports whether an in-memory log exceeds its budget while committed entries wait to be applied. Without such
+// entries, only a further commit can shorten the log, and that commit may need this node's acknowledgement.
+func (in *logIntake) isFull() bool {
+	g := in.g
+	if !g.n.cfg.InMemory || g.applied >= g.commit {
+		return false
+	}
+
+	first, _ := g.st.FirstIndex() // it never fails
+	entries := int64(g.lastWritten() + 1 - first)
+	size := g.n.store.log.Size(g.id) + entries*memEntryOverhead
+
+	// The entries that await compaction have a quarter of the budget (isLogCostly). They are left out, so that every
+	// applied entry makes room at once.
+	budget := g.catchUp.logBudget()
+	return size-g.snapshots.logBytes > budget-budget/4
+}

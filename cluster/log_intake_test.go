@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+)
+
+func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
+	tier.Medium(t)
+	for name, isNeeded := range map[string]bool{"the quorum continues": false, "the quorum needs the follower": true} {
+		t.Run(name, func(t *testing.T) {
+			const entries, entryBytes = 320, 256 << 10
+			c := newPreferring(t, 76, 3, fullCache(true))
+			l, f := c.node(1), c.node(2)
+			isStuck := true
+			f.n.cfg.Behind = func(group uint32) (behind, full bool) { return false, group == 1 && isStuck }
+			if isNeeded {
+				c.kill(3)
+			}
+
+			value := strings.Repeat("x", entryBytes)
+			for range entries {
+				l.propose(value)
+				c.step()
+			}
+			c.run(500 * time.Millisecond)
+
+			inFlight := inflightBytesMax + int64(l.n.cfg.UncommittedBytes/ticketShare)
+			limit := f.n.groups.all[1].catchUp.logBudget() + inFlight
+			if size := f.n.store.log.Size(1); size > limit {
+				t.Errorf("the follower's log has %d bytes, want at most %d", size, limit)
+			}
+			if applied := len(l.sm.entries); (applied < entries) != isNeeded {
+				t.Errorf("the leader has applied %d of %d entries", applied, entries)
+			}
+
+			isStuck = false
+			c.until("the follower has caught up", 10*time.Second, func() bool { return len(f.sm.entries) == entries })
+		})
+	}
+}
