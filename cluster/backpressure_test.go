@@ -125,3 +125,36 @@ func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
 		}
 	}
 }
+
+// awaitSpare waits until all nodes know that the quorum can do without a follower.
+func (c *testCluster) awaitSpare(follower *testNode) {
+	c.t.Helper()
+	needs := func(d *testNode) bool { return d.n.groups.all[1].backpressure.quorumNeeds(follower.n.Number) }
+	c.until("the other voters are known to serve", 5*time.Second, func() bool {
+		return !slices.ContainsFunc(c.nodes, needs)
+	})
+}
+
+func TestModerateSpeedIsPacedOnlyForAMembersOwnCopy(t *testing.T) {
+	c := newPreferring(t, 825, 3, nil)
+	g := c.leader().n.groups.all[1]
+	b := &g.backpressure
+	c.awaitSpare(c.node(3))
+	moderate := progressWatch{moderateUntil: g.n.proc.ticks}
+
+	for name, work := range map[string]struct {
+		cause   brakeCause
+		attempt *copyAttempt
+		want    grant
+	}{
+		"transfer": {forCatchUp, &copyAttempt{}, paced},
+		"snapshot": {forSnapshot, &copyAttempt{}, paced},
+		"lag":      {forCatchUp, nil, shared},
+		"backup":   {forBackup, &copyAttempt{}, shared},
+		"export":   {forExport, &copyAttempt{}, shared},
+	} {
+		if got := b.grantFor(b.newDemand(c.node(3).n.Number, work.cause, moderate, work.attempt)); got != work.want {
+			t.Errorf("%s: the grant is %d, want %d", name, got, work.want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"iter"
@@ -37,6 +38,7 @@ type view struct {
 	g        *group
 	measured Measured  // nil if the snapshot does not report its memory use
 	file     *viewFile // the virtual file that reads the view; nil if the view is written only once
+	isCheck  bool      // the consistency check reads the view
 	isKept   bool      // the view was registered by Serving.KeepView
 	giveUp   func()    // the callback passed to Serving.KeepView; may be nil
 
@@ -44,6 +46,7 @@ type view struct {
 	seen     int64        // the value of written when the progress was last checked
 	progress progressWatch
 	attempt  *copyAttempt
+	spentAt  int64 // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
 
 	isGivenUp atomic.Bool // the reader was aborted, so WriteTo fails from now on
 }
@@ -69,6 +72,16 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 	}
 	v.measured, _ = state.(Measured)
 	vs.all = append(vs.all, v)
+	return v, nil
+}
+
+// openForCheck is like open, for a consistency check of the applied state.
+func (vs *frozenViews) openForCheck() (*view, error) {
+	v, err := vs.open(vs.g.unfinished)
+	if err != nil {
+		return nil, err
+	}
+	v.isCheck = true
 	return v, nil
 }
 
@@ -156,26 +169,45 @@ func (v *view) share() float64 {
 	}
 }
 
+// observeProgress accounts for the bytes that the view's reader has processed since the last call.
+func (v *view) observeProgress() {
+	written := v.written.Load()
+	v.g.backpressure.advance(&v.progress, written-v.seen)
+	v.seen = written
+}
+
+// measureOverrun returns the bytes of entries that were applied since the view exceeded its budget. isSpent says
+// whether the view exceeds its budget now.
+func (v *view) measureOverrun(isSpent bool) int64 {
+	if !isSpent {
+		v.spentAt = 0
+		return 0
+	}
+
+	applied := v.g.catchUp.appliedBytes
+	v.spentAt = cmp.Or(v.spentAt, applied)
+	return applied - v.spentAt
+}
+
 // demand returns the request to throttle writes that applies if this frozen state retains too much memory. isAdvancing
 // reports whether the state's reader is making progress.
 func (v *view) demand() (d demand, isAdvancing bool) {
 	g := v.g
-	b := &v.g.backpressure
-	written := v.written.Load()
-	b.advance(&v.progress, written-v.seen)
-	v.seen = written
-	d = b.newDemand(g.n.Number, forSnapshot, v.progress, v.attempt)
+	b := &g.backpressure
+	member, cause := g.n.Number, forSnapshot
+	isAdvancing = b.advancesWithin(v.progress, stallTimeouts)
+
 	switch f := v.file; {
 	case v.isKept:
-		d.cause = forExport
+		cause = forExport
 	case f == nil:
 	case f.isBackup:
-		d.cause = forBackup
-		return d, !f.isRead() && b.advancesWithin(v.progress, backupPatienceFactor*stallTimeouts)
+		cause = forBackup
+		isAdvancing = !f.isRead() && b.advancesWithin(v.progress, backupPatienceFactor*stallTimeouts)
 	default:
-		d.member, d.cause = g.readerOf(f)
+		member, cause = g.readerOf(f)
 	}
-	return d, b.advancesWithin(v.progress, stallTimeouts)
+	return b.newDemand(member, cause, v.progress, v.attempt), isAdvancing
 }
 
 // readerOf returns the member that is charged for throttling writes while an in-memory snapshot file is read, and the
@@ -211,10 +243,13 @@ func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
 	return isAbove, isSpent
 }
 
+// failWrites makes a running or later WriteTo fail with errGivenUp.
+func (v *view) failWrites() { v.isGivenUp.Store(true) }
+
 // abandon aborts the snapshot, backup or export that reads this frozen state, so that the retained old values are
 // released.
 func (v *view) abandon() {
-	v.isGivenUp.Store(true)
+	v.failWrites()
 	if v.file != nil {
 		v.g.snapshots.giveUp(v.file)
 		return

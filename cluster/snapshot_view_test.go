@@ -59,6 +59,27 @@ func TestTransferFromAViewSlowsWrites(t *testing.T) {
 	c.until("the view is released", time.Second, func() bool { return len(l.views.all) == 0 })
 }
 
+// With this SnapshotBytes, 256 KiB/s is a moderate speed, and 1 MiB/s is fast.
+func TestCopyToAFullCacheIsPacedFromAModerateSpeed(t *testing.T) {
+	tier.Medium(t)
+	small := func(cfg *Config) {
+		fullCache(true)(cfg)
+		cfg.SnapshotBytes = 64 << 10
+	}
+
+	c, _, f := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
+	stream := f.receiver.incoming.stream
+	c.writeFreely(c.node(1), 7*time.Second, func() bool { return f.receiver.acceptedStream == stream })
+
+	c, l, _ := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 100 << 10 })
+	if rate := c.writeRate(c.node(1), 100, 15*time.Second); rate < 500 {
+		t.Errorf("a slow link leaves %.0f of 1000 writes per second", rate)
+	}
+	if m := l.status().Members[1]; !m.Outpaced || m.Unpaced != "slow" {
+		t.Errorf("the status of the slow member is %+v", m)
+	}
+}
+
 func TestStalledTransferReleasesItsView(t *testing.T) {
 	c, l, _ := joinFilled(t, 1<<20, fullCache(true), func(c *testCluster) { c.net.rate = 2 << 20 })
 	c.node(2).paused = true
@@ -114,6 +135,31 @@ func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
 	}
 	f.endStall()
 	c.until("the follower has caught up", 5*time.Second, c.settled)
+}
+
+// A burst spends the budget of a follower's snapshot. Writes wait for that snapshot only if the follower serves clients.
+func TestSpentSnapshotPausesOnlyAnUnavailableFollower(t *testing.T) {
+	for _, isUnavailable := range []bool{false, true} {
+		c := newPreferring(t, 77, 3, fullCache(false))
+		l, f := c.node(1), c.node(2)
+		c.fill(1, "first")
+		c.awaitSpare(f)
+		f.n.Serving().Announce(ServingState{Unavailable: isUnavailable})
+		f.delay = true
+		f.n.Snapshot(1, func(error) {})
+
+		for range 100 {
+			l.propose("x")
+		}
+		c.run(200 * time.Millisecond)
+
+		isPaused := f.n.groups.all[1].backpressure.pausesApply
+		isHeld := l.n.InFlight(1) == WritesHeld
+		if isPaused != isUnavailable || isHeld == isUnavailable {
+			t.Errorf("unavailable %v: the follower pauses: %v, writes are held: %v", isUnavailable, isPaused, isHeld)
+		}
+		f.endStall()
+	}
 }
 
 // Backpressure cannot slow the replay of the log, so a snapshot during the replay would retain the whole old state.

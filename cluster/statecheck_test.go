@@ -156,3 +156,27 @@ func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 		t.Errorf("node %d leads", l.i)
 	}
 }
+
+func TestCheckGivesUpInsteadOfHoldingWrites(t *testing.T) {
+	c := newTestCluster(t, 105, 3, func(cfg *Config) {
+		fullCache(true)(cfg)
+		cfg.StateCheck = 500 * time.Millisecond
+	})
+	l := c.leader()
+	g := l.n.groups.all[1]
+	c.checks("before")
+
+	l.delay = true
+	c.writeFreely(l, time.Second, func() bool { return g.check.busy })
+	c.writeFreely(l, time.Second, g.views.all[0].isGivenUp.Load)
+	l.endStall()
+	c.until("the view is released", time.Second, func() bool { return len(g.views.all) == 0 })
+	if s := g.status(); len(s.BrakeTimes) > 0 || s.State.Unfinished == 0 {
+		t.Errorf("writes were held for %v, and the report is %+v", s.BrakeTimes, s.State)
+	}
+
+	c.checks("after")
+	if unfinished := g.status().State.Unfinished; unfinished != 0 {
+		t.Errorf("after a completed check, checks count as unfinished for %v", unfinished)
+	}
+}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net"
@@ -92,7 +93,7 @@ var statusFields = []string{
 	"used_memory_dataset", "maxmemory", "maxmemory_policy", "used_memory_rss", "total_system_memory",
 	"aof_enabled", "aof_last_write_status", "aof_current_size", "rdb_last_save_time", "rdb_bgsave_in_progress", "rdb_last_bgsave_status", "archive_last_error",
 	"raft_fsync_mean_usec", "raft_fsync_worst_usec", "raft_disk_slow", "raft_disk_free_bytes", "raft_state_differs",
-	"raft_brake_cause", "raft_brake_member", "raft_outpaced",
+	"raft_brake_cause", "raft_brake_member", "raft_outpaced", "raft_unpaced", "raft_state_unfinished_seconds",
 	"total_commands_processed", "instantaneous_ops_per_sec", "total_error_replies", "keyspace_hits", "keyspace_misses", "expired_keys", "evicted_keys",
 	"master_host", "master_port", "master_link_status", "master_link_error", // the link to the REPLICAOF source
 }
@@ -205,6 +206,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	}
 	if own == nil && m.Memory > 0 { // a member that replies reports its own
 		fields = append(fields, "container_memory", fmt.Sprint(m.Memory))
+	}
+	if state == "silent" && m.Serving.Unavailable { // The request may still wait behind the member's entries.
+		fields = append(fields, "unavailable", cmp.Or(m.Serving.Reads, m.Serving.Writes))
 	}
 	if lag != "" {
 		fields = append(fields, "lag", lag)

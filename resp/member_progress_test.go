@@ -75,3 +75,15 @@ func TestSteadyLagIsAlwaysReported(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusOfASilentMemberHasItsLastAnnouncement(t *testing.T) {
+	for want, announced := range map[string]ServingState{
+		"behind": {Reads: "behind", Writes: "behind", Unavailable: true},
+		"":       {Writes: "memory-full"},
+	} {
+		fields := mergeStatus(&GroupStatus{}, &MemberStatus{ID: "id2", Active: true, Serving: announced}, nil)
+		if got := valueOf(fields, "unavailable"); got != want {
+			t.Errorf("after %+v, the member is unavailable for %q, want %q", announced, got, want)
+		}
+	}
+}

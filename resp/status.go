@@ -96,6 +96,8 @@ type GroupStatus struct {
 	StateChecks     uint64
 	StateCheckIndex uint64   // StateCheckIndex is the log index of the last consistency check.
 	StateDiffers    []uint64 // members whose state was found to differ from the majority's
+	// StateUnfinished is for how long consistency checks have begun at this node without any of them completing.
+	StateUnfinished time.Duration
 
 	// Only a leader knows the following.
 	BrakeCause  string                   // the work for which the leader slows writes, or "none" or ""
@@ -139,6 +141,9 @@ type MemberStatus struct {
 	NeverReached bool // NeverReached is true if no leader has connected to the member since it was added.
 	Former       bool // Former is true if the membership has ended, but the Raft group still lists the node.
 	Replaced     bool // Replaced is true for a former member whose name or address belongs to a new member.
+
+	// Unpaced is "slow" or "attempts" if this leader abandons its copies of the data for the member for that reason.
+	Unpaced string
 }
 
 // data returns the status of the group with this node's keys.

@@ -71,7 +71,8 @@ func (r replica) Status() resp.Status {
 			Group: g.Group, Role: g.Role, Term: g.Term, Leader: g.Leader, Commit: g.Commit, Applied: g.Applied, FirstIndex: g.First, LastIndex: g.Last,
 			LastTerm: g.LastTerm, Durable: g.Durable, MayLack: g.MayLack,
 			StateChecks: g.State.Checks, StateCheckIndex: g.State.Index, StateDiffers: g.State.Differ,
-			BrakeCause: g.BrakeCause, BrakeMember: g.BrakeMember, BrakeTimes: g.BrakeTimes,
+			StateUnfinished: g.State.Unfinished,
+			BrakeCause:      g.BrakeCause, BrakeMember: g.BrakeMember, BrakeTimes: g.BrakeTimes,
 		}
 		for _, m := range g.Members {
 			member := known[m.Number] // the zero value if the cluster metadata does not list the member yet
@@ -84,6 +85,7 @@ func (r replica) Status() resp.Status {
 			member.Active = m.Active
 			member.Silent = m.Silent
 			member.Other = m.Other
+			member.Unpaced = m.Unpaced
 			out.Members = append(out.Members, member)
 			if m.Outpaced {
 				out.Outpaced = append(out.Outpaced, m.Number)

@@ -49,8 +49,47 @@ func outpaced(v *view) []finding {
 	}
 	return []finding{{
 		Kind: "cannot-catch-up", Headline: names(nodes) + " cannot catch up with the write load", Nodes: ids(nodes),
-		Detail: "Clients write faster than the data is replicated there. The leader does not wait for a member that " +
-			"the quorum does not need.",
-		Steps: steps,
+		Detail: v.whyOutpaced(first),
+		Steps:  steps,
+	}}
+}
+
+// whyOutpaced explains why a member cannot catch up.
+func (v *view) whyOutpaced(n *Node) string {
+	isUnpacedFor := func(reason string) bool {
+		return slices.ContainsFunc(v.nodes, func(leader Node) bool {
+			return strings.Contains(leader.Fields["raft_unpaced"], n.ID+"="+reason)
+		})
+	}
+	abandons := "The leader abandons its copies of the data for " + n.Name + " to stay within its memory. "
+
+	switch {
+	case isUnpacedFor("slow"):
+		return abandons + "The copies have been too slow for backpressure, which requires 2 MiB per " +
+			"cluster-node-timeout (4 MiB/s by default)."
+	case isUnpacedFor("attempts"):
+		return abandons + "The member has used all attempts with backpressure, and gets new attempts after an hour."
+	}
+	return "Clients write faster than the data is replicated there. The leader does not wait for a member that the " +
+		"quorum does not need."
+}
+
+// checkOverdueSeconds is for how long consistency checks may fail to complete before the status says so.
+const checkOverdueSeconds = 24 * 60 * 60
+
+// checkOverdue finds nodes whose consistency checks keep giving way to clients.
+func checkOverdue(v *view) []finding {
+	const field = "raft_state_unfinished_seconds"
+	nodes := v.where(func(n *Node) bool { return n.Int(field) >= checkOverdueSeconds })
+	if len(nodes) == 0 {
+		return nil
+	}
+
+	return []finding{{
+		Kind: "check-overdue", Headline: "No consistency check has completed on " + names(nodes) + " for a day",
+		Seconds: least(nodes, field), Nodes: ids(nodes),
+		Detail: "A divergence of the data would go unnoticed. A check needs a majority of the voters, and a node " +
+			"gives up its check if the node is busy, or if the values that clients replace take too much memory.",
+		Steps: []Step{v.watch("Lower the write rate or free memory below maxmemory, and wait for a check", nodes...)},
 	}}
 }

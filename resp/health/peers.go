@@ -124,7 +124,9 @@ const catchUpSeconds = 10
 // behind finds voters that the leader sees lagging, and nodes that have observed their own lag.
 func behind(v *view) []finding {
 	lagging := v.faulty(isBehind)
-	nodes := v.where(func(n *Node) bool { return slices.Contains(lagging, n) || n.observes(Behind) })
+	nodes := v.where(func(n *Node) bool {
+		return slices.Contains(lagging, n) || n.observes(Behind) || n.announced() == Behind
+	})
 	if len(nodes) == 0 {
 		return nil
 	}
@@ -161,9 +163,17 @@ func behind(v *view) []finding {
 	}}
 }
 
-// silent finds nodes that reply neither to the leader nor to the node that was asked.
+// announced returns why a node that gave no status is unavailable, according to its last message to the node that was
+// asked. The result is empty for all other nodes.
+func (n *Node) announced() Cause { return Cause(n.Fields["unavailable"]) }
+
+// silent finds nodes that give no status, and that do not reply to the leader either or are known to be unavailable.
 func silent(v *view) []finding {
-	nodes := slices.DeleteFunc(v.faulty(isSilent), v.isCutFromLeader)
+	voters := v.faulty(isSilent)
+	nodes := v.where(func(n *Node) bool {
+		isUnavailable := n.announced() != "" && n.announced() != Behind
+		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n)
+	})
 	if stuck, _ := v.observing(NoQuorum); len(stuck) > 0 || v.isUnheard() {
 		nodes = v.where(func(n *Node) bool { return slices.Contains(nodes, n) || n.State == Silent })
 	}
