@@ -43,7 +43,11 @@ func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) {
 
 // Checkpoint implements checkpointer.
 func (m *machine) Checkpoint() cluster.Measured {
-	return checkpoint{m.behind.(checkpointer).Checkpoint(), m, m.state().Applied()}
+	state := m.behind.(checkpointer).Checkpoint()
+	if m.p.w.cache != nil {
+		state = slowState{state, m.p}
+	}
+	return checkpoint{state, m, m.state().Applied()}
 }
 
 // checkpoint wraps a saved state of node.Core, and records its applied index in the machine when the state is written

@@ -6,8 +6,18 @@ import "github.com/laurocaetano/foxtail/cluster"
 // (knobs.reserve), for which nodes slow writes, pause applying, and give up frozen states.
 
 func (p *proc) limitReserve(cfg *cluster.Config) {
-	if reserve := p.w.cfg.reserve; reserve > 0 {
+	w := p.w
+	if reserve := w.cfg.reserve; reserve > 0 {
 		cfg.Spare = func() cluster.MemoryBudget { return cluster.MemoryBudget{Reserve: reserve} }
+	}
+
+	if usual := cfg.Spare; usual != nil {
+		cfg.Spare = func() cluster.MemoryBudget {
+			if w.cache != nil {
+				return cluster.MemoryBudget{Reserve: reservePages * w.cfg.snapshotBytes}
+			}
+			return usual()
+		}
 	}
 }
 
@@ -26,6 +36,9 @@ func (s retainingState) Retained() int64 { return min(s.machine.givenBytes-s.fro
 // simulated memory use.
 func (m *machine) freezeCore() (cluster.Snapshot, error) {
 	s, err := m.behind.Snapshot()
+	if err == nil && m.p.w.cache != nil {
+		return slowState{s.(cluster.Measured), m.p}, nil
+	}
 	if err != nil || m.p.w.cfg.reserve == 0 {
 		return s, err
 	}

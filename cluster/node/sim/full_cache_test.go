@@ -1,0 +1,35 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+)
+
+func playFullCache(t *testing.T, mode Mode, script func(s scenario)) {
+	w := newScenarioWorld(layout{mode: mode, nodes: 3})
+	w.cfg.snapshotBytes = 8 << 10
+	playIn(t, w, script)
+}
+
+// The snapshots outlast the time and the attempts that a member may use per hour for other work.
+func TestFullCacheServesDuringSnapshots(t *testing.T) {
+	tier.Medium(t)
+	playFullCache(t, Always, func(s scenario) {
+		s.checkFullCache(16)
+		if held := s.cache.heldForSnapshots(); held < 45*time.Second {
+			s.failf("writes were held for only %v: nothing was tested", held)
+		}
+	})
+}
+
+func TestFullCacheServesDuringChecks(t *testing.T) {
+	tier.Medium(t)
+	playFullCache(t, Memory, func(s scenario) {
+		s.checkFullCache(1)
+		if s.leader(1).of(1).State.Unfinished < time.Second {
+			s.failf("no check was given up: nothing was tested")
+		}
+	})
+}
