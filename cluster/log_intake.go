@@ -7,8 +7,8 @@ import pb "go.etcd.io/raft/v3/raftpb"
 // entries that raft does not count (zerocopy.go). The leader then sees the lag, and treats the follower like one behind
 // a slow link (catchup.go).
 //
-// Raft tolerates any delay or loss of an acknowledgement. Dropping the leader's appends would be safe too, but the
-// leader would send the same entries many times.
+// A node with little memory has no room even for the entries in flight, and drops those that do not fit. Raft tolerates
+// any delay or loss of these messages. Dropping alone would make the leader send the same entries many times.
 type logIntake struct {
 	g *group
 
@@ -36,12 +36,23 @@ func (in *logIntake) release() {
 	}
 }
 
-// isFull reports whether an in-memory log exceeds its budget while committed entries wait to be applied. Without such
-// entries, only a further commit can shorten the log, and that commit may need this node's acknowledgement.
-func (in *logIntake) isFull() bool {
+// drops reports whether the incoming message m is an append of the present term for which the log has no room.
+func (in *logIntake) drops(m *pb.Message) bool {
+	g := in.g
+	if in.held == nil || m.GetType() != pb.MsgApp || m.GetTerm() != g.term {
+		return false
+	}
+	return in.excess() > g.backpressure.memoryBudget().Reserve/inFlightShare
+}
+
+func (in *logIntake) isFull() bool { return in.excess() > 0 }
+
+// excess returns the bytes by which an in-memory log exceeds its budget while committed entries wait to be applied.
+// Without such entries, only a further commit can shorten the log, and that commit may need this node.
+func (in *logIntake) excess() int64 {
 	g := in.g
 	if !g.n.cfg.InMemory || g.applied >= g.commit {
-		return false
+		return 0
 	}
 
 	first, _ := g.st.FirstIndex() // it never fails
@@ -51,5 +62,5 @@ func (in *logIntake) isFull() bool {
 	// The entries that await compaction have a quarter of the budget (isLogCostly). They are left out, so that every
 	// applied entry makes room at once.
 	budget := g.catchUp.logBudget()
-	return size-g.snapshots.logBytes > budget-budget/4
+	return max(size-g.snapshots.logBytes-(budget-budget/4), 0)
 }

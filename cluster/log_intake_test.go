@@ -12,7 +12,7 @@ func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
 	tier.Medium(t)
 	for name, isNeeded := range map[string]bool{"the quorum continues": false, "the quorum needs the follower": true} {
 		t.Run(name, func(t *testing.T) {
-			const entries, entryBytes = 320, 256 << 10
+			const entries, entryBytes = 160, 256 << 10
 			c := newPreferring(t, 76, 3, fullCache(true))
 			l, f := c.node(1), c.node(2)
 			isStuck := true
@@ -28,8 +28,7 @@ func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
 			}
 			c.run(500 * time.Millisecond)
 
-			inFlight := inflightBytesMax + int64(l.n.cfg.UncommittedBytes/ticketShare)
-			limit := f.n.groups.all[1].catchUp.logBudget() + inFlight
+			limit := f.n.groups.all[1].catchUp.logBudget()
 			if size := f.n.store.log.Size(1); size > limit {
 				t.Errorf("the follower's log has %d bytes, want at most %d", size, limit)
 			}
