@@ -19,7 +19,7 @@ func (c *Conn) screen(cmd *command, args [][]byte) (problem engine.Error, holds 
 	switch {
 	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
 		return errSubscribed(cmd), 0
-	case c.multi != nil && flags&engine.NoMulti != 0:
+	case c.multi != nil && (flags&engine.NoMulti != 0 || cmd.abortsMulti):
 		return errNoMulti, 0
 	case s.gate.IsOpen():
 		return "", 0
