@@ -13,7 +13,11 @@ import (
 
 const (
 	stepBytes = 2 << 20
-	pauseMax  = 100 * time.Millisecond
+	// doublingTime is the wait after which the steps for a file double, again and again. Freeing therefore keeps up with
+	// any rate of writes, also on a slow disk.
+	doublingTime = 10 * time.Second
+	doublingsMax = 20
+	pauseMax     = 100 * time.Millisecond
 	// freeBytesMin is the free space below which files are freed at once. It is more than a node writes in one pause.
 	freeBytesMin = 512 << 20
 	// waitingMax bounds the open descriptors. It suffices for 64 GiB of log segments.
@@ -27,15 +31,26 @@ type FS struct {
 	log     *slog.Logger
 	workers *sync.WaitGroup
 
-	waiting    chan *os.File // removed files whose space is still in use
-	freeing    sync.Mutex    // held while a file is freed, so that the disk rests during the pauses
+	waiting    chan removedFile // removed files whose space is still in use
+	freeing    sync.Mutex       // held while a file is freed, so that the disk rests during the pauses
 	isStopping atomic.Bool
+}
+
+// removedFile is an open file whose name is gone.
+type removedFile struct {
+	*os.File
+	removedAt time.Time
+}
+
+// step returns the number of bytes to free at the given time.
+func (f removedFile) step(now time.Time) int64 {
+	return stepBytes << min(now.Sub(f.removedAt)/doublingTime, doublingsMax)
 }
 
 // New wraps disk, which must keep its files in the operating system's file system. The goroutines that free space
 // are added to workers.
 func New(disk wal.FS, workers *sync.WaitGroup, log *slog.Logger) *FS {
-	return &FS{FS: disk, log: log, workers: workers, waiting: make(chan *os.File, waitingMax)}
+	return &FS{FS: disk, log: log, workers: workers, waiting: make(chan removedFile, waitingMax)}
 }
 
 // Stop makes the workers free the remaining space at once, so that they end soon. Later removals start no worker.
@@ -52,13 +67,13 @@ func (fs *FS) Remove(name string) error {
 		return fs.FS.Remove(name)
 	}
 
-	if err := fs.removeDurably(name); err != nil {
+	if err := fs.FS.Remove(name); err != nil {
 		file.Close()
 		return err
 	}
 
 	select {
-	case fs.waiting <- file:
+	case fs.waiting <- removedFile{file, time.Now()}:
 		fs.workers.Go(fs.freeNext)
 		return nil
 	default:
@@ -79,13 +94,6 @@ func openLarge(name string) (file *os.File, ok bool) {
 	return file, err == nil
 }
 
-func (fs *FS) removeDurably(name string) error {
-	if err := fs.FS.Remove(name); err != nil {
-		return err
-	}
-	return fs.SyncDir(filepath.Dir(name))
-}
-
 // freeNext frees the file that has waited longest.
 func (fs *FS) freeNext() {
 	fs.freeing.Lock()
@@ -101,16 +109,21 @@ func (fs *FS) freeNext() {
 
 // shorten truncates a removed file in steps for as long as that is safe and there is time. Each pause is as long as the
 // step before it, so the log has the disk to itself for half of the time.
-func (fs *FS) shorten(file *os.File) error {
+func (fs *FS) shorten(file removedFile) error {
 	info, err := file.Stat()
 	if err != nil {
 		return err
 	}
 
+	// A crash must not bring back the name of a shortened file.
 	dir := filepath.Dir(file.Name())
-	for size := info.Size(); size > 0 && isSoleUser(file) && !fs.isUrgent(dir); {
+	if err := fs.SyncDir(dir); err != nil {
+		return err
+	}
+
+	for size := info.Size(); size > 0 && isSoleUser(file.File) && !fs.isUrgent(dir); {
 		began := time.Now()
-		size = max(size-stepBytes, 0)
+		size = max(size-file.step(began), 0)
 		if err := file.Truncate(size); err != nil {
 			return err
 		}

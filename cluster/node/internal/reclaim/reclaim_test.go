@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -91,8 +92,21 @@ func TestFileIsNotShortenedIfACrashCouldRestoreItsName(t *testing.T) {
 		return 0
 	}
 
-	if err := fs.Remove(name); err != disk.syncErr {
-		t.Errorf("Remove returns %v, want %v", err, disk.syncErr)
+	must(t, fs.Remove(name))
+	fs.workers.Wait()
+}
+
+func TestSlowDiskFreesALargeBacklogWithinTwoMinutes(t *testing.T) {
+	const stepTime = 100 * time.Millisecond
+	file := removedFile{removedAt: time.Now()}
+
+	freed := int64(0)
+	for waited := time.Duration(0); waited < 2*time.Minute; waited += stepTime + pauseMax {
+		freed += file.step(file.removedAt.Add(waited))
+	}
+
+	if freed < 100<<30 {
+		t.Errorf("%d MiB were freed, want at least 100 GiB", freed>>20)
 	}
 }
 
