@@ -169,35 +169,34 @@ func listModel(t *testing.T, seed uint64) {
 				t.Fatalf("seek %d: got %q, want %q", i, got, model[i])
 			}
 			l.Set(p, []byte(s))
-			model = slices.Clone(model)
 			model[i] = s
 		case op == 3 && len(model) > 0:
 			i := r.IntN(len(model))
 			l.InsertBefore(l.Seek(i), []byte(s))
-			model = slices.Insert(slices.Clone(model), i, s)
+			model = slices.Insert(model, i, s)
 		case op == 4 && len(model) > 0:
 			i := r.IntN(len(model))
 			l.InsertAfter(l.Seek(i), []byte(s))
-			model = slices.Insert(slices.Clone(model), i+1, s)
+			model = slices.Insert(model, i+1, s)
 		case op == 5 && len(model) > 0:
 			i := r.IntN(len(model))
 			l.remove(l.Seek(i))
-			model = slices.Delete(slices.Clone(model), i, i+1)
+			model = slices.Delete(model, i, i+1)
 		case op == 6 && r.IntN(10) == 0 && len(model) > 0:
 			i := r.IntN(len(model))
 			n := r.IntN(len(model) - i + 1)
 			l.RemoveRange(i, n)
 			l.merge()
-			model = slices.Delete(slices.Clone(model), i, i+n)
+			model = slices.Delete(model, i, i+n)
 		case op == 7 && r.IntN(10) == 0:
 			snaps = append(snaps, frozen{l, slices.Clone(model)})
 			l = l.Clone().(*List)
 		case op%2 == 0:
 			l.pushFront([]byte(s))
-			model = append([]string{s}, model...)
+			model = slices.Insert(model, 0, s)
 		default:
 			l.PushBack([]byte(s))
-			model = append(slices.Clip(model), s)
+			model = append(model, s)
 		}
 	}
 	checkList(t, "list", l, model)

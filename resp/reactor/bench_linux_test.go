@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
 // The clients of the benchmarks are a process of their own, so that the
@@ -20,7 +22,7 @@ func TestMain(m *testing.M) {
 		runEchoClients(os.Args[1], os.Args[2], n)
 		return
 	}
-	os.Exit(m.Run())
+	os.Exit(testmain.Run(m))
 }
 
 // runEchoClients plays ping-pong count times over n connections.

@@ -47,6 +47,8 @@ var parseAll = sync.OnceValues(func() (map[string]*ast.File, error) {
 
 func TestSourcesAreFormatted(t *testing.T) {
 	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+
+	t.Setenv("GOGC", "1000") // The live heap of gofmt is tiny, so the default pacing collects almost continuously.
 	if out, err := exec.Command("gofmt", "-l", ".").CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("gofmt -l .: %v\n%s", err, out)
 	}
