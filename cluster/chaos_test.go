@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 var (
@@ -55,6 +56,14 @@ func TestInvariantsHoldUnderRandomSchedules(t *testing.T) {
 	}
 }
 
+// scheduleLength is tier.Sample, except that seeds from the command line run in full, so that a failure repeats.
+func scheduleLength[T any](sample, full T) T {
+	if *seed != 0 || *schedules > 0 {
+		return full
+	}
+	return tier.Sample(sample, full)
+}
+
 func runChaos(t *testing.T, seed uint64, size int) {
 	x := &chaos{calls: map[string]*call{}}
 	x.testCluster = newTestCluster(t, seed, size, func(c *Config) {
@@ -62,7 +71,8 @@ func runChaos(t *testing.T, seed uint64, size int) {
 		c.PartBytes = fragmentBytesTest
 		c.StateCheck = time.Second
 	})
-	for x.net.now < 25*time.Second && !t.Failed() {
+	duration := scheduleLength(10*time.Second, 25*time.Second)
+	for x.net.now < duration && !t.Failed() {
 		x.breakSomething()
 		for range 50 + x.rand.IntN(900) {
 			x.load()
@@ -246,7 +256,7 @@ func runReplacements(t *testing.T, seed uint64) {
 		c.InMemory = seed%3 == 0
 	})
 	numbers := map[uint64]string{}
-	for round := 0; round < 6 && !t.Failed(); round++ {
+	for round := 0; round < scheduleLength(2, 6) && !t.Failed(); round++ {
 		d := x.nodes[x.rand.IntN(len(x.nodes))]
 		x.kill(d.i)
 		d.fs = wipedDisk()

@@ -9,11 +9,12 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // A message in pieces is what came in, whatever its entries hold.
 func TestFragmentedMessagesRoundTrip(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range tier.Sample[uint64](8, 30) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		m := &pb.Message{
 			Type: pb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(7)),

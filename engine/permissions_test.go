@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
@@ -70,12 +71,12 @@ type probingBackend struct {
 }
 
 // probesPerForm bounds the time of the test.
-const probesPerForm = 3
+func probesPerForm() int { return tier.Sample(1, 3) }
 
 func (b *probingBackend) Do(conn string, args [][]byte) (transcript.Value, bool, error) {
 	e, form := b.Engines()[0], ""
 	if cmd, fault := e.Resolve(args); fault == "" && cmd.Do != nil {
-		if form = fmt.Sprint(cmd.Name, len(args)); b.tried[form] < probesPerForm {
+		if form = fmt.Sprint(cmd.Name, len(args)); b.tried[form] < probesPerForm() {
 			if problem := (probe{b.t, b.dbs[conn], cmd, args}).run(e); problem != "" {
 				b.t.Errorf("%.200q in database %d: %s", args, b.dbs[conn], problem)
 			}

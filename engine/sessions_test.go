@@ -67,7 +67,13 @@ func TestSessionsDefragmentedBetweenCommands(t *testing.T) {
 	for _, f := range sessiontest.Files(t, "testdata") {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
 			b := transcript.NewBare(2, sessiontest.Reopen)
+			steps, stepsPerPass := 0, tier.Sample(5, 1)
 			rep, err := f.Run(b, transcript.Options{Bare: true, Between: func() error {
+				steps++
+				if steps%stepsPerPass != 0 {
+					return nil
+				}
+
 				e := b.Engines()[1]
 				for range relocate.Phases {
 					if !e.BeginDefragment() {

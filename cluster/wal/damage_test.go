@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // counter is a random source for tests that want the same bytes each time.
@@ -63,9 +64,9 @@ func TestEveryFlippedByteIsNoticed(t *testing.T) {
 		if n := len(l.segs); n < 3 {
 			t.Fatalf("%d segments", n)
 		}
-		step := int64(1)
+		step := tier.Sample[int64](5, 1)
 		if !clean && !testmain.IsLong() {
-			step = 3
+			step = tier.Sample[int64](7, 3)
 		}
 		damaged, cut := 0, 0
 		for _, s := range l.segs {
@@ -160,7 +161,8 @@ func TestTruncationIsToleratedOnlyInLastSegment(t *testing.T) {
 	m.Kill()
 	for i, s := range l.segs {
 		last := i == len(l.segs)-1
-		for size := s.used - 1; size >= 0; size -= 1 + int64(i%2) {
+		step := tier.Sample(7, 1+int64(i%2))
+		for size := s.used - 1; size >= 0; size -= step {
 			c := m.Clone()
 			f, err := c.Open(s.name)
 			must(t, err)

@@ -25,7 +25,7 @@ func stepOfFlips() int64 {
 	if tier.IsSoak() {
 		return 1
 	}
-	return flipStep
+	return tier.Sample[int64](3001, flipStep) // 3001 is also prime.
 }
 
 // bigLog is a log of 1 MiB in 16 segments that ends with a kill, and where its

@@ -543,7 +543,7 @@ func TestOpenSyncsRecoveredRecords(t *testing.T) {
 func TestLogSurvivesPowerLossDuringRotation(t *testing.T) {
 	for n := 0; ; n++ {
 		done := false
-		for seed := range uint64(12) {
+		for seed := range tier.Sample[uint64](4, 12) {
 			m := NewMemFS()
 			l, _, err := Open(m, "d", smallOptions())
 			must(t, err)

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // payloads are of entries, some with sectors of zeros.
@@ -86,7 +87,7 @@ func TestUnfinishedAppendLosesNothing(t *testing.T) {
 
 // A byte of the last append changes after it was synced. The log knows what it may lack.
 func TestDamagedLastAppendIsLost(t *testing.T) {
-	step := int64(11)
+	step := tier.Sample[int64](47, 11)
 	if testmain.IsLong() {
 		step = 1
 	}

@@ -6,6 +6,8 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func bigTanh(x *big.Float) *big.Float { return bigDiv(bigSinh(x), bigCosh(x)) }
@@ -70,7 +72,7 @@ func TestResultsAreRoundedCorrectly(t *testing.T) {
 	for _, f := range functions {
 		t.Run(f.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, 2))
-			for range repeats(60, 1000) {
+			for range repeats(tier.Sample(20, 60), 1000) {
 				x := argument(r, f.name, f.most)
 				want := f.reference(bigOf(x))
 				if off := unitsOff(f.f(x), want); !(off <= 0.5) {
@@ -166,7 +168,7 @@ func TestSpecialCasesMatchPackageMath(t *testing.T) {
 
 // A power that lies halfway between two floats is rounded to the even one.
 func TestPowRoundsHalfToEven(t *testing.T) {
-	for x := 3.0; x < 3000; x += 2 {
+	for x := 3.0; x < tier.Sample[float64](400, 3000); x += 2 {
 		for y := 2.0; y < 40; y++ {
 			exact := bigOf(1)
 			for range int(y) {

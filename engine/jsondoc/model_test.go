@@ -222,7 +222,7 @@ func checkNode(t *testing.T, n *node) {
 // Random changes give what they give in a plain tree. Clones keep their content. A document that has been parsed from
 // the text, as after a snapshot, has the same size and takes the same steps.
 func TestEditsFollowTheModel(t *testing.T) {
-	for seed := range tier.Sample[uint64](4, 12) {
+	for seed := range tier.Sample[uint64](2, 12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			smallTrees(t, 32<<(seed%4), 3+int(seed%3))
 			c := chooser{rand.New(rand.NewPCG(seed, 0))}

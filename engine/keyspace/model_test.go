@@ -550,7 +550,7 @@ var keyShapes = map[string]func(*rand.Rand) []byte{
 }
 
 func TestRandomOperationsMatchModel(t *testing.T) {
-	steps, seed := tier.Size(tier.Sample(1000, 2000), 6000, 60000), time.Now().UnixNano()
+	steps, seed := tier.Size(tier.Sample(500, 2000), 6000, 60000), time.Now().UnixNano()
 	for name, keys := range keyShapes {
 		t.Run(name, func(t *testing.T) {
 			t.Logf("seed %d", seed)

@@ -44,7 +44,7 @@ func TestSnapshotIsIsolatedFromConcurrentWrites(t *testing.T) {
 	for range 20000 {
 		m.mutate()
 	}
-	rounds := tier.Size(4, 12, 40)
+	rounds := tier.Size(tier.Sample(2, 4), 12, 40)
 	for round := range rounds {
 		sn := m.s.Snapshot()
 		want, wantN := checksum(sn)

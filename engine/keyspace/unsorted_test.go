@@ -18,7 +18,7 @@ func waiting(s *Space) (n int) {
 
 // The model with few walks in order, so that many buckets fill, are cut, and are seen by snapshots.
 func TestUnsortedKeysMatchModel(t *testing.T) {
-	rounds, seed := tier.Size(12, 36, 200), time.Now().UnixNano()
+	rounds, seed := tier.Size(tier.Sample(4, 12), 36, 200), time.Now().UnixNano()
 	for name, keys := range keyShapes {
 		t.Run(name, func(t *testing.T) {
 			t.Logf("seed %d", seed)

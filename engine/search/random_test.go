@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-func seeds() uint64 { return tier.Size(tier.Sample[uint64](2, 4), 16, 200) }
+func seeds() uint64 { return tier.Size(tier.Sample[uint64](1, 4), 16, 200) }
 
 // world makes random documents and requests for one of a few definitions.
 type world struct {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/intset"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
@@ -231,7 +232,7 @@ func TestIntsetAgainstMap(t *testing.T) {
 }
 
 func TestZsetAgainstSlice(t *testing.T) {
-	for seed := range uint64(repeats(3, 10)) {
+	for seed := range uint64(repeats(tier.Sample(2, 3), 10)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { zsetModel(t, seed) })
 	}
 }

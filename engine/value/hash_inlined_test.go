@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -71,7 +72,7 @@ func TestInlinedHashEqualsTable(t *testing.T) {
 	r, w := rand.New(rand.NewPCG(1, 2)), &Workspace{Config: &Config{}} // no hash is a listpack at these limits
 	lengths := []int{0, 1, 5, 5, 20, 126, 127, 128, entryInlineMax + 1, flatBytesMax}
 	changes := map[[2]bool]int{} // by whether the hash was inlined before and after a step
-	for round := range 200 {
+	for round := range tier.Sample(60, 200) {
 		key := bytes.Repeat([]byte{'k'}, []int{1, 300, 5000}[round%3])
 		got, want := hashKey{keyspace.New([4]uint64{}), key}, hashKey{keyspace.New([4]uint64{}), key}
 		w.Config = &Config{Seed: *testSeed(r)}

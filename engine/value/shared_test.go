@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // sharedTestValues are short, empty and long elements. The long ones are all shared, and lie in one guarded buffer.
@@ -62,7 +64,7 @@ func TestSharedElementsGiveTheSameList(t *testing.T) {
 	for _, fill := range []int{-2, -5, 3} {
 		copied, shared := newList(listLimitsOf(fill)), newList(listLimitsOf(fill))
 		frozen, frozenState := shared.Clone(), encodeObject(nil, shared)
-		for i := range uint64(400) {
+		for i := range tier.Sample[uint64](150, 400) {
 			s := values[rand.New(rand.NewPCG(i, 1)).IntN(len(values))]
 			want := changeList(rand.New(rand.NewPCG(i, uint64(fill))), copied, s, false)
 			got := changeList(rand.New(rand.NewPCG(i, uint64(fill))), shared, s, true)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // streamModel is a stream as plain as can be.
@@ -109,7 +111,7 @@ func checkGroup(t *testing.T, what string, g *StreamGroup, want map[StreamID]str
 }
 
 func TestStreamAgainstSlice(t *testing.T) {
-	for seed := range uint64(repeats(4, 12)) {
+	for seed := range uint64(repeats(tier.Sample(2, 4), 12)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { streamModelRun(t, seed) })
 	}
 }
@@ -237,7 +239,7 @@ func TestDamagedStreamsAreRefused(t *testing.T) {
 	s.Deliver(g, s.AddConsumer(g, []byte("c"), 1), PendingEntry{ID: StreamID{1, 0}, Deliveries: 1})
 	data := encodeObject(nil, s)
 	r := rand.New(rand.NewPCG(3, 3))
-	for range repeats(5000, 30_000) {
+	for range repeats(tier.Sample(1000, 5000), 30_000) {
 		b := bytes.Clone(data)
 		b[r.IntN(len(b))] = byte(r.IntN(256))
 		if o, err := codecFor(decodeStream).Decode(b); err == nil {

@@ -137,7 +137,7 @@ func randomBytes(seed byte, n int) []byte {
 // Large values go both ways beside small ones, and close_notify ends each direction by itself.
 func TestTLSEcho(t *testing.T) {
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
-		sizes := []int{3<<20 + 1, 1, 5000, 100_000}
+		sizes := []int{tier.Sample(1<<20, 3<<20) + 1, 1, 5000, 100_000}
 		errs := make(chan error, len(sizes))
 		for i, size := range sizes {
 			peer := tls.Client(dial(t, l), client)

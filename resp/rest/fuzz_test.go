@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -181,7 +182,7 @@ func TestMutatedSeedsPassFuzzChecks(t *testing.T) {
 		}
 		return in
 	}
-	for i := range 30_000 {
+	for i := range tier.Sample(5000, 30_000) {
 		checkRequest(t, change(someRequests))
 		checkCommand(t, change(someCommands))
 		if i%20 == 0 {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -62,7 +63,7 @@ func TestLargeArgumentSurvivesSplitReads(t *testing.T) {
 func TestLentBytesKeepOrderAndCanBeRolledBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	big := bytes.Repeat([]byte("0123456789"), refMin/8)
-	for range 200 {
+	for range tier.Sample(40, 200) {
 		w, want := NewWriter(NewScratch(DefaultLimits), 2), NewWriter(nil, 2)
 		var got []byte
 		for range 20 {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // nearlyAlike returns frames that mostly repeat the one before, of which now and then a byte is wrong.
@@ -34,7 +36,7 @@ func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
 	shared := NewScratch(DefaultLimits)
 	inSeries := 0
-	for round := range 60 {
+	for round := range tier.Sample(15, 60) {
 		input := nearlyAlike(r)
 		want := feed(t, shared, input, 1, true)
 		if got := feed(t, shared, input, len(input), true); !slices.Equal(got, want) {

@@ -214,7 +214,7 @@ func (w *world) valuesOf(data *state) map[string]string {
 // order. Each restore gives exactly the state of the requested time, or a refusal that names the cause.
 func TestRandomHistories(t *testing.T) {
 	results := map[string]int{}
-	count := cmp.Or(*historySeeds, tier.Sample[uint64](3, 12))
+	count := cmp.Or(*historySeeds, tier.Sample[uint64](1, 12))
 	for seed := *historySeed; seed < *historySeed+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), store: dirStore{t.TempDir()}, results: results}

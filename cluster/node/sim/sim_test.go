@@ -39,7 +39,7 @@ func init() { flag.TextVar(&mode, "mode", Any, "of the nodes; any: the seed deci
 
 // TestSeeds runs one simulation for each seed.
 func TestSeeds(t *testing.T) {
-	runSeeds(t, optionsFromFlags(t), cmp.Or(*seeds, tier.Sample(2, 4)))
+	runSeeds(t, optionsFromFlags(t), cmp.Or(*seeds, tier.Sample(1, 4)))
 }
 
 func optionsFromFlags(t *testing.T) Options {
@@ -148,7 +148,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	was := debug.SetGCPercent(400)
 	t.Cleanup(func() { debug.SetGCPercent(was) })
 	for _, opt := range []Options{
-		{Seed: 102, Faulty: 4 * time.Second},
+		{Seed: 102, Faulty: tier.Sample(2*time.Second, 4*time.Second)},
 		{Seed: 103, Faulty: 4 * time.Second},
 		{Seed: 104, Faulty: timePerAudit, Nodes: 3, Audit: true},
 		{Seed: 400004, Mode: Always}, // databases move in it

@@ -92,7 +92,7 @@ func TestCommandsAccessOnlyKeysInTheirKeySpecs(t *testing.T) {
 		if len(cmd.Keys) == 0 || cmd.Do == nil || cmd.Flags&CatScripting != 0 {
 			continue
 		}
-		rounds := tier.Size(10, 40, 500)
+		rounds := tier.Size(tier.Sample(4, 10), 40, 500)
 		if cmd.Flags&MovableKeys != 0 {
 			rounds *= 20
 		}

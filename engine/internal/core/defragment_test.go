@@ -110,7 +110,7 @@ func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
 				t.Fatalf("%.60s: got %.60q, want %.60q", line, got, want)
 			}
 		}
-		for range 60 {
+		for range tier.Sample(15, 60) {
 			frozen := moved.e.Snapshot()
 			both([]string{"RENAME K L", "COPY K L", "DEL K"}[r.IntN(3)])
 			frozen.Release()

@@ -120,7 +120,7 @@ func TestHashFieldExpiryMatchesModel(t *testing.T) {
 	other := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
 	m := &fieldsModel{hashes: map[string]map[string]modelField{}}
 	n.do(args("DEL h0")) // new commands exist from the first batch on
-	rounds := tier.Size(10_000, 50_000, 2_000_000)
+	rounds := tier.Size(tier.Sample(3000, 10_000), 50_000, 2_000_000)
 	var held *Snapshot
 	var heldBytes []byte
 	for i := range rounds {

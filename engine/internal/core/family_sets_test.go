@@ -97,7 +97,7 @@ func TestSetMemberExpiryMatchesModel(t *testing.T) {
 	n.do(args("DEL s0")) // new commands exist from the first batch on
 	var held *Snapshot
 	var heldBytes []byte
-	for i := range tier.Size(10_000, 50_000, 1_000_000) {
+	for i := range tier.Size(tier.Sample(3000, 10_000), 50_000, 1_000_000) {
 		n.nowMs += int64(r.IntN(3))
 		m.nowMs = n.nowMs
 		n.apply()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -79,7 +80,7 @@ func TestIndexesFollowChangesOfPaths(t *testing.T) {
 	schemas = append(schemas, "ON JSON NOOFFSETS SCHEMA "+jsonIndexes[1], "ON JSON NOFREQS SCHEMA "+jsonIndexes[1],
 		"ON JSON FILTER @x=='y' SCHEMA $.m.x AS x TAG $.w AS w TEXT")
 	r, n := testRand(t), indexedNode(t, schemas...)
-	for i := range repeats(600, 60_000) {
+	for i := range repeats(tier.Sample(150, 600), 60_000) {
 		change := jsonChange(r)
 		n.do(args(change))
 		for n.e.Maintain(16) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -253,7 +254,7 @@ func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	opt := Options{HashSeed: [4]uint64{1, 2, 3, 4}, Encoding: limits, LinksFrom: 8, LinkSteps: 4}
 	r, all, a, b := testRand(t), Commands(), newNode(t), New(opt)
 	a.e = New(opt)
-	for i := range repeats(600, 100_000) {
+	for i := range repeats(tier.Sample(200, 600), 100_000) {
 		if job := a.e.Links.NextJob(); job != nil && r.IntN(2) == 0 {
 			a.batch.Links(job, job.Work())
 		}

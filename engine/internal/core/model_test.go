@@ -132,7 +132,7 @@ func TestRandomCommandsMatchMapModel(t *testing.T) {
 		"PERSIST k", "PTTL k",
 		"RENAME k k", "KEYS *",
 	}
-	rounds := tier.Size(7000, 35_000, 2_000_000)
+	rounds := tier.Size(tier.Sample(2500, 7000), 35_000, 2_000_000)
 	for i := range rounds {
 		form := forms[r.IntN(len(forms))]
 		if r.IntN(2000) == 0 {

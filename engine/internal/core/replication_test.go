@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
@@ -47,7 +48,7 @@ func TestReplicaMatchesPrimaryAfterRandomCommands(t *testing.T) {
 			writes = append(writes, c)
 		}
 	}
-	for range core.Repeats(6, 30) {
+	for range core.Repeats(tier.Sample(2, 6), 30) {
 		b := transcript.NewBare(1, sessiontest.Reopen)
 		if err := b.Apply(func(w *engine.BatchWriter) { w.Feed(engine.FeedOn) }); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // savingSink lets a test act before each operation of an entry, and after the last.
@@ -62,7 +64,7 @@ func TestRestoreReturnsToTheSavepoint(t *testing.T) {
 	r, all := testRand(t), Commands()
 	for level := 2; level <= Level; level++ {
 		n := newNode(t)
-		for range repeats(4, 500) {
+		for range repeats(tier.Sample(2, 4), 500) {
 			older, want := n.e.Snapshot(), snapshotBytes(t, n.e)
 			for range 10 {
 				for range 1 + r.IntN(12) {
@@ -267,7 +269,7 @@ func changeOfFewKeys(r *rand.Rand) string {
 func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 	t.Parallel()
 	r := testRand(t)
-	for range repeats(10, 1000) {
+	for range repeats(tier.Sample(3, 10), 1000) {
 		n := newSearchNode(t)
 		n.e.OnPause(1, func(bool) {}) // so that each counted step polls
 		for range 30 {

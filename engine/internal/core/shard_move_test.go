@@ -244,7 +244,7 @@ func TestDatabaseMovesPreserveDataUnderFaults(t *testing.T) {
 		}
 	}
 	parts := []int{engine.PartOf(engine.SlotOf([]byte("k0"))), engine.PartOf(engine.SlotOf([]byte("k1"))), 1}
-	for round := range core.Repeats(6, 20) {
+	for round := range core.Repeats(tier.Sample(2, 6), 20) {
 		s := &shards{t: t, nowMs: 1_700_000_000_000}
 		option := engine.DefaultOptions()
 		option.HashSeed = [4]uint64{1, 2, 3, 4}

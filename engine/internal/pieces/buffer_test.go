@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestBufferMatchesSliceModel(t *testing.T) {
 	const keptMax = 64 << 10
 	r := rand.New(rand.NewPCG(1, 2))
 	var b Buffer
-	for range 20 {
+	for range tier.Sample(5, 20) {
 		var got, want []byte
 		for i := range r.IntN(600) {
 			if r.IntN(100) == 0 {

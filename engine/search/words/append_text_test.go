@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // usesOf returns all that an index knows of a document, without the numbers of words.
@@ -36,7 +38,7 @@ func TestExtendEqualsPut(t *testing.T) {
 		x.Put(0, s, 0, texts)
 		var frozen *Index
 		var before map[string]string
-		for i := range 250 {
+		for i := range tier.Sample(80, 250) {
 			field, value := []int{2, 1, 1, 1, 1, 1, 1, 0}[r.IntN(8)], []byte{}
 			for range r.IntN(4) {
 				value = fmt.Appendf(value, "%s w%d ", []string{"runs", "running", "", "", ""}[r.IntN(5)], r.IntN(1000))

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func mustParse(t testing.TB, text string) *Expr {
@@ -204,7 +206,7 @@ func TestColumnsMatchAttributesAfterWrites(t *testing.T) {
 	now := state{texts: make([]string, 150)}
 	var states []*state
 	for range 6 {
-		for range 300 {
+		for range tier.Sample(100, 300) {
 			i := r.IntN(len(now.texts))
 			now.texts[i] = pick(r, randomJSON(r), randomJSON(r), "")
 			now.columns.Set(slotOf(i), now.texts[i])

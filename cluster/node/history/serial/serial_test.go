@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // ops makes operations for tables: "a:1" appends 1 to a, and "a=1,2" reads it.
@@ -148,7 +150,7 @@ func random(r *rand.Rand, n, clients int, mistake func(model, *Transaction) (mad
 }
 
 func TestSerialHistoriesPass(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range tier.Sample[uint64](100, 500) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		if err := Check(random(r, 1+r.IntN(300), 1+r.IntN(20), nil)); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -201,7 +203,7 @@ var mistakes = map[string]func(m model, t *Transaction) bool{
 
 func TestMistakesAreFound(t *testing.T) {
 	for name, mistake := range mistakes {
-		for seed := range uint64(50) {
+		for seed := range tier.Sample[uint64](8, 50) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			made := false
 			all := random(r, 400, 1+r.IntN(20), func(m model, t *Transaction) bool {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -22,7 +23,7 @@ func somePlaces(r *rand.Rand) (center geoPoint, score float64) {
 
 func TestGeoEstimatesChangeNoResult(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
-	for range 20_000 {
+	for range tier.Sample(4000, 20_000) {
 		center, score := somePlaces(r)
 		p, cos := geoPointOf(score), estimateCosLat(center.lat)
 		exact, estimate := geoDistance(center, p), estimateDistance(center, p, cos*estimateCosLat(p.lat))
