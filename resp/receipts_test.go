@@ -247,3 +247,19 @@ func TestHalfClosedClientGetsNoElementThatReturns(t *testing.T) {
 		}
 	}
 }
+
+func TestHalfClosedClientGetsTheRepliesOfAnotherShardBeforeItsPop(t *testing.T) {
+	s := newShardPair(t)
+	s.here.keepPops()
+	a := s.here.dial()
+	s.expect(a, ":1\r\n+OK\r\n", "RPUSH q x", "SELECT 3")
+
+	a.sock.eof = true
+	s.expect(a, ":1\r\n+OK\r\n", "INCR n", "SELECT 0", "BLPOP q 0")
+	s.here.awaitReports()
+
+	s.here.hasPops(0, 1)
+	if !a.sock.closed {
+		t.Error("the connection stays open")
+	}
+}
