@@ -111,7 +111,9 @@ func readLog(ctx context.Context, from Store, f *file, each func(*pb.Entry) erro
 		return err
 	}
 	defer in.Close()
-	r := entryReader{from: bufio.NewReaderSize(progress.Reader(ctx, in), 256<<10), name: f.Name, at: f.before}
+
+	bufferBytes := int(min(f.Size, 256<<10)) // An archive can have very many small files.
+	r := entryReader{from: bufio.NewReaderSize(progress.Reader(ctx, in), bufferBytes), name: f.Name, at: f.before}
 	h := make([]byte, logHeader)
 	_, err = io.ReadFull(r.from, h)
 	if short := err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF); err != nil && !short {
