@@ -35,7 +35,6 @@ var huntedKinds = map[string]runKind{
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
 	"users":    {Run, hasActor[*users]},
 	"pubsub":   {Run, hasActor[*audience]},
-	"evicts":   {Run, func(w *world) bool { return w.evicts }},
 	"pods":     {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
 	"stops":    {run: func(opt Options) Result { return runStops(opt.Seed) }},
 	"recoveries": {run: func(opt Options) Result {

@@ -17,10 +17,10 @@ type hunt struct {
 
 type flags = []string
 
-// hunts has one hunt for each check of the simulator, and for each independent part of C7 and C22. The flags select
+// hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
 // runs in which the mistake shows often, so that no hunt depends on a lucky seed.
 //
-// C11 needs no hunt, because C1 and C6 report the damage. C28 and C30 to C33 fire in the scenarios that rows name.
+// C11 needs no hunt, because C1 and C6 report the damage. C28, C30 to C33 and C35 fire in the rows' scenarios.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
 	{"C2", "clock-unchecked", "the time of a wrong clock",
@@ -35,7 +35,9 @@ var hunts = []hunt{
 	{"C9", "learner-votes", "liveness: waited", flags{"-runs=direct", "-only=add a node"}},
 	{"C10", "reply-order", "out of order|answers .* want", flags{"-runs=sessions"}},
 	{"C12", "idle-node-spins", "asks for turns again and again", nil},
-	{"C13", "everysec-ahead", "everysec loses a second",
+	{"C13", "everysec-gap-unsaid", "takes the place of a lost one",
+		flags{"-runs=direct", "-mode=no", "-nodes=1", "-only=cut the power of a machine"}},
+	{"C13", "everysec-durable-unnoticed", "everysec loses a second",
 		flags{"-runs=direct", "-mode=everysec", "-only=let syncs hang, and then cut the power"}},
 	{"C14", "everysec-durable-unnoticed", "all that is written is durable",
 		flags{"-runs=direct", "-mode=everysec", "-faulty=3s"}},

@@ -23,6 +23,9 @@ var inLiveness = []row{
 	{"stall-long-copy-is-cut-off", []change{
 		{"cluster", "backpressure.hasAttemptFor", `< attemptsPerHour`, `< 0`},
 	}, test("cluster", "TestFastCopiesAreFinishedThreeTimesPerHour", "the grants are")},
+	{"stall-check-holds-writes", []change{
+		{"cluster", "frozenViews.openForCheck", `v.isCheck = true`, ``},
+	}, scenario("TestFullCacheServesDuringChecks", "C35: ")},
 	{"stall-missed-voter-counts-as-broken", []change{
 		{"cluster", "leadership.mayBegin", `|| ls.misses(g, ls.id.Number, v)`, `|| false`},
 	}, scenario("TestStalledLeaderThatMissesAVoterGivesWay", "C28: ")},
