@@ -229,12 +229,13 @@ func TestRestartedQuorumWaitsForASlowMember(t *testing.T) {
 	c.kill(1)
 	c.kill(2)
 
-	began := c.net.now
 	c.restart(1)
 	c.restart(2)
-	c.until("a leader", 5*time.Second, func() bool { return c.leader() != nil })
+	c.run(memberWaitMs * time.Millisecond * 9 / 10)
 
-	if waited := c.net.now - began; waited < memberWaitMs*time.Millisecond*9/10 {
-		t.Errorf("the quorum waits only %v for the slow member", waited)
+	// The absence of a leader would prove nothing, because the random election timeouts can be as long as the wait.
+	if !c.node(1).n.epochs.barsElection(1, false) {
+		t.Error("the quorum does not wait for the slow member")
 	}
+	c.until("a leader after the wait", 5*time.Second, func() bool { return c.leader() != nil })
 }

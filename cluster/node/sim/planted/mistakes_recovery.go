@@ -19,7 +19,7 @@ var inRecovery = []row{
 	}, test("cluster", "TestEpochConflictIsDetectedInMemoryMode", "in vain: the other nodes give up")},
 	{"recovery-serves-before-members-answer", []change{
 		{"cluster", "epochs.restarted", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
-	}, test("cluster", "TestRestartedQuorumWaitsForASlowMember", "the quorum waits only")},
+	}, test("cluster", "TestRestartedQuorumWaitsForASlowMember", "does not wait for the slow")},
 	{"recovery-loss-is-not-replicated", []change{
 		{"cluster", "roster.reportLosses", `ro.meta.Level >= lossLevel`, `false`},
 	}, test("cluster", "TestRecoveryIsReportedUntilAcknowledged", "after a recovery, the nodes report")},
