@@ -364,3 +364,18 @@ func TestPeriodicSyncMakesEntriesDurable(t *testing.T) {
 		t.Errorf("after the periodic sync, entries are durable up to %d of %d", g.Durable, g.Last)
 	}
 }
+
+// A power cut would prove less, because unsynced data may survive by chance (I2).
+func TestWriteIsSyncedBeforeItsAcknowledgement(t *testing.T) {
+	c := newTestCluster(t, 7, 1, nil)
+	d := c.node(1)
+	c.run(2 * time.Second) // The node saves its identity with a separate sync.
+	before := d.fs.Syncs()
+
+	write := d.propose("x")
+	c.until("the write is applied", time.Second, func() bool { return write.applied == 1 })
+
+	if d.fs.Syncs() == before {
+		t.Error("the write is acknowledged without a sync")
+	}
+}

@@ -112,7 +112,7 @@ var inCluster = []row{
 	{"ack-before-sync", []change{
 		{"cluster", "writer.persist", `StartWrite(w.updates, sync)`, `StartWrite(w.updates, false)`},
 		{"cluster", "writer.finish", `w.appended(err, w.write.Syncs())`, `w.appended(err, true)`},
-	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/single", `expected:\s+100 entries`)},
+	}, test("cluster", "TestWriteIsSyncedBeforeItsAcknowledgement", "acknowledged without a sync")},
 	{"sync-error-ignored", []change{
 		{"cluster", "writer.syncLog", `return err`, ``},
 		{"cluster/wal", "Write.Run", `w.err = err`, ``},
