@@ -43,7 +43,8 @@ func (l *loader) confineConsole() {
 
 // chooseDir decides between the data directory of the deployment and the dir that the user has set. The user's dir
 // counts unless the data is in the deployment's directory: up to version 0.7.0 the image and the unit overrode the
-// file, and an upgrade must not start a node without its data.
+// file, and an upgrade must not start a node without its data. Nor must a new node lose the persistence that the same
+// file had with that version.
 func (l *loader) chooseDir() {
 	standard, own := l.splitDirs()
 	if len(own) == 0 {
@@ -55,14 +56,25 @@ func (l *loader) chooseDir() {
 		wanted.value = filepath.Join(standard.value, wanted.value)
 	}
 
-	held := l.contentOf(standard.value)
-	wouldLeaveData := held != noData && held >= l.contentOf(wanted.value) && !isSameFile(standard.value, wanted.value)
-	if wouldLeaveData {
+	ignore := func(reason string) {
 		l.values["dir"] = standard.value
 		l.assigned["dir"] = own
-		l.warn("dir is ignored, because the default directory holds data: remove the directive, or stop the node "+
-			"and move all files", "ignored", wanted.describe("dir"), "used", standard.describe("dir"))
+		l.warn("dir is ignored, because "+reason, "ignored", wanted.describe("dir"), "used", standard.describe("dir"))
+	}
+
+	inStandard := l.contentOf(standard.value)
+	inWanted := l.contentOf(wanted.value)
+	wouldLeaveData := inStandard != noData && inStandard >= inWanted && !isSameFile(standard.value, wanted.value)
+	isTemporary := isLostSooner(wanted.value, standard, deviceOf)
+	switch {
+	case isTemporary && (wouldLeaveData || inWanted != raftLog):
+		ignore("that directory is not persistent: remove the directive, or name a volume outside /tmp")
 		return
+	case wouldLeaveData:
+		ignore("the default directory holds data: remove the directive, or stop the node and move all files")
+		return
+	case isTemporary:
+		l.warn("dir is not persistent: move the data to the default directory", "dir", wanted.value)
 	}
 
 	l.values["dir"] = wanted.value
