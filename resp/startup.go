@@ -398,12 +398,20 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 		switch {
 		case own[name] == inForce:
 		case config.IsSecret(name):
-			list = append(list, [3]string{name, stats.Redacted, stats.Redacted})
+			list = append(list, [3]string{name, hideSecret(own[name]), hideSecret(inForce)})
 		default:
 			list = append(list, [3]string{name, own[name], inForce})
 		}
 	}
 	return list
+}
+
+// hideSecret keeps an empty value, so that the status can tell an absent secret from a different secret.
+func hideSecret(value string) string {
+	if value == "" {
+		return ""
+	}
+	return stats.Redacted
 }
 
 // logDifferences tells the operator which lines of the files are not in force after this start.

@@ -42,7 +42,7 @@ func directivesDiffer(v *view) (found []finding) {
 		detail := own + ", but " + inForce + " is in effect on all nodes."
 		if config.IsSecret(name) {
 			detail = "The value of the cluster stays in effect."
-			given, inForce = "PASSWORD", "PASSWORD"
+			given, inForce = secretPlaceholder(d[1]), secretPlaceholder(d[2])
 		}
 
 		found = append(found, finding{
@@ -57,4 +57,12 @@ func directivesDiffer(v *view) (found []finding) {
 		})
 	}
 	return found
+}
+
+// secretPlaceholder returns the word that stands for a hidden value in a step.
+func secretPlaceholder(hidden string) string {
+	if hidden == "" {
+		return `""`
+	}
+	return "PASSWORD"
 }
