@@ -47,6 +47,7 @@
 //	verification       The block proves that its runbook has worked.
 //	follow: PAGE#PART  Runs the blocks of a section of another page in the same directory, and needs no block after it.
 //	                   The runbooks get their cluster in this way. With "on", those machines replace fox1 to fox3.
+//	only: TEXT         With follow: runs only the blocks that contain TEXT.
 //	setup: COMMANDS    Shell commands that establish what the page assumes, such as a dead node.
 //	                   This instruction comes last, as it takes the rest of the comment. It needs no block after it.
 package manual

@@ -155,7 +155,7 @@ func parsePage(path, text string) (page, error) {
 
 var instructionNames = []string{
 	"not run", "run by", "on", "one at a time", "background", "retry", "file", "append", "varies", "node",
-	"main step", "verification", "follow",
+	"main step", "verification", "follow", "only",
 }
 
 func parseInstructions(comment string) (map[string]string, error) {

@@ -34,7 +34,8 @@ func (p page) followedBlocks(t *testing.T, pages []page, follow block) (all []bl
 
 	hosts := strings.NewReplacer(exampleHosts, cmp.Or(follow.instructions["on"], exampleHosts))
 	for _, b := range pages[target].shellBlocks(t, pages) {
-		if !slices.Contains(b.sections, anchor) {
+		isFollowed := slices.Contains(b.sections, anchor) && strings.Contains(b.text, follow.instructions["only"])
+		if !isFollowed {
 			continue
 		}
 		b.text = hosts.Replace(b.text)
