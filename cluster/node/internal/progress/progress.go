@@ -8,6 +8,7 @@
 package progress
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -109,10 +110,11 @@ func Add(ctx context.Context, work int) {
 	}
 }
 
-// Writer returns a writer for printing whole lines to out during a step.
+// Writer returns a writer for printing to out during a step. The writer holds back a line until its newline arrives,
+// because the next redraw would erase an incomplete line.
 func Writer(ctx context.Context, out io.Writer) io.Writer {
 	if l := lineOf(ctx); l != nil {
-		return writer{l, out}
+		return &writer{line: l, out: out}
 	}
 	return out
 }
@@ -120,12 +122,21 @@ func Writer(ctx context.Context, out io.Writer) io.Writer {
 type writer struct {
 	line *line
 	out  io.Writer
+	held []byte
 }
 
-func (w writer) Write(p []byte) (int, error) {
+func (w *writer) Write(p []byte) (int, error) {
 	w.line.drawing.Lock()
 	defer w.line.drawing.Unlock()
 
+	text := append(w.held, p...)
+	end := bytes.LastIndexByte(text, '\n') + 1
+	w.held = text[end:]
+	if end == 0 {
+		return len(p), nil
+	}
+
 	fmt.Fprint(w.line.terminal, erase)
-	return w.out.Write(p)
+	_, err := w.out.Write(text[:end])
+	return len(p), err
 }

@@ -17,8 +17,10 @@ func TestStepIsRedrawnAndErased(t *testing.T) {
 		end := Step(ctx, "copying", 200)
 		synctest.Wait()
 		Add(ctx, 50)
+		out := Writer(ctx, &screen)
+		fmt.Fprint(out, "res")
 		time.Sleep(1100 * time.Millisecond)
-		fmt.Fprintln(Writer(ctx, &screen), "result")
+		fmt.Fprintln(out, "ult")
 		Add(ctx, 500)
 		end()
 
