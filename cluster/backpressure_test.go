@@ -158,3 +158,26 @@ func TestModerateSpeedIsPacedOnlyForAMembersOwnCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestFastSnapshotNeedsNoAttemptOnlyAfterARest(t *testing.T) {
+	c := newPreferring(t, 826, 3, nil)
+	views := &c.node(3).n.groups.all[1].views
+
+	var got []bool
+	for _, rest := range []time.Duration{time.Second, time.Second / 2, 3 * time.Second / 2} {
+		c.run(rest)
+		v, err := views.open(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, _ := v.demand()
+		got = append(got, d.isFinishing)
+
+		c.run(time.Second)
+		v.Release()
+	}
+
+	if want := []bool{true, false, true}; !slices.Equal(got, want) {
+		t.Errorf("the snapshots need no attempt: %v, want %v", got, want)
+	}
+}

@@ -41,3 +41,43 @@ func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
 		})
 	}
 }
+
+// A state machine that waits for a verdict stays behind, but takes further entries (Config.Behind).
+func TestFullLogsDoNotBlockTheEntryThatFollowersWaitFor(t *testing.T) {
+	tier.Medium(t)
+	for name, losesLeader := range map[string]bool{"same leader": false, "new leader": true} {
+		t.Run(name, func(t *testing.T) {
+			c := newPreferring(t, 78, 3, fullCache(true))
+			followers := c.nodes[1:]
+			awaitsVerdict := false
+			for _, f := range followers {
+				f.n.cfg.Behind = func(group uint32) (behind, full bool) { return group == 1, group == 1 && !awaitsVerdict }
+			}
+
+			for range 100 {
+				c.node(1).propose(strings.Repeat("x", 256<<10))
+				c.step()
+			}
+			for _, f := range followers {
+				c.until("the follower's log is full", time.Second, f.n.groups.all[1].intake.isFull)
+			}
+			if losesLeader {
+				c.kill(1)
+				c.run(2 * time.Second)
+			}
+
+			awaitsVerdict = true
+			verdict := followers[0].propose("verdict")
+			c.until("the verdict has arrived", time.Second, func() bool { return verdict.applied == 1 })
+		})
+	}
+}
+
+func TestBatchLargerThanTheLogBudgetIsApplied(t *testing.T) {
+	tier.Medium(t)
+	c := newPreferring(t, 79, 3, fullCache(true))
+	l := c.node(1)
+
+	batch := l.proposeLarge(strings.Repeat("x", 2*int(l.n.groups.all[1].catchUp.logBudget())))
+	c.until("all nodes have the batch", 5*time.Second, func() bool { return batch.applied == 1 && c.settled() })
+}

@@ -29,6 +29,8 @@ type frozenViews struct {
 	g *group
 
 	all []*view // oldest first
+
+	restUntil uint64 // the tick at which the last snapshot ended, plus its duration
 }
 
 // view is a copy-on-write image of a group's state that a snapshot, a backup or an export is reading. The view keeps
@@ -46,7 +48,8 @@ type view struct {
 	seen     int64        // the value of written when the progress was last checked
 	progress progressWatch
 	attempt  *copyAttempt
-	spentAt  int64 // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
+	openedAt uint64 // the tick at which the state was frozen
+	spentAt  int64  // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
 
 	isGivenUp atomic.Bool // the reader was aborted, so WriteTo fails from now on
 }
@@ -66,7 +69,10 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &view{Snapshot: state, g: g, attempt: &copyAttempt{}, progress: g.backpressure.newProgressWatch(g.n.proc.ticks)}
+
+	now := g.n.proc.ticks
+	attempt := &copyAttempt{followsRest: now >= vs.restUntil}
+	v := &view{Snapshot: state, g: g, attempt: attempt, openedAt: now, progress: g.backpressure.newProgressWatch(now)}
 	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
@@ -96,7 +102,14 @@ func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
 
 func (vs *frozenViews) remove(v *view) {
 	vs.all = slices.DeleteFunc(vs.all, func(o *view) bool { return o == v })
+	if v.isSnapshot() {
+		now := vs.g.n.proc.ticks
+		vs.restUntil = now + (now - v.openedAt)
+	}
 }
+
+// isSnapshot reports whether the view is written to this node's disk, so that the log can be compacted.
+func (v *view) isSnapshot() bool { return !v.isCheck && !v.isKept && v.file == nil }
 
 // WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
 func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, v}) }

@@ -57,7 +57,10 @@ func (w *world) checkFullCache(rounds int) {
 	}
 
 	r := w.rng("cache", 0)
-	for range rounds {
+	for round := range rounds {
+		if round > 0 {
+			w.runFor(cacheRound) // A node that takes snapshots for most of the time counts as slow.
+		}
 		control.do(expiringKeys())
 		for _, p := range c.nodes {
 			p.post(func() { p.node.Snapshot(sessionsGroup, c.snapshotEnded) })
