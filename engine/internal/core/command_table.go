@@ -30,8 +30,12 @@ func Seal() {
 // Arrange sorts commands by name, attaches subcommands to their parents, and returns the top-level commands. It
 // creates missing parents. A duplicate name is an error.
 func Arrange(rows []*Command) ([]*Command, error) {
-	key := func(c *Command) string { return strings.ReplaceAll(c.Name, "|", " ") } // before "-" and letters
-	slices.SortFunc(rows, func(a, b *Command) int { return strings.Compare(key(a), key(b)) })
+	keys := make(map[*Command]string, len(rows))
+	for _, c := range rows {
+		keys[c] = strings.ReplaceAll(c.Name, "|", " ") // A space sorts before "-" and letters.
+	}
+	slices.SortFunc(rows, func(a, b *Command) int { return strings.Compare(keys[a], keys[b]) })
+
 	var top []*Command
 	for i, c := range rows {
 		if i > 0 && c.Name == rows[i-1].Name {
