@@ -52,6 +52,8 @@ func TestDifferFoxtail(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir, conn, stop := startFoxtailAt(t, binary)
 			replay := &logReplay{t: t, engine: engine.New(engine.DefaultOptions()), proto: 2 + int(seed%2)}
+			conn.do("DEL", "none") // This write follows the entries of the node's start.
+			replay.startedAt = appliedAt(conn)
 			replay.left = recordSession(conn, seed, replay.proto, min(left, sessionLength))
 			stop()
 			replay.run(dir)
@@ -114,6 +116,12 @@ type recorded struct {
 
 var appliedIndex = regexp.MustCompile(`raft_applied_index:(\d+)`)
 
+// appliedAt returns the index of the last entry that a node has applied.
+func appliedAt(node *oracle) uint64 {
+	index, _ := strconv.ParseUint(appliedIndex.FindStringSubmatch(node.do("INFO", "raft"))[1], 10, 64) // digits
+	return index
+}
+
 // needsLog matches the reads that use the node's own clock or random numbers, unless they are in the log.
 var needsLog = regexp.MustCompile(`rand|ttl$|^(xinfo|xpending|getmeta|object\|idletime)`)
 
@@ -131,10 +139,10 @@ func recordSession(node *oracle, seed uint64, proto, length int) (record []recor
 			words = []string{"EXEC"}
 		}
 		x.reply = node.do(words...)
-		x.applied, _ = strconv.ParseUint(appliedIndex.FindStringSubmatch(node.do("INFO", "raft"))[1], 10, 64) // digits
+		x.applied = appliedAt(node)
 		record = append(record, x)
 	}
-	ask([]string{"FUNCTION", "LOAD", testLibrary}) // the first write also raises the level
+	ask([]string{"FUNCTION", "LOAD", testLibrary})
 	for range length {
 		// The session answers FT.CURSOR, so the bare engine has no reply to compare.
 		if words := g.words(); !strings.EqualFold(words[0], cursorCommand) {
@@ -156,6 +164,8 @@ type logReplay struct {
 	proto  int
 	out    wire.Writer
 	left   []recorded
+
+	startedAt uint64 // the last entry before the session
 
 	matched                   bool // left[0] is a read that had the recorded reply before the last entry
 	equal, refused, different int
@@ -187,6 +197,11 @@ func (r *logReplay) run(dir string) {
 
 // compareUpTo compares the commands that had been answered when the node was at an index.
 func (r *logReplay) compareUpTo(index uint64) {
+	if index <= r.startedAt {
+		r.take() // The node's own entries, such as its configuration, have replies too.
+		return
+	}
+
 	for len(r.left) > 0 && r.left[0].applied <= index {
 		x := r.left[0]
 		got := r.take()
