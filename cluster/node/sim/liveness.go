@@ -66,7 +66,8 @@ func (q *quorum) awaitService() time.Duration {
 	defer func() { probes.stop() }()
 	for began := w.now; ; w.runFor(lookEvery) {
 		q.watchPaths()
-		if q.maintain() || w.now-began > handoverTime && (q.correctClocks() || q.adopt(q.rightfulLeaders())) {
+		isHandoverLate := w.now-began > handoverTime
+		if q.maintain() || isHandoverLate && (w.correctClocks(q.healed...) || q.adopt(q.rightfulLeaders())) {
 			began = w.now
 		}
 		if voters := q.voters(); !slices.Equal(voters, served) {

@@ -105,7 +105,9 @@ func (w *world) checkPriorities() {
 	}
 	members := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.member() })
 	for range 2 {
-		x.set(pick(x.rand, members...), priorityTop)
+		preferred := pick(x.rand, members...)
+		w.correctClocks(preferred)
+		x.set(preferred, priorityTop)
 	}
 	w.runFor(2 * stableTime) // a handover for the former priorities may be under way
 	w.until("C24: the highest priority leads each group", preferLimit, x.areObeyed)

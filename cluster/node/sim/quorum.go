@@ -167,12 +167,12 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 	return numbers
 }
 
-// correctClocks resets the clock of each healed node that is far from the median, and reports whether it reset any. A
+// correctClocks resets the clock of each given node that is far from the median, and reports whether it reset any. A
 // node with such a clock never takes over from a working leader, however slow that leader is.
-func (q *quorum) correctClocks() (wasWrong bool) {
-	all := q.w.faults.others()
+func (w *world) correctClocks(nodes ...*proc) (wasWrong bool) {
+	all := w.faults.others()
 	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
-	for _, p := range q.healed {
+	for _, p := range nodes {
 		if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
 			p.skew = median
 			wasWrong = true
