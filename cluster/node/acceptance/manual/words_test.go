@@ -56,11 +56,7 @@ func TestPagesUseStandardTerms(t *testing.T) {
 
 // Prose is not run, so a flag that no longer exists would stay unnoticed there.
 func TestFlagsInProseExist(t *testing.T) {
-	// These flags belong to subcommands and to other programs.
-	known := strings.Fields("allow-partial at before cacert cert cluster daemonize dry-run faults for from help " +
-		"indexes-only keep key keys list max-age mode netns new-cluster nodes now password-file rate ready replace " +
-		"reset-default-user seed shards sim since skip-unknown source-password-file time timeout tls to user verify " +
-		"version watch yes")
+	known := []string{"help", "version"}
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
 	}
@@ -71,19 +67,31 @@ func TestFlagsInProseExist(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+)`).FindAllSubmatch(reference, -1) {
 		known = append(known, string(m[1]))
 	}
+
 	flag := regexp.MustCompile("[ `]--([a-z][a-z-]+)")
 	for _, p := range readPages(t) {
 		if p.path != "README.md" && !regexp.MustCompile(`^docs/(operate|concepts|tutorial)`).MatchString(p.path) {
 			continue // the other pages describe the flags of many other programs, or are generated
 		}
 		for i, line := range p.prose {
-			for _, m := range flag.FindAllStringSubmatch(line, -1) {
+			for _, m := range flag.FindAllStringSubmatch(withoutOtherPrograms(line), -1) {
 				if !slices.Contains(known, m[1]) {
 					t.Errorf("%s:%d: --%s is neither a directive nor a known flag", p.path, i+1, m[1])
 				}
 			}
 		}
 	}
+}
+
+// withoutOtherPrograms removes the code spans that start with neither a flag nor foxtail, such as `redis-cli --rdb`.
+func withoutOtherPrograms(line string) string {
+	return codeSpan.ReplaceAllStringFunc(line, func(span string) string {
+		isOurs := strings.HasPrefix(span, "`-") || strings.HasPrefix(span, "`foxtail ")
+		if isOurs {
+			return span
+		}
+		return ""
+	})
 }
 
 func TestEveryCodeBlockIsTestedOrExempt(t *testing.T) {
