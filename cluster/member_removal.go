@@ -40,6 +40,9 @@ func (m *meta) beginLeaving(number uint64, isReplaced bool) {
 }
 
 // endLeaving deletes the record of a leaving member, if there is one. The node is then removed for good.
+//
+// The lists of removed nodes are never shortened, because a node may return with its old disk at any time, and must
+// then be refused. They grow by about 50 bytes per removal, and no request of a client searches them.
 func (m *meta) endLeaving(nodeID string) {
 	if i := slices.IndexFunc(m.Leaving, func(r leavingRecord) bool { return r.ID == nodeID }); i >= 0 {
 		m.Removed = append(m.Removed, m.Leaving[i].Number)

@@ -6,7 +6,8 @@ import (
 )
 
 // sortDeadlines sorts items by time and then by reference. It is an in-place radix sort (American flag sort), because a
-// comparison sort takes a sixth of the time of loading keys with a TTL. REQUIRES: no time is negative.
+// comparison sort takes a sixth of the time of loading keys with a TTL. Package radix sorts by only one key, and would
+// need 32 MB more for each batch. REQUIRES: no time is negative.
 func sortDeadlines(items []deadlineItem) {
 	const radixMin = 48
 	if len(items) < radixMin {
