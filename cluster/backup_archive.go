@@ -74,7 +74,7 @@ func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
 	merge(t.id.Archive)
 	for _, r := range t.meta.Nodes {
 		if p := t.peers.byNumber[r.Number]; p != nil && r.Shard == t.id.Shard {
-			merge(p.archive)
+			merge(p.news.archive)
 		}
 	}
 	t.progress = best

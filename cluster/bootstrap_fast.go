@@ -39,7 +39,7 @@ func (h *fastBootstrap) turn() {
 	}
 	h.peers.update()
 	for _, p := range h.peers.byNumber {
-		p.nextAt = 0
+		p.dial.hurry()
 	}
 	h.transport.dial()
 	h.readiness.tick()

@@ -117,7 +117,7 @@ func TestBroadcastDropsStaleMessagesFromOldLinks(t *testing.T) {
 		b = binary.LittleEndian.AppendUint64(b, seq)
 		return append(b, data...)
 	}
-	inc := p.incarnation
+	inc := p.presence.incarnation
 	for _, payload := range [][]byte{cast(inc, 5, "a"), cast(inc, 4, "late"), cast(inc, 5, "again"), cast(inc+2, 9, "from before"), cast(inc, 6, "b")} {
 		if err := n.onMessage(p, fBroadcast, payload); err != nil {
 			t.Fatal(err)

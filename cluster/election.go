@@ -209,7 +209,7 @@ func (pt patience) excuseSilentVoters() {
 		return
 	}
 	for _, number := range g.conf.GetVoters() {
-		if p := g.n.peers.byNumber[number]; p != nil && p.up() && g.n.proc.ticks-p.heardTick <= uint64(extra) {
+		if p := g.n.peers.byNumber[number]; p != nil && p.up() && g.n.proc.ticks-p.presence.heardTick <= uint64(extra) {
 			// Raft returns an error only for a sender that is not a member, which needs no excuse.
 			_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(number), Term: new(g.term)})
 		}

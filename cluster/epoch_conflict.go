@@ -148,14 +148,14 @@ func (id *identity) hasDeclined() bool { return len(id.Declined) > 0 }
 func (es *epochs) isOutdated(p *peer) bool {
 	data := es.groups.dataID()
 	r := es.meta.record(p.number)
-	return (r == nil || r.Shard == es.id.Shard) && p.epochs[data].before(es.id.Epochs[data])
+	return (r == nil || r.Shard == es.id.Shard) && p.recovery.epochs[data].before(es.id.Epochs[data])
 }
 
 // hasLeft reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's log then
 // belongs to a different history, so an election among the old members must not wait for that peer, however long its
 // log is. p may be nil.
 func (es *epochs) hasLeft(p *peer, group uint32) bool {
-	return p != nil && es.id.Epochs[group].before(p.epochs[group])
+	return p != nil && es.id.Epochs[group].before(p.recovery.epochs[group])
 }
 
 // hearNews learns from a peer's status message which recovery the peer has declined. An old member thus hears of a
@@ -168,25 +168,46 @@ func (es *epochs) hearNews(p *peer, say *gossip) {
 	hasDeclinedOwn := func(declined map[uint32]epoch) bool {
 		return es.isOutdated(p) && !declined[data].before(es.id.Epochs[data])
 	}
-	if hasDeclinedOwn(say.ServesDespite) {
-		p.dismissed = p.incarnation
-	}
-	p.isRival = hasDeclinedOwn(say.Declined) || hasDeclinedOwn(say.ServesDespite)
-	if len(say.Declined) > 0 && p.epochs[data] == es.id.Epochs[data] {
+	p.recovery.received(hasDeclinedOwn(say.Declined), hasDeclinedOwn(say.ServesDespite), p.presence.incarnation)
+	if len(say.Declined) > 0 && p.recovery.epochs[data] == es.id.Epochs[data] {
 		es.note(say.Declined)
 		es.suspend(true)
 	}
 }
 
+// peerRecovery records which recoveries a peer has joined, and whether the peer has declined this node's recovery.
+type peerRecovery struct {
+	epochs    map[uint32]epoch // the peer's recovery epochs at its last handshake (epoch.go)
+	isRival   bool             // the peer has declined this node's recovery
+	dismissed uint64           // the incarnation of the peer that serves although it has declined
+}
+
+// announced records the recovery epochs in the peer's handshake.
+func (pr *peerRecovery) announced(a *announcement) {
+	pr.epochs = a.Epochs
+	if a.Concealed != nil {
+		pr.epochs = a.Concealed
+	}
+}
+
+// received records the peer's report on this node's recovery: whether the process with the given incarnation has
+// declined the recovery, and whether that process serves despite it.
+func (pr *peerRecovery) received(hasDeclined, servesDespite bool, incarnation uint64) {
+	if servesDespite {
+		pr.dismissed = incarnation
+	}
+	pr.isRival = hasDeclined || servesDespite
+}
+
 // isDismissed reports whether a process must be told that it was removed (invariant E6). p may be nil.
 func (p *peer) isDismissed(incarnation uint64) bool {
-	return p != nil && p.isRival && p.dismissed == incarnation
+	return p != nil && p.recovery.isRival && p.recovery.dismissed == incarnation
 }
 
 // rivals returns the client addresses of the old members that have declined this node's recovery.
 func (es *epochs) rivals() (addrs []string) {
 	for _, number := range es.peers.order {
-		if p := es.peers.byNumber[number]; p.isRival && es.meta.byNumber(number) != nil {
+		if p := es.peers.byNumber[number]; p.recovery.isRival && es.meta.byNumber(number) != nil {
 			addrs = append(addrs, p.addr.Client())
 		}
 	}
@@ -219,7 +240,7 @@ func (es *epochs) awaits(p *peer) bool {
 	if es.peers.hears(p) {
 		return es.isOutdated(p) && !p.up()
 	}
-	return p.failure == nil
+	return p.dial.failure == nil
 }
 
 var errSuspended = fmt.Errorf("%w: another node was recovered, and this node has the old data: run foxtail status",

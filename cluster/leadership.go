@@ -147,7 +147,7 @@ func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps
 		if v == ls.id.Number {
 			return !ls.writer.isStalled() && !ls.writer.isExhausted
 		}
-		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk == 0 || ls.misses(g, ls.id.Number, v)
+		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk.flags == 0 || ls.misses(g, ls.id.Number, v)
 	}
 	switch {
 	case reason >= stopsNow:
@@ -228,7 +228,7 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 	match, _ := g.progress(h.to)
 	isQueued := max(match, g.commit) < g.lastWritten()
 	return h.reason == slowNetwork && isQueued && ls.proc.ticks-h.began < ls.timeouts(drainTimeouts) &&
-		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk == 0
+		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk.flags == 0
 }
 
 // justFailedAt returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed

@@ -103,7 +103,8 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	hasFasterDisk := func(v uint64) bool {
 		p := ls.peers.byNumber[v]
 		return ls.misses(g, ls.id.Number, v) ||
-			p != nil && p.up() && p.disk&diskStalled == 0 && p.syncMean > 0 && p.syncMean*leaderFactor < w.syncTime()
+			p != nil && p.up() && p.disk.flags&diskStalled == 0 &&
+				p.disk.syncMean > 0 && p.disk.syncMean*leaderFactor < w.syncTime()
 	}
 	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
@@ -151,15 +152,16 @@ func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64,
 		missed = ls.missedMembers(g, p.number)
 	}
 	// A long script or a heavy load delays the state machines of all nodes, and is no fault of this follower.
-	isBehind := slices.Contains(p.candidacy.Behind, g.id)
+	isBehind := slices.Contains(p.fitness.candidacy.Behind, g.id)
 	allAreBusy := c.isBehind && own&longLag == 0
 	lags := isBehind && !allAreBusy || g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
 	wanted := g.voters()
-	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
+	return fullDisk.when(p.disk.noSpace) | stopsSoon.when(p.news.phase >= stopping) |
+		stalledDisk.when(p.disk.flags&diskStalled != 0) |
 		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
-		longLag.when(lags) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
+		longLag.when(lags) | slowDisk.when(ls.isSlow(g, p.disk.syncMean)) |
 		slowNetwork.when(isFar) | missed | unready.when(isBehind || !ls.isAvailable(p)) |
-		exhaustedDisk.when(p.disk&diskExhausted != 0)
+		exhaustedDisk.when(p.disk.flags&diskExhausted != 0)
 }
 
 // isSlow reports whether a follower's sync time is long, and much longer than the times of most voters.
@@ -168,7 +170,7 @@ func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
 	return syncTime >= ls.tickLength()/4 && g.hasQuorumOf(func(number uint64) bool {
 		took := ls.writer.syncTime()
 		if other := ls.peers.byNumber[number]; other != nil {
-			took = other.syncMean
+			took = other.disk.syncMean
 		}
 		return took*followerFactor < syncTime
 	})
@@ -177,7 +179,7 @@ func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
 // isAvailable reports whether a peer serves clients, has a disk that accepts writes, and was heard within an election
 // timeout. A peer that is starting, loading or stopping does not serve.
 func (ls *leadership) isAvailable(p *peer) bool {
-	return p != nil && ls.peers.serves(p) && !p.noSpace && ls.proc.ticks-p.heardTick <= ls.timeouts(1)
+	return p != nil && ls.peers.serves(p) && !p.disk.noSpace && ls.proc.ticks-p.presence.heardTick <= ls.timeouts(1)
 }
 
 // missedMembers returns missesVoter or missesLearner, or both, if the given node cannot reach members that another
@@ -217,7 +219,7 @@ func (ls *leadership) misses(g *group, number, member uint64) bool {
 func (ls *leadership) isConnected(from, to uint64) bool {
 	if from == ls.id.Number {
 		p := ls.peers.byNumber[to]
-		return p != nil && p.up() && ls.proc.ticks-p.heardTick <= 2*silentTicks
+		return p != nil && p.up() && ls.proc.ticks-p.presence.heardTick <= 2*silentTicks
 	}
 	_, isReached := ls.measuredBy(from, to)
 	return isReached
@@ -291,15 +293,25 @@ func (ls *leadership) receivedCandidacy(p *peer, text []byte) error {
 			return fmt.Errorf("%w: candidacy: %v", errFrame, err)
 		}
 	}
-	if p.hasReported && said.Priority != p.candidacy.Priority {
+	if p.fitness.hasReported && said.Priority != p.fitness.candidacy.Priority {
 		ls.startOver()
 	}
-	if said.Choice != p.candidacy.Choice && said.Choice != (choice{}) {
+	if said.Choice != p.fitness.candidacy.Choice && said.Choice != (choice{}) {
 		ls.obey(said.Choice)
 	}
-	p.candidacy = said
-	p.hasReported = true
+	p.fitness.reported(said)
 	return nil
+}
+
+// peerFitness holds a peer's report of its suitability as a leader.
+type peerFitness struct {
+	candidacy   candidacy
+	hasReported bool // the peer has reported its candidacy, which may be the zero value
+}
+
+func (pf *peerFitness) reported(said candidacy) {
+	pf.candidacy = said
+	pf.hasReported = true
 }
 
 // reaches reports whether a node is this one, or a peer that answers this node's pings.

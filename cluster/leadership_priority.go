@@ -64,7 +64,7 @@ type candidate struct {
 
 func (ls *leadership) priorityOf(number uint64) int {
 	if p := ls.peers.byNumber[number]; p != nil {
-		return p.candidacy.Priority
+		return p.fitness.candidacy.Priority
 	}
 	if number == ls.id.Number {
 		return ls.priority
@@ -141,7 +141,7 @@ func (ls *leadership) followLeader(g *group, c *contest) {
 	}
 	if g.lead != last.number {
 		p := ls.peers.byNumber[last.number]
-		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && (p == nil || p.stoppingAt < last.since) {
+		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && (p == nil || p.news.stoppingAt < last.since) {
 			c.addFailure(last.number, last.address, now)
 		}
 		c.leader = tenure{number: g.lead, address: ls.memberLog.address(g.lead), since: now}
@@ -234,6 +234,6 @@ func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	// responsive at this moment.
 	log := c.candidates[number].log
 	brief := max(ls.handoverTicks()/2, ticksMax)
-	return log.since == now && log.took <= brief && now-ls.peers.byNumber[number].heardTick <= brief &&
+	return log.since == now && log.took <= brief && now-ls.peers.byNumber[number].presence.heardTick <= brief &&
 		g.hasQuorumOf(func(v uint64) bool { return v == ls.id.Number || ls.isAvailable(ls.peers.byNumber[v]) })
 }

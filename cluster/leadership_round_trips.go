@@ -110,6 +110,9 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 	l.put(fRoundTrips, b)
 }
 
+// reset forgets the report.
+func (r *networkReport) reset() { *r = networkReport{} }
+
 // read replaces the report with the content of a frame.
 func (r *networkReport) read(f binread.Reader) error {
 	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }

@@ -113,6 +113,6 @@ func (n *Node) LeadershipTransferred() bool {
 func (ps *peers) anyStays(numbers []uint64) bool {
 	return slices.ContainsFunc(numbers, func(number uint64) bool {
 		p := ps.byNumber[number]
-		return p != nil && p.up() && p.phase < stopping
+		return p != nil && p.up() && p.news.phase < stopping
 	})
 }

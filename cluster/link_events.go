@@ -25,16 +25,12 @@ type linkEvents interface {
 // onDialled is called when an outgoing connection to a peer has completed its handshake. It sends this node's status,
 // and resends the pending proposals before any new ones.
 func (n *Node) onDialled(l *Link) {
-	l.peer.wait = 0
-	l.peer.failure = nil
-	l.peer.opening = false
-	l.peer.heardTick = n.proc.ticks
-	l.peer.olderUntil = 0
-	l.peer.hasRefused = false
+	l.peer.dial.handshakeSucceeded()
+	l.peer.presence.heard(n.proc.ticks)
 	n.lossDetector.remind(l.peer)                      // the peer must learn of lost entries before it is asked to vote
 	n.writer.sendSyncLatency(l, n.clocks.reportedMs()) // peers must know this node's clock before it is elected
 	n.readiness.sendNewsTo(l.peer)
-	l.peer.castMissed = true
+	l.peer.broadcasts.noteMissed()
 	n.broadcasts.resumeBroadcasts(l.peer)
 	for _, g := range n.groups.all {
 		if g.lead == l.peer.number && !g.isLeader() {
@@ -49,19 +45,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	addr := a.Addr
 	n.transport.removeUnauthenticated(l)
 	p := n.peers.addInbound(l, from, addr)
-	if p.incarnation != incarnation {
-		p.phase = starting
-		p.network = networkReport{}
-		p.highWaterMarks.restarted()
-	}
-	p.said = addr
-	p.olderUntil = 0
-	p.mustProbe = false
-	p.heardTick = n.proc.ticks
-	p.incarnation = incarnation
-	p.ends = a.Ends
-	p.lost = a.Lost
-	p.gaps = a.Gaps
+	p.accepted(incarnation, n.proc.ticks, &a)
 	n.epochs.hear(p, &a)
 	n.lossDetector.checkEnds(p)
 	for _, o := range n.peers.byNumber {
@@ -73,7 +57,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 		n.peers.readdress(p, addr)
 	}
 	if !p.up() {
-		p.nextAt = 0 // it is alive: dial it now
+		p.dial.hurry() // it is alive: dial it now
 	}
 	for _, g := range n.groups.all {
 		g.sender.interrupt(p) // its last reply about a snapshot may be lost with the old link
@@ -110,11 +94,8 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 	if p.link != l {
 		return
 	}
-	p.link = nil
-	p.opening = !wasUp
-	if wasUp {
-		p.nextAt = 0
-	} else if !p.mustProbe {
+	p.detach(wasUp)
+	if !wasUp && !p.dial.mustProbe {
 		n.peers.tryElsewhere(p)
 	}
 	for _, g := range n.groups.all {
@@ -142,7 +123,7 @@ func (n *Node) onRemoved() {
 
 // onMessage takes a message from an authenticated peer. payload is valid during the call.
 func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
-	p.heardTick = n.proc.ticks
+	p.presence.heard(n.proc.ticks)
 	f := binread.Reader{Rest: payload}
 	g := n.groups.byID(f.Uint32())
 	if f.Failed {

@@ -178,7 +178,7 @@ func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 		return removedNode
 	}
 	for l := range t.peers.inbound {
-		if l.peer.number == from && l.peer.incarnation != incarnation && t.proc.ticks-l.heard <= silentTicks {
+		if l.peer.number == from && l.peer.presence.incarnation != incarnation && t.proc.ticks-l.heard <= silentTicks {
 			return secondNode
 		}
 	}
@@ -245,23 +245,13 @@ const olderTime = 4 * redialMax
 // noteOlder records that a peer has used the handshake of version 0.1, and returns the error with which to close the
 // connection.
 func (t *transport) noteOlder(p *peer) error {
-	p.olderUntil = t.proc.now.Mono + olderTime
+	p.dial.provedOlder(t.proc.now.Mono)
 	return errUnsigned
 }
 
 // onRefused handles a peer that closed the connection instead of answering this node's authentication message. After
 // the second refusal, this node probes whether the peer runs version 0.1.
-func (l *Link) onRefused() {
-	switch p := l.peer; {
-	case l.isProbe:
-		p.failure = errOtherCluster
-	case p.hasRefused:
-		p.mustProbe = true
-		p.nextAt = 0
-	default: // the connection may just have broken
-		p.hasRefused = true
-	}
-}
+func (l *Link) onRefused() { l.peer.dial.handshakeRefused(l.isProbe) }
 
 // probe sends an authentication message in the format of version 0.1, to detect whether the peer runs that version.
 func (l *Link) probe() {

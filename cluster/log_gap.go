@@ -130,7 +130,7 @@ func (gs *gaps) mayLack() bool {
 				if gap, has := g.n.Gaps[g.id]; has && gap >= gs.safeTerm {
 					some++
 				}
-			case p == nil || p.incarnation == 0 || g.n.peers.neverVotesAgain(v):
+			case p == nil || p.presence.incarnation == 0 || g.n.peers.neverVotesAgain(v):
 				unknown++
 			case p.hasGap(g.id):
 				some++
@@ -146,6 +146,6 @@ func (gs *gaps) mayLack() bool {
 // hasGap reports whether the peer has announced that its log of a group may lack committed entries. The announcement
 // counts even if later terms exist, because the peer may not have heard of those terms.
 func (p *peer) hasGap(group uint32) bool {
-	_, has := p.gaps[group]
+	_, has := p.log.gaps[group]
 	return has
 }

@@ -177,7 +177,7 @@ func checkGapOfAnEarlierTerm(t *testing.T, beforeSecondLoss func(*testCluster)) 
 	c.restart(2)
 	c.until("node 3 has said that it lacks nothing", 5*time.Second, func() bool {
 		p := c.node(2).n.peers.byNumber[c.node(3).n.Number]
-		return p != nil && p.incarnation != 0
+		return p != nil && p.presence.incarnation != 0
 	})
 	c.kill(3)
 	c.restart(1)

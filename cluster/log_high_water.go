@@ -57,6 +57,13 @@ func (r *highWaterMarks) restarted() {
 	r.now = map[uint32]highWaterMark{}
 }
 
+// raise records a mark that the peer reports for a group. A mark before the peer's first handshake is ignored.
+func (r *highWaterMarks) raise(group uint32, mark highWaterMark) {
+	if r.now != nil {
+		r.now[group] = r.now[group].max(mark)
+	}
+}
+
 func (g *group) reach() highWaterMark {
 	term, _ := g.st.Term(g.durable) // 0 if it was compacted meanwhile
 	return highWaterMark{g.savedTerm, wal.End{Term: term, Index: g.durable}}
@@ -73,7 +80,7 @@ func (ls *lossDetector) sendReach(p *peer) {
 // loss of its own data.
 func (ls *lossDetector) remind(p *peer) {
 	for _, g := range ls.groups.all {
-		g.putReach(p, p.incarnation, p.highWaterMarks.now[g.id])
+		g.putReach(p, p.presence.incarnation, p.highWaterMarks.now[g.id])
 		g.putReach(p, formerLife, p.highWaterMarks.before[g.id])
 	}
 }
@@ -95,9 +102,9 @@ func (g *group) receivedReach(p *peer, f binread.Reader) error {
 	switch {
 	case f.Failed:
 		return fmt.Errorf("%w: log position", errFrame)
-	case whose == 0 && p.highWaterMarks.now != nil:
-		p.highWaterMarks.now[g.id] = p.highWaterMarks.now[g.id].max(r)
-	case whose != 0 && whose != g.n.proc.incarnation:
+	case whose == 0:
+		p.highWaterMarks.raise(g.id, r)
+	case whose != g.n.proc.incarnation:
 		g.detectRollback(p.number, r)
 	}
 	return nil

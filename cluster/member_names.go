@@ -116,7 +116,7 @@ func (ro *roster) checkReplacement(req JoinRequest) error {
 	case p != nil:
 		ro.lossDetector.lostAll(p) // a node without the log of p now has the identity of p
 		if req.Key != nil {        // the node itself asks, and not an operator
-			p.emptyUntil = ro.proc.now.Mono + emptyTime
+			p.presence.returnedEmpty(ro.proc.now.Mono)
 		}
 	}
 	return nil
@@ -125,5 +125,6 @@ func (ro *roster) checkReplacement(req JoinRequest) error {
 // isUnreachable reports whether this node has tried in vain to reach a peer, and does not hear from the peer either.
 // A missing link alone proves little: this node may have just started, or may have a stale DNS answer.
 func (ps *peers) isUnreachable(p *peer) bool {
-	return p != nil && !p.up() && p.failure != nil && (!ps.hears(p) || ps.proc.ticks-p.heardTick > silentTicks)
+	return p != nil && !p.up() && p.dial.failure != nil &&
+		(!ps.hears(p) || ps.proc.ticks-p.presence.heardTick > silentTicks)
 }

@@ -216,7 +216,7 @@ func (ro *roster) votes(number uint64) bool {
 // votesInOtherShard reports whether a connected member of another shard says that it is a voter of that shard.
 func (ro *roster) votesInOtherShard(r *NodeRecord) bool {
 	p := ro.peers.byNumber[r.Number]
-	return r.Shard != ro.id.Shard && p != nil && p.up() && !slices.Contains(p.learns, max(r.Shard, homeShard))
+	return r.Shard != ro.id.Shard && p != nil && p.up() && !slices.Contains(p.news.learns, max(r.Shard, homeShard))
 }
 
 // changeHolds is the time, as a multiple of Config.HoldMs, for which a removal or a demotion is awaited. Such a change

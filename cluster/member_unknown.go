@@ -32,7 +32,7 @@ func (ls *lossDetector) tellUnlisted(p *peer) {
 // data only if it has no leader and a majority of the voters that it knows keeps reporting that. A single such peer
 // may merely have an outdated disk.
 func (ls *lossDetector) onUnlisted(p *peer) {
-	p.deniedAt = ls.proc.ticks
+	p.news.deniedThisNode(ls.proc.ticks)
 	g := ls.groups.byID(0)
 	voters := g.conf.GetVoters()
 	if len(voters) == 0 { // this node never received the metadata
@@ -40,7 +40,7 @@ func (ls *lossDetector) onUnlisted(p *peer) {
 	}
 	deny := 0
 	for _, v := range voters {
-		if o := ls.peers.byNumber[v]; o != nil && o.deniedAt != 0 && ls.proc.ticks-o.deniedAt <= 2*pingTicks {
+		if o := ls.peers.byNumber[v]; o != nil && o.news.deniedAt != 0 && ls.proc.ticks-o.news.deniedAt <= 2*pingTicks {
 			deny++
 		}
 	}

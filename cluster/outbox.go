@@ -211,15 +211,16 @@ func (e groupMessage) isAwaited() bool {
 }
 
 func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
-	if g.n.proc.ticks < p.clientsWaitingUntil || g.reconciler.waitUntil != 0 || len(g.conf.GetVotersOutgoing()) > 0 {
+	if g.n.proc.ticks < p.delay.clientsWaitingUntil || g.reconciler.waitUntil != 0 ||
+		len(g.conf.GetVotersOutgoing()) > 0 {
 		// A node that is being removed may get no later message.
 		return false
 	}
 	switch m.GetType() {
 	case pb.MsgApp:
-		return size == 0 || p.delayable && size < delayableBytesMax
+		return size == 0 || p.delay.delayable && size < delayableBytesMax
 	case pb.MsgHeartbeat:
-		return p.delayable && len(m.GetContext()) > 0
+		return p.delay.delayable && len(m.GetContext()) > 0
 	case pb.MsgAppResp:
 		return !m.GetReject() && p.link.acks[g.id] == ack{m.GetTerm(), m.GetIndex()}
 	}
@@ -252,10 +253,22 @@ func (o *outbox) releaseDue(p *peer) {
 	}
 }
 
+// peerDelay holds the facts that decide whether messages to a peer may be delayed.
+type peerDelay struct {
+	clientsWaitingUntil uint64 // the tick until which the peer's clients are likely to wait for commits
+	delayable           bool   // no quorum of this leader needs the peer, so small messages may be delayed
+}
+
+// clientsWait records that the peer's clients wait for commits at the given tick.
+func (d *peerDelay) clientsWait(tick uint64) { d.clientsWaitingUntil = tick + clientsWaitingTicks }
+
+// quorumsChosen records whether any of the quorums that this leader has chosen needs the peer.
+func (d *peerDelay) quorumsChosen(isNeeded bool) { d.delayable = !isNeeded }
+
 // clientsWait records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are then not
 // delayed for clientsWaitingTicks.
 func (o *outbox) clientsWait(p *peer) {
-	p.clientsWaitingUntil = o.proc.ticks + clientsWaitingTicks
+	p.delay.clientsWait(o.proc.ticks)
 	o.release(p)
 }
 
@@ -270,7 +283,7 @@ func (o *outbox) chooseDelayable() {
 	}
 	for _, number := range o.peers.order {
 		p := o.peers.byNumber[number]
-		p.delayable = !needed[p]
+		p.delay.quorumsChosen(needed[p])
 	}
 }
 
@@ -292,8 +305,9 @@ func (g *group) chooseQuorum(needed map[*peer]bool) {
 			needed[p] = true
 		case !pr.IsLearner:
 			v := voter{p: p}
-			replies := g.n.proc.ticks-p.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
-			merits := []bool{replies, pr.Match >= g.commit, g.n.proc.ticks < p.clientsWaitingUntil, !p.delayable}
+			replies := g.n.proc.ticks-p.presence.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
+			clientsWait := g.n.proc.ticks < p.delay.clientsWaitingUntil
+			merits := []bool{replies, pr.Match >= g.commit, clientsWait, !p.delay.delayable}
 			for _, good := range merits {
 				v.rank *= 2
 				if good {

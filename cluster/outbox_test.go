@@ -14,7 +14,7 @@ func delayablePeer(t *testing.T, c *testCluster) (lead, quick, delayable *testNo
 	for _, d := range c.nodes {
 		switch p := lead.n.peers.byNumber[d.n.Number]; {
 		case p == nil:
-		case p.delayable:
+		case p.delay.delayable:
 			delayable = d
 		default:
 			quick = d
@@ -123,7 +123,7 @@ func TestNewLeaderDelaysNoFollower(t *testing.T) {
 	old.kicked = true
 	c.until("it leads", time.Second, func() bool { return next.n.groups.byID(1).isLeader() })
 	for number, p := range next.n.peers.byNumber {
-		if p.delayable {
+		if p.delay.delayable {
 			t.Errorf("node %d is delayable for a leader that has heard from no follower", number)
 		}
 	}

@@ -56,12 +56,12 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 			continue
 		}
 		if n.leadership.isSlowLink(p) {
-			if slow == 0 || p.leads {
+			if slow == 0 || p.news.leads {
 				slow = r.Number
 			}
 			continue
 		}
-		if p.leads {
+		if p.news.leads {
 			return r.Number
 		}
 		if number == 0 || (r.Number^n.Number)%7 < (number^n.Number)%7 { // several nodes choose different ones

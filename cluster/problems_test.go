@@ -150,12 +150,12 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	if got := n.problemLog.peerProblem(p); got != "connection refused" {
 		t.Errorf("while its port is closed: %q", got)
 	}
-	p.failure = io.EOF
+	p.dial.failure = io.EOF
 	if got := n.problemLog.peerProblem(p); !strings.Contains(got, "without its data") {
 		t.Errorf("while it asks to join: %q", got)
 	}
 	c.run(emptyTime)
-	p.failure = io.EOF
+	p.dial.failure = io.EOF
 	if got := n.problemLog.peerProblem(p); got != errStarting.Error() {
 		t.Errorf("after it has stopped asking: %q", got)
 	}
@@ -173,7 +173,7 @@ func TestUnconfirmedJoinIsRecordedButNotAdmitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Answer(knock, body, func(_ []byte, refusal error) { err = refusal })
-	p.failure = io.EOF
+	p.dial.failure = io.EOF
 	if got := n.problemLog.peerProblem(p); !errors.Is(err, ErrNoLeader) || !strings.Contains(got, "without its data") {
 		t.Errorf("the answer is %v, and the member's problem is %q", err, got)
 	}

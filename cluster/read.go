@@ -308,7 +308,7 @@ func (g *group) isQuorumWith(follower uint64) bool {
 // mayHaveLostTerm reports whether a peer may have been in a later term than this node's, and have forgotten that.
 func (g *group) mayHaveLostTerm(number uint64) bool {
 	p := g.n.peers.byNumber[number]
-	return p == nil || p.lost[g.id].Term >= g.term
+	return p == nil || p.log.lost[g.id].Term >= g.term
 }
 
 // onRequest handles a follower's MsgReadIndex. A new leader queues the request until it has applied an entry of its

@@ -91,7 +91,7 @@ func TestLeaderAndFollowerAreAQuorum(t *testing.T) {
 	} {
 		n := &Node{}
 		n.Number = 1
-		n.peers.byNumber = map[uint64]*peer{2: {lost: map[uint32]wal.End{1: {Term: c.lostTerm}}}}
+		n.peers.byNumber = map[uint64]*peer{2: {log: peerLog{lost: map[uint32]wal.End{1: {Term: c.lostTerm}}}}}
 		if got := (&group{n: n, id: 1, term: 7, conf: c.conf}).isQuorumWith(2); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
@@ -106,7 +106,7 @@ func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
 		g := lead.n.groups.byID(1)
 		follower := c.node(lead.i%3 + 1).n.Number
 		if hasLost {
-			lead.n.peers.byNumber[follower].lost = map[uint32]wal.End{1: {Term: g.term}}
+			lead.n.peers.byNumber[follower].log.lost = map[uint32]wal.End{1: {Term: g.term}}
 		}
 		sent := func(kind pb.MessageType) *pb.Message {
 			g.collect()

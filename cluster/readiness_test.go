@@ -49,11 +49,11 @@ func TestAbortedShutdownRestoresReadiness(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
 	seen := c.node(l.i%3 + 1).n.peers.byNumber[l.n.Number]
-	before := seen.phase
+	before := seen.news.phase
 	l.n.PrepareStop()
-	c.until("another node knows that it stops", time.Second, func() bool { return seen.phase == stopping })
+	c.until("another node knows that it stops", time.Second, func() bool { return seen.news.phase == stopping })
 	l.n.AbortStop()
-	c.until("another node knows that it stays", time.Second, func() bool { return seen.phase == before })
+	c.until("another node knows that it stays", time.Second, func() bool { return seen.news.phase == before })
 }
 
 // The next process of a node may start at any moment, so the last node but one stays.

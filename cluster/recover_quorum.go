@@ -70,7 +70,7 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo) {
 // askMember asks the node at a member's address who it is, and reports whether a member of this cluster may run there.
 func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool) {
 	if p := s.peers.byNumber[r.Number]; s.cfg.InMemory && p != nil && p.up() { // this node runs, and has its links
-		return NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level, Epochs: p.epochs}, true
+		return NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level, Epochs: p.recovery.epochs}, true
 	}
 	if s.cfg.InMemory || s.cfg.Ask == nil {
 		return info, false

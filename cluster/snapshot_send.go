@@ -95,7 +95,7 @@ func (s *snapshotSender) begin(p *peer, m *pb.Message) {
 		return
 	}
 	o := &outgoingSnapshot{
-		to: m.GetTo(), incarnation: p.incarnation, term: m.GetTerm(), stream: g.n.cfg.Rand.Uint64(),
+		to: m.GetTo(), incarnation: p.presence.incarnation, term: m.GetTerm(), stream: g.n.cfg.Rand.Uint64(),
 		index: meta.GetIndex(), file: file, size: size,
 		link: p.link, window: newSendWindow(s.queueingTarget()), heard: g.n.proc.ticks,
 	}
@@ -268,7 +268,7 @@ func (s *snapshotSender) close(o *outgoingSnapshot) {
 // interrupt is called when a connection to or from p has closed or was replaced. It aborts the snapshot
 // transfer to p if the peer has restarted or cannot resume transfers.
 func (s *snapshotSender) interrupt(p *peer) {
-	if o := s.outgoing[p.number]; o != nil && (!o.resumes || o.incarnation != p.incarnation) {
+	if o := s.outgoing[p.number]; o != nil && (!o.resumes || o.incarnation != p.presence.incarnation) {
 		s.end(o, raft.SnapshotFailure)
 	}
 }

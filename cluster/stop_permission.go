@@ -73,7 +73,7 @@ type stopPermission struct {
 	permittedUntil time.Duration
 	askedTick      uint64            // when the request began
 	leaderTicks    map[uint32]uint64 // by group: when this node last knew a leader
-	emptyUntil     time.Duration     // the latest peer.emptyUntil, which is kept here because that peer gets replaced
+	emptyUntil     time.Duration     // the latest peerPresence.emptyUntil, kept here because that peer gets replaced
 	withAll        bool
 	obstacle       error // why the request is not granted yet; nil: it is granted
 	isProposing    bool
@@ -158,8 +158,8 @@ func (s *stopPermission) observe() {
 	}
 	for _, number := range s.peers.order {
 		p := s.peers.byNumber[number]
-		s.emptyUntil = max(s.emptyUntil, p.emptyUntil)
-		if p.up() && (p.stopIntent.Asks || p.phase >= stopping) {
+		s.emptyUntil = max(s.emptyUntil, p.presence.emptyUntil)
+		if p.up() && (p.news.stopIntent.Asks || p.news.phase >= stopping) {
 			s.readiness.sendNewsTo(p)
 		}
 	}
@@ -187,7 +187,7 @@ func (s *stopPermission) decide() error {
 	for _, number := range s.meta.StopHolders.Numbers {
 		// A holder with a full disk cannot return its permission through the log, so its own word counts.
 		p := s.peers.byNumber[number]
-		if usesLog && s.isRunning(p) && !s.meta.isFormer(number) && (!p.noSpace || p.stopIntent.Permitted) {
+		if usesLog && s.isRunning(p) && !s.meta.isFormer(number) && (!p.disk.noSpace || p.news.stopIntent.Permitted) {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}
@@ -263,12 +263,12 @@ func (s *stopPermission) hasLostQuorum(g *group) bool {
 func (s *stopPermission) stopsAsWhole(g *group) bool {
 	stays := func(number uint64) bool {
 		p := s.peers.byNumber[number]
-		return p != nil && (p.isComing() || p.phase < stopping && s.peers.hears(p)) &&
-			!p.stopIntent.WithAll && !p.stopIntent.Permitted && !p.isRival
+		return p != nil && (p.isComing() || p.news.phase < stopping && s.peers.hears(p)) &&
+			!p.news.stopIntent.WithAll && !p.news.stopIntent.Permitted && !p.recovery.isRival
 	}
 	mayRun := func(number uint64) bool {
 		p := s.peers.byNumber[number]
-		return p != nil && (p.stoppingAt == 0 || p.heardTick > p.stoppingAt+pingTicks)
+		return p != nil && (p.news.stoppingAt == 0 || p.presence.heardTick > p.news.stoppingAt+pingTicks)
 	}
 	voters := g.conf.GetVoters()
 	return (g.isMajorityUp(voters) || !slices.ContainsFunc(voters, mayRun) || s.hasLostQuorum(g)) &&
@@ -304,22 +304,22 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			absent = append(absent, fmt.Sprintf("member %d is down", number))
 		case !s.isRunning(p):
 			absent = append(absent, p.addr.Client()+" is down")
-		case p.heardTick <= s.askedTick+1:
+		case p.presence.heardTick <= s.askedTick+1:
 			// A voter that froze just before the request still has its link, and its last message may arrive later.
 			absent = append(absent, p.addr.Client()+" does not reply")
-		case p.phase >= stopping || p.stopIntent.Permitted,
+		case p.news.phase >= stopping || p.news.stopIntent.Permitted,
 			usesLog && s.isHolder(number),
-			!usesLog && p.stopIntent.Asks && number < s.id.Number:
+			!usesLog && p.news.stopIntent.Asks && number < s.id.Number:
 			absent = append(absent, p.addr.Client()+" is restarting")
-		case p.noSpace && g.n.writer.noSpace:
+		case p.disk.noSpace && g.n.writer.noSpace:
 			// Writes do not depend on this node, and reads need no space. If full nodes waited for each other, none
 			// could be restarted with a larger disk.
 			present = append(present, number)
-		case p.noSpace:
+		case p.disk.noSpace:
 			absent = append(absent, p.addr.Client()+" has a full disk")
-		case p.phase == starting || slices.Contains(p.learns, g.id) || !g.isNear(number),
-			g.id == 0 && p.phase != ready,
-			g.id != 0 && p.serving.Unavailable:
+		case p.news.phase == starting || slices.Contains(p.news.learns, g.id) || !g.isNear(number),
+			g.id == 0 && p.news.phase != ready,
+			g.id != 0 && p.news.serving.Unavailable:
 			absent = append(absent, p.addr.Client()+" has not caught up")
 		default:
 			present = append(present, number)

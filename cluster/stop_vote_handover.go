@@ -49,7 +49,7 @@ func (g *group) hasToYield() bool {
 	able, _ := g.otherVoters()
 	return able <= len(g.conf.GetVoters())/2 && slices.ContainsFunc(g.members(), func(v uint64) bool {
 		p := g.n.peers.byNumber[v]
-		return p != nil && p.up() && p.phase < stopping
+		return p != nil && p.up() && p.news.phase < stopping
 	})
 }
 
@@ -59,7 +59,7 @@ func (g *group) otherVoters() (able, coming int) {
 	for _, v := range g.conf.GetVoters() {
 		switch p := g.n.peers.byNumber[v]; {
 		case p == nil:
-		case p.up() && p.phase == ready && g.isNear(v):
+		case p.up() && p.news.phase == ready && g.isNear(v):
 			able++
 		case p.isComing():
 			coming++
@@ -70,7 +70,7 @@ func (g *group) otherVoters() (able, coming int) {
 
 func (r *readiness) isYielding(number uint64) bool {
 	p := r.peers.byNumber[number]
-	return number == r.id.Number && r.yields || p != nil && p.up() && p.phase == yielding
+	return number == r.id.Number && r.yields || p != nil && p.up() && p.news.phase == yielding
 }
 
 // voters returns the voters that the group should have now. These are normally the desired voters in the cluster

@@ -75,7 +75,7 @@ func hasEntryOfTheLeader(m *pb.Message) bool {
 // hasRoom reports whether the disk of a member is not known to be full.
 func (w *writer) hasRoom(number uint64) bool {
 	if p := w.peers.byNumber[number]; p != nil {
-		return !p.noSpace
+		return !p.disk.noSpace
 	}
 	return !w.noSpace
 }
@@ -152,7 +152,7 @@ func (n *Node) Overdue(unixMs int64) (upToMs int64, isFull bool) {
 	}
 	canWrite := func(number uint64) bool {
 		p := n.peers.byNumber[number]
-		return p == nil || p.disk&diskExhausted == 0
+		return p == nil || p.disk.flags&diskExhausted == 0
 	}
 	upToMs = unixMs - n.clocks.aheadMs
 	if g := n.groups.byID(n.DataGroup()); g == nil || !w.isExhausted && g.hasQuorumOf(canWrite) {

@@ -161,7 +161,7 @@ func (w *writer) awaitsDisks(g *group) bool {
 		if number == g.n.Number {
 			return !own
 		}
-		return isUp(number) && w.peers.byNumber[number].disk&diskStalled == 0
+		return isUp(number) && w.peers.byNumber[number].disk.flags&diskStalled == 0
 	}
 	return g.hasQuorumOf(isUp) && !g.hasQuorumOf(works)
 }
@@ -171,7 +171,7 @@ func (p *latency) worstLately() time.Duration { return max(p.worst[0], p.worst[1
 func (w *writer) peerLatencies() string {
 	s := ""
 	for _, number := range w.peers.order {
-		s += fmt.Sprintf("node %d: %v ", number, w.peers.byNumber[number].syncMean)
+		s += fmt.Sprintf("node %d: %v ", number, w.peers.byNumber[number].disk.syncMean)
 	}
 	return s
 }
@@ -188,7 +188,7 @@ func (w *writer) watchStalls() {
 	w.peers.noteDisks()
 	if w.peers.anyIsStalled && slices.ContainsFunc(w.groups.all, func(g *group) bool {
 		leader := w.peers.byNumber[g.lead]
-		return leader != nil && leader.disk&diskStalled != 0
+		return leader != nil && leader.disk.flags&diskStalled != 0
 	}) {
 		w.probe()
 	}
@@ -212,8 +212,8 @@ func (ps *peers) noteDisks() {
 	ps.anyIsStalled = false
 	for _, number := range ps.order {
 		p := ps.byNumber[number]
-		ps.anyIsFull = ps.anyIsFull || p.noSpace
-		ps.anyIsStalled = ps.anyIsStalled || p.up() && p.disk&diskStalled != 0
+		ps.anyIsFull = ps.anyIsFull || p.disk.noSpace
+		ps.anyIsStalled = ps.anyIsStalled || p.up() && p.disk.flags&diskStalled != 0
 	}
 }
 
@@ -264,23 +264,34 @@ func (w *writer) sendSyncLatency(l *Link, unixMs int64) {
 	l.put(fDisk, w.peers.leadership.appendCandidacy(b))
 }
 
+// peerDisk holds a peer's latest report on its disk.
+type peerDisk struct {
+	syncMean time.Duration // the mean log sync time
+	noSpace  bool          // the disk is full
+	flags    diskFlags     // the other faults of the disk
+}
+
+func (d *peerDisk) reported(syncMean time.Duration, noSpace bool, flags diskFlags) {
+	*d = peerDisk{syncMean: syncMean, noSpace: noSpace, flags: flags}
+}
+
 func (n *Node) receivedSyncLatency(p *peer, f binread.Reader) error {
 	us := f.Uint64()
 	if f.Failed || us > uint64(time.Hour/time.Microsecond) {
 		return fmt.Errorf("%w: pace", errFrame)
 	}
-	p.syncMean = time.Duration(us) * time.Microsecond
 	if len(f.Rest) > 0 && f.Byte() == 1 {
 		n.outbox.clientsWait(p)
 	}
 	if len(f.Rest) >= 8 {
-		p.clock.unixMs = int64(f.Uint64())
+		p.clock.reported(int64(f.Uint64()))
 	}
-	p.noSpace = len(f.Rest) > 0 && f.Byte() == 1
-	p.disk = 0
+	noSpace := len(f.Rest) > 0 && f.Byte() == 1
+	var flags diskFlags
 	if len(f.Rest) > 0 {
-		p.disk = diskFlags(f.Byte())
+		flags = diskFlags(f.Byte())
 	}
+	p.disk.reported(time.Duration(us)*time.Microsecond, noSpace, flags)
 	n.peers.noteDisks()
 	return n.leadership.receivedCandidacy(p, f.Rest)
 }

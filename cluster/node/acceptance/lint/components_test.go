@@ -26,6 +26,9 @@ var components = map[string]componentSet{
 			"ArchiveTracker", "bootstrapper", "broadcasts", "clocks", "epochs", "fastBootstrap", "forcedRecovery",
 			"joinCheck", "keyring", "leadership", "lossDetector", "memberLog", "outbox", "problemLog", "replicas",
 			"roster", "stopPermission", "store",
+			// The components of a peer.
+			"highWaterMarks", "networkReport", "peerBroadcasts", "peerClock", "peerDelay", "peerDial", "peerDisk",
+			"peerFitness", "peerLog", "peerNews", "peerPresence", "peerRecovery", "problem",
 		},
 		constructors: []string{"group.connectComponents", "newNode"},
 	},

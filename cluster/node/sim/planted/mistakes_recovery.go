@@ -3,7 +3,7 @@ package planted
 // inRecovery lists deliberate bugs in how a recovered node and the members of its old cluster react to each other.
 var inRecovery = []row{
 	{"recovery-epoch-is-ignored", []change{
-		{"cluster", "epochs.hear", `es.note(p.epochs)`, ``},
+		{"cluster", "epochs.hear", `es.note(p.recovery.epochs)`, ``},
 	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
 	{"recovery-old-quorum-yields", []change{
 		{"cluster", "epochs.suspend", `if hasWrite &&`, `if false && hasWrite &&`},

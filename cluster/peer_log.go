@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// peerLog describes a peer's log in each group: where the log ends, and which entries it may have lost.
+type peerLog struct {
+	ends []wal.End          // by group: the peer's log end at its last handshake
+	lost map[uint32]wal.End // by group: up to where the peer may have lost entries (log_loss.go)
+	gaps map[uint32]uint64  // by group: the peer's report of entries that all nodes may lack (log_gap.go)
+}
+
+// announced records the state of the log from the peer's handshake.
+func (pl *peerLog) announced(a *announcement) {
+	pl.ends = a.Ends
+	pl.lost = a.Lost
+	pl.gaps = a.Gaps
+}
+
+// received records the gaps from the peer's status message.
+func (pl *peerLog) received(say *gossip) { pl.gaps = say.Gaps }
+
+// lostAll records that the peer may have lost any entry up to the current term, in each of the groups.
+func (pl *peerLog) lostAll(groups []*group) {
+	pl.lost = map[uint32]wal.End{}
+	for _, g := range groups {
+		pl.lost[g.id] = wal.End{Term: g.term, Index: math.MaxUint64}
+	}
+}
