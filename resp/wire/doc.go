@@ -36,6 +36,10 @@
 // change are sent from where they are (BulkRef). A large output is a list of pieces,
 // which all writers charge to one Budget.
 //
+// redcon's Append functions encode OK, the null of RESP2, integers and bulk strings. The Writer has its own code for
+// RESP3, which redcon lacks, for short strings and headers, where that code is faster, and for status and error lines,
+// where redcon allocates to replace a line break.
+//
 // Doubles are printed as Redis 7.2 prints them, in both protocols; 7.0 used
 // seventeen digits. The shortest digits come from strconv, which is always
 // shortest, while the Grisu2 of Redis misses the shortest form for about one

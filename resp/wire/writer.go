@@ -249,7 +249,7 @@ func (w *Writer) Raw(b []byte) {
 }
 
 // OK appends the status OK.
-func (w *Writer) OK() { w.buf = append(w.take(), "+OK\r\n"...) }
+func (w *Writer) OK() { w.buf = redcon.AppendOK(w.take()) }
 
 // Null appends a null reply, which is a null bulk string in RESP2.
 func (w *Writer) Null() {
@@ -257,7 +257,7 @@ func (w *Writer) Null() {
 		w.buf = append(w.take(), "_\r\n"...)
 		return
 	}
-	w.buf = append(w.take(), "$-1\r\n"...)
+	w.buf = redcon.AppendNull(w.take())
 }
 
 // NullArray appends a null reply, which is a null array in RESP2.
@@ -350,7 +350,7 @@ func (w *Writer) Bulk(p []byte) {
 	case w.hasRoomForShort(len(p)):
 		copy(w.frameShort(len(p)), p)
 	default:
-		w.buf = append(append(appendHeader(w.take(), '$', len(p)), p...), '\r', '\n')
+		w.buf = redcon.AppendBulk(w.take(), p)
 	}
 }
 
@@ -362,7 +362,7 @@ func (w *Writer) BulkString(s string) {
 	case w.hasRoomForShort(len(s)):
 		copy(w.frameShort(len(s)), s)
 	default:
-		w.buf = append(append(appendHeader(w.take(), '$', len(s)), s...), '\r', '\n')
+		w.buf = redcon.AppendBulkString(w.take(), s)
 	}
 }
 
