@@ -24,7 +24,7 @@ var inFlow = []row{
 		{"resp", "Conn.closesAtRefusal", `case cmd.setsUp &&`, `case false &&`},
 	}, test("resp", "TestRefusedSetupEndsTheConnection", `want "\+OK end"`)},
 	{"write-behind-refused-login", []change{
-		{"resp", "Conn.admit", `|| c.refusedSetup != nil`, ``},
+		{"resp", "Conn.isSetUp", `&& c.refusedSetup == nil`, ``},
 	}, test("resp", "TestRequestsBehindARefusedSetupAreRefusedUntilItIsRepeated", `is "\+OK .* want "-MASTERDOWN`)},
 	{"close-repeats-a-write", []change{
 		{"resp", "Conn.closesInPlaceOf", `&& c.effects.areNone()`, ``},
