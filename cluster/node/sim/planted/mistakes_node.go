@@ -19,6 +19,6 @@ var inNode = []row{
 	}, scenario("TestSurvivorOfAnUnfinishedSnapshotHasItsKeys", `entry \d+ is \(term|the state of node`)},
 	{"read-while-suspended", []change{
 		{"cluster/node", "machine.readsReady", `if m.isBehind() {`, `if false {`},
-		{"resp", "Conn.drain", `if c.srv.busy.suspended {`, `if false {`},
+		{"resp", "Conn.advanceRead", `if s.busy.suspended {`, `if false {`},
 	}, test("resp", "TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd", "half-applied entry: .*half")},
 }
