@@ -101,6 +101,7 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 		collector.NoteLarge(len(e.Data))
 		defer collector.MakeRoom(len(e.Data))
 	}
+
 	if e.Own != nil {
 		if own, isBatch := e.Own.Proposer.(*proposer); isBatch {
 			entry := engineEntry(e)
@@ -108,6 +109,7 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 			return m.engine.Apply(entry, own.batch)
 		}
 	}
+
 	sink := m.core.foreign
 	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
 		sink = m.core.orphan
@@ -118,9 +120,11 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	if ticks {
 		began = m.core.clock.Now()
 	}
+
 	if err := m.engine.Apply(engineEntry(e), sink); err != nil {
 		return err
 	}
+
 	if e.Own != nil {
 		if p, wantsToKnow := e.Own.Proposer.(appliedListener); wantsToKnow {
 			p.Applied(e.Index)
