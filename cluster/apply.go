@@ -17,9 +17,12 @@ func (g *group) apply() (bytes int, err error) {
 		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
 			ents = nil // while they waited, a snapshot that contains them was installed
 		}
-		if _, full := g.n.cfg.Behind(g.id); full || g.loader.unloaded || !g.direct.isOn && g.delayConfChange(ents) {
+		_, isBacklogFull := g.n.cfg.Behind(g.id)
+		mustWait := isBacklogFull || g.loader.unloaded || !g.direct.isOn && g.delayConfChange(ents)
+		if mustWait {
 			return bytes, nil
 		}
+
 		g.applies = slices.Delete(g.applies, 0, 1)
 		if err := g.applyEntries(ents); err != nil {
 			return bytes, err
@@ -29,13 +32,21 @@ func (g *group) apply() (bytes int, err error) {
 		}
 		g.written(m)
 	}
+
 	if g.backpressure.isActive || g.catchUp.appliedBytes > g.backpressure.checkAt {
-		g.backpressure.update()
-		if g.n.cfg.InMemory && g.snapshots.logBytes > earlyCutBytes && g.snapshots.isLogCostly() && !g.loader.unloaded {
-			g.snapshots.forgetLog()
-		}
+		g.limitMemory()
 	}
 	return bytes, nil
+}
+
+// limitMemory updates the throttling of writes, and cuts an in-memory log that has become costly.
+func (g *group) limitMemory() {
+	g.backpressure.update()
+
+	hasCostlyLog := g.n.cfg.InMemory && g.snapshots.logBytes > earlyCutBytes && g.snapshots.isLogCostly()
+	if hasCostlyLog && !g.loader.unloaded {
+		g.snapshots.forgetLog()
+	}
 }
 
 // delayConfChange reports whether applying ents must wait, because they contain a membership change and the commit
@@ -50,6 +61,8 @@ func (g *group) delayConfChange(ents []*pb.Entry) bool {
 	return g.commitWanted > g.commitDurable
 }
 
+// applyEntries applies consecutive committed entries. It collects their batches in a run, which it passes to the state
+// machine at the end, and earlier if the state must be hashed at one of the entries.
 func (g *group) applyEntries(ents []*pb.Entry) error {
 	g.run = g.run[:0]
 	var bytes int64
@@ -63,6 +76,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 			g.appliedTerm = e.GetTerm()
 			g.proposals.requeue(e.GetTerm()) // I5
 		}
+
 		switch {
 		case e.GetType() == pb.EntryNormal && len(e.GetData()) > 0:
 			if err := g.addToRun(e); err != nil {
@@ -76,6 +90,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 			return fmt.Errorf("group %d: entry %d: type %v requires a newer version of Foxtail", g.id, e.GetIndex(),
 				e.GetType())
 		}
+
 		if g.applied == g.check.at {
 			if err := g.applyRun(); err != nil {
 				return err
@@ -85,6 +100,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 			}
 		}
 	}
+
 	g.snapshots.noteApplied(bytes)
 	g.catchUp.noteApplied(len(ents), bytes)
 	g.proposals.noteProgress()
@@ -100,11 +116,14 @@ func (g *group) addToRun(e *pb.Entry) error {
 	}
 	g.proposals.noteCommitted(h)
 	before := predecessor{conf: g.conf, unixMs: g.lastMs}
-	if h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.gaps.dataTerm { // the common case
+
+	isCommonCase := h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.gaps.dataTerm
+	if isCommonCase {
 		g.lastMs = max(g.lastMs, h.unixMs)
 		g.run = append(g.run, h.entry(e, data, g.proposals.takeLocal(h), before))
 		return nil
 	}
+
 	if e.GetTerm() != g.gaps.dataTerm {
 		g.gaps.sawData(e.GetTerm())
 	}
@@ -115,6 +134,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 		before.unfinished = new(slices.Clone(g.unfinished))
 		g.dropAbandoned(h.unixMs)
 	}
+
 	own := g.proposals.takeLocal(h)
 	if h.fragment.setsTime {
 		g.timeSet(h.unixMs, own)

@@ -63,20 +63,27 @@ const (
 func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 	g := n.groups.byID(group)
 	if g == nil || g.removed {
-		ticket := uint64(0)
-		if g != nil {
-			ticket = g.reads.gather
-		}
-		n.proc.nextTurn(func() { n.cfg.ReadsFailed(group, ticket, ErrNotMember) })
-		return ticket, false
+		return n.refuseRead(group, g), false
 	}
+
 	if n.writer.mode.noteRead(n.proc.ticks) {
 		n.outbox.announceReaders()
 	}
+
 	if g.readable() {
 		return 0, true
 	}
 	return g.reads.join(), false
+}
+
+// refuseRead returns a ticket that fails in the next Turn, because this node is no member of the group. g may be nil.
+func (n *Node) refuseRead(group uint32, g *group) uint64 {
+	ticket := uint64(0)
+	if g != nil {
+		ticket = g.reads.gather
+	}
+	n.proc.nextTurn(func() { n.cfg.ReadsFailed(group, ticket, ErrNotMember) })
+	return ticket
 }
 
 // readable reports whether a local read is linearizable without a ReadIndex request: this node is the leader and the
@@ -128,20 +135,33 @@ func (r *reads) nextRoundAt() (at time.Duration, ok bool) {
 func (r *reads) startRound() {
 	g := r.g
 	r.answerEarly()
+
 	now := g.n.proc.now.Mono
 	if at, ok := r.nextRoundAt(); ok && now >= at {
-		r.rounds[r.inFlight] = readRound{number: r.gather, begun: now, asked: -1, isProbe: r.nextIsProbe}
-		r.inFlight++
-		r.gather++
-		r.waiting = false
+		r.addRound(now)
 	}
-	if r.inFlight == 0 || g.lead == raft.None {
-		return
+
+	if r.inFlight != 0 && g.lead != raft.None {
+		r.askLeader(&r.rounds[r.inFlight-1], now)
 	}
-	round := &r.rounds[r.inFlight-1]
+}
+
+// addRound makes a round of the waiting reads. Later reads join the next round.
+func (r *reads) addRound(now time.Duration) {
+	r.rounds[r.inFlight] = readRound{number: r.gather, begun: now, asked: -1, isProbe: r.nextIsProbe}
+	r.inFlight++
+	r.gather++
+	r.waiting = false
+}
+
+// askLeader requests the read index for a round, unless the round has its index or a recent request is unanswered.
+func (r *reads) askLeader(round *readRound, now time.Duration) {
+	g := r.g
 	again := time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2) * time.Millisecond
+	awaitsReply := round.asked >= 0 && now-round.asked < again
+
 	switch {
-	case round.confirmed, round.asked >= 0 && now-round.asked < again:
+	case round.confirmed, awaitsReply:
 	case g.isLeader() && !g.leaderReady():
 		// Until a leader has committed an entry of its own term, it may not know all that is committed.
 	case g.isLeader() && g.isSoleVoter(): // no other node can have committed more
@@ -229,7 +249,9 @@ func (r *reads) finish() bool {
 	for n := r.inFlight; n > 0 && !g.loader.unloaded; n-- {
 		// A read before round.index is applied could miss an acknowledged write (I7). With appliedTerm, the leader has
 		// committed an entry of its term (L4).
-		if round := &r.rounds[n-1]; round.confirmed && g.applied >= round.index && g.appliedTerm >= round.term {
+		round := &r.rounds[n-1]
+		mayRun := round.confirmed && g.applied >= round.index && g.appliedTerm >= round.term
+		if mayRun {
 			g.n.cfg.ReadsReady(g.id, r.endRounds(n))
 			return r.waiting
 		}
@@ -317,7 +339,7 @@ func (r *reads) onRequest(m *pb.Message) {
 	switch {
 	case !r.g.isLeader():
 		// Raft would send it on under the follower's name, which no node accepts. The follower asks again.
-	case !r.g.leaderReady(): // see startRound
+	case !r.g.leaderReady(): // see askLeader
 		r.early = append(slices.DeleteFunc(r.early, func(e *pb.Message) bool { return e.GetFrom() == m.GetFrom() }), m)
 	default:
 		r.answer(m)

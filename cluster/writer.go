@@ -65,7 +65,9 @@ func (w *writer) persist() (wrote bool, err error) {
 		return false, nil
 	}
 	mayPostpone := w.postponedTurn == 0 // a sync is postponed only once, so that replies cannot starve the log
-	switch w.postponedTurn = 0; {
+	w.postponedTurn = 0
+
+	switch {
 	case w.writing:
 		return false, nil
 	case len(w.chores) > 0:
@@ -73,13 +75,16 @@ func (w *writer) persist() (wrote bool, err error) {
 	case w.isBlocked && w.proc.now.Mono < w.spaceAt:
 		return false, nil
 	}
+
 	sync := w.gatherUpdates() || w.isSyncOverdue()
-	if len(w.updates) == 0 && !sync && (!w.noSpace || w.proc.now.Mono < w.spaceAt) {
+	retriesFullDisk := w.noSpace && w.proc.now.Mono >= w.spaceAt
+	if len(w.updates) == 0 && !sync && !retriesFullDisk {
 		return false, nil
 	}
 	if w.cfg.InMemory {
 		return true, w.appended(w.store.log.Append(w.updates), sync)
 	}
+
 	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
 	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
 	// instead of three, and batches are larger.

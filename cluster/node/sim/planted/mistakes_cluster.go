@@ -20,10 +20,10 @@ var inCluster = []row{
 
 	// Deliberate bugs in the handling of proposals.
 	{"forward-twice", []change{
-		{"cluster", "proposals.acceptForwarded", `|| f.seq <= ps.acceptedSeq[f.incarnation]`, ``},
+		{"cluster", "proposals.acceptForwarded", `f.seq <= ps.acceptedSeq[f.incarnation]`, `false`},
 	}, test("cluster", "TestRepeatedProposalIsAppliedOnce", `applied \["first" "first"`)},
 	{"forward-any-term", []change{
-		{"cluster", "proposals.acceptForwarded", `g.term != term ||`, ``},
+		{"cluster", "proposals.acceptForwarded", `&& g.term == term`, ``},
 	}, test("cluster", "TestProposalForAnotherTermIsIgnored", `applied \["late"`)},
 	{"skipped-forgotten", []change{
 		{"cluster", "proposals.skipped", `ps.failWhere(isSent,`, `return; ps.failWhere(isSent,`},
