@@ -30,6 +30,16 @@
 //  6. Whatever waited for the changed keys is served: blocked calls, subscribers and client-side caches.
 //  7. Each connection gets its replies in the order of its requests, with one write.
 //
+// These are the functions to read, in the order of the steps:
+//
+//	1  Node.turn (loop.go), and in resp Conn.Readable and Conn.runRequests
+//	2  in resp, Conn.dispatch, Conn.admit and Conn.write
+//	3  Core.Turn, in resp Server.ProposeBatch, and in cluster Node.Propose
+//	4  in cluster, Node.Turn and Node.round
+//	5  machine.applyNow, in engine/internal/core Engine.Apply and Engine.execute, and in resp Batch.Reply
+//	6  in resp, Batch.Done
+//	7  in resp, Conn.drain and Server.Flush
+//
 // A read takes one round trip, which confirms that the leader still leads. All reads of a turn share that round trip.
 // The command then runs on the state of this node, once the node has applied all entries up to the confirmed index
 // (cluster/read.go). A cluster with one voter needs no round trip.
