@@ -16,7 +16,7 @@ require (
 	github.com/redis/go-redis/v9 v9.24.1 // tests: a client to work with
 	github.com/redis/rueidis v1.0.80 // tests: another one, with client-side caching
 	github.com/tidwall/btree v1.8.2 // ordered trees with copies in constant time
-	github.com/tidwall/redcon v1.6.4 // writes replies; requests have a parser of our own, bounded for any bytes
+	github.com/tidwall/redcon v1.6.4 // encodes common replies; requests have a parser of our own, bounded for any bytes
 	github.com/zeebo/xxh3 v1.1.0 // the hash of DIGEST
 	go.etcd.io/raft/v3 v3.7.0 // the Raft core of etcd; cluster/doc.go says why this one
 	go.yaml.in/yaml/v3 v3.0.6 // tests: reads the files of cluster/deploy
