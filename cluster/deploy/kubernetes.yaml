@@ -119,6 +119,7 @@ spec:
             - {name: nodes, containerPort: 16379}
             - {name: rest, containerPort: 8079}
             - {name: http, containerPort: 9121}
+          # A TCP probe would succeed too early, because the client port is open while a node still loads data.
           # A node that cannot serve closes its connections 1 s after /readyz starts to fail. The pod should have left
           # the Service when its clients reconnect.
           readinessProbe:
@@ -142,7 +143,7 @@ spec:
             limits: {memory: 2Gi}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: cluster, mountPath: /cluster, readOnly: true}
+            - {name: cluster, mountPath: /cluster, readOnly: true} # with subPath, a new size would never arrive
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: cluster

@@ -98,6 +98,7 @@ spec:
             - {name: nodes, containerPort: 16379}
             - {name: rest, containerPort: 8079}
             - {name: http, containerPort: 9121}
+          # A TCP probe would succeed too early, because the client port is open while a node still loads data.
           # A node that cannot serve closes its connections 1 s after /readyz starts to fail. The pod should have left
           # the Service when its clients reconnect.
           readinessProbe:
@@ -121,7 +122,7 @@ spec:
             limits: { {{- with .Values.resources.cpuLimit }}cpu: {{ quote . }}, {{ end }}memory: {{ .Values.resources.memory }}}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: cluster, mountPath: /cluster, readOnly: true}
+            - {name: cluster, mountPath: /cluster, readOnly: true} # with subPath, a new size would never arrive
             {{- include "foxtail.volumeMounts" . | nindent 12 }}
       volumes:
         - name: cluster

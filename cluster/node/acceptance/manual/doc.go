@@ -17,6 +17,9 @@
 // In output, "..." matches any text, and a line with only "..." matches any number of lines. The number of spaces
 // between words does not count.
 //
+// Some procedures are so short that the manual gives them in words. The pages in testdata spell out their commands,
+// and run in the same way. Change those pages together with the sections that they link to.
+//
 // # Machines
 //
 // The sh and console blocks of a page run in order, as root, in one bash per machine, so variables and the working
@@ -43,9 +46,11 @@
 //	                   defines its value, which replaces the word in all later commands and outputs of the page.
 //	node: FLAGS        On a page's first redis block: the node's command-line flags.
 //	main step          TestVerificationsNeedTheirMainSteps runs the page without this block, and the next verification
-//	                   must then fail. "main step: TEXT" leaves out only the lines that contain TEXT.
+//	                   must then fail. "main step: TEXT" leaves out only the lines that contain TEXT. With
+//	                   follow, the step is in the followed blocks. With a setup that has no block after it, the setup
+//	                   is the step, which the page gives in words because its commands depend on the platform.
 //	verification       The block proves that its runbook has worked.
-//	follow: PAGE#PART  Runs the blocks of a section of another page in the same directory, and needs no block after it.
+//	follow: PAGE#PART  Runs the blocks of a section of a page in docs/operate, and needs no block after it.
 //	                   The runbooks get their cluster in this way. With "on", those machines replace fox1 to fox3.
 //	only: TEXT         With follow: runs only the blocks that contain TEXT.
 //	setup: COMMANDS    Shell commands that establish what the page assumes, such as a dead node.

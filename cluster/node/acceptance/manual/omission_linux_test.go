@@ -22,7 +22,7 @@ const (
 //ci:all Every omitted step needs new machines.
 func TestVerificationsNeedTheirMainSteps(t *testing.T) {
 	tier.Slow(t)
-	pages := readPages(t)
+	pages := readRunbooks(t)
 	for _, p := range pages {
 		for i, o := range omissions(t, p.shellBlocks(t, pages)) {
 			runInLab(t, fmt.Sprint(p.name(), "-", i+1, "-", o.section), o.run)

@@ -125,7 +125,8 @@ func parsePage(path, text string) (page, error) {
 			if err != nil {
 				return p, fmt.Errorf("%s: %w", place, err)
 			}
-			if isSetup {
+			precedesBlock := i+1 < len(p.prose) && fenceLine.MatchString(p.prose[i+1])
+			if isSetup && precedesBlock {
 				maps.DeleteFunc(all, func(name, _ string) bool { return name != "on" && name != "one at a time" })
 			}
 			p.blocks = append(p.blocks, block{place, "sh", commands, all, sections})

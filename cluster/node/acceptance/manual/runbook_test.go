@@ -3,7 +3,8 @@ package manual
 import (
 	"cmp"
 	"maps"
-	"path"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +13,31 @@ import (
 // exampleHosts are the nodes of docs/operate/production.md, as its commands and instructions list them.
 const exampleHosts = "fox1 fox2 fox3"
 
+// readRunbooks returns the pages of the manual, and those in testdata.
+func readRunbooks(t *testing.T) []page {
+	pages := readPages(t)
+	paths, err := filepath.Glob("testdata/*.md")
+	must(t, err)
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		must(t, err)
+		p, err := parsePage(path, string(text))
+		must(t, err)
+		pages = append(pages, p)
+	}
+	return pages
+}
+
 // shellBlocks returns the blocks that run on the page's machines, including those of the sections that it follows.
-func (p page) shellBlocks(t *testing.T, pages []page) (all []block) {
+func (p page) shellBlocks(t *testing.T, pages []page) []block { return p.sectionBlocks(t, pages, "") }
+
+// sectionBlocks returns the shellBlocks of the section with the given anchor, or all of them for an empty anchor.
+func (p page) sectionBlocks(t *testing.T, pages []page, anchor string) (all []block) {
 	for _, b := range p.blocks {
+		if anchor != "" && !slices.Contains(b.sections, anchor) {
+			continue
+		}
+
 		if b.has("follow") {
 			all = append(all, p.followedBlocks(t, pages, b)...)
 		} else if b.needsMachine() {
@@ -27,21 +50,27 @@ func (p page) shellBlocks(t *testing.T, pages []page) (all []block) {
 // followedBlocks returns the blocks of the section that a follow instruction names.
 func (p page) followedBlocks(t *testing.T, pages []page, follow block) (all []block) {
 	file, anchor, _ := strings.Cut(follow.instructions["follow"], "#")
-	target := slices.IndexFunc(pages, func(other page) bool { return other.path == path.Join(path.Dir(p.path), file) })
+	target := slices.IndexFunc(pages, func(other page) bool { return other.path == "docs/operate/"+file })
 	if target < 0 {
 		t.Fatalf("%s: there is no page %s", follow.place, file)
 	}
 
 	hosts := strings.NewReplacer(exampleHosts, cmp.Or(follow.instructions["on"], exampleHosts))
-	for _, b := range pages[target].shellBlocks(t, pages) {
-		isFollowed := slices.Contains(b.sections, anchor) && strings.Contains(b.text, follow.instructions["only"])
-		if !isFollowed {
+	for _, b := range pages[target].sectionBlocks(t, pages, anchor) {
+		if !strings.Contains(b.text, follow.instructions["only"]) {
 			continue
 		}
+
 		b.text = hosts.Replace(b.text)
 		b.instructions = maps.Clone(b.instructions)
 		b.instructions["on"] = hosts.Replace(b.instructions["on"])
-		delete(b.instructions, "main step") // The followed page tests the omission of its own steps.
+
+		// The followed page tests the omission of its own steps.
+		delete(b.instructions, "main step")
+		delete(b.instructions, "verification")
+		if text, ok := follow.instructions["main step"]; ok && strings.Contains(b.text, text) {
+			b.instructions["main step"] = text
+		}
 		all = append(all, b)
 	}
 
@@ -85,7 +114,7 @@ func omissions(t *testing.T, blocks []block) (all []omission) {
 }
 
 func TestMainStepsAndVerificationsArePaired(t *testing.T) {
-	pages := readPages(t)
+	pages := readRunbooks(t)
 	for _, p := range pages {
 		isTested := map[string]bool{}
 		for _, o := range omissions(t, p.shellBlocks(t, pages)) {

@@ -24,7 +24,7 @@ const stepTimeMax = 5 * time.Minute
 
 func TestShellBlocks(t *testing.T) {
 	tier.Slow(t)
-	pages := readPages(t)
+	pages := readRunbooks(t)
 	for _, p := range pages {
 		if blocks := p.shellBlocks(t, pages); len(blocks) > 0 {
 			runInLab(t, p.name(), func(t *testing.T, lab *lab) { runBlocks(t, lab, blocks) })
@@ -125,8 +125,9 @@ func runSteps(t *testing.T, vars variables, b block, shells []*shell, retryTime 
 			s.start(script)
 		}
 		for _, s := range shells {
+			var output, status string
 			check := func() error {
-				output, status := s.wait(b.place)
+				output, status = s.wait(b.place)
 				if step.output == "" && status != "0" {
 					return fmt.Errorf("exit code %s, after the output\n%s", status, output)
 				}
@@ -144,6 +145,7 @@ func runSteps(t *testing.T, vars variables, b block, shells []*shell, retryTime 
 			} else if err != nil {
 				failures = errors.Join(failures, fmt.Errorf("%s on %s: %s\n%w", b.place, s.host, script, err))
 			}
+			t.Logf("%s on %s: %s\n%s", b.place, s.host, strings.TrimSpace(script), output)
 		}
 	}
 	return failures

@@ -41,11 +41,87 @@ install_service() {
 		systemctl daemon-reload
 }
 
-# mount_disk mounts an empty file system at the data directory. Like a new ext4 volume, it belongs to root.
+# mount_disk [DEVICE DIRECTORY] mounts an empty file system, by default at the data directory. Like a new ext4 volume,
+# it belongs to root.
 mount_disk() {
-	mkdir /var/lib/foxtail &&
-		mount -t tmpfs -o mode=755 disk /var/lib/foxtail &&
-		mkdir -m 700 /var/lib/foxtail/lost+found
+	local directory=${2:-/var/lib/foxtail}
+	mkdir -p "$directory" &&
+		mount -t tmpfs -o mode=755 "${1:-/dev/sda}" "$directory" &&
+		mkdir -m 700 "$directory/lost+found"
+}
+
+# greet VALUE writes the key that the verifications read.
+greet() {
+	redis-cli $ADMIN -e -h fox1 SET greeting "$1"
+}
+
+# crash kills the node, and keeps systemd from restarting it.
+crash() {
+	systemctl kill --signal KILL foxtail && systemctl stop foxtail
+}
+
+# lose_disk kills the node, and deletes its data.
+lose_disk() {
+	crash && rm -r /var/lib/foxtail/*
+}
+
+# snapshot_disk copies the data directory at one instant, because the node is paused meanwhile.
+snapshot_disk() {
+	systemctl kill --signal STOP foxtail &&
+		await is_paused &&
+		cp -a /var/lib/foxtail /mnt/snapshot &&
+		systemctl kill --signal CONT foxtail
+}
+
+is_paused() {
+	! grep -h ^State: /proc/"$(systemctl show -P MainPID foxtail)"/task/*/status | grep -v stopped
+}
+
+# restore_disk replaces the data disk by the copy of snapshot_disk.
+restore_disk() {
+	umount /var/lib/foxtail && mount --bind /mnt/snapshot /var/lib/foxtail
+}
+
+# corrupt_log changes a byte in the middle of the node's log, and starts the node again.
+corrupt_log() {
+	for value in 'corrupt me 1' 'corrupt me 2' 'corrupt me 3' hello; do
+		redis-cli $ADMIN -e SET greeting "$value" || return
+	done
+	systemctl stop foxtail &&
+		grep -rl 'corrupt me 1' /var/lib/foxtail | xargs sed -i 's/corrupt me 1/corrupt me 9/' &&
+		systemctl start --no-block foxtail
+}
+
+# turn_default_off and use_join_user follow the hardening checklist of version 0.7.0.
+turn_default_off() {
+	redis-cli $ADMIN -e -h fox1 ACL SETUSER node on '>join-secret' '+foxtail|found' '+foxtail|join' +ping &&
+		redis-cli $ADMIN -e -h fox1 ACL SETUSER default off resetpass +@all
+}
+
+use_join_user() {
+	sed -i 's/^requirepass .*/join-user node\njoin-password join-secret/' /etc/foxtail.conf &&
+		systemctl restart foxtail
+}
+
+# change_address OLD NEW gives the machine another IP address.
+change_address() {
+	ip address delete "$1/24" dev eth0 && ip address add "$2/24" dev eth0
+}
+
+# start_without_tls starts a node without the TLS lines of its configuration, and add_tls_lines appends them again.
+start_without_tls() {
+	sed -i -E -e '/^(port 0|tls-)/w /root/tls-lines' -e '//d' /etc/foxtail.conf &&
+		systemctl enable --now foxtail
+}
+
+add_tls_lines() {
+	cat /root/tls-lines >>/etc/foxtail.conf
+}
+
+# keep_session opens a connection of the user default at fox1 that stays open, as an application does.
+keep_session() {
+	REDISCLI_AUTH=node-secret redis-cli $TLS -h fox1 SUBSCRIBE news >/lab/session &
+	await grep news /lab/session
 }
 
 # install_package NAME LINE... creates the user, the configuration directory and the unit of a Debian package, because
@@ -64,6 +140,11 @@ install_haproxy() {
 install_prometheus() {
 	install_package prometheus User=prometheus StateDirectory=prometheus \
 		'ExecStart=prometheus --config.file /etc/prometheus/prometheus.yml --storage.tsdb.path /var/lib/prometheus'
+}
+
+# start_redis FLAG... starts the other side of a migration.
+start_redis() {
+	redis-server --daemonize yes --requirepass redis-secret "$@" && await redis-cli -e -a redis-secret PING
 }
 
 # await COMMAND... repeats a command until it succeeds, for 30 seconds at most.
