@@ -397,6 +397,7 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 		}
 		switch {
 		case own[name] == inForce:
+		case own[name] == "" && p.isForMigration(name):
 		case config.IsSecret(name):
 			list = append(list, [3]string{name, hideSecret(own[name]), hideSecret(inForce)})
 		default:
@@ -404,6 +405,12 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 		}
 	}
 	return list
+}
+
+// isForMigration reports whether a directive holds the login of a running migration. Such a value ends with the
+// cutover, so it belongs in no file.
+func (p *nodeStart) isForMigration(name string) bool {
+	return (name == "masterauth" || name == "masteruser") && p.engine().Following().Began != 0
 }
 
 // hideSecret keeps an empty value, so that the status can tell an absent secret from a different secret.
