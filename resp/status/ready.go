@@ -52,7 +52,8 @@ func askHere(ctx context.Context, cfg *config.Config) error {
 		return err
 	}
 	if second := ping(ctx, cfg); second != nil { // a flag of the node may have changed http-port
-		return fmt.Errorf("%w; %w", err, second)
+		return fmt.Errorf("%w; %w. This check sees no configuration file or flag: if one of them sets http-port, "+
+			"set FOXTAIL_HTTP_PORT to the same port", err, second)
 	}
 	return nil
 }

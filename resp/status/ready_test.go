@@ -4,8 +4,28 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/config"
 )
+
+func TestReadyNamesTheVariableIfNoPortAnswers(t *testing.T) {
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	_, port, err := net.SplitHostPort(closed.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(nil, []string{"FOXTAIL_DEFAULT_HTTP_PORT=" + port, "FOXTAIL_PORT=" + port})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := askHere(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "set FOXTAIL_HTTP_PORT") {
+		t.Errorf("got %v, want an error that names FOXTAIL_HTTP_PORT", err)
+	}
+}
 
 func TestReadyQueriesEndpointFromEnvironment(t *testing.T) {
 	for _, serve := range []func(http.Handler) *httptest.Server{httptest.NewServer, httptest.NewTLSServer} {
