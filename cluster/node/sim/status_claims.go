@@ -61,8 +61,17 @@ func (w *world) isExplained(t health.Trouble) bool {
 	if t.Kind == "data-lost" {
 		return slices.ContainsFunc(w.procs, func(p *proc) bool { return len(p.wentBack) > 0 })
 	}
+	if t.Kind == "directive-differs" {
+		return w.isSetByClients(t)
+	}
 	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" ||
-		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead" || t.Kind == "directive-differs"
+		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
+}
+
+// isSetByClients reports whether a directive-differs notice is about a directive that the clients of this run set.
+func (w *world) isSetByClients(t health.Trouble) bool {
+	isAbout := func(name string) bool { return strings.HasPrefix(t.Headline, "The "+name+" of ") }
+	return w.evicts && (isAbout("maxmemory") || isAbout("maxmemory-policy")) || w.returnsPops && isAbout("pop-delivery")
 }
 
 // killNodeThatMayFail kills a node if the status says that any one node may fail, and keeps it down until all other
