@@ -173,17 +173,36 @@ func TestChartRendersItsValues(t *testing.T) {
 	}
 }
 
-func TestChartNamesValuesThatExtraEnvOverrides(t *testing.T) {
-	needHelm(t)
-	// helm template omits the notes, so a copy of the chart renders them as an object.
+// notes returns the chart's manifests and notes. helm template omits the notes, so a copy of the chart renders them as
+// an object.
+func notes(t *testing.T, values string) string {
 	copied := t.TempDir()
 	must(t, os.CopyFS(copied, os.DirFS(chart)))
 	write(t, copied+"/templates/notes.yaml", `notes: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}`)
+	return output(t, helm(t, values, "template", "fox", copied))
+}
 
+func TestChartNamesIgnoredKeysOfEnvSecrets(t *testing.T) {
+	needHelm(t)
+	note := regexp.MustCompile(`ignore these keys in envSecrets[^.]*`)
+
+	got := note.FindString(notes(t, "{envSecrets: [more], config: {timeout: 1}}"))
+	for _, name := range []string{"FOXTAIL_MOVING_ENDPOINT", "FOXTAIL_REQUIREPASS", "FOXTAIL_TIMEOUT"} {
+		if !strings.Contains(got, name) {
+			t.Errorf("the note %q lacks %s", got, name)
+		}
+	}
+
+	if got := note.FindString(notes(t, "")); got != "" {
+		t.Errorf("without envSecrets, the notes have %q", got)
+	}
+}
+
+func TestChartNamesValuesThatExtraEnvOverrides(t *testing.T) {
+	needHelm(t)
 	const values = `{maxmemory: 1gb, config: {tcp-keepalive: 1}, extraEnv: [{name: FOXTAIL_MAXMEMORY, value: 1mb},
   {name: FOXTAIL_TCP_KEEPALIVE, value: "2"}, {name: FOXTAIL_TIMEOUT, value: "2"}]}`
-	rendered := output(t, helm(t, values, "template", "fox", copied))
-	got := regexp.MustCompile(`WARNING: \w+`).FindAllString(rendered, -1)
+	got := regexp.MustCompile(`WARNING: \w+`).FindAllString(notes(t, values), -1)
 	if want := []string{"WARNING: FOXTAIL_MAXMEMORY", "WARNING: FOXTAIL_TCP_KEEPALIVE"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("the notes have %q, want %q", got, want)
 	}
