@@ -34,7 +34,8 @@ func (h *shared) isReload(change *sharedChange) bool {
 }
 
 // reloadsWithoutHome reports whether this node answers a request instead of the first shard, because that shard is
-// down and the request loads a script that this node has received from there.
+// down and the request loads a script that this node has received from there. A node without a quorum of its own does
+// not answer, because it cannot know of a SCRIPT FLUSH or a revoked permission.
 func (s *Server) reloadsWithoutHome(cmd *command, args [][]byte) bool {
 	mayAnswer := cmd.shared && s.serving.isAvailable() && !s.gate.Has(flow.Applying)
 	if !mayAnswer {
