@@ -166,7 +166,8 @@ func (c *joinCheck) problem() string {
 }
 
 func (c *joinCheck) remedy() string {
-	return fmt.Sprintf("Choose one cluster to keep. To give up the data of %s, stop that node, move its directory %s "+
-		"away, and start the node again. To keep the clusters separate, correct join. Run foxtail status for details",
+	return fmt.Sprintf("Choose one cluster to keep. To give up the data of %s, stop that node, move the files out "+
+		"of its directory %s, and start the node again. To keep the clusters separate, correct join. "+
+		"Run foxtail status for details",
 		c.cfg.Announce.Client(), c.cfg.Dir)
 }

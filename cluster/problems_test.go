@@ -98,7 +98,7 @@ func TestExcludedNodeReportsRemedy(t *testing.T) {
 	c.node(1).n.RemoveMember(id, func(error) {})
 	c.until("removed", 10*time.Second, func() bool { return len(c.node(1).n.Status().Members) == 2 && c.settled() })
 	c.restart(3)
-	c.says(logs["n3"], 5*time.Second, "was removed", "delete the directory data of n3:")
+	c.says(logs["n3"], 5*time.Second, "was removed", "the files in the directory data of n3:")
 	c.quiet(logs, time.Minute)
 
 	c.kill(1)

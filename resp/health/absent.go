@@ -83,7 +83,8 @@ func readmit(v *view, n *Node) []Step {
 		return readLog(v, n)
 	}
 	text := "This cluster has a quorum, so leave its running members unchanged. Unless the other cluster is the one " +
-		"to keep, stop " + n.Name + ", move its data directory away, and start " + n.Name + " with --join " + v.host
+		"to keep, stop " + n.Name + ", move the files out of its data directory, and start " + n.Name +
+		" with --join " + v.host
 	return []Step{step(RejoinNode, text, "", n), v.log(n)}
 }
 

@@ -29,8 +29,8 @@ func recoveryConflict(v *view) []finding {
 		Nodes: ids(old),
 		Steps: []Step{
 			step(Inspect, "List the commands of each side, from the directory of one of its nodes", "foxtail log DIR"),
-			step(RejoinNode, "To keep the recovered data, stop "+names(old)+". Move each stopped node's data directory "+
-				"away, and start the node with --join and the address of a recovered node", "", old...),
+			step(RejoinNode, "To keep the recovered data, stop "+names(old)+". Move the files out of each stopped "+
+				"node's data directory, and start the node with --join and the address of a recovered node", "", old...),
 			v.recoverAt("To keep the data of the old members, stop the nodes that have the recovered data until "+
 				newest.Name+" is recovered. Then ", newest),
 		},
