@@ -81,12 +81,13 @@ var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory)
 
 // cmdRaftHistory replies with the combined load of all nodes, and with the events that they have observed.
 func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
-	if _, e := history.ParseSince(args); e != "" {
+	since, e := history.ParseSince(args)
+	if e != "" {
 		r.Err(e)
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		history.Reply(r, append(replies, answerRaftHistory(c.srv, args)), c.srv.now.UnixMs)
+		history.Reply(r, append(replies, c.srv.observer.historySince(since)), c.srv.now.UnixMs)
 	})
 }
 
@@ -95,6 +96,11 @@ func answerRaftHistory(s *Server, args [][]byte) []string {
 	if e != "" {
 		return nil
 	}
-	s.observer.history.TakeSample()
-	return s.observer.history.Encode(since)
+	return s.observer.historySince(since)
+}
+
+// historySince returns this node's part of the reply to RAFT HISTORY.
+func (o *observer) historySince(unixSec int64) []string {
+	o.history.TakeSample()
+	return o.history.Encode(unixSec)
 }

@@ -165,6 +165,24 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 	a.expect("-ERR RAFT HISTORY takes a Unix time in seconds\r\n", "RAFT", "HISTORY", "x")
 }
 
+// The arguments of a request are in a buffer that other clients use while the request waits for the other nodes.
+func TestRaftHistoryKeepsOwnSamplesWhileOthersSend(t *testing.T) {
+	l := newLinked(t, 3)
+	l.cluster(2, false)
+	asker, other := l.nodes[0].dial(), l.nodes[0].dial()
+	other.do("SET", "k", "v")
+	l.pass(25)
+	want := l.ask(asker, "RAFT", "HISTORY", "0")
+
+	asker.wait("RAFT", "HISTORY", "0")
+	other.do("ECHO", strings.Repeat("x", 100))
+	l.deliver()
+
+	if got := asker.got(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func firstOf(samples, _ []client.Value) []client.Value { return samples }
 
 // What waits for the log is timed until its entry is applied, and CLIENT PAUSE counts as well.
