@@ -17,8 +17,8 @@
 // In output, "..." matches any text, and a line with only "..." matches any number of lines. The number of spaces
 // between words does not count.
 //
-// Some procedures are so short that the manual gives them in words. The pages in testdata spell out their commands,
-// and run in the same way. Change those pages together with the sections that they link to.
+// Some procedures are so short that the manual gives them in words. The files testdata/*.runbook spell out their
+// commands, and run like pages. Change those files together with the sections that they link to.
 //
 // # Machines
 //

@@ -16,7 +16,7 @@ const exampleHosts = "fox1 fox2 fox3"
 // readRunbooks returns the pages of the manual, and those in testdata.
 func readRunbooks(t *testing.T) []page {
 	pages := readPages(t)
-	paths, err := filepath.Glob("testdata/*.md")
+	paths, err := filepath.Glob("testdata/*.runbook")
 	must(t, err)
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
