@@ -19,7 +19,7 @@ const ballastBytes = 128 << 20
 // and create much garbage, so the default pacing spends up to 40 % of their CPU time in the collector. Benchmarks and
 // the slow tier, which measure time at large sizes, keep the default pacing.
 func Run(m *testing.M) int {
-	flag.Parse()
+	parseFlags()
 	if flag.Lookup("test.bench").Value.String() == "" && !IsLong() {
 		// The collector counts the ballast as live. The ballast is never written, so it takes no physical memory.
 		ballast := make([]byte, ballastBytes)
@@ -31,7 +31,7 @@ func Run(m *testing.M) int {
 // RunWaiting runs the tests like Run, but raises their parallelism to at least parallelMin, for tests that mostly wait
 // for processes or timers. A -parallel value that differs from GOMAXPROCS is left unchanged.
 func RunWaiting(m *testing.M, parallelMin int) int {
-	flag.Parse()
+	parseFlags()
 	cores, parallel := runtime.GOMAXPROCS(0), flag.Lookup("test.parallel").Value
 	if cores < parallelMin && parallel.String() == strconv.Itoa(cores) {
 		if err := parallel.Set(strconv.Itoa(parallelMin)); err != nil {
@@ -39,6 +39,13 @@ func RunWaiting(m *testing.M, parallelMin int) int {
 		}
 	}
 	return Run(m)
+}
+
+// parseFlags parses the command line only once, because the flag -test.fuzzminimizetime rejects a second 0x.
+func parseFlags() {
+	if !flag.Parsed() {
+		flag.Parse()
+	}
 }
 
 // IsLong reports whether the slow tier of tests is selected. The environment variable TEST_LONG selects that tier in
