@@ -38,7 +38,7 @@ REFUSAL = re.compile(r"\b(MASTERDOWN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READ
                      r"MasterDown|ReadOnly|Predis\\Response\\Error|an error reply")
 
 DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "dns": servers.BehindDNS, "sentinel": servers.Foxtail,
-               "redis": servers.Redis}
+               "redis": servers.Redis, "protected-redis": servers.ProtectedRedis}
 
 APPS = pathlib.Path(__file__).resolve().parent / "apps"
 PYTHON = [os.environ.get("PYTHON", sys.executable), "-B"]
@@ -196,8 +196,8 @@ def report(trial, done):
         return counts
 
     print(" " * 22, *(f"  {column}" for column in COLUMNS), "    median pause")
-    for fault in dict.fromkeys(period.fault for period in trial.periods):
-        row(fault, trial.applications, [period for period in trial.periods if period.fault == fault])
+    for period in trial.periods:
+        row(period.fault, trial.applications, [period])
     print()
     for application in trial.applications:
         row(application.name, [application], trial.periods)
@@ -218,7 +218,7 @@ def main(deployment, server, directory):
             trial.run(fault)
             print(trial.periods[-1], file=log)
     totals = report(trial, trial.finish())
-    if deployment != "redis" and any(totals[column] for column in FATAL):
+    if not deployment.endswith("redis") and any(totals[column] for column in FATAL):
         sys.exit(", ".join(f"{column}: {totals[column]}" for column in FATAL if totals[column]))
 
 

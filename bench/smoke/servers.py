@@ -104,6 +104,7 @@ class Redis(Hosts):
     """A primary and two replicas that fsync every write, and a Sentinel on each host that reacts after 1 s."""
 
     environment = SENTINELS
+    directives = "appendonly yes\nappendfsync always\nrepl-diskless-sync-delay 0\n"
 
     def __init__(self, program, directory):
         self.program = program
@@ -112,8 +113,7 @@ class Redis(Hosts):
             home.mkdir()
             common = f"bind {address(node)}\nprotected-mode no\ndir {home}\n"
             (home / "redis.conf").write_text(
-                common + "appendonly yes\nappendfsync always\nrepl-diskless-sync-delay 0\n" +
-                (f"replicaof {address(1)} 6379\n" if node != 1 else ""))
+                common + self.directives + (f"replicaof {address(1)} 6379\n" if node != 1 else ""))
             (home / "sentinel.conf").write_text(
                 common + f"sentinel monitor mymaster {address(1)} 6379 2\n"
                 "sentinel down-after-milliseconds mymaster 1000\nsentinel failover-timeout mymaster 3000\n")
@@ -136,3 +136,9 @@ class Redis(Hosts):
     def leader(self):
         host, _ = call(address(1), "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", SENTINEL_PORT)
         return next(node for node in NODES if address(node) == host)
+
+
+class ProtectedRedis(Redis):
+    """Redis whose primary refuses writes without a current replica. Replicas report once a second, so no lag is lower."""
+
+    directives = Redis.directives + "min-replicas-to-write 1\nmin-replicas-max-lag 1\n"
