@@ -38,10 +38,11 @@ REFUSAL = re.compile(r"\b(MASTERDOWN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READ
                      r"MasterDown|ReadOnly|Predis\\Response\\Error|an error reply")
 
 DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "dns": servers.BehindDNS, "sentinel": servers.Foxtail,
-               "redis": servers.Redis, "protected-redis": servers.ProtectedRedis}
+               "cluster": servers.AtClusterPort, "redis": servers.Redis, "protected-redis": servers.ProtectedRedis}
 
 APPS = pathlib.Path(__file__).resolve().parent / "apps"
 PYTHON = [os.environ.get("PYTHON", sys.executable), "-B"]
+JAVA = ["java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "smoke.App"]
 QUEUES = {
     "celery": [*PYTHON, APPS / "celery_app.py"],
     "rq": [*PYTHON, APPS / "rq_app.py"],
@@ -56,10 +57,26 @@ CLIENTS = {
     "redis-rb": ["ruby", APPS / "app.rb", "redis-rb"],
     "phpredis": ["php", APPS / "app.php", "phpredis"],
     "predis": ["php", APPS / "app.php", "predis"],
+    "valkey-py": [*PYTHON, APPS / "valkey_app.py"],
+    "django-redis": [*PYTHON, APPS / "django_app.py", "django-redis"],
+    "redis-rs": ["rust-app", "redis-rs"],
+    "fred": ["rust-app", "fred"],
+    "jedis": [*JAVA, "jedis"],
+    "lettuce": [*JAVA, "lettuce"],
+    "lettuce-replica": [*JAVA, "lettuce-replica"],
+    "redisson": [*JAVA, "redisson"],
+    "spring-lettuce": [*JAVA, "spring-lettuce"],
+    "spring-jedis": [*JAVA, "spring-jedis"],
 }
-COMMANDS = {**QUEUES, "socket.io": ["node", APPS / "app.js", "socket.io"], **CLIENTS}
+BROADCASTS = {  # their messages are not stored
+    "socket.io": ["node", APPS / "app.js", "socket.io"],
+    "channels": [*PYTHON, APPS / "django_app.py", "channels"],
+}
+COMMANDS = {**QUEUES, **BROADCASTS, **CLIENTS}
 FAULTS = [f"{role}-{kind}" for kind in ("killed", "paused", "partitioned") for role in ("leader", "follower")]
 FAULTS += ["rolling-restart", "lost-quorum"]
+# Clients that find the nodes by themselves must recover from these faults before the repair.
+LASTING_FAULTS = ["leader-stays-down", "follower-stays-paused"]
 
 # A period covers one fault and the recovery. deaf has names of applications, and replayed has (name, number).
 Period = collections.namedtuple("Period", "fault began ended deaf replayed")
@@ -68,10 +85,14 @@ Period = collections.namedtuple("Period", "fault began ended deaf replayed")
 class Trial:
     def __init__(self, cluster, names):
         self.cluster, self.applications, self.periods = cluster, [], []
+        spring = cluster.directory / "application.yaml"
+        spring.write_text(servers.block("develop/clients.md", "yaml"))
+
         cluster.wait_healthy()
         for name in names:
             rate = float(os.environ.get("RATE", 5)) / (5 if name == "rq" else 1)  # RQ forks for every job
-            environment = {**os.environ, **cluster.environment, "SMOKE_INTERVAL": f"{1 / rate:f}"}
+            environment = {**os.environ, **cluster.environment, "SMOKE_INTERVAL": f"{1 / rate:f}",
+                           "SMOKE_SPRING": spring}
             self.applications.append(Application(name, COMMANDS[name], environment, cluster.directory))
         self.wait_working(self.applications)
 
@@ -120,10 +141,25 @@ class Trial:
                     lists = self.lists(node % len(NODES) + 1)
         return lists
 
+    def outlast(self, fault):
+        """Returns the applications that do not recover while a lasting fault holds, and then repairs the fault."""
+        cluster = self.cluster
+        leader, follower = cluster.leader(), cluster.follower()
+        if fault == "follower-stays-paused":
+            with cluster.paused(follower):
+                time.sleep(CALM_SECONDS)
+                return self.find_deaf()
+
+        with cluster.killed(leader):
+            with cluster.killed(follower):
+                time.sleep(FAULT_SECONDS)
+            return self.find_deaf()
+
     def run(self, fault):
         began = now()
         time.sleep(CALM_SECONDS / 2)
-        before = self.inject(fault)
+        stuck = self.outlast(fault) if fault in LASTING_FAULTS else []
+        before = self.inject(fault) if fault in FAULTS else None
         self.cluster.wait_healthy()
         time.sleep(CALM_SECONDS)  # a subscriber may still read the messages of the fault, and be deaf afterwards
         deaf = self.find_deaf()
@@ -134,7 +170,7 @@ class Trial:
         time.sleep(CALM_SECONDS / 2)
         # A write that was in flight when the node stopped may be applied twice, but not once more after the pause.
         replayed = [write for write in self.lists(self.cluster.leader()) - before if write in before] if before else []
-        self.periods.append(Period(fault, began, now(), [application.name for application in deaf], replayed))
+        self.periods.append(Period(fault, began, now(), sorted({a.name for a in stuck + deaf}), replayed))
 
     def finish(self):
         """Stops the senders, and returns how often each (name, number) has run as a job or is in a list."""
@@ -160,7 +196,7 @@ def count(application, period, done):
 
     name = application.name
     sent, failed = during(application.numbers("sent")), during(application.numbers("failed"))
-    lost = sum(done[name, number] == 0 for number in sent) if name != "socket.io" else 0  # messages are not stored
+    lost = sum(done[name, number] == 0 for number in sent) if name not in BROADCASTS else 0
     return collections.Counter({
         "sent": len(sent),
         "errors": len(failed),
@@ -203,6 +239,9 @@ def report(trial, done):
         row(application.name, [application], trial.periods)
     totals = row("total", trial.applications, trial.periods)
     print()
+    for period in trial.periods:
+        for name in period.deaf:
+            print(f"{name} is deaf after {period.fault}")
     for application in trial.applications:
         causes = [f"{end.role} exits: {end.cause}" for end in application.exits]
         causes += [f"sender gets: {event.text}" for event in application.events["failed"]]
@@ -211,10 +250,26 @@ def report(trial, done):
     return totals
 
 
+def defaults(cluster):
+    """Returns the applications and the faults that apply to the way in which clients find the servers."""
+    if "SMOKE_SENTINELS" in cluster.environment:
+        return COMMANDS, FAULTS + LASTING_FAULTS
+    if "SMOKE_CLUSTER" in cluster.environment:
+        return ["jedis", "lettuce"], FAULTS + LASTING_FAULTS
+    return [name for name in COMMANDS if name != "lettuce-replica"], FAULTS
+
+
 def main(deployment, server, directory):
-    trial = Trial(DEPLOYMENTS[deployment](server, directory), os.environ.get("ONLY", "").split() or COMMANDS)
+    cluster = DEPLOYMENTS[deployment](server, directory)
+    names, faults = defaults(cluster)
+    names = os.environ.get("ONLY", "").split() or names
+    faults = os.environ.get("FAULTS", "").split() or faults
+    if unknown := set(faults) - {*FAULTS, *LASTING_FAULTS}:
+        sys.exit(f"unknown faults: {' '.join(unknown)}")
+
+    trial = Trial(cluster, names)
     with open(pathlib.Path(directory, "faults.log"), "w", buffering=1) as log:
-        for fault in (os.environ.get("FAULTS", "").split() or FAULTS) * int(os.environ.get("ROUNDS", 1)):
+        for fault in faults * int(os.environ.get("ROUNDS", 1)):
             trial.run(fault)
             print(trial.periods[-1], file=log)
     totals = report(trial, trial.finish())

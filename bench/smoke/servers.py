@@ -48,6 +48,15 @@ class Foxtail(Hosts):
         return until("a leader", find)
 
 
+class AtClusterPort(Foxtail):
+    """Three nodes, which clients of Redis Cluster find through the cluster client port."""
+
+    environment = {"SMOKE_CLUSTER": SENTINELS["SMOKE_SENTINELS"]}
+
+    def commands(self, node):
+        return [[*command, "--cluster-client-port", "7000"] for command in super().commands(node)]
+
+
 class BehindHAProxy(Foxtail):
     """Three nodes behind HAProxy at 127.0.0.1:6379, with the configuration of the manual."""
 

@@ -12,10 +12,10 @@ HOST = os.environ.get("SMOKE_HOST")
 SENTINELS = os.environ.get("SMOKE_SENTINELS", "").split()
 
 
-def connect():
+def connect(library=redis):
     if SENTINELS:
-        return redis.Sentinel([(host, 26379) for host in SENTINELS]).master_for("mymaster")
-    return redis.Redis(HOST)
+        return library.Sentinel([(host, 26379) for host in SENTINELS]).master_for("mymaster")
+    return library.Redis(HOST)
 
 
 def report(event):
@@ -37,20 +37,20 @@ def keep_sending(send):
             report(f"failed {number} {error!r}")
 
 
-def main(role):
-    client = connect()
-
+def main(name, client, prepare=lambda number: None):
+    """Runs a plain client in the role of the last argument. The sender calls prepare before each request."""
     def send(number):
-        client.rpush("redis-py", number)
-        client.publish("redis-py", number)
+        prepare(number)
+        client.rpush(name, number)
+        client.publish(name, number)
 
-    if role == "sender":
+    if sys.argv[-1] == "sender":
         keep_sending(send)
     subscriber = client.pubsub(ignore_subscribe_messages=True)
-    subscriber.subscribe("redis-py")
+    subscriber.subscribe(name)
     for message in subscriber.listen():
         got(int(message["data"]))
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main("redis-py", connect())
