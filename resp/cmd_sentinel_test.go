@@ -54,6 +54,25 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	plain.expect("*0\r\n", "PUBSUB", "CHANNELS")
 }
 
+// fred keeps only the Sentinels of the last reply, so it must also learn of those that will return.
+func TestSentinelListsSentinelsThatAreDownLast(t *testing.T) {
+	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26379")
+	h.rep.status = Status{NodeID: "b", Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 2, Members: []MemberStatus{
+		{ID: "a", Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: 26379},
+		{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, SentinelPort: 26379, Active: true},
+		{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},
+	}}}}
+	h.face = Sentinel
+
+	got := strings.ReplaceAll(h.dial().do("SENTINEL", "SENTINELS", "mymaster"), "\r\n", " ")
+	want := "*2 " +
+		"*10 $4 name $1 c $2 ip $8 10.0.0.3 $4 port $5 26379 $5 runid $1 c $5 flags $8 sentinel " +
+		"*10 $4 name $1 a $2 ip $8 10.0.0.1 $4 port $5 26379 $5 runid $1 a $5 flags $15 s_down,sentinel "
+	if got != want {
+		t.Errorf("got\n%q\nwant\n%q", got, want)
+	}
+}
+
 // Predis reads from a listed replica, and first checks its ROLE.
 func TestRoleAgreesWithSentinel(t *testing.T) {
 	for _, test := range []struct {
