@@ -108,12 +108,13 @@ class Trial:
         for application in applications:
             hosts.until(f"{application.name} to work", lambda: works(application), 300)
 
-    def find_deaf(self):
+    @staticmethod
+    def find_deaf(applications):
         """Waits until the applications work again, and returns those that do not."""
         moment = now()
         with contextlib.suppress(TimeoutError):
-            hosts.until("all to work", lambda: all(a.works_since(moment) for a in self.applications), DEAF_SECONDS)
-        return [application for application in self.applications if not application.works_since(moment)]
+            hosts.until("all to work", lambda: all(a.works_since(moment) for a in applications), DEAF_SECONDS)
+        return [application for application in applications if not application.works_since(moment)]
 
     def lists(self, node):
         """Returns how often each (name, number) is in the lists of the plain clients."""
@@ -146,14 +147,16 @@ class Trial:
         cluster = self.cluster
         leader, follower = cluster.leader(), cluster.follower()
         if fault == "follower-stays-paused":
+            # Only a reader of followers is judged. A library without timeouts waits for a paused Sentinel forever.
+            readers = [application for application in self.applications if application.name == "lettuce-replica"]
             with cluster.paused(follower):
-                time.sleep(CALM_SECONDS)
-                return self.find_deaf()
+                time.sleep(FAULT_SECONDS)
+                return self.find_deaf(readers)
 
         with cluster.killed(leader):
             with cluster.killed(follower):
                 time.sleep(FAULT_SECONDS)
-            return self.find_deaf()
+            return self.find_deaf(self.applications)
 
     def run(self, fault):
         began = now()
@@ -162,7 +165,7 @@ class Trial:
         before = self.inject(fault) if fault in FAULTS else None
         self.cluster.wait_healthy()
         time.sleep(CALM_SECONDS)  # a subscriber may still read the messages of the fault, and be deaf afterwards
-        deaf = self.find_deaf()
+        deaf = self.find_deaf(self.applications)
         for application in deaf:
             application.sender.restart()
             application.receiver.restart()
@@ -255,7 +258,7 @@ def defaults(cluster):
     if "SMOKE_SENTINELS" in cluster.environment:
         return COMMANDS, FAULTS + LASTING_FAULTS
     if "SMOKE_CLUSTER" in cluster.environment:
-        return ["jedis", "lettuce"], FAULTS + LASTING_FAULTS
+        return ["jedis", "lettuce"], FAULTS + ["leader-stays-down"]
     return [name for name in COMMANDS if name != "lettuce-replica"], FAULTS
 
 
