@@ -138,6 +138,22 @@ func TestTrackingMatchesRedis(t *testing.T) {
 	`)
 }
 
+// A RESP2 client can track keys with one connection, which redirects to its own ID and then subscribes.
+func TestTrackingRedirectsToOwnConnection(t *testing.T) {
+	const message = "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"
+	ours := newTalk(t)
+	id := strings.Trim(ours.step("A", []string{"CLIENT", "ID"})["A"], ":\r\n")
+	ours.step("A", []string{"CLIENT", "TRACKING", "ON", "REDIRECT", id, "BCAST"})
+	ours.step("A", []string{"SUBSCRIBE", "__redis__:invalidate"})
+
+	if got, want := ours.step("B", []string{"SET", "a", "1"})["A"], message+"*1\r\n$1\r\na\r\n"; got != want {
+		t.Errorf("after SET: got %q, want %q", got, want)
+	}
+	if got, want := ours.step("B", []string{"FLUSHALL"})["A"], message+"$-1\r\n"; got != want {
+		t.Errorf("after FLUSHALL: got %q, want %q", got, want)
+	}
+}
+
 // TestTrackingRedirectLikeRedis: to a RESP2 connection, and to one that goes.
 func TestTrackingRedirectLikeRedis(t *testing.T) {
 	redis := startOracle(t)
