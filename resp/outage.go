@@ -101,9 +101,10 @@ func (cmd *command) awaitsElement(args [][]byte) bool {
 
 // translate adapts -MASTERDOWN to the state of the node and to the listener's clients. A node that is catching up after
 // its start replies -LOADING, as Redis does, and the cluster port replies -CLUSTERDOWN. Clients retry both.
+// -LOADING asks the client to wait at this node, so a connection that the node is closing does not get that error.
 func (c *Conn) translate(e engine.Error) engine.Error {
 	switch {
-	case codeOf(e) == "MASTERDOWN" && c.srv.serving.isCatchingUp():
+	case codeOf(e) == "MASTERDOWN" && c.srv.serving.isCatchingUp() && !c.life.Had(flow.Outage):
 		return errLoading
 	case e == errMasterDown && c.mode == Cluster:
 		return errClusterDown

@@ -402,3 +402,17 @@ func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
 	n.pass(2 * time.Second)
 	n.expectState("-MASTERDOWN", "behind", "behind")
 }
+
+// Socket.IO exits on -LOADING, but reconnects after a close.
+func TestStartingNodeSendsNoLoadingBeforeItDisconnects(t *testing.T) {
+	n := newObservedNode(t)
+	n.rep.progress.Behind, n.rep.progress.LeaderServes = true, true
+	c := n.library(Standalone)
+	n.pass(2 * time.Second)
+
+	c.sendLines("GET k")
+	n.pass(time.Second)
+	n.failReads()
+
+	c.expectOutcome("end")
+}
