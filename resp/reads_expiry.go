@@ -37,8 +37,8 @@ func (g *expiryGuard) dueMs() int64 {
 	return 0
 }
 
-// meets reports whether a read could see a key that has expired by upToMs, which is the result of dueMs.
-func (g *expiryGuard) meets(cmd *command, db int, args [][]byte, upToMs int64) bool {
+// maySeeExpired reports whether a read could see a key that has expired by upToMs, which is the result of dueMs.
+func (g *expiryGuard) maySeeExpired(cmd *command, db int, args [][]byte, upToMs int64) bool {
 	if cmd == watchCommand {
 		cmd = g.srv.table.find(args[0])
 	}
@@ -57,10 +57,10 @@ func (g *expiryGuard) delays(q *queue) bool {
 		return false
 	case r.Op.exec != nil:
 		return slices.ContainsFunc(r.Op.exec.steps, func(st queuedCommand) bool {
-			return st.cmd.kind != kindSession && g.meets(st.cmd, st.db, st.args, upToMs)
+			return st.cmd.kind != kindSession && g.maySeeExpired(st.cmd, st.db, st.args, upToMs)
 		})
 	}
-	return g.meets(r.Op.cmd, int(r.Op.db), q.Args(r, g.srv.reads.args[:0]), upToMs)
+	return g.maySeeExpired(r.Op.cmd, int(r.Op.db), q.Args(r, g.srv.reads.args[:0]), upToMs)
 }
 
 // Now implements logtime.Node. It returns the monotonic time and the Unix time of this event loop iteration.

@@ -56,6 +56,6 @@ func (s *Server) reloadsWithoutHome(cmd *command, args [][]byte) bool {
 
 // answerReload replies to a SCRIPT LOAD for which reloadsWithoutHome is true.
 func (c *Conn) answerReload(cmd *command, args [][]byte) {
-	c.calls(cmd, c.in.CommandSize(), args)
+	c.countCall(cmd, c.in.CommandSize(), args)
 	c.reply(func(r engine.Reply) { r.BulkString(scriptToLoad(cmd, args)) })
 }

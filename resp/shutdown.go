@@ -248,9 +248,9 @@ func (c *Conn) closeWrite() {
 	c.watch(c.out.Len() > 0)
 }
 
-// drop discards input that arrives after the server's half close, and closes the connection when the client has closed
-// its side.
-func (c *Conn) drop() {
+// discardInput discards input that arrives after the server's half close, and closes the connection when the client
+// has closed its side.
+func (c *Conn) discardInput() {
 	if _, err := c.sock.Read(c.in.Space()); err != nil {
 		c.kill()
 	}
