@@ -154,6 +154,32 @@ func TestTrackingRedirectsToOwnConnection(t *testing.T) {
 	}
 }
 
+// A client with NOLOOP gets no invalidation for its own write, so it keeps the value that it has read after the write.
+func TestTrackingWithNoLoopKeepsAKeyThatIsReadAfterItsWrite(t *testing.T) {
+	const invalidation = ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
+	const script = "redis.call('set', 'k', 1) return redis.call('get', 'k')"
+	ours := newTalk(t)
+	session := strings.Fields(ours.step("A", []string{"ONCE", "NEW"})["A"])[1]
+
+	for name, requests := range map[string][][]string{
+		"transaction": {{"MULTI"}, {"SET", "k", "1"}, {"GET", "k"}, {"EXEC"}},
+		"script":      {{"GET", "k"}, {"EVAL", script, "0"}},
+		"ONCE":        {{"GET", "k"}, {"ONCE", session, "1", "EVAL", script, "0"}},
+	} {
+		ours.step("A", []string{"HELLO", "3"})
+		ours.step("A", []string{"CLIENT", "TRACKING", "ON", "NOLOOP"})
+		for _, request := range requests {
+			if got := ours.step("A", request)["A"]; got[0] == '-' || strings.Contains(got, invalidation) {
+				t.Errorf("%s: %s gets %q", name, request[0], got)
+			}
+		}
+
+		if got := ours.step("B", []string{"SET", "k", "2"})["A"]; got != invalidation {
+			t.Errorf("%s: got %q, want %q", name, got, invalidation)
+		}
+	}
+}
+
 // TestTrackingRedirectLikeRedis: to a RESP2 connection, and to one that goes.
 func TestTrackingRedirectLikeRedis(t *testing.T) {
 	redis := startOracle(t)
