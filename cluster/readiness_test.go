@@ -125,3 +125,19 @@ func TestNewMemberServesOnlyWithItsVote(t *testing.T) {
 		t.Error("the new member serves without its vote")
 	}
 }
+
+// A later write of the identity would need a sync, for which clients wait even with appendfsync no.
+func TestNewMemberRecordsItsPeersWhenItBeginsToServe(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.TickMs = 2000 })
+	d := c.addNode()
+	c.join(d.i, 1)
+	c.until("the new member serves", time.Minute, d.n.readiness.mayServe)
+
+	d.wake = c.net.now
+	c.run(10 * time.Millisecond)
+
+	if hasNewKeys := d.n.keys.update(); hasNewKeys || len(d.n.Peers) != 2 {
+		t.Errorf("the new member has recorded the nodes %v, and lacks keys: %t", d.n.Peers, hasNewKeys)
+	}
+}
