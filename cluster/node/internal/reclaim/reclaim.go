@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// Under writes at full speed, steps of this size take about 4 % of a node's CPU time. Steps of 8 MiB take half of
+	// that, but have doubled the p99.9 latency.
 	stepBytes = 2 << 20
 	// doublingTime is the wait after which the steps for a file double, again and again. Freeing therefore keeps up with
 	// any rate of writes, also on a slow disk.
