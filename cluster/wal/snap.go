@@ -30,7 +30,8 @@ const (
 	snapTrailer  = 24
 
 	// snapSyncBytes is the number of bytes after which a snapshot writer syncs. Otherwise a sync of the log could wait
-	// behind gigabytes in the disk's queue.
+	// behind gigabytes in the disk's queue. With 1 MiB, writers keep half as much again of their rate during a
+	// snapshot, but the snapshot takes nearly twice as long, and sustained writes need a fifth more CPU time.
 	snapSyncBytes = 8 << 20
 
 	tmpSuffix = ".tmp"
