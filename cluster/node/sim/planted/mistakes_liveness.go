@@ -48,7 +48,7 @@ var inLiveness = []row{
 		{"resp", "serving.sample", `|| v.progress.OthersHaveRoom`, `|| false`},
 	}, scenario("TestForwardedSessionLeavesAFullNode", "to GET")},
 	{"stall-read-sees-held-expiry", []change{
-		{"resp", "expiryGuard.meets", `return meets ||`, `return meets && false ||`},
+		{"resp", "expiryGuard.maySeeExpired", `return meets ||`, `return meets && false ||`},
 	}, scenario("TestTimersHideExpiredKeysFromAllReads", "C30: ")},
 	{"stall-cache-keeps-held-expiry", []change{
 		{"resp", "expiryGuard.IsCached", `return `, `return false && `},
