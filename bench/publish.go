@@ -44,7 +44,7 @@ var published = []step{
 	{name: "round-trips", reading: 200 * time.Millisecond, limit: time.Minute},
 	{name: "collections", rows: publishedSizes, limit: 3 * time.Minute},
 	{name: "upkeep", reading: time.Second, keys: 300_000, limit: 2 * time.Minute},
-	{name: "upkeep-cluster", reading: time.Second, keys: 300_000, limit: 3 * time.Minute},
+	{name: "upkeep-cluster", reading: time.Second, keys: 300_000, limit: 4 * time.Minute},
 }
 
 // publishedWorkloads is a selection, so that each workload can run for longer. Every kind of application has a row, and

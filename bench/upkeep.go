@@ -37,13 +37,20 @@ func measureUpkeep(ctx context.Context, b *bench) error {
 	return newUpkeep(b).compare(ctx, all)
 }
 
-// measureClusterUpkeep is measureUpkeep for three durable nodes, without Redis.
+// measureClusterUpkeep is measureUpkeep for three durable nodes, and for a durable Redis with two replicas. The same
+// servers then write a snapshot.
 func measureClusterUpkeep(ctx context.Context, b *bench) error {
-	nodes, err := b.fleet.StartThree(ctx, upkeepDirectives...)
+	all, err := b.triples(ctx, upkeepDirectives...)
 	if err != nil {
 		return err
 	}
-	return newUpkeep(b).compare(ctx, []contender{at("three nodes", nodes...)})
+	all[0].name = "three nodes"
+
+	u := newUpkeep(b)
+	if err := u.compare(ctx, all); err != nil {
+		return err
+	}
+	return u.compareSnapshots(ctx, all)
 }
 
 // compare loads the servers and runs both situations. The first server is Foxtail, and the second, if any, is Redis.
@@ -61,7 +68,7 @@ func (u upkeep) compare(ctx context.Context, all []contender) error {
 		for _, who := range all {
 			var r load.Result
 			removed, err := growth(ctx, situation.counter, []string{who.addr}, func() (err error) {
-				if err = quiesce(ctx, all[0]); err == nil {
+				if err = quiesceAll(ctx, all); err == nil {
 					r, err = situation.run(ctx, who.addr)
 				}
 				return err
@@ -74,8 +81,7 @@ func (u upkeep) compare(ctx context.Context, all []contender) error {
 				continue
 			}
 			tail := millis(r.P(99.9))
-			u.sample(situation.name, who.name, metric{"p50", "ms", millis(r.P(50))}, metric{"p99.9", "ms", tail},
-				metric{"max", "ms", millis(r.P(100))}, metric{"removed", "keys", removed})
+			u.sample(situation.name, who.name, append(latencyMetrics(r), metric{"removed", "keys", removed})...)
 			text := fmt.Sprintf("p99.9 %s, %s, %.0f keys removed", report.Figure(tail), extremes(r), removed)
 			if who.name == redis {
 				row.Theirs, row.Goal.Goal = redis+" "+text, max(row.Goal.Goal, 2*tail)
@@ -86,6 +92,11 @@ func (u upkeep) compare(ctx context.Context, all []contender) error {
 		u.row(row)
 	}
 	return nil
+}
+
+// quiesceAll waits for all servers, because they share the cores with the server that is measured.
+func quiesceAll(ctx context.Context, all []contender) error {
+	return inParallel(all, func(who contender) error { return quiesce(ctx, who) })
 }
 
 func (u upkeep) loadKeys(ctx context.Context, who contender) error {
