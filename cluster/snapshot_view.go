@@ -48,6 +48,7 @@ type view struct {
 	seen     int64        // the value of written when the progress was last checked
 	progress progressWatch
 	attempt  *copyAttempt
+	rests    snapshotRests
 	openedAt uint64 // the tick at which the state was frozen
 	spentAt  int64  // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
 
@@ -73,6 +74,7 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 	now := g.n.proc.ticks
 	attempt := &copyAttempt{followsRest: now >= vs.restUntil}
 	v := &view{Snapshot: state, g: g, attempt: attempt, openedAt: now, progress: g.backpressure.newProgressWatch(now)}
+	v.rests.appliedBytes = g.catchUp.appliedBytes
 	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
@@ -112,7 +114,9 @@ func (vs *frozenViews) remove(v *view) {
 func (v *view) isSnapshot() bool { return !v.isCheck && !v.isKept && v.file == nil }
 
 // WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
-func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, v}) }
+func (v *view) WriteTo(w io.Writer) (int64, error) {
+	return v.Snapshot.WriteTo(counter{v.rests.writer(w, &v.g.n.cfg), v})
+}
 
 // Release implements Snapshot by releasing the underlying snapshot and unregistering the view.
 func (v *view) Release() {
