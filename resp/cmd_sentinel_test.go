@@ -71,6 +71,14 @@ func TestSentinelListsSentinelsThatAreDownLast(t *testing.T) {
 	if got != want {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
 	}
+
+	// With min_other_sentinels=2, redis-py must still accept the master after one of three nodes has failed.
+	if got := h.dial().do("SENTINEL", "MASTERS"); !strings.Contains(got, "num-other-sentinels\r\n$1\r\n2\r\n") {
+		t.Errorf("the master's entry does not count two other Sentinels: %q", got)
+	}
+	if got := h.dial().do("INFO", "sentinel"); !strings.Contains(got, ",sentinels=3\r\n") {
+		t.Errorf("INFO does not count three Sentinels: %q", got)
+	}
 }
 
 // Predis reads from a listed replica, and first checks its ROLE.
