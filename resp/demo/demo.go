@@ -170,7 +170,7 @@ func (c *cluster) start(port int) error {
 	}
 	l.Close()
 	args := []string{"--port", strconv.Itoa(port), "--dir", filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)),
-		"--loglevel", "warning"}
+		"--node-name", fmt.Sprintf("node-%d", port), "--loglevel", "warning"}
 	n.httpPort, n.restPort = ifFree(port+httpOffset), ifFree(port+restOffset)
 	args = append(args, "--http-port", strconv.Itoa(n.httpPort), "--rest-port", strconv.Itoa(n.restPort))
 	if i := len(c.nodes); i > 0 {
