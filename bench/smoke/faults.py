@@ -145,14 +145,20 @@ class Trial:
     def outlast(self, fault):
         """Returns the applications that do not recover while a lasting fault holds, and then repairs the fault."""
         cluster = self.cluster
-        leader, follower = cluster.leader(), cluster.follower()
         if fault == "follower-stays-paused":
             # Only a reader of followers is judged. A library without timeouts waits for a paused Sentinel forever.
             readers = [application for application in self.applications if application.name == "lettuce-replica"]
-            with cluster.paused(follower):
+            # No subscriber notices a pause of its own node, and earlier faults can have left a subscriber at a
+            # follower. Redis disconnects the clients of a demoted primary, so the subscribers start at the leader.
+            for reader in readers:
+                reader.receiver.restart()
+            self.wait_working(readers)
+
+            with cluster.paused(cluster.follower()):
                 time.sleep(FAULT_SECONDS)
                 return self.find_deaf(readers)
 
+        leader, follower = cluster.leader(), cluster.follower()
         with cluster.killed(leader):
             with cluster.killed(follower):
                 time.sleep(FAULT_SECONDS)

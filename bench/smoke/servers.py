@@ -40,8 +40,7 @@ class Foxtail(Hosts):
     def wait_healthy(self):
         for node in NODES:
             until(f"fox{node} to see three voters", lambda: info(address(node), "raft").get("raft_voters") == "3")
-            # A restarted node replays the whole trial, which takes minutes on an overloaded machine.
-            until(f"fox{node} to serve", lambda: call(address(node), "EXISTS nothing"), 300)
+            until(f"fox{node} to serve", lambda: call(address(node), "EXISTS nothing"))
 
     def leader(self):
         def find():
