@@ -180,6 +180,20 @@ func TestTrackingWithNoLoopKeepsAKeyThatIsReadAfterItsWrite(t *testing.T) {
 	}
 }
 
+// A broadcast makes every write an event for the table, which must still hold only keys that were read.
+func TestTrackingWithNoLoopAddsNoKeyThatIsOnlyWritten(t *testing.T) {
+	ours := newTalk(t)
+	ours.step("B", []string{"HELLO", "3"})
+	ours.step("B", []string{"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "other:"})
+	for _, request := range []string{"HELLO 3", "CLIENT TRACKING ON NOLOOP", "MULTI", "MSET a 1 b 2", "GET a", "EXEC"} {
+		ours.step("A", strings.Fields(request))
+	}
+
+	if got := ours.step("A", []string{"INFO", "stats"})["A"]; !strings.Contains(got, "tracking_total_keys:1\r\n") {
+		t.Errorf("the table does not hold exactly the key that was read: %q", got)
+	}
+}
+
 // TestTrackingRedirectLikeRedis: to a RESP2 connection, and to one that goes.
 func TestTrackingRedirectLikeRedis(t *testing.T) {
 	redis := startOracle(t)
