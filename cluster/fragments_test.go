@@ -199,7 +199,8 @@ func TestDeadNodeBatchDoesNotBlockOtherLargeBatches(t *testing.T) {
 func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
 	for _, file := range []*viewFile{nil, {}} {
 		batches := []partialBatch{{total: 100, data: []byte("fragment")}}
-		v := &view{Snapshot: groupSnapshot{Snapshot: metaSnapshot{}, unfinished: batches}, file: file}
+		state := groupSnapshot{Snapshot: metaSnapshot{}, unfinished: batches}
+		v := &view{Snapshot: state, g: &group{n: &Node{}}, file: file}
 		var out strings.Builder
 		if _, err := v.WriteTo(&out); err != nil || !strings.Contains(out.String(), "fragment") {
 			t.Fatalf("the snapshot is %q, error %v", out.String(), err)
