@@ -43,7 +43,7 @@ type restingWriter struct {
 	restedAt time.Duration // when the last rest ended, or the snapshot began
 }
 
-// writer returns a writer that rests on request. It returns to itself if the node cannot sleep, as in a simulation.
+// writer adds the requested rests to a writer, unless the node cannot sleep, as in a simulation.
 func (r *snapshotRests) writer(to io.Writer, cfg *Config) io.Writer {
 	if cfg.Sleep == nil || cfg.Clock == nil {
 		return to
