@@ -36,7 +36,7 @@ func TestRefusedTransactionUndoesSuggestionsAndSynonyms(t *testing.T) {
 	}
 }
 
-func TestShortReadStopsExpandingSynonyms(t *testing.T) {
+func TestShortReadStopsParsingAQueryWithManyWordsOrSynonyms(t *testing.T) {
 	const terms = 10_000
 	n := newSearchNode(t)
 	n.want("FT.CREATE i SCHEMA t TEXT", "+OK")
@@ -46,16 +46,22 @@ func TestShortReadStopsExpandingSynonyms(t *testing.T) {
 		group = append(group, fmt.Append(nil, "w", i))
 	}
 	n.wantOK(group)
-	query := args("FT.SEARCH i w0 NOCONTENT")
-	allocations := testing.AllocsPerRun(1, func() {
-		if n.e.View(0, Lookup(query[0]), query, 0, Discard, ShortRead) {
-			t.Error("the query is a short read")
+
+	for name, line := range map[string]string{
+		"synonyms": "FT.SEARCH i w0 NOCONTENT",
+		"words":    fmt.Sprint("FT.SEARCH i ", strings.Repeat("fox|", 2*terms), "w", terms-1, " NOCONTENT"),
+	} {
+		query := args(line)
+		allocations := testing.AllocsPerRun(1, func() {
+			if n.e.View(0, Lookup(query[0]), query, 0, Discard, ShortRead) {
+				t.Errorf("the query with many %s is a short read", name)
+			}
+		})
+		if allocations > 2*ShortRead { // A step of the parser makes fewer than two allocations.
+			t.Errorf("the short read with many %s has made %v allocations", name, allocations)
 		}
-	})
-	if allocations > 3*ShortRead { // Each synonym takes two allocations.
-		t.Errorf("the short read has made %v allocations", allocations)
+		n.want(line, "*2 :1 $1 d")
 	}
-	n.want("FT.SEARCH i w0 NOCONTENT", "*2 :1 $1 d")
 }
 
 func TestOnlySuggestionsNeedTheSearchModuleInReplicas(t *testing.T) {
