@@ -107,7 +107,7 @@ func TestHelpNamesVersionsThatExist(t *testing.T) {
 	out, _ := commandLine(t, 0, "--version")
 	versions := []string{strings.TrimSpace(strings.TrimPrefix(out, "foxtail "))}
 	for _, r := range releases {
-		versions = append(versions, fmt.Sprintf("0.%d.0", r.level))
+		versions = append(versions, r.version())
 	}
 	for _, d := range engine.Docs() {
 		if strings.HasPrefix(d.Since, "0.") && !slices.Contains(versions, d.Since) {

@@ -33,7 +33,7 @@ func TestReleasedReplies(t *testing.T) {
 	}
 	session, differences := readExchanges(t, repliesFile), readExchanges(t, differencesFile)
 	for _, r := range releases {
-		t.Run(fmt.Sprint("version 0.", r.level), func(t *testing.T) {
+		t.Run("version "+r.version(), func(t *testing.T) {
 			conn := startForSession(t, harness.NewNode(t, "today's version", "--appendonly", "no"), engine.Level)
 			today := func(x *exchange) string { return x.send(t, conn) }
 			for _, problem := range compareReplies(session, differences, r.level, today) {
@@ -196,28 +196,32 @@ func parseExchanges(text string) (list []*exchange, err error) {
 }
 
 // recordSession builds each released version that lacks a reply, and rewrites the session with the replies of those
-// programs.
+// programs. The releases of one level share their replies, so a patch release must confirm the recorded replies.
 func recordSession(t *testing.T) {
 	t.Helper()
 	session := readExchanges(t, repliesFile)
 	for _, r := range releases {
 		lacksReply := func(x *exchange) bool { return x.replies[r.level] == "" }
-		if !slices.ContainsFunc(session, lacksReply) {
+		if r.patch == 0 && !slices.ContainsFunc(session, lacksReply) {
 			continue
 		}
 
-		n := harness.NewNode(t, fmt.Sprint("version 0.", r.level), "--appendonly", "no")
+		n := harness.NewNode(t, "version "+r.version(), "--appendonly", "no")
 		n.Exe = build(t, r.commit)
 		conn := startForSession(t, n, r.level)
 		for _, x := range session {
-			x.replies[r.level] = x.send(t, conn)
+			reply := x.send(t, conn)
+			if r.patch > 0 && reply != x.replies[r.level] {
+				t.Fatalf("%s:%d: version %s replies %s", repliesFile, x.line, r.version(), reply)
+			}
+			x.replies[r.level] = reply
 		}
 		n.Kill()
 	}
 	var out strings.Builder
 	for _, x := range session {
 		out.WriteString(x.comments + x.request + "\n")
-		for first := 1; first <= len(releases); first++ {
+		for first := 1; first <= releases[len(releases)-1].level; first++ {
 			levels, reply := strconv.Itoa(first), x.replies[first]
 			last := first
 			for x.replies[last+1] == reply {

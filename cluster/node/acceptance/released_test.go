@@ -20,13 +20,16 @@ var remake = flag.Bool("remake", false, "build the last released version, and wr
 type release struct {
 	commit  string
 	level   int
+	patch   int  // the last number of the version
 	backups bool // it can make one
 }
 
 var releases = []release{
-	{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}, {"e6fd0aa3", 4, true}, {"3224819a", 5, true},
-	{"3f2646fb", 6, true}, {"a4afa512", 7, true},
+	{"b18dea2", 1, 0, false}, {"08f79b5", 2, 0, true}, {"7a3d945", 3, 0, true}, {"e6fd0aa3", 4, 0, true},
+	{"3224819a", 5, 0, true}, {"3f2646fb", 6, 0, true}, {"a4afa512", 7, 0, true}, {"9b1f3eca", 7, 1, true},
 }
+
+func (r release) version() string { return fmt.Sprintf("0.%d.%d", r.level, r.patch) }
 
 // testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The
 // version had run write1.txt and so on up to its own. In read1.txt and so on are its replies after another start.
@@ -36,13 +39,13 @@ func TestReleasedData(t *testing.T) {
 		if *remake && r == releases[len(releases)-1] {
 			r.make(t)
 		}
-		t.Run(fmt.Sprint("a directory of level ", r.level), func(t *testing.T) {
+		t.Run("a directory of "+r.version(), func(t *testing.T) {
 			n := harness.NewNode(t, "today's version")
 			unpack(t, r.file("data", "tar.gz"), n.Dir)
 			r.check(t, n)
 		})
 		if r.backups {
-			t.Run(fmt.Sprint("a backup of level ", r.level), func(t *testing.T) {
+			t.Run("a backup of "+r.version(), func(t *testing.T) {
 				n, backup := harness.NewNode(t, "today's version"), t.TempDir()
 				unpack(t, r.file("backup", "tar.gz"), backup)
 				command(t, n.Exe, "restore", backup, "--dir", n.Dir)
@@ -59,7 +62,7 @@ func (r release) check(t *testing.T, n *harness.Node) {
 		n.Start()
 		n.WaitReady()
 		n.WaitFor("the newest level", func() error { return uses(n, engine.Level) })
-		for _, m := range play(t, n, r.script(t, "read", r.level), nil) {
+		for _, m := range play(t, n, r.script(t, "read"), nil) {
 			t.Errorf("%s: %v", when, m)
 		}
 		if r.level >= 2 { // the write has run, and gets its reply again
@@ -73,12 +76,16 @@ func (r release) check(t *testing.T, n *harness.Node) {
 }
 
 func (r release) file(what, kind string) string {
-	return filepath.Join("testdata", "released", fmt.Sprintf("%s%d.%s", what, r.level, kind))
+	name := fmt.Sprint(what, r.level)
+	if r.patch > 0 {
+		name += fmt.Sprint(".", r.patch)
+	}
+	return filepath.Join("testdata", "released", name+"."+kind)
 }
 
-func (r release) script(t *testing.T, what string, level int) *transcript.File {
+func (r release) script(t *testing.T, what string) *transcript.File {
 	t.Helper()
-	path := release{level: level}.file(what, "txt")
+	path := r.file(what, "txt")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +125,7 @@ func (r release) make(t *testing.T) {
 	n.WaitReady()
 	for level := 1; level <= r.level; level++ {
 		replies := map[int]string{}
-		play(t, n, r.script(t, "write", level), replies)
+		play(t, n, release{level: level}.script(t, "write"), replies)
 		for line, reply := range replies {
 			if strings.HasPrefix(reply, "(error)") {
 				t.Fatalf("write%d.txt:%d: %s", level, line, reply)
@@ -144,7 +151,7 @@ func (r release) make(t *testing.T) {
 	command(t, "tar", "-czf", r.file("data", "tar.gz"), "-C", n.Dir, ".")
 	n.Start()
 	n.WaitReady()
-	f, replies := r.script(t, "read", r.level), map[int]string{}
+	f, replies := r.script(t, "read"), map[int]string{}
 	play(t, n, f, replies)
 	if err := os.WriteFile(f.Name, f.Rewrite(replies), 0o644); err != nil {
 		t.Fatal(err)

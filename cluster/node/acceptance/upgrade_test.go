@@ -19,7 +19,7 @@ func TestRollingUpgradeAllowsRollbackUntilLastNode(t *testing.T) {
 	tier.Slow(t)
 	for _, before := range releases {
 		if before.level >= engine.Level-1 {
-			t.Run(fmt.Sprint("from level ", before.level), func(t *testing.T) { upgradeAndRollBack(t, before) })
+			t.Run("from "+before.version(), func(t *testing.T) { upgradeAndRollBack(t, before) })
 		}
 	}
 }

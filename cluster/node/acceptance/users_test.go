@@ -140,7 +140,7 @@ func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
 	tier.Slow(t)
 	for _, before := range releases {
 		if before.level >= 5 {
-			t.Run(fmt.Sprint("from level ", before.level), func(t *testing.T) {
+			t.Run("from "+before.version(), func(t *testing.T) {
 				upgradeWithSessions(t, build(t, before.commit))
 			})
 		}

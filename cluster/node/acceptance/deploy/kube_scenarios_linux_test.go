@@ -17,13 +17,7 @@ import (
 )
 
 // The release from which the test upgrades.
-const oldVersion, oldCommit = "0.7.0", "a4afa512"
-
-// oldVariables are those of the image of oldVersion, whose program ignores the variables of today's Dockerfile.
-var oldVariables = []string{
-	"FOXTAIL_DIR=/data", "FOXTAIL_BIND=* -::*", "FOXTAIL_PROTECTED_MODE=no", "FOXTAIL_HTTP_PORT=9121",
-	"FOXTAIL_HTTP_BIND=* -::*",
-}
+const oldVersion, oldCommit = "0.7.1", "9b1f3eca"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
@@ -45,7 +39,7 @@ func TestKubernetes(t *testing.T) {
 	// All files are in memory, so that a busy disk causes no pause. The program ip keeps namespaces in /run.
 	mount(t, "tmpfs", os.TempDir(), "tmpfs", 0)
 	mount(t, "tmpfs", "/run", "tmpfs", 0)
-	images := map[string]*container{node.Version: newContainer(t), oldVersion: newContainer(t, oldVariables...)}
+	images := map[string]*container{node.Version: newContainer(t), oldVersion: newContainer(t)}
 	run(t, "cp", oldSource()+"/foxtail", images[oldVersion].root+"/foxtail")
 	k := startControlPlane(t)
 	try := func(name, values string, scenario func(*helmRelease)) {
