@@ -650,7 +650,7 @@ func TestEveryWriteArrivesAtAnotherShard(t *testing.T) {
 		})
 		changesIndexes := !maps.Equal(indexes, s.indexes(home))
 		if sent > writesamples.BytesMax || sent == 0 && !changesIndexes {
-			t.Errorf("%s sends %d bytes", sample, sent)
+			t.Errorf("%s sends %d bytes: replicate only the change, with Verbatim or Replicate", sample, sent)
 		}
 		m.catchUp()
 		keys := append(sample.Words(), "changes", "other")

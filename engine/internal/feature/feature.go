@@ -4,7 +4,7 @@
 // the state or the replies takes effect only once the log has reached the change's level (core.Level explains how).
 // Examples are a new kind of entry, a new command, a changed result or error text, and a snapshot format.
 //
-// To make such a change, add a constant to the last block, which is the unreleased level. Then guard the change:
+// To make such a change, add a constant with the first unreleased level at the end of this file. Then guard the change:
 //
 //	core.Register("getmeta", ...).SinceLevel(feature.Getmeta)   // a new command
 //	if c.Level() >= feature.ZscanNoScores { ... }               // a changed command
@@ -367,3 +367,5 @@ const (
 	// (core/config_lines.go).
 	ConfigHistory = 7
 )
+
+// Level 8 is version 0.8, which is not released yet. The level spreads the voters of the metadata group over zones.
