@@ -3,13 +3,12 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
 )
 
-// This file has the findings on resources: disks, connections and zones.
+// This file has the findings on resources: disks and connections.
 
 // least returns the shortest duration, in seconds, that the nodes report in a status field. The result is at least 1,
 // or 0 if no node reports the field.
@@ -236,29 +235,4 @@ func Bytes(n int64) string {
 		return fmt.Sprintf("%.1f %s", size, units[i])
 	}
 	return fmt.Sprintf("%.0f %s", size, units[i])
-}
-
-// sameZone finds a shard that spans several zones, and would lose its quorum with one of them.
-func sameZone(v *view) []finding {
-	in := map[string][]*Node{}
-	for i := range v.nodes {
-		n := &v.nodes[i]
-		if zone := n.Fields["availability_zone"]; zone != "" && n.Voter {
-			in[zone] = append(in[zone], n)
-		}
-	}
-	for _, zone := range slices.Sorted(maps.Keys(in)) {
-		if nodes := in[zone]; len(in) > 1 && v.voters-len(nodes) < v.needed {
-			last := nodes[len(nodes)-1]
-			return []finding{{
-				Kind: "same-zone", Headline: fmt.Sprintf("Zone %s has %d of %d voters", zone, len(nodes), v.voters),
-				Detail: "If that zone fails, the quorum is lost.", Nodes: ids(nodes),
-				Steps: []Step{
-					step(AddNode, "Add a node in a zone that has no voter yet", "foxtail --join "+v.host),
-					step(RemoveNode, "Then remove "+last.Name, cli(v.host, "RAFT SERVER REMOVE "+last.ID), last),
-				},
-			}}
-		}
-	}
-	return nil
 }

@@ -1,0 +1,179 @@
+package cluster
+
+import "slices"
+
+// Group 0 is on all nodes, and needs a majority of its voters as any group. Where there are several shards, a whole one
+// may be lost, or have restarted in memory. So the votes of group 0 are spread over the shards:
+//
+//   - With three shards or more, none has half of them.
+//   - With two, one has the majority. That is the first shard, however few nodes it has: without it, what all shards
+//     have in common can't be changed in any case. So the loss of the other one takes nothing more along.
+//
+// Within those limits, no availability zone gets a majority of the votes, if the members allow that.
+
+// votesLevel is the first feature level at which the voters of the metadata group are spread over the shards.
+const votesLevel = 3
+
+// zoneVotesLevel is the first feature level at which those voters are spread over the zones too.
+const zoneVotesLevel = 8
+
+// spreadVotes chooses the voters of the metadata group g from different shards, so that the loss of one shard affects
+// its quorum as little as possible. Existing voters are kept if possible. It changes nothing and returns false if
+// there is only one shard, or the feature level is below votesLevel.
+func (m *meta) spreadVotes(g *GroupRecord) bool {
+	nodes := map[uint32][]*NodeRecord{}
+	eligible := 0
+	for i := range m.Nodes {
+		if r := &m.Nodes[i]; !r.NonVoter {
+			nodes[r.Shard] = append(nodes[r.Shard], r)
+			eligible++
+		}
+	}
+	if len(nodes) < 2 || m.Level < votesLevel {
+		return false
+	}
+	size := min(eligible, m.MaxVoters)
+	if first := len(nodes[0]); len(nodes) == 2 && first > 0 {
+		size = min(size, 2*first-1)
+	}
+	size -= 1 - size%2
+	most := func(r *NodeRecord) int { // votes that the shard of a node may have
+		if len(nodes) == 2 && r.Shard == 0 {
+			return size/2 + 1
+		}
+		return size / 2
+	}
+	for ; len(nodes) > 2 && size > 3; size -= 2 {
+		votes := 0
+		for _, of := range nodes {
+			votes += min(len(of), most(of[0]))
+		}
+		if votes >= size {
+			break
+		}
+	}
+	former := g.Voters
+	g.Voters = nil
+	votes := map[uint32]int{}
+	give := func(among []*NodeRecord, mayHave func(*NodeRecord) bool) {
+		for len(g.Voters) < size {
+			var next *NodeRecord
+			for _, r := range among {
+				if !slices.Contains(g.Voters, r.Number) && mayHave(r) &&
+					(next == nil || m.near(g, r) < m.near(g, next)) {
+					next = r
+				}
+			}
+			if next == nil {
+				return
+			}
+			g.Voters = append(g.Voters, next.Number)
+			votes[next.Shard]++
+		}
+	}
+	var voters, all []*NodeRecord
+	for i := range m.Nodes {
+		if r := &m.Nodes[i]; !r.NonVoter {
+			all = append(all, r)
+			if slices.Contains(former, r.Number) {
+				voters = append(voters, r)
+			}
+		}
+	}
+	hasRoom := func(r *NodeRecord) bool { return votes[r.Shard] < most(r) }
+	give(voters, hasRoom)
+	give(all, hasRoom)
+	// Ignore the limits if votes remain: the first shard has no eligible node, and another shard is too small.
+	give(all, func(*NodeRecord) bool { return true })
+	if m.Level >= zoneVotesLevel {
+		g.Voters = spreadOverZones(g.Voters, all, most)
+	}
+	slices.Sort(g.Voters)
+	return true
+}
+
+// spreadOverZones returns as many voters as it gets, chosen from eligible so that no zone has a majority. No shard
+// gains a vote beyond shardVotesMax. The voters are returned unchanged if they meet that goal, or if no choice does.
+// Nodes without a zone count as one zone.
+func spreadOverZones(voters []uint64, eligible []*NodeRecord, shardVotesMax func(*NodeRecord) int) []uint64 {
+	p := zonePlacement{eligible: eligible, zoneVotesMax: len(voters) / 2}
+	for _, r := range eligible {
+		if slices.Contains(voters, r.Number) && p.hasRoom(r.Zone) {
+			p.voters = append(p.voters, r)
+		}
+	}
+
+	for len(p.voters) < len(voters) {
+		if !p.addVote(shardVotesMax) {
+			return voters
+		}
+	}
+
+	var spread []uint64
+	for _, r := range p.voters {
+		spread = append(spread, r.Number)
+	}
+	return spread
+}
+
+// zonePlacement is a choice of voters in which no zone exceeds its limit. Each node links a shard to a zone, so the
+// choice is a bipartite matching with capacities, and augmenting paths complete the choice whenever that is possible.
+type zonePlacement struct {
+	eligible     []*NodeRecord
+	voters       []*NodeRecord
+	zoneVotesMax int
+}
+
+// addVote gives another vote to any shard that is below its limit, and reports whether that was possible.
+func (p *zonePlacement) addVote(shardVotesMax func(*NodeRecord) int) bool {
+	isVisited := map[uint32]bool{}
+	for _, r := range p.eligible {
+		votes := p.count(func(v *NodeRecord) bool { return v.Shard == r.Shard })
+		if votes < shardVotesMax(r) && p.addVoteIn(r.Shard, isVisited) {
+			return true
+		}
+	}
+	return false
+}
+
+// addVoteIn gives a vote to a node of the shard. If the zones of all candidates are full, a voter of a shard that the
+// search has not visited makes room, by passing its vote to another node of its own shard.
+func (p *zonePlacement) addVoteIn(shard uint32, isVisited map[uint32]bool) bool {
+	if isVisited[shard] {
+		return false
+	}
+	isVisited[shard] = true
+
+	candidates := slices.DeleteFunc(slices.Clone(p.eligible), func(r *NodeRecord) bool {
+		return r.Shard != shard || slices.Contains(p.voters, r)
+	})
+	for _, r := range candidates {
+		if p.hasRoom(r.Zone) {
+			p.voters = append(p.voters, r)
+			return true
+		}
+	}
+
+	for _, r := range candidates {
+		for i, voter := range p.voters {
+			if voter.Zone == r.Zone && p.addVoteIn(voter.Shard, isVisited) {
+				p.voters[i] = r
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (p *zonePlacement) hasRoom(zone string) bool {
+	return p.count(func(v *NodeRecord) bool { return v.Zone == zone }) < p.zoneVotesMax
+}
+
+func (p *zonePlacement) count(matches func(*NodeRecord) bool) (votes int) {
+	for _, v := range p.voters {
+		if matches(v) {
+			votes++
+		}
+	}
+	return votes
+}
