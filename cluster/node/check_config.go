@@ -46,6 +46,9 @@ func CheckConfig(args []string) int {
 		return 1
 	}
 
+	if cfg.File() == "" {
+		fmt.Println("No configuration file was read, so only flags and environment variables were checked.")
+	}
 	fmt.Println("The configuration is valid.")
 	return 0
 }

@@ -8,11 +8,17 @@ import (
 	"time"
 )
 
+// A retention period below usualKeepMin gets the warning shortRetention, because "6m" is probably meant as months.
+const (
+	usualKeepMin   = time.Hour
+	shortRetention = "the retention period is below an hour: m means minutes, so give months in days, such as 180d"
+)
+
 // parseKeep reads for how long backups are kept: 7d, 4w or 12h.
 func parseKeep(text string) (time.Duration, error) {
 	d, ok := parsePeriod(text)
 	if !ok {
-		return 0, fmt.Errorf("%q is not a retention period: give 7d, 4w or 12h", text)
+		return 0, fmt.Errorf("%q is not a retention period: give 7d, 4w or 12h, and months or years in days", text)
 	}
 	return d, nil
 }
