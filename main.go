@@ -1,8 +1,15 @@
 // Foxtail is a distributed key-value database in one binary: it speaks the
 // Redis protocol, replicates every write with Raft, and replies linearizably
-// from any node. README.md says how to use it, the doc.go of engine, resp and
-// cluster how it is built, cluster/node how the three are joined. This file
-// reads the command line.
+// from any node. README.md says how to use Foxtail.
+//
+// Three packages are meant for other Go programs:
+//
+//   - [github.com/laurocaetano/foxtail/resp/client] is the client.
+//   - [github.com/laurocaetano/foxtail/cluster/foxtailtest] starts a node or a cluster inside a Go test.
+//   - [github.com/laurocaetano/foxtail/cluster/node/testserver] does the same without a testing.T.
+//
+// All other packages implement the server, and the comment of cluster/node explains how they fit together. This
+// package reads the command line.
 package main
 
 import (

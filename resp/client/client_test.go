@@ -480,6 +480,28 @@ func ExampleClient() {
 	// true <nil>
 }
 
+func ExampleClient_Pipeline() {
+	ctx := context.Background()
+	c, err := Dial(ctx, exampleNodes(), Options{})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer c.Close()
+
+	results, err := c.Pipeline(ctx, []any{"SET", "colour", "red"}, []any{"GET", "colour"})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	for _, result := range results {
+		fmt.Println(result.Value.Str)
+	}
+	// Output:
+	// OK
+	// red
+}
+
 var exampleStore = newPeerStore()
 
 // exampleNodes are two nodes over one store, which live as long as the test

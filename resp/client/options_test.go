@@ -101,6 +101,16 @@ func TestPasswordIsNeverPrinted(t *testing.T) {
 	}
 }
 
+func TestNamedByteSlicesAreArguments(t *testing.T) {
+	type document []byte
+	if word, ok := wordOf(document("{}")); word != "{}" || !ok {
+		t.Errorf("got %q, %t", word, ok)
+	}
+	if word, ok := wordOf([]int{1}); ok {
+		t.Errorf("a slice of numbers is sent as %q", word)
+	}
+}
+
 func TestArgumentsOfAllNumericTypes(t *testing.T) {
 	type userID int32
 	words, err := appendWords(nil, []any{int8(-8), int16(16), userID(32), uint(1), byte(8), uint16(16), uint32(32),
