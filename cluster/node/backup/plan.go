@@ -107,6 +107,9 @@ func (p *plan) build(ctx context.Context, data *state, r *cluster.Replay) (said 
 		}
 	}
 	p.row("state", "%s", said)
+	if isOneShard := p.isAlone || p.nodeDir != "" && !data.hasAll(); isOneShard {
+		p.row("shard had", "%s", nameDatabases(data.owned()))
+	}
 	return said, nil
 }
 
