@@ -147,6 +147,44 @@ start_redis() {
 	redis-server --daemonize yes --requirepass redis-secret "$@" && await redis-cli -e -a redis-secret PING
 }
 
+# run_sidekiq_job enqueues a job, and waits until a worker has run it. Both use sidekiq.rb of docs/develop/queues.md.
+run_sidekiq_job() {
+	cat >job.rb <<-'END'
+		require "sidekiq"
+		require_relative "sidekiq"
+
+		class Greeting
+		  include Sidekiq::Worker
+
+		  def perform(text) = File.write("greeting", text)
+		end
+	END
+	sidekiq -r ./job.rb >>/lab/background.log 2>&1 &
+	ruby -r ./job.rb -e 'Greeting.perform_async("hello")' && await grep -s hello greeting
+}
+
+# outgrow_one_shard spreads more data over two shards than maxmemory admits on one, and sets AT to the time of that
+# state. It then deletes the data, and waits until the archive covers AT.
+outgrow_one_shard() {
+	redis-cli $ADMIN -e FOXTAIL BALANCE CUT && await has_no_moves || return
+	# These commands are refused if the data is on that shard already.
+	printf 'FOXTAIL MOVE %s\n' 'SLOTS 0-8191 TO 1' 'SLOTS 8192-16383 TO 2' 'DB 3 TO 2' | redis-cli $ADMIN
+	await has_no_moves &&
+		redis-cli $ADMIN -e CONFIG SET maxmemory 8mb &&
+		printf 'SETRANGE key:%s 100000 x\n' {1..100} | redis-cli $ADMIN >/dev/null &&
+		AT=$(date '+%F %T.%3N') &&
+		redis-cli $ADMIN -e FLUSHALL &&
+		await foxtail restore /backup/fox --at "$AT" --dir unused --dry-run
+}
+
+has_two_shards() {
+	foxtail status $ADMIN | grep 'shard 1.*3 of 3 up.*shard 2.*3 of 3 up'
+}
+
+has_no_moves() {
+	! redis-cli $ADMIN FOXTAIL SHARDS | grep -q 'from shard'
+}
+
 # await COMMAND... repeats a command until it succeeds, for 30 seconds at most.
 await() {
 	local end=$((SECONDS + 30))
