@@ -200,14 +200,14 @@ func (call *forwardedCall) unblock(mode engine.UnblockMode) {
 	c.forwarder.awaitRetry()
 }
 
-// isStoppedBy reports whether a reply means that the shutdown of either node has ended a call without a timeout. Only
-// CLIENT UNBLOCK and ONCE, inside which nothing blocks, give such a call nil for another reason.
+// isStoppedBy reports whether errWaitStopped replaces a reply, because the shutdown of either node has ended a call
+// without a timeout. Only CLIENT UNBLOCK and ONCE, inside which nothing blocks, give such a call nil otherwise.
 func (call *forwardedCall) isStoppedBy(message []byte) bool {
 	if !isNullReply(message) || call.wait() != flow.RemoteElement {
 		return false
 	}
 
-	takesNil := call.isWoken || call.isOnce() || call.conn.recency.hasFront
+	takesNil := call.isWoken || call.isOnce() || call.conn.takesNilAtStop()
 	return !takesNil && blocktimeout.Parse(strings.ToUpper(call.cmd.name), call.args).Length == blocktimeout.Forever
 }
 

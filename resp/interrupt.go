@@ -211,9 +211,7 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 	case ending == flow.GiveUp:
 		calls.abandon(call.id)
 	case !call.isExpiring:
-		// For a forwarded session, the node of the client replaces the nil (forwardedCall.isStoppedBy).
-		takesNil := c.mode == Forwarded || c.recency.hasFront
-		call.isStopped = !takesNil && c.srv.engine().BlockedUntil(call.id) == 0
+		call.isStopped = c.srv.engine().BlockedUntil(call.id) == 0
 		call.isExpiring = true
 		calls.drop(call.id)
 	}

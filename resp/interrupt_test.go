@@ -279,8 +279,6 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	switch {
 	case isStopped && w.path == pathLocal:
 		want = "dropped" // The call has no timeout, so its program expects no nil.
-	case isStopped && w.path == pathBehind:
-		want = "MASTERDOWN" // After a close, a library might repeat the write that precedes the call.
 	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
 		want = "dropped" // The front still has the request, and responds that it was not applied.
 	case wait == flow.Element && w.path == pathLocal && want == "UNCERTAIN":

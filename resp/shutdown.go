@@ -12,10 +12,25 @@ import (
 const errShutdown engine.Error = "ERR Errors trying to SHUTDOWN. Check logs."
 
 // errWaitStopped ends a blocked call without a timeout at a shutdown, because programs expect no nil from such a call.
-// A close normally takes the place of the error, as at a Redis that stops (Conn.closesInPlaceOf). HTTP clients get
-// nil, because no library would repeat their request.
+// A close takes the place of the error, as at a Redis that stops (Conn.closesInPlaceOf), except for Foxtail's client.
 const errWaitStopped engine.Error = "MASTERDOWN the node at which the command waited is shutting down, " +
 	"the command was not applied"
+
+// takesNilAtStop reports whether the connection's blocked call gets nil instead of errWaitStopped. Where a close is not
+// safe, nil does less harm than the error, on which workers exit.
+//
+// REQUIRES: c.effects still counts the call.
+func (c *Conn) takesNilAtStop() bool {
+	switch {
+	case c.mode == Forwarded: // The node of the client decides (forwardedCall.isStoppedBy).
+		return true
+	case c.recency.hasFront: // No library would repeat an HTTP request.
+		return true
+	}
+
+	isCloseSafe := c.effects.areOne() && !c.mayForgetWatch()
+	return !isCloseSafe && c.libName != ownLibrary
+}
 
 var _ = sessionCommand("shutdown", -1, admin|engine.NoMulti|engine.AllowBusy, cmdShutdown)
 

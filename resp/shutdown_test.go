@@ -329,7 +329,7 @@ func TestShutdownDuringExecWaitsForUnwatch(t *testing.T) {
 	}
 }
 
-func TestShutdownGivesNoNilToCallsWithoutTimeout(t *testing.T) {
+func TestShutdownClosesCallsWithoutTimeoutWhereSafe(t *testing.T) {
 	const refusal = "-" + string(errWaitStopped) + "\r\n"
 	tests := []struct {
 		setup, pipeline string
@@ -342,7 +342,9 @@ func TestShutdownGivesNoNilToCallsWithoutTimeout(t *testing.T) {
 		{"LOCK l 60000", "LOCK l 1 BLOCK 0", ""},
 		{"PING", "EXISTS q;BRPOP q 0;PING", ":0\r\n"},
 		{"PING", "BRPOP q 60", "*-1\r\n"},
-		{"PING", "INCR n;BRPOP q 0", ":1\r\n" + refusal},
+		{"PING", "INCR n;BRPOP q 0", ":1\r\n*-1\r\n"},
+		{"SET result " + strings.Repeat("x", pipelinePartMin), "BRPOP q 0", "*-1\r\n"},
+		{"WATCH k", "BRPOP q 0", "*-1\r\n"},
 		{"CLIENT SETINFO LIB-NAME " + ownLibrary, "BRPOP q 0", refusal},
 	}
 
@@ -373,8 +375,8 @@ func TestShutdownGivesNoNilToCallsWithoutTimeout(t *testing.T) {
 
 			for i, test := range tests {
 				c := conns[i]
-				isAnswered := test.want == "*-1\r\n" || strings.HasSuffix(test.want, refusal)
-				staysOpen := route.stopsFar && isAnswered
+				isAnswered := strings.HasSuffix(test.want, "*-1\r\n") || test.want == refusal
+				staysOpen := route.stopsFar && isAnswered || test.setup == "WATCH k" // A shutdown waits for the EXEC.
 				isOpen := !c.sock.closed && !c.sock.ended
 				if got := c.got(); got != test.want || isOpen != staysOpen {
 					t.Errorf("%s: got %q, want %q; the connection is open: %v", test.pipeline, got, test.want, isOpen)
