@@ -25,7 +25,7 @@ func (c *Conn) Release() error {
 
 // Unacknowledged returns how many bytes the operating system has taken (see IsFlushed) that may not have reached the
 // peer's machine. The count includes the framing of TLS, and costs a system call. The result is 0 except for TCP on
-// Linux. REQUIRES: c is open or retained.
+// a Linux that supports SIOCOUTQ. REQUIRES: c is open or retained.
 func (c *Conn) Unacknowledged() int {
 	if s, ok := c.s.(acknowledging); ok {
 		return s.unacknowledged()

@@ -32,18 +32,17 @@ func (c *epollConn) detach() (err error) {
 }
 
 func (c *epollConn) unacknowledged() int {
-	const unknown = math.MaxInt
 	switch {
 	case c.unix != "": // A write puts the bytes into the peer's socket.
 		return 0
-	case c.closed && !c.p.detached[c]: // closeLater has taken the descriptor.
-		return unknown
+	case c.closed && !c.p.detached[c]: // closeLater has taken the descriptor, so the count is unknown.
+		return math.MaxInt
 	}
 
 	queued, err := unix.IoctlGetUint32(c.fd, unix.SIOCOUTQ)
 	switch {
-	case err != nil:
-		return unknown
+	case err != nil: // A sandbox such as gVisor never reports the count, so the write is the only evidence.
+		return 0
 	case queued > 0 && c.closed && c.wasResetPromptly():
 		return 0
 	}

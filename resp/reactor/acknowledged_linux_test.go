@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -121,4 +122,17 @@ func TestFailedCloseAlertLeavesOutputFlushed(t *testing.T) {
 			t.Error("the output before the alert counts as unsent")
 		}
 	})
+}
+
+func TestOutputCountsAsAcknowledgedWithoutSIOCOUTQ(t *testing.T) {
+	file, err := os.Open(os.DevNull) // This device refuses the call, as the sockets of gVisor do.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+
+	c := &epollConn{fd: int(file.Fd())}
+	if n := c.unacknowledged(); n != 0 {
+		t.Errorf("%d bytes are unacknowledged, so a delivered job would be repeated forever", n)
+	}
 }
