@@ -443,6 +443,9 @@ func (p *nodeStart) statusFields() []string {
 		text, _ := json.Marshal(list) // cannot fail for strings
 		texts = append(texts, "directives_differ", string(text))
 	}
+	if ignored := p.cfg.IgnoredLogDir(); ignored != "" {
+		texts = append(texts, "dir_used", p.cfg.Str("dir"), "dir_ignored", ignored)
+	}
 	return texts
 }
 

@@ -67,8 +67,16 @@ func (l *loader) chooseDir() {
 	wouldLeaveData := inStandard != noData && inStandard >= inWanted && !isSameFile(standard.value, wanted.value)
 	isTemporary := isLostSooner(wanted.value, standard, deviceOf)
 	switch {
-	case isTemporary && (wouldLeaveData || inWanted != raftLog):
+	case wouldLeaveData && inWanted == raftLog:
+		l.ignoredLogDir = wanted.value
+		ignore("both directories hold a log: this node may serve the wrong data, see foxtail status")
+		return
+	case isTemporary && inWanted != raftLog:
 		ignore("that directory is not persistent: remove the directive, or name a volume outside /tmp")
+		return
+	case wouldLeaveData && inWanted != noData:
+		ignore("both directories may hold data: remove the directive, or stop the node and set the files of the " +
+			"default directory aside to use the other data")
 		return
 	case wouldLeaveData:
 		ignore("the default directory holds data: remove the directive, or stop the node and move all files")
@@ -80,6 +88,10 @@ func (l *loader) chooseDir() {
 	l.values["dir"] = wanted.value
 	l.assigned["dir"] = append([]assignment{standard}, own...)
 }
+
+// IgnoredLogDir returns the dir that the user has set, if that directory held a log at the start and the node uses the
+// log in the deployment's default directory instead. Otherwise the result is "".
+func (c *Config) IgnoredLogDir() string { return c.ignoredLogDir }
 
 // splitDirs returns the deployment's assignment of dir, and the user's assignments that compete with it, if any.
 //

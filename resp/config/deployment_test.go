@@ -38,6 +38,7 @@ func TestDirOfTheFileCountsUnlessTheDefaultHoldsData(t *testing.T) {
 		{"standard/dump.rdb own/wal-1", "ROOT/own", "own", false},
 		{"standard/wal-1", "ROOT/own", "standard", true},
 		{"standard/wal-1 own/wal-1", "ROOT/own", "standard", true},
+		{"standard/wal-1 own/dump.rdb", "ROOT/own", "standard", true},
 		{"standard/dump.rdb", "ROOT/own", "standard", true},
 		{"standard/members-1", "ROOT/own", "standard", true},
 		{"standard/wal-1", "ROOT/standard/", "standard", false},
@@ -65,6 +66,17 @@ func TestDirOfTheFileCountsUnlessTheDefaultHoldsData(t *testing.T) {
 			got := filepath.Clean(c.Str("dir"))
 			if got != filepath.Join(root, test.want) || strings.Contains(log, "WARN") != test.warns {
 				t.Errorf("%+v with %s: dir is %s\n%s", test, given.env, got, log)
+			}
+
+			wantIgnored := ""
+			if test.files == "standard/wal-1 own/wal-1" {
+				wantIgnored = filepath.Join(root, "own")
+			}
+			if got := c.IgnoredLogDir(); got != wantIgnored {
+				t.Errorf("%+v: the ignored log is in %q, want %q", test, got, wantIgnored)
+			}
+			if strings.Contains(test.files, "own/") && strings.Contains(log, "move all files") {
+				t.Errorf("%+v: the advice would overwrite data:\n%s", test, log)
 			}
 		}
 	}

@@ -66,3 +66,24 @@ func secretPlaceholder(hidden string) string {
 	}
 	return "PASSWORD"
 }
+
+// twoLogs finds nodes that ignore the log in their dir, because the default directory holds a log too. Only the
+// operator knows which log has the right data, so no step deletes or overwrites a file.
+func twoLogs(v *view) (found []finding) {
+	for _, n := range v.where(func(n *Node) bool { return n.Fields["dir_ignored"] != "" }) {
+		used := n.Fields["dir_used"]
+		ignored := n.Fields["dir_ignored"]
+		found = append(found, finding{
+			Kind: "two-logs", Nodes: []string{n.ID},
+			Headline: n.Name + " uses the data in " + used + " and ignores the data in " + ignored,
+			Detail: "Both directories hold a log, as after one start without the directive dir. Each log may have " +
+				"data that the other lacks, so never copy files from one directory into the other.",
+			Steps: []Step{
+				step(FixConfig, "If no data is missing, remove the directive dir, and restart "+n.Name, "", n),
+				step(RestoreDirectory, "To return to the data in "+ignored+", stop "+n.Name+", move the files that are "+
+					"directly in "+used+" to a new, empty directory, and start the node again", "", n),
+			},
+		})
+	}
+	return found
+}
