@@ -30,5 +30,6 @@ VOLUME /data
 # password: whoever can make a program fetch an address could else change data.
 EXPOSE 6379 16379 9121 8079
 # The check calls /readyz, which needs no password. It sees only environment variables, so use FOXTAIL_HTTP_PORT.
-HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/foxtail", "status", "--ready"]
+# The start period covers a long replay of the log, and ends with the first success.
+HEALTHCHECK --interval=5s --timeout=4s --start-period=15m CMD ["/foxtail", "status", "--ready"]
 ENTRYPOINT ["/foxtail"]
