@@ -166,10 +166,13 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 				moves = append(moves, balance.Move{DB: number, To: uint32(to)})
 			}
 
-			if e := s.topology.lacksRoom(list, moves); e != "" {
+			warnings, e := s.topology.checkRoom(list, moves)
+			if e != "" {
 				r.Err(e)
 				return
 			}
+
+			s.topology.logEvictions(warnings)
 			s.topology.wantMoves(moves, c.awaitOutcome())
 		})
 	}
@@ -216,62 +219,6 @@ func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Er
 		return nil, engine.Error(fmt.Sprintf("ERR slots %v are on shard %d", slots, to))
 	}
 	return parts, ""
-}
-
-// canFill reports whether a shard with too much data refuses writes, because it has a limit and does not evict.
-func (l *topology) canFill() bool {
-	return l.lim.maxMemory > 0 && l.lim.eviction.By == engine.EvictNone
-}
-
-// lacksRoom returns an error if the moves, together with those in progress, would take a shard above maxmemory while
-// eviction is off. Otherwise it returns "". Data that leaves a shard makes no room, because that data may leave last.
-func (l *topology) lacksRoom(list []shardView, moves []balance.Move) engine.Error {
-	if !l.canFill() {
-		return ""
-	}
-
-	running := slices.DeleteFunc(slices.Clone(l.moves()), func(old balance.Move) bool {
-		return slices.ContainsFunc(moves, func(m balance.Move) bool { return includesDB(m.DB, old.DB) })
-	})
-	for _, to := range list {
-		arriving := bytesArriving(list, moves, to.Number)
-		there := bytesArriving(list, running, to.Number)
-		for _, db := range to.dbs {
-			there += db.Bytes
-		}
-
-		switch {
-		case arriving == 0:
-		case !to.heard:
-			return errSilentShard(to.Number)
-		case there+arriving > l.lim.maxMemory:
-			return engine.Error(fmt.Sprintf("ERR shard %d would get %d bytes in addition to %d: "+
-				"that is more than maxmemory (%d). Raise maxmemory, or add a shard",
-				to.Number, arriving, there, l.lim.maxMemory))
-		}
-	}
-	return ""
-}
-
-// bytesArriving returns the size of the data that the moves bring to a shard from the other shards.
-func bytesArriving(list []shardView, moves []balance.Move, to uint32) (bytes int) {
-	for _, from := range list {
-		if from.Number == to {
-			continue
-		}
-		for _, db := range from.dbs {
-			for _, m := range moves {
-				switch {
-				case m.To != to:
-				case includesDB(m.DB, db.DB):
-					bytes += db.Bytes
-				case includesDB(db.DB, m.DB): // Database 0 is not partitioned yet, so the size is an estimate.
-					bytes += db.Bytes / engine.Parts
-				}
-			}
-		}
-	}
-	return bytes
 }
 
 // includesDB reports whether number is the database db itself, or one of its slot blocks.

@@ -1,0 +1,112 @@
+package resp
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/balance"
+)
+
+// checkRoom checks whether the moves, together with those in progress, would take a shard above maxmemory. It returns
+// an error if eviction could not make room, and otherwise a warning for each shard that would evict keys. Data that
+// leaves a shard makes no room, because that data may leave last.
+func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings []string, e engine.Error) {
+	limit := l.lim.maxMemory
+	if limit == 0 {
+		return nil, ""
+	}
+
+	running := slices.DeleteFunc(slices.Clone(l.moves()), func(old balance.Move) bool {
+		return slices.ContainsFunc(moves, func(m balance.Move) bool { return includesDB(m.DB, old.DB) })
+	})
+	for _, to := range list {
+		arriving := l.sizeArriving(list, moves, to.Number)
+		there := l.sizeArriving(list, running, to.Number)
+		for _, db := range to.dbs {
+			there.add(l.sizeOf(db))
+		}
+
+		switch excess := there.bytes + arriving.bytes - limit; {
+		case arriving.bytes == 0:
+		case !to.heard && l.canFill():
+			return nil, errSilentShard(to.Number)
+		case !to.heard:
+			warnings = append(warnings, fmt.Sprintf("shard %d has not reported its size, and may evict keys", to.Number))
+		case there.unevictable+arriving.unevictable > limit:
+			return nil, l.errNoRoom(to.Number, arriving, there)
+		case excess > 0:
+			warnings = append(warnings, fmt.Sprintf("shard %d will evict about %d bytes of keys to stay within "+
+				"maxmemory (%d). Raise maxmemory to keep those keys", to.Number, excess, limit))
+		}
+	}
+	return warnings, ""
+}
+
+// canFill reports whether a shard with too much data can refuse writes, because it may have no key to evict.
+func (l *topology) canFill() bool {
+	return l.lim.maxMemory > 0 && (l.lim.eviction.By == engine.EvictNone || l.lim.eviction.Volatile)
+}
+
+func (l *topology) errNoRoom(shard uint32, arriving, there dataSize) engine.Error {
+	unit := "bytes"
+	if l.lim.eviction.Volatile {
+		unit = "bytes of keys without a TTL (an estimate)"
+	}
+	return engine.Error(fmt.Sprintf("ERR shard %d would get %d %s in addition to %d: "+
+		"that is more than maxmemory (%d). Raise maxmemory, or add a shard",
+		shard, arriving.unevictable, unit, there.unevictable, l.lim.maxMemory))
+}
+
+// logEvictions logs the warnings of checkRoom for moves that are about to be requested.
+func (l *topology) logEvictions(warnings []string) {
+	for _, warning := range warnings {
+		l.log.Warn("a requested move may not fit into its shard", "effect", warning)
+	}
+}
+
+// dataSize is the memory that a set of keys takes.
+type dataSize struct {
+	bytes       int
+	unevictable int // the part of bytes that maxmemory-policy cannot free
+}
+
+func (s *dataSize) add(other dataSize) {
+	s.bytes += other.bytes
+	s.unevictable += other.unevictable
+}
+
+// sizeOf returns the size of a database. It assumes that keys with and without a TTL have the same mean size.
+func (l *topology) sizeOf(db engine.DBStats) dataSize {
+	size := dataSize{bytes: db.Bytes}
+	switch policy := l.lim.eviction; {
+	case policy.By == engine.EvictNone:
+		size.unevictable = db.Bytes
+	case policy.Volatile && db.Keys > 0:
+		shareWithoutTTL := float64(db.Keys-db.Expires) / float64(db.Keys)
+		size.unevictable = int(shareWithoutTTL * float64(db.Bytes))
+	}
+	return size
+}
+
+// sizeArriving returns the size of the data that the moves bring to a shard from the other shards.
+func (l *topology) sizeArriving(list []shardView, moves []balance.Move, to uint32) (sum dataSize) {
+	for _, from := range list {
+		if from.Number == to {
+			continue
+		}
+		for _, db := range from.dbs {
+			size := l.sizeOf(db)
+			for _, m := range moves {
+				switch {
+				case m.To != to:
+				case includesDB(m.DB, db.DB):
+					sum.add(size)
+				case includesDB(db.DB, m.DB): // Database 0 is not partitioned yet, so the size is an estimate.
+					sum.add(dataSize{size.bytes / engine.Parts, size.unevictable / engine.Parts})
+				}
+			}
+		}
+	}
+	return sum
+}
