@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"os"
 	"syscall"
 )
@@ -23,9 +24,18 @@ func syncData(f *os.File) error {
 func (f osFile) Allocate(from, to int64) error {
 	for {
 		if err := syscall.Fallocate(int(f.Fd()), 0, from, to-from); err != syscall.EINTR {
-			return noSpace(os.NewSyscallError("fallocate", err))
+			return allocateError(err)
 		}
 	}
+}
+
+// allocateError translates the result of fallocate. A seccomp filter refuses a call with EPERM. The log then writes
+// zeros instead, which fails too if the file really must not grow.
+func allocateError(err error) error {
+	if err == syscall.EPERM {
+		err = errors.ErrUnsupported
+	}
+	return noSpace(os.NewSyscallError("fallocate", err))
 }
 
 // blockBytes returns the unit in which a file system counts its blocks. Bsize is only the best size for a write: with
