@@ -48,7 +48,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			e.emit(r.name, r.help, r.kind, v)
 		}
 	}
-	e.emit("redis_up", "1 if the node replies.", gauge, 1)
+	e.emit("redis_up", "1 if the node is ready for clients, as for /readyz.", gauge, truth(info["serving_ready"] == "1"))
 	e.instance(info)
 	for _, code := range commonErrors {
 		info["errorstat_"+code] = cmp.Or(info["errorstat_"+code], "count=0")
@@ -233,17 +233,21 @@ func (e emitter) latency(latest client.Value) {
 	}
 }
 
+// slowlogIDStep is the difference between consecutive IDs in a node's slow log. The last digits identify the node.
+const slowlogIDStep = 1000
+
 func (e emitter) slowlog(exec client.Value) {
 	if len(exec.Elems) != 2 || exec.Elems[0].Kind != client.Integer {
 		return
 	}
 	var id, usec int64
 	if calls := exec.Elems[1].Elems; len(calls) > 0 && len(calls[0].Elems) > 2 {
-		id = calls[0].Elems[0].Int
+		id = calls[0].Elems[0].Int / slowlogIDStep
 		usec = calls[0].Elems[2].Int
 	}
 	e.emit("redis_slowlog_length", "Entries in the slow log of this node.", gauge, float64(exec.Elems[0].Int))
-	e.emit("redis_slowlog_last_id", "ID of the last entry in the slow log.", gauge, float64(id))
+	e.emit("redis_slowlog_last_id", "Number of the last entry in the slow log. Each slow command adds 1.", gauge,
+		float64(id))
 	e.emit("redis_last_slow_execution_duration_seconds", "Duration of the last command in the slow log.", gauge,
 		float64(usec)/1e6)
 }

@@ -33,10 +33,11 @@ func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 
 // fakeNode replies as a node would, or with an error.
 type fakeNode struct {
-	err     error
-	refusal string // to the first command
-	from    string
-	asked   [][]string
+	err       error
+	isUnready bool
+	refusal   string // to the first command
+	from      string
+	asked     [][]string
 }
 
 func (n *fakeNode) Ready(context.Context) error { return n.err }
@@ -58,12 +59,15 @@ func (n *fakeNode) Ask(_ context.Context, from string, commands ...[]string) ([]
 		switch c[0] {
 		case "INFO":
 			replies[i].Str = strings.ReplaceAll(info, "\n", "\r\n")
+			if n.isUnready {
+				replies[i].Str = strings.Replace(replies[i].Str, "serving_ready:1", "serving_ready:0", 1)
+			}
 		case "CONFIG":
 			replies[i] = bulk("maxclients", "99", "databases", "2", "client-output-buffer-limit", "pubsub 8 4 60")
 		case "LATENCY":
 			replies[i] = list(list(client.Value{Str: "command"}, integer(1700000000), integer(250), integer(300)))
 		case "EXEC":
-			replies[i] = list(integer(3), list(list(integer(7), integer(1700000000), integer(1500))))
+			replies[i] = list(integer(3), list(list(integer(7002), integer(1700000000), integer(1500))))
 		}
 	}
 	if n.refusal != "" {
@@ -266,6 +270,7 @@ func TestEndpointsReturnExpectedHTTPStatus(t *testing.T) {
 		{"/readyz", fakeNode{err: context.DeadlineExceeded}, nil, 503, "overloaded"},
 		{"/metrics", fakeNode{err: context.DeadlineExceeded}, nil, 503, "overloaded"},
 		{"/metrics", fakeNode{}, login, 200, "redis_up 1\n"},
+		{"/metrics", fakeNode{isUnready: true}, login, 200, "redis_up 0\n"},
 		{"/metrics", fakeNode{refusal: "NOAUTH who?"}, nil, 401, "who?"},
 		{"/metrics", fakeNode{refusal: "WRONGPASS no"}, login, 401, "no"},
 		{"/metrics", fakeNode{refusal: "NOPERM no"}, login, 403, "no"},

@@ -25,10 +25,20 @@ var zeros = map[string][]string{
 	"CPU": {"used_cpu_sys_children", "used_cpu_user_children"},
 }
 
+// decimals has the decimal places of the fields in zeros that Redis does not print as integers. Telegraf takes the type
+// of a field from its text, and InfluxDB drops a point whose field has had another type.
+var decimals = map[string]string{
+	"current_fork_perc":      ".00",
+	"expired_stale_perc":     ".00",
+	"used_cpu_sys_children":  ".000000",
+	"used_cpu_user_children": ".000000",
+}
+
 // AppendZeros appends the fields that are always 0 in the section with the given title.
 func AppendZeros(b []byte, title string) []byte {
 	for _, name := range zeros[title] {
-		b = append(append(b, name...), ":0\r\n"...)
+		b = append(append(b, name...), ":0"...)
+		b = append(append(b, decimals[name]...), "\r\n"...)
 	}
 	return b
 }

@@ -77,7 +77,7 @@ func TestMetricsPageIsUpToDate(t *testing.T) {
 	p := newPage("Metrics and INFO fields", "cluster/node/web and cluster/node/acceptance/reference/info_test.go")
 	p.block("A node with [http-port](configuration.md#http-port) serves Prometheus metrics at `/metrics`. Metrics " +
 		"whose names start with `redis_` have the names and types of redis_exporter, so that existing dashboards " +
-		"and alerts work. All values describe the node that is scraped, unless the description says otherwise.")
+		"and most alerts work. All values describe the node that is scraped, unless the description says otherwise.")
 	var own, ofRedis [][]string
 	var constant []string
 	for _, m := range readMetrics(t) {
