@@ -69,14 +69,34 @@ func TestCopyToAFullCacheIsPacedFromAModerateSpeed(t *testing.T) {
 
 	c, _, f := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
 	stream := f.receiver.incoming.stream
-	c.writeFreely(c.node(1), 7*time.Second, func() bool { return f.receiver.acceptedStream == stream })
+	c.writeRate(c.node(1), 100, 7*time.Second)
+	if f.receiver.acceptedStream != stream {
+		t.Error("the first copy has not arrived, although the link carries the load")
+	}
 
 	c, l, _ := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 100 << 10 })
-	if rate := c.writeRate(c.node(1), 100, 15*time.Second); rate < 500 {
+	if rate := c.writeRate(c.node(1), 10, 15*time.Second); rate < 500 {
 		t.Errorf("a slow link leaves %.0f of 1000 writes per second", rate)
 	}
 	if m := l.status().Members[1]; !m.Outpaced || m.Unpaced != "slow" {
 		t.Errorf("the status of the slow member is %+v", m)
+	}
+}
+
+// The link has a moderate speed, and carries less than half of the load.
+func TestCopyThatIsSlowerThanTheLoadIsNotPaced(t *testing.T) {
+	tier.Medium(t)
+	small := func(cfg *Config) {
+		fullCache(true)(cfg)
+		cfg.SnapshotBytes = 64 << 10
+	}
+
+	c, l, _ := joinFilled(t, 8<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
+	if rate := c.writeRate(c.node(1), 1000, 20*time.Second); rate < 500 {
+		t.Errorf("the copies leave %.0f of 1000 writes per second", rate)
+	}
+	if m := l.status().Members[1]; !m.Outpaced || m.Unpaced != "load" {
+		t.Errorf("the status of the member is %+v", m)
 	}
 }
 

@@ -142,7 +142,7 @@ type MemberStatus struct {
 	Former       bool // Former is true if the membership has ended, but the Raft group still lists the node.
 	Replaced     bool // Replaced is true for a former member whose name or address belongs to a new member.
 
-	// Unpaced is "slow" or "attempts" if this leader abandons its copies of the data for the member for that reason.
+	// Unpaced is "slow", "load" or "attempts" if this leader abandons its copies for the member for that reason.
 	Unpaced string
 }
 

@@ -77,7 +77,7 @@ var infoFields = []struct{ section, name, text string }{
 	{"raft", "raft_brake_export_usec", "Microseconds for which writes were held for SAVE, replicas and moves."},
 	{"raft", "raft_outpaced_members", "Members that this leader sees unable to catch up at the present write rate."},
 	{"raft", "raft_outpaced", "IDs of those members."},
-	{"raft", "raft_unpaced", "Why the copies for those members are abandoned: `ID=slow` or `ID=attempts`."},
+	{"raft", "raft_unpaced", "Why the copies for those members are abandoned: `ID=slow`, `ID=load` or `ID=attempts`."},
 	{"raft", "raft_disk_slow", "1 if fsync is so slow that another node should be the leader."},
 	{"raft", "raft_disk_free_bytes", "Bytes that the node can still write to its data directory."},
 	{"raft", "raft_state_unfinished_seconds", "Time for which consistency checks have begun, and none has completed."},
