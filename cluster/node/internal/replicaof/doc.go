@@ -15,7 +15,8 @@
 // # Files
 //
 //	replicator.go  the task of the event loop, which opens and closes connections, and its needs (Host)
-//	link.go        one connection: its goroutine, its queue, acknowledgements, and REPLICAOF NO ONE
+//	link.go        one connection: its goroutine, its queue, and acknowledgements
+//	cutover.go     REPLICAOF NO ONE: the proof that all writes have arrived
 //	fullsync.go    the full synchronization from an RDB file
 //	stream.go      the translation of the replication stream into log operations, and the handover of a database
 //	proposals.go   the log entries of a connection: their sizes, pacing and retries

@@ -24,7 +24,8 @@ type sourceLink struct {
 	addr    string
 	source  Source
 	from    engine.Following // the replication state when the link was created
-	endOnly bool             // do not connect, and only propose the end of replication
+	cutover cutover          // the state of REPLICAOF NO ONE when the link was created
+	goal    streamGoal
 
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
@@ -35,7 +36,6 @@ type sourceLink struct {
 	state     atomic.Value // a string as in the reply to ROLE: connecting, sync or connected
 	received  atomic.Int64 // the replication offset up to which commands were received
 	applied   atomic.Int64 // the replication offset that is applied; negative until a full copy has arrived
-	until     atomic.Int64 // the offset at which REPLICAOF NO ONE stops reading; 0 if not set
 	grewMs    atomic.Int64 // when the event loop last saw new bytes arrive, in Unix milliseconds
 	mayLeave  atomic.Bool  // the source shard may now hand over the moving database
 	enoughUp  atomic.Bool  // enough nodes of this shard are up to take over the moving database
@@ -55,7 +55,6 @@ type sourceLink struct {
 	bytes     int        // the total size of the queued and in-flight entries
 	finishing bool       // REPLICAOF NO ONE was called
 	mustAck   bool
-	endKnown  bool // the search for the source's final offset has begun (findEnd)
 
 	// Only the event loop uses the following fields.
 	began         uint64 // identifies the run of replication that the link belongs to (Following.Began)
@@ -66,8 +65,8 @@ type sourceLink struct {
 	againAt       time.Duration
 	wasUp         bool // the link has reached the state "connected"
 	isCounted     bool
-	counted       int64 // received bytes that were already added to the statistics
-	finishAt      time.Duration
+	counted       int64         // received bytes that were already added to the statistics
+	finishBy      time.Duration // the deadline of this link after REPLICAOF NO ONE
 	ackAt         time.Duration
 	copyAt        time.Duration
 	nextAt        time.Duration // when the next step of a copy may be proposed
@@ -95,6 +94,7 @@ func newSourceLink(f *Replicator, from engine.Following) *sourceLink {
 	l.state.Store("connecting")
 	l.noteSettings()
 	l.applied.Store(-1)
+	l.goal.offset.Store(-1)
 	l.grewMs.Store(f.Clock.UnixMs())
 	return l
 }
@@ -132,29 +132,6 @@ func (l *sourceLink) dials(c io.Closer) {
 	if l.ctx.Err() != nil {
 		c.Close()
 	}
-}
-
-// dialMax is how long REPLICAOF NO ONE waits for a source that does not reply.
-const dialMax = time.Second
-
-// finish handles REPLICAOF NO ONE: replication stops after everything that the source has written so far is received.
-// A later call gives up if the connection was not established within dialMax.
-func (l *sourceLink) finish(now time.Duration) {
-	if !l.isFinishing() {
-		l.finishAt = now
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.finishing = true
-		l.changed.Broadcast()
-	} else if now-l.finishAt >= dialMax && l.state.Load() == "connecting" && !l.endOnly {
-		l.close(errors.New("the primary does not reply"))
-	}
-}
-
-func (l *sourceLink) isFinishing() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.finishing
 }
 
 func (l *sourceLink) status() resp.SourceLink {
@@ -195,32 +172,41 @@ func (l *sourceLink) serve() error {
 }
 
 func (l *sourceLink) follow() error {
-	if l.endOnly {
-		return l.end()
+	switch lacksCopy := l.from.Copying || l.from.ID == ""; {
+	case l.cutover.fault != nil:
+		return l.fail(l.cutover.fault)
+	case l.from.Ending && lacksCopy:
+		return l.leaveWithoutCopy()
 	}
+
 	reported := l.askSettings(settingsTimeMax) // before PSYNC, after which the primary is busy with its snapshot
 	c, err := l.dial()
-	if errors.Is(err, source.ErrCluster) || errors.Is(err, source.ErrOwn) {
+	switch {
+	case errors.Is(err, source.ErrCluster), errors.Is(err, source.ErrOwn):
 		return l.fail(err)
-	} else if err != nil {
+	case l.from.Ending && isAbsent(err):
+		return l.leaveAbsent()
+	case err != nil:
 		return err
 	}
 	defer c.Close()
+
 	id, _, isFull := c.Stream()
-	if isFull && l.isFinishing() {
-		return l.end()
+	isEnding := l.from.Ending || l.isFinishing()
+	if isFull && isEnding {
+		return l.fail(errCannotResume)
 	}
 	s := stream{link: l, conn: c}
 	if isFull {
 		l.state.Store("sync")
-		l.f.sources.Go(func() { l.acknowledge(c) })
+		l.f.sources.Go(func() { l.acknowledge(c, id) })
 		if s.db, err = l.copy(c, reported); err == nil {
 			l.connected(c)
 		}
 	} else if err = l.checkSettings(reported); err == nil {
 		s.db = l.from.DB
 		l.connected(c)
-		l.f.sources.Go(func() { l.acknowledge(c) })
+		l.f.sources.Go(func() { l.acknowledge(c, id) })
 		if id != l.from.ID {
 			err = l.continueAs(id)
 		}
@@ -231,7 +217,7 @@ func (l *sourceLink) follow() error {
 	if err != nil || s.arrived {
 		return err
 	}
-	if err := l.checkSettings(l.askSettings(dialMax)); err != nil {
+	if err := l.checkSettings(l.askSettings(lastSettingsTimeMax)); err != nil {
 		return err
 	}
 	return l.end()
@@ -271,13 +257,6 @@ func (l *sourceLink) connected(c SourceConn) {
 	l.state.Store("connected")
 	l.f.log.Info("replicating from the Redis primary", "source", l.addr, "offset", offset)
 	l.acknowledgeNow()
-}
-
-// end proposes the end of replication after all received data, and waits until it is applied. The cluster then accepts
-// writes from clients again.
-func (l *sourceLink) end() error {
-	return l.step(func(b *engine.BatchWriter, began uint64) { b.EndFollowing(began) },
-		func(f engine.Following, _ uint64) bool { return f.Began == 0 })
 }
 
 // fail stops replication because of an error that a reconnection would not fix. It records fault in the Raft log, and
@@ -383,49 +362,26 @@ func (l *sourceLink) acknowledgeNow() {
 
 // acknowledge runs on its own goroutine until the link closes. On each request, it sends the source the applied
 // replication offset, which covers only data that a majority of the nodes stores.
-func (l *sourceLink) acknowledge(c SourceConn) {
+// After REPLICAOF NO ONE, it also asks the source where the stream id ends.
+func (l *sourceLink) acknowledge(c SourceConn, id string) {
+	isFinishing := false
 	for {
 		l.mu.Lock()
-		for !l.mustAck && l.finishing == l.endKnown && l.ctx.Err() == nil {
+		for !l.mustAck && l.finishing == isFinishing && l.ctx.Err() == nil {
 			l.f.sources.Wait(l.changed)
 		}
-		findsEnd := l.finishing && !l.endKnown
 		l.mustAck = false
-		l.endKnown = l.finishing
+		isFinishing = l.finishing
 		l.mu.Unlock()
 		if l.ctx.Err() != nil {
 			return
 		}
-		if findsEnd {
-			l.findEnd(c)
+		if isFinishing && !l.goal.isKnown() {
+			l.findGoal(c, id)
 		}
 		if err := c.Acknowledge(l.applied.Load()); err != nil {
 			l.close(err)
 			return
 		}
-	}
-}
-
-// finishPause is how long REPLICAOF NO ONE tolerates silence from the source while it waits for the source's remaining
-// writes.
-const finishPause = 5 * time.Second
-
-// findEnd asks the source for its current offset after REPLICAOF NO ONE, and makes replication stop at that offset. If
-// the source reports no offset, replication stops after 100 ms without data.
-func (l *sourceLink) findEnd(c SourceConn) {
-	if l.state.Load() != "connected" {
-		l.close(errors.New("replication was stopped before the full synchronization was complete"))
-		return
-	}
-	end, err := l.source.End(l.ctx)
-	if err != nil {
-		c.SetPatience(100 * time.Millisecond)
-		return
-	}
-	l.until.Store(max(end, 1))
-	if l.received.Load() >= end {
-		c.SetPatience(0)
-	} else {
-		c.SetPatience(finishPause)
 	}
 }

@@ -3,7 +3,6 @@ package replicaof
 import (
 	"errors"
 	"log/slog"
-	"net"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
@@ -66,7 +65,7 @@ type Replicator struct {
 	// replication starts or is asked to stop.
 	began   uint64
 	ending  bool
-	endAt   time.Duration // after REPLICAOF NO ONE, the deadline for fetching the source's remaining writes
+	cutover cutover
 	fault   string
 	failure resp.SourceLink // why the last link has ended
 	stall   stallWatch
@@ -79,9 +78,6 @@ const (
 	sourcePauseMax = 30 * time.Second
 	shardPause     = 200 * time.Millisecond
 	sourceTell     = time.Second
-	// endMax is how long REPLICAOF NO ONE keeps reconnecting to fetch the source's remaining writes. It is shorter
-	// than the time for which the client waits for the reply.
-	endMax = 10 * time.Second
 )
 
 // Enable lets the replicator connect to sources through s. A full synchronization stores its data in unlinked temporary
@@ -143,7 +139,7 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 	f.began = state.Began
 	if state.Ending && !f.ending {
 		f.retryAt = 0
-		f.endAt = now + endMax
+		f.cutover = cutover{deadline: now + endMax}
 	}
 	f.ending = state.Ending
 	if state.Began == 0 || state.Fault != "" || f.link != nil && f.link.began != state.Began {
@@ -187,7 +183,7 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 // next work. The argument move is nil if the source is a Redis primary.
 func (f *Replicator) advance(now time.Duration, ending bool, move *cluster.Move) (wake time.Duration) {
 	if ending {
-		f.link.finish(now)
+		f.link.finish(now, f.cutover.deadline)
 	}
 	if move != nil {
 		f.link.enoughUp.Store(f.Node.Awaits(*move) == "")
@@ -245,7 +241,9 @@ func (f *Replicator) drop() {
 func (f *Replicator) connect(state engine.Following) {
 	l := newSourceLink(f, state)
 	l.hasKeys = state.Move == 0 && len(f.Machine.State().Stats().DBs) > 0
-	l.endOnly = state.Ending && (f.Clock.TurnBegan() >= f.endAt || state.Copying || state.ID == "")
+	if state.Ending {
+		l.cutover = f.cutover
+	}
 	f.link = l
 	f.failure = resp.SourceLink{}
 	f.sources.Go(func() {
@@ -269,9 +267,7 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 		f.retryAt = f.Clock.TurnBegan() + 2*sourceTell // the other node announces its connection within this time
 		return
 	}
-	var dial *net.OpError
-	absent := errors.As(err, &dial) && dial.Op == "dial"
-	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: absent}
+	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: isAbsent(err)}
 	if !errors.Is(err, errOvertaken) {
 		f.failures.note(err.Error(), l.state.Load() != "connecting", f.Machine.State().Followed())
 	}
@@ -291,13 +287,11 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 		// clients may wait for the database
 		f.pause = shardPause
 	}
-	f.retryAt = f.Clock.TurnBegan() + f.pause
-	if l.isFinishing() && !l.endOnly {
-		f.retryAt = 0
-		if !l.wasUp { // the source is unreachable, so stop waiting for its remaining writes
-			f.endAt = 0
-		}
+	if l.isFinishing() {
+		f.cutover.noteFailure(f.Clock.TurnBegan(), l, err)
+		f.pause = sourcePauseMin
 	}
+	f.retryAt = f.Clock.TurnBegan() + f.pause
 	f.log.Warn("the connection to the Redis primary was lost; reconnecting", "source", l.addr, "error", err)
 }
 

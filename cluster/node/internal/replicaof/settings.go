@@ -26,8 +26,12 @@ var primaryDirectives = []string{
 // primary must have had the same error.
 const reportedPrefix = "primary:"
 
-// settingsTimeMax is the timeout for fetching the primary's settings at the start of a replication connection.
-const settingsTimeMax = 5 * time.Second
+// These are the timeouts for fetching the primary's settings at the start of a replication connection, and at the
+// cutover, for which clients wait.
+const (
+	settingsTimeMax     = 5 * time.Second
+	lastSettingsTimeMax = time.Second
+)
 
 // askSettings fetches the primary's settings that affect the results of replicated commands. A failure is only
 // recorded in l.settingsErr, because managed services deny CONFIG. The result is nil if the source is another shard.

@@ -2,6 +2,7 @@ package replicaof
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"sync"
@@ -26,7 +27,7 @@ type Sources interface {
 type Source interface {
 	// Dial connects, and asks to resume the replication stream id at offset. See source.Dial.
 	Dial(ctx context.Context, id string, offset int64) (SourceConn, error)
-	// End returns the source's current replication offset. It takes at most one second.
+	// End returns the source's current replication offset. It takes at most three seconds.
 	End(ctx context.Context) (offset int64, err error)
 }
 
@@ -47,7 +48,10 @@ type SourceConn interface {
 }
 
 // Redis implements Source for a Redis server on the real network.
-type Redis struct{ source.Options }
+type Redis struct {
+	source.Options
+	streamID string // the replication ID for which End asks; empty accepts any ID
+}
 
 // Dial implements Source by connecting to the source server and requesting replication from the given replication ID
 // and offset.
@@ -59,11 +63,27 @@ func (s Redis) Dial(ctx context.Context, id string, offset int64) (SourceConn, e
 	return redisConn{l}, nil
 }
 
-// End implements Source by asking the source server for its current replication offset, with a timeout of one second.
+// These errors of Redis.End mean that the primary has replied without a usable offset.
+var (
+	errNoOffset    = errors.New("the primary does not report its offset, for which masteruser needs +info")
+	errOtherStream = errors.New("the primary has a new replication ID")
+)
+
+// End implements Source by asking the source server for its current replication offset.
 func (s Redis) End(ctx context.Context) (offset int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	return source.End(ctx, s.Options)
+
+	id, offset, err := source.Position(ctx, s.Options)
+	switch isComparable := id != "" && s.streamID != ""; {
+	case err != nil:
+		return 0, err
+	case offset < 0:
+		return 0, errNoOffset
+	case isComparable && id != s.streamID:
+		return 0, errOtherStream
+	}
+	return offset, nil
 }
 
 // redisConn adapts a source.Link to the SourceConn interface.

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +37,7 @@ func (s *stream) receive() error {
 	l := s.link
 	for {
 		_, from, _ := s.conn.Stream()
-		if until := l.until.Load(); until != 0 && from >= until && !s.inside {
+		if l.goal.isReachedAt(from) && !s.inside {
 			return nil
 		}
 		if err := s.prepareArrival(); err != nil {
@@ -46,8 +45,8 @@ func (s *stream) receive() error {
 		}
 		args, err := s.conn.Next()
 		if err != nil {
-			if l.isFinishing() && errors.Is(err, os.ErrDeadlineExceeded) {
-				return nil // the source has nothing more to send
+			if s.isComplete(from, err) {
+				return nil
 			}
 			return err
 		}
@@ -60,6 +59,11 @@ func (s *stream) receive() error {
 			return fault
 		}
 		l.received.Store(to)
+		if l.goal.awaitsSilence() {
+			if err := s.awaitSilence(args[0]); err != nil {
+				return err
+			}
+		}
 		if to-from > sourceBytesMax { // the next command may need as much memory
 			l.waitApplied(sourceBytesMax)
 			collector.MakeRoom(int(to - from))
