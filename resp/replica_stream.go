@@ -76,8 +76,9 @@ type replicaStream struct {
 	only *engine.FeedOf
 	// told is the offset that the replica knows, which trails offset when a filter skips commands.
 	told int64
-	// ticket identifies the linearizable read that must finish before replication starts, or is 0.
-	ticket uint64
+	// ticket identifies the linearizable read that must succeed before replication starts, unless isCurrent is true.
+	ticket    uint64
+	isCurrent bool // isCurrent is true if this node has every write that was acknowledged before the request.
 }
 
 type replicaState uint8
@@ -101,6 +102,9 @@ var replicaStateNames = map[replicaState]string{
 const (
 	errNotFed engine.Error = "ERR replication to Redis requires a newer cluster feature level: " +
 		"finish the upgrade of all nodes first"
+	// After this prefix, a Redis replica keeps its data and its offset, and tries again.
+	errMayBeStale engine.Error = "NOMASTERLINK Can't SYNC while this node cannot confirm that its data is current: " +
+		"use another node, or SAVE for the data of this node"
 
 	// feedAheadMax is how long a replica that is ahead of this node waits for the node to catch up, before the replica
 	// gets a full synchronization instead.
@@ -248,9 +252,7 @@ func (f *replicaStream) begin(id string, offset int64) {
 	f.version.storesFile = f.rdbOnly
 	f.version.isFoxtail = f.version.isFoxtail || f.only != nil
 	s.replicaStreams.loaded.recall(c.host(), f.port, &f.version)
-	if f.only != nil {
-		f.ticket, _ = s.replica.Read()
-	}
+	f.ticket, f.isCurrent = s.replica.Read()
 	c.replyOff = true
 	c.noEvict = true
 	s.replicaStreams.conns = append(s.replicaStreams.conns, c)
@@ -284,6 +286,8 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 	for _, c := range l.conns {
 		f := c.replicaStream
 		switch {
+		case f.state == replicaWaits && c.life.Reached(flow.Closing):
+			continue
 		case f.state == replicaWaits:
 			f.start(id)
 		case f.rdbOnly: // No command stream follows the RDB file.
@@ -371,12 +375,20 @@ func (c *Conn) host() string {
 func (f *replicaStream) start(id string) {
 	c := f.conn
 	s := c.srv
+	f.isCurrent = f.isCurrent || f.ticket != 0 && f.ticket <= s.reads.readyTicket
+
 	switch {
-	case f.ticket > s.reads.readyTicket: // This node may not know yet, for example, that database 0 is partitioned.
+	case !f.isCurrent && f.only != nil: // This node may not know yet, for example, that database 0 is partitioned.
 		if s.now.Mono-f.since >= feedAheadMax {
 			c.kill() // This node is cut off from its shard. The receiving shard will try another node.
 		}
 		return
+	case !f.isCurrent && f.ticket > s.reads.failedTicket:
+		return
+	case !f.isCurrent:
+		f.refuse(errMayBeStale)
+	case s.source.isSynchronizing():
+		f.refuse(engine.ErrCopying)
 	case id == "" && !f.rdbOnly || s.gate.Has(flow.Applying):
 		return
 	// A stream that was started for a move lacks the graph links of vector sets, so wait for the full stream.
@@ -401,6 +413,12 @@ func (f *replicaStream) start(id string) {
 		f.offerCopy(s.engine().Snapshot(), target)
 	}
 	c.queueFlush()
+}
+
+// refuse replies to a waiting replica with an error, and closes the connection.
+func (f *replicaStream) refuse(why engine.Error) {
+	f.conn.out.Err(why)
+	f.conn.life.Advance(flow.Closing)
 }
 
 // canResume reports whether a partial resynchronization is possible from the replica's replication ID and offset.
@@ -760,6 +778,9 @@ func (f *replicaStream) lackedModules() (lacked []engine.Module) {
 // obstacle returns the reason why the replica cannot process the rest of the replication stream, such as a missing
 // module. It returns "" if replication can continue.
 func (f *replicaStream) obstacle() string {
+	if f.conn.srv.engine().Following().Copying { // The replica would report a healthy link with a part of the data.
+		return "a full synchronization is replacing the data of this cluster"
+	}
 	for m := range moduleCount {
 		if f.conn.srv.engine().FeedLog().NeedsModuleAfter(m, f.offset) && f.lacksModule(m) {
 			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +

@@ -121,6 +121,22 @@ func TestPartitionedNodeServesNoStaleDatabaseCopy(t *testing.T) {
 	}
 }
 
+func TestNodeThatCannotReadRefusesSync(t *testing.T) {
+	h := newHarness(t)
+	h.srv.background = func(_, _ func()) { t.Error("a copy has begun") }
+	h.rep.status.Level = 2
+	h.rep.atOnce = false
+	tool := h.dial()
+	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1")
+	tool.expect("", "SYNC")
+
+	h.srv.ReadsFailed(tool.replicaStream.ticket)
+	h.rest(tool)
+	if got := tool.got(); got != "-"+string(errMayBeStale)+"\r\n" {
+		t.Errorf("got %q, want %s", got, errMayBeStale)
+	}
+}
+
 // resumedShard returns the connection of a shard that asks for the stream of database 0 after an offset.
 func resumedShard(h *harness, offset int64) *testConn {
 	sock := newSocket()

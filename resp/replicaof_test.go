@@ -70,6 +70,36 @@ func TestCutOverWhileTheSourceRefuses(t *testing.T) {
 	}
 }
 
+func TestNoWaitGivesUpOnASilentSource(t *testing.T) {
+	c, _ := newReplica(t)
+	c.expect("", "REPLICAOF", "NO", "WAIT")
+	c.h.now.Mono += abandonPause
+	c.h.rest(c)
+	c.h.rest(c)
+	if got := c.got(); got != "+OK\r\n" {
+		t.Fatalf("got %q, want OK", got)
+	}
+	c.expect("+OK\r\n", "SET", "k", "v")
+}
+
+func TestNoCopyLeavesDuringAFullSynchronization(t *testing.T) {
+	for _, isLoading := range []bool{false, true} {
+		c, step := newReplica(t)
+		h := c.h
+		h.srv.background = func(_, _ func()) { t.Error("a copy has begun") }
+		if isLoading {
+			step((*engine.BatchWriter).BeginCopy)
+		} else {
+			h.srv.SetSource(SourceLink{Status: "sync"})
+		}
+		h.rest()
+
+		for _, command := range []string{"SAVE", "BGSAVE", "SYNC"} {
+			c.expectError("LOADING", command)
+		}
+	}
+}
+
 // wantedMoves are Shards that know only their moves.
 type wantedMoves struct {
 	Shards

@@ -27,6 +27,8 @@ var errorSections = []struct {
 		{"MASTERDOWN", "The node found no leader or did not catch up within `failover-hold`, the shard has lost " +
 			"all its data, or a later request of the pipeline overtook the command while its database moved.", "No",
 			"Yes, preferably on another node. If the error persists, run `foxtail status`."},
+		{"NOMASTERLINK", "`SYNC` or `PSYNC` reached a node whose data may be stale.", "Not a write",
+			"Yes, preferably on another node."},
 		{"CLUSTERDOWN", "The node knows no leader to which it could redirect a cluster-mode client.", "No",
 			"Yes, preferably on another node."},
 		{"LOADING", "The node is starting or catching up, a full synchronization from Redis is in progress, " +
