@@ -48,7 +48,7 @@ func TestKeyThatExpiresDuringItsImportDoesNotBecomePermanent(t *testing.T) {
 func TestVerifyReportsAMissingKeyUnlessItHasExpired(t *testing.T) {
 	for untilMs, want := range map[int64]int{0: 1, 999_000: 0, 2_000_000: 1} {
 		v := verifier{report: report{log: func(string) {}}, node: replying(t, "+OK\r\n$-1\r\n:-2\r\n"+timeReply),
-			batch: []value.RDBRecord{{Key: []byte("k"), UntilMs: untilMs}}}
+			batch: []value.RDBRecord{{Key: []byte("k"), Value: dump(t, []string{"SET", "k", "v"}), UntilMs: untilMs}}}
 		if err := v.flush(); err != nil || v.differs != want {
 			t.Errorf("expiry at %d: got %d differences and %v, want %d", untilMs, v.differs, err, want)
 		}

@@ -9,9 +9,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/fsync"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -24,7 +24,7 @@ const exportUsage = `foxtail export FILE writes all data of a running cluster in
 The file has the lowest RDB version that can hold the data: version 10 (Redis 7.0), unless hash
 fields expire (Redis 7.4) or set members expire (Redis 8.12; not supported by Valkey). JSON
 documents and vector sets need a server with those modules. Search indexes are not exported.
-A cluster with several shards needs one export for each shard, with --shard.
+A cluster with several shards needs one export for each shard, with --shard. The FILE - is the standard output.
 
 ` + access.Usage + "\n\n"
 
@@ -75,11 +75,7 @@ func checkShard(ask askFunc, wanted uint) error {
 		return nil
 	}
 
-	field := func(name string) string {
-		_, rest, _ := strings.Cut(info.Str, name+":")
-		text, _, _ := strings.Cut(rest, "\r")
-		return cmp.Or(text, "1") // Redis has no such fields.
-	}
+	field := func(name string) string { return cmp.Or(infoField(info.Str, name), "1") } // Redis has no such fields.
 	own := field("raft_shard")
 	hasOthers := own != "1" || field("raft_shards") != "1"
 
@@ -94,8 +90,7 @@ func checkShard(ask askFunc, wanted uint) error {
 	return nil
 }
 
-// export downloads an RDB file over the replication protocol into a temporary file, verifies it, and then renames it
-// to path.
+// export downloads an RDB file over the replication protocol into a file or a pipe.
 func export(ctx context.Context, to link.Options, path string) error {
 	began := time.Now()
 	from, err := link.Dial(ctx, to, "", 0)
@@ -110,12 +105,39 @@ func export(ctx context.Context, to link.Options, path string) error {
 	}
 	defer from.Close()
 	defer context.AfterFunc(ctx, from.Close)()
+
+	switch {
+	case isStandardOutput(path):
+		return interruptibly(ctx, func() error { return receive(from, os.Stdout) })
+	case isPipe(path):
+		return interruptibly(ctx, func() error { return receiveIntoPipe(from, path) })
+	}
+	return receiveFile(from, path, began)
+}
+
+func receive(from *link.Link, to *os.File) error {
+	if err := from.ReceiveCopy(to); err != nil {
+		return fmt.Errorf("the export is incomplete: %w", err)
+	}
+	return nil
+}
+
+func receiveIntoPipe(from *link.Link, path string) error {
+	pipe, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(receive(from, pipe), pipe.Close())
+}
+
+// receiveFile writes a temporary file, verifies it, and then renames it to path. It prints the time since began.
+func receiveFile(from *link.Link, path string, began time.Time) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // has no effect after a successful rename
-	err = from.ReceiveCopy(f)
+	err = receive(from, f)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -125,6 +147,9 @@ func export(ctx context.Context, to link.Options, path string) error {
 	keys, err := countKeys(f.Name())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
+	}
+	if err == nil {
+		err = fsync.Dir(filepath.Dir(path))
 	}
 	if err == nil {
 		fmt.Printf("keys: %d (%s)\n", keys, time.Since(began).Round(10*time.Millisecond))

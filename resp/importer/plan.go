@@ -152,11 +152,16 @@ func (p *plan) withFate(name string, exists bool) string {
 	return name
 }
 
-// library adds a library of functions, whose code starts with "#!lua name=NAME".
-func (p *plan) library(code []byte) error {
+// libraryName returns the name of a library of functions, whose code starts with "#!lua name=NAME".
+func libraryName(code []byte) string {
 	head, _, _ := strings.Cut(string(code), "\n")
 	_, name, _ := strings.Cut(head, "name=")
-	name = strings.Trim(name, "\"' \t\r")
+	return strings.Trim(name, "\"' \t\r")
+}
+
+// library adds a library of functions.
+func (p *plan) library(code []byte) error {
+	name := libraryName(code)
 	replies, err := p.node.ask([]string{"FUNCTION", "LIST", "LIBRARYNAME", name})
 	if err == nil {
 		p.functions = append(p.functions, p.withFate(fmt.Sprintf("library %q", name), len(replies[0].Elems) > 0))

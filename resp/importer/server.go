@@ -2,6 +2,7 @@ package importer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,8 @@ type master struct {
 	in     *bufio.Reader
 	stop   func() bool
 	dbs    []int
-	oldTTL bool // the server lacks PEXPIRETIME, so PTTL is used
+	oldTTL bool   // the server lacks PEXPIRETIME, so PTTL is used
+	info   string // the reply to INFO when the import connected
 }
 
 // replyBytesMax leaves room for the DUMP of any key.
@@ -157,13 +159,22 @@ func (s *server) connect(ctx context.Context, node *access.Node) error {
 		return err
 	}
 	s.masters = append(s.masters, m)
-	replies, err := m.ask([]string{"INFO", "keyspace"}, []string{"PEXPIRETIME", ""})
+	replies, err := m.ask([]string{"INFO", "keyspace"}, []string{"PEXPIRETIME", ""}, []string{"INFO"})
 	if err != nil {
 		return err
 	}
-	if replies[0].IsError() {
+	m.info = replies[2].Str
+
+	switch {
+	case replies[0].IsError():
 		return fmt.Errorf("%s does not list its databases: %s", node.Addr, replies[0].Str)
+	case infoField(m.info, "sentinel_masters") != "":
+		return fmt.Errorf("%s is a Sentinel, which has no data: name the primary, which SENTINEL MASTERS lists",
+			node.Addr)
+	case infoField(m.info, "loading") == "1":
+		return fmt.Errorf("%s is still loading its data: repeat the command later", node.Addr)
 	}
+
 	m.oldTTL = replies[1].IsError()
 	for line := range strings.Lines(replies[0].Str) { // db0:keys=5,expires=0,...
 		var db, keys int
@@ -174,7 +185,81 @@ func (s *server) connect(ctx context.Context, node *access.Node) error {
 			s.otherKeys += keys
 		}
 	}
+	return s.addUnlistedDatabases(m, replies[0].Str)
+}
+
+// addUnlistedDatabases adds the databases that may have keys although the reply to INFO keyspace omits them. Some
+// services list no databases, and Foxtail cannot list those of a shard that is down.
+func (s *server) addUnlistedDatabases(m *master, keyspace string) error {
+	isFoxtail := infoField(m.info, "raft_node_id") != ""
+	switch {
+	case s.at.HasDatabase:
+		m.dbs = []int{s.at.Database}
+		return nil
+	case len(m.dbs) > 0 && !isFoxtail:
+		return nil
+	}
+
+	dbs, refusal, err := m.selectableDatabases()
+	if err != nil {
+		return err
+	}
+	if strings.HasPrefix(refusal, "NOPERM") && !strings.Contains(keyspace, "# Keyspace") {
+		return fmt.Errorf("%s lists no databases, and refuses SELECT (%s): name the database in the URL",
+			m.conn.RemoteAddr(), refusal)
+	}
+
+	m.dbs = append(m.dbs, dbs...)
+	slices.Sort(m.dbs)
+	m.dbs = slices.Compact(m.dbs)
 	return nil
+}
+
+// selectableMax ends the search for databases at a server that accepts every SELECT.
+const selectableMax = 1024
+
+// selectableDatabases returns the databases below the first one that SELECT refuses, and that refusal. Every server
+// has database 0.
+func (m *master) selectableDatabases() (dbs []int, refusal string, err error) {
+	dbs = []int{0}
+	for db := 1; db < selectableMax; db++ {
+		replies, err := m.ask([]string{"SELECT", strconv.Itoa(db)})
+		if err != nil {
+			return nil, "", err
+		}
+
+		switch reply := replies[0]; {
+		case !reply.IsError():
+			dbs = append(dbs, db)
+		case strings.HasPrefix(reply.Str, "ERR"), strings.HasPrefix(reply.Str, "NOPERM"):
+			return dbs, reply.Str, nil
+		default: // A temporary error, such as -BUSY, does not show that the database is missing.
+			return nil, "", errors.New("SELECT: " + reply.Str)
+		}
+	}
+	return dbs, "", nil
+}
+
+// infoField returns the value of the named field in a reply to INFO, or "" if the field is missing.
+func infoField(info, name string) string {
+	_, rest, _ := strings.Cut("\n"+info, "\n"+name+":")
+	text, _, _ := strings.Cut(rest, "\r")
+	return text
+}
+
+// checkLink reports missing data if the server is a replica without its primary, or was one when the import connected.
+func (m *master) checkLink(to reader) error {
+	replies, err := m.ask([]string{"INFO", "replication"})
+	if err != nil {
+		return err
+	}
+
+	isDown := func(info string) bool { return infoField(info, "master_link_status") == "down" }
+	if !isDown(m.info) && !isDown(replies[0].Str) {
+		return nil
+	}
+	return to.leaveOut("the latest data of the primary",
+		fmt.Sprintf("%s is a replica without a connection to its primary", m.conn.RemoteAddr()))
 }
 
 func (m *master) close() {
@@ -249,6 +334,9 @@ func (s *server) read(to reader) error {
 				return fmt.Errorf("%s, database %d: %w", m.conn.RemoteAddr(), db, err)
 			}
 		}
+		if err := m.checkLink(to); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -259,22 +347,38 @@ func (m *master) functions(to reader) error {
 	if err != nil {
 		return err
 	}
-	if v := replies[0]; v.IsError() && !strings.Contains(v.Str, "unknown command") {
-		to.note("functions of the source, if there are any, were skipped: " + v.Str)
+
+	list := replies[0]
+	hasLibraries := cmp.Or(infoField(m.info, "number_of_libraries"), "0") != "0"
+	switch {
+	case list.IsError() && hasLibraries:
+		return to.leaveOut("the code of the functions", list.Str)
+	case list.IsError() && !strings.Contains(list.Str, "unknown command"):
+		to.note("functions of the source, if there are any, were skipped: " + list.Str)
 	}
-	for _, library := range replies[0].Elems {
-		for i := 0; i+1 < len(library.Elems); i += 2 {
-			if library.Elems[i].Str == "library_code" {
-				if err := to.record(&value.RDBRecord{Function: []byte(library.Elems[i+1].Str)}); err != nil {
-					return err
-				}
-			}
+
+	for _, library := range list.Elems {
+		if err := to.record(&value.RDBRecord{Function: []byte(library.Field("library_code").Str)}); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 func (s *server) database(m *master, db int, to reader) error {
+	return m.scan(db, func(keys []client.Value) (err error) {
+		if _, isPlan := final(to).(*plan); isPlan {
+			keys, err = m.names(db, keys, to)
+		}
+		if err != nil || len(keys) == 0 {
+			return err
+		}
+		return s.values(m, db, keys, to)
+	})
+}
+
+// scan selects a database, and calls each for every page of its keys.
+func (m *master) scan(db int, each func(keys []client.Value) error) error {
 	selected, err := m.ask([]string{"SELECT", strconv.Itoa(db)})
 	if err != nil {
 		return err
@@ -291,14 +395,7 @@ func (s *server) database(m *master, db int, to reader) error {
 			return errors.New("SCAN: " + page[0].Str)
 		}
 		cursor = page[0].Elems[0].Str
-		keys := page[0].Elems[1].Elems
-		if _, isPlan := final(to).(*plan); isPlan {
-			keys, err = m.names(db, keys, to)
-		}
-		if err == nil {
-			err = s.values(m, db, keys, to)
-		}
-		if err != nil {
+		if err := each(page[0].Elems[1].Elems); err != nil {
 			return err
 		}
 		if cursor == "0" {
@@ -349,13 +446,27 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 	replies = replies[1:]
 	for i, k := range keys {
 		dump, until := replies[2*i], replies[2*i+1]
+		if dump.Null && until.Int != -2 { // A writer may have created the key again between the two commands.
+			again, err := m.ask([]string{"DUMP", k.Str}, []string{ttl, k.Str})
+			if err != nil {
+				return err
+			}
+			dump, until = again[0], again[1]
+		}
+
 		s.done++
 		to.progress(s.done, max(s.keys, s.done))
 		switch {
 		case dump.IsError() || until.IsError():
 			return fmt.Errorf("key %q: %s%s", k.Str, dump.Str, until.Str)
-		case dump.Null || until.Int == -2:
+		case until.Int == -2:
 			continue // the key was deleted or has expired since SCAN, or between the two commands
+		case dump.Null: // Some servers dump only strings.
+			what := fmt.Sprintf("key %q in database %d", k.Str, db)
+			if err := to.leaveOut(what, "the key exists, but the source replies nil to DUMP"); err != nil {
+				return err
+			}
+			continue
 		}
 		r := &value.RDBRecord{DB: db, Key: []byte(k.Str), Value: []byte(dump.Str), UntilMs: max(until.Int, 0)}
 		if m.oldTTL && until.Int >= 0 { // A PTTL of 0 is the last millisecond, and not "no expiry".

@@ -2,10 +2,12 @@ package importer
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,9 +22,10 @@ import (
 type source []sourceFile
 
 type sourceFile struct {
-	path   string
-	data   []byte
-	mapped bool // data is memory-mapped, and must be unmapped
+	path    string
+	data    []byte
+	mapped  bool // data is memory-mapped, and must be unmapped
+	isPiped bool // data has come through a pipe, so an incomplete end means a broken transfer instead of a crash
 }
 
 // filesAt resolves a path, which may be a data file, an AOF manifest or a directory, into the data files to read in
@@ -57,6 +60,18 @@ func filesAt(path string) ([]string, error) {
 	return filesAt(newest)
 }
 
+// openPath opens a pipe, or the files that path names.
+func openPath(ctx context.Context, path string) (source, error) {
+	if isPipe(path) {
+		return openPipe(ctx, path)
+	}
+	return openSource(path)
+}
+
+func emptyError(path string) error {
+	return fmt.Errorf("%s has 0 bytes, as after a failed copy; even the RDB file of an empty server has a header", path)
+}
+
 func openSource(path string) (s source, err error) {
 	paths, err := filesAt(path)
 	if err != nil {
@@ -64,11 +79,15 @@ func openSource(path string) (s source, err error) {
 	}
 	for _, p := range paths {
 		data, err := mapFile(p)
+		mayBeEmpty := strings.HasSuffix(p, ".aof") // An AOF has no header.
+		if err == nil && len(data) == 0 && !mayBeEmpty {
+			err = emptyError(p)
+		}
 		if err != nil {
 			s.close()
 			return nil, err
 		}
-		s = append(s, sourceFile{p, data, true})
+		s = append(s, sourceFile{path: p, data: data, mapped: true})
 	}
 	return s, nil
 }
@@ -150,13 +169,17 @@ func mapFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+	return mapOpenFile(f)
+}
+
+func mapOpenFile(f *os.File) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil || info.Size() == 0 {
 		return nil, err
 	}
 	data, err := syscall.Mmap(int(f.Fd()), 0, int(info.Size()), syscall.PROT_READ, syscall.MAP_PRIVATE)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", f.Name(), err)
 	}
 	return data, nil
 }
@@ -186,6 +209,9 @@ type reader interface {
 	leaveOut(what, why string) error
 }
 
+// transferMark matches the end of a diskless transfer, which "redis-cli --rdb -" leaves after the checksum.
+var transferMark = regexp.MustCompile(`^[0-9a-f]{40}$`)
+
 // read passes the contents of all files to the reader, in order.
 func (s source) read(to reader) error {
 	for i, f := range s {
@@ -196,8 +222,10 @@ func (s source) read(to reader) error {
 		} else if value.IsRDBFile(rest) {
 			rest, err = readRDB(f, to)
 		}
-		if err == nil {
-			err = readAOF(f.data, len(f.data)-len(rest), i == len(s)-1, to)
+		endsWithMark := value.IsRDBFile(f.data) && transferMark.Match(rest)
+		if err == nil && !endsWithMark {
+			mayBeTorn := i == len(s)-1 && !f.isPiped
+			err = readAOF(f.data, len(f.data)-len(rest), mayBeTorn, to)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.path, err)

@@ -17,7 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// verifier checks that the cluster has the same keys and search indexes as an import source.
+// verifier checks that the cluster has the same keys, functions and search indexes as an import source.
 type verifier struct {
 	report
 	node    *master // the connection to the target cluster
@@ -27,6 +27,10 @@ type verifier struct {
 	differs int
 	compare comparer
 	slackMs int64 // the tolerance for expiry times, in milliseconds
+
+	sourceKeys keyHashes
+	extra      int           // the number of keys that only the cluster has
+	libraries  *client.Value // the cluster's reply to FUNCTION LIST, or nil before the source's first library
 }
 
 // shownMax is the maximum number of differences that are printed.
@@ -37,7 +41,7 @@ func newVerifier(ctx context.Context, node *access.Node, r report) (*verifier, e
 	if err != nil {
 		return nil, err
 	}
-	return &verifier{report: r, node: m, db: -1}, nil
+	return &verifier{report: r, node: m, db: -1, sourceKeys: keyHashes{}}, nil
 }
 
 func (v *verifier) command([][]byte) error { return errNoCommands }
@@ -45,8 +49,9 @@ func (v *verifier) progress(int, int)      {}
 
 func (v *verifier) record(r *value.RDBRecord) error {
 	if r.Function != nil {
-		return nil
+		return v.library(r.Function)
 	}
+	v.sourceKeys.add(r.DB, r.Key)
 	if missing, err := v.missing(r); missing {
 		return err
 	}
@@ -57,6 +62,34 @@ func (v *verifier) record(r *value.RDBRecord) error {
 		v.db = r.DB
 	}
 	v.batch = append(v.batch, *r)
+	return nil
+}
+
+// library compares the code of a library of functions in the source with the code in the cluster.
+func (v *verifier) library(code []byte) error {
+	if v.libraries == nil {
+		replies, err := v.node.ask([]string{"FUNCTION", "LIST", "WITHCODE"})
+		if err != nil {
+			return err
+		}
+		v.libraries = &replies[0]
+	}
+	has := func(field, want string) bool {
+		return slices.ContainsFunc(v.libraries.Elems, func(l client.Value) bool { return l.Field(field).Str == want })
+	}
+
+	name := libraryName(code)
+	what := fmt.Sprintf("library %q", name)
+	switch {
+	case v.libraries.IsError():
+		return v.leaveOut(what+" of the cluster", v.libraries.Str)
+	case has("library_code", string(code)):
+		v.same++
+	case has("library_name", name):
+		v.differ(what + " has different code")
+	default:
+		v.differ(what + " is missing")
+	}
 	return nil
 }
 
@@ -135,6 +168,8 @@ func (v *verifier) flush() error {
 	if err != nil { // The user may lack the permission for TIME.
 		nowMs = time.Now().UnixMilli()
 	}
+	v.compare.dueMs = nowMs + expiryMarginMs
+
 	for i := range v.batch {
 		r := &v.batch[i]
 		dump, until := replies[2*i], replies[2*i+1]
@@ -142,8 +177,12 @@ func (v *verifier) flush() error {
 		switch {
 		case dump.IsError():
 			return fmt.Errorf("key %q: %s", r.Key, dump.Str)
+		case until.IsError():
+			return fmt.Errorf("key %q: %s", r.Key, until.Str)
 		case (dump.Null || until.Int == -2) && r.UntilMs != 0 && r.UntilMs <= nowMs+expiryMarginMs:
 			continue // the key has expired since the source was read
+		case dump.Null && len(v.compare.read(r.Value, true)) == 0:
+			continue // all fields of the key have expired
 		case dump.Null:
 			what = "is missing"
 		case !v.sameDeadline(max(until.Int, 0), r.UntilMs):
@@ -166,11 +205,10 @@ func (v *verifier) sameDeadline(a, b int64) bool {
 	return a == b || a != 0 && b != 0 && max(a-b, b-a) <= v.slackMs
 }
 
-// end compares the remaining keys and prints the totals. It returns an error if there was any difference.
+// end prints the totals. It returns an error if there was any difference.
 func (v *verifier) end() error {
-	defer v.node.close()
-	if err := v.flush(); err != nil {
-		return err
+	if v.extra > 0 {
+		v.log(fmt.Sprintf("only in the cluster: %d keys, which an earlier import may have left", v.extra))
 	}
 	v.log(fmt.Sprintf("the same: %d; different: %d", v.same, v.differs))
 	if v.differs > 0 {
@@ -184,6 +222,7 @@ type comparer struct {
 	engine.Sink // receives the events of the private engine
 	state       *engine.Engine
 	fault       bool
+	dueMs       int64 // fields and members that expire by this Unix time may be gone on one side, and are ignored
 }
 
 func (c *comparer) same(a, b []byte) bool {
@@ -225,20 +264,43 @@ func (c *comparer) read(payload []byte, counts bool) []byte {
 		"zset": {"ZRANGE", "k", "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", "k", "FULL", "COUNT", "0"},
 		"ReJSON-RL": {"JSON.GET", "k"}, "MBbloom--": {"DUMP", "k"}, "trietype0": {"DUMP", "k"},
 	}
+	if reads[kind] == nil {
+		return payload
+	}
+
 	v := c.view(reads[kind]...)
 	if !counts {
 		v = withoutCounts(v)
 	}
-	size := map[string]int{"set": 1, "hash": 2}[kind]
-	if size == 0 {
-		return fmt.Append(nil, kind, v)
+	switch kind {
+	case "set":
+		return c.sortedWithExpiry(v.Elems, 1, "SPEXPIRETIME", "MEMBERS")
+	case "hash":
+		return c.sortedWithExpiry(v.Elems, 2, "HPEXPIRETIME", "FIELDS")
 	}
-	var groups []string
-	for i := 0; i+size <= len(v.Elems); i += size {
-		groups = append(groups, fmt.Sprint(v.Elems[i:i+size]))
+	return fmt.Append(nil, kind, v)
+}
+
+// sortedWithExpiry returns the canonical form of a set or hash, which is empty if all entries have expired. Each entry
+// consists of size elements. The command and its keyword read the expiry times of entries.
+func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, keyword string) []byte {
+	var entries [][]byte
+	for page := range slices.Chunk(elems, size*scanCount) {
+		request := []string{command, "k", keyword, strconv.Itoa(len(page) / size)}
+		for entry := range slices.Chunk(page, size) {
+			request = append(request, entry[0].Str)
+		}
+		times := c.view(request...).Elems
+
+		for i := range len(page) / size {
+			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.dueMs {
+				entries = append(entries, fmt.Append(nil, page[i*size:(i+1)*size], untilMs))
+			}
+		}
 	}
-	slices.Sort(groups)
-	return fmt.Append(nil, groups)
+
+	slices.SortFunc(entries, bytes.Compare)
+	return bytes.Join(entries, nil)
 }
 
 // withoutCounts removes from a reply to XINFO STREAM FULL the fields that streams before Redis 7.0 lack.

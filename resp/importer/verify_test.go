@@ -41,6 +41,9 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 	large := func(last string) []string {
 		return []string{"SET", "k", string(bytes.Repeat([]byte("x"), 1<<20)) + last}
 	}
+	expiringField := func(unixMs string) [][]string {
+		return [][]string{{"HSET", "k", "a", "1", "b", "2"}, {"HPEXPIREAT", "k", unixMs, "FIELDS", "1", "a"}}
+	}
 	for _, tc := range []struct {
 		a, b [][]string
 		same bool
@@ -50,13 +53,18 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 		{[][]string{{"SADD", "k", "a", "b"}}, [][]string{{"SADD", "k", "b", "a"}}, true},
 		{[][]string{{"HSET", "k", "a", "1", "b", "2"}}, [][]string{{"HSET", "k", "b", "2", "a", "1"}}, true},
 		{[][]string{{"HSET", "k", "a", "1", "b", "2"}}, [][]string{{"HSET", "k", "a", "2", "b", "1"}}, false},
+		{expiringField("4000000000000"), [][]string{{"HSET", "k", "a", "1", "b", "2"}}, false},
+		{expiringField("4000000000000"), expiringField("4000000000001"), false},
+		{expiringField("3000000000000"), [][]string{{"HSET", "k", "b", "2"}}, true},
+		{[][]string{{"SADD", "k", "a"}, {"SPEXPIREAT", "k", "4000000000000", "MEMBERS", "1", "a"}},
+			[][]string{{"SADD", "k", "a"}}, false},
 		{[][]string{{"RPUSH", "k", "a", "b"}}, [][]string{{"RPUSH", "k", "b", "a"}}, false},
 		{[][]string{{"SET", "k", "1"}}, [][]string{{"RPUSH", "k", "1"}}, false},
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[ 1 ]"}}, true},
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[2]"}}, false},
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"SET", "k", "[1]"}}, false},
 	} {
-		c := comparer{}
+		c := comparer{dueMs: 3_000_000_000_000}
 		if got := c.same(dump(t, tc.a...), dump(t, tc.b...)); got != tc.same {
 			t.Errorf("%.40q and %.40q: the same: %v", tc.a, tc.b, got)
 		}
