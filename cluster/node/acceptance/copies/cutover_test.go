@@ -1,10 +1,13 @@
 package copies
 
 import (
+	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
@@ -47,4 +50,78 @@ func TestCutoverRequiresCompletedFullSync(t *testing.T) {
 	expect("OK", "REPLICAOF", "NO", "ONE")
 	expect("theirs", "GET", "k")
 	expect("OK", "SET", "k", "new")
+}
+
+// cutOver sends REPLICAOF NO with the word ONE or WAIT, and returns an error reply as an error.
+func cutOver(t *testing.T, addr, word string) error {
+	t.Helper()
+	c := dial(t, addr)
+	c.Timeout = harness.WaitMax
+	v, err := c.Do("REPLICAOF", "NO", word)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if v.IsError() {
+		return errors.New(v.Str)
+	}
+	return nil
+}
+
+// Redis accepts one more write after each fault.
+func TestCutoverNeedsProofOfTheLastWrite(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	type fault func(*testing.T, *relay)
+	stalls := func(s stall, d time.Duration) fault { return func(_ *testing.T, r *relay) { r.stallFor(s, d) } }
+	replaced := func(t *testing.T, r *relay) {
+		other := emptyRedis(t)
+		r.update(func() { r.target = other })
+	}
+	const unconfirmed = "has not confirmed its last writes"
+
+	for _, tc := range []struct {
+		name, word string
+		deniesInfo bool
+		fault      fault
+		refusal    string // empty for the reply OK
+		value      string // the key's value in the cluster after OK
+	}{
+		{"long stall", "ONE", false, stalls(stallsEverything, time.Hour), unconfirmed, ""},
+		{"stuck stream", "ONE", false, stalls(stallsReplication, time.Hour), unconfirmed, ""},
+		{"stream that recovers", "ONE", false, stalls(stallsReplication, 6*time.Second), "", "last"},
+		{"late stream without INFO", "ONE", true, stalls(stallsReplication, time.Second), "", "last"},
+		{"unnoticed restart", "ONE", false, replaced, "cannot resume", ""},
+		{"nothing listens", "ONE", false, func(_ *testing.T, r *relay) { r.stop() }, "", "first"},
+		{"giving up", "WAIT", false, stalls(stallsEverything, time.Hour), "", "first"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			args := []string{"--repl-ping-replica-period", "1"}
+			if tc.deniesInfo {
+				args = append(args, "--rename-command", "INFO", "HIDDEN")
+			}
+			from, _ := redisServer(t, args...)
+			path := startRelay(t, from)
+			n := startInMemory(t)
+			mustAsk(t, from, "SET", "k", "first")
+			replicaOf(t, n.Addr(), path.addr())
+			waitForInfo(t, dial(t, n.Addr()), "master_link_status:up")
+
+			tc.fault(t, path)
+			mustAsk(t, from, "SET", "k", "last")
+			err := cutOver(t, n.Addr(), tc.word)
+
+			if tc.refusal != "" {
+				wantTexts(t, fmt.Sprint(err), tc.refusal)
+				wantTexts(t, replyOf(n.Addr(), "SET", "k", "early")(), "READONLY")
+				do(t, n, "REPLICAOF", "NO", "WAIT")
+			} else if got := do(t, n, "GET", "k"); err != nil || got != tc.value {
+				t.Errorf("got %v and the value %q, want OK and %q", err, got, tc.value)
+			}
+			if tc.deniesInfo {
+				waitForText(t, "needs +info", n.Log)
+			}
+			do(t, n, "SET", "k", "new")
+		})
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -53,12 +54,17 @@ func startFlakyBucket(t *testing.T) *flakyBucket {
 	return b
 }
 
+// withBucket makes a command use the S3 server at url.
+func withBucket(url string, cmd *exec.Cmd) *exec.Cmd {
+	cmd.Env = append(os.Environ(), "AWS_ENDPOINT_URL="+url, "AWS_ENDPOINT_URL_S3="+url, "AWS_REGION=us-east-1",
+		"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret")
+	return cmd
+}
+
 // foxtail runs a command of the program that uses the bucket, and must succeed.
 func (b *flakyBucket) foxtail(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := child.Command(harness.Binary(t), args...)
-	cmd.Env = append(os.Environ(), "AWS_ENDPOINT_URL="+b.url, "AWS_ENDPOINT_URL_S3="+b.url, "AWS_REGION=us-east-1",
-		"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret")
+	cmd := withBucket(b.url, child.Command(harness.Binary(t), args...))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("foxtail %q: %v\n%s", args, err, out)
