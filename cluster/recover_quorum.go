@@ -184,6 +184,9 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 		return true
 	}
 	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
+	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.end().Less(s.id.Lost[group]) {
+		now.Voters = voters // The lost end of the log may have added voters.
+	}
 	up := []uint64{s.id.Number}
 	for _, info := range there {
 		if info.Groups == nil {

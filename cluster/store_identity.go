@@ -55,6 +55,8 @@ type identity struct {
 	Boot string `json:"boot,omitempty"`
 	// Lost holds, by group, the last log entry that this node may have lost (log_loss.go).
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
+	// LostVoters holds, for the groups in Lost, the voters before the log lost its end (log_lost_end.go).
+	LostVoters map[uint32][]uint64 `json:"lost_voters,omitempty"`
 	// Gaps holds, by group, the highest term from which committed entries may be missing (log_gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
 	// RecoveredTerm is the highest term in Gaps that a disaster recovery has caused. Gaps up to this term are not
@@ -77,8 +79,9 @@ func (st *store) loadIdentity() (err error) {
 	return err
 }
 
-func readIdentity(log *wal.Log) (id identity, err error) {
-	b := log.Meta(wal.NodeMeta)
+func readIdentity(log *wal.Log) (identity, error) { return decodeIdentity(log.Meta(wal.NodeMeta)) }
+
+func decodeIdentity(b []byte) (id identity, err error) {
 	if len(b) == 0 {
 		return id, nil
 	}

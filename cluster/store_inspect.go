@@ -104,8 +104,15 @@ func (d *Directory) readIdentity(meta []byte) error {
 	return nil
 }
 
-// Damaged reports whether a node can't start from the directory.
+// Damaged reports whether the directory lacks data, or has data that must not be served.
 func (d *Directory) Damaged() bool { return d.Quarantined != nil || d.Log.Damaged() }
+
+// CanCatchUp reports whether the only damage is a lost end of the log, which the node repairs by itself when it starts.
+func (d *Directory) CanCatchUp() bool {
+	isDamaged := func(s wal.SnapReport) bool { return s.Err != nil }
+	hasOtherDamage := d.Quarantined != nil || slices.ContainsFunc(d.Log.Snapshots, isDamaged)
+	return !hasOtherDamage && d.Log.LostEnd != nil && canCatchUp(d.Log.Node, d.Log.LostEnd.Note)
+}
 
 // ErrNotDamaged is SetAside's error for a directory that a node can start from.
 var ErrNotDamaged = errors.New("nothing is wrong with the data directory; start the node without refill")

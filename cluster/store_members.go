@@ -75,6 +75,12 @@ func (st *store) loadSavedMembers() error {
 	return nil
 }
 
+// knowsMembers reports whether the node would look for its cluster if it had no log, instead of bootstrapping one.
+func (st *store) knowsMembers() bool {
+	members, err := loadMembers(st.cfg.FS, st.cfg.Dir, st.cfg.Announce)
+	return err == nil && len(members) > 0
+}
+
 // loadMembers reads the other members' addresses from the members file in dir. If the file does not exist, it returns
 // no members and no error.
 func loadMembers(disk wal.FS, dir string, own Addr) (members []Addr, err error) {

@@ -118,7 +118,7 @@ func (st *store) loadQuarantinedLogs() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w; this file only lists the history-* directories, so delete it to start", name, err)
 	}
 	for i := range *st.quarantinedLogs {
 		if a := &(*st.quarantinedLogs)[i]; a.Moving {

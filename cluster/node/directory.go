@@ -55,7 +55,7 @@ The command refuses to run if the files are intact.
 `
 
 // Check runs "foxtail check [DIR]", which verifies a backup or a stopped node's directory and prints a report. It
-// returns the exit code: 0 if a node can start from the data, 1 if the data is damaged, and 2 if the check could not
+// returns the exit code: 0 if the data is intact, 1 if the data is damaged, and 2 if the check could not
 // be completed.
 func Check(args []string) int {
 	flags := flag.NewFlagSet("foxtail check", flag.ContinueOnError)
@@ -83,6 +83,10 @@ func Check(args []string) int {
 		return 2
 	}
 	fmt.Print(d)
+	if d.CanCatchUp() {
+		fmt.Println("DAMAGED:", catchUpAdvice)
+		return 1
+	}
 	if d.Damaged() {
 		fmt.Println("DAMAGED:", checkAdvice)
 		return 1
@@ -91,15 +95,23 @@ func Check(args []string) int {
 	return 0
 }
 
+// catchUpAdvice is the advice of foxtail check for a log whose lost end the other members have.
+const catchUpAdvice = "a start is enough if the other members still exist. Delete no file, and start this node and " +
+	"all other members as usual: the node catches up by itself."
+
+// lastResortAdvice ends the advice for a node that cannot catch up by itself.
+const lastResortAdvice = "If the other members lack a quorum, foxtail status there names the next step. " +
+	"A single node must be restored from a backup, unless the error above names another remedy."
+
 // checkAdvice is the advice of foxtail check, which cannot know whether the node has await-refill.
 const checkAdvice = "no node will serve the data in this directory. If other members of the cluster are running, " +
 	"start this node, and run the command that its log names, normally \"foxtail control refill\". " +
-	"A single node must be restored from a backup."
+	lastResortAdvice
 
 // advice is the advice of a node that exits, and that foxtail control therefore cannot reach.
 const advice = "no node will serve the data in this directory. If other members of the cluster are running, start " +
 	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
-	"from the others. A single node must be restored from a backup."
+	"from the others. " + lastResortAdvice
 
 // isCorruption reports whether err means that the node's files are corrupted, or that its state has diverged from the
 // other nodes. Such data must not be served.

@@ -129,7 +129,7 @@ func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, 
 	case found.Log.Damaged():
 		fmt.Fprint(out, found)
 		return nil, errors.New("the directory is corrupted, and its data would be incomplete: " +
-			"recover another node, or an earlier copy of this directory")
+			"recover another node, or an earlier copy of this directory, unless the report names another remedy")
 	}
 	seed, err := randomSeed()
 	if err != nil {

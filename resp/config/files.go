@@ -15,7 +15,7 @@ import (
 // nodeFiles matches the files that a node creates in its data directory, in lower case because some file systems
 // ignore case.
 var nodeFiles = []string{
-	"wal-*", "snap-*", "lock", "members-*", "histories*", "history-*", "last-save", "applying",
+	"wal-*", "snap-*", "synced", "lock", "members-*", "histories*", "history-*", "last-save", "applying",
 	"temp-*.rdb", "*.tmp", "*.damaged*",
 }
 

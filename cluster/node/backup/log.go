@@ -174,7 +174,7 @@ func (s *span) skipUntil(ms int64) (skipped bool) {
 // IsNode reports whether a directory has the data of a node.
 func IsNode(dir string) bool {
 	names, err := wal.OS.List(dir)
-	return err == nil && slices.ContainsFunc(names, wal.IsDataFile)
+	return err == nil && (slices.ContainsFunc(names, wal.IsDataFile) || wal.WasUsed(wal.OS, dir))
 }
 
 // LockNode locks a data directory, so that no node starts there while the caller reads it. It creates no file. It

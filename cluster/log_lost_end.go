@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// A log can lose its end through an interrupted copy or a repair of the file system (invariant W9 of package wal). If
+// other nodes have the lost entries, the node starts under the rules of log_loss.go. Otherwise it refuses to start.
+//
+// The lost end may have changed the members, so that the rest of the log shows too few voters, or this node alone. The
+// node therefore keeps its membership outside the segments too (wal.Log.SetNote).
+
+// membershipNote is the membership of this node at the last sync of its log.
+type membershipNote struct {
+	Number       uint64              `json:"number"`
+	IsReplicated bool                `json:"replicated"` // other nodes can replace lost entries of the shard
+	Voters       map[uint32][]uint64 `json:"voters"`     // by group
+}
+
+// replicatedMembers is the number of members from which a shard can elect a leader without one of them.
+const replicatedMembers = 3
+
+// noteMembership brings the log's membershipNote up to date. It keeps the note while the groups pass through earlier
+// memberships, as they do after a restart or a loss of entries.
+func (st *store) noteMembership() {
+	data := st.groups.byID(st.groups.dataID())
+	isReplaying := slices.ContainsFunc(st.groups.all, func(g *group) bool {
+		return g.applied < min(g.commit, g.began.end.Index)
+	})
+	if st.cfg.InMemory || data == nil || isReplaying || len(st.id.LostVoters) > 0 {
+		return
+	}
+
+	note := membershipNote{
+		Number:       st.id.Number,
+		IsReplicated: len(data.members()) >= replicatedMembers && !data.isSoleVoter(),
+		Voters:       map[uint32][]uint64{},
+	}
+	for _, g := range st.groups.all {
+		note.Voters[g.id] = g.conf.GetVoters()
+	}
+
+	b, err := json.Marshal(note)
+	if err != nil {
+		panic(fmt.Sprintf("cluster: membership note: %v", err)) // numbers only
+	}
+	if st.log.SetNote(b) {
+		st.keepIdentity() // An idle node has no other sync that would store the note.
+	}
+}
+
+// canCatchUp implements wal.Options.CanCatchUp. A node that has lost even its admission cannot catch up, because it
+// no longer is the member that the other nodes know.
+func canCatchUp(storedIdentity, storedNote []byte) bool {
+	id, err := decodeIdentity(storedIdentity)
+	var note membershipNote
+	isReadable := err == nil && json.Unmarshal(storedNote, &note) == nil
+	return isReadable && note.IsReplicated && note.Number == id.Number
+}
+
+// recordLostEnd restricts this node's votes in all groups if the log has lost its end.
+func (ls *lossDetector) recordLostEnd() error {
+	lost := ls.store.lostEnd
+	if lost == nil {
+		return nil
+	}
+	var note membershipNote
+	if err := json.Unmarshal(lost.Note, &note); err != nil {
+		return fmt.Errorf("cluster: membership note: %w", err)
+	}
+
+	ls.cfg.Log.Error("the log has lost its end, and may lack entries that this node has acknowledged; the node will "+
+		"not vote until it has caught up. Start all other members, and check the disk", "file", lost.File)
+	ls.id.LostVoters = note.Voters
+	for _, id := range ls.groups.held() {
+		ls.note(id, wal.End{Term: lost.Term})
+	}
+
+	if err := ls.store.saveIdentity(); err != nil {
+		return err
+	}
+	return ls.store.log.AcceptLostEnd()
+}

@@ -1,0 +1,236 @@
+package cluster
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// logBytes returns the offset at which the records of the last segment end.
+func (d *testNode) logBytes() int64 {
+	segments := d.inspect().Log.Segments
+	return segments[len(segments)-1].Used
+}
+
+func (d *testNode) cutFile(name string, size int64) {
+	d.c.t.Helper()
+	f, err := d.fs.Open(name)
+	if err == nil {
+		err = f.Truncate(size)
+	}
+	if err != nil {
+		d.c.t.Fatal(err)
+	}
+}
+
+func (d *testNode) cutLog(size int64) {
+	name, _ := lastSegment(d.c.t, d)
+	d.cutFile(name, size)
+}
+
+func (d *testNode) deleteFile(name string) {
+	d.c.t.Helper()
+	if err := d.fs.Remove(name); err != nil {
+		d.c.t.Fatal(err)
+	}
+}
+
+func (c *testCluster) commit(data string) {
+	c.t.Helper()
+	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
+	o := c.leader().propose(data)
+	c.until("the write is acknowledged", 5*time.Second, func() bool { return o.applied == 1 })
+	c.run(200 * time.Millisecond)
+}
+
+// takeSnapshot returns the name of the new file.
+func (d *testNode) takeSnapshot(group uint32) string {
+	d.c.t.Helper()
+	isDone := false
+	d.n.Snapshot(group, func(err error) { isDone = err == nil })
+	d.kicked = true
+	d.c.until("the snapshot is written", 5*time.Second, func() bool { return isDone })
+	return d.n.Snapshots(group)[0].Path
+}
+
+func (d *testNode) offlineConfig() Config {
+	return Config{
+		Level: 1, Dir: "data", FS: d.fs, Announce: d.addr, Rand: rand.New(rand.NewPCG(1, 1)),
+		NewStateMachine: func(uint32) StateMachine { return &register{} },
+		Background:      func(work, done func()) { work(); done() },
+	}
+}
+
+// requireRefusal checks that repeated starts and the inspection report damage with the given text.
+func (d *testNode) requireRefusal(text string) {
+	d.c.t.Helper()
+	for range 2 {
+		if _, err := Open(d.offlineConfig()); !wal.IsDamage(err) || !strings.Contains(err.Error(), text) {
+			d.c.t.Fatalf("the start returns %v, want damage with %q", err, text)
+		}
+	}
+	if dir := d.inspect(); !dir.Damaged() || dir.CanCatchUp() || !strings.Contains(dir.String(), text) {
+		d.c.t.Fatalf("the inspection reports:\n%s", dir)
+	}
+}
+
+func (c *testCluster) requireEntries(want ...string) {
+	c.t.Helper()
+	c.until("all nodes have caught up", 20*time.Second, func() bool {
+		return c.settled() && !slices.ContainsFunc(c.nodes, func(d *testNode) bool {
+			return len(d.n.Lost)+len(d.n.LostVoters) > 0
+		})
+	})
+	for _, d := range c.nodes {
+		if !slices.Equal(d.sm.entries, want) {
+			c.t.Errorf("node %d has %q, want %q", d.i, d.sm.entries, want)
+		}
+	}
+}
+
+// growAndCut grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. The log of
+// node 1 then loses everything since before the growth. The nodes that lack the write follow node 1 in c.nodes.
+func growAndCut(t *testing.T, from, to int) *testCluster {
+	c := newTestCluster(t, 960, from, nil)
+	c.commit("early")
+	size := c.node(1).logBytes()
+	for len(c.nodes) < to {
+		c.join(c.addNode().i, 1)
+	}
+	c.until("all nodes vote", 20*time.Second, c.settled)
+
+	for _, d := range c.nodes[1 : to/2+1] {
+		c.kill(d.i)
+	}
+	c.commit("precious")
+	for _, d := range c.nodes {
+		c.kill(d.i)
+	}
+	c.node(1).cutLog(size)
+	return c
+}
+
+func TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders(t *testing.T) {
+	for _, size := range []struct{ from, to int }{{3, 3}, {1, 3}, {3, 5}} {
+		c := growAndCut(t, size.from, size.to)
+		if dir := c.node(1).inspect(); !dir.Damaged() || !dir.CanCatchUp() {
+			t.Fatalf("%+v: the inspection reports:\n%s", size, dir)
+		}
+		c.restart(1)
+		c.kill(1) // The restriction must survive a restart.
+
+		majority := size.to/2 + 1
+		for _, d := range c.nodes[:majority] {
+			c.restart(d.i)
+		}
+		c.run(4 * time.Second)
+		if l := c.leader(); l != nil {
+			t.Fatalf("%+v: node %d leads without the write", size, l.i)
+		}
+
+		for _, d := range c.nodes[majority:] {
+			c.restart(d.i)
+		}
+		c.requireEntries("early", "precious")
+	}
+}
+
+func TestLastSurvivorWithALostEndCanBeRecovered(t *testing.T) {
+	c := growAndCut(t, 1, 3)
+	d := c.node(1)
+	if _, _, err := OpenSurvivor(d.offlineConfig()); !wal.IsDamage(err) {
+		t.Fatalf("a recovery of the damaged directory returns %v", err)
+	}
+
+	c.restart(1)
+	c.kill(1)
+	n, _, err := OpenSurvivor(d.offlineConfig())
+	if err == nil {
+		err = n.Recover()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.kill(1)
+
+	c.nodes = c.nodes[:1]
+	c.restart(1)
+	c.requireEntries("early")
+}
+
+func TestNodeWithoutReplicasRefusesALostEnd(t *testing.T) {
+	for _, members := range []int{1, 2} {
+		c := newTestCluster(t, 961, members, nil)
+		d := c.node(members)
+		c.commit("early")
+		size := d.logBytes()
+		c.commit("late")
+		c.kill(d.i)
+		d.cutLog(size)
+		d.requireRefusal("delete data/synced")
+
+		d.deleteFile("data/synced")
+		c.restart(d.i)
+		c.requireEntries([]string{"early", "late"}[:members]...)
+	}
+}
+
+// The lost end has the record of a snapshot, and the node has deleted the snapshot that the rest of its log names.
+func TestLostEndWithTheRecordOfASnapshot(t *testing.T) {
+	for _, members := range []int{1, 3} {
+		c := newTestCluster(t, 962, members, nil)
+		d := c.node(members)
+		c.commit("first")
+		d.takeSnapshot(1)
+		size := d.logBytes()
+		c.commit("second")
+		d.takeSnapshot(1)
+		c.commit("third")
+		c.kill(d.i)
+		d.cutLog(size)
+
+		if members == 1 {
+			d.requireRefusal("does not help")
+			continue
+		}
+		for range 2 {
+			c.restart(d.i)
+			c.requireEntries("first", "second", "third")
+			c.kill(d.i)
+		}
+	}
+}
+
+func TestDirectoryWithoutItsLogDoesNotStartEmpty(t *testing.T) {
+	const segment, synced = "data/wal-0000000000000001.seg", "data/synced"
+	c := newTestCluster(t, 963, 1, nil)
+	d := c.node(1)
+	c.commit("precious")
+	snapshot := d.takeSnapshot(1)
+	c.kill(1)
+	d.cutLog(4096) // only the header
+	disk := d.fs
+
+	for _, deleted := range [][]string{{synced}, {segment}, {segment, synced}, {segment, snapshot}} {
+		d.fs = disk.Clone()
+		for _, name := range deleted {
+			d.deleteFile(name)
+		}
+		d.requireRefusal("is missing or empty")
+	}
+}
+
+func TestMemberWithoutItsLogRejoins(t *testing.T) {
+	c := newTestCluster(t, 964, 3, nil)
+	c.commit("precious")
+	c.kill(3)
+	segment, _ := lastSegment(t, c.node(3))
+	c.node(3).deleteFile(segment)
+
+	c.join(3, 1)
+	c.requireEntries("precious")
+}
