@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -136,6 +137,30 @@ func TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders(t *testing.T) {
 			c.restart(d.i)
 		}
 		c.requireEntries("early", "precious")
+	}
+}
+
+// The log is cut at many offsets, also within the bootstrap and the admissions.
+func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
+	tier.Medium(t)
+	for i := 1; i <= 2; i++ {
+		for size := int64(4096); ; size += 400 {
+			c := newTestCluster(t, 968, 3, nil)
+			c.commit("precious")
+			d := c.node(i)
+			c.kill(i)
+			if size >= d.logBytes() {
+				break
+			}
+
+			d.cutLog(size)
+			if dir := d.inspect(); dir.Number == 0 || dir.Damaged() && dir.Log.LostEnd == nil {
+				d.requireRefusal("DAMAGED")
+				continue
+			}
+			c.restart(i)
+			c.requireEntries("precious")
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"math/rand/v2"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +31,7 @@ func (c *testCluster) fill(n int, data string) {
 // damageLog flips a byte of a stopped node's log that is surely in a record.
 func (d *testNode) damageLog(off int64) {
 	d.c.t.Helper()
-	if err := d.fs.Corrupt(filepath.Join("data", "wal-0000000000000001.seg"), off, 1); err != nil {
+	if err := d.fs.Corrupt(d.inspect().Log.Segments[0].File, off, 1); err != nil {
 		d.c.t.Fatal(err)
 	}
 }

@@ -52,13 +52,14 @@ func TestEverySecLosesAtMostOneSecondOfWrites(t *testing.T) {
 
 func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) {
 	boot := "first"
-	c := newTestCluster(t, 141+seed, nodes, func(cfg *Config) {
+	c := newTestCluster(t, 143+seed, nodes, func(cfg *Config) {
 		cfg.Sync, cfg.Boot = EverySec, boot
 		cfg.WAL = wal.Options{} // with the usual sizes, these seeds lose writes
 	})
 	for _, d := range c.nodes {
 		d.slowDisk(time.Millisecond)
 	}
+	c.run(time.Second) // All logs are synced then, so that the disks stop at the same entry.
 	c.acknowledged(time.Second)
 	l := c.leader()
 	all := hang == nodes
