@@ -48,6 +48,7 @@
 //
 // Faults never exceed what Foxtail guarantees to survive. Where disks are permanently lost or restored from an old
 // copy, or nothing is on disk, only a minority of the voters is hit, and only when the other voters have all entries.
+// A log also loses its end while only a bare majority has the newest writes (faults_damage.go).
 // With everysec and no, a majority that loses power may lose what it had not synced. In a quarter of these runs, each
 // process has its own appendfsync.
 //
@@ -106,8 +107,9 @@
 //	    group 0 wants for them, and the same state. No key is left past its deadline.
 //	C10 The replies of a connection are those to its requests, in their order. Without
 //	    faults every client soon has its replies, even if the leader changes.
-//	C11 A damaged or misdirected sector is found at the start, or changes nothing that is
-//	    read.
+//	C11 A node with a corrupted, shortened, zeroed or deleted file runs under all other checks, or refuses to start
+//	    and names a remedy that works. No other fault makes a node report a lost end of its log. A running node
+//	    replaces a damaged snapshot (scenario_damage_test.go).
 //	C12 A node without events and without work sleeps.
 //	C13 Entries vanish only if more than half of the voters lacked them at the same time. Then all nodes
 //	    continue from the same log, and none serves reads from another one. Keys that are first used

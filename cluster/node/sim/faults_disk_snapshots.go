@@ -33,10 +33,9 @@ func (p *proc) newest() (number uint64) {
 	return number
 }
 
-// copyDisk copies the node's disk. It returns nil if the node is not a running member, or if its disk is full or about
-// to fail.
+// copyDisk copies the node's disk. It returns nil if the node is not a running member, or if its disk is about to fail.
 func (p *proc) copyDisk() *copied {
-	if !p.member() || p.disk.cut || p.disk.failSync || p.disk.quota {
+	if !p.member() || p.disk.cut || p.disk.failSync {
 		return nil
 	}
 	c := &copied{p.fs.Clone(), p.stats.NodeID, p.w.now, min(p.w.now, p.lacksSince()), p.newest(), false}

@@ -119,8 +119,8 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 }
 
 // refill runs the equivalent of the command foxtail refill: it sets the node's damaged files aside, and restarts the
-// node. It returns false if the files are not set aside, as when no damage is found.
-func (p *proc) refill() bool {
+// node.
+func (p *proc) refill() {
 	p.stop(false)
 	d, err := cluster.Inspect(p.fs, "data", p.addr,
 		func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
@@ -134,13 +134,11 @@ func (p *proc) refill() bool {
 	names, err := d.SetAside(others)
 	p.w.trace.add(p.i, "refill", "%d files: %v", len(names), err)
 	if err != nil {
-		return false
+		p.w.failf("node %d neither starts nor can be refilled: %v", p.i, err)
 	}
 	p.recordRollback(diskLoss, always)
-	p.disk.damaged = false
 	p.level = engine.Level
 	p.start("join")
-	return true
 }
 
 // onlyRead is a state machine that checks whether a snapshot can be decoded, and discards the result.

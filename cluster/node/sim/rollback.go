@@ -26,6 +26,7 @@ const (
 	hangMax     = 2 * time.Second
 	powerLoss   = "lost power"
 	diskLoss    = "lost its disk"
+	fileDamage  = "had a damaged file"
 	copyPutBack = "got an old copy of its disk"
 	wasBehind   = "had not got all yet"
 )

@@ -20,7 +20,7 @@ type flags = []string
 // hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
 // runs in which the mistake shows often, so that no hunt depends on a lucky seed.
 //
-// C11 needs no hunt, because C1 and C6 report the damage. C28, C30 to C33 and C35 fire in the rows' scenarios.
+// C28, C30 to C33 and C35 fire in the rows' scenarios.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
 	{"C2", "clock-unchecked", "the time of a wrong clock",
@@ -34,6 +34,8 @@ var hunts = []hunt{
 	{"C8", "sync-error-ignored", "goes on after a failed sync", flags{"-runs=direct", "-only=fail a sync"}},
 	{"C9", "learner-votes", "liveness: waited", flags{"-runs=direct", "-only=add a node"}},
 	{"C10", "reply-order", "out of order|answers .* want", flags{"-runs=sessions"}},
+	{"C11", "lost-end-is-ignored", `entry \d+ is \(term|QUARANTINED|is lost`,
+		flags{"-runs=direct", "-only=damage the log of a write's holder"}},
 	{"C12", "idle-node-spins", "asks for turns again and again", nil},
 	{"C13", "everysec-gap-unsaid", "takes the place of a lost one",
 		flags{"-runs=direct", "-mode=no", "-nodes=1", "-only=cut the power of a machine"}},

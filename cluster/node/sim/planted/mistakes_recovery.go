@@ -1,6 +1,7 @@
 package planted
 
-// inRecovery lists deliberate bugs in how a recovered node and the members of its old cluster react to each other.
+// inRecovery lists deliberate bugs in how a recovered node and the members of its old cluster react to each other, and
+// in how a node recovers from damaged files.
 var inRecovery = []row{
 	{"recovery-epoch-is-ignored", []change{
 		{"cluster", "epochs.hear", `es.note(p.recovery.epochs)`, ``},
@@ -26,4 +27,13 @@ var inRecovery = []row{
 	{"recovery-shares-the-archive", []change{
 		{"cluster", "identity.BackupID", `ok && p.backupID`, `false && ok && p.backupID`},
 	}, test("cluster", "TestRecoveredLearnerKeepsItsCluster", "a new ID for backups")},
+	{"lost-end-is-ignored", []change{
+		{"cluster", "lossDetector.recordLostEnd", `ls.note(id, wal.End{Term: lost.Term})`, `_ = id`},
+	}, scenario("TestOneOfTwoHoldersLosesTheEndOfItsLog", "leads without the acknowledged write")},
+	{"lost-end-trusts-old-voters", []change{
+		{"cluster", "lossDetector.recordLostEnd", `ls.id.LostVoters = note.Voters`, ``},
+	}, test("cluster", "TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders", "leads without the write")},
+	{"lost-snapshot-is-not-replaced", []change{
+		{"cluster", "snapshotWatch.tick", `g.snapshots.request()`, ``},
+	}, scenario("TestRunningNodesLoseTheirSnapshots", "does not start")},
 }
