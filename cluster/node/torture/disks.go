@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -165,88 +164,4 @@ func remove(s *step, i int) error {
 		return wipe(s, i)
 	}
 	return s.joinAgain(i)
-}
-
-// damage flips a bit in a node's log. The node must report the damaged file by name, and must not serve its contents.
-func damage(s *step, i int) error {
-	n := s.nodes[i]
-	if err := n.Kill(); err != nil {
-		return err
-	}
-	before, err := n.Log()
-	if err != nil {
-		return err
-	}
-	name, at, err := s.flip(n)
-	if err != nil {
-		return err
-	}
-	s.note("byte %d of %s", at, name)
-	if err := n.Launch(); err != nil {
-		return err
-	}
-	if err := process.Until("the node to find the damage", func() error {
-		if !n.Running() {
-			return nil
-		}
-		_, err := process.Ask(n.Addr(), "EXISTS", "x")
-		return err
-	}); err != nil {
-		return err
-	}
-	log, err := n.Log()
-	if err != nil {
-		return err
-	}
-	if said := log[len(before):]; !strings.Contains(said, name) {
-		return fmt.Errorf("T2: %s does not name the damaged file %s:\n%s", n.Name, name, process.LogEnd(said))
-	}
-	if n.Running() {
-		return wipe(s, i)
-	}
-	if n.Ended() == nil {
-		return fmt.Errorf("T2: %s ended without an error", n.Name)
-	}
-	if s.rng.IntN(2) == 0 {
-		s.note("refilled")
-		return s.refill(n)
-	}
-	return s.joinAgain(i)
-}
-
-// flip flips one bit in a stopped node's log, and returns the file name and the byte offset. It tries bits until
-// foxtail check reports damage, because many bits have no effect: parts of a segment are unused, and a damaged last
-// append looks like an interrupted write.
-func (s *step) flip(n *process.Node) (name string, at int, err error) {
-	segments, err := filepath.Glob(filepath.Join(n.Dir, "wal-*.seg"))
-	if err != nil || len(segments) == 0 {
-		return "", 0, fmt.Errorf("%s: %d segments: %w", n.Dir, len(segments), err)
-	}
-	for range 100 {
-		path := segments[s.rng.IntN(len(segments))]
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return "", 0, err
-		}
-		at := s.rng.IntN(max(len(b)>>s.rng.IntN(12), 1))
-		bit := byte(1) << s.rng.IntN(8)
-		b[at] ^= bit
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			return "", 0, err
-		}
-		if _, err := s.check(n); err != nil {
-			return filepath.Base(path), at, nil
-		}
-		b[at] ^= bit
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			return "", 0, err
-		}
-	}
-	return "", 0, fmt.Errorf("%s: foxtail check misses 100 flipped bits", n.Dir)
-}
-
-// check runs foxtail check on a stopped node's directory.
-func (r *run) check(n *process.Node) (string, error) {
-	out, err := exec.Command(r.opt.Exe, "check", n.Dir).CombinedOutput()
-	return string(out), err
 }

@@ -24,7 +24,8 @@
 //	T1  After each fault every node serves linearizable reads and has its vote
 //	    back, within process.WaitMax.
 //	T2  No process ends by itself, unless its directory is damaged: then it names
-//	    the file.
+//	    the file. A node whose log has only lost its end catches up, and a running node
+//	    replaces a damaged snapshot (damage.go).
 //	T3  At the end all nodes are killed at once, or restart one at a time if
 //	    their data is in memory. Then all acknowledged writes are read again at
 //	    every node.

@@ -40,6 +40,7 @@ func TestCorrectClusterPassesShortRun(t *testing.T) {
 			{"--seed", "3", "--time", "6s", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
 			{"--seed", "3", "--time", "3s", "--faults", "kill-leader,rolling-restart", "--mode", "memory"},
 			{"--seed", "3", "--time", "1s", "--faults", "old-copies"},
+			{"--seed", "3", "--time", "15s", "--rate", "500", "--faults", "short-log,lost-log,lost-snapshots"},
 			{"--seed", "3", "--time", "1s", "--faults", "recover"},
 			{"--seed", "3", "--time", "1s", "--faults", "old-member"},
 			{"--seed", "3", "--time", "20s", "--rate", "500", "--faults", "cut-from-leader,far-behind,disk-stalled"},
