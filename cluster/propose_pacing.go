@@ -1,0 +1,138 @@
+package cluster
+
+import "time"
+
+// The caller of Propose keeps two batches in flight, and lets the next batch grow meanwhile. That saves CPU time, but
+// with distant nodes or slow disks, a write would wait for an earlier commit before it even leaves its node. Small
+// batches therefore overlap: they start at even intervals, and the log syncs all waiting entries together.
+const (
+	// batchesPerCommit is the number of batches that start during a commit of the usual duration. 16 were no faster,
+	// and 4 were 5 % slower.
+	batchesPerCommit = 8
+	// batchGapMin keeps batches large with fast disks and links, where CPU time limits the rate.
+	batchGapMin = 500 * time.Microsecond
+	// overlappingBytesMax bounds the pending data beside which a further batch may start.
+	overlappingBytesMax = 256 << 10
+	// overdueCommits is the age, in commits of the usual duration, from which a proposal is overdue. Together with
+	// batchesPerCommit, it bounds the number of pending batches.
+	overdueCommits = 2
+)
+
+// InFlight returns the number of this node's pending proposals to a group, for a caller that proposes while the number
+// is below two. Large proposals and those with Unblocks set do not count. The number is raised by one while the next
+// batch should keep growing, and is at most one while a further batch may overlap the pending ones.
+//
+// InFlight returns WritesHeld if new writes would have to wait long, because writes are throttled (backpressure.go) or
+// several proposals are waiting for stalled disks. The caller then keeps serving the clients that do not write.
+func (n *Node) InFlight(group uint32) int {
+	g := n.groups.byID(group)
+	if g == nil {
+		return 0
+	}
+
+	count := g.proposals.ordinary()
+	if count > 0 && g.proposals.awaitsOwnSync() {
+		count++
+	}
+
+	hasStall := n.writer.latency.saidStall || n.peers.anyIsStalled
+	if g.backpressure.holds || hasStall && count > 1 && n.writer.awaitsDisks(g) {
+		return WritesHeld
+	}
+
+	if count == 1 && n.proc.now.Mono < g.proposals.commitExpectedBy() {
+		return 2
+	}
+	if count > 1 && g.proposals.mayOverlap() && n.proc.now.Mono >= g.proposals.nextBatchAt() {
+		return 1
+	}
+	return count
+}
+
+// isOrdinary reports whether p is neither a fragment nor a proposal with Unblocks set.
+func (p *Proposal) isOrdinary() bool { return p.fragment.total == 0 && !p.Unblocks }
+
+// ordinary returns the number of this node's pending proposals that are ordinary.
+func (ps *proposals) ordinary() (n int) {
+	for _, p := range ps.local {
+		if p.isOrdinary() {
+			n++
+		}
+	}
+	return n
+}
+
+// awaitsOwnSync reports whether a further batch would only wait for this node's disk: an fsync has been postponed until
+// replies are sent, or runs in the background at a node that needs no other node's acknowledgement.
+func (ps *proposals) awaitsOwnSync() bool {
+	w := &ps.g.n.writer
+	return w.postponedTurn != 0 || w.isBesideReads && ps.g.isSoleVoter()
+}
+
+// blocksOnLongSyncs reports whether the event loop itself waits for long fsyncs, as it does while no client reads.
+func (w *writer) blocksOnLongSyncs() bool {
+	return w.mode.areLong() && !w.mode.wouldDelayReads(w.proc.ticks)
+}
+
+// commitExpectedBy returns the time until which no second batch should be proposed, or 0. While the event loop waits
+// for long fsyncs, the followers' acknowledgements of the first batch would arrive just after the fsync of a second
+// batch has begun, and the replies would wait for that fsync. The wait ends after two fsyncs, so that distant nodes
+// keep two batches in flight.
+func (ps *proposals) commitExpectedBy() time.Duration {
+	w := &ps.g.n.writer
+	if !w.blocksOnLongSyncs() || len(ps.local) != 1 || ps.local[0].since == undated {
+		return 0
+	}
+	return ps.local[0].since + 2*w.latency.mean
+}
+
+// mayOverlap reports whether a further batch may join two or more pending proposals, from nextBatchAt on.
+//
+// Batches do not overlap while the event loop waits for long fsyncs. Writes would be a tenth faster across zones, but
+// a quarter slower within one zone.
+func (ps *proposals) mayOverlap() bool {
+	g := ps.g
+	if len(ps.local) < 2 || g.isSoleVoter() || g.n.writer.blocksOnLongSyncs() {
+		return false
+	}
+
+	hasJustProposed := ps.local[len(ps.local)-1].since == undated
+	// A node with an overdue proposal may be cut off, and each further batch would then get an unknown outcome.
+	isOverdue := g.n.proc.now.Mono-ps.local[0].since > overdueCommits*ps.commitTime
+	return !hasJustProposed && !isOverdue && ps.pendingBytes() <= overlappingBytesMax
+}
+
+// nextBatchAt returns the time from which a further batch may start. REQUIRES: mayOverlap is true.
+func (ps *proposals) nextBatchAt() time.Duration {
+	newest := ps.local[len(ps.local)-1]
+	return newest.since + max(batchGapMin, ps.commitTime/batchesPerCommit)
+}
+
+func (ps *proposals) pendingBytes() (n int) {
+	for _, p := range ps.local {
+		n += len(p.Data)
+	}
+	return n
+}
+
+// noteCommitTime adds the age of p, whose entry is about to be applied, to the usual duration of a commit.
+func (ps *proposals) noteCommitTime(p *Proposal) {
+	if p.isOrdinary() && p.since != undated {
+		took := ps.g.n.proc.now.Mono - p.since
+		ps.commitTime += (took - ps.commitTime) / 8
+	}
+}
+
+// wake returns the time at which InFlight falls without any event, but no later than the given time. A batch may be
+// waiting for that time.
+func (ps *proposals) wake(at time.Duration) time.Duration {
+	next := ps.commitExpectedBy()
+	if ps.mayOverlap() {
+		next = ps.nextBatchAt()
+	}
+
+	if next <= ps.g.n.proc.now.Mono {
+		return at
+	}
+	return min(at, next)
+}
