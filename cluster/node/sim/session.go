@@ -162,11 +162,12 @@ func (s *session) talk() {
 			s.sock.CloseWrite()
 		}
 	case s.rand.IntN(more) == 0 && s.fixed == nil:
-		s.l.w.after(between(s.rand, 0, within), func() {
-			if s.made == made && s.sock != nil && s.l.w.now >= s.l.hush {
-				s.ask(1, 1+s.rand.IntN(3))
-			}
-		})
+		s.askMore(within)
+	case s.rand.IntN(4) == 0 && s.fixed == nil:
+		// As on a connection that a whole process shares, requests arrive while earlier writes are being committed.
+		for range 3 {
+			s.askMore(2 * (s.l.w.cfg.netDelay + s.l.w.cfg.syncCost))
+		}
 	}
 	since := s.l.w.now
 	waited := false
@@ -181,6 +182,16 @@ func (s *session) talk() {
 		}
 		s.drop()
 		s.again(0)
+	})
+}
+
+// askMore extends the current pipeline at a random time within the given span, unless all replies have come by then.
+func (s *session) askMore(within time.Duration) {
+	made := s.made
+	s.l.w.after(between(s.rand, 0, within), func() {
+		if s.made == made && s.sock != nil && s.l.w.now >= s.l.hush {
+			s.ask(1, 1+s.rand.IntN(3))
+		}
 	})
 }
 

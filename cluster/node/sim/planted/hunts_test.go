@@ -31,6 +31,7 @@ var hunts = []hunt{
 	{"C6", "snapshot-drops-key", "the state of node .* is not that of", flags{"-runs=direct"}},
 	{"C7", "follower-read", "key .* is not linearizable", flags{"-runs=direct", "-faulty=3s"}},
 	{"C7", "transaction-in-part", "transactions is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
+	{"C7", "read-sees-later-write", "is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
 	{"C8", "sync-error-ignored", "goes on after a failed sync", flags{"-runs=direct", "-only=fail a sync"}},
 	{"C9", "learner-votes", "liveness: waited", flags{"-runs=direct", "-only=add a node"}},
 	{"C10", "reply-order", "out of order|answers .* want", flags{"-runs=sessions"}},

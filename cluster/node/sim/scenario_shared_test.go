@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+	"github.com/laurocaetano/foxtail/engine"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// share sends 200 random ones of the commands over one connection, at random times and without waiting for replies, as
+// a library does for a whole process. It passes each reply to check, and returns the median latency.
+func (s scenario) share(p *proc, gapMax time.Duration, commands []string, check func(command, reply string)) time.Duration {
+	var sent []string
+	var sentAt, times []time.Duration
+	c := s.connect(p)
+	c.onReply = func(v respclient.Value) {
+		check(sent[len(times)], history.ReplyText(v))
+		times = append(times, s.now-sentAt[len(times)])
+	}
+
+	for range 200 {
+		command := pick(c.rand, commands...)
+		sent = append(sent, command)
+		sentAt = append(sentAt, s.now)
+		c.send(strings.Fields(command))
+		s.runFor(between(c.rand, 0, gapMax))
+	}
+	s.until("all requests have replies", giveUpAfter, func() bool { return len(times) == len(sent) })
+
+	slices.Sort(times)
+	return times[len(times)/2]
+}
+
+func TestSharedConnectionKeepsItsOrderWithoutWaiting(t *testing.T) {
+	const roundTrip = 20 * time.Millisecond
+	for role, tripsMax := range map[string]float64{"leader": 1.5, "follower": 2.5} {
+		t.Run(role, func(t *testing.T) {
+			play(t, layout{mode: Always, nodes: 3, isLarge: true}, func(s scenario) {
+				s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
+				for _, follower := range s.nodesOf(1, "follower") {
+					s.net.path(follower, s.leader(1)).slow = roundTrip
+				}
+
+				length := 0
+				check := func(command, reply string) {
+					if command == "APPEND k x" {
+						length++
+					}
+					if reply != strconv.Itoa(length) {
+						s.failf("%s replies %s after %d writes of its connection", command, reply, length)
+					}
+				}
+				median := s.share(s.nodesOf(1, role)[0], roundTrip/4, []string{"APPEND k x", "STRLEN k"}, check)
+
+				trips := median.Seconds() / roundTrip.Seconds()
+				t.Logf("the median request takes %.2f round trips", trips)
+				if trips > tripsMax {
+					t.Errorf("want at most %.1f round trips", tripsMax)
+				}
+			})
+		})
+	}
+}
+
+// A read that waits for the expiry of its key must stop waiting when the next write of its connection is applied.
+func TestSharedConnectionReadsExpiringKeys(t *testing.T) {
+	playTimers(t, engine.Level, time.Second, func(s scenario) {
+		for _, p := range s.load.procs() {
+			commands := []string{"SET k v PX 1", "INCR n", "GET k"}
+			s.share(p, time.Millisecond, commands, func(command, reply string) {
+				if strings.HasPrefix(reply, "-") {
+					s.failf("%s replies %s", command, reply)
+				}
+			})
+		}
+	})
+}

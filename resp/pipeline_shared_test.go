@@ -1,0 +1,122 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// behindProposedWrite sends commands on a connection whose INCR n has been proposed. No read round has ended yet.
+func (h *harness) behindProposedWrite(commands string) *testConn {
+	h.rep.atOnce = false
+	c := h.dial()
+	c.send("INCR", "n")
+	h.rest(c)
+	c.sendAll(commands)
+	h.rest(c)
+	return c
+}
+
+// applyProposed applies the batches in flight, of which there must be want, and ends no read round.
+func (h *harness) applyProposed(want int) {
+	h.t.Helper()
+	if got := len(h.rep.queue); got != want {
+		h.t.Fatalf("%d batches are proposed, want %d", got, want)
+	}
+	for range want {
+		if err := h.rep.applyOne(); err != nil {
+			h.t.Fatal(err)
+		}
+	}
+}
+
+// expectReplies compares the new replies with want, in which spaces stand for the ends of lines.
+func (c *testConn) expectReplies(want string) {
+	c.h.t.Helper()
+	c.h.rest(c)
+	if got := strings.Join(strings.Fields(c.got()), " "); got != want {
+		c.h.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestLaterWriteConfirmsTheReadsOfItsConnection(t *testing.T) {
+	for commands, want := range map[string]string{
+		"GET n|INCR n|GET n|INCR n":            ":1 $1 1 :2 $1 2 :3",
+		"GET n|PING|PUBLISH c m|LLEN l|INCR n": ":1 $1 1 +PONG :0 :0 :2",
+		"MULTI|GET n|EXEC|MULTI|INCR n|EXEC":   ":1 +OK +QUEUED *1 $1 1 +OK +QUEUED *1 :2",
+		"GET n|BLPOP l 0":                      ":1 $1 1",
+		"GET n|INCR n|GET n":                   ":1 $1 1 :2", // No write confirms the last read.
+	} {
+		t.Run(commands, func(t *testing.T) {
+			h := newHarness(t)
+			c := h.behindProposedWrite(commands)
+			h.applyProposed(2)
+			c.expectReplies(want)
+		})
+	}
+}
+
+func TestWriteWaitsBehindAScriptOrManyReads(t *testing.T) {
+	for name, reads := range map[string]string{
+		"script":     "GET n|EVAL_RO return(1) 0|GET n|",
+		"many reads": strings.Repeat("GET n|", ticketsBeforeWriteMax+1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			h.dial().do("SCRIPT", "LOAD", "return(1)") // An unknown script would go through the log.
+			c := h.behindProposedWrite(reads + "INCR n")
+			h.applyProposed(1)
+
+			h.commitAll(c)
+			if got := c.got(); !strings.HasSuffix(got, "$1\r\n1\r\n:2\r\n") {
+				t.Errorf("got %q, want 1 and 2 at the end", got)
+			}
+			if c.readsHoldBackWrites() {
+				t.Error("answered reads still hold back writes")
+			}
+		})
+	}
+}
+
+// Both writes take effect unnoticed, as when a snapshot replaces their entries.
+func TestReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
+	for _, isConfirmed := range []bool{false, true} {
+		h := newHarness(t)
+		c := h.behindProposedWrite("GET n|INCR n|GET n")
+		if isConfirmed {
+			h.rep.readsReady()
+		}
+
+		for _, b := range h.rep.queue {
+			h.rep.index++
+			if err := h.rep.eng.Apply(h.rep.entry(b.Bytes(engine.Level)), h.srv.Foreign()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.rep.failOne(ErrUncertain)
+		h.rep.failOne(ErrUncertain)
+		h.rep.readsReady()
+
+		c.expectReplies(string("-" + errUncertain + " -" + errMasterDown + " -" + errUncertain + " $1 2"))
+	}
+}
+
+func TestReadBeforeARefusedWriteAwaitsItsTicket(t *testing.T) {
+	h := newHarness(t)
+	c := h.behindProposedWrite("GET n|INCR n")
+	h.rep.fail(1, Refusal("NOSPACE full"))
+	h.applyProposed(1)
+	c.expectReplies(":1")
+
+	h.rep.readsReady()
+	c.expectReplies("$1 1 -NOSPACE full")
+}
+
+func TestWriteBehindAFailedReadGetsItsReply(t *testing.T) {
+	h := newHarness(t)
+	c := h.behindProposedWrite("CLIENT SETINFO lib-name ioredis|GET n|INCR n")
+	h.srv.ReadsFailed(h.rep.ticket + 1)
+	h.applyProposed(2)
+	c.expectReplies(":1 +OK -" + string(errMasterDown) + " :2")
+}
