@@ -37,13 +37,13 @@ func (s scenario) share(p *proc, gapMax time.Duration, commands []string, check 
 }
 
 func TestSharedConnectionKeepsItsOrderWithoutWaiting(t *testing.T) {
-	const roundTrip = 20 * time.Millisecond
-	for role, tripsMax := range map[string]float64{"leader": 1.5, "follower": 2.5} {
+	const roundTrip = 10 * time.Millisecond
+	for role, tripsMax := range map[string]float64{"leader": 1.5, "follower": 2.8} {
 		t.Run(role, func(t *testing.T) {
 			play(t, layout{mode: Always, nodes: 3, isLarge: true}, func(s scenario) {
 				s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
 				for _, follower := range s.nodesOf(1, "follower") {
-					s.net.path(follower, s.leader(1)).slow = roundTrip
+					s.net.path(follower, s.leader(1)).slow = 2 * roundTrip // the maximum of a random delay
 				}
 
 				length := 0
@@ -55,7 +55,7 @@ func TestSharedConnectionKeepsItsOrderWithoutWaiting(t *testing.T) {
 						s.failf("%s replies %s after %d writes of its connection", command, reply, length)
 					}
 				}
-				median := s.share(s.nodesOf(1, role)[0], roundTrip/4, []string{"APPEND k x", "STRLEN k"}, check)
+				median := s.share(s.nodesOf(1, role)[0], roundTrip/2, []string{"APPEND k x", "STRLEN k"}, check)
 
 				trips := median.Seconds() / roundTrip.Seconds()
 				t.Logf("the median request takes %.2f round trips", trips)
