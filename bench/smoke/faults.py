@@ -38,7 +38,8 @@ REFUSAL = re.compile(r"\b(MASTERDOWN|LOADING|UNBLOCKED|CLUSTERDOWN|TRYAGAIN|READ
                      r"MasterDown|ReadOnly|Predis\\Response\\Error|an error reply")
 
 DEPLOYMENTS = {"haproxy": servers.BehindHAProxy, "dns": servers.BehindDNS, "sentinel": servers.Foxtail,
-               "cluster": servers.AtClusterPort, "redis": servers.Redis, "protected-redis": servers.ProtectedRedis}
+               "cluster": servers.AtClusterPort, "redis": servers.Redis, "protected-redis": servers.ProtectedRedis,
+               "own-zone": servers.InOwnZone}
 
 APPS = pathlib.Path(__file__).resolve().parent / "apps"
 PYTHON = [os.environ.get("PYTHON", sys.executable), "-B"]
@@ -164,7 +165,22 @@ class Trial:
                 time.sleep(FAULT_SECONDS)
             return self.find_deaf(self.applications)
 
+    def restart(self, applications):
+        for application in applications:
+            application.sender.restart()
+            application.receiver.restart()
+        self.wait_working(applications)
+
+    def aim_at_own_zone(self, fault):
+        """Gives fox1 all clients, and the role that the fault hits. Otherwise most faults would meet no client."""
+        self.cluster.move_leadership(1 if fault.startswith("leader") else 2)
+        if self.cluster.has_clients_elsewhere():
+            self.restart(self.applications)
+
     def run(self, fault):
+        if isinstance(self.cluster, servers.InOwnZone):
+            self.aim_at_own_zone(fault)
+
         began = now()
         time.sleep(CALM_SECONDS / 2)
         stuck = self.outlast(fault) if fault in LASTING_FAULTS else []
@@ -172,10 +188,7 @@ class Trial:
         self.cluster.wait_healthy()
         time.sleep(CALM_SECONDS)  # a subscriber may still read the messages of the fault, and be deaf afterwards
         deaf = self.find_deaf(self.applications)
-        for application in deaf:
-            application.sender.restart()
-            application.receiver.restart()
-        self.wait_working(deaf)
+        self.restart(deaf)
         time.sleep(CALM_SECONDS / 2)
         # A write that was in flight when the node stopped may be applied twice, but not once more after the pause.
         replayed = [write for write in self.lists(self.cluster.leader()) - before if write in before] if before else []
@@ -209,6 +222,7 @@ def count(application, period, done):
     return collections.Counter({
         "sent": len(sent),
         "errors": len(failed),
+        "UNCERTAIN": len(during(event.number for event in application.events["failed"] if "UNCERTAIN" in event.text)),
         "lost jobs" if name in QUEUES else "lost writes": lost,
         "repeats": sum(max(done[name, number] - 1, 0) for number in sent + failed),
         "on resume": sum(write[0] == name for write in period.replayed),
@@ -225,7 +239,7 @@ def longest_pause(application, period):
     return max(after - before for before, after in zip([period.began] + times, times + [period.ended])) / 1000
 
 
-COLUMNS = ("sent", "errors", "lost jobs", "lost writes", "repeats", "on resume", "exits", "by refusal",
+COLUMNS = ("sent", "errors", "UNCERTAIN", "lost jobs", "lost writes", "repeats", "on resume", "exits", "by refusal",
            "by UNCERTAIN", "deaf")
 FATAL = ("lost writes", "on resume", "by refusal", "deaf")
 

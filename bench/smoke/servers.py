@@ -2,6 +2,7 @@
 
 The attribute environment of each deployment tells an application where to connect.
 """
+import csv
 import itertools
 import os
 import pathlib
@@ -17,9 +18,9 @@ SENTINEL_PORT = 26379
 SENTINELS = {"SMOKE_SENTINELS": " ".join(address(node) for node in NODES)}
 
 
-def block(page, language):
-    """Returns the first block of the language on a page of the manual."""
-    text = (MANUAL / page).read_text().split(f"```{language}\n")[1]
+def block(page, language, number=1):
+    """Returns a block of the language on a page of the manual, by default the first."""
+    text = (MANUAL / page).read_text().split(f"```{language}\n")[number]
     return textwrap.dedent(text.split("```")[0])
 
 
@@ -64,7 +65,7 @@ class BehindHAProxy(Foxtail):
 
     def __init__(self, program, directory):
         super().__init__(program, directory)
-        lines = block("operate/load-balancer.md", "haproxy").splitlines()
+        lines = self.configuration()
         # A user namespace has no haproxy user.
         lines = [line for line in lines if line.split()[:1] not in (["user"], ["group"])]
         # These nodes have no TLS.
@@ -72,15 +73,46 @@ class BehindHAProxy(Foxtail):
         (self.directory / "haproxy.cfg").write_text("\n".join(["global", "stats socket /run/haproxy", *lines, ""]))
         self.spawn("haproxy", "haproxy", "-db", "-f", "haproxy.cfg")
 
+    def configuration(self):
+        return block("operate/load-balancer.md", "haproxy").splitlines()
+
+    @staticmethod
+    def servers():
+        """Returns HAProxy's statistics of each node."""
+        with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as rows:
+            connection.connect("/run/haproxy")
+            connection.sendall(b"show stat\n")
+            return [row for row in csv.DictReader(rows) if row["svname"].startswith("fox")]
+
     def wait_healthy(self):
         def uses_all_nodes():
-            with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as rows:
-                connection.connect("/run/haproxy")
-                connection.sendall(b"show stat\n")
-                return sum(",UP," in row and ",L7OK," in row for row in rows) == len(NODES)
+            return sum(row["status"] == "UP" and row["check_status"] == "L7OK" for row in self.servers()) == len(NODES)
 
         super().wait_healthy()
         until("HAProxy to use all nodes", uses_all_nodes)
+
+
+class InOwnZone(BehindHAProxy):
+    """Three nodes behind the manual's variant of HAProxy that prefers fox1."""
+
+    def configuration(self):
+        common = [line for line in super().configuration() if line.split()[:1] != ["server"]]
+        return common + block("operate/load-balancer.md", "haproxy", 2).splitlines()
+
+    def move_leadership(self, node):
+        def leads():
+            if self.leader() != node:
+                call(address(node), f"RAFT TRANSFER {info(address(node), 'raft')['raft_node_id']}")
+            return self.leader() == node
+
+        until(f"fox{node} to lead", leads)
+        self.wait_healthy()
+
+    def has_clients_elsewhere(self):
+        return any(int(row["scur"]) for row in self.servers() if row["bck"] == "1")
+
+    def follower(self):
+        return 2 if self.leader() == 1 else 1
 
 
 class BehindDNS(Foxtail):

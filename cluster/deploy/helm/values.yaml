@@ -63,6 +63,9 @@ podLabels: {}
 # config.moving-endpoint to an address that all clients can reach.
 service:
   type: ClusterIP
+  # PreferClose (Kubernetes 1.31 or newer) sends clients to a pod in their own zone, which saves a round trip. Clients
+  # then return to their zone's failed pod until that pod is unready.
+  trafficDistribution: ""
   annotations: {}
 
 # Further directives, such as {maxmemory-policy: allkeys-lru}.

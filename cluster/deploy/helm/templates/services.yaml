@@ -10,6 +10,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ include "foxtail.serviceType" . }}
+  {{- with (.Values.service).trafficDistribution }}
+  trafficDistribution: {{ . }}
+  {{- end }}
   selector: {app: {{ quote $name }}}
   ports:
     - {name: redis, port: 6379}

@@ -116,7 +116,7 @@ func startClients(t *testing.T, b *balanced) *clients {
 			used[nodeOf(info)], a.servedAt = true, time.Now()
 			c.all = append(c.all, a)
 			c.running.Go(func() { a.run(t, c.stopped) })
-			if len(used) < len(b.nodes) {
+			if len(used) < b.nodesInUse() {
 				return fmt.Errorf("only %v have one", used)
 			}
 			return nil

@@ -33,6 +33,7 @@ type balanced struct {
 	nodes     []*process.Node
 	httpPorts []int
 	addr      string // of HAProxy
+	isZonal   bool   // HAProxy prefers the first node, as the node in its own zone
 	links     interface {
 		Set(from, to int, c network.Condition)
 		Heal()
@@ -75,8 +76,13 @@ func TestLoadBalancer(t *testing.T) {
 	tier.Slow(t)
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
 	need(t, "haproxy")
+	t.Run("any-zone", func(t *testing.T) { tryAllFaults(t, false) })
+	t.Run("own-zone", func(t *testing.T) { tryAllFaults(t, true) })
+}
+
+func tryAllFaults(t *testing.T, isZonal bool) {
 	t.Run("loopback", func(t *testing.T) {
-		b := startBalanced(t, false)
+		b := startBalanced(t, false, isZonal)
 		t.Run("rolling-restart", b.restartDuringTransactions)
 		b.try(t, "killed", killNode)
 		b.try(t, "paused", pauseNode)
@@ -87,7 +93,7 @@ func TestLoadBalancer(t *testing.T) {
 		if err := network.Supported(); err != nil {
 			t.Skip(err)
 		}
-		startBalanced(t, true).try(t, "unplugged", unplugNode)
+		startBalanced(t, true, isZonal).try(t, "unplugged", unplugNode)
 	})
 }
 
@@ -96,6 +102,9 @@ func (b *balanced) try(t *testing.T, name string, fault nodeFault) {
 	for offset, role := range []string{"leader", "follower"} {
 		t.Run(name+"-"+role, func(t *testing.T) {
 			b.waitHealthy(t)
+			if b.isZonal { // The fault must hit the node that has the clients.
+				b.moveLeadership(t, (len(b.nodes)-offset)%len(b.nodes))
+			}
 			clients := startClients(t, b)
 			leader, err := process.Leader(b.nodes)
 			must(t, err)
@@ -116,6 +125,29 @@ func (b *balanced) try(t *testing.T, name string, fault nodeFault) {
 	}
 }
 
+func (b *balanced) moveLeadership(t *testing.T, to int) {
+	info, err := process.Ask(b.nodes[to].Addr(), "INFO", "raft")
+	must(t, err)
+	id := regexp.MustCompile(`raft_node_id:(\w+)`).FindStringSubmatch(info.Str)[1]
+
+	must(t, process.Until("the transfer of leadership", func() error {
+		leader, err := process.Leader(b.nodes)
+		if err != nil || leader == to {
+			return err
+		}
+		v, err := process.Ask(b.nodes[leader].Addr(), "RAFT", "TRANSFER", id)
+		return fmt.Errorf("node %d has led, and replied %v, %v", leader, v, err)
+	}))
+}
+
+// nodesInUse returns the number of nodes that get connections while all nodes are healthy.
+func (b *balanced) nodesInUse() int {
+	if b.isZonal {
+		return 1
+	}
+	return len(b.nodes)
+}
+
 // waitVoting waits until all nodes serve and vote.
 func (b *balanced) waitVoting(t *testing.T) {
 	for _, n := range b.nodes {
@@ -124,9 +156,14 @@ func (b *balanced) waitVoting(t *testing.T) {
 	must(t, process.WaitVoters(b.nodes, len(b.nodes)))
 }
 
-// waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them.
+// waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them, or only the preferred node.
 func (b *balanced) waitHealthy(t *testing.T) {
 	b.waitVoting(t)
+	if b.isZonal {
+		must(t, process.Until("HAProxy to prefer its zone", b.checkOwnZone))
+		return
+	}
+
 	reached := map[string]bool{}
 	must(t, process.Until("HAProxy to use every node", func() error {
 		v, err := process.Ask(b.addr, "CLIENT", "INFO")
@@ -141,11 +178,26 @@ func (b *balanced) waitHealthy(t *testing.T) {
 	}))
 }
 
+// checkOwnZone returns an error unless several connections in a row reach the first node.
+func (b *balanced) checkOwnZone() error {
+	for range b.nodes {
+		v, err := process.Ask(b.addr, "CLIENT", "INFO")
+		if err != nil {
+			return err
+		}
+		if node := nodeOf(v.Str); node != "laddr="+b.nodes[0].Addr() {
+			return fmt.Errorf("a connection has reached %s", node)
+		}
+	}
+	return nil
+}
+
 // nodeOf returns the node's address from a reply to CLIENT INFO.
 func nodeOf(info string) string { return regexp.MustCompile(`laddr=\S+`).FindString(info) }
 
-func startBalanced(t *testing.T, namespaces bool) *balanced {
+func startBalanced(t *testing.T, namespaces, isZonal bool) *balanced {
 	b := startNodes(t, namespaces)
+	b.isZonal = isZonal
 	b.addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))
 	b.startHAProxy(t)
 	return b
@@ -207,13 +259,22 @@ func (b *balanced) startHAProxy(t *testing.T) {
 // address remains, because HAProxy would listen on that address or connect to it.
 func (b *balanced) configuration(t *testing.T) string {
 	page := read(t, module+"/docs/operate/load-balancer.md")
-	_, text, _ := strings.Cut(page, "```haproxy\n")
-	text, _, _ = strings.Cut(text, "```")
+	blocks := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindAllStringSubmatch(page, -1)
+	text := blocks[0][1]
+	if b.isZonal {
+		text = regexp.MustCompile(`(?m)^ *server .*\n`).ReplaceAllString(text, "") + blocks[1][1]
+	}
+
 	lines := map[string]string{"bind 127.0.0.1:6379": "bind " + b.addr}
 	for i, n := range b.nodes {
-		lines[fmt.Sprintf("server %s 10.0.0.%d:6379 port 9121", n.Name, i+1)] =
-			fmt.Sprintf("server %s %s port %d", n.Name, n.Addr(), b.httpPorts[i])
+		options := ""
+		if i >= b.nodesInUse() {
+			options = " backup"
+		}
+		lines[fmt.Sprintf("server %s 10.0.0.%d:6379 port 9121%s", n.Name, i+1, options)] =
+			fmt.Sprintf("server %s %s port %d%s", n.Name, n.Addr(), b.httpPorts[i], options)
 	}
+
 	var out strings.Builder
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)

@@ -58,7 +58,7 @@ func (b *balanced) connectToEachNode(t *testing.T) map[string]*process.Conn {
 		if node, ok := strings.CutPrefix(nodeOf(info.Str), "laddr="); ok {
 			conns[node] = conn
 		}
-		if len(conns) < len(b.nodes) {
+		if len(conns) < b.nodesInUse() {
 			return fmt.Errorf("only %d nodes were reached; last reply: %v, %v", len(conns), info, err)
 		}
 		return nil

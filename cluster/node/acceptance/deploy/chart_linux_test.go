@@ -134,6 +134,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"config: {requirepass: secret}":          "would expose a password",
 		"image: {tag: 0.5.0}":                    "needs Foxtail 0.6",
 		"service: {type: ExternalName}":          "type",
+		"service: {trafficDistribution: Near}":   "trafficDistribution",
 		"podLabels: {app: shop}":                 "is set by the chart",
 		"backup: {schedule: '@daily'}":           "needs backup.destination",
 		"terminationGracePeriodSeconds: 10":      "at least 30",
@@ -158,6 +159,7 @@ func TestChartRendersItsValues(t *testing.T) {
 		"service: {type: LoadBalancer}": {"type: LoadBalancer", endpoint + `, value: "none"`},
 		"service: null":                 {"type: ClusterIP"}, // as in helm upgrade --reuse-values
 
+		"service: {trafficDistribution: PreferClose}":        {"\n  trafficDistribution: PreferClose\n"},
 		"config: {moving-endpoint: 'a:1'}":                   {`value: "a:1"`},
 		"extraEnv: [{name: " + endpoint + ", value: 'a:1'}]": {"value: a:1"},
 	} {
