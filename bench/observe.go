@@ -33,10 +33,12 @@ func await(ctx context.Context, try func() error) error {
 	}
 }
 
+// busyPercent is the share of a core from which a server without requests counts as busy.
+const busyPercent = 10
+
 // quiesce lets a server finish the work that follows loading, such as a snapshot or the sorting of new keys, so that
 // the work is not charged to the first workload. A server that is still busy after ten seconds is measured as it is.
 func quiesce(ctx context.Context, who contender) error {
-	const busyPercent = 10
 	for range 100 {
 		if share, err := idleShare(ctx, who, 100*time.Millisecond); err != nil || share < busyPercent {
 			return err

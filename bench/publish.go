@@ -18,7 +18,7 @@ import (
 )
 
 // publishTimeMax ends the published run, including the build of Foxtail, even if benchmarks remain.
-const publishTimeMax = 20 * time.Minute
+const publishTimeMax = 25 * time.Minute
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
@@ -30,21 +30,22 @@ type step struct {
 	keys    int           // 0 for the keys of the run
 	rows    []string      // the rows to measure; nil for all
 	full    bool
+	needs   string        // the compared program besides redis-server, if any
 	limit   time.Duration // well above the usual duration, so that a hung benchmark leaves time for the others
 }
 
 // published lists the benchmarks whose results -publish writes to docs/reference/benchmarks.md. They are ordered by
 // importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
-	{name: "replicated", rounds: 3, reading: 800 * time.Millisecond, limit: 3 * time.Minute},
+	{name: "replicated", rounds: 3, reading: 800 * time.Millisecond, needs: etcd, limit: 3 * time.Minute},
 	{name: "applications", rounds: 3, reading: 2 * time.Second, rows: publishedWorkloads, limit: 11 * time.Minute},
 	{name: "per-gigabyte", limit: 4 * time.Minute},
 	{name: "failover", full: true, limit: 150 * time.Second},
-	{name: "slow-disk", rounds: 3, reading: time.Second, limit: time.Minute},
+	{name: "zones", rounds: 3, reading: 3 * time.Second, limit: time.Minute},
 	{name: "round-trips", reading: 200 * time.Millisecond, limit: time.Minute},
-	{name: "collections", rows: publishedSizes, limit: 3 * time.Minute},
-	{name: "upkeep", reading: time.Second, keys: 300_000, limit: 2 * time.Minute},
-	{name: "upkeep-cluster", reading: time.Second, keys: 300_000, limit: 4 * time.Minute},
+	{name: "collections", rows: publishedSizes, needs: "valkey-server", limit: 3 * time.Minute},
+	{name: "upkeep", rounds: 3, reading: time.Second, keys: 300_000, limit: 4 * time.Minute},
+	{name: "upkeep-cluster", rounds: 3, reading: time.Second, keys: 300_000, limit: 7 * time.Minute},
 }
 
 // publishedWorkloads is a selection, so that each workload can run for longer. Every kind of application has a row, and
@@ -63,41 +64,74 @@ var publishedSizes = []string{
 }
 
 // publish replaces the recorded run by a new one, and regenerates the benchmark page and README's figures after every
-// benchmark. The flags for sizes and -run still apply, for a quick trial. The working directory must be the module's
-// root.
+// benchmark. With -run, only the selected benchmarks are replaced. The flags for sizes still apply, for a quick trial.
+// The working directory must be the module's root.
 func publish(ctx context.Context, opt options, match *regexp.Regexp) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeMax)
 	defer cancel()
 	opt.out = page.ResultsDir
 	opt.limit = publishTimeMax // each step has a limit of its own
-	record, err := newRecord(opt)
+	steps := slices.DeleteFunc(slices.Clone(published), func(s step) bool { return !match.MatchString(s.name) })
+	record, err := newRecord(opt, steps)
 	if err != nil {
 		return err
 	}
+
 	var chosen []measurement
-	for _, s := range published {
+	for _, s := range steps {
 		m, settings := s.configure(opt)
 		record.Benchmarks = append(record.Benchmarks, settings)
-		if m.matches(match) {
-			chosen = append(chosen, m)
-		}
+		chosen = append(chosen, m)
 	}
+	if len(steps) < len(published) {
+		return publishSome(ctx, opt, record, chosen)
+	}
+
 	if err := removeRecordedRun(); err != nil {
 		return err
 	}
 	opt.afterEach = func(b *bench) error {
-		record.Finish(b.group, b.rows)
-		version, _ := server.Installed(b.fleet.Foxtail) // a binary that cannot run has failed the benchmark
-		record.Foxtail = versionNumber.FindString(version)
+		b.noteOutcome(record)
 		// Markdown files belong in docs/, so the recorded table has another extension.
-		err := os.Rename(filepath.Join(opt.out, report.TableFile), filepath.Join(opt.out, "table.txt"))
+		err := os.Rename(filepath.Join(opt.out, report.TableFile), filepath.Join(opt.out, page.TableFile))
 		return errors.Join(err, record.Save("."), page.Update("."))
 	}
 	err = measure(ctx, opt, chosen)
-	if names := record.Incomplete(); len(names) > 0 {
-		err = errors.Join(err, fmt.Errorf("incomplete benchmarks: %s", strings.Join(names, ", ")))
+	return errors.Join(err, checkComplete(record))
+}
+
+// publishSome repeats some benchmarks of the recorded run. It changes nothing unless all of them are complete.
+func publishSome(ctx context.Context, opt options, record *page.Run, chosen []measurement) (err error) {
+	if opt.out, err = os.MkdirTemp(opt.tmp, "results"); err != nil {
+		return err
 	}
-	return err
+	defer func() { err = errors.Join(err, os.RemoveAll(opt.out)) }()
+	opt.afterEach = func(b *bench) error {
+		b.noteOutcome(record)
+		return nil
+	}
+
+	if err := errors.Join(measure(ctx, opt, chosen), checkComplete(record)); err != nil {
+		return err
+	}
+	if err := page.Amend(".", record, opt.out); err != nil {
+		return err
+	}
+	return page.Update(".")
+}
+
+// noteOutcome adds the benchmark that has just ended to the record.
+func (b *bench) noteOutcome(record *page.Run) {
+	record.Finish(b.group, b.rows)
+	version, _ := server.Installed(b.fleet.Foxtail) // a binary that cannot run has failed the benchmark
+	record.Foxtail = versionNumber.FindString(version)
+}
+
+func checkComplete(record *page.Run) error {
+	if names := record.Incomplete(); len(names) > 0 {
+		return fmt.Errorf("incomplete benchmarks: %s", strings.Join(names, ", "))
+	}
+	return nil
 }
 
 // configure returns the step's benchmark with its parameters applied, and those parameters for the record.
@@ -134,7 +168,10 @@ func (s step) rowPattern() string {
 
 // newRecord describes the run that starts now. It fails unless all compared servers are installed, so that a mistake
 // shows before the previous results are removed.
-func newRecord(opt options) (*page.Run, error) {
+func newRecord(opt options, steps []step) (*page.Run, error) {
+	if len(steps) == 0 {
+		return nil, errors.New("-run selects no benchmark of the page")
+	}
 	if opt.alone || opt.everything.reference != "" {
 		return nil, errors.New("-publish takes the other servers from the PATH: omit -alone and -reference")
 	}
@@ -143,7 +180,8 @@ func newRecord(opt options) (*page.Run, error) {
 		"redis-server": &record.Redis, "valkey-server": &record.Valkey, etcd: &record.Etcd,
 	} {
 		text, ok := server.Installed(program)
-		if !ok {
+		isNeeded := program == "redis-server" || slices.ContainsFunc(steps, func(s step) bool { return s.needs == program })
+		if isNeeded && !ok {
 			return nil, fmt.Errorf("-publish needs %s on the PATH", program)
 		}
 		*version = versionNumber.FindString(text)

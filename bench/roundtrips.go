@@ -59,7 +59,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 	defer links.running.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	nodes, err := links.startThree(ctx, b.fleet)
+	nodes, err := links.startThree(ctx, b.fleet, 0)
 	if err != nil {
 		return err
 	}

@@ -109,17 +109,22 @@ func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (floa
 }
 
 // startThree starts three durable nodes that reach each other through proxies, and returns them, the leader first.
-func (l *longLinks) startThree(ctx context.Context, fleet *server.Fleet) (nodes []*server.Server, err error) {
+// Their syncs take longer by syncDelay on average.
+func (l *longLinks) startThree(ctx context.Context, fleet *server.Fleet, syncDelay time.Duration) ([]*server.Server, error) {
 	busPorts, err := fleet.Ports(3)
 	if err != nil {
 		return nil, err
 	}
-	for _, bus := range busPorts {
+
+	var nodes []*server.Server
+	for i, bus := range busPorts {
 		announced, err := l.proxy(ctx, bus)
 		if err != nil {
 			return nil, err
 		}
+		percent := [...]int64{100, 95, 105}[i] // Equal disks would stay in step, which real disks do not.
 		args := []string{"--cluster-port", strconv.Itoa(bus), "--cluster-announce-bus-port", strconv.Itoa(announced),
+			"--debug-sync-delay", strconv.FormatInt(syncDelay.Microseconds()*percent/100, 10),
 			"--failover-hold", "30000"} // an election on a busy machine must not end the run
 		if len(nodes) > 0 {
 			args = append(args, "--join", nodes[0].Addr)

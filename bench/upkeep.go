@@ -27,8 +27,7 @@ var upkeepDirectives = []string{"--maxmemory", unreachedLimit, "--maxmemory-poli
 func newUpkeep(b *bench) upkeep { return upkeep{b, 10 * b.keys, max(time.Second, 5*b.reading)} }
 
 // measureUpkeep measures the p99.9 of GET under eviction and under mass expiry, with ten times the usual number of
-// keys, on one in-memory node and on Redis. The eviction sample begins while the node still sorts the loaded keys, so
-// work on the key indexes takes about 60 % of the CPU time, and keeps the event loop busy for about 85 % of the time.
+// keys, on one in-memory node and on Redis.
 func measureUpkeep(ctx context.Context, b *bench) error {
 	all, err := b.singles(ctx, upkeepDirectives...)
 	if err != nil {
@@ -59,44 +58,89 @@ func (u upkeep) compare(ctx context.Context, all []contender) error {
 	if err != nil {
 		return err
 	}
-	for _, situation := range []struct {
-		name, counter string
-		run           func(context.Context, string) (load.Result, error)
-	}{{"eviction", "evicted_keys", u.duringEviction}, {"mass expiry", "expired_keys", u.duringExpiry}} {
-		row := report.Row{Name: fmt.Sprintf("%s: p99.9 of GET at %s keys under %s", all[0].name,
-			report.Count(float64(u.total)), situation.name), Unit: "ms", Goal: atMost(10, 0)}
-		for _, who := range all {
-			var r load.Result
-			removed, err := growth(ctx, situation.counter, []string{who.addr}, func() (err error) {
-				if err = quiesceAll(ctx, all); err == nil {
-					r, err = situation.run(ctx, who.addr)
-				}
-				return err
-			})
-			if err == nil && removed == 0 {
-				err = errors.New("no key was removed")
-			}
-			if err != nil {
-				row.Err = errors.Join(row.Err, fmt.Errorf("%s: %w", who.name, err))
-				continue
-			}
-			tail := millis(r.P(99.9))
-			u.sample(situation.name, who.name, append(latencyMetrics(r), metric{"removed", "keys", removed})...)
-			text := fmt.Sprintf("p99.9 %s, %s, %.0f keys removed", report.Figure(tail), extremes(r), removed)
-			if who.name == redis {
-				row.Theirs, row.Goal.Goal = redis+" "+text, max(row.Goal.Goal, 2*tail)
-			} else {
-				row.Value, row.Ours = tail, text
-			}
-		}
-		u.row(row)
-	}
+	u.compareRemoval(ctx, all, removal{"eviction", "evicted_keys", u.duringEviction})
+	u.compareRemoval(ctx, all, removal{"mass expiry", "expired_keys", u.duringExpiry})
 	return nil
 }
 
-// quiesceAll waits for all servers, because they share the cores with the server that is measured.
-func quiesceAll(ctx context.Context, all []contender) error {
-	return inParallel(all, func(who contender) error { return quiesce(ctx, who) })
+// removal is a situation in which a server removes keys.
+type removal struct {
+	name    string
+	counter string // the field of INFO that counts the removed keys
+	run     func(context.Context, contender) (load.Result, error)
+}
+
+// compareRemoval lets the servers take turns in a situation, and reports the medians of their samples.
+func (u upkeep) compareRemoval(ctx context.Context, all []contender, situation removal) {
+	row := report.Row{Name: fmt.Sprintf("%s: p99.9 of GET at %s keys under %s", all[0].name,
+		report.Count(float64(u.total)), situation.name), Unit: "ms", Goal: atMost(10, 0)}
+	out, err := u.alternate(ctx, situation.name, all, func(who contender) ([]metric, error) {
+		if err := u.rest(ctx, all...); err != nil {
+			return nil, err
+		}
+		return situation.sample(ctx, who)
+	})
+	if err != nil {
+		row.Err = err
+		u.row(row)
+		return
+	}
+
+	row.Noise = out.noise
+	for _, who := range all {
+		median := func(metric string) float64 { return report.Median(out.of(who, metric)) }
+		tail := median("p99.9")
+		text := fmt.Sprintf("p99.9 %s, p50 %s, max %s ms, %.0f keys removed", report.Figure(tail),
+			report.Figure(median("p50")), report.Figure(median("max")), median("removed"))
+		if who.name == redis {
+			row.Theirs = redis + " " + text
+			row.Goal.Goal = max(row.Goal.Goal, 2*tail)
+		} else {
+			row.Value = tail
+			row.Ours = text
+		}
+	}
+	u.row(row)
+}
+
+func (situation removal) sample(ctx context.Context, who contender) ([]metric, error) {
+	var r load.Result
+	removed, err := growth(ctx, situation.counter, []string{who.addr}, func() (err error) {
+		r, err = situation.run(ctx, who)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if removed == 0 {
+		return nil, errors.New("no key was removed")
+	}
+	return append(latencyMetrics(r), metric{"removed", "keys", removed}), nil
+}
+
+// rest waits until the servers, which share the cores, have finished the work that follows many new keys.
+//
+// An idle node is no evidence of that. A node starts to sort new keys only after its snapshot, and after several turns
+// of its event loop without new keys. The first requests of a sample would provide those turns, and each node would
+// then use a whole core for seconds. So rest sends reads until the servers are idle right after them.
+func (u upkeep) rest(ctx context.Context, all ...contender) error {
+	const span = 100 * time.Millisecond
+	return inParallel(all, func(who contender) error {
+		reads := load.Open{Addr: who.addr, Clients: 1, Rate: victimRate, Command: load.Get(u.total), For: span}
+		for {
+			if who.settle != nil {
+				if err := who.settle(); err != nil {
+					return err
+				}
+			}
+			if _, err := reads.Run(ctx); err != nil {
+				return err
+			}
+			if share, err := idleShare(ctx, who, span); err != nil || share < busyPercent {
+				return err
+			}
+		}
+	})
 }
 
 func (u upkeep) loadKeys(ctx context.Context, who contender) error {
@@ -116,7 +160,8 @@ func (u upkeep) readLatency(ctx context.Context, addr string) (load.Result, erro
 }
 
 // duringEviction lowers maxmemory to the memory in use, and measures while 20,000 new keys arrive per second.
-func (u upkeep) duringEviction(ctx context.Context, addr string) (load.Result, error) {
+func (u upkeep) duringEviction(ctx context.Context, who contender) (load.Result, error) {
+	addr := who.addr
 	setLimit := func(limit string) error {
 		_, err := client.Ask(ctx, addr, nil, []string{"CONFIG", "SET", "maxmemory", limit})
 		return err
@@ -139,7 +184,8 @@ func (u upkeep) duringEviction(ctx context.Context, addr string) (load.Result, e
 }
 
 // duringExpiry lets a tenth of the keys expire in the same millisecond, and measures from just before that time.
-func (u upkeep) duringExpiry(ctx context.Context, addr string) (load.Result, error) {
+func (u upkeep) duringExpiry(ctx context.Context, who contender) (load.Result, error) {
+	addr := who.addr
 	expireAt := func(due time.Time) error {
 		set := load.NewRequest("SET", load.Key, smallValue, "PXAT", strconv.FormatInt(due.UnixMilli(), 10))
 		return load.Each(ctx, addr, u.total/10, func(buf []byte, i int) []byte {
@@ -151,7 +197,12 @@ func (u upkeep) duringExpiry(ctx context.Context, addr string) (load.Result, err
 	if err := expireAt(began.Add(time.Hour)); err != nil {
 		return load.Result{}, err
 	}
-	start := time.Now().Add(2*time.Since(began) + 2*time.Second)
+	pass := time.Since(began)
+	if err := u.rest(ctx, who); err != nil { // The first pass has added the keys that earlier samples removed.
+		return load.Result{}, err
+	}
+
+	start := time.Now().Add(2*pass + 2*time.Second)
 	if err := expireAt(start.Add(100 * time.Millisecond)); err != nil {
 		return load.Result{}, err
 	}

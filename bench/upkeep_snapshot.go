@@ -19,7 +19,7 @@ const snapshotWriteRate = 1000
 func (u upkeep) compareSnapshots(ctx context.Context, all []contender) error {
 	row := report.Row{Name: "longest SET during a snapshot", Unit: "ms"}
 	for _, who := range all {
-		if err := quiesceAll(ctx, all); err != nil {
+		if err := u.rest(ctx, all...); err != nil {
 			return err
 		}
 		reads, writes, err := u.duringSnapshot(ctx, who.addr)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"runtime"
 	"sync"
@@ -24,6 +25,9 @@ type Open struct {
 	Command Command
 	For     time.Duration
 	Skip    time.Duration // initial warm-up period, whose latencies are not recorded
+
+	// IsRandom spaces the requests as independent users do (a Poisson process), instead of evenly.
+	IsRandom bool
 }
 
 const (
@@ -89,8 +93,8 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 	defer precise.SetTimerSlack(0)
 	rnd, step := newRand(), float64(time.Second)/l.Rate
 	var buf []byte
-	for {
-		due := time.Duration(float64(sent) * step)
+	for steps := 0.0; ; steps += l.gap(rnd) {
+		due := time.Duration(steps * step)
 		if due >= l.For {
 			return sent, nil
 		}
@@ -103,6 +107,14 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 		}
 		sent++
 	}
+}
+
+// gap returns the time until the next request, as a multiple of the mean time between requests.
+func (l Open) gap(rnd *rand.Rand) float64 {
+	if l.IsRandom {
+		return rnd.ExpFloat64()
+	}
+	return 1
 }
 
 // line is one connection of a fixed-rate workload, with its unanswered requests and its results.

@@ -27,6 +27,9 @@ const (
 	readmePath = "README.md"
 )
 
+// TableFile is the name of the recorded table in ResultsDir.
+const TableFile = "table.txt"
+
 //go:embed *.tmpl
 var templates embed.FS
 
@@ -45,6 +48,9 @@ type Benchmark struct {
 	Reading         time.Duration
 	IsComplete      bool
 	Rows, NoisyRows int
+
+	// Repeated has the conditions under which the benchmark was measured, if that was after the rest of the run.
+	Repeated string `json:",omitempty"`
 }
 
 // Seconds returns the time for which each server is measured in one row.
@@ -106,6 +112,18 @@ func (r *Run) Save(root string) error {
 	return os.WriteFile(filepath.Join(root, runPath), append(text, '\n'), 0o644)
 }
 
+func readRun(root string) (*Run, error) {
+	record, err := os.ReadFile(filepath.Join(root, runPath))
+	if err != nil {
+		return nil, err
+	}
+	run := new(Run)
+	if err := json.Unmarshal(record, run); err != nil {
+		return nil, fmt.Errorf("%s: %w", runPath, err)
+	}
+	return run, nil
+}
+
 // Update rewrites the benchmark page and README of the module at root.
 func Update(root string) error {
 	files, err := render(root)
@@ -117,15 +135,11 @@ func Update(root string) error {
 
 // render returns the content that the benchmark page and README must have, by path.
 func render(root string) (map[string]string, error) {
-	record, errRecord := os.ReadFile(filepath.Join(root, runPath))
+	run, errRecord := readRun(root)
 	readme, errReadme := os.ReadFile(filepath.Join(root, readmePath))
 	groups, err := readSamples(filepath.Join(root, ResultsDir, report.SamplesFile))
 	if err = errors.Join(err, errRecord, errReadme); err != nil {
 		return nil, err
-	}
-	run := new(Run)
-	if err := json.Unmarshal(record, run); err != nil {
-		return nil, fmt.Errorf("%s: %w", runPath, err)
 	}
 	parsed, err := template.New("").Funcs(functions(groups)).ParseFS(templates, "*.tmpl")
 	if err != nil {
