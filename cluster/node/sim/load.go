@@ -217,6 +217,12 @@ func (l *load) composeFor(s *session, i int) *op {
 		}
 	}
 	switch k := s.rand.IntN(20); {
+	case s.isShared:
+		counter := l.key(b, history.Counter, s.id%3)
+		if i > 0 && k < 10 {
+			return l.readOf(counter)
+		}
+		return l.named(&op{key: counter, Call: history.Call{Kind: history.Add}})
 	case k == 0 && l.w.evicts && l.w.now >= l.w.hung && !l.w.faults.holding && s.rand.IntN(2) == 0:
 		return l.limitMemory(s)
 	case k == 0 && !l.w.updates && (s.once.id == "" || s.rand.IntN(10) == 0):

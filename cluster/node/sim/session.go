@@ -70,6 +70,9 @@ type session struct {
 	refusedWatch bool // a WATCH was refused, so the next transaction must abort
 	earlyWatch   bool // a deposed leader has replied to WATCH, so the next transaction may abort
 	watching     bool // the pipeline being made has a WATCH
+	// isShared is true if the pipeline reads and writes one key, and grows while its writes are being committed, as on
+	// a connection that a whole process shares.
+	isShared bool
 
 	once once
 }
@@ -145,6 +148,7 @@ func (s *session) talk() {
 	s.turns--
 	s.made++
 	made := s.made
+	s.isShared = s.fixed == nil && s.rand.IntN(12) == 0
 	s.ask(0, pick(s.rand, 1, 1, 1, 2, 3, 5, 9))
 	if s.sock != nil && len(s.queue) == 0 { // the workload has stopped meanwhile
 		s.again(0)
@@ -161,13 +165,12 @@ func (s *session) talk() {
 		if len(s.out) == 0 {
 			s.sock.CloseWrite()
 		}
+	case s.isShared:
+		for range 4 {
+			s.askMore(2*s.l.w.cfg.netDelay + s.l.w.cfg.syncCost)
+		}
 	case s.rand.IntN(more) == 0 && s.fixed == nil:
 		s.askMore(within)
-	case s.rand.IntN(4) == 0 && s.fixed == nil:
-		// As on a connection that a whole process shares, requests arrive while earlier writes are being committed.
-		for range 3 {
-			s.askMore(2 * (s.l.w.cfg.netDelay + s.l.w.cfg.syncCost))
-		}
 	}
 	since := s.l.w.now
 	waited := false
