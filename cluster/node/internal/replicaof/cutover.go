@@ -149,13 +149,15 @@ func (l *sourceLink) findGoal(c SourceConn, id string) {
 func (s *stream) awaitSilence(name []byte) error {
 	goal := &s.link.goal
 	is := func(word string) bool { return engine.EqualFold(name, word) }
+	changesNoData := is("ping") || is("replconf") || is("select") || is("publish") || is("spublish")
+	left := finishPause - time.Since(*goal.quietSince.Load())
+	mayFallSilent := changesNoData && left > -patienceMin // A busy publisher never leaves a pause of patienceMin.
 
 	switch {
-	case is("ping"), is("replconf"), is("select"), is("publish"), is("spublish"):
-		left := finishPause - time.Since(*goal.quietSince.Load())
+	case goal.isOverdue.Load() && !s.conn.HasMore() && !mayFallSilent:
+		return fmt.Errorf("writes, expiries or messages still arrive, and %w", errNoOffset)
+	case changesNoData:
 		s.conn.SetPatience(max(left, patienceMin))
-	case goal.isOverdue.Load() && !s.conn.HasMore():
-		return fmt.Errorf("writes still arrive, and %w", errNoOffset)
 	default:
 		goal.restartSilence(s.conn)
 	}
