@@ -100,6 +100,19 @@ func TestNoCopyLeavesDuringAFullSynchronization(t *testing.T) {
 	}
 }
 
+func TestNoCopyLeavesWhileRedisDelaysTheFirstSynchronization(t *testing.T) {
+	h := newHarness(t)
+	h.rep.status.Level = engine.Level
+	h.srv.background = func(_, _ func()) { t.Error("a copy has begun") }
+	c := h.dial()
+	c.expect("+OK\r\n", "REPLICAOF", "127.0.0.1", "1")
+	h.srv.SetSource(SourceLink{Status: "connecting"})
+
+	for _, command := range []string{"SAVE", "BGSAVE", "SYNC"} {
+		c.expectError("LOADING", command)
+	}
+}
+
 // wantedMoves are Shards that know only their moves.
 type wantedMoves struct {
 	Shards
