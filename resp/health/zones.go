@@ -69,7 +69,12 @@ func metadataInOneZone(v *view) []finding {
 	}
 
 	g := v.groups[0]
-	zones := byZone(v.where(func(n *Node) bool { return g.voter(n).number != 0 }))
+	located := v.where(func(n *Node) bool { return g.voter(n).number != 0 && n.zone() != "" })
+	if len(located) < len(g.voters) { // A voter that is down reports no zone, so its zone would seem to have room.
+		return nil
+	}
+
+	zones := byZone(located)
 	crowded := largestZone(zones)
 	zoneVotesMax := len(g.voters) / 2
 	surplus := len(crowded) - zoneVotesMax
