@@ -31,6 +31,17 @@ func (h *harness) applyProposed(want int) {
 	}
 }
 
+// applyUnnoticed lets the batches in flight take effect without any reply, as when a snapshot replaces their entries.
+func (h *harness) applyUnnoticed() {
+	h.t.Helper()
+	for _, b := range h.rep.queue {
+		h.rep.index++
+		if err := h.rep.eng.Apply(h.rep.entry(b.Bytes(engine.Level)), h.srv.Foreign()); err != nil {
+			h.t.Fatal(err)
+		}
+	}
+}
+
 // expectReplies compares the new replies with want, in which spaces stand for the ends of lines.
 func (c *testConn) expectReplies(want string) {
 	c.h.t.Helper()
@@ -79,7 +90,6 @@ func TestWriteWaitsBehindAScriptOrManyReads(t *testing.T) {
 	}
 }
 
-// Both writes take effect unnoticed, as when a snapshot replaces their entries.
 func TestReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
 	for _, isConfirmed := range []bool{false, true} {
 		h := newHarness(t)
@@ -88,12 +98,7 @@ func TestReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
 			h.rep.readsReady()
 		}
 
-		for _, b := range h.rep.queue {
-			h.rep.index++
-			if err := h.rep.eng.Apply(h.rep.entry(b.Bytes(engine.Level)), h.srv.Foreign()); err != nil {
-				t.Fatal(err)
-			}
-		}
+		h.applyUnnoticed()
 		h.rep.failOne(ErrUncertain)
 		h.rep.failOne(ErrUncertain)
 		h.rep.readsReady()
@@ -119,4 +124,42 @@ func TestWriteBehindAFailedReadGetsItsReply(t *testing.T) {
 	h.srv.ReadsFailed(h.rep.ticket + 1)
 	h.applyProposed(2)
 	c.expectReplies(":1 +OK -" + string(errMasterDown) + " :2")
+}
+
+// The snapshot replaces a slow entry. The node releases the reads that waited for that entry before it fails the write.
+func TestReadDoesNotSeeALaterWriteInASnapshot(t *testing.T) {
+	h := newHarness(t)
+	c := h.behindProposedWrite("GET n|INCR n")
+	if err := h.rep.applyOne(); err != nil {
+		t.Fatal(err)
+	}
+	h.srv.Suspend(nil, true)
+
+	h.applyUnnoticed()
+	h.srv.Abandon()
+	h.rep.readsReady()
+	h.srv.CaughtUp()
+	h.rep.failOne(ErrUncertain)
+
+	c.expectReplies(string(":1 -" + errMasterDown + " -" + errUncertain))
+}
+
+// GET joins the batch of the first write, but is still queued after that batch has been applied.
+func TestReadBehindALongReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
+	h, background := newBackgroundHarness(t)
+	h.rep.atOnce = false
+	c := h.dial()
+	for _, commands := range []string{"INCR n|SINTERCARD 2 set set|GET n", "INCR n"} {
+		c.sendAll(commands)
+		h.rest(c)
+	}
+	if err := h.rep.applyOne(); err != nil {
+		t.Fatal(err)
+	}
+
+	h.applyUnnoticed()
+	h.rep.failOne(ErrUncertain)
+	(*background)[0]()
+
+	c.expectReplies(string(":1 :10000 -" + errMasterDown + " -" + errUncertain))
 }
