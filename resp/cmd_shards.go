@@ -138,37 +138,47 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 	return text
 }
 
-var _ = sessionCommand("foxtail|move", 6, admin|engine.NoMulti, cmdFoxtailMove)
+var _ = sessionCommand("foxtail|move", -6, admin|engine.NoMulti, cmdFoxtailMove)
 
 // cmdFoxtailMove implements FOXTAIL MOVE, which starts moving a database or a slot range of database 0 to another
-// shard.
+// shard. With DRYRUN, it only replies with the plan.
 func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
 	to, ok := value.ParseInt(args[5])
+	dryRun := len(args) == 7 && engine.EqualFold(args[6], "dryrun")
 	var numbers []int
 	e := errShardsSyntax
 	switch {
+	case len(args) > 6 && !dryRun:
 	case !ok || !engine.EqualFold(args[4], "to"):
 	case engine.EqualFold(args[2], "db"):
 		numbers, e = s.topology.databaseToMove(args[3])
 	case engine.EqualFold(args[2], "slots"):
 		numbers, e = s.topology.partsToMove(string(args[3]), uint32(to))
 	}
+
+	isTarget := func(shard Shard) bool { return int64(shard.Number) == to }
+	plansForUnknownShard := dryRun && !slices.ContainsFunc(s.topology.allShards(), isTarget)
 	switch {
 	case e != "":
 		r.Err(e)
-	case s.topology.shards == nil || to < 1 || to > engine.Slots:
+	case s.topology.shards == nil || to < 1 || to > engine.Slots, plansForUnknownShard:
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
 	case c.operator(r) != nil:
 		c.askShards(r, func(r engine.Reply, list []shardView) {
 			var moves []balance.Move
 			for _, number := range numbers {
-				moves = append(moves, balance.Move{DB: number, To: uint32(to)})
+				moves = append(moves, balance.Move{DB: number, From: s.topology.shardOf(number), To: uint32(to)})
 			}
 
 			warnings, e := s.topology.checkRoom(list, moves)
 			if e != "" {
 				r.Err(e)
+				return
+			}
+			if dryRun {
+				plan := balancePlan{moves: moves, warnings: warnings}
+				plan.reply(r)
 				return
 			}
 

@@ -60,6 +60,9 @@ func TestMovesCheckForRoomUnderEviction(t *testing.T) {
 				}
 			}
 			expect("FOXTAIL DRAIN SHARD 2 DRYRUN", test.drain)
+			expect("FOXTAIL MOVE DB 2 TO 1 DRYRUN", test.drain)
+			expect("FOXTAIL MOVE DB 2 TO 9 DRYRUN", "no shard 9")
+			expect("FOXTAIL MOVE DB 2 TO 1 DRY", "syntax error")
 			expect("FOXTAIL MOVE DB 2 TO 1", test.move)
 		})
 	}
