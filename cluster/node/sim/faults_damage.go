@@ -27,13 +27,33 @@ func damageDisk(f *faults, r *rand.Rand) bool {
 	if len(f.others()) == 1 {
 		return p.damageSingleNode(r)
 	}
-	if f.w.mode == Memory || !f.mayLose(p) {
+	return f.whenMayLose(p, func() {
+		p.crash(false)
+		p.damageAnyFile(r)
+		p.startDamaged()
+	})
+}
+
+// whenMayLose runs the callback as soon as the cluster can spare the disk of p, and gives up after calmMost. If
+// necessary it ends the other faults, because they rarely leave the cluster in that state.
+func (f *faults) whenMayLose(p *proc, do func()) (isApplicable bool) {
+	if f.w.mode == Memory || f.w.size < 3 || f.striking {
 		return false
 	}
+	if f.mayLose(p) {
+		do()
+		return true
+	}
 
-	p.crash(false)
-	p.damageAnyFile(r)
-	p.startDamaged()
+	f.endAll()
+	end := f.w.now + calmMost
+	f.alone = end
+	f.whenTrue(func() bool { return f.w.now >= end || f.mayLose(p) }, func() {
+		if !f.stopped && f.w.now < end {
+			f.alone = f.w.now
+			do()
+		}
+	})
 	return true
 }
 
@@ -58,13 +78,15 @@ func (p *proc) damageSingleNode(r *rand.Rand) bool {
 // holders of the newest writes restarts at once without the end of its log, and the intact holders return later.
 func damageHolder(f *faults, r *rand.Rand) bool {
 	p := f.any(r)
-	if f.w.mode == Memory || !f.mayLose(p) {
-		return false
-	}
+	return f.whenMayLose(p, func() { f.killHolders(r, p) })
+}
+
+// killHolders implements damageHolder for the node p. It spares a learner, on which no write depends.
+func (f *faults) killHolders(r *rand.Rand, p *proc) {
 	l := f.w.leader(p.group())
 	voters := f.w.votersOf(p.group())
 	if !slices.Contains(voters, p.stats.Number) {
-		return false
+		return
 	}
 
 	behind := slices.DeleteFunc(f.others(l, p), func(o *proc) bool { return !slices.Contains(voters, o.stats.Number) })
@@ -92,7 +114,6 @@ func damageHolder(f *faults, r *rand.Rand) bool {
 		}
 		p.restartWithLostEnd(r)
 	})
-	return true
 }
 
 // restartWithLostEnd removes the end of a stopped node's log, and starts the node.
