@@ -127,3 +127,36 @@ func TestBootstrapWithInitialDataIsAtomic(t *testing.T) {
 		t.Errorf("the log begins at %d", s.First)
 	}
 }
+
+// The snapshot of the initial data must not look like the rest of a directory that has lost its log.
+func TestInterruptedBootstrapWithInitialDataIsNoDamage(t *testing.T) {
+	killed := errors.New("killed")
+	for last := 1; ; last++ {
+		fs := wal.NewMemFS()
+		cfg := Config{
+			Level: 1, Dir: "data", FS: fs, Rand: rand.New(rand.NewPCG(1, 2)),
+			NewStateMachine: func(uint32) StateMachine { return &register{} },
+			Background:      func(work, done func()) { work(); done() },
+			Begin: func(uint32) (*InitialState, error) {
+				return &InitialState{Index: 7, State: registerSnapshot{"old"}, Commit: func() {}}, nil
+			},
+		}
+		syncs := 0
+		fs.OnSync = func(string) error {
+			syncs++
+			if syncs >= last {
+				return killed
+			}
+			return nil
+		}
+		if _, err := Open(cfg); err == nil {
+			return
+		}
+
+		fs.OnSync = nil
+		fs.Kill()
+		if _, err := Open(cfg); err != nil {
+			t.Fatalf("after a kill at sync %d: %v", last, err)
+		}
+	}
+}
