@@ -38,3 +38,13 @@ func TestRepairsNameTheCommandOfTheRunbook(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryBesideANodeThatHasLostEntries(t *testing.T) {
+	intact := leaderless + "raft_group_1=term=1,leader=0,leaderless=9,voters=1+2+3"
+	got := said(t, Reader{}, intact+",lacks=1", intact, down)
+	for _, want := range []string{"Also stop fox1 until the recovery is done", "stop fox2, force a new quorum"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is not in: %s", want, got)
+		}
+	}
+}
