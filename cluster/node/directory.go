@@ -104,12 +104,12 @@ const lastResortAdvice = "If the other members lack a quorum, foxtail status the
 	"A single node must be restored from a backup, unless the error above names another remedy."
 
 // checkAdvice is the advice of foxtail check, which cannot know whether the node has await-refill.
-const checkAdvice = "no node will serve the data in this directory. If other members of the cluster are running, " +
+const checkAdvice = "no node will serve the data in this directory. If other members of its shard are running, " +
 	"start this node, and run the command that its log names, normally \"foxtail control refill\". " +
 	lastResortAdvice
 
 // advice is the advice of a node that exits, and that foxtail control therefore cannot reach.
-const advice = "no node will serve the data in this directory. If other members of the cluster are running, start " +
+const advice = "no node will serve the data in this directory. If other members of its shard are running, start " +
 	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
 	"from the others. " + lastResortAdvice
 
