@@ -25,7 +25,14 @@ func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
 	for _, turnDelay := range []time.Duration{0, 110 * time.Millisecond, 300 * time.Millisecond} {
 		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
-			s.leader(1).turnDelay = turnDelay
+			// The load begins later, because the rest of a heartbeat interval, the first slow turn and the first round
+			// would add up to an election timeout.
+			leader := s.leader(1)
+			leader.turnDelay = turnDelay
+			s.runFor(time.Second)
+			if s.leader(1) != leader {
+				s.failf("C31: the leader has changed without a fault, before the load")
+			}
 			s.checkBusyLeader(100*time.Millisecond, 10*time.Second)
 		})
 	}
