@@ -16,6 +16,9 @@ const (
 	// overdueCommits is the age, in commits of the usual duration, from which a proposal is overdue. Together with
 	// batchesPerCommit, it bounds the number of pending batches.
 	overdueCommits = 2
+	// A proposal is also overdue after this fraction of the election timeout. On a saturated link, each further batch
+	// prolongs the usual commit, and the queued batches would delay the heartbeats until an election begins.
+	overdueTimeoutDivisor = 4
 )
 
 // InFlight returns the number of this node's pending proposals to a group, for a caller that proposes while the number
@@ -98,8 +101,15 @@ func (ps *proposals) mayOverlap() bool {
 
 	hasJustProposed := ps.local[len(ps.local)-1].since == undated
 	// A node with an overdue proposal may be cut off, and each further batch would then get an unknown outcome.
-	isOverdue := g.n.proc.now.Mono-ps.local[0].since > overdueCommits*ps.commitTime
+	isOverdue := g.n.proc.now.Mono-ps.local[0].since > ps.overdueAge()
 	return !hasJustProposed && !isOverdue && ps.pendingBytes() <= overlappingBytesMax
+}
+
+// overdueAge returns the age from which a proposal is overdue.
+func (ps *proposals) overdueAge() time.Duration {
+	cfg := &ps.g.n.cfg
+	electionTimeout := time.Duration(cfg.ElectionTicks*cfg.TickMs) * time.Millisecond
+	return min(overdueCommits*ps.commitTime, electionTimeout/overdueTimeoutDivisor)
 }
 
 // nextBatchAt returns the time from which a further batch may start. REQUIRES: mayOverlap is true.
