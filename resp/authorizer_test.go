@@ -644,7 +644,7 @@ func TestLoginDoesNotWaitForALongScript(t *testing.T) {
 	n.srv.Suspend(nil, true)
 	c := n.client(Standalone)
 	c.sendLines("AUTH p", "SCRIPT KILL")
-	n.pass(scriptPatience + 2*prospectPeriod)
+	n.pass(loginPatience + 2*prospectPeriod)
 	if got := c.got(); !strings.HasPrefix(got, "+OK\r\n-NOTBUSY") {
 		t.Errorf("the replies are %q", got)
 	}

@@ -52,9 +52,9 @@ const (
 )
 
 const (
-	// scriptPatience is how long a slow log entry, such as a script, may delay logins and diagnostic commands. The
-	// delay is short because an operator needs those commands to kill the script.
-	scriptPatience = 100 * time.Millisecond
+	// loginPatience is how long a slow log entry, such as a script, or stalled disks may hold up reads before logins
+	// and diagnostic commands stop waiting. The time is short because an operator needs those commands for the repair.
+	loginPatience = 100 * time.Millisecond
 	// prospectPeriod is how often the node checks whether linearizable reads can succeed, while a login or a
 	// permission check waits for such a read.
 	prospectPeriod = 20 * time.Millisecond
@@ -62,10 +62,14 @@ const (
 
 // prospect predicts whether a linearizable read that starts now would succeed, stall or be refused.
 func (v *serving) prospect() prospect {
-	switch p := &v.progress; {
+	// A report of stalled disks is not enough, because many reads need no disk, and the report outlasts the stall.
+	probeIsLate := v.probe.ticket != 0 && v.now.Mono-v.probe.startedAt >= loginPatience
+	awaitsDisks := v.progress.AwaitsDisks && probeIsLate
+
+	switch {
 	case v.gate.Has(flow.Loading | flow.Overdue):
 		return readsRefused
-	case v.readsFail || p.Removed || p.AwaitsDisks || v.busy.runsFor() >= scriptPatience,
+	case v.readsFail || v.progress.Removed || awaitsDisks || v.busy.runsFor() >= loginPatience,
 		v.node == nil && v.replica.IsCutOff(v.now.Mono):
 		return readsStall
 	}
