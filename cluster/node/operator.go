@@ -27,7 +27,8 @@ func (r replica) Operator() resp.Operator {
 }
 
 const errStillVotes resp.Refusal = "UNCERTAIN the change has begun, but the quorum may still need the node: keep the " +
-	"node running, check the other voters with foxtail status, and repeat the command until it replies OK"
+	"node running, check the other voters with foxtail status, remove any other member that is permanently lost, " +
+	"and repeat the command until it replies OK"
 
 // forSession wraps the callback done so that it receives the client-facing form of cluster.ErrUncertain.
 func forSession(done func(error)) func(error) {

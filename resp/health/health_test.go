@@ -154,6 +154,8 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 		"one zone": {all("availability_zone=a"), Well, available, ""},
 		"two zones": {lines(zone+"a", zone+"b", zone+"b"), Warning, but + "zone b has 2 of 3 voters",
 			"If that zone fails|REMOVE id3"},
+		"one voter in each of two zones": {lines(zone+"a", zone+"b"), Warning,
+			but + "fox1 and fox2 are the only voters", "foxtail --join"},
 		"a learner in a free zone": {lines(zone+"a", zone+"b", zone+"b", zone+"c voter=0"), Warning,
 			but + "zone b has 2 of 3 voters", "DEMOTE id3|PROMOTE id4"},
 		"clients": {first("connected_clients=95 maxclients=100"), Warning,

@@ -35,7 +35,8 @@ func largestZone(zones map[string][]*Node) (largest []*Node) {
 func sameZone(v *view) []finding {
 	zones := byZone(v.where(func(n *Node) bool { return n.Voter }))
 	crowded := largestZone(zones)
-	if len(zones) < 2 || v.voters-len(crowded) >= v.needed {
+	canSpread := len(zones) > 1 && len(crowded) > 1
+	if !canSpread || v.voters-len(crowded) >= v.needed {
 		return nil
 	}
 
