@@ -28,12 +28,13 @@ func (s scenario) startTimed(p *proc, times *[]time.Duration, command ...string)
 // The login of a new connection takes one read round. The request's own round begins late in the turn that ends the
 // login, and must not wait for the next event of an idle node.
 func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
+	const connections = 100 // Other events can hide the wait from dozens of connections in a row.
 	play(t, layout{mode: Always, nodes: 2}, func(s scenario) {
 		s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
 		writer, learner := s.connect(s.leader(1)), s.nodesOf(1, "learner")[0]
 		s.net.path(learner, s.leader(1)).slow = 2 * time.Millisecond // The request arrives during the login's round.
 		var times []time.Duration
-		for i := range 11 {
+		for i := range connections {
 			s.runFor(1330 * time.Millisecond)
 			writer.expect(history.OK, "SET", "key", strconv.Itoa(i))
 			reader, began := &scriptedClient{}, s.now
@@ -42,7 +43,7 @@ func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
 			reader.dial(func() { reader.send([]string{"GET", "key"}) })
 		}
 		s.runFor(time.Second)
-		if len(times) != 11 || slices.Max(times) > 10*time.Millisecond {
+		if len(times) != connections || slices.Max(times) > 10*time.Millisecond {
 			s.failf("C28: the first reads take %v, want at most 10 ms", times)
 		}
 	})
