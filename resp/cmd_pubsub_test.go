@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -357,9 +358,17 @@ func TestSubscriptionsPropagateToAllNodes(t *testing.T) {
 	count("1", "0")
 }
 
+// isLossNotice reports whether a message from another node says that the channel's subscribers have missed a message.
+func isLossNotice(data []byte, channel string) bool {
+	body, isOverflow := bytes.CutPrefix(data, []byte{castVersion, castOverflow})
+	kind, name, _, err := pubsub.DecodeMessage(body)
+	return isOverflow && err == nil && kind == pubsub.Channel && string(name) == channel
+}
+
 func FuzzDeliver(f *testing.F) {
 	f.Add([]byte{castVersion, 0, 1, 'a', 'x'})
 	f.Add([]byte{castVersion, castOverflow, 0, 1, 'b'})
+	f.Add([]byte{castVersion, castOverflow, 0, 1, 'a', 'x'})
 	f.Add([]byte{castVersion, castSubscriptions, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 5, 1, 'a'})
 	f.Add([]byte{castVersion, 0, 200, 255, 255, 255, 255, 255, 255, 255, 255, 1})
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -372,6 +381,13 @@ func FuzzDeliver(f *testing.F) {
 		h.srv.Deliver(data)
 		h.rest(c)
 		c.got()
+
+		if isLossNotice(data, "a") {
+			if !c.sock.closed {
+				t.Error("the subscriber has missed a message, and is still connected")
+			}
+			return
+		}
 		c.expect("*2\r\n$4\r\npong\r\n$0\r\n\r\n", "PING")
 	})
 }
