@@ -16,8 +16,9 @@ const (
 	// overdueCommits is the age, in commits of the usual duration, from which a proposal is overdue. Together with
 	// batchesPerCommit, it bounds the number of pending batches.
 	overdueCommits = 2
-	// A proposal is also overdue after this fraction of the election timeout. On a saturated link, each further batch
-	// prolongs the usual commit, and the queued batches would delay the heartbeats until an election begins.
+	// overdueTimeoutDivisor caps the age from which a proposal is overdue at a fraction of the election timeout. On a
+	// saturated link, each further batch makes commits slower, which raises the limit that overdueCommits sets. Without
+	// the cap, the queued batches would delay the heartbeats until a follower starts an election.
 	overdueTimeoutDivisor = 4
 )
 

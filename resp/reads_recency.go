@@ -52,8 +52,10 @@ const (
 )
 
 const (
-	// loginPatience is how long a slow log entry, such as a script, or stalled disks may hold up reads before logins
-	// and diagnostic commands stop waiting. The time is short because an operator needs those commands for the repair.
+	// loginPatience lets logins and diagnostic commands proceed without their linearizable read in two cases: a log
+	// entry, such as a script, has run for this long, or the quorum's disks are stalled and the health check read
+	// (readProbe) has been pending for this long. The time is short because an operator must be able to log in and
+	// send SCRIPT KILL or INFO while reads are blocked.
 	loginPatience = 100 * time.Millisecond
 	// prospectPeriod is how often the node checks whether linearizable reads can succeed, while a login or a
 	// permission check waits for such a read.
@@ -62,7 +64,8 @@ const (
 
 // prospect predicts whether a linearizable read that starts now would succeed, stall or be refused.
 func (v *serving) prospect() prospect {
-	// A report of stalled disks is not enough, because many reads need no disk, and the report outlasts the stall.
+	// AwaitsDisks alone does not show that reads are blocked: many reads need no disk, and the flag stays set for a
+	// short time after the disks have recovered. The health check read must therefore be late as well.
 	probeIsLate := v.probe.ticket != 0 && v.now.Mono-v.probe.startedAt >= loginPatience
 	awaitsDisks := v.progress.AwaitsDisks && probeIsLate
 
