@@ -37,11 +37,21 @@ func awaitLogin(n *harness.Node, login string, lines ...string) {
 	})
 }
 
+// wantWrongPassword fails the test unless the node rejects a login with WRONGPASS. MASTERDOWN is not a verdict on the
+// password, so the login is repeated, as a client would do. A node gives that reply while stalled disks hold up its
+// reads, and versions up to 0.7.1 also give it for a short time after a slow fsync.
 func wantWrongPassword(t *testing.T, n *harness.Node, login string) {
 	t.Helper()
-	if reply, err := askAs(n, login); !strings.HasPrefix(reply, "WRONGPASS") {
-		t.Errorf("AUTH %s at %s: got %q, %v, want WRONGPASS", login, n.Name, reply, err)
-	}
+	n.WaitFor("a verdict on the login as "+login, func() error {
+		reply, err := askAs(n, login)
+		if strings.HasPrefix(reply, "MASTERDOWN") {
+			return err
+		}
+		if !strings.HasPrefix(reply, "WRONGPASS") {
+			t.Errorf("AUTH %s at %s: got %q, %v, want WRONGPASS", login, n.Name, reply, err)
+		}
+		return nil
+	})
 }
 
 // restartWith kills a node, and launches it with other arguments.
