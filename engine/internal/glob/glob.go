@@ -55,7 +55,11 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 		}
 		if p < len(pattern) && !isSpecial(pattern[p]) {
 			if pattern[p] == s[i] {
-				p, i = p+1, i+1
+				// Match the following literals too, up to the next report. The loop counts the first byte.
+				end := min(len(s), i+sliceSteps*BytesPerStep-tried)
+				more := matchLiterals(pattern[p+1:], s[i+1:end])
+				p, i = p+1+more, i+1+more
+				tried += more
 				continue
 			}
 		} else if p < len(pattern) {
@@ -84,8 +88,21 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 	return p == len(pattern), tried
 }
 
+// matchLiterals returns how many bytes at the start of pattern are literals that match the start of s.
+func matchLiterals(pattern, s []byte) int {
+	pattern = pattern[:min(len(pattern), len(s))]
+	for i, c := range pattern {
+		if c != s[i] || isSpecial(c) {
+			return i
+		}
+	}
+	return len(pattern)
+}
+
+var metacharacters = [256]bool{'*': true, '?': true, '[': true, '\\': true}
+
 // isSpecial reports whether c is a glob metacharacter.
-func isSpecial(c byte) bool { return c == '*' || c == '?' || c == '[' || c == '\\' }
+func isSpecial(c byte) bool { return metacharacters[c] }
 
 // matchOne matches one byte against the element of the pattern at p and
 // returns where the next element begins.

@@ -117,6 +117,8 @@ func TestMatchStepCountsAreStable(t *testing.T) {
 		{"*99*", "k91994", true, 7},
 		{"*[9]", "k19", true, 10},
 		{"*9", strings.Repeat("x", 10_000), false, 10_001},
+		{"*" + strings.Repeat("a", 5000) + "b", strings.Repeat("a", 5002), false, 15_003},
+		{"ab*d", "ab*cd", true, 6},
 	} {
 		matched, work := MatchWithin([]byte(tt.pattern), []byte(tt.name), 1<<20)
 		if matched != tt.matched || work != tt.work {
