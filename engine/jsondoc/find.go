@@ -246,7 +246,8 @@ func (f *Finder) KeepOutermost(p *Path) {
 		parent, index int32
 		name          string
 	}
-	first := make(map[key]int32, len(f.places))
+	// The map grows in small steps. With a size hint, Go would initialize all of it without a chance to yield.
+	first := map[key]int32{}
 	same := make([]int32, len(f.places)) // the first place with the same way
 	for i := 1; i < len(f.places); i++ {
 		at := f.places[i]
