@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // judged is a node whose verdicts a test gives.
@@ -347,5 +349,76 @@ func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
 		if killed := strings.Count(got, string(errKilled)); killed != 88 || pauses < 12 {
 			t.Errorf("%s: %d of 100 commands were killed, after %d pauses", line, killed, pauses)
 		}
+	}
+}
+
+// Replicating a whole vector set builds a graph, which takes far longer than the command itself.
+func TestVerdictEndsGraphBuildForReplicas(t *testing.T) {
+	t.Parallel()
+	const never, older = 1 << 30, feature.ReplicaGraphPrice - 1
+	filled := func(level int, wish FeedWish, asks int) *judged {
+		n := newJudged(t, asks, always(Kill))
+		n.entry(func(b *BatchWriter) {
+			b.Feed(wish)
+			for i := range 700 {
+				b.Command(0, args(fmt.Sprintf("VADD k VALUES 2 %d %d e%d", i%31+1, i%29, i)))
+			}
+			b.SetLevel(level)
+		})
+		return n
+	}
+	payload := string(value.AppendRDBVectorSet(nil, vectorSetIn(filled(Level, FeedOn, 0).node, "k"), false, nil))
+
+	for _, tt := range []struct {
+		command []string
+		success string
+	}{
+		{[]string{"MOVE", "k", "1"}, ":1\r\n"},
+		{[]string{"COPY", "k", "k", "DB", "1"}, ":1\r\n"},
+		{[]string{"RESTORE", "k", "0", payload, "REPLACE"}, "+OK\r\n"},
+	} {
+		t.Run(tt.command[0], func(t *testing.T) {
+			kill := func(asks int) (yields int, state []byte) {
+				n := filled(Level, FeedOn, asks)
+				n.e.OnPause(64, func(bool) { yields++ })
+				offset := n.e.FeedLog().Last()
+				if got := n.atLevel(Level, tt.command...); got != "-"+string(errKilled)+"\r\n" {
+					t.Errorf("the killed command replies %q", got)
+				}
+				if sent := n.e.FeedLog().Last() - offset; sent != 0 {
+					t.Errorf("replicas get %d bytes of the killed command", sent)
+				}
+				return yields, snapshotBytes(t, n.e)
+			}
+
+			earlyYields, earlyState := kill(20)
+			lateYields, lateState := kill(never)
+			if earlyYields > lateYields/4 {
+				t.Errorf("an early verdict ends the command after %d of %d yields", earlyYields, lateYields)
+			}
+			if !bytes.Equal(earlyState, lateState) {
+				t.Error("the state depends on when the verdict arrives")
+			}
+			if got := filled(Level, FeedMove, 0).atLevel(Level, tt.command...); got != tt.success {
+				t.Errorf("a stream for another shard needs no graph, but the command replies %q", got)
+			}
+			if got := filled(older, FeedOn, 0).atLevel(older, tt.command...); got != tt.success {
+				t.Errorf("an older log has no verdict on the command, but the command replies %q", got)
+			}
+		})
+	}
+}
+
+func TestInsertOfManyJSONElementsCanBeKilled(t *testing.T) {
+	t.Parallel()
+	insert := strings.Fields("JSON.ARRINSERT k $[*] 0" + strings.Repeat(" 1", 2000))
+	for level, want := range map[int]string{
+		feature.JSONInsertPrice - 1: "*2 :2001 :2001", // An older log has no verdict on the command.
+		feature.JSONInsertPrice:     "*2 :1 :1",
+	} {
+		n := newJudged(t, 3, always(Kill))
+		n.atLevel(level, "JSON.SET", "k", "$", "[[0],[0]]")
+		n.atLevel(level, insert...)
+		n.want("JSON.ARRLEN k $[*]", want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -203,6 +204,10 @@ func fromEnd(index, n int64) int64 {
 	return index
 }
 
+// insertPrice is the estimated work of inserting one element into an array, which scans and copies up to a kilobyte of
+// neighbouring elements.
+const insertPrice = 16
+
 // insert parses texts as JSON values and inserts the values into each array that the path matches. place returns the
 // insertion index for an array of length n.
 func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
@@ -215,6 +220,10 @@ func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
 		at := place(int64(n))
 		if at < 0 || at > int64(n) {
 			return 0, jsondoc.Error("ERR index out of bounds")
+		}
+		// An edit in place is short and cannot be undone, so it is never charged.
+		if !j.inPlace && j.Level() >= feature.JSONInsertPrice {
+			j.Charge(len(j.values) * insertPrice)
 		}
 		return n + len(j.values), j.editor.Insert(int(at), j.values, shape)
 	})
