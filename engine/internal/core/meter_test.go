@@ -9,6 +9,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/internal/redisversion"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -411,14 +412,32 @@ func TestVerdictEndsGraphBuildForReplicas(t *testing.T) {
 
 func TestInsertOfManyJSONElementsCanBeKilled(t *testing.T) {
 	t.Parallel()
-	insert := strings.Fields("JSON.ARRINSERT k $[*] 0" + strings.Repeat(" 1", 2000))
-	for level, want := range map[int]string{
-		feature.JSONInsertPrice - 1: "*2 :2001 :2001", // An older log has no verdict on the command.
-		feature.JSONInsertPrice:     "*2 :1 :1",
+	for _, tt := range []struct{ level, arrays, values, wantLen int }{
+		{feature.JSONInsertPrice, 2, 1000, 1},
+		{feature.JSONInsertPrice, 1000, 2, 1},
+		{feature.JSONInsertPrice - 1, 2, 1000, 1001}, // An older log has no verdict on the command.
 	} {
 		n := newJudged(t, 3, always(Kill))
-		n.atLevel(level, "JSON.SET", "k", "$", "[[0],[0]]")
-		n.atLevel(level, insert...)
-		n.want("JSON.ARRLEN k $[*]", want)
+		n.atLevel(tt.level, "JSON.SET", "k", "$", "[[0]"+strings.Repeat(",[0]", tt.arrays-1)+"]")
+		n.atLevel(tt.level, strings.Fields("JSON.ARRINSERT k $[*] 0"+strings.Repeat(" 1", tt.values))...)
+		n.want("JSON.ARRLEN k $[-1]", fmt.Sprintf("*1 :%d", tt.wantLen))
+	}
+}
+
+// A replica is disconnected before a write that needs a newer Redis, so an undone write must not count as such a write.
+func TestKilledScriptDoesNotRaiseTheRedisVersionForReplicas(t *testing.T) {
+	t.Parallel()
+	n := newJudged(t, 0, always(Kill))
+	n.entry(func(b *BatchWriter) { b.Feed(FeedOn) })
+	n.want("HSET h f v", ":1")
+	offset := n.e.FeedLog().Last()
+
+	script := evalOf(`redis.call("HEXPIRE", "h", 100, "FIELDS", 1, "f") while true do end`)
+	got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, []Queued{{Args: script}, {Args: args("SET a 1")}}) })
+	if !strings.Contains(got, "Script killed") {
+		t.Fatalf("the transaction replies %q", got)
+	}
+	if version := n.e.FeedLog().Versions.After(offset); version != redisversion.Redis70 {
+		t.Errorf("replicas need the RDB version %d, want %d", version, redisversion.Redis70)
 	}
 }

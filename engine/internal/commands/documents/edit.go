@@ -206,7 +206,7 @@ func fromEnd(index, n int64) int64 {
 
 // insertPrice is the estimated work of inserting one element into an array, which scans and copies up to a kilobyte of
 // neighbouring elements.
-const insertPrice = 16
+const insertPrice = 64
 
 // insert parses texts as JSON values and inserts the values into each array that the path matches. place returns the
 // insertion index for an array of length n.
@@ -215,16 +215,23 @@ func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
 		return err
 	}
 	shape := j.budget.ShapeOf(j.values...)
+	unpaid := 0
 	return j.changeLengths(j.Args[2], jsondoc.Array, errJSONNoArray, func(v jsondoc.Value) (int, error) {
 		n := v.Len()
 		at := place(int64(n))
 		if at < 0 || at > int64(n) {
 			return 0, jsondoc.Error("ERR index out of bounds")
 		}
-		// An edit in place is short and cannot be undone, so it is never charged.
-		if !j.inPlace && j.Level() >= feature.JSONInsertPrice {
-			j.Charge(len(j.values) * insertPrice)
+
+		// The meter ignores prices below PriceMin, so the prices of several arrays are added up first. An edit in place
+		// is short and cannot be undone, so it is never charged.
+		unpaid += len(j.values) * insertPrice
+		isCharged := !j.inPlace && j.Level() >= feature.JSONInsertPrice
+		if isCharged && unpaid >= core.PriceMin {
+			j.Charge(unpaid)
+			unpaid = 0
 		}
+
 		return n + len(j.values), j.editor.Insert(int(at), j.values, shape)
 	})
 }
