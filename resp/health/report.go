@@ -91,7 +91,7 @@ func Judge(nodes []Node) Report {
 	found = append(found, find(&all, clusterFinders, "")...)
 	unknown := r.countVotes(views, &all)
 	s := observe(nodes, views)
-	r.verdict(&s, order(&all, found, s.outages))
+	r.verdict(&s, order(&all, found, s.primaryOutages()))
 	if r.Level == Well {
 		r.Detail = strings.TrimSpace(r.Detail + " " + cmp.Or(unknown, promises(views)))
 	}

@@ -93,6 +93,17 @@ func (s *serving) add(o Outage) {
 	s.outages = append(s.outages, o)
 }
 
+// primaryOutages returns the outages for which the report seeks a remedy in the affected shard. It omits the outages
+// that occur only at nodes that cannot forward requests, because no repair of the affected shard would end those.
+func (s *serving) primaryOutages() (primary []Outage) {
+	for _, o := range s.outages {
+		if slices.ContainsFunc(s.affected(o), func(n *Node) bool { return !n.cannotForward(o) }) {
+			primary = append(primary, o)
+		}
+	}
+	return primary
+}
+
 // outages returns the failures of reads and writes that a node's clients experience. The result isUnsure is true if
 // the node reports no failure although too few voters of its shard are up, or although a whole shard has not replied
 // to the node.
@@ -147,14 +158,23 @@ func (n *Node) observed(v *view) Outage {
 				o.Writes = causeOf(value)
 			}
 		}
-		// The duration is known only in the shard itself.
-		if _, seconds := v.observing(cmp.Or(o.Writes, o.Reads)); seconds > 0 {
+		// The duration is known only where the outage originates.
+		if n.cannotForward(o) {
+			o.Seconds = n.servingSeconds()
+		} else if _, seconds := v.observing(cmp.Or(o.Writes, o.Reads)); seconds > 0 {
 			o.Seconds = seconds
 		} else if o.Reads == Unreachable {
 			o.Seconds = cmp.Or(least(v.where(func(*Node) bool { return true }), "down_seconds"), -1)
 		}
 	}
 	return o
+}
+
+// cannotForward reports whether o is an outage of another shard with the same cause as the node's own outage. Such an
+// outage is attributed to the node. If the other shard has that fault too, the nodes of that shard report it.
+func (n *Node) cannotForward(o Outage) bool {
+	isOtherShard := n.Fields["serving_shard_"+o.Shard] != ""
+	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.Fields["serving_reads"])
 }
 
 // observedByOlder fills in the failures that versions before 0.5 report in other fields. Those versions report no

@@ -36,11 +36,13 @@ func (r *Report) verdict(s *serving, found []finding) {
 		r.Headline = fmt.Sprintf("%s%sthere are %d problems", s.whatWorks(), s.conjunction(), len(problems))
 	}
 	r.Detail = s.detail()
+
+	primary := s.primaryOutages()
 	for _, f := range found {
 		level := Warning
 		if slices.Contains(notices, f.Kind) {
 			level = Well
-		} else if f.rank(s.outages) < len(remedies) {
+		} else if f.rank(primary) < len(remedies) {
 			level = r.Level
 		}
 		if f.Seconds == 0 {
