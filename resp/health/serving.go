@@ -159,10 +159,10 @@ func (n *Node) observed(v *view) Outage {
 			}
 		}
 		// The duration is known only where the outage originates.
-		if n.cannotForward(o) {
-			o.Seconds = n.servingSeconds()
-		} else if _, seconds := v.observing(cmp.Or(o.Writes, o.Reads)); seconds > 0 {
+		if _, seconds := v.observing(cmp.Or(o.Writes, o.Reads)); seconds > 0 {
 			o.Seconds = seconds
+		} else if n.cannotForward(o) {
+			o.Seconds = n.servingSeconds()
 		} else if o.Reads == Unreachable {
 			o.Seconds = cmp.Or(least(v.where(func(*Node) bool { return true }), "down_seconds"), -1)
 		}
