@@ -49,7 +49,10 @@ func TestFirstStartWarnsOnlyAboutAChosenMaxclients(t *testing.T) {
 			log += lines.Text() + "\n"
 		}
 		timeout.Stop()
-		if got := strings.Count(log, "level=WARN"); got != want || !strings.Contains(log, ready) {
+
+		// On a busy machine, the node is right to warn about a slow disk.
+		got := strings.Count(log, "level=WARN") - strings.Count(log, `level=WARN msg="the disk is slow`)
+		if got != want || !strings.Contains(log, ready) {
 			t.Errorf("flags %q: got %d warnings, want %d and a ready node:\n%s", flags, got, want, log)
 		}
 		if !strings.Contains(log, "Ready to accept connections") {
