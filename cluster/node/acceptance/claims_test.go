@@ -118,8 +118,13 @@ func TestNodeWithRemovedDirectoryRejectsWrites(t *testing.T) {
 	if err := os.RemoveAll(l.Dir); err != nil {
 		t.Fatal(err)
 	}
-	if r := says(t, c.Followers()[0], "has lost its files"); !strings.Contains(r.Troubles[0].Detail, "was removed") {
-		t.Errorf("%+v", r)
+	// A node recreates its directory when it writes the members file or a snapshot, as it may do just after the cluster
+	// has formed. The status then names the missing log file instead of the missing directory.
+	detail := says(t, c.Followers()[0], "has lost its files").Troubles[0].Detail
+	namesDirectory := strings.Contains(detail, l.Dir+" was removed")
+	namesLogFile := strings.Contains(detail, ".seg is not in "+l.Dir)
+	if !namesDirectory && !namesLogFile {
+		t.Errorf("the status does not say what is missing: %s", detail)
 	}
 	waitReplaced(t, c, l)
 	do(t, c.Leader(), "SET", "after", "1")
