@@ -25,7 +25,12 @@ func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Nod
 				}
 			}
 			launch(t, c)
-			do(t, c.Nodes[0], "SET", "precious", "1")
+			// An acknowledgement proves only that a quorum has the write, but the tests expect it in every log.
+			session := talkTo(t, c.Nodes[0].Addr())
+			session.want("SET precious 1", "OK")
+			if v, err := session.conn.Do("WAITAOF", "1", "2", "0"); err != nil || v.IsError() {
+				t.Fatalf("WAITAOF: %v, %v", v, err)
+			}
 			for _, n := range c.Nodes {
 				n.Kill()
 			}
