@@ -93,8 +93,9 @@ func (s *serving) add(o Outage) {
 	s.outages = append(s.outages, o)
 }
 
-// primaryOutages returns the outages for which the report seeks a remedy in the affected shard. It omits the outages
-// that occur only at nodes that cannot forward requests, because no repair of the affected shard would end those.
+// primaryOutages returns the outages that the report uses to choose its advice. It omits an outage that is only a side
+// effect of a fault in another shard. For example, a node of shard 1 that is loading its data cannot forward requests,
+// so its clients cannot use shard 2 either. Shard 2 is healthy, and the report must not advise repairing it.
 func (s *serving) primaryOutages() (primary []Outage) {
 	for _, o := range s.outages {
 		if slices.ContainsFunc(s.affected(o), func(n *Node) bool { return !n.cannotForward(o) }) {
@@ -170,8 +171,9 @@ func (n *Node) observed(v *view) Outage {
 	return o
 }
 
-// cannotForward reports whether o is an outage of another shard with the same cause as the node's own outage. Such an
-// outage is attributed to the node. If the other shard has that fault too, the nodes of that shard report it.
+// cannotForward reports whether the outage o concerns a shard other than the node's own, and has the same cause as the
+// node's own outage. The report then assumes that the node fails to forward requests. That assumption hides no fault of
+// the other shard, because the nodes of that shard report their own outages.
 func (n *Node) cannotForward(o Outage) bool {
 	isOtherShard := n.Fields["serving_shard_"+o.Shard] != ""
 	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.Fields["serving_reads"])
