@@ -55,7 +55,8 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 		}
 		if p < len(pattern) && !isSpecial(pattern[p]) {
 			if pattern[p] == s[i] {
-				// Match the following literals too, up to the next report. The loop counts the first byte.
+				// Match the following literal bytes in one call, but stop where progress must be called next, so that
+				// the reported work does not change. The tried++ of the for loop counts the byte matched above.
 				end := min(len(s), i+sliceSteps*BytesPerStep-tried)
 				more := matchLiterals(pattern[p+1:], s[i+1:end])
 				p, i = p+1+more, i+1+more
