@@ -368,7 +368,7 @@ const (
 	ConfigHistory = 7
 )
 
-// Level 8 is version 0.8, which is not released yet. It also spreads the voters of the metadata group over zones.
+// Level 8 is version 0.8. It also spreads the voters of the metadata group over zones.
 const (
 	// ReplicaGraphPrice makes MOVE, COPY and RESTORE of a vector set charge for the graph that Redis replicas need.
 	ReplicaGraphPrice = 8
