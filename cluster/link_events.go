@@ -168,8 +168,8 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		return g.backpressure.received(p, f)
 	case fDisk:
 		return n.receivedSyncLatency(p, f)
-	case fReaders:
-		n.writer.mode.notePeerRead(n.proc.ticks)
+	case fExchanges:
+		n.writer.mode.notePeerExchange(n.proc.ticks)
 	case fRoundTrips:
 		return p.network.read(f)
 	case fState:

@@ -47,7 +47,7 @@ const (
 	fBrake             // write throttling (backpressure.go)
 	fRoundTrips        // the sender's ping times (leadership_round_trips.go)
 	fForwardUnblocking // like fForward, for a Proposal.Unblocks
-	fReaders           // the sender's clients are reading (syncChooser); the body is 4 zero bytes
+	fExchanges         // the sender serves reads or forwards writes (syncChooser); the body is 4 zero bytes
 )
 
 const (

@@ -114,12 +114,12 @@ func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 	}
 }
 
-// announceReaders tells the connected peers that this node's clients are reading, so that the peers can move long
-// fsyncs off their event loops (syncChooser). Older versions ignore the message.
-func (o *outbox) announceReaders() {
+// announceExchanges tells the connected peers that this node serves reads or forwards writes, so that the peers can
+// move long fsyncs off their event loops (syncChooser). Versions before 0.8 ignore the message.
+func (o *outbox) announceExchanges() {
 	for _, number := range o.peers.order {
 		if p := o.peers.byNumber[number]; p.up() {
-			p.link.put(fReaders, make([]byte, 4))
+			p.link.put(fExchanges, make([]byte, 4))
 		}
 	}
 }

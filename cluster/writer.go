@@ -12,8 +12,8 @@ import (
 
 // writer appends the updates of all Raft groups to the write-ahead log, and syncs the log. It runs one wal.Write at a
 // time. The event loop waits for the Write while the disk is fast, and continues without it if the disk is slow or
-// stalls (writer_slow_disk.go), or if reads would have to wait (syncChooser). With appendfsync everysec, the sync
-// comes later (writer_everysec.go).
+// stalls (writer_slow_disk.go), or if reads and forwarded writes would have to wait (syncChooser). With appendfsync
+// everysec, the sync comes later (writer_everysec.go).
 type writer struct {
 	updates     []wal.Update // the updates of the current append; the slice is reused
 	loggedBytes uint64       // the total bytes written to the log, as of the last tick
@@ -29,7 +29,7 @@ type writer struct {
 	syncing   bool       // a background fsync for appendfsync everysec is running
 	removing  bool       // log segments are being removed in the background
 
-	isBesideReads bool // the current Write runs in the background only so that reads need not wait
+	isBesideExchanges bool // the current Write runs in the background only because syncChooser says so
 	// repliesTurn is the last event loop iteration that applied a proposal of this node, and so produced replies.
 	repliesTurn uint64
 	// postponedTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies are
@@ -88,7 +88,7 @@ func (w *writer) persist() (wrote bool, err error) {
 	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
 	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
 	// instead of three, and batches are larger.
-	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.wouldDelayReads(w.proc.ticks) {
+	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.wouldDelayExchanges(w.proc.ticks) {
 		w.postponedTurn = w.proc.turn
 		return false, nil
 	}
@@ -131,8 +131,8 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
 		w.cfg.Background(w.run, w.ended)
 		return false, nil
-	case write.Syncs() && w.mode.wouldDelayReads(w.proc.ticks):
-		w.isBesideReads = true
+	case write.Syncs() && w.mode.wouldDelayExchanges(w.proc.ticks):
+		w.isBesideExchanges = true
 		w.cfg.Background(w.run, w.ended)
 		return false, nil
 	case w.cfg.Inline == nil:
@@ -155,7 +155,7 @@ func (w *writer) endedLater() {
 func (w *writer) endWrite() error {
 	took := w.cfg.Clock() - w.latency.began
 	w.writing = false
-	w.isBesideReads = false
+	w.isBesideExchanges = false
 	w.latency.began = 0
 	w.tookWrite(took)
 	if w.write.Syncs() {

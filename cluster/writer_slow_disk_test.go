@@ -221,10 +221,10 @@ func TestSecondBatchWaitsForTheCommitOfTheFirstWhileSyncsAreLong(t *testing.T) {
 func TestFastDiskWithHiccupsSyncsOnTheLoop(t *testing.T) {
 	var c syncChooser
 	for tick := range uint64(100) {
-		c.noteRead(tick)
+		c.noteExchange(tick)
 		for _, d := range []time.Duration{100 * time.Microsecond, 20 * time.Millisecond, time.Millisecond} {
 			c.tookSync(d)
-			if c.wouldDelayReads(tick) {
+			if c.wouldDelayExchanges(tick) {
 				t.Fatalf("tick %d: fsyncs left the loop after one of %v", tick, d)
 			}
 		}
@@ -235,13 +235,13 @@ func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 	var own, peer syncChooser
 	const firstRead, lastRead, ticksPerRead = 100, 200, 2
 	for tick := range uint64(300) {
-		if tick >= firstRead && tick <= lastRead && tick%ticksPerRead == 0 && own.noteRead(tick) {
-			peer.notePeerRead(tick)
+		if tick >= firstRead && tick <= lastRead && tick%ticksPerRead == 0 && own.noteExchange(tick) {
+			peer.notePeerExchange(tick)
 		}
-		want := tick >= firstRead && tick < lastRead+readerTicks
+		want := tick >= firstRead && tick < lastRead+exchangeTicks
 		for _, c := range []*syncChooser{&own, &peer} {
 			c.tookSync(2 * time.Millisecond)
-			if c.wouldDelayReads(tick) != want {
+			if c.wouldDelayExchanges(tick) != want {
 				t.Fatalf("tick %d: %+v, want background fsyncs: %v", tick, *c, want)
 			}
 		}
