@@ -52,6 +52,7 @@ func Serve(cfg *config.Config, version string) (err error) {
 		runtime.MemProfileRate = 0 // no heap profile can be asked for
 	}
 	paceCollector(cfg)
+	keepProcessorIdle()
 	nodeCfg := db.nodeConfig()
 	nodeCfg.Memory = containerMemory(db.log)
 	if cfg.Bool("await-restore") {
