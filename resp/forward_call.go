@@ -36,6 +36,8 @@ type forwardedCall struct {
 	// refusedIn is the ownership of the call's data at the time when this node's shard refused the request. It is nil if
 	// the request was forwarded from the start, or if no local request can have overtaken it.
 	refusedIn *ownership
+	// precedesLostWrite is true if a later write of the connection has lost its session, and may have been applied.
+	precedesLostWrite bool
 
 	scriptFailed bool // the reply is an error that a script returned (scripts.go)
 
@@ -85,6 +87,12 @@ func (call *forwardedCall) wait() flow.Wait {
 	}
 	return flow.RemoteWrite
 }
+
+func (call *forwardedCall) mayWrite() bool { return !call.reads || call.isOnce() }
+
+// isTooLateToResend reports whether another attempt could run after a later write of the connection (invariant S3 in
+// doc.go). A call inside ONCE that may have run is still resent, because only that attempt can fetch the stored reply.
+func (call *forwardedCall) isTooLateToResend() bool { return call.precedesLostWrite && !call.ran }
 
 func (call *forwardedCall) isWhole() bool { return call.steps == nil && call.cmd.row.Spread != nil }
 

@@ -309,16 +309,23 @@ func (f *forwardSession) lost() {
 		c.srv.pushes.tracking.Tell(c.track, nil) // Invalidations may have been lost, so invalidate all keys.
 		c.forwarder.awaitRetry()
 	}
-	// Set once a read is resent. A later ONCE write, whose effect that read must not see, then fails with -UNCERTAIN.
-	again := false
+
+	for _, call := range slices.Backward(calls) {
+		if call.mayWrite() {
+			c.forwarder.noteLostWrite(call)
+			break
+		}
+	}
+
 	for _, call := range calls {
-		if call.watches && call.reads {
-			c.loseWatch(c.queue.find(func(op *operation) bool { return op.forwarded == call }), call.isOnce())
-		} else if call.ran = call.ran || call.isOnce(); call.reads && !(call.ran && again) {
-			again = again || !call.ran
-			c.forwarder.sendAgain(call)
-		} else {
+		switch {
+		case !call.reads:
 			c.queue.failForwarded(call, errUncertain)
+		case call.watches:
+			c.loseWatch(c.queue.find(func(op *operation) bool { return op.forwarded == call }), call.isOnce())
+		default:
+			call.ran = call.ran || call.isOnce()
+			c.forwarder.sendAgain(call)
 		}
 	}
 }

@@ -67,6 +67,50 @@ func TestSharedConnectionKeepsItsOrderWithoutWaiting(t *testing.T) {
 	}
 }
 
+// One connection reads and writes a key of another shard without waiting for replies, and loses its session there.
+func TestSharedConnectionKeepsItsOrderAcrossShards(t *testing.T) {
+	for name, fault := range map[string]func(s scenario, near, far *proc){
+		"crash":             func(_ scenario, _, far *proc) { far.crash(false) },
+		"broken connection": func(s scenario, near, far *proc) { s.net.snap(near, far, s.rng("snap", 0)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, twoShards, func(s scenario) {
+				near, far := s.leader(1), s.leader(otherShard)
+				c := s.connect(near)
+				c.expect(history.OK, "SELECT", "2")
+				c.expect(history.OK, "SET", "k", "0")
+
+				const rounds = 30
+				for round := range rounds {
+					switch round {
+					case 10:
+						s.net.stall(far, near) // The writes are still applied, but their replies do not arrive.
+					case 20:
+						fault(s, near, far)
+						s.net.heal(far, near)
+					}
+					c.send([]string{"GET", "k"})
+					c.send([]string{"SET", "k", strconv.Itoa(round + 1)})
+					s.runFor(10 * time.Millisecond)
+				}
+				s.until("all requests have replies", healLimit, func() bool { return len(c.replies) == 2*rounds })
+
+				hasLostWrite := false
+				for round := range rounds {
+					read, write := c.replies[2*round], c.replies[2*round+1]
+					if seen, err := strconv.Atoi(read); err == nil && seen > round {
+						s.failf("C7: the read after write %d sees the later write %d", round, seen)
+					}
+					hasLostWrite = hasLostWrite || strings.HasPrefix(write, "-UNCERTAIN")
+				}
+				if !hasLostWrite {
+					s.failf("no write has lost its reply: nothing was tested")
+				}
+			})
+		})
+	}
+}
+
 // A read that waits for the expiry of its key must stop waiting when the next write of its connection is applied.
 func TestSharedConnectionReadsExpiringKeys(t *testing.T) {
 	playTimers(t, engine.Level, time.Second, func(s scenario) {
