@@ -111,3 +111,18 @@ func TestEveryCodeBlockIsTestedOrExempt(t *testing.T) {
 		}
 	}
 }
+
+// Root can use the /backup of the tests' machines, but has no rights on a default NFS export.
+func TestRootDoesNotUseTheBackupStorage(t *testing.T) {
+	runsAsService := regexp.MustCompile(`\$AS_FOXTAIL |setpriv |foxtail control `).MatchString
+	for _, p := range readPages(t) {
+		for _, b := range p.blocks {
+			for line := range strings.Lines(b.text) {
+				isCommand := b.language == "sh" || strings.HasPrefix(line, "$ ")
+				if isCommand && strings.Contains(line, " /backup/") && !runsAsService(line) {
+					t.Errorf("%s: put $AS_FOXTAIL before the command: %s", b.place, line)
+				}
+			}
+		}
+	}
+}

@@ -33,9 +33,11 @@ scp() {
 	cp "${@:1:$#-1}" "/lab/homes/${target%%:*}/${target#*:}"
 }
 
-# install_service installs the unit and its configuration, as docs/operate/systemd.md does.
+# install_service installs the unit and its configuration, as docs/operate/systemd.md does. It also stands in
+# for the administrator of the file server, who gives /backup to the new user.
 install_service() {
 	useradd --system --user-group foxtail &&
+		chown foxtail /backup &&
 		install -m 640 -g foxtail "$REPO/cluster/deploy/foxtail.conf" /etc/foxtail.conf &&
 		install -m 644 "$REPO/cluster/deploy/foxtail.service" /etc/systemd/system/ &&
 		systemctl daemon-reload
