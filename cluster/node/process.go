@@ -16,8 +16,8 @@ import (
 )
 
 // Serve runs a node until a signal or SHUTDOWN stops it, and returns an error if the node fails to start or to keep
-// running. Serve installs signal handlers and tunes the garbage collector for the whole process. Use Embed to avoid
-// both.
+// running. Serve installs signal handlers, tunes the garbage collector and applies disable-thp for the whole process.
+// Use Embed to leave the process alone.
 func Serve(cfg *config.Config, version string) (err error) {
 	asked := make(chan os.Signal, 8)
 	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -51,6 +51,11 @@ func Serve(cfg *config.Config, version string) (err error) {
 	if cfg.Str("pprof-bind") == "" {
 		runtime.MemProfileRate = 0 // no heap profile can be asked for
 	}
+	if cfg.Bool("disable-thp") {
+		if err := disableHugePages(); err != nil {
+			db.log.Warn("disable-thp has no effect; turn off transparent huge pages for the machine", "error", err)
+		}
+	}
 	paceCollector(cfg)
 	keepProcessorIdle()
 	nodeCfg := db.nodeConfig()
@@ -69,8 +74,7 @@ func Serve(cfg *config.Config, version string) (err error) {
 	return db.closeNode()
 }
 
-// paceCollector makes the garbage collector's pacing follow maxmemory, also after CONFIG SET. The heap needs no other
-// tuning: backing all of it with huge pages was measured, and does not pay off.
+// paceCollector makes the garbage collector's pacing follow maxmemory, also after CONFIG SET.
 func paceCollector(cfg *config.Config) {
 	limit := func(string) error {
 		collector.SetMaxMemory(uint64(cfg.Int("maxmemory")))

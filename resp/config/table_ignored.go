@@ -16,7 +16,6 @@ var ignoredDirectives = []Directive{
 	{Name: "cluster-replica-validity-factor", Alias: "cluster-slave-validity-factor", Kind: Int, Default: "10"},
 	{Name: "crash-log-enabled", Kind: Bool, Default: "yes"},
 	{Name: "crash-memcheck-enabled", Kind: Bool, Default: "yes"},
-	{Name: "disable-thp", Kind: Bool, Default: "yes", Is: Immutable},
 	{Name: "hide-user-data-from-log", Kind: Bool, Default: "no"},
 	{Name: "max-new-connections-per-cycle", Kind: Int, Default: "10", Min: 1, Max: 1<<31 - 1},
 	{Name: "max-new-tls-connections-per-cycle", Kind: Int, Default: "1", Min: 1, Max: 1<<31 - 1},
