@@ -149,3 +149,30 @@ func TestCertificateExpiry(t *testing.T) {
 	s.reread(slog.New(slog.DiscardHandler))
 	expect(day, "server 06 7200h false, client 07 24h false, ca 1A 2352h false, ", 0, 0)
 }
+
+// Kubernetes mounts a Secret as links into a subdirectory.
+func TestCADirectoryMayBeAMountedSecret(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(dir+"/..1", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	own := dir + "/..1/ca.crt"
+	writeCertificate(t, own, 1)
+	cfg, err := config.Load([]string{"--tls-port", "1", "--tls-cert-file", own, "--tls-key-file", own,
+		"--tls-ca-cert-dir", dir}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cfg.TLS(); err == nil || !strings.Contains(err.Error(), "contains no certificate") {
+		t.Errorf("a certificate in a subdirectory must not be trusted: %v", err)
+	}
+
+	for link, target := range map[string]string{"..data": "..1", "ca.crt": "..data/ca.crt", "old.crt": "missing"} {
+		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := cfg.TLS(); err != nil {
+		t.Error(err)
+	}
+}

@@ -25,20 +25,22 @@ var tlsPaths = []string{
 	"tls-ca-cert-file", "tls-ca-cert-dir",
 }
 
-// tlsFileMax bounds a certificate or key file, which is read on the event loop. A bundle of all public CAs has 0.3 MB.
-const tlsFileMax = 16 << 20
+// smallFileMax bounds a certificate, key or password file, which is read on the event loop. A bundle of all public
+// CAs has 0.3 MB.
+const smallFileMax = 16 << 20
 
 func checkFileName(name string) (string, error) {
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\\\x00") {
 		return "", errors.New("dbfilename can't be a path, just a filename")
 	}
-	if isNodeFile(name) {
+	if IsNodeFile(name) {
 		return "", fmt.Errorf("the name %q is reserved for the node's own files", name)
 	}
 	return name, nil
 }
 
-func isNodeFile(name string) bool {
+// IsNodeFile reports whether a name in a data directory is reserved for the files that a node creates.
+func IsNodeFile(name string) bool {
 	return slices.ContainsFunc(nodeFiles, func(pattern string) bool {
 		matches, _ := filepath.Match(pattern, strings.ToLower(name)) // the patterns are valid
 		return matches
@@ -100,8 +102,13 @@ func startsLikeRDB(path string) bool {
 
 // CheckRDBFile returns an error if an RDB file at path would replace a file that the configuration names.
 func (c *Config) CheckRDBFile(path string) error {
+	// This check runs on the event loop, so it must not access the archive, whose file server may hang.
+	if isSamePath(c.Str("archive"), path) {
+		return fmt.Errorf("dbfilename %q is the same file as archive", filepath.Base(path))
+	}
+
 	owned := []Pair{{"the configuration file", c.file}}
-	for _, name := range append([]string{"logfile", "pidfile", "unixsocket", "archive"}, tlsPaths...) {
+	for _, name := range append([]string{"logfile", "pidfile", "unixsocket"}, tlsPaths...) {
 		owned = append(owned, Pair{name, c.Str(name)})
 	}
 	if acl := c.Str("aclfile"); acl != "" {
@@ -118,6 +125,13 @@ func (c *Config) CheckRDBFile(path string) error {
 		}
 	}
 	return nil
+}
+
+// isSamePath compares two paths without accessing them. It ignores case, as some file systems do.
+func isSamePath(a, b string) bool {
+	absoluteA, errA := filepath.Abs(a)
+	absoluteB, errB := filepath.Abs(b)
+	return errA == nil && errB == nil && strings.EqualFold(absoluteA, absoluteB)
 }
 
 // isSameFile reports whether two paths name the same file, following symbolic links. Paths that do not exist are
@@ -142,7 +156,7 @@ func (c *Config) checkTLSPath(name, path string, isTrusted bool) error {
 		return errors.New("can't set protected config: a path outside the directories of the current TLS files " +
 			"requires enable-protected-configs")
 	}
-	if isSameFile(dir, c.Str("dir")) && isNodeFile(filepath.Base(path)) {
+	if isSameFile(dir, c.Str("dir")) && IsNodeFile(filepath.Base(path)) {
 		return fmt.Errorf("the name %q is reserved for the node's own files", filepath.Base(path))
 	}
 	return nil
@@ -156,11 +170,11 @@ func tlsDirectory(name, path string) string {
 	return dir + "."
 }
 
-// checkTLSFile refuses devices, pipes and huge files, which would block the event loop or exhaust memory.
-func checkTLSFile(path string) error {
+// checkSmallFile refuses devices, pipes and huge files, which would block the event loop or exhaust memory.
+func checkSmallFile(path string) error {
 	info, err := os.Stat(path)
-	if err == nil && (!info.Mode().IsRegular() || info.Size() > tlsFileMax) {
-		err = fmt.Errorf("%s is not a regular file of at most %d MB", path, tlsFileMax>>20)
+	if err == nil && (!info.Mode().IsRegular() || info.Size() > smallFileMax) {
+		err = fmt.Errorf("%s is not a regular file of at most %d MB", path, smallFileMax>>20)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -118,7 +119,7 @@ func keyPair(cert, key string) (tls.Certificate, error) {
 	if cert == "" || key == "" {
 		return tls.Certificate{}, errors.New("both a certificate and its private key are required")
 	}
-	if err := cmp.Or(checkTLSFile(cert), checkTLSFile(key)); err != nil {
+	if err := cmp.Or(checkSmallFile(cert), checkSmallFile(key)); err != nil {
 		return tls.Certificate{}, err
 	}
 	return tls.LoadX509KeyPair(cert, key)
@@ -140,12 +141,12 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		if err != nil {
 			return nil, nil, err
 		}
-		files = append(files, inside...)
+		files = append(files, slices.DeleteFunc(inside, isDirectoryOrMissing)...)
 	}
 	pool = x509.NewCertPool()
 	found := false
 	for _, f := range files {
-		if err := checkTLSFile(f); err != nil {
+		if err := checkSmallFile(f); err != nil {
 			return nil, nil, err
 		}
 		text, err := os.ReadFile(f)
@@ -163,6 +164,15 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		return nil, nil, fmt.Errorf("%s: contains no certificate in PEM format", dir)
 	}
 	return pool, list, nil
+}
+
+// isDirectoryOrMissing finds the subdirectories and dangling links that system directories and mounted Secrets have.
+func isDirectoryOrMissing(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil {
+		return errors.Is(err, os.ErrNotExist)
+	}
+	return info.IsDir()
 }
 
 var tlsVersions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}

@@ -40,6 +40,7 @@ func TestImageIsHealthy(t *testing.T) {
 		"a file":          {args: "/redis.conf"},
 		"moved pages":     {env: password, args: "--http-port 7001"},
 		"no pages":        {env: password + "FOXTAIL_PORT=7000 " + noPages},
+		"a secret":        {env: "FOXTAIL_REQUIREPASS_FILE=/secret " + noPages},
 		"TLS":             {env: password + secure + authority},
 		"TLS as argument": {args: "--port 0 --tls-port 6380 --tls-cert-file /cert --tls-key-file /key", env: authority},
 		"TLS, no pages":   {env: password + secure + authority + noPages},
@@ -49,6 +50,7 @@ func TestImageIsHealthy(t *testing.T) {
 			c := newContainer(t, strings.Fields(given.env)...)
 			write(t, c.root+"/cert", cert)
 			write(t, c.root+"/key", key)
+			write(t, c.root+"/secret", "secret\n")
 			write(t, c.root+"/redis.conf", "port 7000\nrequirepass secret\n")
 			if out, err := c.command(c.health...).CombinedOutput(); !strings.Contains(string(out), "refused") {
 				t.Errorf("before the start, the health check says %q: %v", out, err)
