@@ -73,7 +73,14 @@ func Recover(args []string) int {
 		return code
 	}
 	dir := words[0]
-	confirm := func(question string) bool { return *yes || confirmed(os.Stdin, question) }
+
+	// Opening the log already creates files, and the operator may answer the question with Ctrl-C.
+	var ownerErr error
+	confirm := func(question string) bool {
+		ownerErr = returnFilesToOwner(dir)
+		return ownerErr == nil && (*yes || confirmed(os.Stdin, question))
+	}
+
 	var err error
 	if *resets {
 		err = requestUserReset(dir, confirm)
@@ -82,7 +89,14 @@ func Recover(args []string) int {
 	} else {
 		err = recoverBefore(dir, before, os.Stdout, confirm)
 	}
+	if ownerErr == nil {
+		ownerErr = returnFilesToOwner(dir)
+	}
+
 	switch {
+	case ownerErr != nil:
+		fmt.Fprintf(os.Stderr, "foxtail recover %s: %v\n", dir, errors.Join(ownerErr, err))
+		return 1
 	case errors.Is(err, cluster.ErrNothingToRecover):
 		fmt.Println("nothing to do:", err)
 	case errors.Is(err, errNotConfirmed):
@@ -326,6 +340,9 @@ func describeData(r cluster.SurvivorState, e *engine.Engine, now time.Time) stri
 	return b.String()
 }
 
+// droppedPrefix begins the name of the directory in which recoverBefore keeps the former log.
+const droppedPrefix = "dropped-"
+
 // recoverBefore implements "foxtail recover DIR --before INDEX", which drops the entry at index and all later entries.
 // It changes the directory only after confirmed has returned true.
 func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(question string) bool) error {
@@ -336,7 +353,7 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 	defer r.watch.stop()
 	var dropped droppedWrites
 	n, survivor, err := cluster.OpenSurvivorBefore(r.config, cluster.Truncation{Before: index, Dropped: dropped.add})
-	kept := filepath.Join(dir, fmt.Sprint("dropped-", index))
+	kept := filepath.Join(dir, fmt.Sprint(droppedPrefix, index))
 	if errors.Is(err, cluster.ErrInSnapshot) {
 		if _, statErr := os.Stat(kept); statErr == nil {
 			return fmt.Errorf("%w. %s exists, so this recovery has probably completed: start the node", err, kept)
