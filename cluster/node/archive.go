@@ -15,6 +15,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
+// archiveStopTimeout limits how long a stopping node waits for the archive's goroutine, because nothing can cancel a
+// system call on a file server that hangs. A call that completes later is harmless, as with a former leader.
+const archiveStopTimeout = 2 * time.Second
+
 // startArchive starts a goroutine that continuously copies the Raft log to the destination in the "archive" directive,
 // until stop is called. It does nothing if the directive is not set.
 func (db *Node) startArchive() (stop func(), err error) {
@@ -41,7 +45,12 @@ func (db *Node) startArchive() (stop func(), err error) {
 	}()
 	return func() {
 		cancel()
-		<-ended
+		select {
+		case <-ended:
+		case <-time.After(archiveStopTimeout):
+			db.log.Warn("the archive does not respond; the node stops without waiting for the archive",
+				"archive", a.Destination())
+		}
 	}, nil
 }
 

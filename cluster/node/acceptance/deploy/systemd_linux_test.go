@@ -64,6 +64,11 @@ func TestUnitUnderSystemd(t *testing.T) {
 		t.Errorf("nothing went wrong, and the journal has errors:\n%s", out)
 	}
 
+	t.Log("the directories of the system are read-only")
+	for _, dir := range []string{"/etc", "/usr", "/run", "/var/lib"} {
+		m.do("test -d " + dir + "; nsenter -m -t $(systemctl show -P MainPID foxtail) test ! -w " + dir)
+	}
+
 	t.Log("it starts more than five times, until its address is there")
 	m.do("systemctl stop foxtail; mkdir /etc/systemd/system/foxtail.service.d")
 	m.do(`printf '[Service]\nRestartSec=20ms\n' >/etc/systemd/system/foxtail.service.d/quick.conf`)
