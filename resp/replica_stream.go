@@ -72,6 +72,9 @@ type replicaStream struct {
 	file   *fullSync     // file is the RDB transfer in progress, or nil.
 	nextAt time.Duration // nextAt is the earliest time at which the next chunk may be sent.
 
+	fileBytes   int64         // fileBytes counts the bytes of the RDB file that were handed to the connection.
+	keepAliveAt time.Duration // keepAliveAt is when the next newline is due while the RDB file is being prepared.
+
 	// only filters the stream to one database that moves to another shard. Nil selects all databases.
 	only *engine.FeedOf
 	// told is the offset that the replica knows, which trails offset when a filter skips commands.
@@ -117,6 +120,8 @@ const (
 	feedBriefMs = 30_000
 	// feedRetry is the interval at which a lost proposal to start, renew or stop the replication stream is repeated.
 	feedRetry = time.Second
+	// keepAlivePeriod is the interval between the newlines for a replica that waits for its RDB file, as in Redis.
+	keepAlivePeriod = time.Second
 )
 
 // isReplica reports whether the connection belongs to a replica that has sent SYNC or PSYNC.
@@ -304,6 +309,7 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 			c.kill()
 			continue
 		}
+		next = min(next, f.keepAlive(now))
 		more = f.feed() || more
 		if f.nextAt > now {
 			next = min(next, f.nextAt)
@@ -404,6 +410,7 @@ func (f *replicaStream) start(id string) {
 		return
 	default:
 		f.state = replicaSyncs
+		f.keepAliveAt = s.now.Mono + keepAlivePeriod
 		if len(f.id) > 1 { // not PSYNC ? -1
 			s.stats.PartialRefused++
 		}
@@ -413,6 +420,21 @@ func (f *replicaStream) start(id string) {
 		f.offerCopy(s.engine().Snapshot(), target)
 	}
 	c.queueFlush()
+}
+
+// keepAlive sends newlines to a replica until its RDB file begins, and returns when the next newline is due. Preparing
+// the file takes several scans of all keys, which can outlast the replica's repl-timeout.
+func (f *replicaStream) keepAlive(now time.Duration) (next time.Duration) {
+	if f.state != replicaSyncs || f.fileBytes > 0 {
+		return turn.Never
+	}
+
+	if now >= f.keepAliveAt {
+		f.keepAliveAt = now + keepAlivePeriod
+		f.conn.out.Raw([]byte("\n"))
+		f.conn.queueFlush()
+	}
+	return f.keepAliveAt
 }
 
 // refuse replies to a waiting replica with an error, and closes the connection.
@@ -532,6 +554,9 @@ func (s *Server) PauseAfter(took time.Duration) time.Duration {
 // replica's connection.
 type fullSync struct {
 	wait func(*sync.Cond)
+	// head is the line that announces the file. The line waits for the first chunk, because no keep-alive may follow
+	// the line. Only the writing goroutine uses this field.
+	head string
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -544,6 +569,9 @@ type fullSync struct {
 
 var errGone = errors.New("the client is gone")
 
+// announce sets the line that precedes the first chunk.
+func (w *fullSync) announce(head string) { w.head = head }
+
 // Write waits until the previous chunk has been taken, and then stores a copy of p as the next chunk. It returns
 // errGone if the connection was closed.
 func (w *fullSync) Write(p []byte) (int, error) {
@@ -555,7 +583,8 @@ func (w *fullSync) Write(p []byte) (int, error) {
 	if w.gone {
 		return 0, errGone
 	}
-	w.piece = slices.Clone(p)
+	w.piece = append([]byte(w.head), p...)
+	w.head = ""
 	w.changed.Broadcast()
 	return len(p), nil
 }
@@ -669,10 +698,8 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 			}
 			head = "$" + strconv.FormatInt(size, 10) + "\r\n"
 		}
-		_, err := w.Write([]byte(head))
-		if err == nil {
-			_, err = write(io.MultiWriter(w, progress))
-		}
+		w.announce(head)
+		_, err := write(io.MultiWriter(w, progress))
 		if err == nil && byMark {
 			_, _ = w.Write([]byte(mark)) // the only error is errGone
 		}
@@ -691,6 +718,7 @@ func (f *replicaStream) takePiece(w *fullSync) {
 			return
 		case piece != nil:
 			c.out.Raw(piece)
+			f.fileBytes += int64(len(piece))
 			c.srv.stats.ReplicaBytes += uint64(len(piece))
 			if f.only != nil {
 				f.nextAt = c.srv.now.Mono + c.srv.PauseAfter(c.srv.now.Mono-began)
