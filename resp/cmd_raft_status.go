@@ -141,6 +141,10 @@ func (s *Server) NodeStatus() (texts []string) {
 	if port := s.cfg.Int("http-port"); port != 0 {
 		texts = append(texts, "http_port", fmt.Sprint(port))
 	}
+	if s.serving.awaitsIndexes() {
+		texts = append(texts, "awaits_indexes", "1")
+	}
+	texts = append(texts, s.longWork.statusFields()...)
 	members := source.status.data().Members
 	for _, shard := range s.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/sweep"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/collector"
@@ -28,6 +29,7 @@ type machine struct {
 	applyTime   time.Duration // the total time spent applying entries
 
 	defragmentation defragmentation
+	loading         progress.Meter // the file that is being read in the background
 
 	beforeEntry func(*cluster.Entry) // called before each entry is applied; may be nil
 
@@ -154,7 +156,8 @@ func engineEntry(e *cluster.Entry) engine.Entry {
 // Restore implements cluster.StateMachine by decoding a snapshot into a new engine. The new engine replaces the
 // current one only when commit is called.
 func (m *machine) Restore(r io.Reader) (commit func(), err error) {
-	e, err := engine.Restore(m.options(false), r)
+	defer m.loading.End()
+	e, err := engine.Restore(m.options(false), metered(r, &m.loading))
 	if err != nil {
 		return nil, err
 	}

@@ -146,7 +146,11 @@ func (r replica) Progress() resp.Progress {
 
 // Announce implements resp.Observer by telling the other nodes whether this node is serving clients.
 func (r replica) Announce(state resp.ServingState) {
-	if r.node != nil && r.node.Serving().Announce(cluster.ServingState(state)) {
+	r.Core.isUnavailable = state.Unavailable
+
+	news := cluster.ServingState{Reads: state.Reads, Writes: state.Writes, Unavailable: state.Unavailable}
+	news.Indexing = !state.Unavailable && r.server.Ready() != nil // Only its indexes keep an available node unready.
+	if r.node != nil && r.node.Serving().Announce(news) {
 		r.Core.unsent = true
 	}
 }

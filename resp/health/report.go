@@ -193,6 +193,9 @@ func capitalized(text string) string { return strings.ToUpper(text[:1]) + text[1
 
 // votes says how many voters there are, and how many more failures the quorum tolerates.
 func (v *view) votes() string {
+	if v.voters == 0 && len(v.where((*Node).isReadingData)) > 0 {
+		return "starting"
+	}
 	if v.voters == 0 {
 		return "not in a cluster yet"
 	}

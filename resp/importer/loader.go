@@ -32,12 +32,19 @@ const batchBytes = 1 << 20
 // is at least 2. Notices for the user go to log. Data that cannot be loaded causes an error, or is skipped if
 // skipUnknown is set.
 func Load(path string, skipUnknown bool, log func(string)) (*engine.Engine, error) {
+	return LoadWithProgress(path, skipUnknown, log, nil)
+}
+
+// LoadWithProgress is like Load, and also calls onRead with the approximate position in the current file and the size
+// of that file, in bytes. onRead may be nil.
+func LoadWithProgress(path string, skipUnknown bool, log func(string),
+	onRead func(done, total int64)) (*engine.Engine, error) {
 	files, err := openSource(path)
 	if err != nil {
 		return nil, err
 	}
 	defer files.close()
-	l, err := files.load(report{skipUnknown: skipUnknown, log: log})
+	l, err := files.load(report{skipUnknown: skipUnknown, log: log, onRead: onRead})
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +77,11 @@ func (l *loader) loadRDB(f sourceFile) (rest []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	done := 0 // The position of the parser belongs to another goroutine.
 	err = l.state.LoadRDB(file, rand.Uint64(), func(read func()) { go read() }, func(r *value.RDBRecord) (take bool, err error) {
+		done += len(r.Key) + r.Bytes
+		l.progress(done, len(f.data))
+
 		if r.Function != nil {
 			return false, l.record(r)
 		}
@@ -125,8 +136,12 @@ func (l *loader) command(args [][]byte) (err error) {
 	return l.add(l.db, args)
 }
 
-// progress does nothing, because the loader shows no progress.
-func (l *loader) progress(int, int) {}
+// progress implements reader by calling onRead.
+func (l *loader) progress(done, all int) {
+	if l.onRead != nil {
+		l.onRead(int64(min(done, all)), int64(all))
+	}
+}
 
 func (l *loader) add(db int, args [][]byte) error {
 	l.applied++

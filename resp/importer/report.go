@@ -17,7 +17,8 @@ type report struct {
 
 	skipUnknown bool
 	log         func(string)
-	refusal     error // the error for the first item that was skipped
+	onRead      func(done, total int64) // see LoadWithProgress
+	refusal     error                   // the error for the first item that was skipped
 }
 
 func (c *report) String() string {

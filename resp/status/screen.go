@@ -105,7 +105,7 @@ var columns = []column{
 	}},
 	{"SYNC", figure("raft_fsync_mean_usec", func(usec int64) string { return fmt.Sprintf("%.1f ms", float64(usec)/1000) })},
 	{"DISK FREE", figure("raft_disk_free_bytes", health.Bytes)},
-	{"DATA", figure("used_memory_dataset", health.Bytes)},
+	{"DATA", dataSize},
 	{"PROCESS", figure("used_memory_rss", health.Bytes)},
 	{"CLIENTS", figure("connected_clients", decimal)},
 	{"REQ/S", figure("instantaneous_ops_per_sec", decimal)},
@@ -121,6 +121,14 @@ func role(n *health.Node) string {
 		return string(n.State)
 	}
 	return n.Role
+}
+
+// dataSize formats the size of a node's data. Data that is being loaded is counted only when it is complete.
+func dataSize(n *health.Node) string {
+	if n.Fields["loading"] == "1" && n.Int("keys") == 0 {
+		return "loading"
+	}
+	return figure("used_memory_dataset", health.Bytes)(n)
 }
 
 func figure(field string, write func(int64) string) func(*health.Node) string {
