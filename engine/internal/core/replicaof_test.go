@@ -341,3 +341,39 @@ func TestSourceChangesUnknownIndex(t *testing.T) {
 	}
 	n.want("GET a", "$1 3")
 }
+
+func TestOnlyASuspendedCutoverResumesAtItsOffset(t *testing.T) {
+	for _, tc := range []struct {
+		halt   func(b *BatchWriter, began uint64, fault string)
+		id     string
+		offset int64
+	}{{(*BatchWriter).SuspendFollowing, "id", 1000}, {(*BatchWriter).StopFollowing, "", 0}} {
+		n := newNode(t)
+		n.follow("SET a 1")
+		began := n.e.Following().Began
+		n.batch.CutOver()
+		n.apply()
+		tc.halt(&n.batch, began, "no reply")
+		if list, err := Changes(n.batch.Bytes()); err != nil || len(list) != 0 {
+			t.Errorf("the entry reads as %v, %v", list, err)
+		}
+		n.apply()
+		n.restore()
+
+		// Neither the late entries of the failed cutover nor another cutover have an effect.
+		n.source(1000, 1100, "INCR a")
+		n.batch.EndFollowing(began)
+		n.apply()
+		n.batch.CutOver()
+		n.apply()
+		n.want("SET a 3", "-"+string(ErrReadOnly))
+		n.want("GET a", "$1 1")
+
+		n.batch.Follow("redis", 6379)
+		n.apply()
+		want := Following{Host: "redis", Port: 6379, Began: n.e.Applied(), ID: tc.id, Offset: tc.offset}
+		if got := n.e.Following(); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}

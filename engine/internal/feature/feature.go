@@ -375,3 +375,9 @@ const (
 	// JSONInsertPrice makes JSON.ARRINSERT and JSON.ARRAPPEND charge for each element that they add to an array.
 	JSONInsertPrice = 8
 )
+
+// Level 9 is version 0.9.
+const (
+	// SuspendFollowing adds BatchWriter.SuspendFollowing, and Following.Resumable in snapshots.
+	SuspendFollowing = 9
+)
