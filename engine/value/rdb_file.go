@@ -125,6 +125,10 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 // RDBCreated returns the time at which a server began to write a file, in unix seconds; 0: unknown.
 func RDBCreated(data []byte) (unix int64) { return max(rdbNote(data, "ctime"), 0) }
 
+// RDBUsedMemory returns the bytes of memory that the server used when it wrote an RDB file, or 0 if the file does not
+// say.
+func RDBUsedMemory(data []byte) int64 { return max(rdbNote(data, "used-mem"), 0) }
+
 // RDBStreamDB returns the database that is selected at the start of the replication stream that follows an RDB file.
 func RDBStreamDB(data []byte) int { return int(max(rdbNote(data, "repl-stream-db"), 0)) }
 

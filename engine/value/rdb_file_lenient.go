@@ -1,6 +1,8 @@
 package value
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 )
@@ -229,12 +231,19 @@ func isRDBStream(kind byte) bool {
 }
 
 // Inspect applies the checks of RDB file loading to a record whose Value came from a DUMP reply. It sets Missing if
-// the type is unsupported, and repairs a stream with wrong counters.
+// the type is unsupported, removes the timestamp of KeyDB, and repairs a stream with wrong counters.
 func (r *RDBRecord) Inspect() {
 	p, version, ok := OpenRDB(r.Value, RDBVersionMax, false)
 	if !ok || len(p) == 0 {
 		return
 	}
+
+	if n := lengthWithoutTimestamp(p, version); n < len(p) {
+		p = p[:n:n]
+		r.Value = binary.LittleEndian.AppendUint16(p, version)
+		r.Value = binary.LittleEndian.AppendUint64(r.Value, rdbChecksum(r.Value))
+	}
+
 	if r.Missing = MissingRDB(p, version); r.Missing != "" || !isRDBStream(p[0]) {
 		return
 	}
@@ -242,4 +251,27 @@ func (r *RDBRecord) Inspect() {
 	if s, ok := d.stream(p[0]); ok && d.mended && d.done() == nil {
 		r.Value, r.Note = AppendRDBStream(nil, s), noteMended
 	}
+}
+
+// KeyDB appends an auxiliary field to the value in each DUMP payload, where Redis ignores it. The field consists of
+// keyDBField and a string with a 64-bit number.
+const (
+	keyDBField         = "\xfa\x0bmvcc-tstamp"
+	keyDBFieldBytesMax = len(keyDBField) + len("\x1418446744073709551615")
+)
+
+// lengthWithoutTimestamp returns the length of an encoded value without KeyDB's field.
+func lengthWithoutTimestamp(p []byte, version uint16) int {
+	tail := p[max(len(p)-keyDBFieldBytesMax, 0):]
+	if !bytes.Contains(tail, []byte(keyDBField)) {
+		return len(p)
+	}
+
+	// The value itself may end with the same bytes.
+	f := RDBFile{Version: version, data: p, d: rdbReader{decoder: decoderIn(p[1:])}}
+	_, isKnown := f.skipValue(p[0])
+	if !isKnown || f.d.Failed || !bytes.HasPrefix(f.d.Rest, []byte(keyDBField)) {
+		return len(p)
+	}
+	return f.at()
 }

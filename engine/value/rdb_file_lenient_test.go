@@ -125,3 +125,26 @@ func TestSkippingStreamConsumesSameBytesAsReading(t *testing.T) {
 		}
 	}
 }
+
+func TestInspectRemovesOnlyTheTimestampOfKeyDB(t *testing.T) {
+	const field = "\xfa\x0bmvcc-tstamp\x1418446744073709551615"
+	for name, encoded := range map[string]string{
+		"empty string":          "\x00\x00",
+		"number":                "\x00\xc0\x07",
+		"compressed string":     "\x00\xc3\x05\x1e\x00a\xe0\x14\x00",
+		"string with the field": "\x00\x22" + field,
+		"set":                   "\x02\x02\x01a\x01b",
+		"hash":                  "\x04\x01\x01a\x01b",
+		"ziplist":               "\x0e\x01\x0e\x0e\x00\x00\x00\x0a\x00\x00\x00\x01\x00\x00\x01a\xff",
+		"stream":                string(oneEntry(1, 1, 1)),
+	} {
+		want := appendRDBFooter([]byte(encoded), 0, nil)
+		for _, suffix := range []string{"", field, "\xfa\x0bmvcc-tstamp\xc0\x00"} {
+			r := RDBRecord{Value: appendRDBFooter([]byte(encoded+suffix), 0, nil)}
+			r.Inspect()
+			if !bytes.Equal(r.Value, want) {
+				t.Errorf("%s with %q: got %q, want %q", name, suffix, r.Value, want)
+			}
+		}
+	}
+}
