@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -9,12 +8,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // verifier checks that the cluster has the same keys, functions and search indexes as an import source.
@@ -155,7 +152,7 @@ func (v *verifier) flush() error {
 	if len(v.batch) == 0 {
 		return nil
 	}
-	var commands [][]string
+	commands := make([][]string, 0, 2*len(v.batch)+1)
 	for i := range v.batch {
 		key := string(v.batch[i].Key)
 		commands = append(commands, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
@@ -216,123 +213,3 @@ func (v *verifier) end() error {
 	}
 	return nil
 }
-
-// comparer compares DUMP payloads by their logical contents, because one value can have several encodings.
-type comparer struct {
-	engine.Sink // receives the events of the private engine
-	state       *engine.Engine
-	fault       bool
-	dueMs       int64 // fields and members that expire by this Unix time may be gone on one side, and are ignored
-}
-
-func (c *comparer) same(a, b []byte) bool {
-	if bytes.Equal(a, b) {
-		return true
-	}
-	if x, y := vectorSetOf(a), vectorSetOf(b); x != nil && y != nil {
-		return sameVectorSets(x, y)
-	}
-	counts := !isOldStream(a) && !isOldStream(b)
-	return bytes.Equal(c.read(a, counts), c.read(b, counts))
-}
-
-// isOldStream reports whether a DUMP payload is a stream in the format before Redis 7.0, which lacks the entries-added
-// and entries-read counters.
-func isOldStream(payload []byte) bool {
-	const oldStream = 15
-	return len(payload) > 0 && payload[0] == oldStream
-}
-
-// read returns a canonical form of the value in a DUMP payload, with sets and hashes sorted. A stream's counters are
-// included only if counts is true.
-func (c *comparer) read(payload []byte, counts bool) []byte {
-	if c.state == nil {
-		c.state = engine.New(engine.DefaultOptions())
-		c.Sink = engine.NoClients
-	}
-	key := []byte("k")
-	var b engine.BatchWriter
-	b.Command(0, [][]byte{[]byte("RESTORE"), key, []byte("0"), payload, []byte("REPLACE")})
-	c.fault = false
-	err := c.state.Apply(engine.Entry{Index: c.state.Applied() + 1, Seed: 1, Data: b.Bytes()}, c)
-	if err != nil || c.fault {
-		return payload
-	}
-	kind := c.view("TYPE", "k").Str
-	reads := map[string][]string{
-		"string": {"GET", "k"}, "list": {"LRANGE", "k", "0", "-1"}, "set": {"SMEMBERS", "k"}, "hash": {"HGETALL", "k"},
-		"zset": {"ZRANGE", "k", "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", "k", "FULL", "COUNT", "0"},
-		"ReJSON-RL": {"JSON.GET", "k"}, "MBbloom--": {"DUMP", "k"}, "trietype0": {"DUMP", "k"},
-	}
-	if reads[kind] == nil {
-		return payload
-	}
-
-	v := c.view(reads[kind]...)
-	if !counts {
-		v = withoutCounts(v)
-	}
-	switch kind {
-	case "set":
-		return c.sortedWithExpiry(v.Elems, 1, "SPEXPIRETIME", "MEMBERS")
-	case "hash":
-		return c.sortedWithExpiry(v.Elems, 2, "HPEXPIRETIME", "FIELDS")
-	}
-	return fmt.Append(nil, kind, v)
-}
-
-// sortedWithExpiry returns the canonical form of a set or hash, which is empty if all entries have expired. Each entry
-// consists of size elements. The command and its keyword read the expiry times of entries.
-func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, keyword string) []byte {
-	var entries [][]byte
-	for page := range slices.Chunk(elems, size*scanCount) {
-		request := []string{command, "k", keyword, strconv.Itoa(len(page) / size)}
-		for entry := range slices.Chunk(page, size) {
-			request = append(request, entry[0].Str)
-		}
-		times := c.view(request...).Elems
-
-		for i := range len(page) / size {
-			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.dueMs {
-				entries = append(entries, fmt.Append(nil, page[i*size:(i+1)*size], untilMs))
-			}
-		}
-	}
-
-	slices.SortFunc(entries, bytes.Compare)
-	return bytes.Join(entries, nil)
-}
-
-// withoutCounts removes from a reply to XINFO STREAM FULL the fields that streams before Redis 7.0 lack.
-func withoutCounts(v client.Value) client.Value {
-	var kept []client.Value
-	for i := 0; i < len(v.Elems); i++ {
-		switch v.Elems[i].Str {
-		case "entries-added", "max-deleted-entry-id", "recorded-first-entry-id", "entries-read", "lag":
-			i++ // its value
-		default:
-			kept = append(kept, withoutCounts(v.Elems[i]))
-		}
-	}
-	v.Elems = kept
-	return v
-}
-
-func (c *comparer) view(args ...string) client.Value {
-	v, err := client.ReadReply(bufio.NewReader(bytes.NewReader(wire.Ask(c.state, 0, args...))), 0)
-	if err != nil {
-		panic("importer: a reply that was written here can't be read: " + err.Error())
-	}
-	return v
-}
-
-// Reply implements engine.Sink. It returns a reply writer that only records whether RESTORE has failed.
-func (c *comparer) Reply(int) engine.Reply { return faultReply{engine.Discard, c} }
-
-type faultReply struct {
-	engine.Reply
-	c *comparer
-}
-
-// Err records that the payload could not be restored.
-func (r faultReply) Err(engine.Error) { r.c.fault = true }

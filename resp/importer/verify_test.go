@@ -53,6 +53,11 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 		{[][]string{{"SADD", "k", "a", "b"}}, [][]string{{"SADD", "k", "b", "a"}}, true},
 		{[][]string{{"HSET", "k", "a", "1", "b", "2"}}, [][]string{{"HSET", "k", "b", "2", "a", "1"}}, true},
 		{[][]string{{"HSET", "k", "a", "1", "b", "2"}}, [][]string{{"HSET", "k", "a", "2", "b", "1"}}, false},
+		{[][]string{{"HSET", "k", "a", "bc"}}, [][]string{{"HSET", "k", "ab", "c"}}, false},
+		{[][]string{{"HSET", "k", "a", "b"}}, [][]string{{"SADD", "k", "a", "b"}}, false},
+		{[][]string{{"ZADD", "k", "1", "a"}}, [][]string{{"ZADD", "k", "2", "a"}}, false},
+		{[][]string{{"ZADD", "k", "1", "a"}}, [][]string{{"RPUSH", "k", "a", "1"}}, false},
+		{[][]string{{"XADD", "k", "1", "f", "v"}}, [][]string{{"XADD", "k", "1", "f", "w"}}, false},
 		{expiringField("4000000000000"), [][]string{{"HSET", "k", "a", "1", "b", "2"}}, false},
 		{expiringField("4000000000000"), expiringField("4000000000001"), false},
 		{expiringField("3000000000000"), [][]string{{"HSET", "k", "b", "2"}}, true},
@@ -81,5 +86,19 @@ func TestCompareIgnoresCountersMissingInRedis5Streams(t *testing.T) {
 	}
 	if c.same(old, dump(t, []string{"XADD", "x", "1-1", "f", "w"}, group)) {
 		t.Error("another value is the same")
+	}
+}
+
+func TestCompareDoesNotDecodePayloadsThatDifferOnlyInVersion(t *testing.T) {
+	old := []byte("\x00\xc0\n\t\x00\xbem\x06\x89Z(\x00\n") // the number 10 in RDB version 9
+	here := dump(t, []string{"SET", "k", "10"})
+	var c comparer
+	if isSame := c.same(old, here); !isSame || c.state != nil {
+		t.Errorf("the same: %v; decoded: %v", isSame, c.state != nil)
+	}
+
+	old[len(old)-1]++
+	if c.same(old, here) {
+		t.Error("a payload with a wrong checksum is the same")
 	}
 }

@@ -1,0 +1,180 @@
+package importer
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// comparer compares DUMP payloads by their logical contents, because one value can have several encodings.
+type comparer struct {
+	engine.Sink // receives the events of the private engine
+	state       *engine.Engine
+	replies     bufio.Reader
+	fault       bool
+	dueMs       int64 // fields and members that expire by this Unix time may be gone on one side, and are ignored
+}
+
+// same reports whether the source's payload and the cluster's payload hold the same value. Writers wait for the
+// result during a cutover, so the cheap proofs of equality come first.
+func (c *comparer) same(source, cluster []byte) bool {
+	if sameEncoding(source, cluster) {
+		return true
+	}
+	if x, y := vectorSetOf(source), vectorSetOf(cluster); x != nil && y != nil {
+		return sameVectorSets(x, y)
+	}
+
+	if !c.restore(source) {
+		return false
+	}
+	if c.view("DUMP", "k").Str == string(cluster) { // The cluster has usually restored this very payload.
+		return true
+	}
+
+	counts := !isOldStream(source) && !isOldStream(cluster)
+	want := c.canonical(counts)
+	return bytes.Equal(want, c.read(cluster, counts))
+}
+
+// sameEncoding reports whether two payloads are intact, and differ at most in their RDB versions.
+func sameEncoding(a, b []byte) bool {
+	if len(a) != len(b) {
+		return false
+	}
+
+	x, _, isFirstIntact := value.OpenRDB(a, value.RDBVersionMax, false)
+	y, _, isSecondIntact := value.OpenRDB(b, value.RDBVersionMax, false)
+	return isFirstIntact && isSecondIntact && bytes.Equal(x, y)
+}
+
+// isOldStream reports whether a DUMP payload is a stream in the format before Redis 7.0, which lacks the entries-added
+// and entries-read counters.
+func isOldStream(payload []byte) bool {
+	const oldStream = 15
+	return len(payload) > 0 && payload[0] == oldStream
+}
+
+// read returns the canonical form of the value in a DUMP payload, or the payload itself if RESTORE refuses it.
+func (c *comparer) read(payload []byte, counts bool) []byte {
+	if !c.restore(payload) {
+		return payload
+	}
+	return c.canonical(counts)
+}
+
+// restore stores a DUMP payload under the key "k" of the private engine.
+func (c *comparer) restore(payload []byte) (ok bool) {
+	if c.state == nil {
+		c.state = engine.New(engine.DefaultOptions())
+		c.Sink = engine.NoClients
+	}
+
+	key := []byte("k")
+	var b engine.BatchWriter
+	b.Command(0, [][]byte{[]byte("RESTORE"), key, []byte("0"), payload, []byte("REPLACE")})
+	c.fault = false
+	err := c.state.Apply(engine.Entry{Index: c.state.Applied() + 1, Seed: 1, Data: b.Bytes()}, c)
+	return err == nil && !c.fault
+}
+
+// canonical returns a form of the restored value that does not depend on its encoding, with sets and hashes sorted. A
+// stream's counters are included only if counts is true.
+func (c *comparer) canonical(counts bool) []byte {
+	kind := c.view("TYPE", "k").Str
+	request := []string{"DUMP", "k"}
+
+	switch kind {
+	case "set":
+		return c.sortedWithExpiry(c.view("SMEMBERS", "k").Elems, 1, "SPEXPIRETIME", "MEMBERS")
+	case "hash":
+		return c.sortedWithExpiry(c.view("HGETALL", "k").Elems, 2, "HPEXPIRETIME", "FIELDS")
+	case "list":
+		request = []string{"LRANGE", "k", "0", "-1"}
+	case "zset":
+		request = []string{"ZRANGE", "k", "0", "-1", "WITHSCORES"}
+	case "ReJSON-RL":
+		request = []string{"JSON.GET", "k"}
+	case "stream":
+		request = []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"}
+		if !counts {
+			return fmt.Append(nil, kind, withoutCounts(c.view(request...)))
+		}
+	}
+	return append(wire.Ask(c.state, 0, request...), kind...)
+}
+
+// sortedWithExpiry returns the canonical form of a set or hash, which is empty if all entries have expired. Each entry
+// consists of size elements. The command and its keyword read the expiry times of entries.
+func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, keyword string) []byte {
+	var entries [][]byte
+	for page := range slices.Chunk(elems, size*scanCount) {
+		request := []string{command, "k", keyword, strconv.Itoa(len(page) / size)}
+		for entry := range slices.Chunk(page, size) {
+			request = append(request, entry[0].Str)
+		}
+		times := c.view(request...).Elems
+
+		for i := range len(page) / size {
+			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.dueMs {
+				entries = append(entries, encodeEntry(page[i*size:(i+1)*size], untilMs))
+			}
+		}
+	}
+
+	slices.SortFunc(entries, bytes.Compare)
+	return bytes.Join(entries, nil)
+}
+
+// encodeEntry encodes a member, or a field and its value, so that a sequence of entries has only one reading.
+func encodeEntry(elems []client.Value, untilMs int64) []byte {
+	entry := binary.AppendVarint([]byte{byte(len(elems))}, untilMs)
+	for i := range elems {
+		entry = binary.AppendUvarint(entry, uint64(len(elems[i].Str)))
+		entry = append(entry, elems[i].Str...)
+	}
+	return entry
+}
+
+// withoutCounts removes from a reply to XINFO STREAM FULL the fields that streams before Redis 7.0 lack.
+func withoutCounts(v client.Value) client.Value {
+	var kept []client.Value
+	for i := 0; i < len(v.Elems); i++ {
+		switch v.Elems[i].Str {
+		case "entries-added", "max-deleted-entry-id", "recorded-first-entry-id", "entries-read", "lag":
+			i++ // its value
+		default:
+			kept = append(kept, withoutCounts(v.Elems[i]))
+		}
+	}
+	v.Elems = kept
+	return v
+}
+
+func (c *comparer) view(args ...string) client.Value {
+	c.replies.Reset(bytes.NewReader(wire.Ask(c.state, 0, args...)))
+	v, err := client.ReadReply(&c.replies, replyBytesMax)
+	if err != nil {
+		panic("importer: a reply that was written here can't be read: " + err.Error())
+	}
+	return v
+}
+
+// Reply implements engine.Sink. It returns a reply writer that only records whether RESTORE has failed.
+func (c *comparer) Reply(int) engine.Reply { return faultReply{engine.Discard, c} }
+
+type faultReply struct {
+	engine.Reply
+	c *comparer
+}
+
+// Err records that the payload could not be restored.
+func (r faultReply) Err(engine.Error) { r.c.fault = true }
