@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -84,6 +85,10 @@ func openServer(ctx context.Context, reach *access.Flags, text string, o *option
 	if err != nil {
 		return nil, err
 	}
+	if err := first.Trust(o.sourceCAFile, o.isSourceInsecure); err != nil {
+		return nil, fmt.Errorf("--source-cacert: %w", err)
+	}
+
 	s := &server{at: at, indexesOnly: o.indexesOnly}
 	hosts, err := s.mastersOf(ctx, first)
 	for i := 0; i < len(hosts) && err == nil; i++ {
@@ -91,6 +96,10 @@ func openServer(ctx context.Context, reach *access.Flags, text string, o *option
 		if node, err = first.At(hosts[i]); err == nil {
 			err = s.connect(ctx, node)
 		}
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		err = fmt.Errorf("%w; give the source's CA with --source-cacert FILE, "+
+			"or accept any certificate with --source-insecure", err)
 	}
 	if err != nil {
 		s.close()
