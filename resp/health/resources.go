@@ -216,8 +216,9 @@ func sourceLost(v *view) []finding {
 		Kind: "source-lost", Headline: "The cluster cannot replicate from " + nodes[0].primary(), Nodes: ids(nodes),
 		Detail: "The data is stale. Replication failed: " + f["master_link_error"] + ".",
 		Steps: []Step{
-			step(Resynchronize, "If replication does not resume once that error is fixed, replace this cluster's "+
-				"data by a full synchronization", cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])),
+			step(Resynchronize, "If replication does not resume once that error is fixed, restart it, which may "+
+				"replace this cluster's data by a full synchronization",
+				cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])),
 			step(EndReplication, "To become the primary with the data received so far",
 				cli(v.host, "REPLICAOF NO WAIT")),
 		},
