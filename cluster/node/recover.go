@@ -11,7 +11,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
-	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -496,6 +496,12 @@ func askBefore(addrs []cluster.Addr, own *tls.Config) askFunc {
 // address accepts connections and gives no answer. A node that is frozen, hangs in a log entry or requires a client
 // certificate looks like that, and must not be taken for stopped.
 func askWho(addr string, own *tls.Config) ([]byte, error) {
+	// Package access waits for a slow lookup, which would otherwise make a running member look stopped.
+	member, err := new(access.Flags).URL(&url.URL{Host: addr})
+	if err != nil {
+		return nil, err
+	}
+
 	// The certificate is not verified, because nothing secret is sent, and the reply can only prevent a recovery.
 	attempts := []*tls.Config{nil, {InsecureSkipVerify: true}}
 	if own != nil {
@@ -504,7 +510,7 @@ func askWho(addr string, own *tls.Config) ([]byte, error) {
 	for _, secure := range attempts {
 		// The connection is tried before the question. In the other order, a node whose port or DNS name appears
 		// between the two would count as silent without having been asked.
-		conn, err := net.DialTimeout("tcp", addr, askWhoTimeout)
+		conn, _, err := member.Dial(context.Background())
 		if err != nil {
 			return nil, err
 		}

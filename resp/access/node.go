@@ -15,6 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/address"
 	"github.com/laurocaetano/foxtail/resp/internal/hangup"
+	"github.com/laurocaetano/foxtail/resp/internal/hostnames"
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
@@ -119,8 +120,19 @@ const (
 	transferTimeout = 30 * time.Second
 )
 
-// limit returns a context with a timeout for connecting and for one request, unless ctx already has a deadline.
+// Resolve waits until an address of the node's host is known, for at most the time of --timeout. Ask and Dial call
+// Resolve before their own time limit begins, because one silent name server would use up that limit. A caller that
+// sets a short deadline should do the same.
+func (n *Node) Resolve(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.timeout, transferTimeout))
+	defer cancel()
+	return n.explain(ctx, hostnames.Learn(ctx, n.Addr))
+}
+
+// limit returns a context with a timeout for connecting and for one request, unless ctx already has a deadline. The
+// context lets a dial use the address that Resolve has found.
 func (n *Node) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx = hostnames.Allow(ctx, hostnames.WithoutAnswer)
 	if _, isLimited := ctx.Deadline(); isLimited {
 		return ctx, func() {}
 	}
@@ -130,6 +142,10 @@ func (n *Node) limit(ctx context.Context) (context.Context, context.CancelFunc) 
 
 // Ask connects to the node, logs in, sends one command and returns the reply.
 func (n *Node) Ask(ctx context.Context, command ...string) (client.Value, error) {
+	if err := n.Resolve(ctx); err != nil {
+		return client.Value{}, err
+	}
+
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
 	v, err := client.Ask(ctx, n.Addr, n.secure, append(n.login, command)...)
@@ -140,6 +156,10 @@ func (n *Node) Ask(ctx context.Context, command ...string) (client.Value, error)
 // makes no progress for the time of --timeout, so read only while a reply is due. The connection manages its
 // deadlines itself.
 func (n *Node) Dial(ctx context.Context) (net.Conn, *bufio.Reader, error) {
+	if err := n.Resolve(ctx); err != nil {
+		return nil, nil, err
+	}
+
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
 	conn, _, _, err := client.Open(ctx, n.Addr, n.secure, n.login...) // its reader is empty after the last reply

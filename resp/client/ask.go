@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/hostnames"
 )
 
 // Ask sends commands over a temporary connection and returns the reply to the last command. It uses TLS if secure is
@@ -78,7 +80,7 @@ func Listen(ctx context.Context, addr string, secure *tls.Config, n int) (replie
 }
 
 func dial(ctx context.Context, addr string, secure *tls.Config) (net.Conn, error) {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	c, err := hostnames.Dial(ctx, new(net.Dialer), "tcp", addr)
 	if err == nil && secure != nil {
 		c = tls.Client(c, secure)
 	}

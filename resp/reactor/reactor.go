@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/hostnames"
 )
 
 // handshakeTimeout bounds the TLS handshake of an accepted connection.
@@ -452,15 +454,18 @@ func (r *Reactor) Dial(addr string, timeout time.Duration, done func(*Conn, erro
 
 // DialTLS connects to addr with TLS, or without if secure is nil, and calls done on the event loop after the
 // handshake. The timeout applies separately to connecting and to the handshake.
+//
+// If the DNS gives no address in time, DialTLS uses the last known address of the host, so the caller must verify who
+// answers.
 func (r *Reactor) DialTLS(addr string, timeout time.Duration, secure *tls.Config, done func(*Conn, error)) {
 	network := "tcp"
 	if len(addr) > 0 && (addr[0] == '/' || addr[0] == '.') {
 		network = "unix"
 	}
-	ctx := r.dialing
+	ctx := hostnames.Allow(r.dialing, hostnames.WithoutAddress)
 	go func() {
 		dialer := net.Dialer{Timeout: timeout, KeepAlive: -1}
-		nc, err := dialer.DialContext(ctx, network, addr)
+		nc, err := hostnames.Dial(ctx, &dialer, network, addr)
 		if err == nil && secure != nil {
 			nc, err = handshake(ctx, TLSClient(nc, secure), timeout)
 		}

@@ -207,6 +207,10 @@ func (f *finder) firstReached(ctx context.Context, members []health.Node, role s
 		if n.Role != role || err != nil {
 			continue
 		}
+		if at.Resolve(ctx) != nil {
+			continue
+		}
+
 		node := &remote{Node: at, address: n.Address}
 		soon, cancel := context.WithTimeout(ctx, reachMost)
 		id, err := node.info(soon, "raft_node_id")
