@@ -115,7 +115,7 @@ func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 }
 
 // announceExchanges tells the connected peers that this node serves reads or forwards writes, so that the peers can
-// move long fsyncs off their event loops (syncChooser). Versions before 0.8 ignore the message.
+// move long fsyncs off their event loops (syncChooser). Older versions ignore the message.
 func (o *outbox) announceExchanges() {
 	for _, number := range o.peers.order {
 		if p := o.peers.byNumber[number]; p.up() {
