@@ -17,7 +17,7 @@ import (
 )
 
 // The release from which the test upgrades.
-const oldVersion, oldCommit = "0.7.1", "9b1f3eca"
+const oldVersion, oldCommit = "0.8.0", "c4e8fe56"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
