@@ -30,9 +30,12 @@ type lifecycle struct {
 	limit   int64 // maximum resident bytes allowed for each process
 	backups string
 
+	diskLimit   int64 // maximum bytes allowed for each directory; 0 for no limit
+	stepTimeMax time.Duration
+
 	fail        func(error) // ends the current step
 	stopWriters func()
-	exceeded    error // one error for each memory peak above limit so far
+	exceeded    error // one error for each measurement above its limit so far
 }
 
 // lifecycleStep runs one step of the lifecycle benchmark, such as a join or a restore. It returns the nodes that
@@ -40,8 +43,13 @@ type lifecycle struct {
 type lifecycleStep func(ctx context.Context) ([]*member, error)
 
 // measureLifecycle runs joins, failover, backup, restore and restarts on a nearly full cluster. The whole run fails if
-// a step fails, data is lost or peak memory exceeds the documented limit.
+// a step fails, data is lost or peak memory exceeds the documented limit. The flag -size selects a run under the
+// conditions of production instead (lifecycle_large.go).
 func measureLifecycle(ctx context.Context, b *bench) error {
+	if b.gigabytes > 0 {
+		return measureLargeCluster(ctx, b)
+	}
+
 	size := b.size(200e6, 2e9)
 	err := errors.Join(runLifecycle(ctx, b, "durable", size, true), runLifecycle(ctx, b, "in memory", size, false))
 	b.failed = errors.Join(b.failed, err)
@@ -51,7 +59,7 @@ func measureLifecycle(ctx context.Context, b *bench) error {
 func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable bool) (err error) {
 	maxmemory := int64(size) * 100 / lifecycleFullPercent
 	l := &lifecycle{b: b, mode: mode, durable: durable, data: newDataset(size), stopWriters: func() {},
-		limit: maxmemory + maxmemory/4 + 128<<20}
+		limit: plannedMemory(maxmemory), stepTimeMax: time.Duration(b.size(5, 15)) * time.Minute}
 	if l.backups, err = b.fleet.Dir(); err != nil {
 		return err
 	}
@@ -82,9 +90,12 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 	return nil
 }
 
+// plannedMemory returns the resident bytes that docs/operate/capacity.md plans for a node.
+func plannedMemory(maxmemory int64) int64 { return maxmemory + maxmemory/4 + 128<<20 }
+
 // step runs, reports and verifies one step. The verification is not part of the step's time and peaks.
 func (l *lifecycle) step(ctx context.Context, name string, run lifecycleStep) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(l.b.size(5, 15))*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, l.stepTimeMax)
 	defer cancel()
 	ctx, l.fail = context.WithCancelCause(ctx)
 	l.peaks.reset()
@@ -113,25 +124,31 @@ func (l *lifecycle) step(ctx context.Context, name string, run lifecycleStep) er
 
 func (l *lifecycle) reportPeaks(step string) error {
 	memory, disk, err := l.peaks.take()
-	row := func(name string, peaks map[string]int64, goal report.Goal) {
-		r := report.Row{Name: step + ": " + name, Unit: "MB", Goal: goal}
-		var each []string
-		for _, process := range slices.Sorted(maps.Keys(peaks)) {
-			r.Value = max(r.Value, float64(peaks[process])/megabyte)
-			each = append(each, fmt.Sprintf("%s: %.0f", process, float64(peaks[process])/megabyte))
-		}
-		r.Ours = strings.Join(each, ", ")
-		l.b.row(r)
-	}
-	row("peak memory", memory, atMost(float64(l.limit)/megabyte, 0))
-	row("peak disk", disk, report.Goal{})
-	for _, process := range slices.Sorted(maps.Keys(memory)) {
-		if memory[process] > l.limit {
-			l.exceeded = errors.Join(l.exceeded, fmt.Errorf("%s: %s used %.1f MB of memory, and the limit is %.1f MB",
-				step, process, float64(memory[process])/megabyte, float64(l.limit)/megabyte))
-		}
-	}
+	l.reportPeak(step+": peak memory", memory, l.limit)
+	l.reportPeak(step+": peak disk", disk, l.diskLimit)
 	return err
+}
+
+// reportPeak reports the bytes of each process, and records those above the limit. A limit of 0 allows any size.
+func (l *lifecycle) reportPeak(name string, peaks map[string]int64, limit int64) {
+	r := report.Row{Name: name, Unit: "MB"}
+	if limit > 0 {
+		r.Goal = atMost(float64(limit)/megabyte, 0)
+	}
+
+	var each []string
+	for _, process := range slices.Sorted(maps.Keys(peaks)) {
+		used := float64(peaks[process]) / megabyte
+		r.Value = max(r.Value, used)
+		each = append(each, fmt.Sprintf("%s: %.0f", process, used))
+		if limit > 0 && peaks[process] > limit {
+			l.exceeded = errors.Join(l.exceeded,
+				fmt.Errorf("%s: %s used %.1f MB, and the limit is %.1f MB", name, process, used, r.Goal.Goal))
+		}
+	}
+
+	r.Ours = strings.Join(each, ", ")
+	l.b.row(r)
 }
 
 // write starts the writers at the leader, and returns the leader once writes are being acknowledged.
@@ -273,16 +290,8 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	var refusal error
-	err = l.await(ctx, "the removal of the killed leader", func() bool {
-		if leader.Raft(ctx)["peers"] == "2" {
-			return true
-		}
-		_, refusal = leader.Ask(ctx, "RAFT", "SERVER", "REMOVE", id) // refused during another membership change
-		return refusal == nil
-	})
-	if err != nil {
-		return nil, errors.Join(err, refusal)
+	if err := l.removeKilled(ctx, leader, id); err != nil {
+		return nil, err
 	}
 	sizes, err := receiver.snapshots()
 	if err != nil {
@@ -291,6 +300,22 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 	l.b.row(report.Row{Name: l.mode + ", leader kill: size of the snapshot", Value: sizes[0] / megabyte, Unit: "MB",
 		Ours: fmt.Sprintf("%d transfers begun", len(sizes))})
 	return []*member{leader, receiver}, l.healthy(ctx)
+}
+
+// removeKilled removes the killed one of four members.
+func (l *lifecycle) removeKilled(ctx context.Context, leader *member, id string) error {
+	var refusal error
+	err := l.await(ctx, "the removal of the killed member", func() bool {
+		if leader.Raft(ctx)["peers"] == "2" {
+			return true
+		}
+		_, refusal = leader.Ask(ctx, "RAFT", "SERVER", "REMOVE", id) // refused during another membership change
+		return refusal == nil
+	})
+	if err != nil {
+		return errors.Join(err, refusal)
+	}
+	return nil
 }
 
 // backup copies the leader's data under writes. A second run adds the remaining writes, so that the restored cluster

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/laurocaetano/foxtail/bench/load"
 	"github.com/laurocaetano/foxtail/bench/server"
@@ -35,6 +36,7 @@ type dataset struct {
 	filler      *part   // grows until the node holds the wanted amount of data
 	overwritten []*part // the parts that a writer updates in each round, in order
 	rounds      [datasetWriters]int64
+	rate        int64        // bytes per second of all writers together; 0 for no limit
 	written     atomic.Int64 // bytes of acknowledged overwrites
 }
 
@@ -133,6 +135,7 @@ func (d *dataset) load(ctx context.Context, node *server.Server) error {
 func (d *dataset) startWriters(ctx context.Context, addrs []string, fail func(error)) (stop func()) {
 	var wg sync.WaitGroup
 	var stopped atomic.Bool
+	began, before := time.Now(), d.written.Load()
 	for writer := range datasetWriters {
 		wg.Go(func() {
 			c, err := client.Dial(ctx, addrs, client.Options{Once: true})
@@ -141,6 +144,10 @@ func (d *dataset) startWriters(ctx context.Context, addrs []string, fail func(er
 			}
 			for err == nil && !stopped.Load() {
 				err = d.writeRound(ctx, c, writer)
+				if err == nil && d.rate > 0 {
+					due := time.Duration((d.written.Load()-before)*1000/d.rate) * time.Millisecond
+					err = pause(ctx, due-time.Since(began))
+				}
 			}
 			if err != nil {
 				fail(fmt.Errorf("writer %d: %w", writer, err))

@@ -47,6 +47,7 @@ func (m *member) snapshots() (sizes []float64, err error) {
 type testCluster struct {
 	fleet      *server.Fleet
 	peaks      *peaks
+	waits      *waits // nil if the waits of requests are not measured
 	directives []string
 	running    []*member
 	all        []*member
@@ -85,6 +86,9 @@ func (c *testCluster) start(m *member) (err error) {
 		return err
 	}
 	c.peaks.watch(m.name, m.PID(), m.dataDir())
+	if c.waits != nil {
+		c.waits.watch(m)
+	}
 	c.running = append(c.running, m)
 	return nil
 }
