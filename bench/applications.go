@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,7 +29,7 @@ type deployment struct {
 //
 // The figures are those of a steady state. All servers have a maxmemory, and the workloads of a data set run one after
 // another on the same servers, so that garbage and the log accumulate. A figure is a total over all rounds, because a
-// median would drop the round that has a snapshot.
+// median would drop the round that has a garbage collection.
 func measureApplications(ctx context.Context, b *bench) (err error) {
 	defer func() { b.failed = errors.Join(b.failed, err) }()
 	chosen, err := regexp.Compile(b.everything.rows)
@@ -37,7 +38,8 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 	}
 	matches := 0
 	for _, d := range []deployment{
-		{"one node", b.singles, atLeast(0.6, 0), atLeast(1.25, 0)}, {name: "three nodes", start: b.triples},
+		{"one node", b.singles, atLeast(0.6, 0), atLeast(1.25, 0)},
+		{name: "three nodes", start: b.triplesWithoutSnapshots},
 	} {
 		logSum, count := 0.0, 0
 		for set := range b.dataSets() {
@@ -62,6 +64,12 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 		return fmt.Errorf("no row matches %s", chosen)
 	}
 	return err
+}
+
+// triplesWithoutSnapshots starts durable servers that never compact their logs. A row is shorter than the interval
+// between snapshots, so a snapshot of all data would be charged to one side of an arbitrary row.
+func (b *bench) triplesWithoutSnapshots(ctx context.Context, directives ...string) ([]contender, error) {
+	return b.triples(ctx, slices.Concat(directives, []string{"--auto-aof-rewrite-min-size", "1000gb"})...)
 }
 
 // dataSets returns new data sets. They have their full size even without -full, because data that fits into the CPU

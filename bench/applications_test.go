@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-func TestOverallFiguresIncludeTheRoundWithASnapshot(t *testing.T) {
+func TestOverallFiguresIncludeTheSlowRound(t *testing.T) {
 	r := readings{values: map[string][]float64{"x " + throughput: {400, 100, 400}, "x " + serverCPU: {10, 100, 10}}}
 	if rate, cpu := r.overall(contender{name: "x"}); rate != 300 || cpu != 20 {
 		t.Errorf("got %v per second and %v of CPU time, want 300 and 20", rate, cpu)

@@ -65,10 +65,10 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 	}
 	// The minimum size for a rewrite is Foxtail's default, which is higher than Redis'. A full resynchronization would
 	// skip work that is to be measured.
-	directives = slices.Concat(directives, []string{
+	directives = slices.Concat([]string{
 		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-min-size", "256mb",
 		"--client-output-buffer-limit", "replica 0 0 0", "--repl-diskless-sync-delay", "0",
-	})
+	}, directives)
 	var servers []*server.Server
 	for i := range 3 {
 		s, err := b.startReference(ctx, directives...)

@@ -84,13 +84,18 @@ func (l *longLinks) carry(from, to net.Conn) {
 	}
 }
 
-// measureRoundTrip returns the time in ms that a byte takes through a proxy and back, at the quantile quickShare.
-func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (float64, error) {
-	echo, err := l.serve(ctx, func(c net.Conn) { _, _ = io.Copy(c, c) }) // a failure shows at the other end
+// echo returns a port that sends all bytes back through a proxy.
+func (l *longLinks) echo(ctx context.Context) (port int, err error) {
+	port, err = l.serve(ctx, func(c net.Conn) { _, _ = io.Copy(c, c) }) // a failure shows at the other end
 	if err != nil {
 		return 0, err
 	}
-	port, err := l.proxy(ctx, echo)
+	return l.proxy(ctx, port)
+}
+
+// measureRoundTrip returns the time in ms that a byte takes through a proxy and back, at the quantile quickShare.
+func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (float64, error) {
+	port, err := l.echo(ctx)
 	if err != nil {
 		return 0, err
 	}

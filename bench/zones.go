@@ -25,8 +25,11 @@ const (
 	zoneClients = 16
 	// zoneWarmUp outlasts the effect of the logins, which count as reads.
 	zoneWarmUp = 500 * time.Millisecond
-	// zoneLinks bounds the one-way links between three nodes. Each keeps a processor while it delays a message.
-	zoneLinks = 12
+	// zoneLinks bounds the one-way links between three nodes and to the echo. Each keeps a processor while it delays a
+	// message.
+	zoneLinks = 14
+	// zoneEchoes is the number of messages per second that measure the round trip of the proxies under the load.
+	zoneEchoes = 50
 )
 
 // arrivals is a command that arrives at each node at random times.
@@ -42,6 +45,7 @@ type zones struct {
 	*bench
 	nodes []*server.Server // the leader first
 	term  int
+	echo  string // the address that returns each message through a proxy
 }
 
 // measureZones measures the latency of three durable nodes under moderate load, with the simulated delays of three
@@ -69,7 +73,11 @@ func measureZones(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	z := zones{bench: b, nodes: nodes, term: nodes[0].Term(ctx)}
+	echo, err := links.echo(ctx)
+	if err != nil {
+		return err
+	}
+	z := zones{bench: b, nodes: nodes, term: nodes[0].Term(ctx), echo: server.Local(echo)}
 	if err := load.Fill(ctx, nodes[0].Addr, zoneKeys, 64); err != nil {
 		return err
 	}
@@ -95,6 +103,8 @@ func (z zones) measure(ctx context.Context, cell string, commands ...arrivals) e
 		return errors.New("an election may have changed the roles")
 	}
 
+	z.row(report.Row{Name: cell + ": round trip of the proxies: p50", Value: report.Median(out.of(ours, "proxies p50")),
+		Unit: "ms", Noise: out.noise})
 	for _, a := range commands {
 		z.sample(cell, foxtail, metric{a.name + " limit", "ms", millis(a.limit)})
 		for _, role := range []string{"leader", "follower"} {
@@ -118,11 +128,17 @@ func (z zones) sendAll(ctx context.Context, commands []arrivals) (metrics []metr
 			senders.Go(func() { results[i][j], errs[i][j] = sender.Run(ctx) })
 		}
 	}
+	echoes, err := load.Open{Addr: z.echo, Clients: 1, Rate: zoneEchoes, Command: load.Get(zoneKeys),
+		For: zoneWarmUp + z.reading, Skip: zoneWarmUp, IsRandom: true}.Run(ctx)
 	senders.Wait()
+	if err != nil {
+		return nil, err
+	}
 
 	add := func(name string, r load.Result) {
 		metrics = append(metrics, metric{name + " p50", "ms", millis(r.P(50))}, metric{name + " p99", "ms", millis(r.P(99))})
 	}
+	add("proxies", echoes)
 	for i, a := range commands {
 		if err := errors.Join(errs[i][:]...); err != nil {
 			return nil, err
