@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/reclaim"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -104,7 +105,7 @@ func (s dirStore) Write(ctx context.Context, name string, from io.Reader, _ int6
 		err = os.Rename(f.Name(), filepath.Join(s.dir, name))
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+		return errors.Join(err, reclaim.Remove(ctx, f.Name()))
 	}
 	return wal.OS.SyncDir(s.dir)
 }
@@ -142,9 +143,9 @@ func copySynced(to *os.File, from io.Reader) error {
 	}
 }
 
-// Remove implements Store.
-func (s dirStore) Remove(_ context.Context, name string) error {
-	err := os.Remove(filepath.Join(s.dir, name))
+// Remove implements Store. A large file is freed in steps, because a node may share the disk.
+func (s dirStore) Remove(ctx context.Context, name string) error {
+	err := reclaim.Remove(ctx, filepath.Join(s.dir, name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

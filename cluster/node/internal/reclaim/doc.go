@@ -8,7 +8,8 @@
 //
 //   - The removal of the name is durable, so a crash cannot bring back a shortened file.
 //   - The file has no other hard link.
-//   - Nobody else has the file open, as a snapshot transfer or a backup may have.
+//   - Nobody else has the file open, as a snapshot transfer or a backup may have. The goroutine waits for such
+//     users, because their close would otherwise free the whole file at once.
 //
 // Only Linux can prove the last condition, and only for local file systems. Without that proof, the goroutine closes
 // the file unchanged.

@@ -44,13 +44,12 @@ func withLargeFile(t *testing.T) (fs *FS, disk *testDisk, name string) {
 }
 
 func TestReaderKeepsItsData(t *testing.T) {
-	fs, _, name := withLargeFile(t)
+	_, _, name := withLargeFile(t)
 	reader, err := os.Open(name)
 	must(t, err)
 	defer reader.Close()
 
-	must(t, fs.Remove(name))
-	fs.workers.Wait()
+	must(t, Remove(t.Context(), name))
 
 	_, err = reader.ReadAt(make([]byte, 1), fileBytes-1)
 	must(t, err)
@@ -125,4 +124,66 @@ func TestStopEndsTheSteps(t *testing.T) {
 	if checks > 1 {
 		t.Errorf("%d steps have followed Stop", checks-1)
 	}
+}
+
+func TestHeldFileThatKeepsItsNameKeepsItsData(t *testing.T) {
+	fs, _, name := withLargeFile(t)
+
+	if err := fs.Rename(name+".missing", name); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("renaming a missing file returns %v", err)
+	}
+	fs.workers.Wait()
+
+	info, err := os.Stat(name)
+	must(t, err)
+	if info.Size() != fileBytes {
+		t.Errorf("a failed rename has left %d bytes, want %d", info.Size(), fileBytes)
+	}
+}
+
+// slowClosing is a file system whose readers cannot be closed until somebody receives the result.
+type slowClosing struct {
+	wal.FS
+	closed chan error
+}
+
+type slowClosingFile struct {
+	wal.File
+	closed chan error
+}
+
+func (d slowClosing) OpenRead(name string) (wal.File, error) {
+	file, err := d.FS.OpenRead(name)
+	return slowClosingFile{file, d.closed}, err
+}
+
+func (f slowClosingFile) Close() error {
+	f.closed <- f.File.Close()
+	return nil
+}
+
+func TestReaderDoesNotWaitForItsClose(t *testing.T) {
+	fs, disk, name := withLargeFile(t)
+	closed := make(chan error)
+	disk.FS = slowClosing{wal.OS, closed}
+	reader, err := fs.OpenRead(name)
+	must(t, err)
+
+	must(t, reader.Close())
+
+	must(t, <-closed)
+}
+
+func TestStopDoesNotWaitForReaders(t *testing.T) {
+	fs, _, name := withLargeFile(t)
+	reader, err := os.Open(name)
+	must(t, err)
+	defer reader.Close()
+	must(t, fs.Remove(name))
+
+	fs.Stop()
+	fs.workers.Wait()
+
+	_, err = reader.ReadAt(make([]byte, 1), fileBytes-1)
+	must(t, err)
 }

@@ -6,19 +6,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isSoleUser reports whether the given descriptor is provably the only way to reach the file's contents.
-func isSoleUser(file *os.File) bool {
+// usersOf reports who can reach the file's contents without the given descriptor.
+func usersOf(file *os.File) users {
 	fd := int(file.Fd())
 
 	var stat unix.Stat_t
 	isNameless := unix.Fstat(fd, &stat) == nil && stat.Nlink == 0
 	if !isNameless || !isLocal(fd) {
-		return false
+		return unknownUsers
 	}
 
 	// Linux grants a write lease only if nobody else has the file open. Closing the file ends the lease.
 	_, err := unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
-	return err == nil
+	switch err {
+	case nil:
+		return noOtherUsers
+	case unix.EAGAIN:
+		return otherUsers
+	}
+	return unknownUsers
 }
 
 // isLocal reports whether a lease covers all readers of the file. A network file system, a folder of a virtual

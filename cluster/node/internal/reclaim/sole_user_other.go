@@ -4,5 +4,8 @@ package reclaim
 
 import "os"
 
-// isSoleUser returns false, because this system cannot prove that nobody else has the file open.
-func isSoleUser(*os.File) bool { return false }
+// usersOf returns unknownUsers, because this system cannot prove that nobody else has the file open.
+func usersOf(*os.File) users { return unknownUsers }
+
+// isLocal returns false, because this system has no leases.
+func isLocal(int) bool { return false }
