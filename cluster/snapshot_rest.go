@@ -29,8 +29,7 @@ func (b *backpressure) considerRest(v *view, spare MemoryBudget) {
 	v.rests.appliedBytes = g.catchUp.appliedBytes
 
 	hasRoom := v.retained() <= b.viewBudget(spare)/restShare
-	isAwaited := g.snapshots.isWanted // raft keeps asking for as long as a peer needs the snapshot
-	if hasWrites && hasRoom && !isAwaited {
+	if hasWrites && hasRoom && !g.snapshots.isAwaited {
 		v.rests.isRequested.Store(true)
 	}
 }

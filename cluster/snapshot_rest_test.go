@@ -35,13 +35,12 @@ func TestSnapshotRestsOnlyForWritesAndWithMemoryToSpare(t *testing.T) {
 			d.delay = true
 			d.n.Snapshot(1, func(error) {})
 			d.delay = false
-			s.isWanted = test.isAwaited
+			s.isAwaited = test.isAwaited
 			for range test.entries {
 				d.propose("x")
 			}
 			c.run(200 * time.Millisecond)
 
-			s.isWanted = false
 			d.endStall()
 			c.until("the snapshot is written", time.Second, func() bool { return !s.isTaking })
 			if rests != test.rests {

@@ -104,3 +104,32 @@ func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
 	c.breakLink(c.node(1), c.node(2))
 	c.until("the transfer ends", 10*time.Millisecond, func() bool { return o.end })
 }
+
+func TestJoinWritesOneSnapshot(t *testing.T) {
+	c := newTestCluster(t, 71, 1, func(cfg *Config) { cfg.TailEntries = 1 })
+	c.fill(20, "x")
+	d := c.node(1)
+	d.openSnapshot()
+	s := &d.n.groups.all[1].snapshots
+
+	d.delay = true
+	c.join(c.addNode().i, 1)
+	c.until("the new member waits for a snapshot", 20*time.Second, func() bool {
+		if !s.isTaking {
+			d.endStall()
+			d.delay = true
+		}
+		return s.isTaking && s.isAwaited
+	})
+	d.propose("later")
+	c.run(time.Second)
+	d.endStall()
+	c.until("the snapshot is written", time.Second, func() bool { return !s.isTaking })
+	first := s.index
+
+	c.until("settled", 20*time.Second, c.settled)
+	c.run(time.Second)
+	if s.index != first {
+		t.Errorf("a snapshot of entry %d has followed that of entry %d", s.index, first)
+	}
+}
