@@ -17,6 +17,7 @@ type spool struct {
 	changed *sync.Cond
 	written int64
 	read    int64
+	size    int64 // the size of the file, which exceeds written until a drained file has been shortened
 	err     error // the error that ended receiving
 }
 
@@ -29,8 +30,12 @@ func (l *Link) Spool(file *os.File, max int64) {
 	l.Go(func() { s.receive(reader(l.read)) })
 }
 
-// spoolKept is the size above which the spool file is truncated once it has been read to the end.
-const spoolKept = 1 << 20
+const (
+	// spoolKept is the size above which the spool file is shortened once it has been read to the end.
+	spoolKept = 1 << 20
+	// spoolStep is the number of bytes that are freed at once. Freeing gigabytes would block the disk for seconds.
+	spoolStep = 8 << 20
+)
 
 func (s *spool) receive(from io.Reader) {
 	buf := make([]byte, 256<<10)
@@ -45,6 +50,7 @@ func (s *spool) receive(from io.Reader) {
 				err = failed
 			} else {
 				s.written += int64(n)
+				s.size = max(s.size, s.written)
 			}
 		}
 		if s.err == nil {
@@ -64,7 +70,11 @@ func (s *spool) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.read == s.written && s.err == nil {
-		s.wait(s.changed)
+		if s.size <= spoolKept {
+			s.wait(s.changed)
+		} else if err := s.shorten(); err != nil {
+			return 0, err
+		}
 	}
 	if s.read == s.written {
 		return 0, s.err
@@ -72,13 +82,23 @@ func (s *spool) Read(p []byte) (int, error) {
 	n, err := s.file.ReadAt(p[:min(int64(len(p)), s.written-s.read)], s.read)
 	s.read += int64(n)
 	if err == nil && s.read == s.written { // drained: reuse the file from its start
-		if s.written > spoolKept {
-			err = s.file.Truncate(0)
-		}
 		s.read, s.written = 0, 0
 		s.changed.Broadcast()
 	}
 	return n, err
+}
+
+// shorten frees one step of the file. REQUIRES: s.mu is held, and the file has no unread bytes.
+func (s *spool) shorten() error {
+	s.size = max(s.size-spoolStep, 0)
+	if err := s.file.Truncate(s.size); err != nil || s.size == 0 {
+		return err
+	}
+
+	// Without a sync, a journal would collect the blocks of many steps, and discard them together.
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	return s.file.Sync()
 }
 
 func (s *spool) hasMore() bool {
@@ -96,7 +116,7 @@ func (s *spool) close() {
 	}
 	s.read = s.written
 	s.changed.Broadcast()
-	s.file.Close()
+	go s.file.Close() // The caller may be an event loop, which must not wait until a large file is freed.
 }
 
 // lag returns how much is in the file that has not been read.

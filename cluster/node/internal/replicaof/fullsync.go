@@ -55,12 +55,12 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 		return 0, l.fail(err)
 	}
 	id, offset, _ := c.Stream()
-	data, err := receiveCopy(c, l.f.dir)
+	data, err := l.receiveCopy(c)
 	if err != nil {
 		return 0, err
 	}
 	defer syscall.Munmap(data)
-	rest, err := tempFile(l.f.dir)
+	rest, err := l.tempFile()
 	if err != nil {
 		return 0, err
 	}
@@ -161,14 +161,26 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 // synchronization is being loaded.
 const spoolMax = 1 << 30
 
-// tempFile creates an unlinked temporary file in dir. Its space is freed when it is closed.
-func tempFile(dir string) (*os.File, error) {
+// fileHolder is implemented by Sources that free removed files gradually, as reclaim.FS.Hold describes. The method is
+// not part of Sources, because other modules may implement that interface.
+type fileHolder interface {
+	HoldFile(path string) (release func())
+}
+
+// tempFile creates an unlinked temporary file. Its space is freed after it is closed.
+func (l *sourceLink) tempFile() (*os.File, error) {
+	dir := l.f.dir
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	file, err := os.CreateTemp(dir, "copy-*.tmp")
 	if err != nil {
 		return nil, err
+	}
+
+	if holder, ok := l.f.sources.(fileHolder); ok {
+		release := holder.HoldFile(file.Name())
+		defer release()
 	}
 	if err := os.Remove(file.Name()); err != nil {
 		file.Close()
@@ -177,10 +189,10 @@ func tempFile(dir string) (*os.File, error) {
 	return file, nil
 }
 
-// receiveCopy downloads the source's RDB file to a temporary file in dir, and returns its memory-mapped contents. The
+// receiveCopy downloads the source's RDB file to a temporary file, and returns its memory-mapped contents. The
 // caller must unmap them.
-func receiveCopy(c SourceConn, dir string) ([]byte, error) {
-	file, err := tempFile(dir)
+func (l *sourceLink) receiveCopy(c SourceConn) ([]byte, error) {
+	file, err := l.tempFile()
 	if err != nil {
 		return nil, err
 	}
