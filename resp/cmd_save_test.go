@@ -55,6 +55,29 @@ func passTime(h *harness, d time.Duration) {
 	h.turn()
 }
 
+func TestSaveHoldsTheFilesThatItReplacesOrRemoves(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.expect("+OK\r\n", "SAVE")
+	freed := 0
+	h.srv.save.HoldFile = func(path string) func() {
+		held, err := os.Stat(path)
+		return func() {
+			if now, _ := os.Stat(path); err == nil && !os.SameFile(held, now) {
+				freed++
+			}
+		}
+	}
+
+	c.expect("+OK\r\n", "SAVE")
+	h.srv.save.SyncLog = func() error { return errors.New("no") }
+	c.do("SAVE")
+
+	if freed != 2 {
+		t.Errorf("%d files were held while they lost their names, want the old file and the incomplete file", freed)
+	}
+}
+
 func TestSavePointsWriteRDBFile(t *testing.T) {
 	h := newHarness(t, "--save", "100 1 10 3")
 	c := h.dial()

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/reclaim"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
@@ -22,10 +21,7 @@ const logGrace = 4 << 20
 // directives require: dir-quota limits the space, kill-loses-unsynced makes a kill lose unsynced writes, and
 // stall-fsync-file and debug-sync-delay delay fsyncs.
 func (db *Node) openDisk(cfg *config.Config) (disk wal.FS, err error) {
-	reclaiming := reclaim.New(wal.OS, &db.others, db.log)
-	db.undo = append(db.undo, reclaiming.Stop)
-
-	disk = reclaiming
+	disk = db.reclaimer
 	if cfg.Bool("kill-loses-unsynced") {
 		disk = wal.NewUnsynced(disk)
 	}

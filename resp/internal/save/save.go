@@ -15,7 +15,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Env is what a Saver needs from its server. The Saver calls the functions on the event loop, except for SyncLog.
+// Env is what a Saver needs from its server. The Saver calls the functions on the event loop, except for SyncLog
+// and HoldFile.
 type Env struct {
 	Config *config.Config
 	Log    *slog.Logger
@@ -31,6 +32,9 @@ type Env struct {
 	LogDiskFree func() int64
 	// SyncLog makes the log durable. It is called on the goroutine that writes the file, and may be nil.
 	SyncLog func() error
+	// HoldFile is called before a file is removed or replaced, and release afterwards, so that the space of the file can
+	// be freed gradually. It may be nil.
+	HoldFile func(path string) (release func())
 	// KeepView charges the memory that a snapshot retains to the node's memory budget. The caller must copy the
 	// encoded bytes to progress, and finally call release, which also releases the snapshot.
 	KeepView func(state *engine.Snapshot) (progress io.Writer, release func())
