@@ -213,7 +213,7 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	done := false
 	d.n.ReadSnapshot(1, last, 0, 10, func(_ []byte, err error) { done = errors.Is(err, ErrCompacted) })
 	c.until("an error", time.Second, func() bool { return done })
-	g.backups.readAt -= backupPatience
+	g.retention.readAt -= backupPatience
 	d.propose("late")
 	c.run(100 * time.Millisecond)
 	d.openSnapshot()

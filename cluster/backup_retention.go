@@ -1,0 +1,192 @@
+package cluster
+
+import (
+	"errors"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+const (
+	// backupPatience is how long the log keeps entries for a backup that has stopped reading.
+	backupPatience = 10 * time.Minute
+	// trimPause is the interval at which a log that keeps entries for backups is compared with its budget.
+	trimPause = time.Second
+)
+
+// logRetention keeps the entries that a backup or the archive still needs, although a snapshot covers them. The whole
+// log then stays within a budget, so that an unreachable store cannot fill the disk or the memory.
+//
+// The archive's reads do not tell which entries are safe, because the write to the store may fail afterwards, and
+// because a follower that takes over has seen no reads. Every node therefore derives that index from the time up to
+// which the archive is complete (ArchiveTracker).
+type logRetention struct {
+	g *group
+
+	readFrom uint64        // the index after which a backup last read entries; 0: none has read
+	readAt   time.Duration // when a backup last read entries
+
+	archived    uint64 // the archive has the entries up to this index, and probably a few more
+	sampleIndex uint64 // the applied index at sampleMs, which is archived once the archive has passed that time
+	sampleMs    int64
+
+	isTrimming bool
+	trimAt     time.Duration
+}
+
+// noteRead records that a backup is reading the entries after index, which the log then keeps for backupPatience.
+func (r *logRetention) noteRead(index uint64) {
+	r.readFrom = index
+	r.readAt = r.g.n.proc.now.Mono
+}
+
+// keepsForArchive reports whether the log keeps the entries that the archive lacks. An in-memory follower does not,
+// because the entries would take memory even while the archive is healthy.
+func (r *logRetention) keepsForArchive() bool {
+	g := r.g
+	hasArchive := g.id != 0 && g.n.ArchiveTracker().progress.UnixMs != 0
+	return hasArchive && (!g.n.cfg.InMemory || g.isLeader())
+}
+
+// limitCompaction takes the index of the last entry that a compaction would drop, and returns the same or a lower index.
+func (r *logRetention) limitCompaction(to uint64) uint64 {
+	g := r.g
+	isBeingRead := r.readFrom != 0 && g.n.proc.now.Mono-r.readAt <= backupPatience
+	if !isBeingRead && !r.keepsForArchive() && len(g.backups.exports) == 0 {
+		return to
+	}
+
+	least := r.lastBeyond(r.budget())
+	if r.keepsForArchive() {
+		to = min(to, max(r.archived, least))
+	}
+	if isBeingRead && r.readFrom >= least {
+		to = min(to, r.readFrom)
+	}
+	for at, x := range g.backups.exports {
+		if x.view != nil && at.Index >= least { // the entries after a snapshot are read next
+			to = min(to, at.Index)
+		}
+	}
+	return to
+}
+
+// budget returns the size up to which the log keeps entries for backups. A large log on disk reaches the size of a
+// snapshot anyway (snapshots.isLogCostly), so this budget needs no further space.
+func (r *logRetention) budget() int64 {
+	g := r.g
+	switch {
+	case g.n.writer.noSpace:
+		return 0
+	case g.n.cfg.InMemory:
+		return min(tailPatience*min(g.n.cfg.SnapshotBytes, memLogBytes), g.catchUp.logBudget())
+	}
+
+	budget := tailPatience * g.n.cfg.SnapshotBytes
+	for _, info := range g.n.store.snaps.List(g.id) { // The list includes a snapshot that is about to cut the log.
+		budget = max(budget, info.FileBytes)
+	}
+	return budget
+}
+
+// lastBeyond returns about the last entry that the log must drop to fit into budget bytes, or 0 if the whole log fits.
+func (r *logRetention) lastBeyond(budget int64) uint64 {
+	g := r.g
+	c := &g.catchUp
+	if index := c.indexBefore(budget); index != 0 {
+		if next := c.markAt(index) + 1; next < len(c.marks) {
+			return c.marks[next].index
+		}
+		return g.applied
+	}
+
+	// The entries that a previous process has kept have no marks, so only their average size is known.
+	markedFrom := g.applied
+	if len(c.marks) > 0 {
+		markedFrom = c.marks[0].index
+	}
+	size := g.n.store.log.Size(g.id)
+	first, err := g.st.FirstIndex()
+	if err != nil || first > markedFrom || size <= budget {
+		return 0
+	}
+
+	average := max(size-c.bytesAfter(markedFrom), 0)/int64(markedFrom-first+1) + 1
+	return min(first+uint64((size-budget)/average), markedFrom)
+}
+
+// tick follows the progress of the archive, and trims a log on disk.
+func (r *logRetention) tick() {
+	g := r.g
+	now := g.n.proc.now
+	r.sampleMs = min(r.sampleMs, now.UnixMs) // The clock may have been set back.
+	if p := g.n.ArchiveTracker().progress; p.Complete && p.UnixMs > r.sampleMs {
+		r.archived = r.sampleIndex
+		r.sampleIndex, r.sampleMs = g.applied, now.UnixMs
+	}
+
+	hasBackups := r.readFrom != 0 || r.keepsForArchive()
+	isDue := !r.isTrimming && now.Mono >= r.trimAt
+	if hasBackups && isDue && !g.n.cfg.InMemory {
+		r.trimAt = now.Mono + trimPause
+		r.trim()
+	}
+}
+
+// trim drops the kept entries that exceed the budget, or half of the disk space that is left for the log. Waiting for
+// the next snapshot would not do, because the kept entries may take the room that the snapshot needs.
+func (r *logRetention) trim() {
+	g := r.g
+	if !r.hasEntry(r.lastUnneeded()) {
+		return
+	}
+
+	r.isTrimming = true
+	var free int64
+	var err error
+	g.n.cfg.Background(func() { free, err = g.n.cfg.FS.FreeBytes(g.n.cfg.Dir) }, func() {
+		budget := r.budget()
+		if errors.Is(g.snapshots.lastError, wal.ErrNoSpace) {
+			budget = 0
+		} else if err == nil { // Otherwise the free space is unknown, and a full disk still ends the retention.
+			budget = min(budget, (g.n.store.log.Size(g.id)+free)/2)
+		}
+		r.cutTo(budget)
+	})
+}
+
+// cutTo compacts the log to about budget bytes, as far as the newest snapshot and the followers allow.
+func (r *logRetention) cutTo(budget int64) {
+	g := r.g
+	isCut := false
+	start := func() *wal.Write {
+		to := min(r.lastUnneeded(), r.lastBeyond(budget))
+		snap, err := g.n.store.log.Storage(g.id).Snapshot()
+		isCut = err == nil && r.hasEntry(to) && to <= snap.GetMetadata().GetIndex()
+		if !isCut {
+			return nil
+		}
+		return g.n.store.log.StartCut(g.id, snap.GetMetadata(), to)
+	}
+
+	g.n.writer.addChore(start, func(err error) {
+		r.isTrimming = false
+		if err != nil {
+			g.n.cfg.Log.Warn("cannot drop the log entries that were kept for backups", "group", groupName(g.id), "err", err)
+		} else if isCut {
+			g.n.writer.addChore(g.n.store.log.StartMove, func(error) {}) // The move only saves space.
+		}
+	})
+}
+
+// lastUnneeded returns the last entry that the log could drop without backups, or 0 if the log is being replaced.
+func (r *logRetention) lastUnneeded() uint64 {
+	g := r.g
+	if g.n.groups.byID(g.id) != g || g.isInstalling() || g.applied < g.snapshots.index {
+		return 0
+	}
+	return g.snapshots.compactTo(g.snapshots.index)
+}
+
+// hasEntry reports whether the entry at index has not been compacted.
+func (r *logRetention) hasEntry(index uint64) bool { return index > 0 && r.g.hasEntriesAfter(index-1) }
