@@ -31,16 +31,30 @@ type Archive struct {
 	next      *logFile // the next log file to write; nil if the end of the stored log must be looked up
 	newest    file     // the last snapshot
 	logged    int64    // the bytes of log archived since the newest snapshot
-	copying   chan error
-	lacksBase bool   // the initial snapshot is not stored yet, so the archived log cannot be restored
-	baseErr   error  // why the snapshot that the archived log depends on is missing
-	marks     []file // the marker files in the store that the next marker file replaces
+	lacksBase bool     // the initial snapshot is not stored yet, so the archived log cannot be restored
+	baseErr   error    // why the snapshot that the archived log depends on is missing
+	marks     []file   // the marker files in the store that the next marker file replaces
 	markAt    time.Time
 	parts     []*logFile // small files that are to be merged
 	thinAt    time.Time
 	trouble   atomic.Pointer[string] // the current archiving error, or nil
 	reported  time.Time
 	wholeMs   atomic.Int64 // the Unix time up to which the archive is complete; 0 if another node archives
+
+	// Work that grows with the data runs in the background, so that the log is archived meanwhile. Each channel is nil
+	// unless its result is outstanding.
+	opening chan openedSnapshot // the node writes a snapshot; copying is set too
+	copying chan error
+	pruning chan error
+	copied  file      // the snapshot of the latest background copy
+	openErr error     // why the node has not provided the last snapshot that was due
+	openAt  time.Time // the earliest time to ask for that snapshot again
+}
+
+// openedSnapshot is the result of asking the node for a snapshot.
+type openedSnapshot struct {
+	file
+	err error
 }
 
 const (
@@ -49,6 +63,7 @@ const (
 	// markPause is the interval between marker files, which record that the archive is complete. A restore can include
 	// the latest writes of other shards only after an idle shard has written its marker file.
 	markPause   = 10 * time.Second
+	openPause   = 10 * time.Second // the delay after the node has failed to write a snapshot
 	thinPause   = time.Hour
 	reportPause = time.Minute
 	mergeParts  = 16                        // the number of small log files that are merged into one
@@ -94,13 +109,16 @@ func (a *Archive) Run(ctx context.Context) {
 	if a.copying != nil {
 		<-a.copying
 	}
+	if a.pruning != nil {
+		<-a.pruning
+	}
 }
 
 // report records the result of an archiving pass for Trouble. It logs an error when its text changes, and then once a
 // minute.
 func (a *Archive) report(err error) {
 	before := a.Trouble()
-	if err = cmp.Or(err, a.baseErr); err == nil {
+	if err = cmp.Or(err, a.baseErr, a.openErr); err == nil {
 		a.trouble.Store(nil)
 		if before != "" && a.next != nil {
 			a.log.Info("archiving has resumed", "archive", a.to)
@@ -141,6 +159,7 @@ func (a *Archive) step(ctx context.Context) error {
 	if !a.leads(ctx) {
 		a.next = nil
 		a.baseErr = nil
+		a.openErr = nil
 		a.wholeMs.Store(0)
 		return nil
 	}
@@ -223,13 +242,24 @@ func (a *Archive) begin(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		a.next = newLogFile(h.cluster, last.end, last.endMs)
+
+		// A new snapshot may have reached the store before the entries that precede the snapshot.
+		from := last
+		if n := len(spans); n > 1 {
+			if _, err := a.node.Log(ctx, h.cluster, spans[n-2].end); err == nil {
+				from = spans[n-2]
+			} else if !isCompacted(err) {
+				return err
+			}
+		}
+
+		a.next = newLogFile(h.cluster, from.end, from.endMs)
 		a.newest = h.snapshots[len(h.snapshots)-1]
 		a.logged = h.loggedSince(a.newest)
 		a.marks = h.marksOf(last)
 		a.lacksBase = false
 		a.baseErr = nil
-		a.log.Info("archiving", "archive", a.to, "after", last.end.Index)
+		a.log.Info("archiving", "archive", a.to, "after", from.end.Index)
 		return nil
 	}
 	if err := a.beginHistory(ctx, list); err != nil {
@@ -262,25 +292,52 @@ func (a *Archive) beginHistory(ctx context.Context, stored []*history) error {
 			return err
 		}
 	}
-	if err := a.beginSnapshot(ctx); err != nil {
-		return err
+
+	if a.copying == nil {
+		a.beginSnapshot(ctx)
 	}
+	if a.opening != nil {
+		if err := a.noteOpened(<-a.opening); err != nil {
+			return err
+		}
+	}
+
+	a.newest = a.copied
 	a.next = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs)
 	a.parts = nil
 	return nil
 }
 
-// beginSnapshot starts to copy a new snapshot in the background, so that archiving of the log continues meanwhile.
-func (a *Archive) beginSnapshot(ctx context.Context) error {
-	if a.copying != nil {
-		return nil // the one before is still under way
+// beginSnapshot has the node write a new snapshot, and copies the snapshot, both in the background. endSnapshot takes
+// the results. REQUIRES: a.copying is nil.
+func (a *Archive) beginSnapshot(ctx context.Context) {
+	opened := make(chan openedSnapshot, 1)
+	done := make(chan error, 1)
+	c := copier{node: a.node, to: a.to}
+	a.opening = opened
+	a.copying = done
+
+	go func() {
+		f, err := c.openSnapshot(ctx)
+		opened <- openedSnapshot{f, err}
+		if err == nil {
+			err = c.copyOpened(ctx, &f)
+		}
+		done <- err
+	}()
+}
+
+// noteOpened takes the result of a.opening, and returns its error.
+func (a *Archive) noteOpened(s openedSnapshot) error {
+	a.opening = nil
+	if s.err != nil {
+		a.copying = nil
+		return s.err
 	}
-	f, err := a.openSnapshot(ctx)
-	if err != nil {
-		return err
-	}
+
+	a.newest = s.file
+	a.copied = s.file
 	a.logged = 0
-	a.copyInBackground(ctx, f)
 	return nil
 }
 
@@ -289,16 +346,30 @@ func (a *Archive) copyInBackground(ctx context.Context, f file) {
 	done := make(chan error, 1)
 	c := copier{node: a.node, to: a.to}
 	a.newest = f
+	a.copied = f
 	a.copying = done
 	go func() { done <- c.copyOpened(ctx, &f) }()
 }
 
-// endSnapshot takes the result of the snapshot that was copied in the background, if there is one.
+// endSnapshot takes the results of the snapshot that is written and copied in the background, if there are any.
 func (a *Archive) endSnapshot() error {
+	if a.opening != nil {
+		select {
+		case s := <-a.opening:
+			a.openErr = a.noteOpened(s) // The log is still archived after such an error.
+			a.openAt = time.Now().Add(openPause)
+		default:
+			return nil
+		}
+	}
+
 	select {
 	case err := <-a.copying:
 		a.copying = nil
 		if err == nil {
+			if a.newest.last != a.copied.last { // The store was listed during the copy, so that list is outdated.
+				a.next = nil
+			}
 			a.lacksBase = false
 			a.baseErr = nil
 			return nil
@@ -317,17 +388,36 @@ func (a *Archive) endSnapshot() error {
 // renew starts to copy a new snapshot if one is due, and periodically deletes the files that are past the retention
 // period.
 func (a *Archive) renew(ctx context.Context) error {
-	if a.copying == nil && a.isSnapshotDue(&a.newest, a.logged) {
-		if err := a.beginSnapshot(ctx); err != nil {
-			return err
-		}
+	isPaused := a.openErr != nil && time.Now().Before(a.openAt)
+	if !a.isSnapshotDue(&a.newest, a.logged) {
+		a.openErr = nil
+	} else if a.copying == nil && !isPaused {
+		a.beginSnapshot(ctx)
 	}
-	if a.keep == 0 || time.Now().Before(a.thinAt) {
+
+	if a.keep != 0 && a.pruning == nil && !time.Now().Before(a.thinAt) {
+		a.beginPruning(ctx)
+	}
+	select {
+	case err := <-a.pruning:
+		a.pruning = nil
+		return err
+	default:
 		return nil
 	}
+}
+
+// beginPruning deletes the files that are past the retention period, in the background.
+func (a *Archive) beginPruning(ctx context.Context) {
+	done := make(chan error, 1)
+	own := a.newest.cluster
+	a.pruning = done
 	a.thinAt = time.Now().Add(thinPause)
-	_, err := prune(ctx, a.to, a.newest.cluster, time.Now().Add(-a.keep))
-	return err
+
+	go func() {
+		_, err := prune(ctx, a.to, own, time.Now().Add(-a.keep))
+		done <- err
+	}()
 }
 
 // merge is called after each log file is written. Once mergeParts small files of the same merge level have
