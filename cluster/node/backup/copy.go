@@ -178,13 +178,17 @@ func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool
 	if c.isCatchingUp || !c.isSnapshotDue(&newest, c.bytes+h.loggedSince(newest)) {
 		return true, nil
 	}
-	f, err := c.copySnapshot(ctx)
-	if err == nil { // also copy the entries up to the new snapshot, so that the backup has no gap
-		if _, err = c.copyLog(ctx, b, f.last.Index); isCompacted(err) {
-			err = nil
-		}
+
+	f, err := c.openSnapshot(ctx)
+	if err != nil {
+		return true, err
 	}
-	return true, err
+	// The entries up to the new snapshot come first, because the node would not keep them throughout a long upload.
+	if _, err := c.copyLogFirst(ctx, &f, b, f.last.Index); err != nil && !isCompacted(err) {
+		return true, err
+	}
+	c.snapshots++
+	return true, c.copyOpened(ctx, &f)
 }
 
 // loggedSince returns the size of the logs that follow a snapshot.
@@ -283,6 +287,13 @@ func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err e
 	if b.fromMs == 0 {
 		b.fromMs = b.toMs
 	}
+
+	var kept *keptSnapshot
+	if c.waiting != nil {
+		kept = keepOpen(ctx, c.node, *c.waiting)
+		defer kept.stop()
+	}
+
 	if err := c.to.Write(ctx, b.name(), bytes.NewReader(b.data), int64(len(b.data))); err != nil {
 		return nil, err
 	}
@@ -296,7 +307,11 @@ func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err e
 	if len(b.data) >= mergeBytes { // large files are not kept for merging, so the buffer can be reused
 		next.data = append(b.data[:0], next.data...)
 	}
-	return next, c.keepOpen(ctx)
+
+	if kept != nil { // Many quick writes would otherwise pass without a keep-alive read.
+		_, err = kept.ReadSnapshot(ctx, c.waiting.last, c.waiting.Size)
+	}
+	return next, err
 }
 
 // copySnapshot copies a snapshot of the present state.
@@ -333,7 +348,10 @@ func (c *copier) copyOpened(ctx context.Context, f *file) error {
 	}
 
 	defer progress.Step(ctx, "copying the snapshot", f.Size)()
-	p := &pieces{ctx: ctx, node: c.node, at: f.last, size: f.Size}
+	kept := keepOpen(ctx, c.node, *f)
+	defer kept.stop()
+
+	p := &pieces{ctx: ctx, node: kept, at: f.last, size: f.Size}
 	checked, err := checkSnapshot(progress.Reader(ctx, p), f.Size, f.name())
 	if err == nil {
 		err = c.to.Write(ctx, f.name(), checked, f.Size)

@@ -120,19 +120,17 @@ func (c *copier) copyLogOfBase(ctx context.Context, stored []*history, goal uint
 	if _, err := c.node.Log(ctx, b.cluster, copied.end); err != nil {
 		return b.file, nil, err
 	}
-	c.waiting = &b.file
-	defer func() { c.waiting = nil }()
-	next, err := c.copyLog(ctx, newLogFile(b.cluster, copied.end, copied.endMs), max(goal, b.startIndex))
+	next, err := c.copyLogFirst(ctx, &b.file, newLogFile(b.cluster, copied.end, copied.endMs), max(goal, b.startIndex))
 	return b.file, next, err
 }
 
-// keepOpen sends a keep-alive read for the snapshot that will be copied after the log, because a node closes a
-// snapshot that is not being read.
-func (c *copier) keepOpen(ctx context.Context) (err error) {
-	if f := c.waiting; f != nil && f.Size > 0 {
-		_, err = c.node.ReadSnapshot(ctx, f.last, f.Size)
+// copyLogFirst is copyLog for a caller that copies an open snapshot afterwards. The snapshot stays open meanwhile.
+func (c *copier) copyLogFirst(ctx context.Context, snapshot *file, b *logFile, goal uint64) (*logFile, error) {
+	if snapshot.Size > 0 {
+		c.waiting = snapshot
+		defer func() { c.waiting = nil }()
 	}
-	return err
+	return c.copyLog(ctx, b, goal)
 }
 
 // writeEmpty writes the snapshot file of the state before the first entry of a shard.

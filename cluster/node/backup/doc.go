@@ -10,7 +10,8 @@
 // one piece, and authentication, permissions and TLS work as for all clients.
 //
 // With the directive archive, the leader copies its log continuously, and merges small files into larger ones. While a
-// copier reads a node's log, the node keeps the entries that follow, unless the log gets too long.
+// copier reads a node's log, the node keeps the entries that follow, unless the log gets too long. Durable nodes also
+// keep the entries that the archive lacks, so that a new leader can continue after an outage of the store.
 //
 //	command.go        the command lines
 //	nodes.go          choosing the node of each shard that is copied
@@ -18,6 +19,7 @@
 //	verify.go         whether a backup can be restored
 //	copy.go           copying from a node into a store
 //	copy_base.go      copying the history that a node has
+//	keep_open.go      keeping a snapshot open while a store pauses
 //	archive.go        continuous log archiving
 //	point_in_time.go  times as users type them
 //	coverage.go       the points in time that a backup covers
