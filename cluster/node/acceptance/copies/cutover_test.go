@@ -125,3 +125,80 @@ func TestCutoverNeedsProofOfTheLastWrite(t *testing.T) {
 		})
 	}
 }
+
+// wantResumedCutover repeats a failed cutover, which must fetch the value "last" without a full synchronization.
+func wantResumedCutover(t *testing.T, n *harness.Node, from string) {
+	t.Helper()
+	wantTexts(t, replyOf(n.Addr(), "SET", "k", "early")(), "READONLY")
+	copies := func() string { return field(mustAsk(t, from, "INFO", "stats").Str, "sync_full") }
+	before := copies()
+
+	replicaOf(t, n.Addr(), from)
+	err := cutOver(t, n.Addr(), "ONE")
+
+	if got := do(t, n, "GET", "k"); err != nil || got != "last" {
+		t.Errorf("got %v and the value %q, want OK and the last value", err, got)
+	}
+	if after := copies(); after != before {
+		t.Errorf("sync_full has grown from %s to %s", before, after)
+	}
+}
+
+func TestCutoverThatTimesOutKeepsItsCopy(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	from := emptyRedis(t)
+	path := startRelay(t, from)
+	n := startInMemory(t)
+	mustAsk(t, from, "SET", "k", "first")
+	replicaOf(t, n.Addr(), path.addr())
+	waitForInfo(t, dial(t, n.Addr()), "master_link_status:up")
+
+	path.setStall(stallsEverything)
+	wantTexts(t, fmt.Sprint(cutOver(t, n.Addr(), "ONE")), "may be missing", "resumes replication")
+	path.setStall(stallsNothing)
+	mustAsk(t, from, "SET", "k", "last")
+
+	wantResumedCutover(t, n, path.addr())
+}
+
+func TestCutoverFailsAtAReplicaWithoutItsPrimary(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	primary, replica := emptyRedis(t), emptyRedis(t)
+	path := startRelay(t, primary)
+	careful, hasty := startInMemory(t), startInMemory(t)
+	mustAsk(t, primary, "SET", "k", "first")
+	for _, link := range [][2]string{{replica, path.addr()}, {careful.Addr(), replica}, {hasty.Addr(), replica}} {
+		replicaOf(t, link[0], link[1])
+		waitForInfo(t, dial(t, link[0]), "master_link_status:up")
+	}
+
+	path.stop()
+	waitForInfo(t, dial(t, replica), "master_link_status:down")
+	mustAsk(t, primary, "SET", "k", "last")
+
+	wantTexts(t, fmt.Sprint(cutOver(t, careful.Addr(), "ONE")), "without a connection to its primary", "NO WAIT")
+	wantResumedCutover(t, careful, primary)
+
+	err := cutOver(t, hasty.Addr(), "WAIT")
+	if got := do(t, hasty, "GETSET", "k", "new"); err != nil || got != "first" {
+		t.Errorf("NO WAIT: got %v and the value %q, want OK and the first value", err, got)
+	}
+}
+
+func TestOverflowAtRedisNamesItsOutputBufferLimit(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	from, _ := redisServer(t, "--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb")
+	mustAsk(t, from, "CONFIG", "SET", "client-output-buffer-limit", "replica 64kb 0 0")
+	mustAsk(t, from, "EVAL", "for i = 1, 600 do redis.call('SET', i, i) end", "0")
+	n := startInMemory(t)
+	replicaOf(t, n.Addr(), from)
+	waitForInfo(t, dial(t, n.Addr()), "master_sync_in_progress:1")
+
+	mustAsk(t, from, "SET", "large", strings.Repeat("x", 1<<20))
+
+	waitForText(t, "client-output-buffer-limit replica", n.Log)
+	mustAsk(t, from, "FLUSHALL") // A later snapshot would otherwise outlive the test.
+}

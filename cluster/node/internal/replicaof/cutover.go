@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/source"
 )
 
 // After REPLICAOF NO ONE, replication ends only with one of these proofs that the primary has nothing more to give:
@@ -18,7 +19,9 @@ import (
 //   - The primary refuses to report its offset, and has sent no write for finishPause.
 //   - Nothing listens at the primary's address, and no write is known to be missing.
 //
-// Without a proof within endMax, replication stops with a fault, which the client gets as an error.
+// Without a proof within endMax, replication stops with a fault, which the client gets as an error. The same
+// happens if the primary is itself a replica and has lost its own primary. Only REPLICAOF HOST PORT resumes the stream
+// afterwards, because the operator may have sent the writers back to the primary.
 
 const (
 	// endMax is how long REPLICAOF NO ONE keeps reconnecting to fetch the source's remaining writes. It is shorter
@@ -48,8 +51,7 @@ type cutover struct {
 func (c *cutover) noteFailure(now time.Duration, l *sourceLink, err error) {
 	c.offset = max(c.offset, l.goal.offset.Load())
 	if now >= c.deadline && c.fault == nil {
-		c.fault = fmt.Errorf("the primary has not confirmed its last writes within %v: %w; "+
-			"REPLICAOF HOST PORT copies all data again", endMax, err)
+		c.fault = fmt.Errorf("the primary has not confirmed its last writes within %v: %w", endMax, err)
 	}
 }
 
@@ -60,6 +62,9 @@ type streamGoal struct {
 	// source's latest write since.
 	quietSince atomic.Pointer[time.Time]
 	isOverdue  atomic.Bool
+	// isDetached is true if offset comes from a replica that has lost its primary. The cutover then fails at that
+	// offset, so that REPLICAOF NO WAIT keeps every write that the replica has.
+	isDetached atomic.Bool
 }
 
 func (g *streamGoal) isKnown() bool { return g.offset.Load() >= 0 || g.awaitsSilence() }
@@ -125,8 +130,9 @@ func (l *sourceLink) findGoal(c SourceConn, id string) {
 	}
 	offset, err := from.End(l.ctx)
 
-	switch {
-	case err == nil:
+	switch isDetached := errors.Is(err, source.ErrDetached); {
+	case err == nil, isDetached:
+		l.goal.isDetached.Store(isDetached)
 		l.goal.offset.Store(offset)
 		if l.received.Load() >= offset {
 			c.SetPatience(0)
@@ -187,12 +193,29 @@ func (l *sourceLink) leaveWithoutCopy() error {
 // leaveAbsent handles REPLICAOF NO ONE if nothing listens at the source's address.
 func (l *sourceLink) leaveAbsent() error {
 	if missing := l.cutover.offset - l.from.Offset; missing > 0 {
-		return l.fail(fmt.Errorf("the primary went away before the last %d bytes of its stream arrived", missing))
+		return l.suspend(fmt.Errorf("the primary went away before the last %d bytes of its stream arrived", missing))
 	}
 
 	l.f.log.Warn("nothing listens at the address of the Redis primary; continuing with the data that has arrived",
 		"source", l.addr)
 	return l.end()
+}
+
+// suspend fails a cutover that has left the data intact. It records the cause in the Raft log, and returns an error.
+func (l *sourceLink) suspend(cause error) error {
+	l.waitApplied(0)
+	if l.level.Load() < engine.SuspendLevel || l.lacksCopy() {
+		return l.fail(fmt.Errorf("%w; REPLICAOF HOST PORT copies all data again", cause))
+	}
+
+	fault := fmt.Errorf("%w; REPLICAOF HOST PORT resumes replication", cause)
+	return l.halt((*engine.BatchWriter).SuspendFollowing, fault)
+}
+
+// lacksCopy reports whether neither this link nor an earlier one has completed a full synchronization.
+func (l *sourceLink) lacksCopy() bool {
+	beganWithoutCopy := l.from.Copying || l.from.ID == ""
+	return beganWithoutCopy && l.state.Load() != "connected"
 }
 
 // end proposes the end of replication, and waits until it is applied. The cluster then accepts writes from clients

@@ -18,6 +18,7 @@
 //	link.go        one connection: its goroutine, its queue, and acknowledgements
 //	cutover.go     REPLICAOF NO ONE: the proof that all writes have arrived
 //	fullsync.go    the full synchronization from an RDB file
+//	spool.go       the disk space for the writes that arrive while that file is loaded
 //	stream.go      the translation of the replication stream into log operations, and the handover of a database
 //	proposals.go   the log entries of a connection: their sizes, pacing and retries
 //	settings.go    adopting the primary's settings that change replicated commands

@@ -1,6 +1,12 @@
 package replicaof
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"syscall"
+
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 )
@@ -49,4 +55,16 @@ func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.So
 // tell publishes the status of the replication connection to all nodes.
 func (f *Replicator) tell(l resp.SourceLink) {
 	f.Server.SetSource(f.failures.describe(l, f.Machine.State().Followed()))
+}
+
+// explainHangup adds the likely cause to err if Redis has closed the connection after PSYNC. Redis tells a replica
+// nothing when its output buffer overflows, and every later attempt fails in the same way.
+func (l *sourceLink) explainHangup(err error) error {
+	hangups := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	isHangup := slices.ContainsFunc(hangups, func(hangup error) bool { return errors.Is(err, hangup) })
+	if !isHangup || l.from.Move != 0 || l.state.Load() == "connecting" {
+		return err
+	}
+	return fmt.Errorf("the primary has closed the connection (%w); if Redis still runs, the likely cause is that "+
+		"its client-output-buffer-limit replica is too small: check Redis' log, and raise that limit", err)
 }

@@ -60,11 +60,15 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 		return 0, err
 	}
 	defer syscall.Munmap(data)
+	spoolBytes, err := l.spoolLimit(data)
+	if err != nil {
+		return 0, err
+	}
 	rest, err := l.tempFile()
 	if err != nil {
 		return 0, err
 	}
-	c.Spool(rest, spoolMax)
+	c.Spool(rest, spoolBytes)
 	l.applied.Store(0) // the stream may begin
 	keys := 0
 	unread, err := eachRecord(data, value.RDBNoValues, 0, func(r *value.RDBRecord) error {
@@ -156,10 +160,6 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 	})
 	return records, err
 }
-
-// spoolMax is the maximum number of bytes of the replication stream that are buffered on disk while a full
-// synchronization is being loaded.
-const spoolMax = 1 << 30
 
 // fileHolder is implemented by Sources that free removed files gradually, as reclaim.FS.Hold describes. The method is
 // not part of Sources, because other modules may implement that interface.

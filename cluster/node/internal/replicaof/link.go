@@ -42,6 +42,7 @@ type sourceLink struct {
 	waitsUp   atomic.Bool  // the handover of the database waits only for enough nodes to be up
 
 	stretchMax int
+	disk       diskNeeds
 
 	settings    atomic.Value // map[string]string: the replicated settings as of the last turn
 	settingsErr error        // why the primary has not reported its settings
@@ -79,6 +80,7 @@ func newSourceLink(f *Replicator, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
 	l.inPieces = f.Node.Level() >= engine.PiecesLevel
 	l.databases = int(f.Config.Int("databases"))
+	l.disk = diskNeedsOf(f.Config)
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax
 		s := f.shardSource(l)
@@ -168,14 +170,14 @@ func (l *sourceLink) serve() error {
 		err = cause
 	}
 	l.close(err)
-	return err
+	return l.explainHangup(err)
 }
 
 func (l *sourceLink) follow() error {
-	switch lacksCopy := l.from.Copying || l.from.ID == ""; {
+	switch {
 	case l.cutover.fault != nil:
-		return l.fail(l.cutover.fault)
-	case l.from.Ending && lacksCopy:
+		return l.suspend(l.cutover.fault)
+	case l.from.Ending && l.lacksCopy():
 		return l.leaveWithoutCopy()
 	}
 
@@ -220,6 +222,9 @@ func (l *sourceLink) follow() error {
 	if err := l.checkSettings(l.askSettings(lastSettingsTimeMax)); err != nil {
 		return err
 	}
+	if l.goal.isDetached.Load() {
+		return l.suspend(source.ErrDetached)
+	}
 	return l.end()
 }
 
@@ -262,7 +267,12 @@ func (l *sourceLink) connected(c SourceConn) {
 // fail stops replication because of an error that a reconnection would not fix. It records fault in the Raft log, and
 // returns it.
 func (l *sourceLink) fail(fault error) error {
-	err := l.step(func(b *engine.BatchWriter, began uint64) { b.StopFollowing(began, fault.Error()) },
+	return l.halt((*engine.BatchWriter).StopFollowing, fault)
+}
+
+// halt records fault in the Raft log with the given operation, and returns the fault.
+func (l *sourceLink) halt(operation func(b *engine.BatchWriter, began uint64, fault string), fault error) error {
+	err := l.step(func(b *engine.BatchWriter, began uint64) { operation(b, began, fault.Error()) },
 		func(f engine.Following, _ uint64) bool { return f.Fault != "" })
 	return errors.Join(fault, err)
 }

@@ -137,7 +137,8 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 		f.pause = 0
 	}
 	f.began = state.Began
-	if state.Ending && !f.ending {
+	wasEnding := f.ending && f.fault == "" // One iteration may apply both a resumption and the next cutover.
+	if state.Ending && !wasEnding {
 		f.retryAt = 0
 		f.cutover = cutover{deadline: now + endMax}
 	}

@@ -69,21 +69,22 @@ var (
 	errOtherStream = errors.New("the primary has a new replication ID")
 )
 
-// End implements Source by asking the source server for its current replication offset.
+// End implements Source by asking the source server for its current replication offset. The error
+// source.ErrDetached comes with a valid offset.
 func (s Redis) End(ctx context.Context) (offset int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 
 	id, offset, err := source.Position(ctx, s.Options)
 	switch isComparable := id != "" && s.streamID != ""; {
-	case err != nil:
+	case err != nil && !errors.Is(err, source.ErrDetached):
 		return 0, err
 	case offset < 0:
 		return 0, errNoOffset
 	case isComparable && id != s.streamID:
 		return 0, errOtherStream
 	}
-	return offset, nil
+	return offset, err
 }
 
 // redisConn adapts a source.Link to the SourceConn interface.
