@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -33,3 +35,21 @@ func (w *wait) shorten(words []string, d time.Duration) []string {
 	words[w.index] = strconv.FormatFloat(float64(w.left)/float64(w.unit), 'f', -1, 64)
 	return words
 }
+
+// sliceMax is the longest time for which Lock and Changes block in one command. A paused node cannot be told from a
+// node with nothing to report until a reply is overdue.
+const sliceMax = 2 * time.Second
+
+// repeatable returns the call for a command that is safe to send again without ONCE. Options.Timeout limits the call
+// even if the context has a deadline, so that a client with a single address reconnects too.
+func (c *Client) repeatable(words ...string) *call {
+	return &call{name: words[0], words: words, wait: waitOf(words[0], words), end: time.Now().Add(c.opt.Timeout)}
+}
+
+// isOutage reports whether a call has found no serving node within Options.Timeout, while its context still lasts.
+func isOutage(ctx context.Context, err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+}
+
+// blockArgument returns a timeout for the option BLOCK. The result is never 0, which would block without limit.
+func blockArgument(d time.Duration) string { return strconv.FormatInt(max(d.Milliseconds(), 1), 10) }

@@ -6,10 +6,34 @@
 //	reply, err := c.Do(ctx, "HGETALL", "fox")
 //	results, err := c.Pipeline(ctx, []any{"INCR", "visits"}, []any{"GET", "greeting"})
 //
-// A Client keeps a pool of connections to one node, and switches to the next node when that node fails. The Client
-// retries reads. It retries a write only if the write was certainly not applied. If the outcome is unknown, the error
-// is an *UncertainError. The timeout of a call is extended by the time for which its command blocks, and while its
-// bytes are being transferred (timeouts.go).
+// [Client.Do] runs the commands that have no method. Replies are in RESP2, so ZSCORE fills Value.Str, and Value.Float
+// stays 0. The client has no transactions or subscriptions.
+//
+// # Coordination
+//
+//   - [Client.PutWithTTL] stores a value that expires.
+//   - [Client.CompareAndSet] writes a key only if the key is unchanged, or only if it is absent.
+//   - [Client.Range] and [Client.RangePrefix] iterate over sorted keys.
+//   - [Client.Lock] acquires a distributed lock with a fencing token.
+//   - [Client.Changes] follows a change stream.
+//
+// # Concurrency and failover
+//
+// Share one Client among all goroutines. A Client keeps a pool of connections to one node, and switches to the next
+// address when that node fails. The Client discovers no members, so give [Dial] a DNS name for each node.
+//
+// The Client retries reads, and writes that were certainly not applied. If the outcome of a write is unknown, the error
+// is an *[UncertainError]. With Options.Once, the Client retries those writes too, and the server applies each once.
+//
+// # Timeouts and cancellation
+//
+// Every call returns when its context ends, with an error that wraps the context's error. A write that was already sent
+// may still be applied, so its error is an *UncertainError. Other calls are not affected.
+//
+// Options.Timeout limits a call whose context has no deadline. That timeout is extended by the time for which the
+// command blocks, and while its bytes are being transferred. Lock and Changes wait until their context ends.
+//
+// # The protocol
 //
 // ReadReply and AppendCommand implement the protocol, for programs that manage their own connections. Ask sends
 // commands over a connection of its own, which it then closes.

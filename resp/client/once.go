@@ -13,22 +13,43 @@ type session struct {
 	id   string // the session ID from ONCE NEW; empty if there is no session
 	last uint64
 
+	// starting is a semaphore for the one call that runs ONCE NEW. Unlike a mutex, it lets the other calls give up.
+	starting chan struct{}
+
 	accepted sync.Map // has the names of the commands that have run inside ONCE in a pipeline
 }
 
 // next returns the session ID and the sequence number for a new write. It starts a session if there is none.
 func (s *session) next(ctx context.Context, c *Client, end time.Time) (id string, number uint64, err error) {
+	if id, number = s.advance(); id != "" {
+		return id, number, nil
+	}
+
+	if err := c.pool.await(ctx, end, s.starting, "ONCE NEW"); err != nil {
+		return "", 0, err
+	}
+	defer func() { <-s.starting }()
+	if id, number = s.advance(); id != "" {
+		return id, number, nil
+	}
+
+	v, _, err := c.run(ctx, &call{name: "ONCE NEW", words: []string{"ONCE", "NEW"}, end: end}, true)
+	if err != nil {
+		return "", 0, err
+	}
+
 	s.Lock()
 	defer s.Unlock()
-	if s.id == "" {
-		v, _, err := c.run(ctx, &call{name: "ONCE NEW", words: []string{"ONCE", "NEW"}, end: end}, true)
-		if err != nil {
-			return "", 0, err
-		}
-		s.id, s.last = v.Str, 0
-	}
-	s.last++
+	s.id, s.last = v.Str, 1
 	return s.id, s.last, nil
+}
+
+// advance returns the session ID, which is empty if there is no session, and an unused sequence number.
+func (s *session) advance() (id string, number uint64) {
+	s.Lock()
+	defer s.Unlock()
+	s.last++
+	return s.id, s.last
 }
 
 // ended forgets a session that the server does not know any more.

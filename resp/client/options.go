@@ -15,8 +15,13 @@ import (
 type Options struct {
 	Username, Password string
 	DB                 int
-	ConnsMax           int           // maximum number of concurrent calls, including blocked ones; 16 if 0
-	DialTimeout        time.Duration // time limit for connecting to one node; 1 s if 0
+	// ConnsMax is the maximum number of concurrent calls, including blocked ones. Further calls wait for their turn.
+	// Zero allows 16 ordinary calls and, separately, 4,096 blocking calls, so that the calls which wait for a lock or
+	// a job cannot keep out the call that would serve them.
+	ConnsMax int
+	// DialTimeout limits one attempt to connect to one node. Zero selects 1 s. A slower DNS lookup continues in the
+	// background, and a later attempt uses its result.
+	DialTimeout time.Duration
 	// Timeout limits a call whose context has no deadline. Zero selects 10 s. The time during which the command blocks
 	// at the server (BLPOP, XREAD BLOCK, LOCK BLOCK, WAIT) does not count, nor does the time for transferring the
 	// request and the reply.
@@ -32,9 +37,6 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	if o.ConnsMax == 0 {
-		o.ConnsMax = 16
-	}
 	if o.DialTimeout == 0 {
 		o.DialTimeout = time.Second
 	}

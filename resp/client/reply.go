@@ -39,7 +39,7 @@ type Value struct {
 	Str    string  // Status, errors, Bulk, Verbatim (without format), BigNumber; Double as it was sent
 	Format string  // the format of a Verbatim reply, such as "txt"
 	Int    int64   // Integer; Bool: 1 or 0
-	Float  float64 // Double
+	Float  float64 // Double, which only RESP3 has; always 0 in the replies of a Client
 	Elems  []Value // Array, Set, Push; Map: key, value, key, value...
 	Attrs  []Value // the RESP3 attributes that preceded the reply: key, value...
 }

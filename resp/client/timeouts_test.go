@@ -26,8 +26,8 @@ const (
 
 // dialImpatient returns a client that has not connected yet.
 func dialImpatient(t *testing.T, once bool, addrs ...string) *Client {
-	c := &Client{opt: Options{Timeout: testTimeout, Once: once}.withDefaults(), quiet: testQuiet}
-	c.pool.init(addrs, c.opt)
+	c := newClient(addrs, Options{Timeout: testTimeout, Once: once})
+	c.quiet = testQuiet
 	t.Cleanup(c.Close)
 	return c
 }
