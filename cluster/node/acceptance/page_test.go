@@ -41,15 +41,15 @@ func TestRetriesPageExampleRuns(t *testing.T) {
 	}
 }
 
-// The Go code in docs/develop/clients.md compiles, and does not lose the error of a write.
-func TestClientsPageExampleReportsWriteErrors(t *testing.T) {
+// The Go code in docs/develop/go-client.md compiles, and does not lose the error of a write.
+func TestGoClientPageExampleReportsWriteErrors(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	root, err := harness.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "clients.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "go-client.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
