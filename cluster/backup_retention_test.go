@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// archivingCluster is a cluster whose archive is complete only when the test says so.
+type archivingCluster struct{ *testCluster }
+
+const (
+	retainedEntryBytes = 4 << 10
+	retainedDataCount  = 100 // the entries that make up the initial data
+)
+
+// newArchivingCluster returns a cluster whose data is archived, and far exceeds Config.SnapshotBytes.
+func newArchivingCluster(t *testing.T, nodes int) archivingCluster {
+	c := archivingCluster{newTestCluster(t, 304, nodes, func(cfg *Config) {
+		cfg.TailEntries = 1
+		cfg.SnapshotBytes = retainedEntryBytes
+	})}
+	c.write(retainedDataCount)
+	c.pass(5, true)
+	c.snapshotAll()
+	return c
+}
+
+func (c archivingCluster) write(entries int) {
+	for range entries {
+		o := c.leader().propose(strings.Repeat("x", retainedEntryBytes))
+		c.until("applied", time.Second, func() bool { return o.applied == 1 && c.settled() })
+	}
+}
+
+// overwrite adds entries to the log of a single node, and keeps the size of its data.
+func (c archivingCluster) overwrite(entries int) {
+	for range entries {
+		c.write(1)
+		c.node(1).sm.entries = c.node(1).sm.entries[:retainedDataCount]
+	}
+}
+
+func (c archivingCluster) pass(seconds int, isArchiving bool) {
+	for range seconds {
+		for _, d := range c.nodes {
+			if isArchiving && d == c.leader() {
+				d.n.ArchiveTracker().Completed(d.n.proc.now.UnixMs)
+			}
+			d.n.ArchiveTracker().Update(d.n.proc.now.UnixMs, !isArchiving)
+		}
+		c.run(time.Second)
+	}
+}
+
+func (c archivingCluster) snapshotAll() {
+	for _, d := range c.nodes {
+		done := false
+		d.n.Snapshot(1, func(err error) { done = err == nil })
+		d.wake = c.net.now
+		c.until("a snapshot", time.Second, func() bool { return done })
+	}
+}
+
+func (c archivingCluster) expectLog(when string, entries int64) {
+	c.t.Helper()
+	if got := c.node(1).n.store.log.Size(1) / retainedEntryBytes; got < entries-5 || got > entries+5 {
+		c.t.Errorf("%s, the log has the size of %d entries, want about %d", when, got, entries)
+	}
+}
+
+func TestEveryNodeKeepsWhatTheArchiveLacks(t *testing.T) {
+	c := newArchivingCluster(t, 3)
+	g := c.leader().n.groups.all[1]
+	archived := g.applied
+	expect := func(when string, isKept bool) {
+		t.Helper()
+		c.write(1)
+		c.snapshotAll()
+		for _, d := range c.nodes {
+			if d.n.groups.all[1].hasEntriesAfter(archived) != isKept {
+				t.Errorf("%s, node %d has the entries: %v, want %v", when, d.i, !isKept, isKept)
+			}
+		}
+	}
+
+	c.write(retainedDataCount * 3 / 4)
+	g.retention.noteRead(g.applied) // as by a backup, or before a write to the store that fails
+	c.pass(3, false)
+	expect("during the outage", true)
+
+	c.pass(6, true)
+	expect("after the outage", false)
+}
+
+func TestLogForADeadArchiveHasTheSizeOfTheData(t *testing.T) {
+	c := newArchivingCluster(t, 1)
+	c.overwrite(2 * retainedDataCount)
+	c.snapshotAll()
+	c.expectLog("after a snapshot", retainedDataCount)
+
+	c.overwrite(retainedDataCount / 2)
+	c.pass(3, false)
+	c.expectLog("between snapshots", retainedDataCount)
+
+	c.snapshotAll()
+	c.kill(1)
+	c.restart(1)
+	c.pass(3, false)
+	c.overwrite(retainedDataCount / 2)
+	c.snapshotAll()
+	c.expectLog("after a restart", retainedDataCount)
+}
+
+func TestDeadArchiveLeavesRoomOnASmallDisk(t *testing.T) {
+	c := newArchivingCluster(t, 1)
+	c.overwrite(retainedDataCount)
+	c.snapshotAll()
+	d := c.node(1)
+	const free = 20 * retainedEntryBytes
+	d.fs.SetQuota(d.fs.UsedBytes() + free)
+
+	c.pass(3, false)
+
+	if got, most := d.n.store.log.Size(1), int64(retainedDataCount*retainedEntryBytes*2/3); got > most {
+		t.Errorf("the log has %d bytes, want at most %d", got, most)
+	}
+}
