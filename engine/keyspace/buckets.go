@@ -72,12 +72,16 @@ func notAbove(a, b uint64) int {
 
 // insert splits the range of bucket i by adding an empty bucket for each lower bound in lows. REQUIRES: the bounds
 // ascend and lie inside the range of bucket i.
-func (t *buckets) insert(i int, lows ...[]byte) {
-	for _, low := range lows {
-		i++
-		t.all = slices.Insert(t.all, i, bucket{low: low})
-		t.words = slices.Insert(t.words, i, wordOf(low, len(t.prefix)))
+func (t *buckets) insert(i int, lows [cutParts - 1][]byte) {
+	var added [len(lows)]bucket
+	var words [len(lows)]uint64
+	for j, low := range lows {
+		added[j].low = low
+		words[j] = wordOf(low, len(t.prefix))
 	}
+	t.all = slices.Insert(t.all, i+1, added[:]...)
+	t.words = slices.Insert(t.words, i+1, words[:]...)
+
 	low := t.all[1].low
 	if prefix := low[:commonPrefix(low, t.all[len(t.all)-1].low)]; !bytes.Equal(prefix, t.prefix) {
 		t.prefix = prefix

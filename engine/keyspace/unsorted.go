@@ -12,7 +12,7 @@ type unsorted struct {
 	buckets
 	full  int  // number of handles at which a bucket is split or emptied; at most bucketMax
 	most  int  // maximum number of buckets
-	later bool // SortLater has lifted the limit on the number of buckets
+	later bool // SortLater has raised the limit on the number of buckets
 
 	came  int // number of keys added since the last call of Maintain
 	quiet int // number of consecutive Maintain calls that found few new keys
@@ -27,6 +27,9 @@ const (
 	// bucketsMax is the maximum number of unsorted buckets, which bounds the cost of copying their list in Snapshot.
 	// This many buckets hold about two million keys.
 	bucketsMax = 4096
+	// laterFactor multiplies the maximum during a bulk load. Each split shifts the list of buckets, so a load without
+	// any limit would take quadratic time.
+	laterFactor = 8
 
 	cutParts   = 4              // number of buckets into which a full bucket is split
 	cutSamples = 4*cutParts - 1 // number of keys sampled to choose the split points
@@ -43,7 +46,7 @@ func (s *Space) Expect(n int) {
 	}
 }
 
-// SortLater(true) speeds up bulk loading by letting any number of new keys stay unsorted until their order is needed.
+// SortLater(true) speeds up bulk loading by letting many more new keys stay unsorted until their order is needed.
 // SortLater(false) restores the limit and inserts all unsorted keys into the ordered tree.
 func (s *Space) SortLater(yes bool) {
 	s.unsorted.later = yes
@@ -123,9 +126,14 @@ func (s *Space) makeRoom(i int) {
 // cheap to insert into the tree.
 func (s *Space) cut(i int, keys []handle) bool {
 	u := &s.unsorted
-	if len(u.all)+cutParts-1 > u.most && !u.later {
+	most := u.most
+	if u.later {
+		most *= laterFactor
+	}
+	if len(u.all)+cutParts-1 > most {
 		return false
 	}
+
 	s.loadKeys(keys)
 	var samples [cutSamples][]byte
 	for j := range samples {
@@ -140,7 +148,7 @@ func (s *Space) cut(i int, keys []handle) bool {
 		at := (j+1)*(cutSamples+1)/cutParts - 1
 		lows[j] = bytes.Clone(sepOf(samples[at], commonPrefix(samples[at-1], samples[at])))
 	}
-	u.insert(i, lows[:]...)
+	u.insert(i, lows)
 	for j := range lows {
 		u.setHandles(&u.all[i+1+j], make([]handle, 0, u.full/2))
 	}

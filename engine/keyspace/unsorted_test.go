@@ -143,3 +143,22 @@ func TestLeafFindsOnlyWholeHandles(t *testing.T) {
 		t.Errorf("the positions are %d and %d, want -1 and 2", absent, l.indexOf(0x0304_0102))
 	}
 }
+
+// The cost of a split grows with the number of buckets, so that number must not grow with the keys.
+func TestBulkLoadLimitsItsBuckets(t *testing.T) {
+	s := New(testSeed)
+	s.unsorted.full, s.unsorted.most = 32, 8
+	s.SortLater(true)
+	for i := range uint64(10000) {
+		s.Set(numbered(nil, mix(i^testSeed[0], testSeed[1])>>28), nil, SetOptions{Version: 1})
+	}
+	if got := len(s.unsorted.all); got != 8*laterFactor {
+		t.Errorf("%d buckets, want %d", got, 8*laterFactor)
+	}
+
+	s.SortLater(false)
+	if got := waiting(s); got != 0 {
+		t.Errorf("%d keys wait after the load", got)
+	}
+	check(t, s)
+}
