@@ -63,6 +63,14 @@ func (e *election) forgetLeader() {
 // campaign begins an election, if this node may be elected.
 func (e *election) campaign() {
 	g := e.g
+
+	// Before a campaign, raft searches all unapplied committed entries for a membership change. After a restart, that
+	// would read gigabytes on the event loop, and the winner could serve nothing until its replay ends. The timer
+	// stays expired, so the campaign follows the replay at once.
+	if g.isReplayingLog() {
+		return
+	}
+
 	ticks := g.n.cfg.ElectionTicks
 	e.elapsed, e.timeout = 0, ticks/2+1+g.n.cfg.Rand.IntN(ticks)
 	// A sole voter's disk may be an old copy that lacks later voters, and leading alone would then split the cluster
@@ -75,6 +83,10 @@ func (e *election) campaign() {
 	_ = g.rn.Campaign()
 	g.refresh()
 }
+
+// isReplayingLog reports whether the state machine has yet to receive committed entries from before the start of this
+// process.
+func (g *group) isReplayingLog() bool { return g.applied < min(g.commit, g.began.end.Index) }
 
 // yieldsToOthers reports whether this node should skip a campaign, so that another node can win. A node does so if its
 // clock is wrong or if it is stopping. The node skips at most yieldsMax campaigns, because it may be the only node

@@ -75,3 +75,36 @@ func TestReturningNodeCausesNoElection(t *testing.T) {
 		}
 	}
 }
+
+// A campaign would read the whole unapplied log in one turn.
+func TestNodeCampaignsOnlyAfterItsReplay(t *testing.T) {
+	c := newTestCluster(t, 133, 3, func(cfg *Config) {
+		cfg.SnapshotBytes = 1 << 30
+	})
+	for range 4 * 8 { // Raft hands out the log in several parts.
+		c.leader().propose(string(make([]byte, appendBytesMax/8)))
+		c.run(50 * time.Millisecond)
+	}
+	for _, d := range c.nodes {
+		c.kill(d.i)
+	}
+
+	isSlow := true
+	for _, d := range c.nodes {
+		c.restart(d.i)
+		g := d.n.groups.all[1]
+		d.n.cfg.Behind = func(group uint32) (bool, bool) {
+			waits := isSlow && group != 0 && len(g.conf.GetVoters()) == 3
+			return waits, waits
+		}
+	}
+	c.run(5 * time.Second)
+	for _, d := range c.nodes {
+		if g := d.n.groups.all[1]; g.applied >= g.commit || !g.isVoter() || g.lead != 0 {
+			t.Fatalf("node %d is not a replaying voter without a leader\n%s", d.i, c)
+		}
+	}
+
+	isSlow = false
+	c.until("a leader is elected after the replay", 3*time.Second, func() bool { return c.leader() != nil })
+}

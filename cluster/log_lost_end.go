@@ -28,9 +28,7 @@ const replicatedMembers = 3
 // memberships, as they do after a restart or a loss of entries.
 func (st *store) noteMembership() {
 	data := st.groups.byID(st.groups.dataID())
-	isReplaying := slices.ContainsFunc(st.groups.all, func(g *group) bool {
-		return g.applied < min(g.commit, g.began.end.Index)
-	})
+	isReplaying := slices.ContainsFunc(st.groups.all, (*group).isReplayingLog)
 	if st.cfg.InMemory || data == nil || isReplaying || len(st.id.LostVoters) > 0 {
 		return
 	}
