@@ -129,7 +129,7 @@ func (s *stretch) Applied(index uint64) {
 	l.began = f.Began
 	if !f.Copying {
 		l.applied.Store(f.Offset)
-	} else if l.copiesShard() {
+	} else if l.pausesCopy() {
 		now := l.f.Clock.Now()
 		l.nextAt = now + l.f.Server.PauseAfter(now-s.proposedAt)
 	}
@@ -147,12 +147,12 @@ func (l *sourceLink) canPropose() bool {
 	if l.isBraked() {
 		return false
 	}
-	if l.copiesShard() && (l.inFlight > 0 || l.f.Clock.TurnBegan() < l.nextAt) {
+	if l.pausesCopy() && (l.inFlight > 0 || l.f.Clock.TurnBegan() < l.nextAt) {
 		return false
 	}
 	size := l.waiting[0].Size()
 	return l.inFlight == 0 || size <= 2*stretchMax &&
-		(l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
+		(l.inFlight < stretchesMax || size >= l.stretchMax && l.inFlight < fullStretchMax)
 }
 
 // isBraked reports whether data from the replication source must wait because the cluster is throttling writes. The
@@ -163,13 +163,24 @@ func (l *sourceLink) isBraked() bool {
 	return !l.mayLeave.Load() && node.InFlight(node.DataGroup()) == cluster.WritesHeld
 }
 
-// copiesShard reports whether the link is loading the initial copy of a database that moves from another shard. That
-// copy proceeds in small entries, with pauses while clients are active.
+// patienceBytes is the size of the writes behind the copy of a moving database from which the copy no longer pauses.
+// The pauses allow only a few megabytes per second, so the writes would overflow their buffers and restart the move.
+const patienceBytes = 32 << 20
+
+// pausesCopy reports whether the link is loading the initial copy of a database that moves from another shard, and few
+// writes wait behind that copy. The copy then proceeds one entry at a time, with pauses while clients are active.
 //
 // The pauses protect the clients, who keep 0.85 of their normal throughput during the copy. That share falls to
 // between 0.6 and 0.7 if the pauses are shortened by a third, and are skipped on nodes whose clients use only other
 // shards.
-func (l *sourceLink) copiesShard() bool { return l.from.Move != 0 && l.state.Load() == "sync" }
+func (l *sourceLink) pausesCopy() bool {
+	shard, isMove := l.source.(shardSource)
+	if !isMove || l.state.Load() != "sync" {
+		return false
+	}
+
+	return l.counted-shard.copyEnd.Load() < patienceBytes
+}
 
 // take removes the next entry to propose from the queue, and returns it. REQUIRES: canPropose returned true.
 func (l *sourceLink) take() *stretch {

@@ -3,6 +3,8 @@ package replicaof
 import (
 	"context"
 	"errors"
+	"io"
+	"sync/atomic"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/source"
@@ -13,11 +15,13 @@ type shardSource struct {
 	shard uint32
 	from  engine.Following
 	link  *sourceLink
+
+	copyEnd *atomic.Int64 // the bytes that the link had received at the end of the RDB file
 }
 
 func (f *Replicator) shardSource(l *sourceLink) shardSource {
 	from := l.from
-	s := shardSource{shard: f.Node.Places().ShardOf(from.Into), from: from, link: l}
+	s := shardSource{shard: f.Node.Places().ShardOf(from.Into), from: from, link: l, copyEnd: new(atomic.Int64)}
 	if move := f.WantedMove(from.Move); move != nil {
 		s.shard = move.From
 	}
@@ -52,6 +56,13 @@ type movingConn struct {
 
 // Close implements SourceConn by closing the replication connection to the source shard.
 func (c movingConn) Close() { c.Link.Close() }
+
+// ReceiveCopy implements SourceConn, and records where the writes behind the copy begin.
+func (c movingConn) ReceiveCopy(to io.Writer) error {
+	err := c.Link.ReceiveCopy(to)
+	c.source.copyEnd.Store(c.Received())
+	return err
+}
 
 // HeardAt implements SourceConn: it returns when data last arrived, in Unix milliseconds. It uses the event loop's
 // time, because a simulated move must not depend on the real clock.

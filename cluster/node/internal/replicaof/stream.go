@@ -27,8 +27,8 @@ type stream struct {
 
 	leftOut string // the name of the last skipped command, so that repeats are logged once
 
-	arrived bool  // the moving database now belongs to this shard
-	sinceMs int64 // when the initial copy of the moving database ended, in Unix milliseconds
+	arrived bool // the moving database now belongs to this shard
+	catchUp catchUp
 }
 
 // receive reads commands from the source and queues them for the Raft log. It returns on an error, after REPLICAOF NO
@@ -83,24 +83,36 @@ func (s *stream) isForOthers(args [][]byte) bool {
 
 // A moving database is handed over when the replication lag is at most lagMin bytes, because its clients are blocked
 // until the destination has applied the rest of the stream. If heavy writes keep the lag higher, the handover begins
-// after lagWaitMs anyway.
+// anyway once the lag has not fallen by lagStep bytes for lagWaitMs.
 const (
 	lagMin    = 64 << 10
+	lagStep   = 1 << 20
 	lagWaitMs = 10_000
 )
 
+// catchUp tracks how the replication lag of a moving database falls after the initial copy.
+type catchUp struct {
+	lag    int64 // the lag in bytes at the last progress
+	unixMs int64 // the time of the last progress; 0 before the first measurement
+}
+
+// shouldWait records the current lag, and reports whether a later handover would block the clients for less time.
+func (c *catchUp) shouldWait(lag, unixMs int64) bool {
+	if c.unixMs == 0 || lag <= c.lag-lagStep {
+		*c = catchUp{lag, unixMs}
+	}
+	return lag > lagMin && unixMs-c.unixMs < lagWaitMs
+}
+
 // prepareArrival asks the source shard to hand over the moving database, once enough nodes of this shard are up and
-// the replication lag is small or lagWaitMs has passed.
+// the replication lag is small or no longer falls.
 func (s *stream) prepareArrival() error {
 	l := s.link
 	if l.from.Move == 0 || l.mayLeave.Load() || s.inside {
 		return nil
 	}
-	if s.sinceMs == 0 {
-		s.sinceMs = s.conn.HeardAt()
-	}
 	lag := s.conn.(movingConn).Lag
-	isFar := func() bool { return lag() > lagMin && s.conn.HeardAt()-s.sinceMs < lagWaitMs }
+	isFar := func() bool { return s.catchUp.shouldWait(lag(), s.conn.HeardAt()) }
 	if isFar() {
 		return nil
 	}

@@ -47,3 +47,16 @@ func TestEachWriteReachesOneMovingPart(t *testing.T) {
 		}
 	}
 }
+
+func TestHandoverWaitsWhileTheLagFalls(t *testing.T) {
+	for fallPerSecond, want := range map[int64]int64{10 << 20: 100, 1000: 10, 0: 10, -1 << 20: 10} {
+		var c catchUp
+		seconds := int64(0)
+		for c.shouldWait(1000<<20-seconds*fallPerSecond, 1+seconds*1000) {
+			seconds++
+		}
+		if seconds != want {
+			t.Errorf("the lag falls by %d bytes per second: handover after %d s, want %d s", fallPerSecond, seconds, want)
+		}
+	}
+}
