@@ -317,15 +317,10 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 		if !f.rdbOnly {
 			follows = true
 			lasting = lasting || f.only == nil
-			if f.state != replicaWaits && (needed < 0 || f.offset < needed) {
-				needed = f.offset
+			if kept := f.oldestKept(); f.state != replicaWaits && (needed < 0 || kept < needed) {
+				needed = kept
 			}
 		}
-	}
-	limit := l.lim.replica
-	last := e.FeedLog().Last()
-	if limit.hard > 0 && needed >= 0 {
-		needed = max(needed, last-limit.hard) // The next turn disconnects replicas that lag further.
 	}
 	e.FeedLog().Keep(l.cfg.Int("repl-backlog-size"), needed)
 	ping, ttl := l.cfg.Int("repl-ping-replica-period")*1000, l.cfg.Int("repl-backlog-ttl")*1000
@@ -565,6 +560,8 @@ type fullSync struct {
 	gone    bool // gone is true if the connection was closed before the transfer finished.
 
 	taking bool // taking is true while the next chunk is being fetched. Only the event loop uses this field.
+	// state is the snapshot that is being written, or nil after its release. Only the event loop uses this field.
+	state *engine.Snapshot
 }
 
 var errGone = errors.New("the client is gone")
@@ -668,7 +665,7 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 	c.srv.replicaStreams.bell.Ring()
 	byMark := f.byMark
 	mark := hexID(c.srv.rand)
-	w := &fullSync{wait: c.srv.waitFor}
+	w := &fullSync{state: state, wait: c.srv.waitFor}
 	w.changed = sync.NewCond(&w.mu)
 	f.file = w
 	write := func(w io.Writer) (int64, error) { return state.WriteRDBForReplica(w, target) }
@@ -703,7 +700,10 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 		if err == nil && byMark {
 			_, _ = w.Write([]byte(mark)) // the only error is errGone
 		}
-	}, release)
+	}, func() {
+		w.state = nil
+		release()
+	})
 }
 
 func (f *replicaStream) takePiece(w *fullSync) {
@@ -720,7 +720,7 @@ func (f *replicaStream) takePiece(w *fullSync) {
 			c.out.Raw(piece)
 			f.fileBytes += int64(len(piece))
 			c.srv.stats.ReplicaBytes += uint64(len(piece))
-			if f.only != nil {
+			if f.mayPause(w) {
 				f.nextAt = c.srv.now.Mono + c.srv.PauseAfter(c.srv.now.Mono-began)
 			}
 		default:
