@@ -10,7 +10,7 @@ import (
 
 // longWork implements resp.Options.LongWork by returning the steps with which the node is getting its data.
 func (db *Node) longWork() []resp.Work {
-	return db.catchUpWork()
+	return append(db.catchUpWork(), db.replicator.Progress()...)
 }
 
 // catchUpWork returns the current step of a node that starts or catches up, or nil.

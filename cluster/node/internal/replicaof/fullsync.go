@@ -71,7 +71,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	c.Spool(rest, spoolBytes)
 	l.applied.Store(0) // the stream may begin
 	keys := 0
-	unread, err := eachRecord(data, value.RDBNoValues, 0, func(r *value.RDBRecord) error {
+	unread, err := l.eachRecord("checking", data, value.RDBNoValues, 0, func(r *value.RDBRecord) error {
 		if r.Function == nil {
 			keys++
 		}
@@ -146,7 +146,7 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 		return err
 	}
 	// The file has a checksum, and so has the log.
-	_, err = eachRecord(data, value.RDBUnsummed, longFrom, func(r *value.RDBRecord) error {
+	_, err = l.eachRecord("loading", data, value.RDBUnsummed, longFrom, func(r *value.RDBRecord) error {
 		if r.Long != nil {
 			return engine.EachCommandFor(r, records, func(args [][]byte) error {
 				return add(func(b *engine.BatchWriter) { b.Command(l.into(r.DB), args) }, true)
@@ -208,8 +208,8 @@ func (l *sourceLink) receiveCopy(c SourceConn) ([]byte, error) {
 }
 
 // eachRecord calls f for each record of the memory-mapped RDB file in data. The result unread describes any contents
-// that were skipped (see value.RDBFile.Unread).
-func eachRecord(data []byte, values value.RDBValues, longFrom int,
+// that were skipped (see value.RDBFile.Unread). The progress is reported under the name step.
+func (l *sourceLink) eachRecord(step string, data []byte, values value.RDBValues, longFrom int,
 	f func(r *value.RDBRecord) error) (unread string, err error) {
 	file, err := value.NewRDBFile(data)
 	if err != nil {
@@ -218,6 +218,11 @@ func eachRecord(data []byte, values value.RDBValues, longFrom int,
 	file.Values = values
 	file.LongFrom = longFrom
 	file.Evict = source.EvictMapped
-	err = file.Each(f)
+
+	report := l.copyMeter.Step(step)
+	err = file.Each(func(r *value.RDBRecord) error {
+		report(int64(len(data)-len(file.Rest())), int64(len(data)))
+		return f(r)
+	})
 	return file.Unread(), err
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/source"
@@ -43,6 +44,8 @@ type sourceLink struct {
 
 	stretchMax int
 	disk       diskNeeds
+
+	copyMeter progress.Meter // the progress of the passes over the received RDB file
 
 	settings    atomic.Value // map[string]string: the replicated settings as of the last turn
 	settingsErr error        // why the primary has not reported its settings
