@@ -95,6 +95,7 @@
 //	serve.go             startup: from the directives to ports, the Core and the configuration of package cluster
 //	shutdown.go          the graceful shutdown
 //	process.go           a node with a process of its own: signals, the garbage collector
+//	huge_pages_linux.go  the directive disable-thp, with huge_pages_other.go
 //	embed.go             a node in the process of another program, as package testserver starts it
 //	loop.go              the event loop: sockets with events, then the turn
 //	loop_takeover.go     the loop continues on another goroutine while the disk stalls
@@ -118,5 +119,6 @@
 //	check_config.go  foxtail check-config
 //	directory.go     foxtail check and foxtail refill
 //	recover.go       foxtail recover: a surviving node continues without the others, or without the end of its log
+//	                 (recover_owner.go returns the files that root creates to the user of the node)
 //	user_reset.go    resetting the user default when its password is lost
 package node
