@@ -247,7 +247,10 @@ func (r *RDBRecord) Inspect() {
 	if r.Missing = MissingRDB(p, version); r.Missing != "" || !isRDBStream(p[0]) {
 		return
 	}
-	d := rdbReader{decoder: decoderIn(p[1:]), room: int64(len(p)) * lzfGain, mends: true}
+
+	scratch := rdbScratches.Get().(*rdbScratch)
+	defer rdbScratches.Put(scratch)
+	d := rdbReader{decoder: decoderIn(p[1:]), room: int64(len(p)) * lzfGain, mends: true, scratch: scratch}
 	if s, ok := d.stream(p[0]); ok && d.mended && d.done() == nil {
 		r.Value, r.Note = AppendRDBStream(nil, s), noteMended
 	}

@@ -148,3 +148,19 @@ func TestInspectRemovesOnlyTheTimestampOfKeyDB(t *testing.T) {
 		}
 	}
 }
+
+// Redis compresses the nodes of all but the smallest streams.
+func TestInspectReadsCompressedStreams(t *testing.T) {
+	const packLengthAt = 19 // after the type, the number of nodes and the node's ID
+	plain := oneEntry(1, 3, 1)
+	size := plain[packLengthAt]
+	asOneLiteralRun := []byte{rdbSpecial | rdbLZF, size + 1, size, size - 1}
+	compressed := bytes.Join([][]byte{plain[:packLengthAt], plain[packLengthAt+1:]}, asOneLiteralRun)
+
+	r := RDBRecord{Value: appendRDBFooter(compressed, 0, nil)}
+	r.Inspect()
+
+	if r.Note != noteMended {
+		t.Errorf("the wrong length was not found: the note is %q", r.Note)
+	}
+}
