@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -104,10 +103,7 @@ func (c *comparer) canonical(counts bool) []byte {
 	case "ReJSON-RL":
 		request = []string{"JSON.GET", "k"}
 	case "stream":
-		request = []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"}
-		if !counts {
-			return fmt.Append(nil, kind, withoutCounts(c.view(request...)))
-		}
+		return appendStreamInfo([]byte(kind), c.view("XINFO", "STREAM", "k", "FULL", "COUNT", "0"), counts)
 	}
 	return append(wire.Ask(c.state, 0, request...), kind...)
 }
@@ -116,6 +112,7 @@ func (c *comparer) canonical(counts bool) []byte {
 // consists of size elements. The command and its keyword read the expiry times of entries.
 func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, keyword string) []byte {
 	var entries [][]byte
+	var encoded []byte
 	for page := range slices.Chunk(elems, size*scanCount) {
 		request := []string{command, "k", keyword, strconv.Itoa(len(page) / size)}
 		for entry := range slices.Chunk(page, size) {
@@ -125,7 +122,9 @@ func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, key
 
 		for i := range len(page) / size {
 			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.dueMs {
-				entries = append(entries, encodeEntry(page[i*size:(i+1)*size], untilMs))
+				entry := client.Value{Int: untilMs, Elems: page[i*size : (i+1)*size]}
+				encoded = appendReply(encoded[:0], &entry)
+				entries = append(entries, bytes.Clone(encoded))
 			}
 		}
 	}
@@ -134,29 +133,39 @@ func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, key
 	return bytes.Join(entries, nil)
 }
 
-// encodeEntry encodes a member, or a field and its value, so that a sequence of entries has only one reading.
-func encodeEntry(elems []client.Value, untilMs int64) []byte {
-	entry := binary.AppendVarint([]byte{byte(len(elems))}, untilMs)
-	for i := range elems {
-		entry = binary.AppendUvarint(entry, uint64(len(elems[i].Str)))
-		entry = append(entry, elems[i].Str...)
-	}
-	return entry
-}
-
-// withoutCounts removes from a reply to XINFO STREAM FULL the fields that streams before Redis 7.0 lack.
-func withoutCounts(v client.Value) client.Value {
-	var kept []client.Value
-	for i := 0; i < len(v.Elems); i++ {
-		switch v.Elems[i].Str {
+// appendStreamInfo appends the canonical form of a stream, group or consumer in a reply to XINFO STREAM FULL. The
+// counters that streams before Redis 7.0 lack are included only if counts is true.
+func appendStreamInfo(dst []byte, info client.Value, counts bool) []byte {
+	for pair := range slices.Chunk(info.Elems, 2) {
+		switch field := &pair[1]; pair[0].Str {
+		case "radix-tree-keys", "radix-tree-nodes", "seen-time", "active-time":
+			// Redis replicates neither the layout of a stream nor the times at which its consumers have polled.
 		case "entries-added", "max-deleted-entry-id", "recorded-first-entry-id", "entries-read", "lag":
-			i++ // its value
+			if counts {
+				dst = appendReply(dst, field)
+			}
+		case "groups", "consumers":
+			dst = binary.AppendUvarint(dst, uint64(len(field.Elems)))
+			for _, part := range field.Elems {
+				dst = appendStreamInfo(dst, part, counts)
+			}
 		default:
-			kept = append(kept, withoutCounts(v.Elems[i]))
+			dst = appendReply(dst, field)
 		}
 	}
-	v.Elems = kept
-	return v
+	return dst
+}
+
+// appendReply appends an encoding of a reply that no other reply has.
+func appendReply(dst []byte, v *client.Value) []byte {
+	dst = binary.AppendVarint(append(dst, byte(v.Kind)), v.Int)
+	dst = binary.AppendUvarint(dst, uint64(len(v.Str)))
+	dst = append(dst, v.Str...)
+	dst = binary.AppendUvarint(dst, uint64(len(v.Elems)))
+	for i := range v.Elems {
+		dst = appendReply(dst, &v.Elems[i])
+	}
+	return dst
 }
 
 func (c *comparer) view(args ...string) client.Value {

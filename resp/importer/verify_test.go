@@ -102,3 +102,23 @@ func TestCompareDoesNotDecodePayloadsThatDifferOnlyInVersion(t *testing.T) {
 		t.Error("a payload with a wrong checksum is the same")
 	}
 }
+
+func TestCompareIgnoresOnlyTheUnreplicatedPartsOfStreams(t *testing.T) {
+	stream := func(consumer string, seenMs int64) []byte {
+		s := value.NewStream()
+		s.AddConsumer(s.AddGroup([]byte("g"), value.StreamID{}, 0), []byte(consumer), seenMs)
+		return value.AppendRDBStream(nil, s)
+	}
+	entry := func(text string) []byte { return dump(t, []string{"XADD", "k", "1", "seen-time", text}) }
+
+	var c comparer
+	if !c.same(stream("a", 1), stream("a", 2)) {
+		t.Error("a later poll of a consumer is a difference")
+	}
+	if c.same(stream("a", 1), stream("b", 1)) {
+		t.Error("another consumer is the same")
+	}
+	if c.same(entry("1"), entry("2")) {
+		t.Error("another value in an entry is the same")
+	}
+}
