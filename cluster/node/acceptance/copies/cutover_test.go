@@ -190,15 +190,14 @@ func TestCutoverFailsAtAReplicaWithoutItsPrimary(t *testing.T) {
 func TestOverflowAtRedisNamesItsOutputBufferLimit(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
-	from, _ := redisServer(t, "--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb")
+	from, _ := redisServer(t, "--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb", "--appendonly", "no")
 	mustAsk(t, from, "CONFIG", "SET", "client-output-buffer-limit", "replica 64kb 0 0")
-	mustAsk(t, from, "EVAL", "for i = 1, 600 do redis.call('SET', i, i) end", "0")
+	mustAsk(t, from, "EVAL", "for i = 1, 10 do redis.call('SET', i, i) end", "0")
 	n := startInMemory(t)
 	replicaOf(t, n.Addr(), from)
-	waitForInfo(t, dial(t, n.Addr()), "master_sync_in_progress:1")
 
-	mustAsk(t, from, "SET", "large", strings.Repeat("x", 1<<20))
-
-	waitForText(t, "client-output-buffer-limit replica", n.Log)
-	mustAsk(t, from, "FLUSHALL") // A later snapshot would otherwise outlive the test.
+	waitForText(t, "client-output-buffer-limit replica", func() string {
+		mustAsk(t, from, "SET", "large", strings.Repeat("x", 128<<10))
+		return n.Log()
+	})
 }
