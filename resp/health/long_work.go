@@ -78,7 +78,7 @@ func indexing(v *view) []finding {
 	}
 	return []finding{{
 		Kind: "indexing", Headline: names(nodes) + " cannot search yet", Nodes: ids(nodes),
-		Detail: "A starting follower serves keys, but fails PING and /readyz until it has built its search indexes.",
+		Detail: "A starting follower reports itself as ready only when it has built its search indexes.",
 		Steps:  []Step{v.watch("Wait for "+names(nodes)+" before you restart another node", nodes...)},
 	}}
 }
