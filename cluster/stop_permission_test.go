@@ -71,6 +71,20 @@ func TestStopPermissionOutlivesAHolderThatNeverReturns(t *testing.T) {
 	c.want(0, 1, 2, 3)
 }
 
+func TestStopPermissionWaitsForSearchIndexes(t *testing.T) {
+	for _, change := range []struct {
+		node       int
+		isIndexing bool
+	}{{3, false}, {2, true}} {
+		c := newStopTest(t, 3, stopLevel)
+		c.node(3).n.Serving().Announce(ServingState{Indexing: true})
+		c.want(0, 2)
+
+		c.node(change.node).n.Serving().Announce(ServingState{Indexing: change.isIndexing})
+		c.want(1, 2)
+	}
+}
+
 func TestStopPermissionEndsIfUnused(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
 	c.want(1, 1)

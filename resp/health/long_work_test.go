@@ -1,0 +1,32 @@
+package health
+
+import "testing"
+
+func TestLongWorkIsANoticeWithItsProgress(t *testing.T) {
+	for figures, want := range map[string]string{
+		"done=1024,total=4096,unit=bytes,seconds=12": "25 % (1.0 KB of 4.0 KB) after 12 seconds.",
+		"done=2048,total=0,unit=bytes,seconds=0":     "2.0 KB after 1 second.",
+		"done=3,total=4,unit=keys,seconds=120,new=1": "75 % (3 of 4 keys) after 2 minutes.",
+	} {
+		r := judged(t, up+"work_0="+figures+",what=working", up, up)
+		if r.Level != Well || len(r.Troubles) != 1 || r.Troubles[0].Detail != want {
+			t.Errorf("%s: the level is %v, and the status reports %+v", figures, r.Level, r.Troubles)
+		}
+	}
+}
+
+func TestFollowerWithoutItsIndexesIsAWarning(t *testing.T) {
+	r := judged(t, up, up+"awaits_indexes=1", up)
+	if r.Level != Warning || len(r.Troubles) != 1 || r.Troubles[0].Kind != "indexing" {
+		t.Errorf("the level is %v, and the status reports %+v", r.Level, r.Troubles)
+	}
+}
+
+func TestNodeThatReadsItsFilesMayBeInACluster(t *testing.T) {
+	for id, want := range map[string]string{"": "starting", "known": "not in a cluster yet"} {
+		node := Node{ID: id, Name: "this node", State: Up, Fields: map[string]string{"loading": "1"}}
+		if got := Judge([]Node{node}).Votes; got != want {
+			t.Errorf("with the ID %q, the votes are %q, want %q", id, got, want)
+		}
+	}
+}

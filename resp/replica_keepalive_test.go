@@ -1,0 +1,35 @@
+package resp
+
+import (
+	"regexp"
+	"testing"
+	"time"
+)
+
+// Each step in the background takes a second here, as a scan of many keys does.
+func TestReplicaGetsNewlinesUntilItsCopyBegins(t *testing.T) {
+	h := newHarness(t)
+	h.rep.status.Level = 2
+	posts := make(chan func(), 16)
+	h.srv.background = func(work, done func()) {
+		go func() {
+			work()
+			posts <- done
+		}()
+	}
+
+	replica := h.dial()
+	replica.expect("+OK\r\n", "REPLCONF", "capa", "eof")
+	got := replica.do("PSYNC", "?", "-1")
+	for ; replica.replicaStream.state != replicaLoads; got += replica.got() {
+		h.now.Mono += time.Second
+		h.rest(replica)
+		(<-posts)()
+		h.rest(replica)
+	}
+
+	want := regexp.MustCompile(`(?s)^\n\+FULLRESYNC \w+ \d+\r\n\n+\$EOF:\w{40}\r\nREDIS.*\w{40}$`)
+	if !want.MatchString(got) {
+		t.Errorf("the replica gets %q", got)
+	}
+}

@@ -1,0 +1,75 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// applyForeign applies a command that another node has proposed.
+func (n *observedNode) applyForeign(args ...string) {
+	n.t.Helper()
+	var words [][]byte
+	for _, arg := range args {
+		words = append(words, []byte(arg))
+	}
+	var batch engine.BatchWriter
+	batch.Command(0, words)
+
+	n.rep.index++
+	entry := engine.Entry{Index: n.rep.index, Term: 1, UnixMs: n.now.UnixMs, Data: batch.Bytes()}
+	if err := n.rep.eng.Apply(entry, engine.NoClients); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
+	for name, endWait := range map[string]func(n *observedNode){
+		"built": func(n *observedNode) {
+			for n.rep.eng.Maintain(16) {
+			}
+		},
+		"dropped": func(n *observedNode) { n.client(Standalone).sendLines("FT.DROPINDEX x") },
+		"elected": func(n *observedNode) { n.rep.progress.Leads = true },
+		"too large": func(n *observedNode) {
+			n.rep.eng.Maintain(16)
+			n.applyForeign("SETRANGE", "ballast", "40000000", "x")
+			n.client(Standalone).sendLines("CONFIG SET maxmemory 1mb")
+			n.pass(time.Second)
+			if err := n.srv.Ready(); err != nil {
+				n.t.Errorf("at the memory limit: %v", err)
+			}
+			n.client(Standalone).sendLines("CONFIG SET maxmemory 0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newObservedNode(t)
+			n.applyForeign("EVAL", "for i = 1, 5000 do redis.call('hset', i, 't', 'word') end", "0")
+			n.applyForeign("FT.CREATE", "x", "SCHEMA", "t", "TEXT")
+			n.rep.works = true
+			n.pass(10 * time.Second)
+			n.expectState("-LOADING", "ok", "ok")
+			if n.rep.announced != (ServingState{}) || valueOf(n.srv.NodeStatus(), "awaits_indexes") != "1" {
+				t.Errorf("the node announces %+v, and reports %q", n.rep.announced, n.srv.NodeStatus())
+			}
+
+			library := n.client(Standalone)
+			library.sendLines("CLIENT SETINFO LIB-NAME redis-py", "PING", "EXISTS 1", "INCR n")
+			n.pass(time.Second)
+			if got := library.got(); !strings.HasSuffix(got, string(errLoading)+"\r\n:1\r\n:1\r\n") {
+				t.Errorf("a library gets %q", got)
+			}
+
+			endWait(n)
+			n.pass(time.Second)
+			n.expectState("+PONG", "ok", "ok")
+
+			n.rep.progress.Leads = false
+			n.applyForeign("FT.CREATE", "later", "SCHEMA", "t", "TEXT")
+			n.pass(time.Second)
+			n.expectState("+PONG", "ok", "ok")
+		})
+	}
+}
