@@ -77,6 +77,7 @@
 //	defragment.go      when the engine defragments the heap
 //	replica.go         the node as the sessions see it: their writes, their reads, and the leader
 //	status.go          the facts that the sessions report in INFO and in the status, and readiness
+//	long_work.go       the progress of loading, receiving and replaying the data
 //	operator.go        operators' requests to the cluster
 //	shards.go          operators' requests about shards
 //	deprecated.go      names of released versions

@@ -26,5 +26,6 @@
 //	shard.go       another shard as the source
 //	shard_conn.go  a session at that shard as a net.Conn
 //	failures.go    the last error of the connection, as INFO shows it
+//	progress.go    the current step of a copy, for the log and the status
 //	stalls.go      the detection of a move or a REPLICAOF that makes no progress
 package replicaof
