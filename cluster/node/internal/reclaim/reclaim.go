@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -94,27 +95,23 @@ func (fs *FS) Rename(from, to string) error {
 	return fs.FS.Rename(from, to)
 }
 
-// OpenRead implements wal.FS. A large file is closed in the background, because the file may have been removed by then.
+// OpenRead implements wal.FS. A snapshot is closed in the background, because a newer one may have replaced it by then.
 func (fs *FS) OpenRead(name string) (wal.File, error) {
 	file, err := fs.FS.OpenRead(name)
-	if err != nil {
-		return nil, err
+	if err != nil || !strings.HasPrefix(filepath.Base(name), "snap-") {
+		return file, err
 	}
-
-	if size, err := file.Size(); err == nil && size <= stepBytes {
-		return file, nil
-	}
-	return largeReader{file, fs}, nil
+	return snapshotReader{file, fs}, nil
 }
 
-// largeReader is a large file that is open for reading only.
-type largeReader struct {
+// snapshotReader is a snapshot file that is open for reading only.
+type snapshotReader struct {
 	wal.File
 	fs *FS
 }
 
 // Close implements wal.File without waiting for the disk.
-func (r largeReader) Close() error {
+func (r snapshotReader) Close() error {
 	if r.fs.isStopping() {
 		return r.File.Close()
 	}

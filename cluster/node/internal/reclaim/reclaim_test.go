@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func must(t *testing.T, err error) {
 
 // withLargeFile returns a file system with enough free space, and the name of a file that takes four steps.
 func withLargeFile(t *testing.T) (fs *FS, disk *testDisk, name string) {
-	name = filepath.Join(t.TempDir(), "large")
+	name = wal.SnapFile(t.TempDir(), 1, 1, 1)
 	must(t, os.WriteFile(name, nil, 0o600))
 	must(t, os.Truncate(name, fileBytes))
 
