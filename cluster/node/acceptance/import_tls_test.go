@@ -16,8 +16,11 @@ func TestImportTrustsSourceAndClusterSeparately(t *testing.T) {
 	start := func(ca *authority) (url string) {
 		cert, key := ca.issue("server")
 		port := fmt.Sprint(harness.FreePort(t))
-		harness.Start(t, 1, "--appendonly", "no", "--tls-port", port, "--tls-auth-clients", "no",
+		c := harness.Start(t, 1, "--appendonly", "no", "--tls-port", port, "--tls-auth-clients", "no",
 			"--tls-cert-file", cert, "--tls-key-file", key)
+		if v, err := harness.Ask(c.Nodes[0].Addr(), "SET", port, "v"); err != nil || v.IsError() {
+			t.Fatal(v, err)
+		}
 		return "rediss://127.0.0.1:" + port
 	}
 	own, public := newAuthority(t), newAuthority(t)
@@ -29,8 +32,8 @@ func TestImportTrustsSourceAndClusterSeparately(t *testing.T) {
 		text  string
 	}{
 		{[]string{"--cacert", own.file}, 1, "--source-cacert FILE"},
-		{[]string{"--cacert", own.file, "--source-cacert", public.file}, 0, ""},
-		{[]string{"--cacert", own.file, "--source-cacert", public.file, "--verify"}, 0, "different: 0"},
+		{[]string{"--cacert", own.file, "--source-cacert", public.file}, 0, "keys: 1"},
+		{[]string{"--cacert", own.file, "--source-cacert", public.file, "--verify"}, 0, "the same: 1; different: 0"},
 		{[]string{"--cacert", own.file, "--source-cacert", "import_tls_test.go"}, 1, "has no certificate"},
 		{[]string{"--cacert", own.file, "--source-insecure"}, 0, ""},
 		{[]string{"--cacert", public.file, "--source-cacert", own.file}, 1, "--source-insecure"},
