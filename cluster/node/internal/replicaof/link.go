@@ -184,6 +184,13 @@ func (l *sourceLink) follow() error {
 		return l.leaveWithoutCopy()
 	}
 
+	// A slow lookup must not use up the time for the settings. A cutover has no time for this additional lookup.
+	if primary, isRedis := l.source.(Redis); isRedis && !l.from.Ending {
+		if err := primary.Resolve(l.ctx); err != nil {
+			return err
+		}
+	}
+
 	reported := l.askSettings(settingsTimeMax) // before PSYNC, after which the primary is busy with its snapshot
 	c, err := l.dial()
 	switch {
