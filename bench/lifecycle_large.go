@@ -138,13 +138,16 @@ func (r *largeRun) underWrites(work func(context.Context) error) func(context.Co
 			return err
 		}
 		before := leader.Term(ctx)
+		if len(r.running) == 1 {
+			before++ // A single node begins a new term when its first peer appears (cluster/single_node.go).
+		}
 
 		r.stopWriters = r.data.startWriters(ctx, r.addrs(), r.fail)
 		if err := work(ctx); err != nil {
 			return err
 		}
 
-		if after := leader.Term(ctx); after != before {
+		if after := leader.Term(ctx); after > before {
 			r.b.say("%s", r.logs())
 			r.exceeded = errors.Join(r.exceeded, fmt.Errorf("an election raised the term from %d to %d", before, after))
 		}
