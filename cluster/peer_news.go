@@ -9,6 +9,8 @@ type peerNews struct {
 	serving ServingState    // the peer's report of whether it can serve clients
 	archive ArchiveProgress // the archiving progress that the peer reports for its shard
 
+	isIndexing bool // the peer has not built its search indexes since its start
+
 	stopIntent stopIntent // the peer's announced intent to shut down
 	stoppingAt uint64     // the tick at which it last announced a shutdown
 
@@ -20,6 +22,7 @@ func (pn *peerNews) received(say *gossip, tick uint64) {
 	pn.leads = say.Leads
 	pn.learns = say.Learns
 	pn.serving = say.Serving
+	pn.isIndexing = say.Indexing
 	pn.archive = say.Archive
 	pn.stopIntent = say.Stop
 

@@ -321,7 +321,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			g.id == 0 && p.news.phase != ready,
 			g.id != 0 && p.news.serving.Unavailable:
 			absent = append(absent, p.addr.Client()+" has not caught up")
-		case g.id != 0 && p.news.serving.Indexing && !s.readiness.serving.Indexing:
+		case g.id != 0 && p.news.isIndexing && !s.readiness.isIndexing:
 			// A node that cannot search either need not wait, because no query depends on that node.
 			absent = append(absent, p.addr.Client()+" is building its search indexes")
 		default:

@@ -77,10 +77,10 @@ func TestStopPermissionWaitsForSearchIndexes(t *testing.T) {
 		isIndexing bool
 	}{{3, false}, {2, true}} {
 		c := newStopTest(t, 3, stopLevel)
-		c.node(3).n.Serving().Announce(ServingState{Indexing: true})
+		c.node(3).n.Serving().AnnounceIndexing(true)
 		c.want(0, 2)
 
-		c.node(change.node).n.Serving().Announce(ServingState{Indexing: change.isIndexing})
+		c.node(change.node).n.Serving().AnnounceIndexing(change.isIndexing)
 		c.want(1, 2)
 	}
 }

@@ -67,11 +67,10 @@ func (s shards) Cut(done func(error)) { s.node.Places().WantCut(forSession(done)
 
 // member converts a member's status from the type of package cluster to the type of package resp.
 func member(m *cluster.MemberStatus) resp.MemberStatus {
-	serving := resp.ServingState{Reads: m.Serving.Reads, Writes: m.Serving.Writes, Unavailable: m.Serving.Unavailable}
 	return resp.MemberStatus{
 		ID: m.ID, Number: m.Number, Host: m.Addr.Host, Port: m.Addr.Port, BusPort: m.Addr.BusPort, ClusterPort: m.Addr.ClusterPort, SentinelPort: m.Addr.SentinelPort,
 		Voter: !m.NonVoter, Active: m.Active, SyncMean: m.SyncMean, Trouble: m.Trouble, Level: m.Level, Memory: m.Memory, Zone: m.Zone, Serves: m.Serves, Leads: m.Leads, Since: m.Since,
-		Serving: serving, NeverReached: m.NeverReached, DiskFull: m.NoSpace && m.Active,
+		Serving: resp.ServingState(m.Serving), NeverReached: m.NeverReached, DiskFull: m.NoSpace && m.Active,
 		Name: m.Name,
 	}
 }

@@ -147,10 +147,15 @@ func (r replica) Progress() resp.Progress {
 // Announce implements resp.Observer by telling the other nodes whether this node is serving clients.
 func (r replica) Announce(state resp.ServingState) {
 	r.Core.isUnavailable = state.Unavailable
+	if r.node == nil {
+		return
+	}
 
-	news := cluster.ServingState{Reads: state.Reads, Writes: state.Writes, Unavailable: state.Unavailable}
-	news.Indexing = !state.Unavailable && r.server.Ready() != nil // Only its indexes keep an available node unready.
-	if r.node != nil && r.node.Serving().Announce(news) {
+	// Only its indexes keep an available node unready. The peers learn that first, so that none of them stops meanwhile.
+	if !state.Unavailable && r.node.Serving().AnnounceIndexing(r.server.Ready() != nil) {
+		r.Core.unsent = true
+	}
+	if r.node.Serving().Announce(cluster.ServingState(state)) {
 		r.Core.unsent = true
 	}
 }
