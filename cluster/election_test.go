@@ -103,6 +103,9 @@ func TestNodeCampaignsOnlyAfterItsReplay(t *testing.T) {
 		if g := d.n.groups.all[1]; g.applied >= g.commit || !g.isVoter() || g.lead != 0 {
 			t.Fatalf("node %d is not a replaying voter without a leader\n%s", d.i, c)
 		}
+		if !d.n.Serving().Progress().HearsLeader {
+			t.Errorf("node %d counts as cut off, although the election waits only for the replay", d.i)
+		}
 	}
 
 	isSlow = false

@@ -69,6 +69,12 @@ func (n *Node) isReadingData() bool {
 	return n.Fields["loading"] == "1" && (n.ID == "" || n.Fields[workPrefix+"0"] != "")
 }
 
+// campaignsAfterReplay reports whether only the replay of its log keeps a voter from an election. A node that has
+// another obstacle observes NoLeader.
+func (n *Node) campaignsAfterReplay() bool {
+	return n.Voter && parseWork(n.Fields[workPrefix+"0"]).unit == "entries" && !n.observes(NoLeader)
+}
+
 // indexing finds the nodes that are not ready only for lack of their search indexes. The finding is a warning, because
 // a rolling restart can wait for the exit code of the status.
 func indexing(v *view) []finding {

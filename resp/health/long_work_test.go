@@ -30,3 +30,16 @@ func TestNodeThatReadsItsFilesMayBeInACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestElectionThatWaitsForTheReplayIsNoNetworkFault(t *testing.T) {
+	const replays = up + "raft_leader= work_0=done=1,total=9,unit=entries,what=replaying "
+	for cause, want := range map[string]string{
+		"loading":   "No leader is elected yet",
+		"no-leader": "No leader can be elected",
+	} {
+		node := replays + fails(cause, cause)
+		if r := judged(t, node, node, node); r.Troubles[0].Headline != want {
+			t.Errorf("%s: the status reports %+v, want %q", cause, r.Troubles, want)
+		}
+	}
+}
