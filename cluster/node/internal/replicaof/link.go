@@ -38,6 +38,7 @@ type sourceLink struct {
 	received  atomic.Int64 // the replication offset up to which commands were received
 	applied   atomic.Int64 // the replication offset that is applied; negative until a full copy has arrived
 	grewMs    atomic.Int64 // when the event loop last saw new bytes arrive, in Unix milliseconds
+	lagFalls  atomic.Bool  // the handover of the moving database waits, because the lag is falling
 	mayLeave  atomic.Bool  // the source shard may now hand over the moving database
 	enoughUp  atomic.Bool  // enough nodes of this shard are up to take over the moving database
 	waitsUp   atomic.Bool  // the handover of the database waits only for enough nodes to be up

@@ -125,7 +125,7 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 		wake = now + sourceTell
 	}
 	state := f.Machine.State().Followed()
-	stage, received := attemptOf(f.link)
+	stage, received := watchedAttemptOf(f.link)
 	f.stall.observe(now, state, stage, received)
 	if state.Began == 0 && f.began == 0 || f.Machine.IsBehind() {
 		return wake

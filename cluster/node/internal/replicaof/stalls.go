@@ -78,6 +78,16 @@ func attemptOf(l *sourceLink) (stage copyStage, received int64) {
 	return stageConnecting, l.counted
 }
 
+// watchedAttemptOf is like attemptOf, but counts the writes that have piled up behind the copy of a move as a part of
+// that copy. Their amount grows with the data, so stallHandover must not apply to them.
+func watchedAttemptOf(l *sourceLink) (stage copyStage, received int64) {
+	stage, received = attemptOf(l)
+	if stage == stageStreaming && l.lagFalls.Load() {
+		stage = stageCopying
+	}
+	return stage, received
+}
+
 // observe records the current progress of a move or REPLICAOF. It is called in each iteration of the event loop while
 // the shard replicates from a source.
 func (w *stallWatch) observe(now time.Duration, state engine.Following, stage copyStage, received int64) {

@@ -86,3 +86,19 @@ func TestCopyThatHangsIsReported(t *testing.T) {
 	s.spend(30, stageStreaming, 10)
 	s.expect("without a handover", "the data is copied, but the source shard has not handed it over")
 }
+
+func TestMoveIsNotStuckWhileItsLagFalls(t *testing.T) {
+	for lagFalls, want := range map[bool]string{
+		true:  "",
+		false: "the data is copied, but the source shard has not handed it over",
+	} {
+		l := &sourceLink{}
+		l.state.Store("connected")
+		l.lagFalls.Store(lagFalls)
+		stage, _ := watchedAttemptOf(l)
+
+		s := &stallTest{T: t, state: engine.Following{Began: 1, Move: 7}}
+		s.spend(100, stage, 10)
+		s.expect("after 100 s", want)
+	}
+}

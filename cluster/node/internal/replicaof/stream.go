@@ -112,7 +112,11 @@ func (s *stream) prepareArrival() error {
 		return nil
 	}
 	lag := s.conn.(movingConn).Lag
-	isFar := func() bool { return s.catchUp.shouldWait(lag(), s.conn.HeardAt()) }
+	isFar := func() bool {
+		waits := s.catchUp.shouldWait(lag(), s.conn.HeardAt())
+		l.lagFalls.Store(waits)
+		return waits
+	}
 	if isFar() {
 		return nil
 	}
