@@ -42,7 +42,8 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 		payload = &value.LongPayload{Reader: bytes.NewReader(r.Value), Size: len(r.Value)}
 	}
 	name := fmt.Sprintf("key %q", r.Key)
-	reply, err := s.askIn(r.DB, "PING")
+	// Only the database is tested. PING would fail at a node that serves keys but still builds its search indexes.
+	reply, err := s.askIn(r.DB, "SELECT", strconv.Itoa(r.DB))
 	if err != nil || reply.IsError() {
 		return errors.Join(err, s.direct.count("database "+strconv.Itoa(r.DB), reply))
 	}
