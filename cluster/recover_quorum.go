@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -45,15 +46,18 @@ var ErrSilent = errors.New("the node does not identify itself")
 // runningMembers returns the NodeInfo of each other member that is running now. A member that accepts connections but
 // does not answer is included with an empty NodeID. REQUIRES: Config.Ask, if there is one, calls done before it
 // returns, unless the node runs in memory.
-func (s *forcedRecovery) runningMembers() (there []NodeInfo) {
+func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
 	if s.isCopy {
-		return nil
+		return nil, nil
 	}
 	for _, r := range s.meta.possibleVoters() {
 		if r.Number == s.id.Number {
 			continue
 		}
-		info, ok := s.askMember(&r)
+		info, ok, err := s.askMember(&r)
+		if err != nil {
+			return nil, err
+		}
 		if !ok {
 			continue
 		}
@@ -64,18 +68,27 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo) {
 			s.locations = w
 		}
 	}
-	return there
+	return there, nil
 }
 
 // askMember asks the node at a member's address who it is, and reports whether a member of this cluster may run there.
-func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool) {
+// A failure of the name servers says nothing about the member, so askMember then refuses the recovery. A name that does
+// not exist counts as a stopped member, because containers lose their names when they stop.
+func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refusal error) {
 	if p := s.peers.byNumber[r.Number]; s.cfg.InMemory && p != nil && p.up() { // this node runs, and has its links
-		return NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level, Epochs: p.recovery.epochs}, true
+		info = NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level, Epochs: p.recovery.epochs}
+		return info, true, nil
 	}
 	if s.cfg.InMemory || s.cfg.Ask == nil {
-		return info, false
+		return info, false, nil
 	}
 	s.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
+		if lookup, isLookup := errors.AsType[*net.DNSError](err); isLookup && !lookup.IsNotFound {
+			refusal = fmt.Errorf("%w: %s may still run, but the name servers fail (%w). Repair the DNS, or put "+
+				"the last IP address of every member into /etc/hosts, and try again",
+				ErrRefused, r.Addr.Client(), lookup)
+			return
+		}
 		if errors.Is(err, ErrSilent) {
 			info, ok = NodeInfo{Number: r.Number, Addr: r.Addr}, true
 			return
@@ -83,7 +96,7 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool) {
 		ok = err == nil && json.Unmarshal(reply, &info) == nil && info.ClusterID == s.id.ClusterID &&
 			info.State == hasData
 	})
-	return info, ok
+	return info, ok, refusal
 }
 
 // groupsToRecover returns the groups that must be recovered from this node. The argument lists the other members that
@@ -122,7 +135,11 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 			"use foxtail backup and foxtail restore", ErrRefused)
 	}
 	if own := s.meta.byNumber(s.id.Number); own != nil && len(s.meta.Nodes) > 1 && !s.isCopy {
-		if info, _ := s.askMember(own); info.NodeID == s.id.NodeID {
+		info, _, err := s.askMember(own)
+		if err != nil {
+			return err
+		}
+		if info.NodeID == s.id.NodeID {
 			return fmt.Errorf("%w: this directory is a copy, and its original runs at %s. %s", ErrRefused,
 				own.Addr.Client(), copyAdvice)
 		}
@@ -275,7 +292,10 @@ func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
 	cfg.InMemory = false
 	trial.cfg = &cfg
 	trial.epochs = s.epochs.clone()
-	there := trial.runningMembers()
+	there, err := trial.runningMembers()
+	if err != nil {
+		return r, err
+	}
 	if trial.lacking, err = trial.groupsToRecover(there); err != nil {
 		return r, err
 	}

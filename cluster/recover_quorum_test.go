@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,39 @@ func TestRecoveryIsRefusedWhileAQuorumReplies(t *testing.T) {
 			}
 		}
 		c.kill(running + 1)
+	}
+}
+
+func TestRecoveryIsRefusedWhileNameServersFail(t *testing.T) {
+	c := newTestCluster(t, 301, 3, nil)
+	for i := 1; i <= 3; i++ {
+		c.kill(i)
+	}
+
+	for failure, want := range map[*net.DNSError]error{
+		{Err: "i/o timeout", IsTimeout: true}:          ErrRefused,
+		{Err: "server misbehaving", IsTemporary: true}: ErrRefused,
+		{Err: "no such host", IsNotFound: true}:        nil,
+	} {
+		// The original of a copied directory may run at the node's own address.
+		for _, unresolved := range []string{"n1:1", "n2:1"} {
+			cfg := c.node(1).stoppedConfig()
+			cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
+				if addr == unresolved {
+					done(nil, &net.OpError{Op: "dial", Err: failure})
+				} else {
+					c.askNow(addr, q, body, done)
+				}
+			}
+
+			n, _, err := OpenSurvivor(cfg)
+			if err == nil {
+				err = n.Close()
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("%s, %s: got %v, want %v", unresolved, failure.Err, err, want)
+			}
+		}
 	}
 }
 
