@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/blocktimeout"
@@ -43,7 +44,14 @@ const sliceMax = 2 * time.Second
 // repeatable returns the call for a command that is safe to send again without ONCE. Options.Timeout limits the call
 // even if the context has a deadline, so that a client with a single address reconnects too.
 func (c *Client) repeatable(words ...string) *call {
-	return &call{name: words[0], words: words, wait: waitOf(words[0], words), end: time.Now().Add(c.opt.Timeout)}
+	end := time.Now().Add(c.opt.Timeout)
+	return &call{name: words[0], words: words, wait: waitOf(words[0], words), end: end, isPatient: true}
+}
+
+// isInterruption reports whether a command has had no effect because of another client's long script, or because
+// replication from Redis has started. CLIENT UNBLOCK is no such interruption, because an operator wants the call to end.
+func isInterruption(e ReplyError) bool {
+	return e.Code() == "BUSY" || strings.HasPrefix(string(e), "UNBLOCKED force")
 }
 
 // isOutage reports whether a call has found no serving node within Options.Timeout, while its context still lasts.

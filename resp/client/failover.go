@@ -92,6 +92,15 @@ func (p *pool) isAlive(ctx context.Context, node int, within time.Duration) bool
 	return err == nil
 }
 
+// stepAside frees the slot of a write that must stay at a silent node, so that the write keeps out no call which
+// another node can serve. If all slots are taken, no other call can notice the silence, so the pool leaves the node.
+func (p *pool) stepAside(node int) {
+	if len(p.ordinary) == cap(p.ordinary) {
+		p.leave(node)
+	}
+	<-p.ordinary
+}
+
 // leave moves on from a node to the next one, unless another call has done so.
 func (p *pool) leave(node int) {
 	p.mu.Lock()

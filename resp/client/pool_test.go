@@ -207,6 +207,51 @@ func TestUnsentWriteLeavesAPausedNode(t *testing.T) {
 	}
 }
 
+func TestWritesAtASilentNodeKeepNoCallOut(t *testing.T) {
+	t.Parallel()
+	first, held := startHolding(t, "INCR")
+	c := dialPeers(t, patient, first, first)
+	c.quiet = testQuiet
+
+	var writes sync.WaitGroup
+	for range ordinaryCallsMax {
+		writes.Go(func() {
+			if _, err := c.Do(t.Context(), "INCR", "n"); !isUncertain(err) {
+				t.Errorf("INCR ends with %v, want an unknown outcome", err)
+			}
+		})
+	}
+	eventually(t, "all writes are sent", func() bool { return held.Load() == ordinaryCallsMax })
+
+	ctx, cancel := context.WithTimeout(t.Context(), patient.Timeout/2)
+	defer cancel()
+	if err := c.Put(ctx, "k", nil); err != nil {
+		t.Errorf("the next write: %v", err)
+	}
+
+	c.Close()
+	writes.Wait()
+	if sent, taken := held.Load(), len(c.pool.ordinary); sent != ordinaryCallsMax || taken != 0 {
+		t.Errorf("%d writes were sent, and %d slots are still taken", sent, taken)
+	}
+}
+
+func TestUnsentWriteLeavesAFullNode(t *testing.T) {
+	store := newPeerStore()
+	full := startPeer(t, store, func(name string) string {
+		if name == "CLIENT" {
+			return "-ERR max number of clients reached\r\n"
+		}
+		return "close"
+	})
+	c := newClient([]string{full.addr(), startPeer(t, store, nil).addr()}, patient)
+	defer c.Close()
+
+	if err := c.Put(t.Context(), "k", nil); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestCallEndsBehindAnotherOnceNew(t *testing.T) {
 	peer, held := startHolding(t, "ONCE")
 	c := dialPeers(t, Options{Once: true, Timeout: time.Minute}, peer)
@@ -233,11 +278,17 @@ func TestDurationErrorSuggestsAUnit(t *testing.T) {
 }
 
 func TestLockAndChangesOutlastTheTimeout(t *testing.T) {
+	for _, refusal := range []string{"MASTERDOWN", "BUSY", "UNBLOCKED force unblock"} {
+		t.Run(refusal, func(t *testing.T) { testLockAndChangesOutlast(t, refusal) })
+	}
+}
+
+func testLockAndChangesOutlast(t *testing.T, refusal string) {
 	var refusals atomic.Int32
 	peer := startPeer(t, newPeerStore(), func(name string) string {
 		reply := map[string]string{"LOCK": ":7\r\n", "FOXTAIL": "*0\r\n"}[name]
 		if reply != "" && refusals.Add(-1) >= 0 {
-			return "-MASTERDOWN\r\n"
+			return "-" + refusal + "\r\n"
 		}
 		return reply
 	})

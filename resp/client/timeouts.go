@@ -32,6 +32,9 @@ type timeouts struct {
 	buffered time.Duration // for how long the request may be on its way; 0 once the node has failed to reply
 	isAlive  func() bool   // pings the node on another connection
 
+	stepAside func() // if not nil, frees the call's slot when the reply is overdue by period
+	isAside   bool   // stepAside has been called
+
 	// began is the start of the attempt. When the reply begins, it is moved forward by the time that the reply was
 	// overdue, so that this time does not extend the deadline.
 	began   time.Time
@@ -91,6 +94,12 @@ func (p *timeouts) look() error {
 	}
 	if at, err := p.limit(); err != nil && !time.Now().Before(at) {
 		return err
+	}
+
+	isOverdue := time.Since(p.excusedUntil()) >= p.period
+	if isOverdue && p.stepAside != nil && !p.isAside {
+		p.isAside = true
+		p.stepAside()
 	}
 	return nil
 }
