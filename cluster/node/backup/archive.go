@@ -39,6 +39,7 @@ type Archive struct {
 	thinAt    time.Time
 	trouble   atomic.Pointer[string] // the current archiving error, or nil
 	reported  time.Time
+	gapAfter  uint64       // the index before the last gap that was logged
 	wholeMs   atomic.Int64 // the Unix time up to which the archive is complete; 0 if another node archives
 
 	// Work that grows with the data runs in the background, so that the log is archived meanwhile. Each channel is nil
@@ -177,8 +178,7 @@ func (a *Archive) step(ctx context.Context) error {
 	if err != nil {
 		a.next = nil // the next pass finds out from the store how far the copy got
 		if isCompacted(err) {
-			a.log.Warn("the archive has a gap, because the log was compacted before its entries were archived",
-				"archive", a.to, "after", before.Index)
+			a.warnOfGap(before.Index)
 			return nil
 		}
 		return err
@@ -195,6 +195,15 @@ func (a *Archive) step(ctx context.Context) error {
 		a.Completed(time.UnixMilli(began))
 	}
 	return a.renew(ctx)
+}
+
+// warnOfGap logs that the entries after the given index are lost to the archive, unless the last warning has said so.
+func (a *Archive) warnOfGap(after uint64) {
+	if after != a.gapAfter {
+		a.gapAfter = after
+		a.log.Warn("the archive has a gap, because the log was compacted before its entries were archived",
+			"archive", a.to, "after", after)
+	}
 }
 
 // mark writes a marker file, at most once per markPause, to record that the archive was complete at the given time. It
@@ -269,6 +278,9 @@ func (a *Archive) begin(ctx context.Context) error {
 	a.lacksBase = true
 	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
 		a.marks = list[i].marksOf(span{base: a.newest})
+		if spans := list[i].spans(); len(spans) > 0 {
+			a.warnOfGap(spans[len(spans)-1].end.Index)
+		}
 	}
 	a.log.Info("archiving, starting with a snapshot", "archive", a.to, "after", a.newest.last.Index)
 	return nil

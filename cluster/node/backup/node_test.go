@@ -150,7 +150,11 @@ func (d *testNode) Applied(context.Context) (uint64, error) {
 }
 
 // CPU implements Node.
-func (d *testNode) CPU(context.Context) (time.Duration, error) { return d.cpu, d.call() }
+func (d *testNode) CPU(context.Context) (time.Duration, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.cpu, d.call()
+}
 
 // OpenSnapshot implements Node.
 func (d *testNode) OpenSnapshot(context.Context) (s Snapshot, err error) {
