@@ -195,3 +195,16 @@ func TestSpoolBuffersUnreadStreamUpToLimit(t *testing.T) {
 		t.Errorf("at the end: %v", err)
 	}
 }
+
+func TestOnlyCheckedPositionFailsAtADetachedReplica(t *testing.T) {
+	const info = "# Replication\r\nmaster_link_status:down\r\nmaster_replid:abc\r\nmaster_repl_offset:42\r\n"
+	addr, _ := fakeSource(t, map[string]string{"INFO": bulk(info)})
+	o := Options{Addr: addr}
+
+	if id, offset, err := Position(t.Context(), o); id != "abc" || offset != 42 || err != nil {
+		t.Errorf("Position: got %q, %d, %v", id, offset, err)
+	}
+	if id, offset, err := CheckedPosition(t.Context(), o); id != "abc" || offset != 42 || !errors.Is(err, ErrDetached) {
+		t.Errorf("CheckedPosition: got %q, %d, %v", id, offset, err)
+	}
+}

@@ -75,7 +75,7 @@ func (s Redis) End(ctx context.Context) (offset int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 
-	id, offset, err := source.Position(ctx, s.Options)
+	id, offset, err := source.CheckedPosition(ctx, s.Options)
 	switch isComparable := id != "" && s.streamID != ""; {
 	case err != nil && !errors.Is(err, source.ErrDetached):
 		return 0, err
