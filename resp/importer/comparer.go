@@ -89,7 +89,7 @@ func (c *comparer) restore(payload []byte) (ok bool) {
 // stream's counters are included only if counts is true.
 func (c *comparer) canonical(counts bool) []byte {
 	kind := c.view("TYPE", "k").Str
-	request := []string{"DUMP", "k"}
+	request := []string{"DUMP", "k"} // Unlike DUMP, JSON.GET has limits, and two errors would compare as equal.
 
 	switch kind {
 	case "set":
@@ -100,8 +100,6 @@ func (c *comparer) canonical(counts bool) []byte {
 		request = []string{"LRANGE", "k", "0", "-1"}
 	case "zset":
 		request = []string{"ZRANGE", "k", "0", "-1", "WITHSCORES"}
-	case "ReJSON-RL":
-		request = []string{"JSON.GET", "k"}
 	case "stream":
 		return appendStreamInfo([]byte(kind), c.view("XINFO", "STREAM", "k", "FULL", "COUNT", "0"), counts)
 	}

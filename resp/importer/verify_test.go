@@ -58,6 +58,8 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 		{[][]string{{"ZADD", "k", "1", "a"}}, [][]string{{"ZADD", "k", "2", "a"}}, false},
 		{[][]string{{"ZADD", "k", "1", "a"}}, [][]string{{"RPUSH", "k", "a", "1"}}, false},
 		{[][]string{{"XADD", "k", "1", "f", "v"}}, [][]string{{"XADD", "k", "1", "f", "w"}}, false},
+		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[2]"}}, false},
+		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"SET", "k", "[1]"}}, false},
 		{expiringField("4000000000000"), [][]string{{"HSET", "k", "a", "1", "b", "2"}}, false},
 		{expiringField("4000000000000"), expiringField("4000000000001"), false},
 		{expiringField("3000000000000"), [][]string{{"HSET", "k", "b", "2"}}, true},
