@@ -138,7 +138,9 @@ func appendStreamInfo(dst []byte, info client.Value, counts bool) []byte {
 		switch field := &pair[1]; pair[0].Str {
 		case "radix-tree-keys", "radix-tree-nodes", "seen-time", "active-time":
 			// Redis replicates neither the layout of a stream nor the times at which its consumers have polled.
-		case "entries-added", "max-deleted-entry-id", "recorded-first-entry-id", "entries-read", "lag":
+		case "entries-read", "lag":
+			// Redis 7.0 does not replicate these statistics, so every stream with an active group would differ.
+		case "entries-added", "max-deleted-entry-id", "recorded-first-entry-id":
 			if counts {
 				dst = appendReply(dst, field)
 			}

@@ -112,8 +112,18 @@ func TestCompareIgnoresOnlyTheUnreplicatedPartsOfStreams(t *testing.T) {
 		return value.AppendRDBStream(nil, s)
 	}
 	entry := func(text string) []byte { return dump(t, []string{"XADD", "k", "1", "seen-time", text}) }
+	group := func(lastID, entriesRead string) []byte {
+		return dump(t, []string{"XADD", "k", "1", "f", "v"}, []string{"XADD", "k", "2", "f", "v"},
+			[]string{"XGROUP", "CREATE", "k", "g", lastID, "ENTRIESREAD", entriesRead})
+	}
 
 	var c comparer
+	if !c.same(group("1", "1"), group("1", "-1")) {
+		t.Error("an unknown count of read entries is a difference")
+	}
+	if c.same(group("1", "-1"), group("2", "-1")) {
+		t.Error("another position of a group is the same")
+	}
 	if !c.same(stream("a", 1), stream("a", 2)) {
 		t.Error("a later poll of a consumer is a difference")
 	}
