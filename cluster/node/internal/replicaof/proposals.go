@@ -155,6 +155,16 @@ func (l *sourceLink) canPropose() bool {
 		(l.inFlight < stretchesMax || size >= l.stretchMax && l.inFlight < fullStretchMax)
 }
 
+// MoveInFlight returns how many of the proposals that cluster.Node.InFlight counts belong to a database move. They must
+// not count against the clients' limit, because a move at full speed would block all writes of this node until its end.
+func (f *Replicator) MoveInFlight() int {
+	l := f.link
+	if l == nil || l.from.Move == 0 || l.largeInFlight {
+		return 0
+	}
+	return l.inFlight
+}
+
 // isBraked reports whether data from the replication source must wait because the cluster is throttling writes. The
 // final phase of a database move is exempt, because little data remains and the database's clients are blocked until
 // the move completes.

@@ -19,3 +19,13 @@ func TestMoveStopsPausingWhenWritesPileUp(t *testing.T) {
 		}
 	}
 }
+
+func TestEntriesOfAMoveAreCountedApart(t *testing.T) {
+	for move, want := range []int{0, fullStretchMax} {
+		f := &Replicator{link: &sourceLink{inFlight: fullStretchMax}}
+		f.link.from.Move = uint64(move)
+		if got := f.MoveInFlight(); got != want {
+			t.Errorf("move %d: %d entries are in flight, want %d", move, got, want)
+		}
+	}
+}
