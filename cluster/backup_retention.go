@@ -120,7 +120,11 @@ func (r *logRetention) tick() {
 	g := r.g
 	now := g.n.proc.now
 	r.sampleMs = min(r.sampleMs, now.UnixMs) // The clock may have been set back.
-	if p := g.n.ArchiveTracker().progress; p.Complete && p.UnixMs > r.sampleMs {
+	safeMs := r.sampleMs
+	if !g.isLeader() { // The archive's time comes from the leader's clock, which may be ahead.
+		safeMs += archiveClockSkew.Milliseconds()
+	}
+	if p := g.n.ArchiveTracker().progress; p.Complete && p.UnixMs > safeMs {
 		r.archived = r.sampleIndex
 		r.sampleIndex, r.sampleMs = g.applied, now.UnixMs
 	}

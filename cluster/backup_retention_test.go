@@ -89,8 +89,23 @@ func TestEveryNodeKeepsWhatTheArchiveLacks(t *testing.T) {
 	c.pass(3, false)
 	expect("during the outage", true)
 
-	c.pass(6, true)
+	c.pass(20, true)
 	expect("after the outage", false)
+}
+
+func TestFollowerWithASlowClockKeepsWhatTheArchiveLacks(t *testing.T) {
+	c := newArchivingCluster(t, 3)
+	archived := c.leader().n.groups.all[1].applied
+	follower := c.node(c.leader().i%3 + 1).n
+	follower.ArchiveTracker().Completed(follower.proc.now.UnixMs + 3000)
+
+	c.write(10)
+	c.pass(5, false)
+	c.snapshotAll()
+
+	if !follower.groups.all[1].hasEntriesAfter(archived) {
+		t.Error("the follower has dropped entries that the archive lacks")
+	}
 }
 
 func TestLogForADeadArchiveHasTheSizeOfTheData(t *testing.T) {
