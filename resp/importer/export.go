@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/internal/address"
 	"github.com/laurocaetano/foxtail/resp/internal/hangup"
+	"github.com/laurocaetano/foxtail/resp/internal/stepsync"
 	link "github.com/laurocaetano/foxtail/resp/source"
 )
 
@@ -115,7 +117,7 @@ func export(ctx context.Context, to link.Options, path string) error {
 	return receiveFile(from, path, began)
 }
 
-func receive(from *link.Link, to *os.File) error {
+func receive(from *link.Link, to io.Writer) error {
 	if err := from.ReceiveCopy(to); err != nil {
 		return fmt.Errorf("the export is incomplete: %w", err)
 	}
@@ -137,7 +139,7 @@ func receiveFile(from *link.Link, path string, began time.Time) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // has no effect after a successful rename
-	err = receive(from, f)
+	err = receive(from, stepsync.NewWriter(f))
 	if err == nil {
 		err = f.Sync()
 	}

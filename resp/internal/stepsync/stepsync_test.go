@@ -1,4 +1,4 @@
-package save
+package stepsync
 
 import (
 	"errors"
