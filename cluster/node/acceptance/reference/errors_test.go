@@ -25,7 +25,8 @@ var errorSections = []struct {
 	}},
 	{"Temporary errors", []errorPrefix{
 		{"MASTERDOWN", "The node found no leader or did not catch up within `failover-hold`, the shard has lost " +
-			"all its data, or a later request of the pipeline overtook the command while its database moved.", "No",
+			"all its data, a later request of the pipeline overtook the command while its database moved, " +
+			"or a later write of the connection has an unknown outcome.", "No",
 			"Yes, preferably on another node. If the error persists, run `foxtail status`."},
 		{"NOMASTERLINK", "`SYNC` or `PSYNC` reached a node whose data may be stale.", "Not a write",
 			"Yes, preferably on another node."},
