@@ -68,7 +68,7 @@ func TestWorkloadsRunWithoutErrors(t *testing.T) {
 	}
 	rows := map[string]int{
 		"applications": 50, "replicated": 10, "slow-disk": 3, "floor": 2, "exporter": 4, "handshakes": 2,
-		"per-gigabyte": 4, "zones": 6,
+		"per-gigabyte": 4, "zones": 8,
 	}
 	opt := smallest(t)
 	opt.everything.keys = opt.keys
