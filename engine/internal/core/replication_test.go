@@ -291,10 +291,12 @@ func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string 
 				v += sorted(members, 2)
 			case "hash":
 				pairs := ask(db, "HGETALL", key).Elems
-				v += sorted(pairs, 2)
-				for i := 0; i < len(pairs); i += 2 {
-					v += ask(db, "HPEXPIRETIME", key, "FIELDS", "1", string(pairs[i].Str)).String()
+				var fields []transcript.Value
+				for pair := range slices.Chunk(pairs, 2) {
+					deadline := ask(db, "HPEXPIRETIME", key, "FIELDS", "1", string(pair[0].Str))
+					fields = append(fields, pair[0], pair[1], deadline)
 				}
+				v += sorted(fields, 3)
 			case "vectorset":
 				for _, m := range ask(db, "VRANGE", key, "-", "+").Elems {
 					name := string(m.Str)
