@@ -55,7 +55,8 @@ func TestStatusSuggestsWorkingStartCommand(t *testing.T) {
 		}
 		_ = again.Wait() // killed: the error says so
 	}()
-	statusSays(t, 0, "^✓", "", c.Nodes[0].Addr())
+	within(t, harness.WaitMax, "the restarted node", repliesWith(c.Nodes[2], "PONG", "PING"))
+	says(t, c.Nodes[0], healthy)
 }
 
 func TestStatusReportsPasswordMismatch(t *testing.T) {

@@ -30,8 +30,22 @@ func judge(n *harness.Node) (health.Report, error) {
 	return health.Judge(nodes), nil
 }
 
-// healthy stands for a report without findings, at level Well, that knows the fault tolerance.
+// healthy stands for a report that satisfies isHealthyApartFromDisks.
 const healthy = "healthy"
+
+// isHealthyApartFromDisks reports whether a cluster serves, knows its fault tolerance, and has no finding except for
+// slow disks. Tests with durable nodes must tolerate that finding, because the host's disk is shared, and a node that
+// lacks CPU time also measures slow fsyncs. A test that needs exit code 0 of foxtail status uses in-memory nodes.
+func isHealthyApartFromDisks(r health.Report) bool {
+	wantLevel := health.Well
+	for _, trouble := range r.Troubles {
+		if trouble.Kind != "disk-slow" {
+			return false
+		}
+		wantLevel = health.Warning
+	}
+	return r.Level == wantLevel && len(r.Outages) == 0 && r.MayFail >= 0
+}
 
 // says waits until the verdict or a finding at a node has a headline with this text.
 func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
@@ -42,7 +56,7 @@ func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 		for _, f := range r.Troubles {
 			headlines += "\n" + f.Headline
 		}
-		if r.Level == health.Well && len(r.Troubles) == 0 && r.MayFail >= 0 {
+		if isHealthyApartFromDisks(r) {
 			headlines = healthy
 		}
 		if err == nil && !strings.Contains(headlines, text) {

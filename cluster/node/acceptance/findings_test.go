@@ -34,8 +34,8 @@ func TestStatusNamesAnExpiredCertificate(t *testing.T) {
 	cert, key := ca.issue("node")
 	port := strconv.Itoa(harness.NewNode(t, "never started").Bus)
 	n := harness.Start(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
-		"--tls-ca-cert-file", ca.file).Nodes[0]
-	statusSays(t, 0, "", "", n.Addr())
+		"--tls-ca-cert-file", ca.file, "--appendonly", "no").Nodes[0]
+	statusSays(t, 0, "^✓", "", n.Addr())
 	ca.life = -time.Minute
 	cert, key = ca.issue("expired")
 	do(t, n, "CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key)

@@ -104,9 +104,16 @@ func TestSlotMigrationLosesNoWritesDuringFailover(t *testing.T) {
 
 func moveSlots(t *testing.T, n *harness.Node, slots string, to int) {
 	t.Helper()
+	isRetry := false
 	for moving := true; moving; {
 		harness.Within(t, harness.WaitMax, "FOXTAIL MOVE SLOTS", func() error {
 			_, err := harness.Ask(n.Addr(), "FOXTAIL", "MOVE", "SLOTS", slots, "TO", strconv.Itoa(to))
+			// On a slow disk, an attempt can time out and still move the slots.
+			if isRetry && err != nil && strings.HasSuffix(err.Error(), "are on shard "+strconv.Itoa(to)) {
+				err = nil
+			}
+			isRetry = true
+
 			if moving = err != nil && strings.Contains(err.Error(), "is moving"); moving { // the node had not heard of all moves when it was asked
 				return nil
 			}

@@ -216,6 +216,19 @@ func TestCheckRejectsLocationsWithoutData(t *testing.T) {
 	}
 }
 
+// awaitFirstEntry waits until a restored node has applied the entry that marks the restore. An earlier backup cannot
+// know when the cluster began, so a restore of that backup asks which cluster is meant.
+func awaitFirstEntry(t *testing.T, n *harness.Node) {
+	t.Helper()
+	n.WaitFor("the entry that marks the restore", func() error {
+		if !strings.Contains(n.Log(), "may have returned to an earlier state") {
+			return fmt.Errorf("%s has not proposed the entry", n.Name)
+		}
+		return nil
+	})
+	do(t, n, "DEL", "absent") // The reply shows that all earlier entries are applied.
+}
+
 // A cluster that is restored, and then recovered, goes on in the old place without an option. A stranger is kept apart.
 func TestBackupLocationSeparatesUnrelatedClusters(t *testing.T) {
 	tier.Slow(t)
@@ -229,7 +242,8 @@ func TestBackupLocationSeparatesUnrelatedClusters(t *testing.T) {
 	second, lost := harness.NewNode(t, "restored"), harness.NewNode(t, "lost")
 	foxtail(t, 0, "restore", dest, "--dir", second.Dir)
 	startRestored(t, second)
-	foxtail(t, 0, "backup", "--from", second.Addr(), dest) // before anything is written there
+	awaitFirstEntry(t, second)
+	foxtail(t, 0, "backup", "--from", second.Addr(), dest) // before any key changes there
 	foxtail(t, 0, "restore", dest, "--dir", t.TempDir())
 	lost.Join = second.Addr()
 	startRestored(t, lost)

@@ -125,3 +125,7 @@ func nameNodes(containers []*container, names []string) (hosts string) {
 	}
 	return hosts
 }
+
+// useTmpfs keeps the container's data in memory, because a slow or full disk of this machine would raise an alert, and
+// change the exit code of foxtail status.
+func (c *container) useTmpfs() { mount(c.t, "tmpfs", c.root+"/data", "tmpfs", 0) }

@@ -68,6 +68,7 @@ type namedHost struct {
 
 func newNamedHost(t *testing.T, name string, zone *sync.Map) *namedHost {
 	h := &namedHost{container: newContainer(t), name: name, zone: zone}
+	h.useTmpfs()
 	write(t, h.root+"/etc/resolv.conf", "search .\nnameserver 127.0.0.53\nnameserver 127.0.0.54\n")
 	return h
 }

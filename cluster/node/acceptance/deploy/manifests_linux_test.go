@@ -34,6 +34,7 @@ func TestComposeMakesACluster(t *testing.T) {
 	var nodes []*container
 	for _, name := range names {
 		c := newContainer(t)
+		c.useTmpfs()
 		for key, value := range file.Services[name].Environment {
 			c.env = append(c.env, key+"="+os.Expand(value, func(string) string { return "secret" }))
 		}
@@ -81,7 +82,7 @@ func startScrapeTargets(t *testing.T) {
 	write(t, hosts, nameNodes(nodes, names))
 	mount(t, hosts, "/etc/hosts", "", syscall.MS_BIND)
 	for _, c := range nodes {
-		mount(t, "tmpfs", c.root+"/data", "tmpfs", 0) // A full disk of this machine would raise an alert.
+		c.useTmpfs()
 		c.run("--join", strings.Join(names, ":6379,")+":6379")
 	}
 	for _, c := range nodes {
