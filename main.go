@@ -55,6 +55,7 @@ func run(args []string) int {
 	if len(args) == 0 {
 		return serve(nil, false)
 	}
+
 	switch name, rest := args[0], args[1:]; {
 	case name == "help" || isHelp(name):
 		return help(rest)
@@ -80,6 +81,7 @@ func run(args []string) int {
 			return access.ExitUsage
 		}
 	}
+
 	return serve(args, false)
 }
 
@@ -166,14 +168,17 @@ func help(topic []string) int {
 				"foxtail help commands or foxtail help directives\n", name, suggestion(name, topicNames()))
 			return access.ExitUsage
 		}
+
 		if command != nil {
 			os.Stderr = os.Stdout // for a pager
 			command([]string{"--help"})
 		}
+
 		if command != nil && text != "" {
 			fmt.Println("\nThere is also a Redis command with this name:")
 		}
 		fmt.Print(text)
+
 		if directive != "" && (command != nil || text != "") {
 			fmt.Println("\nThere is also a directive with this name:")
 		}

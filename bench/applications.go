@@ -36,6 +36,7 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
+
 	matches := 0
 	for _, d := range []deployment{
 		{"one node", b.singles, atLeast(0.6, 0), atLeast(1.25, 0)},
@@ -48,6 +49,7 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
+
 			for _, row := range rows {
 				matches++
 				if row.Unit == "x" {
@@ -55,11 +57,13 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 				}
 			}
 		}
+
 		if count > 0 {
 			b.row(report.Row{Name: fmt.Sprintf("%s: geometric mean of %d rows", d.name, count),
 				Value: math.Exp(logSum / float64(count)), Unit: "x", Goal: d.meanGoal})
 		}
 	}
+
 	if matches == 0 && err == nil {
 		return fmt.Errorf("no row matches %s", chosen)
 	}
@@ -88,17 +92,20 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 		if !chosen.MatchString(name) {
 			continue
 		}
+
 		if all == nil {
 			var err error
 			if all, err = b.startLoaded(ctx, d, copies[0]); err != nil {
 				return nil, fmt.Errorf("preparing %s: %w", name, err)
 			}
 		}
+
 		leader, err := leaderOf(ctx, all[0].servers)
 		if err != nil {
 			return rows, errors.Join(failures, err)
 		}
 		all[0].addr = leader.Addr
+
 		var sides []side
 		for j, who := range all {
 			own := copies[j].Workloads[i]
@@ -111,6 +118,7 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
+
 		row := out.cpuRow(name, d.rowGoal, sides...)
 		ourRate, ourCPU := out.overall(all[0])
 		row.Value = ourCPU / 1000
@@ -120,6 +128,7 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 			b.sample(name, foxtail, metric{"CPU ratio", "", row.Value},
 				metric{"throughput ratio", "", ourRate / theirRate})
 		}
+
 		rows = append(rows, row)
 		b.row(row)
 	}
@@ -167,6 +176,7 @@ func watchBackground(ctx context.Context, who contender) func() ([]metric, error
 	if who.name == redis {
 		pattern = "appendonlydir/*.base.*"
 	}
+
 	seen := map[string]bool{}
 	lastCollections := make([]int, len(who.servers))
 	return func() ([]metric, error) {
@@ -182,6 +192,7 @@ func watchBackground(ctx context.Context, who contender) func() ([]metric, error
 				}
 				seen[file] = true
 			}
+
 			if who.name == redis {
 				continue
 			}

@@ -34,11 +34,13 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, b.fleet.Close()) }()
+
 	began := time.Now()
 	for i, m := range chosen {
 		if ctx.Err() != nil {
 			break
 		}
+
 		b.group, b.rows = m.name, nil
 		b.say("\n[%d/%d] %s: %s", i+1, len(chosen), m.name, m.about)
 		start := time.Now()
@@ -46,6 +48,7 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 		if failed != nil {
 			b.row(report.Row{Name: "the rest of " + m.name, Err: failed})
 		}
+
 		// A failure to clean up or to save is reported at the end, so that the remaining measurements still run.
 		b.failed = errors.Join(b.failed, b.fleet.Stop(), b.write())
 		if b.afterEach != nil {
@@ -53,6 +56,7 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 		}
 		b.say("    %s", time.Since(start).Round(time.Second))
 	}
+
 	b.say("\n%s in all. The results are in %s; docs/reference/benchmarks.md explains the figures",
 		time.Since(began).Round(time.Second), b.out)
 	return errors.Join(ctx.Err(), b.failed)
@@ -88,6 +92,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.reading == 0 {
 		b.reading = time.Duration(b.size(300, 1000)) * time.Millisecond
 	}
+
 	redis, ok := server.Installed("redis-server")
 	if b.redis = ok && !b.alone; !b.redis {
 		redis = "without redis-server: no ratios"
@@ -95,6 +100,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if valkey, ok := server.Installed("valkey-server"); ok && !b.alone {
 		redis += "; " + valkey
 	}
+
 	if b.fleet, err = server.NewFleet(b.tmp, b.port); err != nil {
 		return err
 	}
@@ -107,6 +113,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, b.fleet.Close())
 	}
+
 	if version, ok := server.Installed(b.everything.reference); ok && !b.alone {
 		redis += "; -reference: " + version
 	}
@@ -126,6 +133,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 		"goal: what Foxtail aims at; stretch: a harder goal",
 		"doubts: what the host (steal) or other programs took of the CPU. Measure again when the machine is quiet",
 	}
+
 	for _, fact := range b.book.Facts[1:] {
 		b.say("- %s", fact)
 	}

@@ -32,6 +32,7 @@ func measureBytes(ctx context.Context, b *bench) error {
 		{"after churn", churn, false},
 		{"30 % with a deadline", deadlines, false},
 	}
+
 	var ours, baseline contender
 	for _, shape := range shapes[:b.size(1, len(shapes))] {
 		if shape.fresh {
@@ -43,12 +44,14 @@ func measureBytes(ctx context.Context, b *bench) error {
 				return err
 			}
 		}
+
 		fill := func(addr string) error { return shape.load(ctx, addr, keys) }
 		row := fmt.Sprintf("bytes a key at %s keys, %s", count, shape.name)
 		if err := b.weigh(ctx, &chart, shape.name, row, atMost(0.65, 0.55), keys, fill, ours, baseline); err != nil {
 			return err
 		}
 	}
+
 	b.book.Chart(chart)
 	return nil
 }

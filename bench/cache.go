@@ -42,22 +42,26 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 	if err != nil {
 		return err
 	}
+
 	keys := 4 * memory / valueSize
 	spared, err := addSpared(ctx, nodes[0], keys/1000)
 	if err != nil {
 		return err
 	}
+
 	use := load.Cache{Clients: 50, Pipeline: 16, Keys: keys, Size: valueSize}
 	rate := func(who string, addrs ...string) (float64, error) {
 		use.Addrs, use.Requests = addrs, 3*keys
 		if _, err := use.Run(ctx); err != nil { // warm-up: fills the cache and its access statistics
 			return 0, fmt.Errorf("%s: %w", who, err)
 		}
+
 		use.Requests = keys
 		hits, err := use.Run(ctx)
 		b.book.Sample(report.Sample{Group: b.group, Cell: policy, Who: who, Round: 1, Metric: "hits", Unit: "%", Value: 100 * hits})
 		return 100 * hits, err
 	}
+
 	ours, err := rate(foxtail, nodes[0].Addr, nodes[1].Addr, nodes[2].Addr)
 	if err != nil {
 		return err
@@ -72,6 +76,7 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 		row.Value, row.Goal, row.Theirs = beside-ours, atMost(2, 0), fmt.Sprintf("redis %.1f %%", beside)
 	}
 	b.row(row)
+
 	left, err := client.Ask(ctx, nodes[1].Addr, nil, append([]string{"EXISTS"}, spared...))
 	if err != nil {
 		return err
@@ -79,6 +84,7 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 	if int(left.Int) != len(spared) {
 		return fmt.Errorf("%d of %d locks and change streams are left", left.Int, len(spared))
 	}
+
 	largest := int64(0)
 	for _, n := range nodes {
 		size, err := n.PeakRSS()

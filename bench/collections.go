@@ -26,6 +26,7 @@ func measureCollections(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	text := fmt.Sprintf("%s; %s\n", time.Now().UTC().Format(time.DateOnly), server.Describe())
 	var others [2]string // the binaries of Redis and Valkey; empty if absent
 	for i, program := range []string{cmp.Or(b.everything.reference, "redis-server"), "valkey-server"} {
@@ -38,12 +39,14 @@ func measureCollections(ctx context.Context, b *bench) error {
 	}
 	text += "Resident bytes per key, and per element in parentheses. The ratio is Foxtail's memory to Redis'.\n\n" +
 		"| Data | Elements | Foxtail | Redis | Valkey | Ratio |\n|---|---|---|---|---|---|\n"
+
 	logSum, count := 0.0, 0
 	for _, row := range sizes.Rows() {
 		name := fmt.Sprintf("%s, %d", row.Name, row.Elements)
 		if !chosen.MatchString(name) {
 			continue
 		}
+
 		perKey, err := b.weighRow(ctx, row, others)
 		if err := cmp.Or(b.fleet.Stop(), ctx.Err()); err != nil {
 			return err
@@ -52,23 +55,27 @@ func measureCollections(ctx context.Context, b *bench) error {
 			b.row(report.Row{Name: name, Err: err})
 			continue
 		}
+
 		text += collectionLine(row, perKey)
 		for i, who := range []string{foxtail, redis, "valkey"} {
 			if perKey[i] > 0 {
 				b.sample(name, who, metric{"resident", "bytes", perKey[i]})
 			}
 		}
+
 		var theirs []float64
 		if others[0] != "" {
 			theirs, logSum, count = perKey[1:2], logSum+math.Log(perKey[0]/perKey[1]), count+1
 		}
 		b.row(ratioRow(name, atMost(1.25, 0), "bytes", contender{}, perKey[:1], contender{name: redis}, theirs))
 	}
+
 	if count > 0 {
 		mean := math.Exp(logSum / float64(count))
 		text += fmt.Sprintf("\nGeometric mean of %d rows: %.2f\n", count, mean)
 		b.row(report.Row{Name: "geometric mean", Value: mean, Unit: "x", Goal: atMost(1.0, 0)})
 	}
+
 	fmt.Print(text)
 	return errors.Join(os.MkdirAll(b.out, 0o755),
 		os.WriteFile(filepath.Join(b.out, collectionsFile), []byte(text), 0o644))

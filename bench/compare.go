@@ -121,6 +121,7 @@ func (b *bench) alternate(ctx context.Context, cell string, all []contender, rea
 			}
 		}
 	}
+
 	meter := server.Watch(processes)
 	for round := range b.rounds {
 		for _, who := range all {
@@ -134,6 +135,7 @@ func (b *bench) alternate(ctx context.Context, cell string, all []contender, rea
 			if err != nil {
 				return out, fmt.Errorf("%s: %w", who.name, err)
 			}
+
 			for _, m := range metrics {
 				key := who.name + " " + m.name
 				out.values[key] = append(out.values[key], m.value)
@@ -141,6 +143,7 @@ func (b *bench) alternate(ctx context.Context, cell string, all []contender, rea
 			}
 		}
 	}
+
 	noise, err := meter.Stop()
 	out.noise = noise.String()
 	return out, err
@@ -230,6 +233,7 @@ func (b *bench) read(ctx context.Context, c cell, who contender) ([]metric, erro
 			return nil, err
 		}
 	}
+
 	before, err := server.Used(who.processes)
 	if err != nil {
 		return nil, err
@@ -245,6 +249,7 @@ func (b *bench) read(ctx context.Context, c cell, who contender) ([]metric, erro
 	if err != nil {
 		return nil, err
 	}
+
 	cpu, busiest, client := after.Since(before, c.Threads)
 	return []metric{
 		{throughput, "1/s", r.PerSecond()}, {serverCPU, "ns/op", float64(cpu) / float64(r.Ops)},
@@ -293,11 +298,13 @@ func (b *bench) compare(ctx context.Context, c cell, chart *report.Chart, baseli
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	for _, e := range entries {
 		if err != nil {
 			b.row(report.Row{Name: e.row + c.name, Err: err})
 			continue
 		}
+
 		b.row(out.closedRow(e.row+c.name, e.goal, e.contender, baseline))
 		faster := ratio(out.of(e.contender, throughput), out.of(baseline, throughput))
 		switch {

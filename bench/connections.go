@@ -26,12 +26,14 @@ func measureConnections(ctx context.Context, b *bench) error {
 		return err
 	}
 	with.name = "among idle ones"
+
 	var conns []net.Conn
 	defer func() {
 		for _, c := range conns {
 			c.Close()
 		}
 	}()
+
 	weights := []float64{0, 0}
 	for i, who := range []contender{with, baseline} {
 		if who.addr == "" {
@@ -41,10 +43,12 @@ func measureConnections(ctx context.Context, b *bench) error {
 		if who.name == redis { // its maxclients is 10,000
 			n = idle / 2
 		}
+
 		before, err := who.processes[0].RSS()
 		if err != nil {
 			return err
 		}
+
 		for range n {
 			c, err := net.Dial("tcp", who.addr)
 			if err != nil {
@@ -58,6 +62,7 @@ func measureConnections(ctx context.Context, b *bench) error {
 				return err
 			}
 		}
+
 		after, err := who.processes[0].RSS()
 		if err != nil {
 			return err
@@ -65,11 +70,13 @@ func measureConnections(ctx context.Context, b *bench) error {
 		weights[i] = float64(after-before) / float64(n)
 		b.book.Sample(report.Sample{Group: b.group, Cell: "idle connection", Who: who.name, Round: 1, Metric: "resident", Unit: "bytes", Value: weights[i]})
 	}
+
 	row := report.Row{Name: "memory of an idle connection", Value: weights[0] / 1024, Unit: "KB", Goal: atMost(4, 1)}
 	if weights[1] > 0 {
 		row.Theirs = fmt.Sprintf("%s %s KB", redis, report.Figure(weights[1]/1024))
 	}
 	b.row(row)
+
 	for _, test := range []string{"get", "set"} {
 		for _, p := range []int{1, 16} {
 			alone := at("alone", without)

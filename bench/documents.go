@@ -51,6 +51,7 @@ func (b *bench) weighDocuments(ctx context.Context, name string, text func(i int
 		if err != nil {
 			return err
 		}
+
 		before, err := usedMemory(ctx, node)
 		if err != nil {
 			return err
@@ -65,15 +66,18 @@ func (b *bench) weighDocuments(ctx context.Context, name string, text func(i int
 		if err != nil {
 			return err
 		}
+
 		weights[kind] = (after - before) / float64(b.keys)
 		if err := b.fleet.Stop(); err != nil {
 			return err
 		}
 	}
+
 	size := 0.0
 	for i := range b.keys {
 		size += float64(len(text(i))) / float64(b.keys)
 	}
+
 	ours, row := contender{name: foxtail}, "used_memory of "+name+" with its key, compared with "
 	b.row(ratioRow(row+"its text", atMost(1, 0), "bytes", ours, weights[:1], contender{name: "text"}, []float64{size}))
 	b.row(ratioRow(row+"a string", report.Goal{}, "bytes", ours, weights[:1], contender{name: "SET"}, weights[1:]))

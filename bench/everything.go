@@ -39,6 +39,7 @@ func measureEverything(ctx context.Context, b *bench) (err error) {
 	if opt.Rows, err = regexp.Compile(b.everything.rows); err != nil {
 		return err
 	}
+
 	opt.Reference = b.everything.reference
 	if b.alone {
 		opt.Reference = ""
@@ -49,6 +50,7 @@ func measureEverything(ctx context.Context, b *bench) (err error) {
 			return err
 		}
 	}
+
 	table, err := everything.Run(ctx, opt)
 	if table == nil {
 		return err
@@ -56,6 +58,7 @@ func measureEverything(ctx context.Context, b *bench) (err error) {
 	text := fmt.Sprintf("%s; %s\nMedians of %d pairs of readings of %s\n%s", time.Now().UTC().Format(time.DateOnly),
 		server.Describe(), opt.Rounds, opt.Reading, table)
 	fmt.Print(text)
+
 	for _, r := range table.Results {
 		baseline := redis
 		if r.Plain {
@@ -65,11 +68,13 @@ func measureEverything(ctx context.Context, b *bench) (err error) {
 			b.sample(r.Name, baseline, metric{"ratio", "", r.Ratio})
 		}
 	}
+
 	if mean, worst, count := table.Summary(); count > 0 {
 		b.row(report.Row{Name: fmt.Sprintf("geometric mean of %d rows", count), Value: mean, Unit: "x",
 			Goal: atLeast(1.15, 0)})
 		b.row(report.Row{Name: "worst row: " + worst.Name, Value: worst.Ratio, Unit: "x", Goal: atLeast(0.6, 0)})
 	}
+
 	return errors.Join(err, table.Err(), os.MkdirAll(b.out, 0o755),
 		os.WriteFile(filepath.Join(b.out, everythingFile), []byte(text), 0o644))
 }

@@ -23,6 +23,7 @@ func measureFailover(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	kills := b.size(3, 30)
 	const clients = 12
 	writers := make([]*writer, clients)
@@ -34,6 +35,7 @@ func measureFailover(ctx context.Context, b *bench) error {
 		writers[i] = &writer{nodes: nodes, at: i % len(nodes)}
 		wg.Go(func() { writers[i].run(loadCtx) })
 	}
+
 	chart := report.Chart{File: "failover", Title: fmt.Sprintf("kill -9 of the leader under load, %d times", kills), X: "outages, shortest first", Y: "ms"}
 	var outages []float64
 	meter := server.Watch(nil)
@@ -50,10 +52,12 @@ func measureFailover(ctx context.Context, b *bench) error {
 		return err
 	}
 	noise.Others = 0 // restarted nodes would be counted as other programs
+
 	for i := range outages {
 		chart.Point("longest wait of a client", report.Point{X: float64(i + 1), Y: report.Quantile(outages, float64(i+1)/float64(kills))})
 	}
 	b.book.Chart(chart)
+
 	text := fmt.Sprintf("%s–%s ms", report.Figure(report.Quantile(outages, 0)), report.Figure(report.Quantile(outages, 1)))
 	b.row(report.Row{Name: fmt.Sprintf("outage of a client, median of %d kills", kills), Value: report.Median(outages), Unit: "ms", Goal: atMost(400, 150), Ours: text, Noise: noise.String()})
 	b.row(report.Row{Name: "the same, p99", Value: report.Quantile(outages, 0.99), Unit: "ms", Goal: atMost(800, 400), Ours: text, Noise: noise.String()})
@@ -67,6 +71,7 @@ func killLeader(ctx context.Context, nodes []*server.Server, writers []*writer) 
 	if err != nil {
 		return 0, err
 	}
+
 	killed := time.Now()
 	if err := leader.Kill(); err != nil {
 		return 0, err
@@ -79,6 +84,7 @@ func killLeader(ctx context.Context, nodes []*server.Server, writers []*writer) 
 		}
 		outage = max(outage, gap)
 	}
+
 	if err := leader.Process.Start(); err != nil {
 		return 0, err
 	}
@@ -87,6 +93,7 @@ func killLeader(ctx context.Context, nodes []*server.Server, writers []*writer) 
 			return 0, err
 		}
 	}
+
 	select { // a restarted voter does not take part in elections for a while
 	case <-ctx.Done():
 	case <-time.After(betweenKills):
@@ -142,6 +149,7 @@ func (w *writer) session(ctx context.Context) {
 		return
 	}
 	defer c.Close()
+
 	replies, rnd, set := load.NewReader(c), rand.New(rand.NewPCG(rand.Uint64(), 0)), load.Set(10_000, 64)
 	var buf []byte
 	for ctx.Err() == nil {
@@ -158,6 +166,7 @@ func (w *writer) session(ctx context.Context) {
 			}
 			return
 		}
+
 		w.mu.Lock()
 		w.acks = append(w.acks, time.Now())
 		w.mu.Unlock()
@@ -173,6 +182,7 @@ func (w *writer) recovered(ctx context.Context, killed time.Time) (gap time.Dura
 		w.mu.Lock()
 		acks := w.acks
 		w.mu.Unlock()
+
 		last, gapEnd := killed, killed
 		gap = 0
 		for i := len(acks) - 1; i >= 0 && acks[i].After(killed); i-- {
@@ -187,11 +197,13 @@ func (w *writer) recovered(ctx context.Context, killed time.Time) (gap time.Dura
 				last = acks[i]
 			}
 		}
+
 		// A follower may briefly keep acknowledging writes that were committed before the kill, so the first replies
 		// do not prove recovery.
 		if gap > 0 && last.Sub(gapEnd) > settle && time.Since(killed) > 2*settle {
 			return gap, nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return 0, ctx.Err()

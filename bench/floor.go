@@ -29,6 +29,7 @@ func measureFloor(ctx context.Context, b *bench) error {
 	if err := keys.load(ctx, ours); err != nil {
 		return err
 	}
+
 	for _, c := range []struct {
 		name    string
 		clients int
@@ -39,6 +40,7 @@ func measureFloor(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
+
 		row := ratioRow(c.name+": CPU time relative to the floor", atMost(c.goal, 0), "ns",
 			ours, out.of(ours, serverCPU), floor, out.of(floor, serverCPU))
 		row.Noise = out.noise
@@ -58,6 +60,7 @@ func (b *bench) startFloor(ctx context.Context) (floor contender, err error) {
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", binary, source).CombinedOutput(); err != nil {
 		return floor, fmt.Errorf("building the floor: %w\n%s", err, out)
 	}
+
 	ports, err := b.fleet.Ports(3)
 	if err != nil {
 		return floor, err
@@ -73,6 +76,7 @@ func (b *bench) startFloor(ctx context.Context) (floor contender, err error) {
 			return floor, err
 		}
 		floor.processes = append(floor.processes, p)
+
 		err = await(ctx, func() error {
 			conn, err := net.Dial("tcp", args[0])
 			if err != nil {

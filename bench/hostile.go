@@ -90,6 +90,7 @@ func measureHostile(ctx context.Context, b *bench) error {
 			}
 		}
 	}
+
 	chart := latencyChart("hostile", "GET of one client while another is hard on the server")
 	once := *b // each attack is long enough by itself
 	once.rounds = 1
@@ -99,6 +100,7 @@ func measureHostile(ctx context.Context, b *bench) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+
 		row.Noise, row.Err = out.noise, err
 		if r, ok := results[foxtail]; ok {
 			row.Value, row.Ours = millis(r.P(99.9)), extremes(r)
@@ -109,6 +111,7 @@ func measureHostile(ctx context.Context, b *bench) error {
 		}
 		b.row(row)
 	}
+
 	b.book.Chart(chart)
 	return nil
 }

@@ -53,6 +53,7 @@ func measureHTTP(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	byHTTP := func(line string, body []byte) []byte { return load.HTTPRequest(line, node.token, body) }
 	small, large := strings.Repeat("x", 64), bytes.Repeat([]byte("x"), 16<<20)
 	set, get := client.AppendCommand(nil, "SET", "key", small), client.AppendCommand(nil, "GET", "key")
@@ -84,6 +85,7 @@ func measureHTTP(ctx context.Context, b *bench) error {
 				readings[i] = append(readings[i], v)
 			}
 		}
+
 		ours, plain := report.Median(readings[0]), report.Median(readings[1])
 		b.row(report.Row{Name: x.name, Value: ours / plain, Unit: "x", Goal: x.goal,
 			Ours: report.Amount(ours, x.unit), Theirs: "Redis protocol " + report.Amount(plain, x.unit)})

@@ -18,6 +18,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 				return err
 			}
 		}
+
 		began := time.Now()
 		node, err := b.fleet.StartFoxtail(ctx)
 		if err != nil {
@@ -27,12 +28,14 @@ func measureIdle(ctx context.Context, b *bench) error {
 		b.book.Sample(report.Sample{Group: b.group, Cell: "start", Who: foxtail, Round: i + 1, Metric: "time", Unit: "ms", Value: starts[i]})
 	}
 	b.row(report.Row{Name: "start to first PONG, empty, on disk: median", Value: report.Median(starts), Unit: "ms", Goal: atMost(50, 20)})
+
 	rss, err := last.RSS()
 	if err != nil {
 		return err
 	}
 	b.sample("empty", foxtail, metric{"resident", "MB", float64(rss) / (1 << 20)})
 	b.row(report.Row{Name: "resident memory, empty", Value: float64(rss) / (1 << 20), Unit: "MB", Goal: atMost(25, 15)})
+
 	three, err := b.fleet.StartThree(ctx)
 	if err != nil {
 		return err
@@ -41,6 +44,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	text := ""
 	for _, who := range []contender{baseline, at("one node", last), at("the leader of three nodes", three[0]), at("a follower", three[1])} {
 		if who.addr == "" {
@@ -51,6 +55,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 			return err
 		}
 		b.book.Sample(report.Sample{Group: b.group, Cell: "idle", Who: who.name, Round: 1, Metric: "CPU", Unit: "% of a core", Value: share})
+
 		if who.name == redis {
 			text = redis + " " + report.Figure(share) + " %"
 			continue

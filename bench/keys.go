@@ -25,6 +25,7 @@ func measureKeys(ctx context.Context, b *bench) error {
 		return err
 	}
 	profiles := server.Local(ports[0])
+
 	var all []contender // a node and a baseline for each count
 	var biggest *server.Server
 	keys := map[string]int{}
@@ -40,6 +41,7 @@ func measureKeys(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
+
 		for _, who := range []contender{at(foxtail, biggest), baseline} {
 			if who.addr != "" {
 				if err := load.Fill(ctx, who.addr, n, 64); err != nil {
@@ -51,6 +53,7 @@ func measureKeys(ctx context.Context, b *bench) error {
 			all = append(all, who)
 		}
 	}
+
 	for _, test := range []string{"get", "set"} {
 		chart := report.Chart{File: "keys-" + test, Title: display(test) + " in memory by the number of keys, pipeline 16", X: "keys", Y: "requests per second", LogX: true, Ticks: floats(counts)}
 		for _, p := range []int{1, 16} {
@@ -63,6 +66,7 @@ func measureKeys(ctx context.Context, b *bench) error {
 			if err != nil {
 				return err
 			}
+
 			least, most := all[0], all[len(all)-2]
 			name := fmt.Sprintf("%s at %s keys, compared with %s", c.name, report.Count(float64(keys[most.name])), report.Count(float64(keys[least.name])))
 			b.row(out.closedRow(name, atLeast(0.75, 0.9), most, least))
@@ -74,6 +78,7 @@ func measureKeys(ctx context.Context, b *bench) error {
 		}
 		b.book.Chart(chart)
 	}
+
 	return b.collector(ctx, profiles, biggest, counts[len(counts)-1])
 }
 
@@ -91,6 +96,7 @@ func (b *bench) collector(ctx context.Context, profiles string, node *server.Ser
 	}
 	work := millis(full - plain)
 	b.row(report.Row{Name: fmt.Sprintf("full collection at %s keys: CPU", report.Count(float64(keys))), Value: max(work, 0), Unit: "ms", Goal: atMost(100, 30)})
+
 	before, err := node.CPU()
 	if err != nil {
 		return err
@@ -99,11 +105,13 @@ func (b *bench) collector(ctx context.Context, profiles string, node *server.Ser
 	if err != nil {
 		return err
 	}
+
 	c := b.cell("set", 16)
 	c.Keys, c.Requests = keys, b.size(200_000, 3_000_000)
 	if _, err := b.read(ctx, c, at(foxtail, node)); err != nil {
 		return err
 	}
+
 	_, gcAfter, err := heapPage(ctx, profiles, "debug=1", node)
 	if err != nil {
 		return err
@@ -112,6 +120,7 @@ func (b *bench) collector(ctx context.Context, profiles string, node *server.Ser
 	if err != nil {
 		return err
 	}
+
 	share := 100 * (gcAfter - gcBefore) / (after - before).Seconds()
 	b.row(report.Row{Name: "collector's share of CPU under SET P16", Value: share, Unit: "%", Goal: atMost(3, 1)})
 	return nil
@@ -126,6 +135,7 @@ func heapPage(ctx context.Context, addr, query string, node *server.Server) (cos
 	if err != nil {
 		return 0, 0, err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/debug/pprof/heap?"+query, nil)
 	if err != nil {
 		return 0, 0, err
@@ -139,10 +149,12 @@ func heapPage(ctx context.Context, addr, query string, node *server.Server) (cos
 	if err != nil {
 		return 0, 0, err
 	}
+
 	after, err := node.CPU()
 	if err != nil {
 		return 0, 0, err
 	}
+
 	fields := map[string]float64{}
 	for _, m := range gcFields.FindAllSubmatch(text, -1) {
 		if fields[string(m[1])], err = strconv.ParseFloat(string(m[2]), 64); err != nil {
@@ -152,6 +164,7 @@ func heapPage(ctx context.Context, addr, query string, node *server.Server) (cos
 	if len(fields) != 2 {
 		return 0, 0, fmt.Errorf("the heap profile's page lacks the collector's figures: %.200q", text)
 	}
+
 	// GCCPUFraction is relative to the time of all cores from the process start to the last collection.
 	age := time.Unix(0, int64(fields["LastGC"])).Sub(node.Began).Seconds()
 	return after - before, fields["GCCPUFraction"] * age * float64(runtime.NumCPU()), nil

@@ -96,6 +96,7 @@ func compareCPU(ctx context.Context, b *bench, c cell, goal float64, ours, basel
 			return fmt.Errorf("%s: %w", who.name, err)
 		}
 	}
+
 	out, err := b.alternate(ctx, c.name, all, func(who contender) ([]metric, error) {
 		metrics, err := b.read(ctx, c, who)
 		if err != nil {
@@ -106,6 +107,7 @@ func compareCPU(ctx context.Context, b *bench, c cell, goal float64, ours, basel
 	if err != nil {
 		return err
 	}
+
 	row := ratioRow(c.name+", by CPU time", atLeast(goal, 0), "/s", ours, out.of(ours, perCPU),
 		baseline, out.of(baseline, perCPU))
 	row.Noise = out.noise
@@ -127,9 +129,11 @@ func largeDurable(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
+
 		row := out.closedRow(c.name, atLeast(v.goal, 0), sides[0], sides[1])
 		row.Noise = "" // the meter takes servers that start during a reading for other programs
 		b.row(row)
+
 		written := report.Median(out.of(sides[0], writtenPerByte))
 		row = report.Row{Name: c.name + ", bytes written per byte", Goal: atMost(2, 0), Value: written, Unit: "bytes",
 			Ours: report.Figure(written)}

@@ -30,6 +30,7 @@ func measureOne(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	one, three, baseline, err := b.durable(ctx)
 	if err != nil {
 		return err
@@ -139,6 +140,7 @@ func (b *bench) atHalfLoad(ctx context.Context, test string, cmd load.Command, c
 	if err != nil {
 		return err
 	}
+
 	rate := report.Median(out.of(fastest, throughput)) / 2
 	results, out, err := b.open(ctx, chart.Title, all, func(who contender) (load.Result, error) {
 		return load.Open{Addr: who.addr, Clients: 50, Rate: rate, Command: cmd, For: 2 * b.reading, Skip: b.reading / 5}.Run(ctx)
@@ -146,6 +148,7 @@ func (b *bench) atHalfLoad(ctx context.Context, test string, cmd load.Command, c
 	if err != nil {
 		return err
 	}
+
 	what, _, _ := strings.Cut(chart.Title, ", 50 clients")
 	for _, who := range all {
 		if r, ok := results[who.name]; ok {

@@ -63,6 +63,7 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 	if l.backups, err = b.fleet.Dir(); err != nil {
 		return err
 	}
+
 	peaks, stopPeaks := startPeaks()
 	defer stopPeaks()
 	l.testCluster = testCluster{fleet: b.fleet, peaks: peaks, directives: slices.Concat(
@@ -71,6 +72,7 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 		l.directives = append(l.directives, "--appendonly", "no")
 	}
 	defer func() { err = errors.Join(l.exceeded, err, l.destroy(), os.RemoveAll(l.backups)) }()
+
 	for _, step := range []struct {
 		name string
 		run  lifecycleStep
@@ -98,6 +100,7 @@ func (l *lifecycle) step(ctx context.Context, name string, run lifecycleStep) er
 	ctx, cancel := context.WithTimeout(ctx, l.stepTimeMax)
 	defer cancel()
 	ctx, l.fail = context.WithCancelCause(ctx)
+
 	l.peaks.reset()
 	began, written := time.Now(), l.data.written.Load()
 	changed, err := run(ctx)
@@ -109,11 +112,13 @@ func (l *lifecycle) step(ctx context.Context, name string, run lifecycleStep) er
 		err = context.Cause(ctx)
 	}
 	took := time.Since(began)
+
 	if err = errors.Join(err, l.reportPeaks(name)); err != nil {
 		return err
 	}
 	l.b.row(report.Row{Name: name + ": time", Value: took.Seconds(), Unit: "s",
 		Ours: fmt.Sprintf("%.0f MB overwritten", float64(l.data.written.Load()-written)/megabyte)})
+
 	for _, m := range changed {
 		if err := l.data.verify(ctx, m.Addr); err != nil {
 			return fmt.Errorf("verifying %s: %w", m.name, errors.Join(err, context.Cause(ctx)))
@@ -201,17 +206,20 @@ func (l *lifecycle) catchUp(ctx context.Context) ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	leave, comeBack := l.kill, l.start
 	if !l.durable {
 		leave = func(m *member) error { return syscall.Kill(m.PID(), syscall.SIGSTOP) }
 		comeBack = func(m *member) error { return syscall.Kill(m.PID(), syscall.SIGCONT) }
 	}
+
 	if err := leave(follower); err != nil {
 		return nil, err
 	}
 	if err := l.compactLogs(ctx, leader, l.running[1]); err != nil {
 		return nil, err
 	}
+
 	if err := comeBack(follower); err != nil {
 		return nil, err
 	}
@@ -231,6 +239,7 @@ func (l *lifecycle) compactLogs(ctx context.Context, members ...*member) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range members {
 		for {
 			first, err := infoNumber(ctx, &m.Server, "raft", "raft_first_index")
@@ -275,6 +284,7 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	killed, err := l.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -283,6 +293,7 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 	if err := l.kill(killed); err != nil {
 		return nil, err
 	}
+
 	leader, err := l.leader(ctx)
 	if err == nil {
 		err = l.awaitApplied(ctx, receiver, leader)
@@ -293,6 +304,7 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 	if err := l.removeKilled(ctx, leader, id); err != nil {
 		return nil, err
 	}
+
 	sizes, err := receiver.snapshots()
 	if err != nil {
 		return nil, err

@@ -111,6 +111,7 @@ func (d *dataset) load(ctx context.Context, node *server.Server) error {
 			return err
 		}
 	}
+
 	for {
 		used, err := countedMemory(ctx, node)
 		if err != nil {
@@ -123,6 +124,7 @@ func (d *dataset) load(ctx context.Context, node *server.Server) error {
 		if missing < 100 {
 			return nil
 		}
+
 		d.filler.versions = append(d.filler.versions, make([]int, missing/2)...)
 		if err := send(d.filler, have); err != nil {
 			return err
@@ -198,6 +200,7 @@ func (d *dataset) verify(ctx context.Context, addr string) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
 	replies := bufio.NewReaderSize(conn, 256<<10)
 	for _, p := range d.parts {
 		batch := max(1, min(200, 1_000_000/p.size))
@@ -207,6 +210,7 @@ func (d *dataset) verify(ctx context.Context, addr string) error {
 			}
 		}
 	}
+
 	for writer, want := range d.rounds {
 		v, err := client.Ask(ctx, addr, nil, []string{"GET", counterKey(writer)})
 		if err != nil {

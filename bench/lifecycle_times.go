@@ -32,6 +32,7 @@ func measurePerGigabyte(ctx context.Context, b *bench) (err error) {
 	}
 	peaks, stopPeaks := startPeaks()
 	defer stopPeaks()
+
 	data := applications.Mixed(2 * cmp.Or(b.everything.keys, 1_000_000))
 	t := &copyTimes{
 		testCluster: testCluster{fleet: b.fleet, peaks: peaks, directives: data.Directives()},
@@ -41,6 +42,7 @@ func measurePerGigabyte(ctx context.Context, b *bench) (err error) {
 	if err := t.load(ctx, data); err != nil {
 		return fmt.Errorf("loading the data: %w", err)
 	}
+
 	for _, operation := range []struct {
 		name         string
 		prepare, run func(context.Context) error

@@ -77,23 +77,27 @@ func (l *lifecycle) compareWrites(ctx context.Context, leader *member, name stri
 			return nil
 		}
 	}
+
 	var rates, heldShares [3]float64
 	for i, during := range []func() error{idle, work, idle} {
 		heldBefore, err := leader.brakeTime(ctx)
 		if err != nil {
 			return err
 		}
+
 		began, written := time.Now(), l.data.written.Load()
 		if err := during(); err != nil {
 			return err
 		}
 		rates[i] = float64(l.data.written.Load()-written) / megabyte / time.Since(began).Seconds()
+
 		held, err := leader.brakeTime(ctx)
 		if err != nil {
 			return err
 		}
 		heldShares[i] = (held - heldBefore).Seconds() / time.Since(began).Seconds()
 	}
+
 	if usual := (rates[0] + rates[2]) / 2; usual > 0 {
 		l.b.row(report.Row{Name: l.mode + ", " + name + ": share of the write throughput", Value: rates[1] / usual,
 			Ours: fmt.Sprintf("%.1f MB/s before, %.1f during, %.1f after; backpressure for %.0f %% of the time",

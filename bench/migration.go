@@ -44,11 +44,13 @@ func migrate(ctx context.Context, b *bench, faults bool) error {
 	if err := load.Each(ctx, redis.Addr, keys, migratedKey); err != nil {
 		return err
 	}
+
 	m.load = startMigrationLoad(ctx, redis.Addr)
 	defer m.load.stop()
 	if m.nodes, err = b.fleet.StartThree(ctx); err != nil {
 		return err
 	}
+
 	steps := []func(context.Context) error{
 		m.followRedis, m.lag, m.compare, m.takeOver, m.checkWrites,
 		m.followCluster, m.compare, m.giveBack, m.checkWrites,

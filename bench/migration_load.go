@@ -119,6 +119,7 @@ func (w *migrationWriter) run(ctx context.Context) {
 		if seq%2 == 0 {
 			key, request = "", sharedWrite(rnd, value)
 		}
+
 		for try := 0; ctx.Err() == nil; try++ {
 			w.load.paused.RLock()
 			servers := *w.load.servers.Load()
@@ -131,12 +132,14 @@ func (w *migrationWriter) run(ctx context.Context) {
 				conn, _ = net.DialTimeout("tcp", addr, time.Second) // it is tried again
 				replies = load.NewReader(conn)
 			}
+
 			done := conn != nil && w.write(conn, replies, request, key, value)
 			if !done && conn != nil {
 				conn.Close()
 				conn = nil
 			}
 			w.load.paused.RUnlock()
+
 			if done {
 				break
 			}
@@ -144,6 +147,7 @@ func (w *migrationWriter) run(ctx context.Context) {
 		}
 		<-pace.C
 	}
+
 	if conn != nil {
 		conn.Close()
 	}

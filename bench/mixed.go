@@ -28,6 +28,7 @@ func measureMixed(ctx context.Context, b *bench) error {
 	if three[0].Raft(ctx)["role"] == "leader" {
 		follower = at(follower.name, three[1])
 	}
+
 	for _, who := range []contender{one, follower} {
 		for _, x := range []struct {
 			commands string

@@ -47,6 +47,7 @@ func (b *bench) repeat(ctx context.Context, cell string, clients int, sides ...s
 		if s.background == nil {
 			s.background = func() ([]metric, error) { return nil, nil }
 		}
+
 		_, err := s.run(b.reading / 3)
 		if err == nil && s.settle != nil {
 			err = s.settle()
@@ -54,9 +55,11 @@ func (b *bench) repeat(ctx context.Context, cell string, clients int, sides ...s
 		if err != nil {
 			return readings{}, fmt.Errorf("%s: %w", s.name, err)
 		}
+
 		all = append(all, s.contender)
 		connected[s.name] = s
 	}
+
 	return b.alternate(ctx, cell, all, func(who contender) ([]metric, error) {
 		return connected[who.name].sample(b.reading)
 	})

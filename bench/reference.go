@@ -63,6 +63,7 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 	if !b.hasReference() {
 		return []contender{ours}, nil
 	}
+
 	// The minimum size for a rewrite is Foxtail's default, which is higher than Redis'. A full resynchronization would
 	// skip work that is to be measured.
 	directives = slices.Concat([]string{
@@ -81,6 +82,7 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 			directives = append(directives, "--replicaof", host, port)
 		}
 	}
+
 	theirs := at(redis, servers...)
 	theirs.settle = func() error {
 		if err := servers[0].Replicated(ctx, 2); err != nil {

@@ -39,15 +39,18 @@ func measureReplicated(ctx context.Context, b *bench) (failures error) {
 	if err != nil {
 		return err
 	}
+
 	var members []*server.Server
 	if _, ok := server.Installed(etcd); ok && !b.alone {
 		members, failures = b.startLoadedEtcd(ctx)
 	}
+
 	for _, l := range replicatedLoads {
 		leader, err := leaderOf(ctx, all[0].servers)
 		if err != nil {
 			return err
 		}
+
 		var sides []side
 		for _, who := range append(roles(all[0], leader), all[1:]...) {
 			sides = append(sides, side{contender: who, operation: l.operation(keys, false)})
@@ -59,15 +62,18 @@ func measureReplicated(ctx context.Context, b *bench) (failures error) {
 		if members != nil && l.pipeline == 1 {
 			sides = append(sides, b.etcdSide(ctx, at(etcd, members...), l))
 		}
+
 		out, err := b.repeat(ctx, l.name, l.clients, sides...)
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", l.name, err))
 			continue
 		}
+
 		for _, s := range sides {
 			b.row(report.Row{Name: l.name + ": " + s.name, Value: report.Median(out.of(s.contender, throughput)),
 				Unit: "/s", Ours: out.describe(s.contender), Noise: out.noise})
 		}
+
 		chart := report.Chart{File: fmt.Sprintf("replicated-%s-c%d-p%d", l.test, l.clients, l.pipeline),
 			Title: "Three durable copies: " + l.name, Y: "pipelines per second"}
 		for _, s := range sides {

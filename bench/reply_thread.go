@@ -71,6 +71,7 @@ func (b *bench) startProfiled(ctx context.Context, name string, usesTLS bool, di
 	if err = errors.Join(err, errPorts); err != nil {
 		return n, err
 	}
+
 	n.profile, n.keys = server.Local(ports[0]), smallKeys(b.keys/5+1)
 	directives = append(directives, "--appendonly", "no", "--pprof-bind", n.profile)
 	node, err := b.fleet.StartFoxtail(ctx, append(directives, secure...)...)
@@ -81,6 +82,7 @@ func (b *bench) startProfiled(ctx context.Context, name string, usesTLS bool, di
 	if err := n.keys.load(ctx, n.contender); err != nil {
 		return n, err
 	}
+
 	if usesTLS {
 		n.addr, n.secure = secureAddr, cert.client
 	}

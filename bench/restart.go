@@ -18,11 +18,13 @@ func measureRestart(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	began := time.Now()
 	if err := load.Fill(ctx, node.Addr, keys, 64); err != nil {
 		return err
 	}
 	b.row(report.Row{Name: fmt.Sprintf("loading %s keys, every write on disk", report.Count(float64(keys))), Value: time.Since(began).Seconds(), Unit: "s"})
+
 	servers := map[string]*server.Server{foxtail: node}
 	ours, baseline := contender{name: foxtail, addr: node.Addr}, contender{} // without processes: they come and go
 	if b.redis {
@@ -38,6 +40,7 @@ func measureRestart(ctx context.Context, b *bench) error {
 		}
 		servers[redis], baseline = other, contender{name: redis, addr: other.Addr}
 	}
+
 	few := *b
 	few.rounds = min(b.rounds, 3)
 	out, err := few.alternate(ctx, "restart", []contender{ours, baseline}, func(who contender) ([]metric, error) {
@@ -56,6 +59,7 @@ func measureRestart(ctx context.Context, b *bench) error {
 		return err
 	}
 	b.row(ratioRow("kill -9, start, first PONG", atMost(0.5, 0.25), "s", ours, out.of(ours, "time"), baseline, out.of(baseline, "time")))
+
 	rss, err := node.RSS()
 	if err != nil {
 		return err

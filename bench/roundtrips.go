@@ -63,6 +63,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	r := &roundTrips{
 		bench: b, nodes: nodes, term: nodes[0].Term(ctx), cell: min(3*b.reading, time.Second),
 		nearby: map[string]float64{},
@@ -76,6 +77,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 			r.nearby["link"] = r.link
 		}
 		r.add(ctx, report.Row{Name: "round trip of the link", Value: r.link, Unit: "ms"})
+
 		for _, c := range chains {
 			if err := errors.Join(r.measureChain(ctx, c, 0), r.measureChain(ctx, c, 1)); err != nil {
 				return err
@@ -122,6 +124,7 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 	if err != nil {
 		return err
 	}
+
 	latency, statistic, counted := report.Median(times), "median", report.Quantile(times, quickShare)
 	if c.hasReaders {
 		latency, statistic = 0, "mean"
@@ -131,6 +134,7 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 		counted = latency
 	}
 	r.add(ctx, report.Row{Name: name + ": " + statistic, Value: latency, Unit: "ms"})
+
 	switch r.between {
 	case 0:
 		r.nearby[name] = counted
@@ -152,6 +156,7 @@ func (r *roundTrips) measureContention(ctx context.Context) error {
 	if r.between == farRoundTrip {
 		d = 8 * r.cell // a commit takes several round trips
 	}
+
 	_, err := r.runClients(ctx, r.nodes, d, func(i int, lone *loneClient) error {
 		isCommitted, err := lone.increment(key)
 		if isCommitted {
@@ -162,10 +167,12 @@ func (r *roundTrips) measureContention(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	total := commits[0] + commits[1] + commits[2]
 	if counter, err := r.nodes[0].Ask(ctx, "GET", key); err != nil || counter != strconv.Itoa(total) {
 		return errors.Join(err, fmt.Errorf("the counter is %q after %d commits", counter, total))
 	}
+
 	for i, who := range []string{"the leader", "follower 1", "follower 2"} {
 		r.add(ctx, report.Row{
 			Name: "share of contended commits at " + who, Value: 100 * float64(commits[i]) / float64(total), Unit: "%",

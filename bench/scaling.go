@@ -32,6 +32,7 @@ func (b *bench) scale(ctx context.Context, file, title, axis string, xs []int, s
 	if err != nil {
 		return err
 	}
+
 	short := *b // use fewer and shorter rounds: there are many workloads, and none has a goal
 	short.rounds, short.reading = max(1, b.rounds*3/5), b.reading/2
 	chart := report.Chart{File: file, Title: "In memory " + title, X: axis, Y: "requests per second", LogX: true, LogY: true, Ticks: floats(xs)}
@@ -47,6 +48,7 @@ func (b *bench) scale(ctx context.Context, file, title, axis string, xs []int, s
 					}
 				}
 			}
+
 			out, err := short.race(ctx, c, ours, baseline)
 			if err != nil {
 				return err
@@ -59,6 +61,7 @@ func (b *bench) scale(ctx context.Context, file, title, axis string, xs []int, s
 			}
 		}
 	}
+
 	b.book.Chart(chart)
 	return nil
 }

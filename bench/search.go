@@ -124,12 +124,14 @@ func measureSearchStart(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
+
 		began, first := time.Now(), [][]string{{"FT.SEARCH", "articles", "*", "LIMIT", "0", "0"}, {"DBSIZE"}}[i]
 		if err := errors.Join(node.Process.Start(), node.Ready(ctx)); err != nil {
 			return err
 		}
 		reply, err := client.Ask(ctx, node.Addr, nil, first)
 		seconds[i] = time.Since(began).Seconds()
+
 		if len(reply.Elems) > 0 {
 			reply = reply.Elems[0]
 		}
@@ -140,6 +142,7 @@ func measureSearchStart(ctx context.Context, b *bench) error {
 			return err
 		}
 	}
+
 	b.row(ratioRow(fmt.Sprintf("start with %s indexed hashes", report.Count(float64(n))), report.Goal{}, "s",
 		contender{name: foxtail}, seconds[:1], contender{name: "without an index"}, seconds[1:]))
 	return nil

@@ -24,6 +24,7 @@ func measureShards(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	here, far := at("at its shard", nodes...), at("at another shard", nodes[1], nodes[0])
 	if err := b.fill(ctx, here, at(foxtail, one)); err != nil {
 		return err
@@ -33,6 +34,7 @@ func measureShards(ctx context.Context, b *bench) error {
 	}
 	two, alone := at("two shards", nodes...), at("one node", one)
 	two.second, alone.second = nodes[1].Addr, one.Addr
+
 	for i, depth := range []int{1, 16} {
 		for _, test := range []string{"get", "set"} {
 			goal := []report.Goal{{}, atLeast(0.5, 0.8)}[i]
@@ -45,6 +47,7 @@ func measureShards(ctx context.Context, b *bench) error {
 			}
 		}
 	}
+
 	if err := b.moveUnderLoad(ctx, nodes); err != nil {
 		return err
 	}
@@ -90,6 +93,7 @@ func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error
 	if err := load.Each(ctx, nodes[1].Addr, keys+1, keysOfDatabase1(keys)); err != nil {
 		return err
 	}
+
 	moving, still := at("during the move", nodes...), at("without", nodes...)
 	shard, took := 2, time.Duration(0)
 	out, err := b.alternate(ctx, "a move", []contender{moving, still}, func(who contender) ([]metric, error) {
@@ -97,6 +101,7 @@ func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error
 		failed := error(nil)
 		if who.name == moving.name {
 			during, end = context.WithCancel(ctx)
+			// The target alternates between shards 1 and 2.
 			shard = 3 - shard
 			go func() {
 				defer end()
@@ -106,16 +111,19 @@ func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error
 			}()
 		}
 		defer end()
+
 		others, moved, err := b.useBoth(ctx, during, nodes, keys)
 		return []metric{{throughput, "1/s", others.PerSecond()}, {"p99.9", "ms", millis(moved.P(99.9))}, {"time", "s", took.Seconds()}}, errors.Join(err, failed)
 	})
 	if err != nil {
 		return err
 	}
+
 	what := fmt.Sprintf("%s keys move: ", report.Count(float64(keys)))
 	row := ratioRow(what+"SET P1 at another database", atLeast(0.8, 0.95), "/s", moving, out.of(moving, throughput), still, out.of(still, throughput))
 	row.Noise = out.noise
 	b.row(row)
+
 	slow, fast := report.Median(out.of(moving, "p99.9")), report.Median(out.of(still, "p99.9"))
 	b.row(report.Row{Name: what + "p99.9 of SET there, above that without a move", Value: slow - fast, Unit: "ms", Goal: atMost(100, 20), Noise: out.noise,
 		Ours: report.Amount(slow, "ms"), Theirs: still.name + " " + report.Amount(fast, "ms")})

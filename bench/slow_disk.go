@@ -17,6 +17,7 @@ func measureSlowDisk(ctx context.Context, b *bench) error {
 	if err := keys.load(ctx, ours); err != nil {
 		return err
 	}
+
 	mixed := func(c *drive.Client) {
 		if c.Untimed = c.Rand.IntN(5) == 0; c.Untimed {
 			keys.set(c)
@@ -24,6 +25,7 @@ func measureSlowDisk(ctx context.Context, b *bench) error {
 			keys.get(c)
 		}
 	}
+
 	for _, c := range []struct {
 		name      string
 		clients   int

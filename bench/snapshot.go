@@ -34,6 +34,7 @@ func (b *bench) snapshot(ctx context.Context, mode, file string, keys int, direc
 	if err != nil {
 		return err
 	}
+
 	alone := at("alone", node)
 	overwrites, snapshot := alone, alone // the same node under other loads
 	overwrites.name, snapshot.name = "during overwrites", "during overwrites and a snapshot"
@@ -43,6 +44,7 @@ func (b *bench) snapshot(ctx context.Context, mode, file string, keys int, direc
 	if err != nil {
 		return err
 	}
+
 	rate := report.Median(out.of(alone, throughput)) / 2
 	results, out, err := b.open(ctx, mode, []contender{alone, overwrites, snapshot}, func(who contender) (load.Result, error) {
 		return b.reads(ctx, node.Addr, keys, rate, who.name != alone.name, who.name == snapshot.name)
@@ -50,6 +52,7 @@ func (b *bench) snapshot(ctx context.Context, mode, file string, keys int, direc
 	if err != nil {
 		return err
 	}
+
 	chart := latencyChart(file, fmt.Sprintf("GET at half load, %s keys, %s", report.Count(float64(keys)), mode))
 	curve(&chart, alone.name, results[alone.name])
 	for _, who := range []contender{overwrites, snapshot} {

@@ -211,11 +211,13 @@ func measureCommands(ctx context.Context, b *bench) error {
 				}
 			}
 		}
+
 		probe, err := b.race(ctx, b.cell("set", depth), ours)
 		if err != nil {
 			return err
 		}
 		requests := report.Median(probe.of(ours, throughput)) * b.reading.Seconds() * 0.6
+
 		chart := ratioChart(fmt.Sprintf("commands-p%d", depth), fmt.Sprintf("redis-benchmark's other tests, in memory, pipeline %d, compared with redis-server without persistence", depth))
 		for _, t := range commands {
 			c := b.cell(t.test, depth)

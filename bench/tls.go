@@ -28,6 +28,7 @@ func measureTLS(ctx context.Context, b *bench) error {
 	if b.generator == "redis-benchmark" {
 		return errors.New("TLS is measured with -generator bench/load only")
 	}
+
 	cert, err := b.newCertificate()
 	if err != nil {
 		return err
@@ -42,6 +43,7 @@ func measureTLS(ctx context.Context, b *bench) error {
 	}
 	ours := at(foxtail, node)
 	ours.addr, ours.secure = addr, cert.client
+
 	others, err := b.othersWithTLS(ctx, cert)
 	if err != nil {
 		return err
@@ -51,6 +53,7 @@ func measureTLS(ctx context.Context, b *bench) error {
 		return err
 	}
 	others = append([]contender{plain}, others...)
+
 	for _, c := range []cell{b.cell("get", 1), b.cell("get", 16), b.cell("set", 1), b.cell("set", 16)} {
 		out, err := b.race(ctx, c, append([]contender{ours}, others...)...)
 		if err != nil {

@@ -61,6 +61,7 @@ func measureVectors(ctx context.Context, b *bench) error {
 		all = append(all, at(name, node))
 	}
 	vectors, keys := all[0], all[1]
+
 	m, n := newVectorMaker(), max(2000, b.keys/10)
 	began := time.Now()
 	if err := errors.Join(load.Each(ctx, vectors.addr, n, m.appendAdd), awaitLinks(ctx, vectors.addr)); err != nil {
@@ -70,6 +71,7 @@ func measureVectors(ctx context.Context, b *bench) error {
 		Name:  fmt.Sprintf("add and link %s vectors of %d dimensions", report.Count(float64(n)), vectorDimensions),
 		Value: time.Since(began).Seconds(), Unit: "s",
 	})
+
 	if err := b.fill(ctx, all...); err != nil {
 		return err
 	}
@@ -86,6 +88,7 @@ func measureVectors(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	row := ratioRow("p99 of GET while vectors are searched, added and linked", atMost(1, 0), "ms",
 		vectors, out.of(vectors, "p99 %"), keys, out.of(keys, "p99 %"))
 	row.Noise = out.noise
@@ -109,17 +112,20 @@ func (b *bench) besideVectors(ctx context.Context, addr string, m *vectorMaker, 
 		}
 		adds, searches = append(adds, add), append(searches, client.AppendCommand(nil, search...))
 	}
+
 	searcher, err := net.Dial("tcp", addr)
 	if err != nil {
 		return load.Result{}, err
 	}
 	ended := make(chan error, 2)
 	go func() { ended <- inTurn(searcher, searches, 1) }()
+
 	add := func(_ context.Context, c net.Conn, _ int) error {
 		ended <- inTurn(c, adds, vectorsPipelined)
 		return nil
 	}
 	r, err := b.during(ctx, attack{"VADD", add}, addr, b.keys)
+
 	searcher.Close()
 	for i := 0; i < cap(ended) && err == nil; i++ {
 		if end := <-ended; !errors.Is(end, net.ErrClosed) {

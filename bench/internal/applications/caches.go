@@ -20,6 +20,7 @@ func cache(n int) part {
 	const batch, pageSize = 20, 20_000
 	pages, getMany := n/200, "MGET"+strings.Repeat(" cache:?", batch)
 	var recent [64]int
+
 	return part{
 		items: n,
 		fill: func(c *drive.Client, i int) {

@@ -10,6 +10,7 @@ import (
 func community(n int) part {
 	const boards, feedLength, subscribers = 4, 20, 5
 	fillFeed := "RPUSH feed:?" + strings.Repeat(" ?", feedLength)
+
 	return part{
 		items: n,
 		fill: func(c *drive.Client, i int) {

@@ -69,6 +69,7 @@ func jobs(n int) part {
 					c.Send("SADD queues ?", c.ID%queues)
 					c.Send("LPUSH queue:? ?", c.ID%queues, text(c, 300))
 					c.Do("EXEC")
+
 					worker.Wait()
 					worker.Send("INCR stat:processed")
 					worker.Do("SETEX result:? 86400 ?", c.Rand.IntN(n), text(c, 200))
@@ -77,6 +78,7 @@ func jobs(n int) part {
 				func(c *drive.Client) {
 					worker := block(c, "BLMOVE waiting:? working:? RIGHT LEFT 60", c.ID%queues, c.ID)
 					c.Do("LPUSH waiting:? ?", c.ID%queues, text(c, 1000))
+
 					job := worker.Wait().At(0)
 					worker.Send("MULTI")
 					worker.Send("LREM working:? -1 ?", c.ID, job)

@@ -18,6 +18,7 @@ const unlock = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call(
 func limits(n int) part {
 	take, release := evalSHA(takeToken, "1 bucket:? ? 10 100"), evalSHA(unlock, "1 lock:? ?")
 	clock := 3 * n // counts requests, so that the length of a request log does not depend on the server's speed
+
 	return part{
 		items: n, scripts: []string{takeToken, unlock},
 		fill: func(c *drive.Client, i int) {
