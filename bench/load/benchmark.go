@@ -21,6 +21,7 @@ func (l Closed) RedisBenchmark(ctx context.Context) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
+
 	what := arguments(l.Test, l.Size)
 	if l.Test == "set" || l.Test == "get" { // the built-in tests generate values of any size
 		what = []string{"-t", l.Test, "-d", strconv.Itoa(l.Size)}
@@ -29,12 +30,14 @@ func (l Closed) RedisBenchmark(ctx context.Context) (r Result, err error) {
 	if l.Threads > 1 {
 		args = append(args, "--threads", strconv.Itoa(l.Threads))
 	}
+
 	cmd := exec.CommandContext(ctx, "redis-benchmark", append(args, what...)...)
 	var out, complaints bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &complaints
 	if err := cmd.Run(); err != nil {
 		return r, fmt.Errorf("redis-benchmark: %w: %s%s", err, out.Bytes(), complaints.Bytes())
 	}
+
 	perSecond, err := parseBenchmark(out.Bytes())
 	if err != nil {
 		return r, err

@@ -29,6 +29,7 @@ func (l Cache) Run(ctx context.Context) (hits float64, err error) {
 	}
 	defer closeAll(conns)
 	defer context.AfterFunc(ctx, func() { closeAll(conns) })()
+
 	get, set := NewRequest("GET", Key), NewRequest("SET", Key, strings.Repeat("x", l.Size))
 	place := Shuffled(l.Keys)
 	var found atomic.Int64
@@ -44,6 +45,7 @@ func (l Cache) Run(ctx context.Context) (hits float64, err error) {
 			if _, err := conns[i].Write(buf); err != nil {
 				return err
 			}
+
 			buf = buf[:0]
 			missing := 0
 			for _, key := range keys {
@@ -56,6 +58,7 @@ func (l Cache) Run(ctx context.Context) (hits float64, err error) {
 				}
 			}
 			found.Add(int64(len(keys) - missing))
+
 			_, err := conns[i].Write(buf)
 			for range missing {
 				if err == nil {

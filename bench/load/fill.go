@@ -17,6 +17,7 @@ func Each(ctx context.Context, addr string, n int, request func(buf []byte, i in
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
+
 	sent := make(chan error, 1)
 	go func() {
 		const chunk = 32 << 10
@@ -32,6 +33,7 @@ func Each(ctx context.Context, addr string, n int, request func(buf []byte, i in
 		}
 		sent <- nil
 	}()
+
 	replies := NewReader(c)
 	for i := range n {
 		if err := replies.Skip(); err != nil {

@@ -112,6 +112,7 @@ func (l *loop) receive(who *caller) error {
 	if n == 0 { // TLS has records without data
 		return nil
 	}
+
 	for p := l.in[:n]; len(p) > 0; {
 		used, whole, err := who.reply.next(p)
 		if err != nil {
@@ -125,6 +126,7 @@ func (l *loop) receive(who *caller) error {
 	if who.pending > 0 {
 		return nil
 	}
+
 	l.active--
 	l.Ops += int64(l.pipeline)
 	now := time.Now()

@@ -25,8 +25,10 @@ func One(ctx context.Context, addr string, cmd Command, d time.Duration) (r Resu
 	defer f.Close()
 	fd := int(f.Fd())
 	defer context.AfterFunc(ctx, func() { unix.Shutdown(fd, unix.SHUT_RDWR) })()
+
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	replies, rnd := NewReader(f), newRand()
 	r.Latency = newHistogram()
 	var buf []byte
@@ -39,6 +41,7 @@ func One(ctx context.Context, addr string, cmd Command, d time.Duration) (r Resu
 		if err := replies.Skip(); err != nil {
 			return r, err
 		}
+
 		done := time.Now()
 		r.record(done.Sub(now))
 		r.Ops, now = r.Ops+1, done

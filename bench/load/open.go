@@ -47,8 +47,10 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 	}
 	defer closeAll(conns)
 	defer context.AfterFunc(ctx, func() { closeAll(conns) })()
+
 	addProcessors(1)
 	defer addProcessors(-1)
+
 	began := time.Now()
 	lines := make([]*line, len(conns))
 	var wg sync.WaitGroup
@@ -56,12 +58,14 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 		lines[i] = &line{Conn: c, due: make(chan time.Duration, pendingMax), Result: Result{Latency: newHistogram()}}
 		wg.Go(func() { lines[i].receive(began, l.Skip) })
 	}
+
 	sent, err := l.send(lines, began)
 	for _, line := range lines {
 		close(line.due)
 		err = errors.Join(err, line.SetReadDeadline(time.Now().Add(replyTimeout)))
 	}
 	wg.Wait()
+
 	for _, line := range lines {
 		sum.Add(line.Result)
 		err = errors.Join(err, line.err)

@@ -50,6 +50,7 @@ func (s *scan) next(p []byte) (n int, whole bool, err error) {
 				s.line = append(s.line, p[n:]...)
 				return len(p), false, nil
 			}
+
 			line := p[n : n+end]
 			if len(s.line) > 0 {
 				line = append(s.line, line...)
@@ -60,6 +61,7 @@ func (s *scan) next(p []byte) (n int, whole bool, err error) {
 				return n, false, err
 			}
 		}
+
 		here := min(s.skip, len(p)-n)
 		n, s.skip = n+here, s.skip-here
 		switch {

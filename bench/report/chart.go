@@ -85,9 +85,11 @@ func (c Chart) write(path string) error {
 	p.Title.TextStyle.Font.Size, p.X.Label.TextStyle.Font.Size, p.Y.Label.TextStyle.Font.Size = 12, 10, 10
 	p.Legend.Top, p.Legend.Left, p.Legend.TextStyle.Font.Size = true, true, 9
 	p.Legend.ThumbnailWidth, p.Legend.Padding, p.Legend.XOffs = vg.Points(12), vg.Points(1), vg.Points(6)
+
 	grid := plotter.NewGrid()
 	grid.Vertical.Color, grid.Horizontal.Color = nil, grey
 	p.Add(grid)
+
 	width := chartWidth
 	var err error
 	if len(c.Names) > 0 {
@@ -99,6 +101,7 @@ func (c Chart) write(path string) error {
 	if err != nil {
 		return fmt.Errorf("chart %s: %w", c.File, err)
 	}
+
 	c.reference(p)
 	c.scaleY(p)
 	return save(p, width, path)
@@ -156,12 +159,14 @@ func (c Chart) bars(p *plot.Plot, width vg.Length) error {
 			values[int(pt.X)] = pt.Y
 			xys.XYs, xys.Labels = append(xys.XYs, plotter.XY{X: pt.X, Y: max(pt.Y, pt.High)}), append(xys.Labels, Figure(pt.Y))
 		}
+
 		b, err := plotter.NewBarChart(values, one*0.9)
 		if err != nil {
 			return err
 		}
 		b.Offset = (vg.Length(i) - vg.Length(len(c.Series)-1)/2) * one
 		b.Color, b.LineStyle.Width = palette[i%len(palette)], 0
+
 		labels, err := plotter.NewLabels(xys)
 		if err != nil {
 			return err
@@ -170,9 +175,11 @@ func (c Chart) bars(p *plot.Plot, width vg.Length) error {
 		for j := range labels.TextStyle {
 			labels.TextStyle[j].Font.Size, labels.TextStyle[j].XAlign = 7, draw.XCenter
 		}
+
 		p.Add(b, extremes{s, b.Offset}, labels)
 		p.Legend.Add(s.Name, b)
 	}
+
 	p.NominalX(c.Names...)
 	p.X.Min, p.X.Max = -0.5, float64(len(c.Names))-0.5
 	p.X.Tick.Label.Font.Size = 9
@@ -221,6 +228,7 @@ func (c Chart) lines(p *plot.Plot) error {
 		}
 		p.X.Tick.Marker = ticks
 	}
+
 	for i, s := range c.Series {
 		if len(s.Points) == 0 {
 			continue
@@ -229,6 +237,7 @@ func (c Chart) lines(p *plot.Plot) error {
 		if err != nil {
 			return err
 		}
+
 		line.Color, line.Width = palette[i%len(palette)], vg.Points(1.6)
 		dots.Color, dots.Shape, dots.Radius = line.Color, draw.CircleGlyph{}, vg.Points(2.2)
 		if s.Len() > 20 {

@@ -187,6 +187,7 @@ func (f *Fleet) StartEtcd(ctx context.Context) ([]*Server, error) {
 	for i := range members {
 		all = append(all, fmt.Sprintf("m%d=http://%s", i, Local(ports[2*i+1])))
 	}
+
 	var servers []*Server
 	for i := range members {
 		dir, err := f.Dir()
@@ -202,6 +203,7 @@ func (f *Fleet) StartEtcd(ctx context.Context) ([]*Server, error) {
 		}
 		servers = append(servers, &Server{p, Local(ports[2*i])})
 	}
+
 	for _, s := range servers {
 		err := s.waitFor(ctx, startTimeout, func(ctx context.Context) bool {
 			c, err := new(net.Dialer).DialContext(ctx, "tcp", s.Addr)

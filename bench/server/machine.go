@@ -68,6 +68,7 @@ func (m *Meter) read() (t times, err error) {
 	if err != nil {
 		return t, err
 	}
+
 	line, _, _ := strings.Cut(string(text), "\n")
 	for i, word := range strings.Fields(line)[1:] {
 		n, err := strconv.ParseInt(word, 10, 64)
@@ -81,6 +82,7 @@ func (m *Meter) read() (t times, err error) {
 			t.steal = time.Duration(n) * clockTick
 		}
 	}
+
 	if t.ours, err = CPU(m.ours); err != nil {
 		return t, err
 	}

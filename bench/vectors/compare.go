@@ -81,6 +81,7 @@ func compare(d *data, all []*contender, rounds int) error {
 			}
 		}
 	}
+
 	for i, who := range all {
 		fmt.Printf("| %s | %s |", d.name, who.name)
 		for r, took := range times[i] {
@@ -91,6 +92,7 @@ func compare(d *data, all []*contender, rounds int) error {
 				fmt.Printf(" %.0f (%d) |", queries/took[len(took)/2].Seconds(), who.efforts[r])
 			}
 		}
+
 		n := int64(d.count)
 		fmt.Printf(" %d | %d", who.cost.Insert.Microseconds()/n, who.cost.Resident/n)
 		if who.cost.Counted > 0 {

@@ -64,6 +64,7 @@ func (d *data) write(isShared bool) error {
 		}
 		return v
 	}
+
 	basis, groups := make([][]float32, 32+16*min(d.dim/500, 1)), make([][]float32, 500)
 	for i := range basis {
 		basis[i] = normal(make([]float32, d.dim), 1/math.Sqrt(float64(d.dim)))
@@ -72,10 +73,12 @@ func (d *data) write(isShared bool) error {
 		groups[i] = normal(make([]float32, len(basis)), 1)
 	}
 	shared, v := unit(normal(make([]float32, d.dim), 1)), make([]float32, d.dim)
+
 	f, err := os.Create(d.path)
 	if err != nil {
 		return err
 	}
+
 	w := bufio.NewWriterSize(f, 1<<20)
 	for i := 0; i < d.count+queries && err == nil; i++ {
 		normal(v, 0.1*math.Sqrt(float64(len(basis))/float64(d.dim)))

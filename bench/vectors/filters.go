@@ -38,6 +38,7 @@ func measureFilters(ctx context.Context, s *server.Server, d *data) error {
 	if err != nil {
 		return err
 	}
+
 	least, worst, longest := 2.0, "", time.Duration(0)
 	for _, which := range []string{"any", "near", "far"} {
 		for _, thousandths := range []int{500, 100, 10, 1} {
@@ -49,12 +50,14 @@ func measureFilters(ctx context.Context, s *server.Server, d *data) error {
 			if err := errors.Join(errTruth, errBegan, errFound, errEnded); err != nil {
 				return err
 			}
+
 			if recall := recallOf(found, truth); recall < least {
 				least, worst = recall, filter
 			}
 			longest = max(longest, (ended-began)/time.Duration(len(asked)))
 		}
 	}
+
 	fmt.Printf("| %s | Foxtail, 12 filters | least recall %.3f (`%s`) | slowest %.2f ms | | |\n",
 		d.name, least, worst, longest.Seconds()*1000)
 	return nil

@@ -62,6 +62,7 @@ func run(ctx context.Context, opt options, names []string) (err error) {
 	if len(names) == 0 {
 		names = []string{"100000x128", "100000x768", "100000x128s", "100000x768s"}
 	}
+
 	fleet, err := server.NewFleet("", opt.port)
 	if err != nil {
 		return err
@@ -74,12 +75,14 @@ func run(ctx context.Context, opt options, names []string) (err error) {
 			return err
 		}
 	}
+
 	if opt.keep == "" {
 		if opt.keep, err = os.MkdirTemp("", "vectors"); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(opt.keep)) }()
 	}
+
 	fmt.Printf("%s\n\n%s", server.Describe(), tableHead)
 	for _, name := range names {
 		if err := errors.Join(measure(ctx, opt, fleet, name), fleet.Stop()); err != nil {

@@ -125,6 +125,7 @@ func similar(ctx context.Context, s *server.Server, d *data, which []int, option
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
+
 	var buf []byte
 	for batch := range slices.Chunk(which, pipeline) {
 		buf = buf[:0]
@@ -134,6 +135,7 @@ func similar(ctx context.Context, s *server.Server, d *data, which []int, option
 		if _, err := conn.Write(buf); err != nil {
 			return nil, err
 		}
+
 		for range batch {
 			reply, err := client.ReadReply(replies, 0)
 			if err == nil && reply.Kind != client.Array {

@@ -136,6 +136,7 @@ func (c *Conn) receive() {
 // reply at any depth, such as inside the result of EXEC, is returned as a client.ReplyError.
 func (r *Reply) parse(p []byte) (n int, err error) {
 	*r = (*r)[:0]
+	// The counter holds the number of values still to read, so that nested arrays need no recursion.
 	for values := 1; values > 0; values-- {
 		end := bytes.IndexByte(p[n:], '\n')
 		if end < 0 {
@@ -144,6 +145,7 @@ func (r *Reply) parse(p []byte) (n int, err error) {
 		if end < 2 {
 			return 0, client.ErrReply
 		}
+
 		kind, text := p[n], p[n+1:n+end-1]
 		n += end + 1
 		switch kind {
@@ -153,6 +155,7 @@ func (r *Reply) parse(p []byte) (n int, err error) {
 			*r = append(*r, text)
 			continue
 		}
+
 		size, err := strconv.Atoi(string(text))
 		switch {
 		case err != nil || kind != '*' && kind != '$':

@@ -115,8 +115,10 @@ func (p *Pool) Each(ctx context.Context, f func(*Client)) error {
 			running--
 		}
 	}
+
 	for _, c := range p.clients {
 		var stop func()
+		// Each client runs as a coroutine, so that one event loop serves all clients.
 		c.resume, stop = iter.Pull(func(yield func(struct{}) bool) {
 			c.yield = yield
 			f(c)
@@ -124,6 +126,8 @@ func (p *Pool) Each(ctx context.Context, f func(*Client)) error {
 		defer stop()
 		resume(c)
 	}
+
+	// The empty function only wakes the reactor, so that the loop notices the cancellation.
 	defer context.AfterFunc(ctx, func() { p.reactor.Post(func() {}) })()
 	for running > 0 && p.err == nil {
 		events, err := p.reactor.Wait(time.Time{})
@@ -138,6 +142,7 @@ func (p *Pool) Each(ctx context.Context, f func(*Client)) error {
 				resume(conn.client)
 			}
 		}
+
 		for _, c := range p.dialed {
 			resume(c)
 		}

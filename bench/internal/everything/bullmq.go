@@ -42,12 +42,14 @@ func (r *runner) runBullMQ(ctx context.Context, row bullRow, result *Result) err
 		result.Note = "skipped: NODE_PATH names no node_modules directory with bullmq and ioredis"
 		return nil
 	}
+
 	servers := r.servers()
 	for _, s := range servers {
 		if _, err := s.Ask(ctx, "FLUSHALL", "SYNC"); err != nil {
 			return err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var messages bytes.Buffer
@@ -64,6 +66,7 @@ func (r *runner) runBullMQ(ctx context.Context, row bullRow, result *Result) err
 	if err := node.Start(); err != nil {
 		return err
 	}
+
 	answers := bufio.NewReader(output)
 	cycle := func(side int) (float64, error) { return row.cycle(servers[side], orders, answers) }
 	for side := 0; side < len(servers) && err == nil; side++ {
@@ -72,6 +75,7 @@ func (r *runner) runBullMQ(ctx context.Context, row bullRow, result *Result) err
 	if err == nil {
 		err = r.alternate(len(servers), result, cycle)
 	}
+
 	if err = errors.Join(err, orders.Close(), node.Wait()); err != nil {
 		return fmt.Errorf("%w: %s", err, &messages)
 	}

@@ -45,6 +45,7 @@ func Run(ctx context.Context, opt Options) (_ *Table, err error) {
 			return nil, err
 		}
 	}
+
 	measure := func(name string, do func(result *Result) error) {
 		if ctx.Err() == nil && opt.Rows.MatchString(name) {
 			result := Result{Name: name}
@@ -53,6 +54,7 @@ func Run(ctx context.Context, opt Options) (_ *Table, err error) {
 			opt.Progress(result.line())
 		}
 	}
+
 	for _, w := range workloads() {
 		measure(w.name, func(result *Result) error { return r.compare(ctx, w, result) })
 	}
@@ -62,6 +64,7 @@ func Run(ctx context.Context, opt Options) (_ *Table, err error) {
 	for _, row := range bullRows {
 		measure(row.name, func(result *Result) error { return r.runBullMQ(ctx, row, result) })
 	}
+
 	if len(r.table.Results) == 0 {
 		return nil, fmt.Errorf("no row matches %s", opt.Rows)
 	}
@@ -86,6 +89,7 @@ func (r *runner) compare(ctx context.Context, w workload, result *Result) error 
 		return err
 	}
 	sessions := []*session{ours}
+
 	theirs := &session{workload: w, server: r.theirs}
 	defer theirs.close()
 	if w.plain != "" {
@@ -100,10 +104,12 @@ func (r *runner) compare(ctx context.Context, w workload, result *Result) error 
 			return fmt.Errorf("reference server: %w", err)
 		}
 	}
+
 	count, err := r.calibrate(sessions)
 	if err != nil {
 		return err
 	}
+
 	walls := make([][]float64, len(sessions))
 	err = r.alternate(len(sessions), result, func(side int) (float64, error) {
 		c, err := sessions[side].run(count)

@@ -34,6 +34,7 @@ func (r *runner) loadRDB(ctx context.Context, file rdbFile, result *Result) erro
 	if err != nil {
 		return err
 	}
+
 	keys := file.keys * file.keysPerFill
 	starts := []func(context.Context, ...string) (*server.Server, error){r.startOurs, r.startTheirs}
 	return r.alternate(len(servers), result, func(side int) (_ float64, err error) {
@@ -45,11 +46,13 @@ func (r *runner) loadRDB(ctx context.Context, file rdbFile, result *Result) erro
 		if err := os.Link(path, filepath.Join(dir, "dump.rdb")); err != nil {
 			return 0, err
 		}
+
 		s, err := starts[side](ctx, "--dir", dir)
 		if err != nil {
 			return 0, err
 		}
 		defer func() { err = errors.Join(err, s.Kill()) }()
+
 		loaded, err := client.Ask(ctx, s.Addr, nil, []string{"DBSIZE"})
 		if err != nil {
 			return 0, err
@@ -57,6 +60,7 @@ func (r *runner) loadRDB(ctx context.Context, file rdbFile, result *Result) erro
 		if loaded.Int != int64(keys) {
 			return 0, fmt.Errorf("%d of %d keys were loaded", loaded.Int, keys)
 		}
+
 		cpu, err := s.SettledCPU()
 		return cpu.Seconds() / float64(keys), err
 	})

@@ -19,6 +19,7 @@ func skipReply(r *bufio.Reader, nested bool) (length int, empty bool, err error)
 	if len(line) < 3 {
 		return 0, false, fmt.Errorf("malformed reply %q", line)
 	}
+
 	kind, text, length := line[0], line[1:len(line)-2], len(line)
 	switch kind {
 	case '+':
@@ -26,10 +27,12 @@ func skipReply(r *bufio.Reader, nested bool) (length int, empty bool, err error)
 	case '-':
 		return 0, false, client.ReplyError(text)
 	}
+
 	n, err := strconv.Atoi(string(text))
 	if err != nil {
 		return 0, false, fmt.Errorf("malformed reply %q", line)
 	}
+
 	empty = n < 0 || n == 0 && !nested
 	switch {
 	case kind == '$' && n >= 0:

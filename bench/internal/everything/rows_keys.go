@@ -34,6 +34,7 @@ func keyFamilies() []family {
 		sizes: []size{{label: "among 100 keys", n: 100, keys: 1}, {label: "among 10,000 keys", n: 10_000, keys: 1}},
 		rows:  []row{{send: "KEYS user:1*"}, {name: "KEYS by suffix", send: "KEYS *1:name"}},
 	}}
+
 	for _, f := range []family{
 		{fill: "SET k%k <%N>", sizes: stringFamilies[0].sizes},
 		{fill: hashFill, sizes: elements("hash")},

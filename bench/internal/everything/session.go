@@ -122,6 +122,9 @@ func (s *session) once(c *conn, text string) error {
 func (s *session) run(count int) (sum cost, err error) {
 	for ; count > 0; count -= s.passLimit() {
 		n := min(count, s.passLimit())
+
+		// cpu[i] is the server's CPU time after step i. Step 0 only provides the initial reading, and step 2 is the
+		// measured step.
 		var cpu [4]time.Duration
 		for i, step := range []func() error{
 			func() error { return nil },
@@ -136,12 +139,14 @@ func (s *session) run(count int) (sum cost, err error) {
 			if i == 2 {
 				sum.wall += time.Since(began)
 			}
+
 			if i == 1 && s.before == "" || i == 3 && s.after == "" {
 				cpu[i] = cpu[i-1]
 			} else if cpu[i], err = s.server.SettledCPU(); err != nil {
 				return sum, err
 			}
 		}
+
 		sum.cpu, sum.total, s.serial = sum.cpu+cpu[2]-cpu[1], sum.total+cpu[3]-cpu[0], s.serial+n
 	}
 	return sum, nil

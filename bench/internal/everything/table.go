@@ -82,6 +82,7 @@ func (t *Table) String() string {
 	}
 	fmt.Fprintf(&b, "\n%-58s %10s %10s %6s\n", "Microseconds of server CPU time per operation", "Foxtail", "baseline",
 		"ratio")
+
 	sections := map[string][]Result{}
 	titles := []string{
 		"Without a baseline (not in the mean)", "Rows that the reference lacks (not in the mean)",
@@ -89,12 +90,14 @@ func (t *Table) String() string {
 	}
 	behind := 0
 	for _, r := range t.Results {
+		// The conditions are in the order of titles. The first true condition wins, and titles[0] is the default.
 		title := titles[max(0, slices.Index([]bool{false, r.Lacking, r.Plain, r.isCompared(), r.Err != nil}, true))]
 		sections[title] = append(sections[title], r)
 		if r.isCompared() && r.Ratio < 1 {
 			behind++
 		}
 	}
+
 	for _, title := range titles {
 		rows := sections[title]
 		slices.SortStableFunc(rows, func(a, b Result) int { return cmp.Compare(b.Ratio, a.Ratio) })
@@ -105,6 +108,7 @@ func (t *Table) String() string {
 			fmt.Fprintln(&b, r.line())
 		}
 	}
+
 	if mean, worst, count := t.Summary(); count > 0 {
 		fmt.Fprintf(&b, "\ngeometric mean %.2f of %d rows; %d below 1.00; worst %.2f: %s\n",
 			mean, count, behind, worst.Ratio, worst.Name)

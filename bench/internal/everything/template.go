@@ -67,6 +67,7 @@ func (t *template) add(words []string, text, value string, random *rand.Rand) {
 	t.commands = append(t.commands, words[0])
 	last := &t.pieces[len(t.pieces)-1]
 	last.fixed = fmt.Appendf(last.fixed, "*%d\r\n", len(words))
+
 	for _, word := range words {
 		switch {
 		case word[0] == '\'':

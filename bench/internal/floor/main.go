@@ -61,11 +61,13 @@ func lead(listener int, disk *journal, addresses []string) {
 		check(unix.EpollCtl(poll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)}))
 	}
 	watch(listener)
+
 	followers := [2]int{socket(), socket()}
 	for i, fd := range followers {
 		check(unix.Connect(fd, address(addresses[i])))
 		watch(fd)
 	}
+
 	var batch []byte
 	var queued, inFlight []int // the connection of each request
 	var sent, acknowledged uint64
@@ -77,6 +79,7 @@ func lead(listener int, disk *journal, addresses []string) {
 				watch(accept(listener))
 				continue
 			}
+
 			switch n := transfer(unix.SYS_READ, fd, in, 0); {
 			case n == 0:
 				check(unix.Close(fd))
@@ -89,12 +92,14 @@ func lead(listener int, disk *journal, addresses []string) {
 				}
 			}
 		}
+
 		if acknowledged < sent {
 			continue
 		}
 		for _, fd := range inFlight {
 			send(fd, ok)
 		}
+
 		inFlight, queued = queued, inFlight[:0]
 		if len(batch) > 0 {
 			send(followers[0], batch)

@@ -141,6 +141,7 @@ func render(root string) (map[string]string, error) {
 	if err = errors.Join(err, errRecord, errReadme); err != nil {
 		return nil, err
 	}
+
 	parsed, err := template.New("").Funcs(functions(groups)).ParseFS(templates, "*.tmpl")
 	if err != nil {
 		return nil, err
@@ -151,6 +152,7 @@ func render(root string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	const heading, nextHeading = "\n## Performance\n\n", "\n## "
 	before, rest, _ := strings.Cut(string(readme), heading)
 	_, after, ok := strings.Cut(rest, nextHeading)

@@ -50,6 +50,7 @@ func Rows() (rows []Row) {
 func (r Row) requests(firstKey int) func(buf []byte, i int) []byte {
 	command, element := strings.Fields(r.command), strings.Fields(r.element)
 	padding, perKey := strings.Repeat("x", 1<<13), r.Elements/r.perRequest
+
 	var text []byte
 	appendWords := func(buf []byte, words []string, key, serial int) []byte {
 		for _, word := range words {
@@ -74,6 +75,7 @@ func (r Row) requests(firstKey int) func(buf []byte, i int) []byte {
 		}
 		return buf
 	}
+
 	return func(buf []byte, i int) []byte {
 		key, serial := firstKey+i/perKey, firstKey*r.Elements+i*r.perRequest
 		buf = appendWords(appendHeader(buf, '*', len(command)+r.perRequest*len(element)), command, key, serial)

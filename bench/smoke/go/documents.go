@@ -65,6 +65,7 @@ func searchHelpers(t task, c *redis.Client) error {
 		}
 		return errors.Join(err, equal(query, got, want))
 	}
+
 	byPrice := []redis.FTSearchSortBy{{FieldName: "price", Asc: true}}
 	err := errors.Join(
 		c.HSet(t.ctx, "item:0", "title", "running shoes", "tag", "new,sport", "price", 30, "at", "13.4,52.5").Err(),
@@ -82,6 +83,7 @@ func searchHelpers(t task, c *redis.Client) error {
 		finds("*", redis.FTSearchOptions{CountOnly: true}, "2"),
 		replied(c.FT_List(t.ctx), "[items]"),
 	)
+
 	info, infoErr := c.FTInfo(t.ctx, "items").Result()
 	return errors.Join(err, infoErr,
 		equal("FT.INFO", fmt.Sprint(info.NumDocs, info.HashIndexingFailures, len(info.Attributes)), "2 1 4"),

@@ -65,6 +65,7 @@ func transactions(t task, c *redis.Client) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	n, err := c.Get(t.ctx, "watched").Int()
 	return errors.Join(err, equal("watched", n, workers*steps))
 }
@@ -104,6 +105,7 @@ func streamGroup(t task, c *redis.Client) error {
 			return err
 		}
 	}
+
 	seen := map[string]bool{}
 	for len(seen) < entries {
 		for _, who := range []string{"ann", "bob"} {
@@ -114,6 +116,7 @@ func streamGroup(t task, c *redis.Client) error {
 			if err != nil {
 				return err
 			}
+
 			for _, m := range got[0].Messages {
 				seen[m.ID] = true
 				if who == "ann" {
@@ -124,6 +127,7 @@ func streamGroup(t task, c *redis.Client) error {
 			}
 		}
 	}
+
 	pending, err := c.XPending(t.ctx, "jobs", "team").Result()
 	if err != nil {
 		return err

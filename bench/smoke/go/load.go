@@ -20,6 +20,7 @@ import (
 func load(t task) error {
 	c := redis.NewClient(&redis.Options{Addr: t.addr})
 	defer c.Close()
+
 	const pause = 2 * time.Millisecond
 	n := int(t.long / pause)
 	took, written := make([]time.Duration, n), make([]bool, n)
@@ -42,6 +43,7 @@ func load(t task) error {
 		})
 	}
 	wg.Wait()
+
 	lost := 0
 	for i := range n {
 		if written[i] {
@@ -50,6 +52,7 @@ func load(t task) error {
 			}
 		}
 	}
+
 	took = took[int(time.Second/pause):]
 	slices.Sort(took)
 	fmt.Printf("go-redis requests %d errors %d lost %d p50 %.1f p99.9 %.1f\n", n, errs.Load(), lost, ms(took[len(took)/2]), ms(took[len(took)*999/1000]))

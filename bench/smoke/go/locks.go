@@ -36,9 +36,11 @@ func locks(seconds string, sentinels []string) error {
 	if err != nil {
 		return err
 	}
+
 	redis.SetLogger(silent{}) // it has a line for each connection that is lost
 	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, PoolSize: 2 * lockersCount})
 	defer c.Close()
+
 	l := &lockers{tokens: map[int64]bool{}}
 	end := time.Now().Add(time.Duration(n) * time.Second)
 	var wg sync.WaitGroup
@@ -50,6 +52,7 @@ func locks(seconds string, sentinels []string) error {
 		})
 	}
 	wg.Wait()
+
 	fmt.Printf("%d locks given; a token fell %d times, and was given again %d times; two had the lock at once %d times; %d late writes were refused\n",
 		l.given, l.fallen, l.twice, l.together, l.stale)
 	switch {

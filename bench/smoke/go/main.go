@@ -46,16 +46,19 @@ func main() {
 		}
 		return
 	}
+
 	if len(os.Args) < 3 || tasks[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: smoke go-redis|rueidis|asynq|redsync|"+
 			"{documents,vectors}-go-redis PORT [SECONDS]")
 		os.Exit(2)
 	}
+
 	seconds := 0
 	if len(os.Args) > 3 {
 		seconds, _ = strconv.Atoi(os.Args[3])
 	}
 	long := time.Duration(seconds) * time.Second
+
 	// asynq takes up to 90 s to reassign the job of a worker that lost its connection.
 	ctx, cancel := context.WithTimeout(context.Background(), long+100*time.Second)
 	defer cancel()

@@ -20,6 +20,7 @@ func redsyncLocks(t task) error {
 	}
 	defer c.Close()
 	locks := redsync.New(goredis.NewPool(c))
+
 	var inside, turns atomic.Int64
 	const workers = 8
 	errs := make([]error, workers)
@@ -33,11 +34,13 @@ func redsyncLocks(t task) error {
 					errs[i] = err
 					return
 				}
+
 				if n := inside.Add(1); n != 1 {
 					errs[i] = fmt.Errorf("%d have the lock", n)
 				}
 				turns.Add(1)
 				inside.Add(-1)
+
 				if ok, err := m.UnlockContext(t.ctx); (!ok || err != nil) && t.long == 0 {
 					errs[i] = errors.Join(errs[i], fmt.Errorf("unlock: %v, %w", ok, err))
 				}
@@ -48,6 +51,7 @@ func redsyncLocks(t task) error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("after %d turns: %w", turns.Load(), err)
 	}
+
 	short := locks.NewMutex("short", redsync.WithExpiry(50*time.Millisecond), redsync.WithTries(1))
 	if err := short.LockContext(t.ctx); err != nil {
 		return err
@@ -56,6 +60,7 @@ func redsyncLocks(t task) error {
 	if err := other.LockContext(t.ctx); err != nil {
 		return err
 	}
+
 	if ok, err := short.UnlockContext(t.ctx); ok || err == nil {
 		return fmt.Errorf("a lock that had run out was given back: %v, %v", ok, err)
 	}

@@ -28,12 +28,14 @@ func rueidisCache(t task) error {
 	if err := writer.Do(t.ctx, writer.B().Flushdb().Build()).Error(); err != nil {
 		return err
 	}
+
 	get := func() (string, bool, error) {
 		r := reader.DoCache(t.ctx, reader.B().Get().Key("cached").Cache(), time.Minute)
 		s, err := r.ToString()
 		return s, r.IsCacheHit(), err
 	}
 	set := func(v string) error { return writer.Do(t.ctx, writer.B().Set().Key("cached").Value(v).Build()).Error() }
+
 	for i := range 20 {
 		want := fmt.Sprint(i)
 		if err := set(want); err != nil {
@@ -46,6 +48,7 @@ func rueidisCache(t task) error {
 			return fmt.Errorf("%q, a hit: %v, %v; want %q from the cache", s, hit, err, want)
 		}
 	}
+
 	return rueidisLock(t)
 }
 
@@ -58,6 +61,7 @@ func rueidisLock(t task) error {
 		return err
 	}
 	defer locker.Close()
+
 	held, release, err := locker.WithContext(t.ctx, "door")
 	if err != nil {
 		return err
@@ -65,6 +69,7 @@ func rueidisLock(t task) error {
 	if _, _, err := locker.TryWithContext(t.ctx, "door"); !errors.Is(err, rueidislock.ErrNotLocked) {
 		return fmt.Errorf("a held lock was given away: %v", err)
 	}
+
 	// Somebody else deletes the lock: its holder learns of it.
 	if err := locker.Client().Do(t.ctx, locker.Client().B().Del().Key("rueidislock:0:door").Build()).Error(); err != nil {
 		return err
@@ -75,6 +80,7 @@ func rueidisLock(t task) error {
 		return errors.New("the holder was not told that the lock is lost")
 	}
 	release()
+
 	_, release, err = locker.WithContext(t.ctx, "door")
 	if err == nil {
 		release()

@@ -55,6 +55,7 @@ func shards(library string) func(task) error {
 			return err
 		}
 		fmt.Println("ready")
+
 		const workers = 5
 		written, failed, errs := make([][]string, workers), make([]int, workers), make([]error, workers)
 		var wg sync.WaitGroup
@@ -62,6 +63,7 @@ func shards(library string) func(task) error {
 			wg.Go(func() { written[w], failed[w], errs[w] = s.use(t, fmt.Sprintf("%s:%d", library, w)) })
 		}
 		wg.Wait()
+
 		for w := range workers {
 			if errs[w] != nil {
 				return errs[w]

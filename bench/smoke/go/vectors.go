@@ -106,6 +106,7 @@ func setHelpers(t task, c *redis.Client) error {
 		replied(c.VRem(t.ctx, "set", "west"), "true"),
 		replied(c.VIsMember(t.ctx, "set", "west"), "false"),
 	)
+
 	info, infoErr := c.VInfo(t.ctx, "set").Result()
 	return errors.Join(err, infoErr, equal("VINFO", fmt.Sprint(info["quant-type"], " ", info["size"]), "f32 2"))
 }
@@ -116,11 +117,13 @@ func findEachVector(t task, c *redis.Client) error {
 	numbers := make([]float32, 32)
 	err := createVectorIndex(t, c, "log",
 		redis.FTVectorArgs{HNSWOptions: &redis.FTHNSWOptions{Type: "FLOAT32", Dim: len(numbers), DistanceMetric: "L2"}})
+
 	for n, end := 1, time.Now().Add(t.long); err == nil && time.Now().Before(end); n++ {
 		for i := range numbers {
 			numbers[i] = rand.Float32() - 0.5
 		}
 		name, v := "log:"+strconv.Itoa(n), &redis.VectorFP32{Val: blob(numbers...)}
+
 		err = all(func() error {
 			return until(t.ctx, func() (bool, error) {
 				err := errors.Join(c.HSet(t.ctx, name, "v", v.Val).Err(), c.VAdd(t.ctx, "log", name, v).Err())
