@@ -34,11 +34,13 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w. %s", path, err, unchanged)
 	}
+
 	seen := map[string]bool{}
 	for i, line := range all {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
+
 		where := fmt.Sprintf("%s:%d", path, i+1)
 		u, fault := engine.ParseACLUser(line, allowUnknownDenials(known, func(rule string) {
 			warn("a rule of aclfile denies a command or category that Foxtail lacks, and has no effect",
@@ -50,6 +52,7 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 		if doubt := likelyTypo(line); doubt != "" {
 			warn("a line of aclfile has "+doubt+", which is used literally", "where", where)
 		}
+
 		if seen[u.Name] {
 			return nil, fmt.Errorf("WARNING: Duplicate user '%s' found on line %d. %s", u.Name, i+1, unchanged)
 		}

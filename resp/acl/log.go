@@ -47,6 +47,7 @@ func (l *Log) Add(d Denial, nowMs int64, most int) {
 		d.ID = l.nextID
 		l.nextID++
 	}
+
 	l.entries = slices.Insert(l.entries, 0, d)
 	if len(l.entries) > most && i < 0 {
 		l.entries = slices.Delete(l.entries, most, len(l.entries))

@@ -105,6 +105,7 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 			base = append(base, "#"+p)
 		}
 	}
+
 	var asked []string // the rules as errors quote them
 	add := func(rule string) { asked, rules = append(asked, rule), append(rules, rule) }
 	user := u.Named(name)
@@ -114,6 +115,7 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 			add("allchannels")
 		}
 	}
+
 	for _, a := range args {
 		switch {
 		case len(a) > 0 && (a[0] == '>' || a[0] == '<'):
@@ -128,6 +130,7 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 			}
 		}
 	}
+
 	_, fault = user.SetRules(asked, known)
 	return base, rules, fault
 }
@@ -148,6 +151,8 @@ func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
 		if find(name) != nil || isAbsentCommand(name) {
 			return ""
 		}
+
+		// The only other valid form is +command|argument, which allows a command with that first argument.
 		last := strings.LastIndexByte(name, '|')
 		if last < 0 {
 			return unknownName

@@ -145,11 +145,15 @@ func (s *state) search(n int, budget *int) bool {
 	if uneven == 0 {
 		return true
 	}
+
 	*budget--
+	// A move changes two shards, so n moves cannot balance more than 2n shards.
 	if uneven > 2*n || *budget <= 0 {
 		return false
 	}
+
 	for db, from := range s.at {
+		// A database moves at most once: away from the worst shard if that shard is overloaded, and otherwise to it.
 		if from != s.start[db] || (from == worst) != (s.loads[worst] > s.mean) {
 			continue
 		}
@@ -213,6 +217,7 @@ func (s *state) drain() {
 		if !s.shards[from].Leaves || s.dbs[db].Fixed {
 			continue
 		}
+
 		best := -1
 		for to, shard := range s.shards {
 			if !shard.Leaves && shard.Voters >= s.shards[from].Voters && (best < 0 || s.loads[to] < s.loads[best]) {
@@ -264,6 +269,7 @@ func (s *state) bestSwap(from, to int) (db, back int) {
 			db, back, least = a, b, gain+1
 		}
 	}
+
 	for a := range s.dbs {
 		if s.at[a] == from && s.mayMove(a, to) {
 			try(a, -1, s.dbs[a].Load)
@@ -272,6 +278,7 @@ func (s *state) bestSwap(from, to int) (db, back int) {
 	if db >= 0 {
 		return db, back
 	}
+
 	least *= 2 // a swap costs two moves, so it must gain twice as much
 	for a := range s.dbs {
 		if s.at[a] != from || !s.mayMove(a, to) {

@@ -32,11 +32,13 @@ func Open(ctx context.Context, addr string, secure *tls.Config, commands ...[]st
 		ctx, cancel = context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
 	}
+
 	if c, err = dial(ctx, addr, secure); err != nil {
 		return nil, nil, v, err
 	}
 	conn := c // the callback may run after a return has set c to nil
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
+
 	r = bufio.NewReader(c)
 	for _, cmd := range commands {
 		if _, err = c.Write(AppendCommand(nil, cmd...)); err == nil {
@@ -49,6 +51,7 @@ func Open(ctx context.Context, addr string, secure *tls.Config, commands ...[]st
 			break
 		}
 	}
+
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

@@ -70,11 +70,13 @@ func (c *Client) runOnce(ctx context.Context, cl *call) (Value, error) {
 		if err != nil {
 			return Value{}, err
 		}
+
 		cl.words = append([]string{"ONCE", id, strconv.FormatUint(number, 10)}, words...)
 		v, uncertain, err := c.run(ctx, cl, true)
 		if uncertain {
 			return v, &UncertainError{cl.name, err}
 		}
+
 		code := ""
 		if err != nil && v.IsError() {
 			code = ReplyError(v.Str).Code()

@@ -108,9 +108,11 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 		}
 		return s.Err
 	}
+
 	for _, s := range steps {
 		s.isRead, s.usesOnce = s.isKnownRead(), c.usesOnce(s.call)
 	}
+
 	open := slices.Clone(steps)
 	quiet := c.quiet
 	rejections := 0
@@ -119,12 +121,14 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 		if open = slices.DeleteFunc(open, func(s *step) bool { return s.isFinal }); len(open) == 0 {
 			return nil
 		}
+
 		if isRejection(err) {
 			rejections++
 		}
 		if errors.Is(err, ErrClosed) || rejections >= len(c.pool.addrs) || !c.mayRetry(ctx, steps) {
 			break
 		}
+
 		if errors.Is(err, errSilent) {
 			quiet *= 2 // the commands may take that long at any node
 		}
@@ -134,12 +138,14 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 			}
 			break
 		}
+
 		// Reads that follow a retried command run again too, so that they see its effect.
 		open = slices.Clone(steps[slices.Index(steps, open[0]):])
 		for _, s := range open {
 			s.isFinal = false
 		}
 	}
+
 	for _, s := range open {
 		s.markUncertain()
 	}
@@ -201,6 +207,7 @@ func (c *Client) noteReply(s *step, v Value) {
 		}
 		return
 	}
+
 	reply := ReplyError(v.Str)
 	switch s.Err = reply; {
 	case isTemporary(reply, s.uncertain):

@@ -113,6 +113,7 @@ func (d *decoder) value(depth int) (Value, error) {
 	if len(line) == 0 {
 		return Value{}, fmt.Errorf("%w: empty line", ErrReply)
 	}
+
 	v := Value{Kind: Kind(line[0])}
 	rest := line[1:]
 	switch v.Kind {
@@ -210,6 +211,7 @@ func (d *decoder) bulk(v Value, digits []byte) (Value, error) {
 	if err := d.spend(n); err != nil {
 		return Value{}, err
 	}
+
 	// The buffer grows only as bytes arrive, so that a false length in the header cannot cause a large allocation.
 	b := make([]byte, 0, min(n+2, 64<<10))
 	for len(b) < n+2 {
@@ -226,6 +228,7 @@ func (d *decoder) bulk(v Value, digits []byte) (Value, error) {
 		return Value{}, fmt.Errorf("%w: bulk without CRLF", ErrReply)
 	}
 	b = b[:n]
+
 	if v.Kind == Verbatim {
 		if n < 4 || b[3] != ':' {
 			return Value{}, fmt.Errorf("%w: verbatim string without format", ErrReply)
@@ -245,6 +248,7 @@ func (d *decoder) aggregate(v Value, digits []byte, depth int) (Value, error) {
 		v.Null = true
 		return v, nil
 	}
+
 	if v.Kind == Map || v.Kind == attribute {
 		n *= 2
 	}
@@ -259,9 +263,12 @@ func (d *decoder) aggregate(v Value, digits []byte, depth int) (Value, error) {
 		}
 		v.Elems = append(v.Elems, elem)
 	}
+
 	if v.Kind != attribute {
 		return v, nil
 	}
+
+	// An attribute is not a value of its own, but annotates the value that follows.
 	next, err := d.value(depth + 1)
 	next.Attrs = append(v.Elems, next.Attrs...)
 	return next, err

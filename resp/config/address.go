@@ -83,6 +83,7 @@ func (c *Config) Announce() Address {
 	if c.PeersUseTLS() {
 		port = secure
 	}
+
 	if domain, _, err := net.SplitHostPort(c.Str("cluster-seed")); err == nil {
 		a.Host = c.Str("node-name") + "." + domain
 	}
@@ -92,6 +93,7 @@ func (c *Config) Announce() Address {
 	if a.BusPort == 0 {
 		a.BusPort = c.BusPort()
 	}
+
 	if a.ClusterPort != 0 {
 		a.Port = c.peersPort()
 		if c.PeersUseTLS() && c.Int("port") != 0 { // peers use the TLS port, but cluster-client-port has no TLS
@@ -100,6 +102,7 @@ func (c *Config) Announce() Address {
 		a.ClusterPort = cmp.Or(port, a.ClusterPort)
 		return a
 	}
+
 	a.Port = cmp.Or(port, c.peersPort())
 	if c.Bool("cluster-enabled") {
 		a.ClusterPort = a.Port

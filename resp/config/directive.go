@@ -86,6 +86,7 @@ func (d *Directive) parse(v string) (string, error) {
 			return "", fmt.Errorf("argument(s) must be one of the following: %s", strings.Join(d.Values, ", "))
 		}
 	}
+
 	if d.Check != nil {
 		return d.Check(v)
 	}

@@ -60,6 +60,7 @@ func (c *Config) TLS() (*TLS, error) {
 		}
 		return nil, nil
 	}
+
 	var files []string
 	for _, name := range TLSDirectives {
 		if strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") {
@@ -69,6 +70,7 @@ func (c *Config) TLS() (*TLS, error) {
 		}
 	}
 	stamp := stampOf(files)
+
 	cert, err := keyPair(c.Str("tls-cert-file"), c.Str("tls-key-file"))
 	if err != nil {
 		return nil, fmt.Errorf("tls-cert-file, tls-key-file: %w", err)
@@ -81,6 +83,7 @@ func (c *Config) TLS() (*TLS, error) {
 		}
 		ownChain = chainOf("client", c.Str("tls-client-cert-file"), own)
 	}
+
 	auth := map[string]tls.ClientAuthType{
 		"no": tls.NoClientCert, "yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven,
 	}[c.Str("tls-auth-clients")]
@@ -90,6 +93,7 @@ func (c *Config) TLS() (*TLS, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	base := tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
 	if p := c.Words("tls-protocols"); len(p) > 0 {
 		base.MinVersion, base.MaxVersion = tlsVersions[p[0]], tlsVersions[p[len(p)-1]]
@@ -98,10 +102,12 @@ func (c *Config) TLS() (*TLS, error) {
 	server.Certificates = []tls.Certificate{cert}
 	server.ClientCAs = roots
 	server.SessionTicketsDisabled = !c.Bool("tls-session-caching")
+
 	t := &TLS{Clients: server, Peers: server.Clone(), Dial: base.Clone(), files: files, stamp: stamp}
 	t.Expiring = firstToExpire(chainOf("server", c.Str("tls-cert-file"), cert), ownChain, authorities)
 	t.Clients.ClientAuth = auth
 	t.Peers.ClientAuth = tls.RequireAndVerifyClientCert
+
 	t.Dial.Certificates = []tls.Certificate{own}
 	t.Dial.InsecureSkipVerify = true // skips the host name; VerifyConnection checks the chain
 	t.Dial.VerifyConnection = func(s tls.ConnectionState) error {
@@ -132,6 +138,7 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		return nil, nil, errors.New("Either tls-ca-cert-file or tls-ca-cert-dir must be specified when " +
 			"tls-cluster, tls-replication or tls-auth-clients are enabled!")
 	}
+
 	var files []string
 	if file != "" {
 		files = append(files, file)
@@ -143,6 +150,7 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		}
 		files = append(files, slices.DeleteFunc(inside, isDirectoryOrMissing)...)
 	}
+
 	pool = x509.NewCertPool()
 	found := false
 	for _, f := range files {
@@ -153,6 +161,7 @@ func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err err
 		if err != nil {
 			return nil, nil, err
 		}
+
 		list = append(list, authoritiesIn(f, text)...)
 		ok := pool.AppendCertsFromPEM(text)
 		found = found || ok

@@ -37,11 +37,13 @@ func Command(args []string) int {
 	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
 		return code
 	}
+
 	if *nodes < 1 || *nodes > 9 || *shards < 1 || *nodes%*shards != 0 || *port < 1 || *port+*nodes > 55535 {
 		fmt.Fprintln(os.Stderr, "foxtail demo: --nodes must be 1 to 9 and a multiple of --shards, "+
 			"and every port + 10000 must be at most 65535")
 		return access.ExitUsage
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	exe, err := os.Executable()
@@ -72,6 +74,7 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	began := time.Now()
 	c := &cluster{exe: exe, dir: dir, perShard: nodes / shards, ended: make(chan *child)}
 	defer func() { err = errors.Join(err, c.stop()) }()
@@ -83,10 +86,12 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 	if err := c.waitForMembers(ctx); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(out, "The cluster started in %s, with its data in %s\n\n",
 		time.Since(began).Round(10*time.Millisecond), dir)
 	c.printNodes(out)
 	c.printCommands(out)
+
 	var app *application
 	if c.perShard > 2 { // a smaller shard tolerates no failure
 		if app, err = c.startApplication(ctx, out); err != nil {
@@ -94,6 +99,7 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 		}
 		defer app.db.Close()
 	}
+
 	fmt.Fprintln(out, "\nCtrl-C stops the demo and its nodes. Stop a node that you have restarted in its own terminal.")
 	for {
 		select {
@@ -169,6 +175,7 @@ func (c *cluster) start(port int) error {
 		return fmt.Errorf("%w (is another demo running? Use --port N to choose other ports)", err)
 	}
 	l.Close()
+
 	args := []string{"--port", strconv.Itoa(port), "--dir", filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)),
 		"--node-name", fmt.Sprintf("node-%d", port), "--loglevel", "warning"}
 	n.httpPort, n.restPort = ifFree(port+httpOffset), ifFree(port+restOffset)
@@ -179,6 +186,7 @@ func (c *cluster) start(port int) error {
 			args = append(args, "--shard", strconv.Itoa(shard))
 		}
 	}
+
 	n.cmd = exec.Command(c.exe, args...)
 	n.cmd.Stderr = os.Stderr
 	if err := n.writeScript(); err != nil {
@@ -187,6 +195,7 @@ func (c *cluster) start(port int) error {
 	if err := n.cmd.Start(); err != nil {
 		return err
 	}
+
 	c.nodes = append(c.nodes, n)
 	c.stopping.Go(func() {
 		_ = n.cmd.Wait() // its ProcessState says how it ended
