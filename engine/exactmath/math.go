@@ -69,10 +69,12 @@ func Pow(x, y float64) float64 {
 	case x < 0 && !math.IsInf(x, 0) && y != math.Trunc(y):
 		return math.NaN()
 	}
+
 	sign, size := 1.0, math.Abs(x)
 	if math.Signbit(x) && isOdd(y) {
 		sign = -1
 	}
+
 	switch {
 	case size == 0 || math.IsInf(x, 0) || math.IsInf(y, 0):
 		if (size < 1) == (y < 0) {
@@ -82,6 +84,8 @@ func Pow(x, y float64) float64 {
 	case y == math.Trunc(y) && y > 0 && y <= 64:
 		return sign * power(size, int(y))
 	}
+
+	// The size of the result is exp(y * log|x|), which overflows above exp(710) and rounds to 0 below exp(-746).
 	l := log(size)
 	switch e := l.hi * y; {
 	case e > 710:
@@ -89,6 +93,7 @@ func Pow(x, y float64) float64 {
 	case e < -746:
 		return math.Copysign(0, sign)
 	}
+
 	p, k := exp(l.mul(pair{y, 0}))
 	return sign * p.ldexp(k)
 }

@@ -118,6 +118,7 @@ func arc(x float64) (i int, d pair) {
 	if math.Abs(x) < math.Pi/arcs {
 		return 0, pair{x, 0}
 	}
+
 	// This is Payne-Hanek reduction. With x = m * 2^k, skip the bits of 1/(2 pi) that contribute only whole turns, and
 	// multiply m by the next 192 bits.
 	b := math.Float64bits(x)
@@ -125,11 +126,13 @@ func arc(x float64) (i int, d pair) {
 	from := int(b>>52&0x7FF) - 1075 + 64
 	word, shift := from/64, uint(from%64)
 	digits := func(i int) uint64 { return inverseCircle[word+i]<<shift | inverseCircle[word+i+1]>>(64-shift) }
+
 	carry0, w0 := bits.Mul64(m, digits(2))
 	carry1, w1 := bits.Mul64(m, digits(1))
 	w2 := m * digits(0)
 	w1, carry := bits.Add64(w1, carry0, 0)
 	w2 += carry1 + carry
+
 	// Now w2, w1, w0 are the fraction of a circle. The first 8 bits are the step, rounded.
 	i = int((w2 + 1<<55) >> 56)
 	w2 -= uint64(i) << 56
@@ -140,11 +143,14 @@ func arc(x float64) (i int, d pair) {
 		w2, _ = bits.Sub64(0, w2, carry)
 		sign = -1
 	}
+
+	// The remainder is converted in three parts of 53 bits, because a float64 holds each such part exactly.
 	const part = 1<<53 - 1
 	high, middle, low := w2>>11, (w2<<42|w1>>22)&part, (w1<<31|w0>>33)&part
 	d = sumOrdered(float64(high), float64(float64(middle)/(1<<53)))
 	d = sumOrdered(d.hi, d.lo+float64(float64(low)/(1<<106)))
 	d = pi.mul(d.scale(sign / (1 << 52)))
+
 	if x < 0 {
 		return -i & (arcs - 1), d.neg()
 	}

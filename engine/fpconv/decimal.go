@@ -21,6 +21,7 @@ func ParseShort(b []byte) (f float64, ok bool) {
 	if len(b) == 0 || len(b) >= len(powers) {
 		return 0, false
 	}
+
 	n, point := int64(0), 0
 	for i, c := range b {
 		switch {
@@ -32,6 +33,7 @@ func ParseShort(b []byte) (f float64, ok bool) {
 			return 0, false
 		}
 	}
+
 	f = float64(n)
 	if point > 0 {
 		if n > 1<<53 { // the conversion has rounded, and the division would round again
@@ -65,15 +67,18 @@ func appendShort(b []byte, f float64) (_ []byte, ok bool) {
 	if !(size > 0 && size < 1e12) {
 		return b, false
 	}
+
 	n := int64(float64(size*scale) + 0.5)
 	if float64(n)/scale != size {
 		return b, false
 	}
+
 	if f < 0 {
 		b = append(b, '-')
 	}
 	whole := int64(size)
 	b = strconv.AppendInt(b, whole, 10)
+
 	rest := uint32(n - whole*int64(scale)) // in millionths
 	if size >= 1e9 {
 		rest *= 1000

@@ -286,12 +286,14 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 	if t, _ := c.floats(); t != 0 {
 		return e.withFloat(c, s.index, how, v)
 	}
+
 	if c.t == nil {
 		b := c.content()
 		start, _, end := locate(b, s)
 		if how == insert {
 			end = start
 		}
+
 		if how == remove {
 			last := len(b) // as in Redis, the last member takes the place; a tree keeps its order
 			for at := end; s.name != nil && at < len(b); at += valueSize(b[at:]) {
@@ -299,9 +301,11 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 			}
 			return e.joined(c, b[:start], b[last:], b[end:last])
 		}
+
 		if len(b)-(end-start)+len(s.name)+v.Size() <= packedMax {
 			return e.joined(c, b[:start], s.name, v.b, b[end:])
 		}
+
 		if len(b) == 0 {
 			first := builder{owner: e.owner(), limit: runMax()}
 			first.add(entry{s.name, 0, v})
@@ -310,6 +314,7 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 		c = c.asTree(e.owner())
 		e.budget.Spend(packedMax / 4)
 	}
+
 	t := e.owner().ownTree(c.t)
 	t.edit(s, how, v)
 	return Value{t: t}.packedIfSmall()

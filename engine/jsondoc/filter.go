@@ -175,13 +175,16 @@ func equal(a, b Value, isStrict bool, budget *Budget) bool {
 	if !budget.Spend(1) || a.Kind() != b.Kind() && (isStrict || !a.IsNumber()) {
 		return false
 	}
+
 	if !a.IsContainer() {
 		order, ok := compare(a, b, budget)
 		return ok && order == 0
 	}
+
 	if !budget.Spend(a.StepsToEnter()+b.StepsToEnter()) || a.Len() != b.Len() || !budget.Spend(a.Len()) {
 		return false
 	}
+
 	i := 0
 	for name, child := range a.children {
 		other, _ := take(b, step{name, i}, budget)

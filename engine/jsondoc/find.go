@@ -153,12 +153,14 @@ func (f *Finder) each(v Value, filter expr, rest []segment) bool {
 	if v.t != nil && !f.spend(v.Len()) { // the members are put in order first
 		return false
 	}
+
 	i := 0
 	for name, child := range v.children {
 		s := step{name: name}
 		if name == nil {
 			s.index = i
 		}
+
 		if !f.spend(1+len(name)/bytesPerStep) || (filter == nil || f.holds(filter, child)) && !f.enter(s, child, rest) {
 			return false
 		}
@@ -242,6 +244,7 @@ func (f *Finder) KeepOutermost(p *Path) {
 	if !p.mayOverlap || len(f.Matches) < 2 {
 		return
 	}
+
 	type key struct {
 		parent, index int32
 		name          string
@@ -257,6 +260,7 @@ func (f *Finder) KeepOutermost(p *Path) {
 		}
 		f.budget.Spend(4)
 	}
+
 	isMatch, isInside := make([]bool, len(f.places)), make([]bool, len(f.places))
 	f.Matches = slices.DeleteFunc(f.Matches, func(m Match) bool {
 		repeats := isMatch[same[m.place]]
@@ -264,6 +268,7 @@ func (f *Finder) KeepOutermost(p *Path) {
 		f.budget.yield(1)
 		return repeats
 	})
+
 	for i := 1; i < len(f.places); i++ {
 		parent := f.places[i].parent
 		isInside[i] = isInside[parent] || isMatch[same[parent]]

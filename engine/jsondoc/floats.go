@@ -253,11 +253,13 @@ func (p *Parser) rounded(elements []byte) Value {
 		t.each(floats, 0, func(_ []byte, v Value) bool { long.add(entry{value: v}); return true })
 		floats = floats[:0]
 	}
+
 	eachElement(elements, func(_ []byte, v Value) bool {
 		bits, fits := t.round(v.Float())
 		if !fits {
 			return p.fail("value out of range for " + floatTypes[t].name)
 		}
+
 		if floats = t.appendBits(floats, bits); len(floats)%1024 == 0 {
 			p.worked(1024 / t.width() * floatSteps)
 			if len(floats) > floatsMax || long.leaves != nil {
@@ -266,6 +268,7 @@ func (p *Parser) rounded(elements []byte) Value {
 		}
 		return true
 	})
+
 	switch {
 	case p.err != nil:
 		return Value{}
@@ -283,17 +286,21 @@ func (p *Parser) storedFloatArray() bool {
 		text = text[:end]
 	}
 	p.at += 1 + len(text)
+
 	b, err := hex.AppendDecode(nil, text)
 	if err != nil || len(b) < 2 || len(b) > 1+floatsMax || b[0] < byte(FP16) || b[0] > byte(FP64) {
 		return p.fail("invalid float array")
 	}
+
 	t, floats := FloatType(b[0]), b[1:]
+	// Infinities and NaNs, which JSON cannot express, have all bits of the exponent set.
 	infinite := uint64(2*floatTypes[t].bias+1) << floatTypes[t].mantissa
 	for float := range slices.Chunk(floats, t.width()) {
 		if len(float) < t.width() || t.bitsAt(float)&infinite == infinite {
 			return p.fail("invalid float array")
 		}
 	}
+
 	p.buf = append(p.buf, t.array(floats).b...)
 	return true
 }

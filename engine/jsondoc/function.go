@@ -33,6 +33,7 @@ func (e *call) push(f *Finder, current Value) {
 	if e.apply == nil || len(e.args) == 0 || e.arity != 0 && e.arity != len(e.args) || !f.spend(8*len(e.args)) {
 		return
 	}
+
 	start := len(f.values)
 	args := make([]operand, len(e.args))
 	for i, arg := range e.args {
@@ -40,6 +41,7 @@ func (e *call) push(f *Finder, current Value) {
 		values := f.operands(arg, current)
 		args[i] = operand{values, len(values) > 1 || isCall && inner.givesList}
 	}
+
 	results := e.apply(f, args)
 	f.pop(start)
 	if f.hasRoom(len(results)) {

@@ -178,9 +178,12 @@ func (op Operation) onInts(x, y int64) (n int64, fits bool) {
 		n = x * y
 		return n, x == 0 || n/x == y && (x != -1 || y != math.MinInt64)
 	}
+
 	if y < 0 || y > math.MaxUint32 {
 		return 0, false
 	}
+
+	// The powers of -1, 0 and 1 never overflow, which would end the loop, but they repeat with a period of two.
 	if x >= -1 && x <= 1 && y > 2 {
 		y = 2 - y%2
 	}

@@ -137,6 +137,7 @@ func (p *Parser) value(depth int) bool {
 	if !p.skipSpace() {
 		return p.fail("EOF while parsing a value")
 	}
+
 	switch ch := p.text[p.at]; ch {
 	case '"':
 		s, needsEscape, ok := p.str()
@@ -198,6 +199,7 @@ func (p *Parser) number() bool {
 		p.at = first + 2
 		return p.fail("invalid number")
 	}
+
 	whole := p.at
 	if ok && p.take('.') {
 		_, ok = p.digits()
@@ -210,7 +212,9 @@ func (p *Parser) number() bool {
 	if !ok {
 		return false
 	}
+
 	text := p.text[start:p.at]
+	// An integer cannot hold the sign of -0. The value n may have overflowed if the number has 19 digits or more.
 	isInt := p.at == whole && (n != 0 || !negative)
 	if p.at == whole && whole-first >= 19 {
 		var err error
@@ -223,6 +227,8 @@ func (p *Parser) number() bool {
 		p.buf = appendInt(p.buf, n)
 		return true
 	}
+
+	// Without an exponent, a number with up to 308 digits before the point is always within the range of a float64.
 	if hasExponent || whole-first > 308 {
 		if _, err := strconv.ParseFloat(string(text), 64); err != nil {
 			return p.fail("number out of range")
@@ -263,6 +269,7 @@ func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 		s = p.text[p.at:]
 		s = s[:ordinaryPrefix(s)]
 		p.at += len(s)
+
 		switch {
 		case p.take('"'):
 			if len(p.scratch) == 0 {
@@ -277,6 +284,7 @@ func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 			}
 			p.scratch = utf8.AppendRune(append(p.scratch, s...), r)
 			needsEscape = needsEscape || r < utf8.RuneSelf && isSpecial[r]
+
 			escapes++
 			if escapes%pauseSteps == 0 {
 				p.worked(pauseSteps)
@@ -334,6 +342,7 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 	if depth >= DepthMax {
 		return p.fail("recursion limit exceeded")
 	}
+
 	start, members, trees := len(p.buf), len(p.members), len(p.trees)
 	p.buf = append(p.buf, tag, 0)
 	for first := true; ; first = false {
@@ -350,11 +359,13 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 			return false
 		}
 	}
+
 	isSmall := len(p.buf)-start-2 <= packedMax && len(p.trees) == trees
 	var floats Value
 	if tag == tagArray && (p.Floats != 0 || p.PacksFloats) {
 		floats = p.floatArray(p.buf[start+2:])
 	}
+
 	switch own := p.members[members:]; {
 	case floats.exists():
 		p.replace(start, trees, floats)
@@ -365,6 +376,7 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 	default:
 		p.replace(start, trees, p.object(own))
 	}
+
 	p.members = p.members[:members]
 	return p.err == nil
 }
@@ -489,6 +501,8 @@ func (p *Parser) object(members []member) Value {
 		}
 		return int(i - j)
 	})
+
+	// A repeated name keeps the position of its first member and the value of its last member.
 	b, first := builder{limit: runMax()}, 0
 	for at, i := range byName {
 		name := p.nameOf(members[i])

@@ -116,6 +116,7 @@ func (p *Path) Parse(text []byte) error {
 	case !utf8.Valid(text):
 		return ErrNotUTF8
 	}
+
 	if p.isLegacy { // convert to JSONPath; error positions refer to the converted text
 		p.names = append(p.names, '$')
 		if !bytes.HasPrefix(text, []byte{'.'}) {
@@ -124,6 +125,7 @@ func (p *Path) Parse(text []byte) error {
 		p.names = append(p.names, text...)
 		text = p.names
 	}
+
 	r := pathReader{path: p, text: text, at: 1}
 	if text[0] == '$' {
 		p.segments = r.segments(p.segments)
@@ -233,6 +235,7 @@ func (r *pathReader) segments(list []segment) []segment {
 		default:
 			return list
 		}
+
 		r.path.mayOverlap = r.path.mayOverlap || s.isRecursive || s.selector == selectUnion
 		list = append(list, s)
 	}
@@ -286,6 +289,7 @@ func (r *pathReader) bracket(s *segment) {
 		} else if !hasStart {
 			r.fail(expectBracket)
 		}
+
 		for s.selector != selectSlice && r.take(",") {
 			i, ok := r.index()
 			s.add(step{index: i})
@@ -294,6 +298,7 @@ func (r *pathReader) bracket(s *segment) {
 			}
 		}
 	}
+
 	r.expect("]")
 }
 
@@ -323,6 +328,7 @@ func (r *pathReader) index() (n int, ok bool) {
 	if r.peek() == '-' {
 		at, sign = at+1, -1
 	}
+
 	for ; at < len(r.text) && isDigit(r.text[at]) && (n > 0 || !ok); at++ {
 		n, ok = int(min(int64(n)*10+int64(r.text[at]-'0'), math.MaxInt32)), true
 		r.at = at + 1
@@ -337,6 +343,7 @@ func (r *pathReader) quoted() []byte {
 		r.fail("<string>")
 		return nil
 	}
+
 	var unescaped []byte
 	r.at++
 	for start := r.at; r.at < len(r.text); r.at++ {
@@ -357,6 +364,7 @@ func (r *pathReader) quoted() []byte {
 			start = r.at + 1
 		}
 	}
+
 	r.fail("<string>")
 	return nil
 }

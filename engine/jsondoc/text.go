@@ -122,6 +122,7 @@ func (p *Printer) value(v Value) {
 	if p.flush != nil && p.inPieces(v) {
 		return
 	}
+
 	switch kind := v.Kind(); kind {
 	case Null:
 		p.Text = append(p.Text, "null"...)

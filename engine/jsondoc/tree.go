@@ -106,12 +106,14 @@ func (n *node) seek(s step) (at int, found bool) {
 		}
 		return max(order, 0), order == 0
 	}
+
 	if s.name == nil {
 		if s.index >= n.count {
 			return len(n.run), false
 		}
 		return skipElements(n.run, s.index), true
 	}
+
 	for run := n.run; at < len(run); {
 		end := at + nameSize(run[at:])
 		if run[at] >= s.name[0] {
@@ -119,6 +121,8 @@ func (n *node) seek(s step) (at int, found bool) {
 				return at, order == 0
 			}
 		}
+
+		// The member's serial number, a varint, lies between the name and the value.
 		for run[end] >= 0x80 {
 			end++
 		}

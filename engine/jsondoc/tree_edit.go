@@ -92,9 +92,11 @@ func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
 	} else {
 		t.serial++
 	}
+
 	if leaf.large.exists() {
 		return t.editLarge(leaf, e, how, found, at)
 	}
+
 	var buf [64]byte
 	head := e.appendHead(buf[:0])
 	switch length := len(leaf.run) - (end - at) + len(head) + len(v.b); {
@@ -109,6 +111,7 @@ func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
 		leaf.run = slices.Concat(leaf.run[:at], head, v.b, leaf.run[end:])
 		leaf.count, leaf.size = leaf.count+1, leaf.size+e.size()
 	}
+
 	if found {
 		leaf.count, leaf.size = leaf.count-1, leaf.size-old.size()
 	}
