@@ -44,12 +44,14 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	if changed == 0 || !x.docs.has(n) {
 		return changed == 0
 	}
+
 	u := indexUpdate{extraction: newExtraction(d, &x.work), x: x, doc: doc, changes: changes}
 	defer u.release()
 	for _, i := range d.texts {
 		change := changes[d.Fields[i].PathIndex]
 		u.replacesTexts = u.replacesTexts || change == Replaced || change != Unchanged && d.NoFreqs
 	}
+
 	if !u.read() {
 		return false
 	}

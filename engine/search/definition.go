@@ -71,6 +71,7 @@ func ParseCreate(args [][]byte, isPath func(string) bool) (*Definition, error) {
 	if len(args) == 0 {
 		return nil, errors.New("No schema found")
 	}
+
 	c := &cursor{args: args}
 	d := &Definition{Name: c.next(), Score: 1, byName: map[string]int{}}
 	if err := d.keep(args); err != nil {
@@ -79,6 +80,7 @@ func ParseCreate(args [][]byte, isPath func(string) bool) (*Definition, error) {
 	if err := d.parseOptions(c); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case c.left() == 0:
 		return nil, errors.New("No schema found")
@@ -90,6 +92,7 @@ func ParseCreate(args [][]byte, isPath func(string) bool) (*Definition, error) {
 	if err := d.parseFields(c, isPath); err != nil {
 		return nil, err
 	}
+
 	d.MaxTextFields = d.MaxTextFields || len(d.texts) > narrowText && !d.NoFields
 	d.finish()
 	return d, nil
@@ -243,27 +246,32 @@ func (d *Definition) setOptions(given map[string]string) error {
 	if d.MaxTextFields && d.NoFields {
 		return errors.New("MAXTEXTFIELDS cannot be used with NOFIELDS")
 	}
+
 	if on, ok := given["ON"]; ok {
 		if d.JSON = strings.EqualFold(on, "JSON"); !d.JSON && !strings.EqualFold(on, "HASH") {
 			return fmt.Errorf("Invalid rule type: %s", shown(on))
 		}
 	}
+
 	if score, ok := given["SCORE"]; ok {
 		if d.Score, ok = parseNumber([]byte(score)); !ok || d.Score < 0 || d.Score > 1 {
 			return errors.New("Invalid score")
 		}
 	}
+
 	if language, ok := given["LANGUAGE"]; ok {
 		if d.Language, ok = words.ParseLanguage(language); !ok {
 			return errors.New("Invalid language")
 		}
 	}
+
 	if len(d.Prefixes) > maxPrefixes {
 		return fmt.Errorf("Number of prefixes (%d) exceeds maximum allowed (%d)", len(d.Prefixes), maxPrefixes)
 	}
 	if len(d.Prefixes) == 0 {
 		d.Prefixes = []string{""}
 	}
+
 	if filter, ok := given["FILTER"]; ok {
 		var err error
 		if d.filter, err = parseExpression(filter); err != nil {
@@ -271,13 +279,16 @@ func (d *Definition) setOptions(given map[string]string) error {
 		}
 		d.Filter = filter
 	}
+
 	if all, ok := given["INDEXALL"]; ok {
 		if d.IndexAll = strings.EqualFold(all, "ENABLE"); !d.IndexAll && !strings.EqualFold(all, "DISABLE") {
 			return errors.New("Invalid argument for `INDEXALL`, use ENABLE/DISABLE")
 		}
 	}
+
 	d.ScoreField, d.LanguageField = given["SCORE_FIELD"], given["LANGUAGE_FIELD"]
 	d.PayloadField = given["PAYLOAD_FIELD"]
+
 	if d.StopWords != nil {
 		d.StopWords = d.StopWords[:min(len(d.StopWords), maxStopWords)]
 		for i, word := range d.StopWords {
@@ -296,6 +307,7 @@ func (d *Definition) finish() {
 			d.covered = append(d.covered, prefix)
 		}
 	}
+
 	d.pathAt = map[string]int{}
 	add := func(path string) int {
 		if _, ok := d.pathAt[path]; !ok {
@@ -309,6 +321,7 @@ func (d *Definition) finish() {
 		d.Fields[i].PathIndex = at
 		d.uses[at].fields = append(d.uses[at].fields, i)
 	}
+
 	position := func(path string) int {
 		at := add(path)
 		d.uses[at].isGlobal = true
@@ -324,6 +337,7 @@ func (d *Definition) finish() {
 	if d.filter != nil {
 		d.filter.bind(d, position)
 	}
+
 	d.describeFields()
 	d.bare = bareFields(d)
 	d.measure()

@@ -123,10 +123,12 @@ func (s *docSet) without(now epoch, doc uint32) *docSet {
 	if s.count == 1 {
 		return nil
 	}
+
 	s, i := s.writable(now, doc)
 	c, low := &s.chunks[i], uint16(doc)
 	c.count--
 	s.count--
+
 	switch {
 	case c.count == 0:
 		if s.chunks = slices.Delete(s.chunks, i, i+1); cap(s.chunks) > 2*len(s.chunks) {
@@ -139,6 +141,7 @@ func (s *docSet) without(now epoch, doc uint32) *docSet {
 		}
 	default:
 		c.many[low/64] &^= 1 << (low % 64)
+		// The margin below maxFew keeps a chunk from changing its form with every addition and removal.
 		if c.count <= maxFew*3/4 {
 			c.few = make([]uint16, 0, c.count)
 			for n := range ones(c.many[:], 0) {

@@ -89,6 +89,7 @@ func (r *extraction) release() {
 		r.fields[i].sortText = nil
 		clear(r.fields[i].strings)
 	}
+
 	if room <= 4096 && cap(r.bytes) <= maxBlock && cap(r.values) <= 256 && cap(r.texts) <= 1024 {
 		clear(r.values[:cap(r.values)])
 		clear(r.texts)
@@ -253,6 +254,7 @@ func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 			return errTooMuchToRead
 		}
 	case NumericField:
+		// Only NaN is not equal to itself.
 		n, ok := v.Number, v.Number == v.Number
 		if v.Kind == String {
 			n, ok = parseNumber(text)
@@ -276,11 +278,13 @@ func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 		if r.taken > maxReading {
 			return errTooMuchToRead
 		}
+
 		r.work.Spend(int(f.Vector.Dim / 32))
 		var err error
 		into.numbers, err = f.Vector.appendVector(into.numbers, v)
 		return err
 	}
+
 	if !into.hasSort && f.Sortable {
 		into.sortText, into.hasSort = r.keep(text, f.Unnormalized), true
 	}

@@ -65,6 +65,7 @@ func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 		if len(d.Fields) == maxFields {
 			return fmt.Errorf("Schema is limited to %d fields", maxFields)
 		}
+
 		f := Field{Path: c.next(), position: len(d.Fields)}
 		f.Name = f.Path
 		if c.take("AS") {
@@ -73,6 +74,7 @@ func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 			}
 			f.Name, d.hasAlias = c.next(), true
 		}
+
 		switch {
 		case f.Name == "":
 			return errors.New("Field name cannot be empty")
@@ -83,21 +85,25 @@ func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 		case d.Field(f.Name) != nil:
 			return fmt.Errorf("Duplicate field in schema - %s", shown(f.Name))
 		}
+
 		if err := f.parse(c, d.JSON); err != nil {
 			return err
 		}
+
 		isText := f.Type == TextField && !f.NoIndex
 		if isText {
 			if d.texts = append(d.texts, f.position); len(d.texts) > maxTextFields {
 				return fmt.Errorf("Schema is limited to %d TEXT fields", maxTextFields)
 			}
 		}
+
 		// Redis validates only these paths. Any other invalid path is accepted and matches nothing.
 		isChecked := f.Type == VectorField || isText && d.hasAlias && !d.NoOffsets
 		if d.JSON && isChecked && isPath != nil && !isPath(f.Path) {
 			return fmt.Errorf("Invalid JSONPath '%s' in attribute '%s' in index '%s'",
 				shown(f.Path), shown(f.Name), shown(d.Name))
 		}
+
 		d.byName[f.Name] = f.position
 		d.Fields = append(d.Fields, f)
 	}
@@ -134,6 +140,7 @@ func (f *Field) parse(c *cursor, isJSON bool) (err error) {
 	default:
 		f.IndexMissing = c.take("INDEXMISSING")
 	}
+
 	for err == nil {
 		switch {
 		case c.take("SORTABLE"):

@@ -78,6 +78,7 @@ func (f *filtered) Property(path int) (value expression.Value) {
 			return p.value
 		}
 	}
+
 	switch v, ok := f.r.first(f.doc, path); {
 	case !ok:
 		value.Kind = expression.Null
@@ -94,6 +95,7 @@ func (f *filtered) Property(path int) (value expression.Value) {
 	default:
 		value.Kind = expression.List
 	}
+
 	f.properties = append(f.properties, property{path, value})
 	return value
 }

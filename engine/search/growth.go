@@ -102,6 +102,7 @@ func (d *Definition) Growth(path int, c *Content) (n int64) {
 	if values == 0 {
 		return 0
 	}
+
 	for _, i := range d.uses[path].fields {
 		switch f := &d.Fields[i]; {
 		case f.Type == NumericField, f.Type == GeoField:
@@ -121,6 +122,7 @@ func (d *Definition) Growth(path int, c *Content) (n int64) {
 			n += firstPages + smallPageBytes + stringPageBytes + size*7/4 +
 				min(tags, maxReading/valueBytes)*(setBytes+2*chunkBytes+5*setRecordBytes) // more than a new tag
 		}
+
 		if f := &d.Fields[i]; f.Sortable && f.Type != NumericField {
 			n += firstPages + stringPageBytes + 2*size // lower case may be longer
 		}
@@ -150,6 +152,7 @@ func (d *Definition) Refuses(path int, doc Document, onlyVectors bool, work func
 	r := newExtraction(d, nil)
 	defer r.release()
 	r.own.Report, r.work = work, &r.own
+
 	for _, i := range d.uses[path].fields {
 		f := &d.Fields[i]
 		if onlyVectors && f.Type != VectorField || !d.JSON && (f.Type == TextField || f.Type == TagField) {

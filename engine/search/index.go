@@ -128,11 +128,13 @@ func (x *Index) Put(key []byte, doc Document) {
 	r := newExtraction(x.def, &x.work)
 	defer r.release()
 	x.work.Spend(1 + len(x.fields) + len(key)/pace.StepBytes)
+
 	passes, err := r.admit(x.def, key, doc)
 	if !passes {
 		x.Remove(key)
 		return
 	}
+
 	n, ok := x.keys.find(key)
 	if !ok {
 		if x.isBare {
@@ -140,16 +142,19 @@ func (x *Index) Put(key []byte, doc Document) {
 		}
 		n = x.keys.add(x.now, key)
 	}
+
 	if err != nil {
 		x.clear(n)
 		x.failures.set(x.now, n, []byte(err.Error()))
 		return
 	}
+
 	x.failures.remove(x.now, n)
 	x.docs = x.docs.put(x.now, n, true)
 	for i := range x.fields {
 		x.setField(i, n, &r.fields[i])
 	}
+
 	if x.def.scorePath >= 0 {
 		x.scores.set(x.now, n, []float64{r.score})
 	}

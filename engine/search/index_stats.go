@@ -46,10 +46,12 @@ func (f Figures) Report(def *Definition, isResp3, hasFailed bool) Map {
 	const zero = int64(0)
 	mb := func(bytes int64) float64 { return float64(bytes) / (1 << 20) }
 	ratio := func(a, b int64) float64 { return float64(a) / float64(max(b, 1)) }
+
 	indexing, share := zero, 1.0
 	if f.Unwalked > 0 {
 		indexing, share = 1, ratio(f.Walked, f.Walked+f.Unwalked)
 	}
+
 	inverted := f.TagBytes + f.NumberBytes + f.TextBytes
 	info := append(def.Info(isResp3),
 		"num_docs", f.Documents, "max_doc_id", f.Documents, "num_terms", f.Words, "num_records", f.Records,
@@ -69,6 +71,7 @@ func (f Figures) Report(def *Definition, isResp3, hasFailed bool) Map {
 		"cursor_stats", Map{
 			"global_idle", zero, "global_total", zero, "index_capacity", zero, "index_total", zero,
 		})
+
 	if def.StopWords != nil {
 		words := []any{}
 		for _, word := range def.StopWords {
@@ -76,6 +79,7 @@ func (f Figures) Report(def *Definition, isResp3, hasFailed bool) Map {
 		}
 		info = append(info, "stopwords_list", words)
 	}
+
 	fields := []any{}
 	for i := range def.Fields {
 		field := &def.Fields[i]
@@ -89,6 +93,7 @@ func (f Figures) Report(def *Definition, isResp3, hasFailed bool) Map {
 		}
 		fields = append(fields, m)
 	}
+
 	status := "OK"
 	if hasFailed {
 		status = "OOM failure"

@@ -52,6 +52,7 @@ func (m *matcher) matches(n *query.Node) bool {
 		}
 		return err == nil && !docs.IsEmpty()
 	}
+
 	switch n.Kind {
 	case query.All, query.Optional:
 		return true
@@ -62,9 +63,11 @@ func (m *matcher) matches(n *query.Node) bool {
 	case query.Not:
 		return !m.matches(n.Children[0])
 	}
+
 	if n.Field == nil || n.Field.NoIndex {
 		return false
 	}
+
 	values := &m.fields[n.Field.Number]
 	switch n.Kind {
 	case query.Vector:

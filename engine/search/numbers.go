@@ -131,6 +131,7 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	if len(numbers) == 0 && !had || had && isSame(old, oldMore, numbers) {
 		return
 	}
+
 	c.count += int64(len(numbers))
 	if had {
 		c.count -= int64(1 + len(oldMore)/8)
@@ -139,10 +140,12 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	if len(numbers) > 1 {
 		c.more.add(now, doc, packNumbers(numbers[1:]))
 	}
+
 	if c.pages.len() == 0 && doc < maxFewNumbers {
 		c.setFew(now, doc, numbers)
 		return
 	}
+
 	if c.few.items != nil {
 		*c.pages.slot(now, 0), c.few = slot[numberPage]{now, c.pageOfFew()}, cells[ordinal]{}
 	}
@@ -179,6 +182,7 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 		p.hasMore.remove(doc)
 		p.removals++
 	}
+
 	if p.has.isEmpty() {
 		if len(numbers) == 0 {
 			c.pages.drop(now, doc/pageSize)
@@ -189,6 +193,7 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 		}
 		p.least, p.greatest = numbers[0], numbers[0]
 	}
+
 	if len(numbers) > 0 {
 		p.has.add(doc)
 		p.first[doc%pageSize] = ordinalOf(numbers[0])
@@ -196,6 +201,7 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 	if len(numbers) > 1 {
 		p.hasMore.add(doc)
 	}
+
 	for _, n := range numbers {
 		p.widen(n)
 	}

@@ -13,6 +13,7 @@ func (x *Index) Prefetch(keys [][]byte) {
 	if t.buckets < 4*pageSize {
 		return
 	}
+
 	var hashes, at [prefetchMax]uint32
 	keys = keys[:min(len(keys), prefetchMax)]
 	for i, key := range keys {
@@ -21,6 +22,7 @@ func (x *Index) Prefetch(keys [][]byte) {
 	for i := range keys {
 		at[i] = t.heads.get(t.bucket(hashes[i]))
 	}
+
 	docs := make([]uint32, 0, prefetchMax)
 	for range 3 { // few chains are longer
 		var links [prefetchMax]link
@@ -29,6 +31,7 @@ func (x *Index) Prefetch(keys [][]byte) {
 				links[i] = t.links.get(at[i] - 1)
 			}
 		}
+
 		for i := range keys {
 			if at[i] != 0 && links[i].hash == hashes[i] {
 				docs, at[i] = append(docs, at[i]-1), 0
@@ -37,6 +40,8 @@ func (x *Index) Prefetch(keys [][]byte) {
 			}
 		}
 	}
+
+	// The sum is kept alive so that the compiler does not remove the loads.
 	sum := t.names.prefetch(docs)
 	for i := range x.fields[:min(len(x.fields), prefetchMax)] { // more would push each other out of the cache
 		sum += x.fields[i].prefetch(docs)

@@ -26,6 +26,7 @@ func testOf(r query.Range) numberTest {
 	if r.ExcludesMax {
 		t.high = math.Nextafter(r.Max, math.Inf(-1))
 	}
+
 	if r.ExcludesMin && math.IsInf(r.Min, 1) || r.ExcludesMax && math.IsInf(r.Max, -1) {
 		return numberTest{low: 1, high: 0}
 	}
@@ -45,6 +46,7 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 		clear(b[:])
 		return
 	}
+
 	low, width := ordinalOf(t.low), ordinalOf(t.high)-ordinalOf(t.low)
 	var pages [blockPages]*numberPage
 	var room [blockPages*maxPicked + 4]uint16
@@ -55,6 +57,7 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 		if mask.isEmpty() {
 			continue
 		}
+
 		p := c.page(page)
 		if p == nil || p.greatest < t.low || p.least > t.high {
 			*mask = pageMask{}
@@ -63,6 +66,7 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 		for w := range mask {
 			mask[w] &= p.has[w]
 		}
+
 		switch count := countOnes(mask[:]); {
 		case t.fits == nil && p.least >= t.low && p.greatest <= t.high:
 		case t.fits != nil || c.more.bytes > 0 && !p.hasMore.isEmpty():
@@ -82,6 +86,8 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 			}
 		}
 	}
+
+	// The subtraction wraps around for a value below low, so one comparison tests both bounds.
 	for _, doc := range room[:picked] {
 		b[doc/64] &^= bit(pages[doc/pageSize].first[doc%pageSize]-low > width) << (doc % 64)
 	}

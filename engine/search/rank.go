@@ -87,12 +87,14 @@ func (k *ranking) best(total int64) []Hit {
 		}
 		return k.sorted()
 	}
+
 	if k.areScattered(total) {
 		for part := range k.searchers {
 			k.visitScattered(part)
 		}
 		return k.sorted()
 	}
+
 	queue := freeQueues.Get().(*pageQueue)
 	defer freeQueues.Put(queue)
 	k.fill(queue)
@@ -101,6 +103,7 @@ func (k *ranking) best(total int64) []Hit {
 		if k.isFull() && next.head > k.head(&k.hits[0].Hit) {
 			break
 		}
+
 		// The head alone does not tell apart the pages that promise the same value.
 		if promise := k.promise(int(next.part), next.page); !k.isFull() || k.r.compare(&promise, &k.hits[0].Hit) < 0 {
 			k.visit(int(next.part), next.page)
@@ -129,6 +132,7 @@ func (k *ranking) visitScattered(part int) {
 		k.spend(4 * n)
 		n = 0
 	}
+
 	block, isTooLate := uint32(0), false
 	for page, mask := range s.found.pages {
 		if page/blockPages != block {
@@ -139,6 +143,7 @@ func (k *ranking) visitScattered(part int) {
 		if isTooLate {
 			continue
 		}
+
 		for doc := range ones(mask[:], page*pageSize) {
 			docs[n] = doc
 			n++
@@ -150,6 +155,7 @@ func (k *ranking) visitScattered(part int) {
 			return
 		}
 	}
+
 	flush()
 }
 
@@ -250,6 +256,7 @@ func (k *ranking) visit(part int, page uint32) {
 	if f != nil && f.Type == NumericField && !f.isDistance && k.isFull() && k.hits[0].Sort.IsSet {
 		k.dropWorse(s.x.fields[f.position].numbers.page(page), &mask)
 	}
+
 	for doc := range ones(mask[:], page*pageSize) {
 		k.consider(part, doc)
 		if k.err != nil {
@@ -276,6 +283,7 @@ func (k *ranking) consider(part int, doc uint32) {
 	default:
 		h.Sort = k.load(part, s.x.keys.key(doc))
 	}
+
 	// A hit with an empty key wins all ties. If it still ranks after the worst hit, its key need not be fetched.
 	if !k.isFull() || f == nil && !k.byScore || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
 		h.Key = s.x.keys.key(doc)

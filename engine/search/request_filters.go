@@ -99,6 +99,7 @@ func (p *requestParser) bindFilter(f filter) (*query.Node, error) {
 	default:
 		return nil, fmt.Errorf("Field is not a numeric field, field: %s", shown(f.name))
 	}
+
 	n.Field = &p.Definition.queryFields[field.position]
 	return n, nil
 }

@@ -32,6 +32,7 @@ func (p *requestParser) parseStyle(option string) (err error) {
 	if c.take("FIELDS") {
 		names, err = c.list()
 	}
+
 	size := func(into *int) {
 		var n int64
 		n, err = c.integer(0)
@@ -56,6 +57,7 @@ func (p *requestParser) parseStyle(option string) (err error) {
 	if err != nil {
 		return errors.New("Bad arguments for " + option)
 	}
+
 	if p.highlighting == nil {
 		p.highlighting = &highlighting{styles: map[string]words.Style{}}
 	}
@@ -93,6 +95,7 @@ func (p *requestParser) prepareMarking() error {
 		p.highlighting = nil
 		return nil
 	}
+
 	candidates := slices.Clone(p.Return)
 	for _, name := range m.named {
 		if f := d.Field(name); p.Return == nil && f == nil {
@@ -106,12 +109,14 @@ func (p *requestParser) prepareMarking() error {
 			candidates = append(candidates, Returned{Name: d.Fields[i].Path, Field: &d.Fields[i]})
 		}
 	}
+
 	options := p.options
 	options.Work = func(steps int) error {
 		p.c.work.Spend(steps / 16)
 		return nil
 	}
 	m.marker = words.NewMarker(p.Query, options)
+
 	m.fields = map[string]markedField{}
 	for _, r := range candidates {
 		p.c.work.Spend(1)
@@ -119,6 +124,7 @@ func (p *requestParser) prepareMarking() error {
 		if !ok && r.Field != nil {
 			own = m.styles[r.Field.Name]
 		}
+
 		switch style := overlay(m.forAll, own); {
 		case !style.Highlights && !style.Summarizes:
 		case r.Field == nil:

@@ -30,6 +30,7 @@ func (p *requestParser) expandSynonyms() (err error) {
 	if p.synonyms == nil || p.synonyms.Len() == 0 || p.options.Verbatim || p.given["EXPANDER"] == "SBSTEM" {
 		return nil
 	}
+
 	count, size := 0, 0
 	p.Query.Walk(func(n *query.Node) bool {
 		if err != nil || n.Verbatim || n.Exact || n.Kind == query.Tag {
@@ -38,11 +39,13 @@ func (p *requestParser) expandSynonyms() (err error) {
 		if n.Kind != query.Word {
 			return true
 		}
+
 		union := plainNode(query.Or)
 		seen := map[string]bool{n.Text: true, "": true}
 		union.Mask = n.Mask
 		union.Children = []*query.Node{new(*n)}
 		p.c.work.Spend(4)
+
 		p.synonyms.EachSynonym(n.Text, func(term string) bool {
 			if count, size = count+1, size+len(term); count > maxSynonyms || size > maxSynonymBytes {
 				err = errTooManySynonyms
@@ -55,6 +58,7 @@ func (p *requestParser) expandSynonyms() (err error) {
 			p.c.work.Spend(4)
 			return err == nil
 		})
+
 		if len(union.Children) > 1 {
 			*n = *union
 		}

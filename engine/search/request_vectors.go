@@ -40,10 +40,12 @@ func (p *requestParser) noteVectors(n *query.Node, y distanceAlias) error {
 			case len(p.Distances) == maxDistances:
 				return fmt.Errorf("A query is limited to %d names of distances", maxDistances)
 			}
+
 			p.Distances = append(p.Distances, name)
 			p.yields = append(p.yields, distanceAlias{n, slices.Clone(y.conditions), y.isNegated})
 		}
 	}
+
 	y.isNegated = y.isNegated || n.Kind == query.Not
 	for _, child := range n.Children {
 		below := y
@@ -105,6 +107,7 @@ func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool
 		count, err := strconv.ParseInt(value, 10, 64)
 		isKnown, isValid := true, err == nil && count > 0
 		var misplaced, invalid string
+
 		switch name {
 		case "ef_runtime":
 			isKnown = algorithm == "HNSW" && !asked.IsRange
@@ -128,6 +131,7 @@ func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool
 		default:
 			isKnown = false
 		}
+
 		switch {
 		case !isKnown:
 			return errors.New("Invalid option")
@@ -140,6 +144,7 @@ func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool
 		}
 		given[name] = value
 	}
+
 	switch {
 	case given["hybrid_policy"] != "adhoc_bf":
 	case given["batch_size"] != "":

@@ -83,12 +83,14 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	if err := prepareVectors(r, searchers, env); err != nil {
 		return Result{}, err
 	}
+
 	var result Result
 	for _, s := range searchers {
 		s.found = s.findAll(r)
 		defer s.found.release()
 		result.Total += int64(s.found.count())
 	}
+
 	size := r.Offset + r.Count
 	if r.asksNearest() {
 		result.Total = min(result.Total, r.Query.Nearest.K)
@@ -96,6 +98,7 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 			size = int(min(result.Total, r.nearestNeeded())) // any of them may give way to those of another shard
 		}
 	}
+
 	if r.Count > 0 && result.Total > 0 && m.err == nil {
 		if r.yields != nil {
 			narrowByDistances(r, searchers)
@@ -107,6 +110,7 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 			result.Hits = newRanking(r, searchers, size, env.Document).best(result.Total)
 		}
 	}
+
 	m.flush()
 	if m.err != nil {
 		return Result{}, m.err
@@ -156,6 +160,7 @@ func prepareSearchers(r *Request, parts []*Index, m *meter, needsWords bool) ([]
 	if !needsWords {
 		return searchers, nil
 	}
+
 	texts := make([]*words.Index, len(parts))
 	for i, x := range parts {
 		texts[i] = x.words
@@ -163,6 +168,7 @@ func prepareSearchers(r *Request, parts []*Index, m *meter, needsWords bool) ([]
 			texts[i] = words.New()
 		}
 	}
+
 	options := r.options
 	options.OldLimits = m.oldLimits
 	options.Work = func(steps int) error {
@@ -173,6 +179,7 @@ func prepareSearchers(r *Request, parts []*Index, m *meter, needsWords bool) ([]
 	if err != nil {
 		return nil, err
 	}
+
 	for i, s := range searchers {
 		s.words, s.search = prepared, prepared.On(texts[i], s.bitmap)
 	}
@@ -322,6 +329,7 @@ func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, 
 	if f.Type != TagField {
 		return nil, errors.New("Not a tag field")
 	}
+
 	m := newMeter(env)
 	var values []string
 	for _, x := range parts {
@@ -332,9 +340,11 @@ func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, 
 			})
 		}
 	}
+
 	if len(parts) > 1 && m.err == nil {
 		pace.Sort(values, m.spend)
 	}
+
 	m.flush()
 	if m.err != nil {
 		return nil, m.err

@@ -62,6 +62,7 @@ func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, 
 	r, m := new(Request), newMeter(env)
 	*r = *request
 	r.Offset, r.Count, r.SortBy = 0, 1, nil
+
 	searchers, err := prepareSearchers(r, parts, m, r.WithScores || r.hasWords())
 	if err == nil {
 		err = prepareVectors(r, searchers, env)
@@ -69,12 +70,14 @@ func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, 
 	if err != nil {
 		return err
 	}
+
 	total := 0
 	for _, s := range searchers {
 		s.found = s.findAll(r)
 		defer s.found.release()
 		total += s.found.count()
 	}
+
 	if k, ok := r.Nearest(); total > 0 && (!ok || k > 0) && m.err == nil {
 		if r.yields != nil {
 			narrowByDistances(r, searchers)
@@ -82,12 +85,14 @@ func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, 
 		if r.WithScores {
 			m.fail(prepareScores(r, searchers, env.Counts))
 		}
+
 		scan := scanner{ranking: ranking{meter: m, r: r, searchers: searchers}, each: each}
 		scan.hit.Distances = make([]Distance, len(r.yields))
 		for _, s := range searchers {
 			scan.scanPart(s, walk)
 		}
 	}
+
 	m.flush()
 	return m.err
 }
@@ -112,6 +117,7 @@ func (k *scanner) scanPart(s *searcher, walk Walk) {
 			return
 		}
 	}
+
 	for doc := range s.found.all {
 		if !k.spend(4) {
 			return

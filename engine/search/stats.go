@@ -59,6 +59,7 @@ func (x *Index) Stats() Stats {
 	s := Stats{Documents: int64(x.docs.len()), Failures: keys - int64(x.docs.len())}
 	s.KeyBytes = keys*bytesPerKey + x.keys.names.bytes + s.Failures*bytesPerSpan + x.failures.bytes +
 		x.scores.count*bytesPerNumber
+
 	for i := range x.fields {
 		fx := &x.fields[i]
 		if t := fx.tags; t != nil {
@@ -67,12 +68,14 @@ func (x *Index) Stats() Stats {
 			s.TagBytes += min(keys, t.records*pageSize)*bytesPerTagSlot + t.records*bytesPerTagRecord +
 				t.several.bytes + int64(t.numbers.Len())*bytesPerTag + t.valueBytes + t.shared*bytesPerTagSet
 		}
+
 		s.VectorBytes += x.VectorBytes(i)
 		s.Records += fx.numbers.count
 		s.NumberBytes += min(keys, fx.numbers.count*pageSize)*bytesPerNumber + fx.numbers.more.bytes
 		s.SortBytes += min(keys, fx.sorted.bytes*pageSize)*bytesPerSpan + fx.sorted.bytes
 		s.TagBytes += int64(fx.missing.len()) / 4
 	}
+
 	if x.words != nil {
 		w := x.words.Stats()
 		s.Words = w.Words
@@ -103,11 +106,13 @@ func (x *Index) Digest() uint64 {
 		fact = append(append(fact, key...), value...)
 		sum += xxh3.Hash(fact)
 	}
+
 	noteStrings := func(kind byte, field int, c *stringColumn) {
 		for doc, s := range c.all() {
 			note(kind, field, doc, s)
 		}
 	}
+
 	noteNumbers := func(kind byte, field int, c *numberColumn) {
 		for page := range uint32(max(c.pages.len(), 1)) {
 			if p := c.page(page); p != nil {
@@ -121,11 +126,13 @@ func (x *Index) Digest() uint64 {
 			}
 		}
 	}
+
 	noteSet := func(kind byte, field int, s *docSet, value string) {
 		for doc := range s.all() {
 			note(kind, field, doc, []byte(value))
 		}
 	}
+
 	for doc := range x.docs.all() {
 		if found, ok := x.keys.find(x.keys.key(doc)); ok && found == doc {
 			note('d', 0, doc, nil)
@@ -133,6 +140,7 @@ func (x *Index) Digest() uint64 {
 	}
 	noteStrings('f', 0, &x.failures)
 	noteNumbers('c', 0, &x.scores)
+
 	for i := range x.fields {
 		fx := &x.fields[i]
 		noteNumbers('n', i, &fx.numbers)
@@ -143,6 +151,7 @@ func (x *Index) Digest() uint64 {
 				note('v', i, doc, fx.vectors.appendStored(nil, doc))
 			}
 		}
+
 		if fx.tags == nil {
 			continue
 		}
@@ -160,6 +169,7 @@ func (x *Index) Digest() uint64 {
 			}
 		}
 	}
+
 	figures, _ := binary.Append(nil, binary.LittleEndian, x.Stats()) // it fails only for types without a fixed size
 	return sum + xxh3.Hash(figures)
 }

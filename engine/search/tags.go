@@ -92,6 +92,7 @@ func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 		x.ofDoc.set(now, doc, x.join(now, values[0], doc))
 		return
 	}
+
 	var oldRoom [16]uint32
 	var listRoom [64]byte
 	old, list := x.get(doc, oldRoom[:0]), listRoom[:0]
@@ -102,6 +103,8 @@ func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 			return strings.Compare(first, x.tag(b).value)
 		})
 	}
+
+	// Both lists are sorted by value, so one merging pass finds the tags to leave, to keep and to join.
 	for _, value := range values {
 		x.work.Spend(1 + len(value)/pace.StepBytes)
 		for len(old) > 0 && x.tag(old[0]).value < string(value) {
@@ -117,6 +120,7 @@ func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 	for _, n := range old {
 		x.leave(now, n, doc)
 	}
+
 	switch len(values) {
 	case 0:
 		x.ofDoc.set(now, doc, 0)

@@ -28,6 +28,7 @@ func (s *searcher) findAny(nodes []*query.Node, found, within selection) {
 			s.addFound(n, found, within)
 		}
 	}
+
 	pace.SortFunc(ranges, func(a, b *query.Node) int {
 		return cmp.Or(a.Field.Number-b.Field.Number, cmp.Compare(a.Range.Min, b.Range.Min))
 	}, s.spend)
@@ -36,6 +37,7 @@ func (s *searcher) findAny(nodes []*query.Node, found, within selection) {
 		for end < len(ranges) && ranges[end].Field == ranges[0].Field {
 			end++
 		}
+
 		if end >= joinedFrom {
 			s.findInRanges(ranges[:end], found, within)
 		} else {

@@ -47,6 +47,7 @@ func parseVector(c *cursor) (*Vector, error) {
 	case "SVS-VAMANA":
 		v.GraphMaxDegree, v.ConstructionWindow, v.SearchWindow, v.Epsilon = 32, 200, 10, 0.01
 	}
+
 	count, err := c.integer(0)
 	if err != nil {
 		return nil, badArguments("vector similarity number of parameters", err)
@@ -59,6 +60,7 @@ func parseVector(c *cursor) (*Vector, error) {
 		return nil, fmt.Errorf("Bad number of arguments for vector similarity index: got %d but expected even number "+
 			"%s be submitted as named arguments)", count, how)
 	}
+
 	for read := int64(0); read < count; read += 2 {
 		if c.left() == 0 {
 			return nil, fmt.Errorf("Expected %d parameters but got %d", count, read)
@@ -122,6 +124,7 @@ func (v *Vector) finish() error {
 		return fmt.Errorf("Missing mandatory parameter: cannot create %s index without specifying %s argument",
 			v.Algorithm, name)
 	}
+
 	isLean := strings.HasPrefix(v.Compression, "LeanVec")
 	switch {
 	case v.Type == "":
@@ -138,6 +141,7 @@ func (v *Vector) finish() error {
 		return fmt.Errorf("Vector index element size exceeded maximum size allowed by server limit which is %d",
 			maxVectorBytes)
 	}
+
 	if v.Compression != "" && v.TrainingThreshold == 0 {
 		v.TrainingThreshold = defaultTraining
 	}

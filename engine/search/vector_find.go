@@ -75,10 +75,12 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 	if r.clauses == nil {
 		return nil
 	}
+
 	m := &measurer{env: env, parts: len(searchers), probes: map[*query.Node]*probe{}}
 	for _, s := range searchers {
 		s.measurer = m
 	}
+
 	var numbers int64
 	for _, n := range r.clauses {
 		f := &r.Definition.Fields[n.Field.Number]
@@ -89,6 +91,7 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 		if err := r.checkClause(n); err != nil {
 			return err
 		}
+
 		numbers += f.Vector.Dim
 		if numbers > maxQueryNumbers {
 			return errVectorsTooLarge
@@ -96,6 +99,7 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 		if !searchers[i].spend(50 + int(f.Vector.Dim)) {
 			return searchers[i].err
 		}
+
 		p, err := newProbe(f, n.Nearest)
 		if err == nil && p.floats != nil {
 			err = searchers[i].vectorsOf(f).store.Prepare(&p.rounded, p.floats)
@@ -126,11 +130,13 @@ func (s *searcher) findVectors(n *query.Node, found, within selection) {
 	if p == nil {
 		return
 	}
+
 	among := found
 	if n.Nearest.IsRange {
 		among = s.newSelection()
 		defer among.release()
 	}
+
 	s.spend(among.addSet(s.vectorsOf(p.field).docs, within))
 	if len(n.Children) > 0 {
 		within = s.find(n.Children[0], within)
@@ -139,6 +145,7 @@ func (s *searcher) findVectors(n *query.Node, found, within selection) {
 	if within != nil {
 		among.and(within, 0)
 	}
+
 	if !n.Nearest.IsRange || !s.foresee(s.stepsToCompare(p, among)*(s.measurer.parts-s.part)) {
 		return
 	}

@@ -38,12 +38,14 @@ func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k
 	if int64(count) <= k || first.err != nil {
 		return false
 	}
+
 	for i, s := range searchers {
 		steps += s.stepsToCompare(p, among[i])
 	}
 	if !first.foresee(steps + int(k)*first.stepsToMeasure(len(p.numbers))) {
 		return false
 	}
+
 	var all []candidate
 	limit, kept := math.Inf(1), 0
 	for i, s := range searchers {
@@ -54,10 +56,12 @@ func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k
 			kept = len(all)
 		}
 	}
+
 	if !p.isExact && !mustBeExact {
 		narrowBounds(all, len(p.numbers))
 	}
 	nearest := measureNearest(searchers, p, all, int(k))
+
 	for _, docs := range among {
 		docs.release()
 	}
@@ -90,12 +94,14 @@ func narrowBounds(all []candidate, dim int) {
 func measureNearest(searchers []*searcher, p *probe, all []candidate, k int) []candidate {
 	m := searchers[0].meter
 	m.sort(all, func(a, b candidate) int { return cmp.Compare(a.low, b.low) })
+
 	byDistance := func(a, b candidate) int {
 		if a.low != b.low {
 			return cmp.Compare(a.low, b.low)
 		}
 		return bytes.Compare(searchers[a.part].x.keys.key(a.doc), searchers[b.part].x.keys.key(b.doc))
 	}
+
 	var nearest []candidate
 	limit := math.Inf(1)
 	for i := 0; i < len(all) && m.err == nil; i++ {
@@ -109,9 +115,11 @@ func measureNearest(searchers []*searcher, p *probe, all []candidate, k int) []c
 				break
 			}
 		}
+
 		c.low = searchers[c.part].measure(p, c.doc)
 		nearest = append(nearest, candidate{c.low, c.low, c.part, c.doc})
 	}
+
 	m.sort(nearest, byDistance)
 	return nearest[:min(len(nearest), k)]
 }
@@ -168,10 +176,12 @@ func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool)
 	if isExact {
 		look = x.store.Scan
 	}
+
 	wanted.Count = math.MaxInt
 	if k < docs {
 		wanted.Count = (k + 2) * ((x.store.Len() + docs - 1) / docs)
 	}
+
 	for ; s.err == nil; wanted.Count = 4 * len(m.found) {
 		m.found, _ = look(&p.rounded, wanted, m.found[:0]) // the meter knows if it has not finished
 		all = all[:0]
@@ -184,9 +194,11 @@ func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool)
 		if x.store.Len() > docs {
 			all = s.joinByDocument(all)
 		}
+
 		if len(m.found) < wanted.Count {
 			break
 		}
+
 		limit, within := s.kthHigh(all, k), 0
 		for _, f := range m.found {
 			within += int(bit(f.Distance+f.Error <= limit+p.slack(limit)))

@@ -95,6 +95,7 @@ func (v *Vector) convert(numbers []float64, elems []Value) error {
 		case "UINT8":
 			fits = fits && n == math.Trunc(n) && n >= 0 && n <= math.MaxUint8
 		}
+
 		numbers[i] = n
 		if !fits {
 			return fmt.Errorf("Invalid vector element at index %d", i)

@@ -58,6 +58,7 @@ func (n *Node) setAttribute(name, value string) error {
 	default:
 		return fmt.Errorf("Invalid attribute %s", name)
 	}
+
 	if !ok {
 		return fmt.Errorf("Invalid value (%s) for `%s`", value, name)
 	}
@@ -101,22 +102,26 @@ func (p *parser) nearest() *Node {
 	if p.token.kind != tokSize && p.token.kind != tokParam {
 		p.unexpected()
 	}
+
 	k := p.advance()
 	t := p.expect(tokField)
 	n.Field = p.field(&t)
 	v.blobParam = p.expect(tokParam).text
+
 	if p.isOfKind(n.Field, t, VectorField) {
 		v.As = distanceName(n.Field)
 	}
 	if !isKeyword(command.text, "knn") {
 		p.failAt(command, "Syntax error: Expecting Vector Similarity command")
 	}
+
 	v.Blob = p.param(v.blobParam)
 	text := p.value(k)
 	var err error
 	if v.K, err = strconv.ParseInt(text, 10, 64); k.isParam && (err != nil || v.K < 0) {
 		p.failValue("Invalid numeric value (%s) for parameter `%s`", text, k.text)
 	}
+
 	for p.isAtTerm() && p.token.kind != tokAs {
 		name := p.plainTerm().text
 		v.Options = append(v.Options, [2]string{name, p.value(p.term())})
@@ -124,6 +129,7 @@ func (p *parser) nearest() *Node {
 	if p.accept(tokAs) {
 		v.As = p.value(p.term())
 	}
+
 	p.expect(tokCloseBracket)
 	if p.accept(tokArrow) {
 		p.attributes(n)

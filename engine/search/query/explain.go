@@ -78,6 +78,7 @@ func (e *explainer) words(n *Node, depth int) {
 	if e.stem != nil && n.written == nil {
 		stem, stemMask, hasStem = e.stem(n)
 	}
+
 	switch {
 	case hasStem:
 		e.begin(depth, n.Mask)
@@ -97,6 +98,7 @@ func (e *explainer) words(n *Node, depth int) {
 		e.word(depth, n.Mask, n.Text, n.Weight)
 		return
 	}
+
 	e.indent(depth)
 	e.WriteString("}\n")
 }
@@ -116,6 +118,7 @@ func (e *explainer) node(n *Node, depth int) {
 	}
 	e.did(1 + (e.Len()-e.counted)/512)
 	e.counted = e.Len()
+
 	switch n.Kind {
 	case Word:
 		e.words(n, depth)
@@ -125,6 +128,7 @@ func (e *explainer) node(n *Node, depth int) {
 	default:
 		e.begin(depth, n.Mask)
 	}
+
 	switch n.Kind {
 	case None:
 		e.WriteString("<empty>")
@@ -169,6 +173,7 @@ func (e *explainer) node(n *Node, depth int) {
 	case Fuzzy:
 		e.printf("FUZZY{%s}", n.Text)
 	}
+
 	e.attributes(n)
 	e.WriteByte('\n')
 }

@@ -95,6 +95,7 @@ func (l *lexer) scan(s string) (best token, length int) {
 			best, length = t, n
 		}
 	}
+
 	number := l.numberLength(s)
 	if !l.isFirst {
 		n := digitsLength(s)
@@ -103,6 +104,7 @@ func (l *lexer) scan(s string) (best token, length int) {
 	offer(number, token{kind: tokNumber, text: s[:number]})
 	n := l.infinityLength(s)
 	offer(n, token{kind: tokNumber, text: s[:n]})
+
 	switch {
 	case s[0] == '@':
 		if n := termLength(s[1:]); n > 0 {
@@ -118,11 +120,13 @@ func (l *lexer) scan(s string) (best token, length int) {
 	case !l.isFirst && (strings.HasPrefix(s, `""`) || strings.HasPrefix(s, "''")):
 		offer(2, token{kind: tokTerm})
 	}
+
 	if marks[s[0]] != 0 {
 		offer(1, token{kind: marks[s[0]]})
 	} else if !isLetter(s[0]) {
 		offer(1, token{kind: tokSkipped})
 	}
+
 	if n := termLength(s); n > 0 {
 		offer(n, token{kind: l.termKind(s[:n]), text: s[:n]})
 	}
@@ -132,12 +136,14 @@ func (l *lexer) scan(s string) (best token, length int) {
 		}
 		offer(wildcard(s))
 	}
+
 	if s[0] != '*' {
 		n, t := l.affix(s, true)
 		t.kind = tokPrefix
 		offer(n, t)
 		return best, length
 	}
+
 	if n, t := l.affix(s[1:], false); n > 0 {
 		t.kind = tokSuffix
 		offer(1+n, t)
@@ -175,12 +181,14 @@ func (l *lexer) affix(s string, hasStar bool) (length int, t token) {
 			length, t = n, token{text: text, isParam: isParam}
 		}
 	}
+
 	for _, n := range [...]int{termLength(s), l.numberLength(s)} {
 		offer(n, s[:n], false)
 	}
 	if l.isFirst {
 		return length, t
 	}
+
 	if strings.HasPrefix(s, "$") {
 		n := 1 + termLength(s[1:])
 		offer(n, s[1:n], true)
@@ -223,6 +231,7 @@ func wildcard(s string) (int, token) {
 	if len(s) < 4 || s[0] != 'w' || !isQuote(s[1]) || s[2] == s[1] {
 		return 0, token{}
 	}
+
 	for i := 2; i < len(s); i++ {
 		if s[i] == '\\' {
 			i++
@@ -276,6 +285,7 @@ func (l *lexer) numberLength(s string) int {
 		}
 		return signLength(s)
 	}
+
 	i := sign(s)
 	whole := digitsLength(s[i:])
 	i += whole
@@ -289,6 +299,7 @@ func (l *lexer) numberLength(s string) int {
 	if whole == 0 && (fraction == 0 || l.isFirst) {
 		return 0
 	}
+
 	if i < len(s) && s[i]|0x20 == 'e' {
 		j := i + 1 + sign(s[i+1:])
 		if n := digitsLength(s[j:]); n > 0 {

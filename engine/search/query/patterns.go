@@ -145,6 +145,7 @@ func isWithin(a, b string, changes int) bool {
 	if d := len(a) - len(b); max(d, -d) > changes*utf8.UTFMax {
 		return false
 	}
+
 	for a != "" && b != "" {
 		i, j := runeLength(a), runeLength(b)
 		if a[0] != b[0] || i+j > 2 && a[:i] != b[:j] {

@@ -57,6 +57,7 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 	if len(values) == 0 {
 		return
 	}
+
 	r, c := *x.records.Get(doc), x.collector(s, l)
 	follows, hasLater := false, false
 	for f, end := range r.fieldEnds().all {
@@ -65,10 +66,12 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 		}
 		hasLater = f > field
 	}
+
 	cut := c.position
 	for i, value := range values {
 		c.read(Text{field, value}, follows || i > 0)
 	}
+
 	o := &overlay{field: math.MaxInt}
 	o.words, o.size = r.counts()
 	if r.over != nil {
@@ -77,6 +80,7 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 	if hasLater && !s.NoOffsets {
 		c.includeLater(&r.list, o, field)
 	}
+
 	x.count(&r, -1)
 	o.ends = movedEnds(r.fieldEnds(), field, cut, c.position)
 	o.field = min(o.field, field)
@@ -85,11 +89,13 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 	if !s.NoOffsets {
 		r.positions += c.positions
 	}
+
 	// Each change copies the overlay, and a merge copies the record. The square root balances the two.
 	if n := max(len(o.changed)-o.needed, 0); o.size < minOverlaid || 4*n*n > o.words || o.copied > o.size/8 ||
 		len(o.changed) > o.words/32+o.size/manyPositions {
 		r.merge(manyPositions, x.work)
 	}
+
 	x.count(&r, 1)
 	*x.records.Edit(x.now, doc) = r
 	c.release()
@@ -147,10 +153,12 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 	x, old := c.x, o.changed
 	o.changed = make([]changed, 0, len(old)+c.count)
 	x.work.Spend(len(old) / 16)
+
 	for f := range c.inOrder {
 		for len(old) > 0 && old[0].word < f.word {
 			o.changed, old = append(o.changed, old[0]), old[1:]
 		}
+
 		u, had := changed{word: f.word}, true
 		if len(old) > 0 && old[0].word == f.word {
 			u, old = old[0], old[1:]
@@ -162,6 +170,7 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 			had = false
 			o.words++
 		}
+
 		before := shortMask(u.fields)
 		if had {
 			o.size -= u.size()
@@ -175,6 +184,7 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 		o.changed = append(o.changed, u)
 		o.size += u.size()
 		r.maxCount = max(r.maxCount, u.count)
+
 		if fields := shortMask(u.fields); fields != before {
 			w := x.word(f.word)
 			if had {
@@ -183,6 +193,7 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 			w.add(posting{doc, fields}, x.now)
 		}
 	}
+
 	o.changed = append(o.changed, old...)
 }
 

@@ -56,6 +56,7 @@ func (c *collector) release() {
 	if c.count > maxKept || c.positions > maxKept || cap(c.encoded) > 8*maxKept || cap(c.tokens.plain) > maxKept {
 		return
 	}
+
 	*c = collector{
 		tokens: tokenizer{word: c.tokens.word, plain: c.tokens.plain},
 		found:  c.found, order: c.order[:0], encoded: c.encoded[:0], ends: c.ends[:0],
@@ -73,10 +74,12 @@ func (c *collector) read(text Text, follows bool) {
 	if follows {
 		c.position = addUpTo(c.position, valueGap-1)
 	}
+
 	weight := uint32(1) // Redis counts in whole numbers
 	if f.Weight > 1 {
 		weight = uint32(min(f.Weight, math.MaxUint32))
 	}
+
 	x.work.Spend(1)
 	if len(text.Value) == 0 {
 		c.position = addUpTo(c.position, 1)
@@ -85,12 +88,14 @@ func (c *collector) read(text Text, follows bool) {
 			c.note(x.number(""), text.Field, weight)
 		}
 	}
+
 	for t.reset(text.Value); t.next(); {
 		x.work.Spend(1 + len(t.word)/64)
 		token := unsafe.String(unsafe.SliceData(t.word), len(t.word)) // number copies a new word
 		if c.schema.StopWords.Has(token) {
 			continue
 		}
+
 		c.position, c.length = addUpTo(c.position, 1), addUpTo(c.length, weight)
 		w := c.note(x.number(token), text.Field, weight)
 		c.positions++
@@ -98,6 +103,7 @@ func (c *collector) read(text Text, follows bool) {
 			c.noteStem(w, text.Field, stemWeight(f.Weight))
 		}
 	}
+
 	x.dependsOnLevel = x.dependsOnLevel || c.schema.Level4 && (t.sawBreak || c.language == Chinese)
 }
 

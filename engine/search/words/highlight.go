@@ -49,6 +49,7 @@ type Marker struct {
 func NewMarker(root *query.Node, o Options) *Marker {
 	m := &Marker{schema: o.Schema, terms: map[string]int{}}
 	q := &Query{Options: o}
+
 	var add func(n *query.Node, isVerbatim bool)
 	add = func(n *query.Node, isVerbatim bool) {
 		switch isVerbatim = isVerbatim || n.Verbatim; {
@@ -70,6 +71,7 @@ func NewMarker(root *query.Node, o Options) *Marker {
 			}
 		}
 	}
+
 	add(root, o.Verbatim)
 	return m
 }
@@ -132,17 +134,20 @@ func (m *Marker) find(k *marking, field int, l Language) {
 	isStemmed := m.hasStems && field >= 0 && field < len(m.schema.Fields) && !m.schema.Fields[field].NoStem
 	t := tokenizer{work: &k.pace, breaks: k.breaks}
 	t.reset(k.text)
+
 	for position := 0; t.next() && meter.spend(4+len(t.word)/64); {
 		word := string(t.word)
 		if m.schema.StopWords.Has(word) {
 			continue
 		}
+
 		position++
 		start := t.start
 		if run := m.findRun(k, &t, word); run >= 0 {
 			k.add(start, t.end, position, -1-len(m.patterns)-run)
 			continue
 		}
+
 		node, ok := m.terms[word]
 		if !ok && isStemmed && len(word) >= minStemmed && meter.spend(stemSteps) {
 			if stem := l.stem(word); stem != word {
@@ -152,6 +157,7 @@ func (m *Marker) find(k *marking, field int, l Language) {
 		for i := 0; !ok && i < len(m.patterns) && meter.err == nil; i++ {
 			node, ok = -1-i, m.patterns[i].FitsCounting(word, meter.spend)
 		}
+
 		if ok {
 			k.add(t.start, t.end, position, node)
 		}
@@ -258,6 +264,7 @@ func (k *marking) appendSummary(b []byte) []byte {
 	k.keepBest()
 	text, fragments := k.text, k.fragments
 	pace.SortFunc(fragments, func(a, b fragment) int { return a.start - b.start }, k.meter.spend)
+
 	for i := 0; i < len(fragments) && k.meter.err == nil; i++ {
 		f := fragments[i]
 		low := 0
@@ -268,12 +275,14 @@ func (k *marking) appendSummary(b []byte) []byte {
 		if i+1 < len(fragments) {
 			high = fragments[i+1].start
 		}
+
 		start, end := f.start, f.end
 		if between := f.last - f.first + 1 - f.words; k.Length > between {
 			reach := min((k.Length-between)/2, len(text)) * bytesPerContextWord
 			start, end = k.widen(f, max(low, f.start-reach), min(high, f.end+reach))
 			k.meter.spend(4 + min(reach, high-low)/4)
 		}
+
 		var marks []mark
 		if k.marks != nil {
 			marks = k.marks[f.marks:][:f.words]

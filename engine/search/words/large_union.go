@@ -44,6 +44,7 @@ func (s *Search) invert(st *step) {
 			u.common = append(u.common, uint32(i))
 			continue
 		}
+
 		s.pairs += n
 		if n > 0 {
 			docs.Iterate(func(doc uint32) bool {
@@ -52,6 +53,7 @@ func (s *Search) invert(st *step) {
 			})
 		}
 	}
+
 	pace.Sort(u.pairs, s.spend)
 	s.state(st).wide = u
 }

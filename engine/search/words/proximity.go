@@ -67,15 +67,18 @@ func (s *Search) positionsOf(st *step) [][]uint32 {
 	}
 	clear(state.cursors)
 	state.cursors = state.cursors[:0]
+
 	before := s.held
 	for i, c := range s.candidates(st) {
 		if st.node.Kind != query.And && !s.has(c) {
 			continue
 		}
+
 		list := s.appendPositions(state.positions[i][:0], c)
 		if s.err != nil {
 			return nil
 		}
+
 		state.positions[i] = list
 		if len(list) > 0 {
 			pace.Sort(list, func(comparisons int) bool { return s.spend(comparisons / 4) })
@@ -85,6 +88,7 @@ func (s *Search) positionsOf(st *step) [][]uint32 {
 			state.positions[i] = nil
 		}
 	}
+
 	lists := state.cursors
 	if s.held-before > maxRun { // long lists must not outlive their document
 		state.cursors = nil

@@ -105,6 +105,7 @@ func (g *Segmenter) splitWord(n *query.Node) {
 	if !g.HasOthers || g.Language == Chinese {
 		b = atHan
 	}
+
 	var parts []*query.Node
 	text, start := []byte(n.Text), 0
 	for at := 0; at < len(text) && g.err == nil; {
@@ -114,6 +115,7 @@ func (g *Segmenter) splitWord(n *query.Node) {
 		if start == 0 && end == len(text) {
 			break
 		}
+
 		if separator > 0 || at == len(text) {
 			if end > start && !g.Schema.StopWords.Has(string(text[start:end])) {
 				parts = append(parts, g.part(n, query.Word, text[start:end]))
@@ -123,6 +125,7 @@ func (g *Segmenter) splitWord(n *query.Node) {
 		}
 		g.Work(1)
 	}
+
 	if start == 0 {
 		g.splitHan(n)
 	} else {
@@ -135,6 +138,7 @@ func (g *Segmenter) splitHan(n *query.Node) {
 	if !g.HasChinese && g.Language != Chinese {
 		return
 	}
+
 	var parts []*query.Node
 	text := []byte(n.Text)
 	hasHan := false
@@ -143,6 +147,7 @@ func (g *Segmenter) splitHan(n *query.Node) {
 		word, separator := atHan.cut(text[at:])
 		piece := text[at : at+word]
 		_, isHan := atHan.at(piece)
+
 		kind := query.Word
 		switch {
 		case isHan:
@@ -154,10 +159,12 @@ func (g *Segmenter) splitHan(n *query.Node) {
 		if word > 0 && (kind != query.Word || !g.Schema.StopWords.Has(string(piece))) {
 			parts = append(parts, g.part(n, kind, piece))
 		}
+
 		at += word + separator
 		hasHan = hasHan || isHan
 		isCut = isCut || word < len(text)
 	}
+
 	if hasHan || isCut && g.HasChinese {
 		g.join(n, parts)
 	}

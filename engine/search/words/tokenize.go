@@ -44,6 +44,7 @@ func (t *tokenizer) skip() bool {
 		} else if !isEscaped && query.IsSeparator(c) {
 			length = 1
 		}
+
 		if length == 0 {
 			isEscaped = !isEscaped && c == '\\'
 			continue
@@ -51,6 +52,8 @@ func (t *tokenizer) skip() bool {
 		if at > start {
 			break
 		}
+
+		// No run has begun, so the character is either a word by itself or a leading separator.
 		for range length - 1 {
 			at++
 			t.tick(at)
@@ -61,6 +64,7 @@ func (t *tokenizer) skip() bool {
 		}
 		start = at + 1
 	}
+
 	t.start, t.end, t.at = start, at, at
 	return start < at
 }
@@ -92,6 +96,7 @@ func (t *tokenizer) next() bool {
 			}
 			t.tick(i)
 		}
+
 		if len(t.plain) > 0 {
 			t.word = AppendLower(t.word[:0], t.plain, t.work)
 			return true
