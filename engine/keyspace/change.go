@@ -56,11 +56,13 @@ func (s *Space) Append(key, tail []byte, encoding uint8, version uint64) bool {
 	if h == 0 || r.word()&(flagObject|flagInlined) != 0 {
 		return false
 	}
+
 	size := len(r.Value())
 	if r.word()&flagValSide == 0 || !s.sidePinned(h, r.x) || r.x.lacksRoom || size+len(tail) > cap(r.x.data) {
 		copy(s.extend(hash, h, r, key, size+len(tail), encoding, version)[size:], tail)
 		return true
 	}
+
 	// The old and the new side entry will share one array, and a rollback may restore the old entry. The old entry
 	// must therefore neither modify the bytes nor append to them.
 	r.x.shared, r.x.lacksRoom = true, true
@@ -80,10 +82,12 @@ func (s *Space) extend(hash uint32, h handle, r Record, key []byte, newLen int, 
 	if newLen > valueInlineMax {
 		return s.extendBig(hash, h, r, key, newLen, encoding, version)
 	}
+
 	// The length is unchanged and the record is not shared, so the caller can write in place.
 	if newLen == len(value) && !s.pinned(h, r) && (r.x == nil || !s.sidePinned(h, r.x)) {
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).Value()
 	}
+
 	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key}
 	l.value, l.valueLen = value, newLen
 	s.putSide(&l, h, r)
@@ -189,6 +193,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 	if bytes.Equal(from, to) {
 		return s.Touch(from, version)
 	}
+
 	toHash := s.hashOf(to)
 	th, tr := s.lookup(toHash, to)
 	l := layout{typ: r.Type(), enc: r.Encoding(), version: version & versionMax, deadline: r.deadline(), key: to}
@@ -197,6 +202,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 	l.sideFlags = r.word() & (flagValSide | flagObject)
 	s.recountDirty()
 	s.putSide(&l, th, tr)
+
 	if r.x != nil && l.sideFlags&(flagValSide|flagObject) != 0 {
 		// The new side entry shares the value with the old entry. It inherits the old epoch, so that the value is not
 		// modified in place while a snapshot can see the old entry (K2).
@@ -213,6 +219,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes
 	}
+
 	blessed := r.Blessed()
 	stored := s.store(toHash, &l, th, tr)
 	s.setBlessed(stored, blessed)

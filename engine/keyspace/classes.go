@@ -53,6 +53,7 @@ func pageBytes(size, want int) int {
 	if limit := max(32<<10, 4*size); target > limit {
 		target = limit
 	}
+
 	best, bestWaste := 0, 1.0
 	try := func(n int) {
 		waste := float64(n-min(n/size, 256)*size) / float64(n)
@@ -63,16 +64,20 @@ func pageBytes(size, want int) int {
 			best, bestWaste = n, min(waste, bestWaste)
 		}
 	}
+
 	for _, n := range allocSizes {
 		if n >= size && n >= target/2 && n <= max(target, 64) {
 			try(n)
 		}
 	}
+
+	// Above 32 KiB, Go's allocator rounds sizes up to multiples of 8 KiB.
 	for n := 40 << 10; n <= target+8<<10-1; n += 8 << 10 {
 		if n >= size && n >= target/2 {
 			try(n)
 		}
 	}
+
 	if best == 0 { // between two sizes of the allocator
 		best = size
 	}

@@ -87,6 +87,8 @@ func searchInStep(searches []deadlineSearch) {
 			s.at, s.last = 0, max(s.node.n-1, 0)
 			positions |= s.last
 		}
+
+		// This is a binary search for the last item that is not above the wanted item. A mask replaces the branch.
 		for step := 1 << bits.Len(uint(positions)) >> 1; step > 0; step >>= 1 {
 			for i := range searches {
 				s := &searches[i]
@@ -94,17 +96,21 @@ func searchInStep(searches []deadlineSearch) {
 				s.at += (next - s.at) & -atMost(s.node.items[next], s.change.item)
 			}
 		}
+
 		for i := range searches {
 			searches[i].change.path |= deadlinePath(searches[i].at) << shift
 		}
 		if searches[0].node.children == nil { // All leaves have the same depth.
 			break
 		}
+
 		for i := range searches {
 			s := &searches[i]
 			s.node = s.node.children[s.at].node
 		}
 	}
+
+	// The sum only serves to load the items into the CPU cache.
 	sum := int64(0)
 	for i := range searches { // A change shifts the items behind its place.
 		s := &searches[i]

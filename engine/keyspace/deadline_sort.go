@@ -14,10 +14,12 @@ func sortDeadlines(items []deadlineItem) {
 		slices.SortFunc(items, compareDeadlines)
 		return
 	}
+
 	digit, differs := leadingDigit(items)
 	if !differs {
 		return
 	}
+
 	var next, ends [256]int // the next free place and the end of each digit's range
 	for _, it := range items {
 		ends[digit.of(it)]++
@@ -26,6 +28,7 @@ func sortDeadlines(items []deadlineItem) {
 		next[d] = ends[d-1]
 		ends[d] += ends[d-1]
 	}
+
 	start := 0
 	for d, end := range &ends {
 		for next[d] < end {

@@ -91,6 +91,7 @@ func (d *deletions) append(dst []byte) []byte {
 // ErrDeletions is returned by LoadDeletions for bytes that AppendDeletions can't have made.
 var ErrDeletions = errors.New("keyspace: malformed table of deletions")
 
+// load replaces the table with one that append has serialized. It leaves d unchanged if b is malformed.
 func (d *deletions) load(b []byte) error {
 	bad := false
 	read := func() uint64 {
@@ -102,20 +103,24 @@ func (d *deletions) load(b []byte) error {
 		b = b[n:]
 		return v
 	}
+
 	l := deletions{floor: read()}
 	count := read()
 	if bad || count > deletionSlots {
 		return ErrDeletions
 	}
+
 	at := -1
 	for range count {
 		gap, v := read(), read()
 		if bad || gap == 0 || gap > deletionSlots || at+int(gap) >= deletionSlots || v == 0 || v > versionMax {
 			return ErrDeletions
 		}
+
 		at += int(gap)
 		*l.slot(at) = v
 	}
+
 	if len(b) != 0 || l.floor > versionMax {
 		return ErrDeletions
 	}

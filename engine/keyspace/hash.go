@@ -20,6 +20,7 @@ func (s *Space) hashOf(key []byte) uint32 {
 	k0, k1, k2, k3 := s.seed[0], s.seed[1], s.seed[2], s.seed[3]
 	n := len(key)
 	h := k0
+
 	var a, b uint64
 	switch {
 	case n > 16:
@@ -34,6 +35,7 @@ func (s *Space) hashOf(key []byte) uint32 {
 			}
 			h ^= h1 ^ h2
 		}
+
 		for len(p) > 16 {
 			h = mix(binary.LittleEndian.Uint64(p)^k1, binary.LittleEndian.Uint64(p[8:])^h)
 			p = p[16:]
@@ -46,6 +48,7 @@ func (s *Space) hashOf(key []byte) uint32 {
 	case n > 0:
 		a = uint64(key[0])<<16 | uint64(key[n>>1])<<8 | uint64(key[n-1])
 	}
+
 	hi, lo := bits.Mul64(a^k1, b^h)
 	return uint32(mix(lo^k2^uint64(n), hi^k3) >> 32)
 }

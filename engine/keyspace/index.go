@@ -127,6 +127,8 @@ func (x *index) grow(hash uint32, g *segment) {
 	x.replace(hash, g, buildSegment(g.slots, max(g.n+1, g.size*7/8+1), g.depth))
 }
 
+// split replaces segment g, which holds the given hash, by two segments that differ in the next hash bit. It returns
+// false and changes nothing if the directory would have to double but may not.
 func (x *index) split(hash uint32, g *segment) bool {
 	if g.depth == x.bits {
 		// The directory stays in proportion to the keys, whatever the hashes.
@@ -139,6 +141,8 @@ func (x *index) split(hash uint32, g *segment) bool {
 		}
 		x.dir, x.bits = dir, x.bits+1
 	}
+
+	// The slots are in hash order, so the first slot that has the bit set begins the second segment.
 	bit := uint64(1) << (63 - g.depth)
 	cut, left := len(g.slots), 0
 	for i, e := range g.slots {
@@ -151,6 +155,7 @@ func (x *index) split(hash uint32, g *segment) bool {
 		}
 		left++
 	}
+
 	a := buildSegment(g.slots[:cut], left, g.depth+1)
 	b := buildSegment(g.slots[cut:], g.n-left, g.depth+1)
 	first, span := x.reach(hash, g)
@@ -161,6 +166,7 @@ func (x *index) split(hash uint32, g *segment) bool {
 			x.dir[first+i] = b
 		}
 	}
+
 	x.slots += len(a.slots) + len(b.slots) - len(g.slots)
 	x.biggest = max(x.biggest, len(a.slots), len(b.slots))
 	return true
@@ -235,6 +241,7 @@ func (x *index) load(chunks [][]uint64, n int) {
 	for x.n>>x.bits > segmentMax*3/4 {
 		x.bits++
 	}
+
 	ends := make([]int, 1<<x.bits+1)
 	for _, c := range chunks {
 		for _, e := range c {
@@ -244,6 +251,7 @@ func (x *index) load(chunks [][]uint64, n int) {
 	for i := 1; i < len(ends); i++ {
 		ends[i] += ends[i-1]
 	}
+
 	sorted := make([]uint64, n)
 	next := append([]int{}, ends[:len(ends)-1]...)
 	for i, c := range chunks {
@@ -254,6 +262,7 @@ func (x *index) load(chunks [][]uint64, n int) {
 		}
 		chunks[i] = nil
 	}
+
 	x.dir, x.slots = make([]*segment, 1<<x.bits), 0
 	for i := range x.dir {
 		part := sorted[ends[i]:ends[i+1]]

@@ -74,18 +74,21 @@ func (b *loader) add(it *Item) {
 		l.value, l.valueLen = it.Value, len(it.Value)
 		s.putSide(&l, 0, Record{})
 	}
+
 	h := s.arena.alloc(l.size())
 	l.write(s.arena.at(h), false)
 	s.count(s.record(h), 1)
 	if it.Blessed {
 		s.setBlessed(s.record(h), true)
 	}
+
 	hash := s.hashOf(it.Key)
 	s.latest = max(s.latest, l.version)
 	if l.deadline != 0 {
 		b.noteDeadline(newDeadlineItem(l.deadline, hash, h))
 	}
 	s.changeElements(hash, 0, firstElement{}, h, s.record(h).firstElement())
+
 	b.append(it.Key, h)
 	b.note(uint64(hash)<<32 | uint64(h))
 	b.last = append(b.last[:0], it.Key...)

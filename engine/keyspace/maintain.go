@@ -40,10 +40,13 @@ func (s *Space) Maintain(budget int) bool {
 	return s.reclaim(budget) || len(s.unsorted.all) > 1 && s.sortSome(budget)
 }
 
+// reclaim frees the records that only released snapshots needed, and then compacts the arena. It reports whether more
+// of this work can be done now.
 func (s *Space) reclaim(budget int) bool {
 	if s.limbo.n == 0 && !s.compact.running && s.arena.bytes-s.arena.used < compactMin {
 		return false
 	}
+
 	for ; budget > 0; budget-- {
 		h, ok := s.limbo.pop()
 		if !ok {
@@ -54,6 +57,7 @@ func (s *Space) reclaim(budget int) bool {
 	if s.limbo.n > 0 {
 		return true
 	}
+
 	// Compaction frees the slots that it moves records from, which snapshots and savepoints still need (K2, K10).
 	if len(s.snapshots) > 0 || s.journal.isOn() {
 		return false
@@ -61,6 +65,7 @@ func (s *Space) reclaim(budget int) bool {
 	if !s.compact.running && !s.beginCompaction() {
 		return false
 	}
+
 	// A busy cache frees slots faster than a fixed budget reclaims them, so deletions pay for moves.
 	// Each call spends an eighth of that credit, so that a burst of deletions does not make one call long.
 	spent := min(s.compact.deleted/8, creditPerCallMax)
@@ -108,6 +113,7 @@ func (s *Space) compactSlice(budget int) (used int, more bool) {
 			c.usedAt = a.used
 			return used, false
 		}
+
 		used++
 		if used > budget {
 			return used, true
@@ -115,6 +121,7 @@ func (s *Space) compactSlice(budget int) (used int, more bool) {
 		a.evacuate(c.next)
 		c.next++
 	}
+
 	m := &a.meta[a.evacuating]
 	for i := range m.used {
 		limit := min(int(m.slots)-64*i, 64) // the bits beyond are slots that are not there
@@ -125,6 +132,7 @@ func (s *Space) compactSlice(budget int) (used int, more bool) {
 		if limit < 64 {
 			taken &= 1<<limit - 1
 		}
+
 		for taken != 0 {
 			if used >= budget {
 				return used, true
@@ -166,6 +174,7 @@ func (a *arena) evacuate(id uint32) {
 	if a.pages[id].data == nil || m.at < 0 || m.live == 0 || int(m.live)*4 >= int(m.slots)*3 || len(a.classes[m.class].partial) < 2 {
 		return
 	}
+
 	a.unlist(id)
 	m.at = atEvacuating
 	a.evacuating = id

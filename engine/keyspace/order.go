@@ -255,6 +255,7 @@ func (s *Space) split(l leaf, i int, key []byte, h handle) {
 		s.putLeaf(r)
 		return
 	}
+
 	cut := n / 2
 	first := s.keyAt(l, cut)
 	r := s.newLeaf(sepOf(first, commonPrefix(first, s.keyAt(l, cut-1))), n-cut+1)
@@ -267,11 +268,13 @@ func (s *Space) split(l leaf, i int, key []byte, h handle) {
 		r.setPrefix(p)
 	}
 	r.take(l, cut, n)
+
 	a := s.newLeaf(l.sep(), cut+1)
 	a.setPrefix(l.prefix())
 	a.take(l, 0, cut)
 	s.tighten(a)
 	s.tighten(r)
+
 	if i < cut || i == cut && bytes.Compare(key, r.sep()) < 0 {
 		addKey(a, i, key, h)
 	} else {
@@ -325,6 +328,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 		s.removeUnsorted(r.Key(), h)
 		return
 	}
+
 	s.flushMoves()
 	l, i := s.find(r.Key(), h)
 	n := l.n() - 1
@@ -332,6 +336,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 		s.dropLeaf(l)
 		return
 	}
+
 	// Shrink the leaf early, because at maxmemory the memory of removed keys is spent on new keys at once. The smaller
 	// leaf gets spare capacity, so that it does not alternate between two sizes.
 	if room := n + n/8 + 2; n < l.cap()*3/4 && leafSize(l.sepLen(), room) < len(l) {
@@ -342,6 +347,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 		l = s.copyLeaf(l, n+1)
 		s.putLeaf(l)
 	}
+
 	l.remove(i)
 	if n < leafKeys/8 && n%8 == 0 {
 		s.merge(l)

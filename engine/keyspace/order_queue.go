@@ -57,10 +57,13 @@ func (s *Space) applyMoves() {
 	for i, key := range keys[:m.n] {
 		leaves[i] = s.order.leafFor(key)
 	}
+
+	// The sum only serves to load parts of the leaves into the CPU cache before they are needed.
 	sum := uint32(0)
 	for _, l := range leaves[:m.n] {
 		sum += uint32(l.n())
 	}
+
 	var room [queueMax]leafSearch
 	searches := room[:m.n]
 	for i, l := range leaves[:m.n] {
@@ -71,6 +74,7 @@ func (s *Space) applyMoves() {
 		x.heads, x.handles = l.heads()[:4*l.n()], l.handles()[:4*l.n()]
 		x.head = headOf(keys[i], l.prefix())
 	}
+
 	const scanned = 8 // Comparing this many handles is faster than more steps.
 	for step := leafKeys / 2; step >= scanned; step /= 2 {
 		for i := range searches {
@@ -79,11 +83,13 @@ func (s *Space) applyMoves() {
 			x.at += (next - x.at) &^ notAbove(uint64(x.head), uint64(x.heads.at(next)))
 		}
 	}
+
 	for i := range searches {
 		x := &searches[i]
 		sum += x.handles.at(x.at) + x.handles.at(min(x.at+scanned, len(x.handles)/4-1))
 	}
 	runtime.KeepAlive(sum)
+
 	// All positions are found before any is written, because the new handle of one key may be the old one of another.
 	for i := range searches {
 		x := &searches[i]

@@ -50,6 +50,7 @@ func (a *Prefetcher) Load(keys [][]byte) {
 			a.hashes[i] = a.space(i).hashOf(key)
 		}
 	}
+
 	// Each loop that waits for memory does little else: the processor looks only some hundred instructions ahead.
 	hashes, records := a.hashes[:n], a.records[:n]
 	var homes [PrefetchMax]*[cacheLine / 8]uint64 // a key is often some slots after its home
@@ -61,6 +62,7 @@ func (a *Prefetcher) Load(keys [][]byte) {
 	for _, slots := range homes[:n] {
 		sum += slots[0] + slots[len(slots)-1]
 	}
+
 	var handles [PrefetchMax]handle
 	hints := &a.In[0].hints
 	hints.next, hints.n = 0, n
@@ -72,9 +74,11 @@ func (a *Prefetcher) Load(keys [][]byte) {
 		}
 		hints.all[i] = hint{addressOf(keys[i]), hash, uint32(at)}
 	}
+
 	for i, h := range handles[:n] {
 		records[i] = a.space(i).arena.at(h) // handle 0 has no bytes
 	}
+
 	if arena := &a.In[0].arena; arena.hasFreed && !a.Several {
 		// Writes are moving or deleting records, so these keys will probably need the bookkeeping of their pages too.
 		arena.hasFreed = false
@@ -83,6 +87,7 @@ func (a *Prefetcher) Load(keys [][]byte) {
 			sum += m.used[0] + uint64(m.at) // the first and the last cache line
 		}
 	}
+
 	flags, sizes := byte(0), 0
 	for _, b := range records {
 		if last := len(b) - 1; last > 0 { // a record of 66 bytes may be in three cache lines
@@ -98,6 +103,7 @@ func (a *Prefetcher) Load(keys [][]byte) {
 		}
 	}
 	runtime.KeepAlive(sum)
+
 	if flags&flagSide != 0 {
 		a.loadObjects(records)
 	}
@@ -115,16 +121,19 @@ func (a *Prefetcher) loadObjects(records [][]byte) {
 			n++
 		}
 	}
+
 	var objects [PrefetchMax]Object
 	for i, x := range sides[:n] {
 		objects[i] = x.obj
 	}
+
 	var contents [PrefetchMax][]byte
 	for i, obj := range objects[:n] {
 		if small, ok := obj.(contiguous); ok {
 			contents[i] = small.Contents()
 		}
 	}
+
 	sum := byte(0)
 	for _, b := range contents[:n] {
 		if last := len(b) - 1; last >= 0 {

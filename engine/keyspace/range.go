@@ -13,6 +13,7 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 		s.merged(from, to, reverse, f, func(f func(Record) bool) { s.walk(from, to, reverse, f) })
 		return
 	}
+
 	u.walking = true
 	defer func() { u.walking = false }()
 	more := true
@@ -20,6 +21,7 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 		more = f(r)
 		return more
 	}
+
 	for more { // one bucket at a time, so that only the buckets that are reached get sorted
 		i := u.firstOf(from, to, reverse)
 		start, end, isLast := from, to, true
@@ -28,6 +30,7 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 		} else if !reverse && i+1 < len(u.all) && (to == nil || bytes.Compare(u.all[i+1].low, to) < 0) {
 			end, from, isLast = u.all[i+1].low, u.all[i+1].low, false
 		}
+
 		s.emptyBucket(i)
 		s.walk(start, end, reverse, visit)
 		if isLast {
@@ -86,10 +89,12 @@ func (s *Space) descend(from, to []byte, f func(Record) bool) {
 	if last == nil {
 		return
 	}
+
 	end := last.n()
 	if to != nil {
 		end = s.seek(last, to)
 	}
+
 	s.order.tree.Descend(itemOf(last), func(it leafItem) bool {
 		handles := it.l.handles()
 		if end < 0 {
@@ -101,6 +106,8 @@ func (s *Space) descend(from, to []byte, f func(Record) bool) {
 				return false
 			}
 		}
+
+		// Only the first visited leaf is cut off at the bound. A negative end stands for the whole leaf.
 		end = -1
 		return true
 	})

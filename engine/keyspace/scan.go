@@ -41,6 +41,7 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 	if cursor >= 1<<32 {
 		return 0
 	}
+
 	x := &s.index
 	hash, seen, visited := uint32(cursor), 0, 0
 	count = max(count, 1)
@@ -60,11 +61,13 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 			seen++
 			last = e >> 32
 		}
+
 		first, span := x.reach(hash, g)
 		if first+span == len(x.dir) {
 			return 0
 		}
 		hash = uint32(first+span) << (32 - x.bits)
+
 		// A table that was bigger once may be nearly empty: a call looks at a limited part of it.
 		visited += len(g.slots)
 		if seen >= count || visited > 16*count+1<<14 {

@@ -190,15 +190,18 @@ func (s *Space) sortSome(budget int) bool {
 	if u.quiet < quietCalls || u.later || len(s.snapshots) > 0 {
 		return false
 	}
+
 	for budget > 0 && len(u.all) > 1 {
 		b := &u.all[1]
 		b.handles = b.appendKeys(b.handles[:0])
+		// The bucket is kept in descending order, so that its least keys can be cut off the end.
 		if !b.draining {
 			for i, k := range s.sortKeys(b.handles) {
 				b.handles[len(b.handles)-1-i] = k.h
 			}
 			b.draining = true
 		}
+
 		stay := max(0, len(b.handles)-budget)
 		budget -= len(b.handles) - stay + 1
 		slices.Reverse(b.handles[stay:]) // The sort in enter is fastest for ascending keys.

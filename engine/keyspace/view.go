@@ -62,12 +62,14 @@ func (w *waitingKeys) pop() Record {
 		if w.next < 0 || w.next == len(all) {
 			return Record{}
 		}
+
 		handles := w.s.sortBucket(&all[w.next])
 		start, end := w.s.position(handles, w.from), len(handles)
 		if w.to != nil {
 			end = w.s.position(handles, w.to)
 		}
 		w.rest = handles[start:max(start, end)]
+
 		switch {
 		case w.reverse && start == 0:
 			w.next--
@@ -77,6 +79,7 @@ func (w *waitingKeys) pop() Record {
 			w.next = -1
 		}
 	}
+
 	h := w.rest[0]
 	last := len(w.rest) - 1
 	if w.reverse {
