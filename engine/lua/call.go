@@ -180,16 +180,20 @@ func (vm *VM) callGo(f *Function, args []Value) []Value {
 	return r
 }
 
+// callLua runs the Lua function fn and returns its results. Tail calls run in a loop that reuses the frame, so they do
+// not deepen the stack.
 func (vm *VM) callLua(fn *Function, args []Value) []Value {
 	caller, depth, base := vm.frame, vm.depth, vm.top
 	if n := len(args); n > 0 && n <= base && &args[0] == &vm.stack[base-n] {
 		base -= n // the arguments become the first locals
 	}
+
 	f := caller.callee
 	if f == nil {
 		f = &frame{vm: vm, caller: caller}
 		caller.callee = f
 	}
+
 	vm.calls++
 	for tails := 0; ; tails++ {
 		p := fn.code
@@ -199,11 +203,13 @@ func (vm *VM) callLua(fn *Function, args []Value) []Value {
 			vm.frame, vm.calls, vm.depth = caller, vm.calls-1, depth
 			vm.throw("stack overflow")
 		}
+
 		f.fn, f.line, f.site, f.at, f.tails = fn, p.line, nil, vm.calls-1, tails
 		vm.frame, vm.top = f, base
 		if p.vararg {
 			args = vm.list(args...) // they stay below the locals
 		}
+
 		slots, given := vm.push(p.slots), min(len(args), len(p.params))
 		for i := range slots {
 			if i < given {
@@ -216,6 +222,7 @@ func (vm *VM) callLua(fn *Function, args []Value) []Value {
 		if p.binds {
 			f.bind(args)
 		}
+
 		p.run(f)
 		vm.depth = depth
 		fn, args, f.ret = f.tail, f.ret, nil

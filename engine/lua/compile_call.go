@@ -115,6 +115,7 @@ func (s *callSite) call(f *frame) []Value {
 		f.line = s.line
 		self, callee = callee, vm.indexField(callee, s.method, s.calleeName)
 	}
+
 	var args []Value
 	if l := s.args; l.rest != nil {
 		args = l.values(f)
@@ -127,6 +128,7 @@ func (s *callSite) call(f *frame) []Value {
 	if s.method != nil {
 		args[0] = self
 	}
+
 	f.line, f.site = s.line, s
 	fn, ok := callee.(*Function)
 	switch {

@@ -58,15 +58,18 @@ func (c *compiler) numFor(s *sNumFor) execFn {
 	line := s.line
 	from, limit, step := c.expr(s.from), c.expr(s.limit), c.expr(s.step)
 	v, body := s.v, c.block(s.body)
+
 	return func(f *frame) control {
 		vm := f.vm
 		vm.step(cost)
 		f.line = line
+
 		a, b, d := from(f), limit(f), step(f)
 		i, end, by := vm.forNumber(a, "initial value"), vm.forNumber(b, "limit"), vm.forNumber(d, "step")
 		if v.numeric && by > 0 {
 			return f.countUp(&f.registers[v.register], i, end, by, body)
 		}
+
 		for ; by > 0 && i <= end || by <= 0 && i >= end; i += by {
 			vm.step(1)
 			if v.numeric {

@@ -177,6 +177,7 @@ func (b *binaryOp) asValue() evalFn {
 		}
 		return b.convert(f, x, y, l, r, ok)
 	}
+
 	switch {
 	case b.op == '^':
 		return general
@@ -221,6 +222,7 @@ func (b *binaryOp) operands(f *frame) (x, y float64, l, r Value, areNumbers bool
 	default:
 		x = t.constant
 	}
+
 	switch t := &b.r; t.kind {
 	case constantTerm:
 		y = t.constant
@@ -237,6 +239,7 @@ func (b *binaryOp) operands(f *frame) (x, y float64, l, r Value, areNumbers bool
 	default:
 		y = t.number(f)
 	}
+
 	switch {
 	case okL && okR:
 		return x, y, nil, nil, true
@@ -314,6 +317,7 @@ func (c *compiler) equality(e *eBin) condFn {
 	}
 }
 
+// order compiles a comparison with <, >, <= or >=.
 func (c *compiler) order(e *eBin) condFn {
 	b := c.binaryOp(e)
 	general := func(f *frame) bool {
@@ -331,6 +335,7 @@ func (c *compiler) order(e *eBin) condFn {
 		}
 		return f.vm.lessEqual(r, l)
 	}
+
 	if b.l.kind != slotTerm || b.r.kind != constantTerm {
 		return general
 	}

@@ -97,6 +97,7 @@ func (c *compiler) getElement(e *eIndex) evalFn {
 			return f.vm.index(o, f.vm.num(n), x.name)
 		}
 	}
+
 	return func(f *frame) Value {
 		o, key := x.obj.value(f), x.key.value(f)
 		f.line = x.line
@@ -145,6 +146,7 @@ func (c *compiler) setElement(e *eIndex, value operand, cost, line int) execFn {
 			return goOn
 		}
 	}
+
 	return func(f *frame) control {
 		f.vm.step(cost)
 		f.line = x.line
@@ -206,6 +208,7 @@ func (c *compiler) table(e *eTable) evalFn {
 		}
 		fields = append(fields, field)
 	}
+
 	asize, hsize := byteSize(narray), byteSize(e.nhash)
 	mixed := asize > 0 && hsize > 0
 	return func(f *frame) Value {
@@ -229,6 +232,7 @@ func (c *compiler) table(e *eTable) evalFn {
 			}
 		}
 		n = t.addItems(n, late)
+
 		if rest != nil {
 			top := f.vm.top
 			more := rest(f)

@@ -67,6 +67,7 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 	if before.goCalls >= goCallsMax {
 		return []Value{"C stack overflow"}, false
 	}
+
 	if before.co != nil {
 		before.co.status = "normal"
 	}
@@ -75,14 +76,17 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 	co.th.goCalls = before.goCalls + 1
 	co.base = co.th.goCalls
 	vm.thread = co.th
+
 	ret, more := co.next()
 	if !vm.scratch.open {
 		vm.thread.dropUnused()
 	}
+
 	co.th, vm.thread, vm.depth = vm.thread, before, depth
 	if before.co != nil {
 		before.co.status = "running"
 	}
+
 	if !more || co.err != nil {
 		co.status, co.th = "dead", thread{}
 		if e, isError := co.err.(*luaError); isError {
@@ -92,6 +96,7 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 			panic(co.err)
 		}
 	}
+
 	if co.status == "running" {
 		co.status = "suspended"
 	}

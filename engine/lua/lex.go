@@ -210,6 +210,7 @@ func (x *lexer) scan() token {
 			x.number()
 			return tNumber
 		}
+
 		if isDigit(c) {
 			x.number()
 			return tNumber
@@ -220,6 +221,7 @@ func (x *lexer) scan() token {
 		x.pos++
 		return token(c)
 	}
+
 	x.start = len(x.src)
 	return tEOF
 }
@@ -275,11 +277,14 @@ func (x *lexer) longOpen() int {
 	return -2
 }
 
+// long reads a long string or comment whose brackets have level equals signs. A line break directly after the opening
+// bracket is not part of the text.
 func (x *lexer) long(level int, what string) string {
 	x.pos += level + 2
 	if x.pos < len(x.src) && (x.src[x.pos] == '\n' || x.src[x.pos] == '\r') {
 		x.newline()
 	}
+
 	var b strings.Builder
 	for x.pos < len(x.src) {
 		switch c := x.src[x.pos]; c {
@@ -302,6 +307,7 @@ func (x *lexer) long(level int, what string) string {
 			x.pos++
 		}
 	}
+
 	x.fail("unfinished long "+what, tEOF)
 	return ""
 }
@@ -338,6 +344,7 @@ func (x *lexer) escape(b *strings.Builder, quote byte) {
 	if x.pos >= len(x.src) {
 		return
 	}
+
 	c := x.src[x.pos]
 	switch {
 	case c == '\n' || c == '\r':

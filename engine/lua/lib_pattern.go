@@ -6,10 +6,12 @@ func stringFind(vm *VM, args []Value) []Value { return findAux(vm, args, true) }
 
 func stringMatch(vm *VM, args []Value) []Value { return findAux(vm, args, false) }
 
+// findAux implements string.find if find is set, and string.match otherwise.
 func findAux(vm *VM, args []Value, find bool) []Value {
 	s, p := vm.checkString(args, 1), vm.checkString(args, 2)
 	init := position(vm.optInteger(args, 3, 1), len(s)) - 1
 	init = max(0, min(init, len(s)))
+
 	if find {
 		vm.scanned(len(p))
 	}
@@ -21,12 +23,14 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 		}
 		return vm.list(vm.num(float64(init+i+1)), vm.num(float64(init+i+len(p))))
 	}
+
 	m := &matcher{vm: vm, src: s, pat: p}
 	anchor := p != "" && p[0] == '^'
 	at := 0
 	if anchor {
 		at = 1
 	}
+
 	for i := init; ; i++ {
 		m.level = 0
 		if !anchor {
@@ -73,12 +77,14 @@ func stringGsub(vm *VM, args []Value) []Value {
 		vm.argFail(3, "string/function/table expected")
 	}
 	most := vm.optInt(args, 4, len(s)+1)
+
 	m := &matcher{vm: vm, src: s, pat: p}
 	anchor := p != "" && p[0] == '^'
 	from := 0
 	if anchor {
 		from = 1
 	}
+
 	var b strings.Builder
 	i, n := 0, 0
 	vm.alloc(len(s))
@@ -90,11 +96,14 @@ func stringGsub(vm *VM, args []Value) []Value {
 			b.WriteString(s[i:next])
 			i = next
 		}
+
 		e := m.match(i, from)
 		if e >= 0 {
 			n++
 			m.replace(&b, i, e, repl)
 		}
+
+		// After a failed or empty match, the search advances by one byte, because it would otherwise never end.
 		switch {
 		case e > i:
 			i = e
@@ -108,6 +117,7 @@ func stringGsub(vm *VM, args []Value) []Value {
 			break
 		}
 	}
+
 	if i < len(s) {
 		b.WriteString(s[i:])
 	}
@@ -130,11 +140,14 @@ func (m *matcher) replace(b *strings.Builder, s, e int, repl Value) {
 		m.expand(b, s, e, text)
 		return
 	}
+
+	// A replacement of nil or false keeps the matched text.
 	if !truthy(v) {
 		vm.alloc(e - s)
 		b.WriteString(m.src[s:e])
 		return
 	}
+
 	text, ok := toString(v)
 	if !ok {
 		vm.fail("invalid replacement value (a %s)", typeName(v))

@@ -128,6 +128,7 @@ func (vm *VM) share(functions []FunctionInfo) bool {
 	for _, fn := range functions {
 		todo = append(todo, fn.callback)
 	}
+
 	for len(todo) > 0 {
 		v := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]

@@ -302,6 +302,7 @@ func (p *parser) repeatStat(line int) stat {
 func (p *parser) forStat(line int) stat {
 	p.next()
 	first := p.newLocal(p.name())
+
 	var s stat
 	switch p.tok {
 	case '=':
@@ -328,6 +329,7 @@ func (p *parser) forStat(line int) stat {
 	default:
 		p.failHere("'=' or 'in' expected")
 	}
+
 	p.match(tEnd, tFor, line)
 	return s
 }
@@ -433,6 +435,7 @@ func (p *parser) suffixed() expr {
 		if n > chainMax {
 			p.fail("chunk has too many syntax levels", 0)
 		}
+
 		switch p.tok {
 		case '.':
 			p.next()
@@ -486,6 +489,7 @@ func (p *parser) table() expr {
 	t := &eTable{line: p.line}
 	open := p.line
 	p.expect('{')
+
 	for p.tok != '}' {
 		switch {
 		case p.tok == tName && p.peek() == '=':
@@ -504,10 +508,12 @@ func (p *parser) table() expr {
 			t.keys, t.values = append(t.keys, nil), append(t.values, p.expr())
 			t.narray++
 		}
+
 		if !p.accept(',') && !p.accept(';') {
 			break
 		}
 	}
+
 	p.match('}', '{', open)
 	return t
 }
@@ -518,6 +524,7 @@ func (p *parser) function(method bool, line int) *eFunc {
 	if method {
 		fn.params = append(fn.params, p.newLocal("self"))
 	}
+
 	p.expect('(')
 	for p.tok != ')' {
 		if p.accept(tDots) {
@@ -536,11 +543,13 @@ func (p *parser) function(method bool, line int) *eFunc {
 		}
 	}
 	p.expect(')')
+
 	p.activate(fn.params...)
 	if fn.vararg {
 		fn.argTable = p.newLocal("arg")
 		p.activate(fn.argTable)
 	}
+
 	fn.body = p.chunkBody()
 	p.match(tEnd, tFunction, line)
 	return &eFunc{p.close()}
@@ -574,6 +583,7 @@ func (p *parser) simple() expr {
 	default:
 		return p.suffixed()
 	}
+
 	p.next()
 	return e
 }
@@ -590,6 +600,8 @@ const unaryPriority = 8
 
 func (p *parser) expr() expr { return p.subexpr(0) }
 
+// subexpr parses an expression by precedence climbing. It stops before the first binary operator whose left priority
+// does not exceed limit.
 func (p *parser) subexpr(limit int) expr {
 	p.enter()
 	var e expr
@@ -601,6 +613,7 @@ func (p *parser) subexpr(limit int) expr {
 	default:
 		e = p.simple()
 	}
+
 	for n := 0; ; n++ {
 		op := p.tok
 		pri, isOp := priorities[op]
@@ -610,10 +623,12 @@ func (p *parser) subexpr(limit int) expr {
 		if n > chainMax {
 			p.fail("chunk has too many syntax levels", 0)
 		}
+
 		p.next()
 		r := p.subexpr(pri[1])
 		e = &eBin{op, e, r, p.last}
 	}
+
 	p.leave()
 	return e
 }

@@ -15,9 +15,12 @@ func (t *Table) length() int {
 		}
 		return i
 	}
+
 	if t.nodes == nil {
 		return j
 	}
+
+	// The sequence may continue in the hash part. Doubling j finds a nil element, which bounds the binary search.
 	i := j
 	for j++; t.getInt(j) != nil; {
 		i = j
@@ -29,6 +32,7 @@ func (t *Table) length() int {
 			return i - 1
 		}
 	}
+
 	for j-i > 1 {
 		m := (i + j) / 2
 		if t.getInt(m) == nil {
@@ -60,6 +64,7 @@ func (c *cursor) advance() bool {
 			from = len(t.array) + n + 1
 		}
 	}
+
 	i := from
 	for ; i < len(t.array); i++ {
 		if t.array[i] != nil {
@@ -68,6 +73,7 @@ func (c *cursor) advance() bool {
 			return true
 		}
 	}
+
 	for n := i - len(t.array); n < len(t.nodes); n++ {
 		if t.nodes[n].val != nil {
 			t.vm.step((n + len(t.array) - from) / 4)
@@ -75,6 +81,7 @@ func (c *cursor) advance() bool {
 			return true
 		}
 	}
+
 	t.vm.step((len(t.array) + len(t.nodes) - from) / 4)
 	c.key, c.val = nil, nil
 	return true

@@ -43,6 +43,7 @@ func weigh(e expr) weight {
 			}
 		}
 	}
+
 	return weight{1 + inner.steps, 1 + inner.depth}
 }
 
