@@ -120,6 +120,7 @@ func (c *census) leading(order *sorter, n int) (t tally, next *census) {
 				t[ref.outcome]++
 			}
 		}
+
 		// The limit's position in the sample has a binomial distribution. The margin is three standard deviations.
 		at := wanted * len(c.sample) / rows
 		margin := 4 + int(math.Sqrt(float64(9*at*(rows-wanted)/rows)))
@@ -130,6 +131,7 @@ func (c *census) leading(order *sorter, n int) (t tally, next *census) {
 			next.high = c.sample[at+margin]
 		}
 	}
+
 	// The first scan may have skipped the evaluation of a row. In a later scan, rowUnknown always means an error, so
 	// another scan would not help.
 	if t.rows() == n && (t[rowUnknown] == 0 || !c.isFirst) {

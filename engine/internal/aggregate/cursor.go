@@ -142,6 +142,7 @@ func (c *Cursor) readReferences(page Page) error {
 	run := page.Pipeline.Start(page.Source)
 	offset := page.Pipeline.stages[0].sorting.offset
 	rows := resolver{run: run, remotes: page.Remotes, loaded: make([]reader, len(page.Remotes))}
+
 	for page.Count > 0 && !c.IsExhausted() && run.spend(unitsPerStep) {
 		if len(c.references) == 0 {
 			if _, err := c.findReferences(page, nil); err != nil {
@@ -149,6 +150,7 @@ func (c *Cursor) readReferences(page Page) error {
 			}
 			continue
 		}
+
 		if c.at >= offset {
 			switch out, passes, err := rows.next(c.references, page.Count); {
 			case err != nil:
@@ -160,9 +162,11 @@ func (c *Cursor) readReferences(page Page) error {
 				page.Count--
 			}
 		}
+
 		c.previous, c.references = c.references[0], c.references[1:]
 		c.at++
 	}
+
 	if len(c.references) == 0 && c.previous != nil {
 		c.references, c.bytes = nil, c.previous.size()
 	}

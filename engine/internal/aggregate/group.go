@@ -46,6 +46,7 @@ func (g *grouper) addFrom(i int, row *Row) {
 			}
 			return
 		}
+
 		if v.Kind == expression.Missing || v.Kind == expression.List {
 			v = expression.Value{Kind: expression.Null}
 		}
@@ -53,6 +54,7 @@ func (g *grouper) addFrom(i int, row *Row) {
 			return
 		}
 	}
+
 	found := g.byKey[string(g.key)]
 	if found == nil {
 		if !g.hold(groupOverhead + len(g.key) + accumulatorOverhead*len(g.reducers)) {
@@ -60,6 +62,7 @@ func (g *grouper) addFrom(i int, row *Row) {
 		}
 		found = g.newGroup(string(g.key))
 	}
+
 	for j := 0; g.spend(2) && j < len(g.reducers); j++ {
 		found.accumulators[j].add(g.meter, g.reducers[j], row)
 	}

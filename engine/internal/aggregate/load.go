@@ -57,6 +57,7 @@ func newField(in Input, path string, isSortValue bool) *field {
 	if f.attribute != nil {
 		path = f.attribute.Path
 	}
+
 	isStored := isSortValue && (!d.JSON || in.Dialect < allMatchesDialect)
 	switch {
 	case f.attribute != nil && f.attribute.Type == search.NumericField && (isStored || !d.JSON):
@@ -100,11 +101,13 @@ func (l *loader) load(fields []*field, when need, row *Row, stored search.Stored
 		if f.need != when {
 			continue
 		}
+
 		if stored == nil && (f.origin == storedNumber || f.origin == storedText) {
 			if stored = l.source.Stored(row.part, row.Key); stored == nil {
 				return errKeyGone
 			}
 		}
+
 		switch v := &row.Values[f.slot]; f.origin {
 		case nowhere:
 		case documentKey:
@@ -120,6 +123,7 @@ func (l *loader) load(fields []*field, when need, row *Row, stored search.Stored
 		default:
 			*v, err = l.read(f, row)
 		}
+
 		if !l.Take(0) || err != nil {
 			return cmp.Or(err, expression.ErrTooLarge)
 		}
@@ -137,6 +141,7 @@ func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
 		l.reader = value.FieldReader{}
 		l.spend(unitsPerStep)
 	}
+
 	switch {
 	case f.origin == hashField:
 		l.spend(4 + len(f.name)/unitBytes)

@@ -114,6 +114,7 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 			in.Given = append(in.Given, "__score")
 		}
 	}
+
 	c := &compiler{Pipeline: &Pipeline{input: in, onlyCounts: s.onlyCounts}}
 	c.beginStage(&scope{byName: map[string]int{}})
 	for i, name := range in.Given {
@@ -123,6 +124,7 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 			c.stage.scope.put(name, nil)
 		}
 	}
+
 	if r != nil {
 		if k, ok := r.Nearest(); ok {
 			c.endWith(&sorting{count: rowCount(k), setsTotal: true})
@@ -131,6 +133,7 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 		}
 		c.stage.normalizes = r.NormalizesScores()
 	}
+
 	for _, step := range s.list {
 		if err := step.compile(c); err != nil {
 			return nil, err
@@ -139,12 +142,14 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	if len(c.stages) == 1 {
 		c.endWith(&sorting{count: allRows})
 	}
+
 	for _, f := range c.fields {
 		if f.need == late {
 			c.lateInputs = append(c.lateInputs, f)
 		}
 	}
 	c.chooseOutput()
+
 	c.opensDocuments = slices.ContainsFunc(c.fields, func(f *field) bool {
 		return f.need == early && f.origin > storedText
 	})
@@ -234,11 +239,13 @@ func (l *loadStep) compile(c *compiler) error {
 	if c.isGrouped {
 		return errors.New("LOAD cannot be applied after projectors or reducers")
 	}
+
 	if l.isAll && c.all == nil {
 		c.all = &field{origin: wholeDocument, slot: s.width}
 		c.fields = append(c.fields, c.all)
 		s.width++
 	}
+
 	for rest := l.names; len(rest) > 0; {
 		path := strings.TrimPrefix(rest[0], "@")
 		name := path
@@ -250,6 +257,7 @@ func (l *loadStep) compile(c *compiler) error {
 				return errors.New("Alias for LOAD cannot be `AS`")
 			}
 		}
+
 		if i, ok := s.byName[name]; !ok || s.columns[i].field != nil && s.columns[i].field.isSortValue {
 			c.addField(name, path, false)
 		}
@@ -314,6 +322,7 @@ func (g *groupStep) compile(c *compiler) error {
 		}
 		plan.slots = append(plan.slots, slot)
 	}
+
 	for _, clause := range g.reducers {
 		r, err := c.newReducer(clause)
 		if err == nil {
@@ -324,6 +333,7 @@ func (g *groupStep) compile(c *compiler) error {
 		}
 		plan.reducers = append(plan.reducers, r)
 	}
+
 	c.multiplies = c.multiplies || c.isGrouped // A second GROUPBY can create one group per item of a list.
 	c.stage.grouping, c.isGrouped = plan, true
 	c.beginStage(next)

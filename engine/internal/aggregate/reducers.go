@@ -50,6 +50,7 @@ func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 	r = &reducer{name: strings.ToUpper(clause.name), by: -1}
 	args := clause.args
 	shown := expression.Shown(clause.name)
+
 	property := func() (int, error) {
 		if len(args) == 0 {
 			return 0, errors.New("Missing arguments for " + shown)
@@ -61,12 +62,14 @@ func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 		}
 		return 0, fmt.Errorf("Property is not present in document or pipeline: `%s`", expression.Shown(name))
 	}
+
 	take := func(keyword string) (found bool) {
 		if found = len(args) > 0 && strings.EqualFold(args[0], keyword); found {
 			args = args[1:]
 		}
 		return found
 	}
+
 	switch r.start = accumulators[r.name]; {
 	case r.start == nil:
 		return nil, errors.New("No such reducer: " + shown)
@@ -75,9 +78,11 @@ func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 	case r.name == "COUNT":
 		return r, nil
 	}
+
 	if r.slot, err = property(); err != nil {
 		return nil, err
 	}
+
 	switch r.name {
 	case "FIRST_VALUE":
 		if take("BY") {
@@ -91,6 +96,7 @@ func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 	default:
 		return r, nil // Redis ignores further arguments
 	}
+
 	if err == nil && len(args) > 0 {
 		err = fmt.Errorf("Unknown argument `%s` at position %d for %s", expression.Shown(args[0]),
 			len(clause.args)-len(args), shown)

@@ -108,18 +108,21 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
 	if err != nil {
 		return err
 	}
+
 	in := &reader{Rest: answer}
 	r.passed += readInt(in)
 	r.readFailure(in)
 	if w.census != nil {
 		w.census.merge(r, in)
 	}
+
 	var ref *Row
 	for in.Byte() != 0 && r.spend(unitsPerStep) {
 		ref = r.p.readReference(in)
 		ref.shard = shard
 		w.addReference(ref)
 	}
+
 	isCut := in.Byte() != 0
 	if in.Failed {
 		return cmp.Or(r.err, errRemote)
@@ -175,6 +178,7 @@ func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err e
 	if shard == 0 {
 		return s.run.resolve(refs[0])
 	}
+
 	in := &s.loaded[shard-1]
 	if in.Left() == 0 {
 		// The batches grow, so that a FILTER that drops most rows does not cause a round trip for each few rows.
@@ -185,10 +189,12 @@ func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err e
 				question = appendReference(question, refs[i])
 			}
 		}
+
 		if in.Rest, err = s.remotes[shard-1](question); err != nil {
 			return out, false, err
 		}
 	}
+
 	if passes = in.Byte() != 0; passes {
 		out = Output{Score: readFloat(in), Pairs: make([]Pair, in.Count(2))}
 		for i := range out.Pairs {

@@ -85,6 +85,7 @@ func (p *Pipeline) StreamedTotal(total int64, rows, proto int) int64 {
 			skipped += s.sorting.offset
 		}
 	}
+
 	switch {
 	case rows == 0:
 		return total

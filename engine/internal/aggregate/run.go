@@ -250,6 +250,7 @@ func (r *Run) Restore(state []byte) error {
 	r.passed, r.held = readInt(in), readInt(in)
 	r.readFailure(in)
 	r.collector.read(in)
+
 	if r.err == nil && (version != stateVersion || in.Failed || in.Left() > 0) {
 		return errors.New("The state of the aggregation from another shard is damaged or of an unknown version")
 	}
@@ -261,6 +262,7 @@ func (r *Run) Finish() (*Result, error) {
 	if err := r.completeRows(true); err != nil || r.failure != nil {
 		return nil, cmp.Or(err, r.failure)
 	}
+
 	var rows []*Row
 	total, collector := r.passed, r.collector
 	for i, s := range r.p.stages[1:] {
@@ -269,6 +271,7 @@ func (r *Run) Finish() (*Result, error) {
 		if before.grouping != nil || before.sorting.setsTotal {
 			total = len(rows)
 		}
+
 		r.held, collector = 0, nil
 		if s.sorting != nil || s.grouping != nil {
 			collector = r.newCollector(s)
@@ -276,6 +279,7 @@ func (r *Run) Finish() (*Result, error) {
 		if s.normalizes {
 			normalize(rows, len(r.p.input.Given)-1)
 		}
+
 		for j := 0; j < len(rows) && r.err == nil; j++ {
 			rows[j].Rank = float64(j)
 			passes, err := r.evaluate(s, rows[j])
@@ -293,6 +297,7 @@ func (r *Run) Finish() (*Result, error) {
 			rows[j] = nil
 		}
 	}
+
 	result := r.resultOf(rows, total)
 	r.spend(batchUnits)
 	if r.err != nil {

@@ -61,23 +61,27 @@ func (s *sorter) sort(rows []*Row) {
 		sortCounted(s.meter, rows, s.compare)
 		return
 	}
+
 	type headed struct {
 		head uint64
 		row  *Row
 	}
 	list, flip := make([]headed, len(rows)), uint64(0)
+	// Inverting all bits of the prefixes reverses their order.
 	if len(s.keys) > 0 && s.keys[0].descending {
 		flip = math.MaxUint64
 	}
 	for i := 0; i < len(rows) && s.spend(4); i++ {
 		list[i] = headed{headOf(s.lead(rows[i]), shared) ^ flip, rows[i]}
 	}
+
 	sortCounted(s.meter, list, func(a, b headed) int {
 		if a.head != b.head {
 			return cmp.Compare(a.head, b.head)
 		}
 		return s.compare(a.row, b.row)
 	})
+
 	for i := 0; i < len(rows) && s.err == nil; i++ {
 		rows[i] = list[i].row
 	}
@@ -139,6 +143,7 @@ func (s *sorter) add(row *Row) {
 	if size == 0 || !s.hold(s.bound.offer(length, 2*size)) || s.last != nil && s.compare(row, s.last) > 0 {
 		return
 	}
+
 	s.spend(unitsPerStep + length/unitBytes)
 	if s.kept, s.isSorted = append(s.kept, row.clone()), false; len(s.kept) >= 2*size {
 		s.trim()

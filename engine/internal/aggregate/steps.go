@@ -200,6 +200,7 @@ func (s *Steps) parseGroup(w *words) error {
 	if err != nil {
 		return badArguments("GROUPBY", err)
 	}
+
 	group := new(groupStep)
 	s.list, s.arranged = append(s.list, group), nil
 	for _, name := range names {
@@ -209,6 +210,7 @@ func (s *Steps) parseGroup(w *words) error {
 		}
 		group.properties = append(group.properties, name[1:])
 	}
+
 	for w.take("REDUCE") {
 		var r reduceClause
 		if r.name, err = w.text(); err != nil {
@@ -217,6 +219,7 @@ func (s *Steps) parseGroup(w *words) error {
 		if r.args, err = w.list(); err != nil {
 			return badArguments(r.name, err)
 		}
+
 		if !w.take("AS") {
 			r.alias = generatedAlias(r.name, r.args)
 		} else if r.alias, err = w.text(); err != nil {
@@ -256,10 +259,12 @@ func (s *Steps) parseSort(w *words) error {
 	if a.names != nil {
 		return errors.New("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
 	}
+
 	list, err := w.list()
 	if err != nil {
 		return badArguments("SORTBY", err)
 	}
+
 	for _, word := range list {
 		switch isName, isDesc := strings.HasPrefix(word, "@"), strings.EqualFold(word, "DESC"); {
 		case isName && len(a.names) == sortKeysMax:
@@ -272,6 +277,7 @@ func (s *Steps) parseSort(w *words) error {
 			a.descending[len(a.names)-1] = isDesc
 		}
 	}
+
 	if w.take("MAX") {
 		a.count, err = w.count()
 		a.hasCount = a.count > 0

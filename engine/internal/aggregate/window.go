@@ -51,6 +51,7 @@ func (w *window) addReference(ref *Row) {
 	if w.last != nil && w.compare(ref, w.last) > 0 || w.after != nil && w.compare(ref, w.after) <= 0 {
 		return
 	}
+
 	size := ref.size()
 	w.spend(unitsPerStep + size/unitBytes)
 	if w.kept, w.bytes = append(w.kept, ref.clone()), w.bytes+size; len(w.kept) >= 2*w.count || w.bytes > w.room {

@@ -76,6 +76,7 @@ func (r *Converter) head() (major byte, n uint64, size int) {
 	return major, n, size
 }
 
+// item reads one CBOR item at the given nesting depth, and appends the item's JSON text to r.text.
 func (r *Converter) item(depth int) {
 	major, n, size := r.head()
 	switch {
@@ -186,14 +187,18 @@ func (r *Converter) short(e cborElement, bits uint64) float64 {
 	case e.bytes == 4:
 		return rounded(f, -1, 32)
 	}
+
+	// Package strconv has no shortest form for 16-bit floats, so the form is found by trial and then cached.
 	key := uint32(e.kind)<<16 | uint32(bits)
 	if near, known := r.shortest[key]; known {
 		return near
 	}
+
 	size, below, above := math.Abs(f), math.Abs(floatOf(e, bits-1)), math.Abs(floatOf(e, bits+1))
 	if math.IsInf(above, 0) {
 		above = size + (size - below)
 	}
+
 	near := f
 	for digits := 5; digits >= 0; digits-- { // half way to a neighbour, the one whose last bit is 0 is taken
 		x := rounded(size, digits, 64)
@@ -202,6 +207,7 @@ func (r *Converter) short(e cborElement, bits uint64) float64 {
 			near = math.Copysign(x, f)
 		}
 	}
+
 	if r.shortest == nil {
 		r.shortest = map[uint32]float64{}
 	}

@@ -100,14 +100,17 @@ func (s *docSet) readTerms(text string) {
 	}
 }
 
+// readEntry parses the entry of one command in commands.txt. The head of that file describes the format.
 func (s *docSet) readEntry(group, entry string) {
 	lines := strings.Split(entry, "\n    ")
 	words := strings.Fields(strings.ToLower(lines[0]))
 	d := &Doc{Group: group, Syntax: lines[0], Name: words[0]}
+	// If the first word already has an entry, this entry describes a subcommand.
 	if s.byName[d.Name] != nil {
 		d.Name += "|" + words[1]
 	}
 	s.add(d)
+
 	for _, line := range lines[1:] {
 		first, rest, _ := strings.Cut(line, " ")
 		switch {

@@ -44,22 +44,26 @@ func Help(words []string) string {
 	if name == "commands" {
 		return listCommands()
 	}
+
 	d := Find(name)
 	if d == nil {
 		return ""
 	}
+
 	var lines []string
 	fact := func(name, text string) {
 		if text != "" {
 			lines = append(lines, wrap(text, fmt.Sprintf("    %-7s ", name), "            ")...)
 		}
 	}
+
 	lines = append(lines, wrap(d.Syntax, "", "        ")...)
 	lines = append(lines, wrap(d.Summary, "    ", "    ")...)
 	if d.Internal {
 		lines = append(lines, "    This command is internal. Applications must not use it.")
 	}
 	lines = append(append(lines, noteLines(d.Notes)...), "")
+
 	fact("Cost", d.Complexity)
 	fact("Since", d.Since)
 	for _, change := range d.History {
@@ -68,11 +72,13 @@ func Help(words []string) string {
 	if d.ReplacedBy != "" {
 		fact(d.DeprecatedSince, "Deprecated: use "+d.ReplacedBy)
 	}
+
 	for _, sub := range All() {
 		if strings.HasPrefix(sub.Name, name+"|") && sub.IsForUsers() {
 			lines = append(lines, wrap(sub.Syntax, "    ", "            ")...)
 		}
 	}
+
 	return strings.ReplaceAll(strings.Join(lines, "\n"), "`", "") + "\n"
 }
 

@@ -120,6 +120,7 @@ func ReplyPairs(r replies.Reply, pairs ...Pair) {
 		names, isNames := p.Value.([]string)
 		return p.Value == "" || p.Value == nil || isNames && len(names) == 0
 	})
+
 	r.Map(len(pairs))
 	for _, p := range pairs {
 		r.BulkString(p.Name)

@@ -68,10 +68,12 @@ func (r *syntaxReader) repeated() int {
 		r.at++
 		return 1
 	}
+
 	n := slices.Index(r.words[r.at:], "...") - 1
 	if r.words[r.at] != "[" || n < 1 || n > r.at || !slices.Equal(r.words[r.at-n:r.at], r.words[r.at+1:r.at+1+n]) {
 		return 0
 	}
+
 	r.at += n + 3 // with the brackets and the dots
 	return n
 }
@@ -93,10 +95,13 @@ func (r *syntaxReader) argument() Arg {
 	case word == `""`:
 		return Arg{Name: r.name("", word), Type: "pure-token"}
 	}
+
+	// The word is a keyword, which either stands alone or introduces the next argument.
 	next := r.words[r.at]
 	if next != "<" && next != "{" && !isLower(next) {
 		return Arg{Name: r.name(strings.ToLower(word), word), Type: "pure-token", Token: word}
 	}
+
 	a := r.argument()
 	a.Token = word
 	if name := r.terms[next+word]; name != "" {

@@ -92,17 +92,20 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 	if keys == 0 {
 		return nil
 	}
+
 	if s.By == Random {
 		s.OneOf = 1
 	}
 	if s.Indexes > 0 { // Evicting a key also frees its share of the indexes.
 		s.Excess = int(float64(s.Excess)*float64(s.Total)/float64(s.Total+s.Indexes)) + 1
 	}
+
 	keysFor := func(bytes int) int { return int(float64(keys) * min(1.1*float64(bytes)/float64(s.Total), 1)) }
 	owed := c.pace.begin(s.Excess)
 	usual := max(min(StepKeys, stepSample/s.OneOf), 1)
 	chosen := 0
 	size := max(max(min(keysFor(s.Excess), usual), keysFor(owed))*s.OneOf, sampleMin)
+
 	victims, chosen = s.expired(usual, owed)
 	// If there are too few expired keys, add live keys, so that eviction keeps up with the writers. Every log entry
 	// removes some expired keys anyway, so evicting only a few expired keys would free no additional memory.
@@ -113,6 +116,7 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 			n = (n + s.OneOf - 1) / s.OneOf
 		}
 		victims, chosen = s.lowest(c.sample, n, usual, owed)
+
 		// The postponed writes together may protect so many keys that none of the writes gets its room. Need.Plan has
 		// only checked that each write fits beside its own keys.
 		if len(victims) == 0 && size >= keys {
@@ -120,12 +124,14 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 				continue
 			}
 		}
+
 		// A step must remove something, even if most keys are spared, or else eviction would stall.
 		hasDoneItsShare := chosen >= max(owed, 1) && (2*len(victims) > usual || 2*size > stepSample)
 		if chosen >= s.Excess || hasDoneItsShare || size >= keys {
 			break
 		}
 	}
+
 	c.pace.end(s.Excess, chosen)
 	if cap(c.sample) > sampleKeptMax {
 		c.sample = nil

@@ -137,6 +137,7 @@ func (n *Need) Plan(m Memory, taken int, hasEvicted bool) (evictTo, retryAt int,
 	need := n.total(taken)
 	margin := (m.Ceiling - m.Limit) / 2
 	evictTo = m.Ceiling - need - margin
+
 	kept := n.keyBytes - min(n.newBytes, taken+n.undone) // The operation's own results are part of its need.
 	fits := m.fixed()+need <= m.Limit && m.fixed()+kept <= evictTo
 	return evictTo, evictTo + margin/2, fits && (!n.isPartial || evictTo >= m.Limit || hasEvicted)

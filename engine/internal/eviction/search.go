@@ -28,6 +28,7 @@ func (s *Search) FindsKey(data Keys, p Policy, random func() *rand.Rand) bool {
 		}
 		hasKeys = hasKeys || keys > 0
 	}
+
 	// Counting has not decided the question, because it is not known how many locks are still held.
 	return hasKeys && s.search(data, p, random())
 }

@@ -106,6 +106,7 @@ func (d *date) append(dst []byte, layout string) []byte {
 			dst, layout = append(dst, layout[0]), layout[1:]
 			continue
 		}
+
 		flag, letter, rest := conversion(layout[1:])
 		if long, ok := shorthands[letter]; ok {
 			dst = d.append(dst, long)
@@ -154,6 +155,8 @@ func (d *date) word(letter byte) string {
 	return ""
 }
 
+// number returns the value of a numeric strftime conversion, and the width to which the value is padded. ok is false if
+// letter names no numeric conversion.
 func (d *date) number(letter byte) (n int64, width int, ok bool) {
 	sinceMonday := (d.weekday + 6) % 7
 	switch width = 2; letter {
@@ -248,6 +251,7 @@ func (r *timeReader) read(layout string) bool {
 	return true
 }
 
+// readConversion consumes the text of one strptime conversion, and reports whether that text is valid.
 func (r *timeReader) readConversion(letter byte) (ok bool) {
 	var n int64
 	switch letter {
@@ -255,6 +259,7 @@ func (r *timeReader) readConversion(letter byte) (ok bool) {
 		r.year, ok = r.digits(4, 0, 9999)
 	case 'y':
 		n, ok = r.digits(2, 0, 99)
+		// As in POSIX, 69 to 99 mean 1969 to 1999, and 0 to 68 mean 2000 to 2068.
 		r.year = 1969 + (n+31)%100
 	case 'm':
 		r.month, ok = r.digits(2, 1, 12)

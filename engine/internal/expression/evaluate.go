@@ -92,21 +92,25 @@ func (ev *Evaluator) value(e *Node) Value {
 		}
 		return v
 	}
+
 	a := ev.operand(e.operands[0])
 	switch e.op {
 	case "!":
 		return truth(!a.IsTrue())
 	case "&&", "||":
+		// The right operand is evaluated only if the left operand does not decide the result.
 		if a.IsTrue() == (e.op == "&&") {
 			a = ev.operand(e.operands[1])
 		}
 		return truth(a.IsTrue())
 	}
+
 	b := ev.operand(e.operands[1])
 	switch e.op {
 	case "==", "!=", "<", "<=", ">", ">=":
 		return ev.compare(e.op, &a, &b)
 	}
+
 	x, ok := ev.number(&a)
 	if y, isNumber := ev.number(&b); ok && isNumber {
 		return NumberOf(calculate(e.op, x, y))

@@ -198,6 +198,7 @@ func split(ev *Evaluator, args []Value) Value {
 	for _, b := range sets[2] {
 		isTrimmed[b] = true
 	}
+
 	var items []Value
 	for text := args[0].Text; len(text) > 0 && ev.take(ValueBytes); {
 		from, to := 0, 0
@@ -205,12 +206,14 @@ func split(ev *Evaluator, args []Value) Value {
 			to++
 		}
 		rest := text[min(to+1, len(text)):]
+
 		for from < to && isTrimmed[text[from]] {
 			from++
 		}
 		for from < to && isTrimmed[text[to-1]] {
 			to--
 		}
+
 		if from < to {
 			items = append(items, StringOf(text[from:to]))
 		}
@@ -225,11 +228,13 @@ func format(ev *Evaluator, name string, args []Value) Value {
 	if args[0].Kind != String {
 		return ev.wrongType(name, args, 0, isString)
 	}
+
 	size := 0 // Env.Take has accepted all these bytes as operands
 	for i := range args {
 		size += len(args[i].Text)
 	}
 	text := make([]byte, 0, size)
+
 	for layout, rest := args[0].Text, args[1:]; ; layout = layout[1:] {
 		plain, after, found := bytes.Cut(layout, []byte("%"))
 		switch text, layout = append(text, plain...), after; {

@@ -149,6 +149,7 @@ func (p *parser) parseOperand() *Node {
 		}
 		return &Node{op: "@", name: name}
 	}
+
 	start := p.at
 	for p.at < len(p.text) {
 		b := p.text[p.at]
@@ -158,10 +159,12 @@ func (p *parser) parseOperand() *Node {
 		}
 		p.at++
 	}
+
 	word := p.text[start:p.at]
 	if n, ok := ParseNumber([]byte(word)); ok {
 		return &Node{constant: Value{Kind: Number, Number: n}}
 	}
+
 	switch {
 	case word == "":
 		p.failHere()

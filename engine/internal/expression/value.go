@@ -185,6 +185,7 @@ func read(r *binread.Reader, depth int) (v Value) {
 		shown = r.Bytes()
 		first = r.Byte()
 	}
+
 	switch v.Kind = Kind(first); {
 	case v.Kind > List || depth > listDepthMax:
 		r.Fail()
@@ -200,6 +201,7 @@ func read(r *binread.Reader, depth int) (v Value) {
 		}
 		return ListOf(items)
 	}
+
 	if shown != nil {
 		return v.ShownAs(shown)
 	}

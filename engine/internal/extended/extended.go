@@ -24,6 +24,7 @@ func Parse(f *big.Float, b []byte) bool {
 	if len(b) > digitsMax {
 		return false
 	}
+
 	var high, low uint64
 	decimals, divisor := -1, uint64(1) // the number is high:low / divisor / 2^decimals
 	for _, c := range b {
@@ -34,6 +35,7 @@ func Parse(f *big.Float, b []byte) bool {
 		if c-'0' > 9 || decimals == decimalsMax {
 			return false
 		}
+
 		over, tenfold := bits.Mul64(low, 10)
 		var carry uint64
 		low, carry = bits.Add64(tenfold, uint64(c-'0'), 0)
@@ -45,6 +47,7 @@ func Parse(f *big.Float, b []byte) bool {
 	if high|low == 0 {
 		return false
 	}
+
 	mantissa, exp := quotient(high, low, divisor)
 	f.SetMantExp(f.SetUint64(mantissa), exp-max(decimals, 0))
 	if negative {
@@ -81,19 +84,24 @@ func Append17(dst []byte, f *big.Float) (_ []byte, ok bool) {
 	if f.Sign() == 0 || f.IsInf() || f.MinPrec() > 64 || exp < -56 || exp > 63 {
 		return dst, false
 	}
+
 	mantissa, _ := scaled.SetMantExp(scaled.Abs(&scaled), 64).Uint64()
 	point := uint(64 - exp) // bits after the point: 1 to 120
 	whole := mantissa >> point
 	high, low := bits.Mul64(mantissa-whole<<point, scale)
+
 	var decimals, rest uint64 // rest has the bits that are rounded away, at its top
 	if point <= 64 {
 		decimals, rest = high<<(64-point)|low>>point, low<<(64-point)
 	} else {
 		decimals, rest = high>>(point-64), high<<(128-point)|min(low, 1)
 	}
+
+	// Round to nearest, and a tie to even. A rest of 1<<63 is exactly half of the last decimal.
 	if rest > 1<<63 || rest == 1<<63 && decimals&1 == 1 {
 		decimals++
 	}
+
 	if f.Signbit() {
 		dst = append(dst, '-')
 	}

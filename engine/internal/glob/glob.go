@@ -45,6 +45,7 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			}
 			tried = 0
 		}
+
 		if p < len(pattern) && pattern[p] == '*' {
 			p++
 			if p == len(pattern) {
@@ -53,6 +54,7 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			star, from = p, i
 			continue
 		}
+
 		if p < len(pattern) && !isSpecial(pattern[p]) {
 			if pattern[p] == s[i] {
 				// Match the following literal bytes in one call, but stop where progress must be called next, so that
@@ -71,6 +73,8 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 				continue
 			}
 		}
+
+		// After a mismatch, the last star absorbs one more byte, and the rest of the pattern is tried again.
 		if star < 0 {
 			return false, tried
 		}
@@ -83,6 +87,7 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 		}
 		p, i = star, from
 	}
+
 	for ; p < len(pattern) && pattern[p] == '*'; tried++ {
 		p++
 	}
@@ -128,6 +133,7 @@ func matchClass(pattern []byte, p int, c byte) (next int, ok bool) {
 	if not {
 		p++
 	}
+
 	found := false
 	for ; p < len(pattern) && pattern[p] != ']'; p++ {
 		switch {
@@ -145,6 +151,7 @@ func matchClass(pattern []byte, p int, c byte) (next int, ok bool) {
 			found = found || pattern[p] == c
 		}
 	}
+
 	if p < len(pattern) {
 		p++
 	}

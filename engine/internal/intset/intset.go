@@ -129,10 +129,12 @@ func Check(p []byte) bool {
 	if len(p) < head {
 		return false
 	}
+
 	width, n := binary.LittleEndian.Uint32(p), uint64(binary.LittleEndian.Uint32(p[4:]))
 	if width != 2 && width != 4 && width != 8 || uint64(len(p)) != head+n*uint64(width) {
 		return false
 	}
+
 	for i := 1; i < int(n); i++ {
 		if At(p, i-1) >= At(p, i) {
 			return false

@@ -33,6 +33,7 @@ func (x *Float) Parse(b []byte) bool {
 	if extended.Parse(x.F.SetPrec(Bits).SetMode(big.ToNearestEven), b) {
 		return true
 	}
+
 	digits := b
 	if b[0] == '-' || b[0] == '+' {
 		digits = b[1:]
@@ -41,6 +42,7 @@ func (x *Float) Parse(b []byte) bool {
 		x.Inf = true
 		return true
 	}
+
 	base, ok := numberShape(digits)
 	if !ok {
 		return false
@@ -49,6 +51,7 @@ func (x *Float) Parse(b []byte) bool {
 	if zero || !sane {
 		return zero
 	}
+
 	if _, _, err := x.F.Parse(string(b), base); err != nil || x.F.IsInf() {
 		return false
 	}

@@ -22,6 +22,9 @@ func Decode(out []byte, op, outStop int, in []byte, inStop int) (inEnd, outEnd i
 			ip, op = ip+n, op+n
 			continue
 		}
+
+		// The run is a back reference. The top three bits of ctrl hold the length minus 2, and the value 7 means that
+		// the next byte adds to the length. The low five bits and one more byte hold the distance minus 1.
 		n := ctrl>>5 + 2
 		if n == 7+2 && ip < len(in) {
 			n += int(in[ip])
@@ -35,6 +38,7 @@ func Decode(out []byte, op, outStop int, in []byte, inStop int) (inEnd, outEnd i
 		if from < 0 || op+n > len(out) {
 			return 0, 0, false
 		}
+
 		if n <= 16 && from+n <= op && op+16 <= len(out) {
 			copy16(out, op, out, from)
 			op += n

@@ -37,8 +37,11 @@ func (z *Compressor) Compress(in []byte) []byte {
 	if len(in) <= Min || len(in) > Max {
 		return nil
 	}
+
 	end := len(in) - 4 // The output must be at least four bytes shorter than the input.
 	base, out := z.begin(len(in))
+	// ip and op are the positions in the input and the output. lit is the length of the current run of literals, whose
+	// control byte is reserved at out[op-lit-1] and written when the run ends.
 	lit, op, ip := 0, 1, 0
 	for ip < len(in)-2 {
 		at, ref := z.nextMatch(in, ip, base)
@@ -58,6 +61,7 @@ func (z *Compressor) Compress(in []byte) []byte {
 		if ref == 0 {
 			break
 		}
+
 		off := ip - ref - 1
 		undo := 1 - min(lit, 1) // the byte kept for a run of literals that did not begin
 		if op-undo+3+1 >= end {
@@ -65,6 +69,7 @@ func (z *Compressor) Compress(in []byte) []byte {
 		}
 		out[op-lit-1] = byte(lit - 1)
 		op -= undo
+
 		n := 3
 		if ip+n < len(in) && in[ref+n] == in[ip+n] {
 			n = matchLen(in, ref, ip)
@@ -75,16 +80,19 @@ func (z *Compressor) Compress(in []byte) []byte {
 		if ip >= len(in)-2 {
 			break
 		}
+
 		four := fourAt(in, ip-2)
 		*z.slot(four >> 8) = base + uint32(ip-2)
 		*z.slot(four & 0xFFFFFF) = base + uint32(ip-1)
 	}
+
 	if op+3 > end {
 		return nil
 	}
 	for ; ip < len(in); ip++ {
 		op, lit = putLiteral(out, op, lit, in[ip])
 	}
+
 	out[op-lit-1] = byte(lit - 1)
 	if lit == 0 {
 		op--

@@ -178,12 +178,14 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 		l.replaced[p] = true
 		l.uncount(old)
 	}
+
 	t := l.tableForNew()
 	head, marks := &t.heads[t.bucket(hash)], &t.marks[t.bucket(hash)]
 	if *head < l.front { // the chain is empty
 		*marks = 0
 	}
 	*marks |= markOf(hash)
+
 	p, r := l.extend(valueAt + len(value))
 	binary.LittleEndian.PutUint64(r, uint64(*head))
 	binary.LittleEndian.PutUint64(r[8:], uint64(order))
@@ -192,6 +194,7 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 	*(*Session)(r[keyAt:]) = s
 	binary.BigEndian.PutUint64(r[keyAt+len(s):], number)
 	copy(r[valueAt:], value)
+
 	*head, t.last = p, p
 	l.n, l.bytes = l.n+1, l.bytes+KeyBytes+len(value)
 	l.sessions.change(&l.sessions.added, s, 1)

@@ -32,10 +32,12 @@ func (g Groups) Prefixes(text []byte, yield func(name string, value any) bool) {
 		if floor == nil {
 			return
 		}
+
 		common := 0
 		for common < min(len(text), len(floor.key)) && text[common] == floor.key[common] {
 			common++
 		}
+
 		if common == len(floor.key) {
 			if !ascend(floor.value.(Map).root, "", yield) || common == 0 {
 				return

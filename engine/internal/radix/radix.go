@@ -68,6 +68,9 @@ func distribute(keys, spare []Key, did func(int)) {
 	if low == high {
 		return
 	}
+
+	// This is a counting sort. next[i] first holds the size of bucket i, then the bucket's next free position, and
+	// finally the bucket's end.
 	shift := uint(max(bits.Len64(high-low)-min(bits.Len(uint(len(keys))), digitBitsMax), 0)) & 63
 	var room [1 << digitBitsMax]uint32
 	next := room[:(high-low)>>shift+1]
@@ -78,10 +81,12 @@ func distribute(keys, spare []Key, did func(int)) {
 			did(chunk)
 		}
 	}
+
 	sum := uint32(0)
 	for i, n := range next {
 		next[i], sum = sum, sum+n
 	}
+
 	for i, k := range spare[:len(keys)] {
 		at := &next[(k.Bits-low)>>shift]
 		keys[*at] = k
@@ -90,6 +95,7 @@ func distribute(keys, spare []Key, did func(int)) {
 			did(chunk)
 		}
 	}
+
 	from, sorted := uint32(0), uint32(0) // one insertion sort handles consecutive small buckets
 	for _, to := range next {
 		if to-from > insertionMax {

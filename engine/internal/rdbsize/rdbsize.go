@@ -69,6 +69,7 @@ func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bo
 	default:
 		return 0, false
 	}
+
 	return valueBytes + bytes + r.expandedMax, !r.Failed
 }
 

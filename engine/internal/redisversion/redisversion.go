@@ -60,6 +60,7 @@ func (n *Needs) Note(name string, args [][]byte) {
 		return i < len(args) &&
 			slices.ContainsFunc(words, func(w string) bool { return bytes.EqualFold(args[i], []byte(w)) })
 	}
+
 	const footer = 10 // A DUMP payload ends with its RDB version and its checksum.
 	version := uint16(0)
 	switch {
@@ -84,6 +85,7 @@ func (n *Needs) Note(name string, args [][]byte) {
 	case is("BLESS"):
 		n.blesses = true
 	}
+
 	n.version = max(n.version, version)
 }
 

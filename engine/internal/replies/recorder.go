@@ -143,10 +143,12 @@ func PlayPart(kept []byte, bytes int, r Reply) (rest []byte) {
 			n, size = binary.Varint(kept[1:])
 		}
 		kept = kept[1+size:]
+
 		var b []byte
 		if kind >= keptStatus {
 			b, kept = kept[:n], kept[n:]
 		}
+
 		switch kind {
 		case keptOK:
 			r.OK()

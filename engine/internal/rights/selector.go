@@ -111,9 +111,11 @@ func Set(s *Selector, rule string, table Table) (problem string) {
 		s.AllCommands, s.rules = false, nil
 		return ""
 	}
+
 	if is, problem := s.setDB(rule); is {
 		return problem
 	}
+
 	switch {
 	case strings.ContainsAny(rule, " \t\r\n\v\f\x00"):
 		return ErrSyntax

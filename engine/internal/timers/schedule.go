@@ -62,21 +62,25 @@ func First(space *keyspace.Space) (next int64, has bool) {
 func EntryAt(keys Keys, calls *blocking.Index, stateMs, firedMs int64) int64 {
 	heldUntil := min(firedMs, stateMs) + HoldMs
 	at := keys.NextMs
+
 	// A lock may expire late by only a fraction of its lease, but the length of the lease is not stored. So no expiry
 	// is delayed while any call waits for a lock.
 	if calls.Lockers() == 0 {
 		at = max(at, heldUntil)
 	}
+
 	// The leader normally removes a backlog of expired keys with sweep entries. Schedule an ordinary entry too, so
 	// that the backlog shrinks even if the sweeps are refused.
 	if keys.HasBacklog {
 		at = min(at, stateMs+HoldMs)
 	}
+
 	seen := 0
 	if calls.Len() > 0 {
 		calls.ScanDeadlines(func(call *blocking.Call) bool {
 			delay := min(int64(call.SlackMs), max(heldUntil-call.DeadlineMs, 0))
 			seen++
+			// Without a delay, the scan ends at this call, and no later call can need an earlier entry.
 			if seen == scanMax {
 				delay = 0
 			}

@@ -22,18 +22,21 @@ func Start(t testing.TB) (dial func() (net.Conn, error)) {
 	if err != nil {
 		t.Skip("no redis-server to compare with")
 	}
+
 	// The path of a Unix socket has a length limit that t.TempDir could exceed.
 	dir, err := os.MkdirTemp("", "oracle")
 	if err != nil {
 		t.Fatal(err)
 	}
 	sock := filepath.Join(dir, "s")
+
 	var out strings.Builder
 	cmd := child.Command(path, "--port", "0", "--unixsocket", sock, "--save", "", "--appendonly", "no", "--dir", dir)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
 	t.Cleanup(func() {
@@ -41,6 +44,7 @@ func Start(t testing.TB) (dial func() (net.Conn, error)) {
 		<-exited
 		os.RemoveAll(dir)
 	})
+
 	dial = func() (net.Conn, error) { return net.Dial("unix", sock) }
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		c, err := dial()
@@ -48,8 +52,10 @@ func Start(t testing.TB) (dial func() (net.Conn, error)) {
 			c.Close()
 			return dial
 		}
+
 		select {
 		case err := <-exited:
+			// The cleanup function also waits for this result.
 			exited <- err
 			t.Fatalf("redis-server ended: %v\n%s", err, out.String())
 		default:
