@@ -164,6 +164,7 @@ func (a *Archive) step(ctx context.Context) error {
 		a.wholeMs.Store(0)
 		return nil
 	}
+
 	a.wholeMs.CompareAndSwap(0, began)
 	if err := a.endSnapshot(); err != nil {
 		return err
@@ -173,6 +174,7 @@ func (a *Archive) step(ctx context.Context) error {
 			return err
 		}
 	}
+
 	before := a.next.last
 	next, err := a.copyLog(ctx, a.next, 0)
 	if err != nil {
@@ -184,9 +186,11 @@ func (a *Archive) step(ctx context.Context) error {
 		return err
 	}
 	a.next = next
+
 	if a.lacksBase {
 		return nil
 	}
+
 	if err := a.mark(ctx, time.UnixMilli(began)); err != nil {
 		return err
 	}
@@ -440,7 +444,9 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 		a.parts = nil
 		return nil
 	}
+
 	a.parts = append(a.parts, written)
+	// A combined file may complete the next merge level, so the merging repeats.
 	for {
 		n := len(a.parts)
 		from := n
@@ -450,11 +456,13 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 		if n-from < mergeParts {
 			return nil
 		}
+
 		list := a.parts[from:]
 		all := newLogFile(written.cluster, list[0].before, 0)
 		all.fromMs = list[0].fromMs
 		all.last, all.toMs = written.last, written.toMs
 		all.merged = list[0].merged + 1
+
 		size := 0
 		for _, p := range list {
 			size += len(p.data)
@@ -463,15 +471,18 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 		for _, p := range list {
 			all.data = append(all.data, p.data[logHeader:]...)
 		}
+
 		if err := a.to.Write(ctx, all.name(), bytes.NewReader(all.data), int64(len(all.data))); err != nil {
 			return err
 		}
+
 		// The small files are deleted only after the combined file is durable, so that a crash leaves no gap.
 		for _, p := range list {
 			if err := a.to.Remove(ctx, p.name()); err != nil && err != errKept {
 				return err
 			}
 		}
+
 		a.parts = append(a.parts[:from], all)
 		if len(all.data) >= mergeBytes {
 			a.parts = nil

@@ -116,6 +116,7 @@ func (c *copier) run(ctx context.Context) (*history, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	done := false
 	of := ""
 	for _, h := range slices.Backward(list) {
@@ -132,6 +133,7 @@ func (c *copier) run(ctx context.Context) (*history, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if list, err = c.list(ctx); err != nil {
 		return nil, err
 	}

@@ -64,6 +64,7 @@ func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration
 			return nil, errors.New("databases move, and the nodes drop their logs faster than these are copied: " +
 				"try again")
 		}
+
 		again = round == 0 && len(list) > 0
 		for _, node := range list {
 			c := &copier{to: to, keep: keep, node: node, isCatchingUp: round > 0 || isForRestore}
@@ -76,11 +77,13 @@ func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration
 				failed = errors.Join(failed, fmt.Errorf("the shard of %s is not copied: %w", node.address, err))
 				continue
 			}
+
 			i := slices.IndexFunc(copies, func(s *shardCopy) bool { return s.node == node })
 			if i < 0 {
 				i = len(copies)
 				copies = append(copies, &shardCopy{node: node, copier: c})
 			}
+
 			s := copies[i]
 			s.history = h
 			s.whole = began

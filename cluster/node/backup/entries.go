@@ -77,10 +77,12 @@ func (r *entryReader) next() (*pb.Entry, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	size := binary.LittleEndian.Uint32(h[:])
 	if size > entryBytesMax {
 		return nil, r.damage("an entry has an impossible length")
 	}
+
 	var data bytes.Buffer
 	data.Grow(int(min(size, 1<<20))) // the length may be damaged
 	if _, err := io.CopyN(&data, r.from, int64(size)); err == io.EOF {
@@ -91,6 +93,7 @@ func (r *entryReader) next() (*pb.Entry, error) {
 	if crc32.Checksum(data.Bytes(), castagnoli) != binary.LittleEndian.Uint32(h[4:]) {
 		return nil, r.damage("the checksum of an entry does not match")
 	}
+
 	e := &pb.Entry{}
 	if err := proto.Unmarshal(data.Bytes(), e); err != nil {
 		return nil, r.damage(err.Error())
@@ -98,6 +101,7 @@ func (r *entryReader) next() (*pb.Entry, error) {
 	if r.at.Index != 0 && e.GetIndex() != r.at.Index+1 || e.GetTerm() < r.at.Term {
 		return nil, r.damage(fmt.Sprintf("entry %d of term %d follows entry %d of term %d", e.GetIndex(), e.GetTerm(), r.at.Index, r.at.Term))
 	}
+
 	r.at = wal.End{Term: e.GetTerm(), Index: e.GetIndex()}
 	r.off += entryHeader + int64(size)
 	return e, nil

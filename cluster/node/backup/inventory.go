@@ -69,6 +69,7 @@ func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inve
 	frozen := data.engine.Snapshot()
 	nowMs := time.Now().UnixMilli()
 	defer frozen.Release()
+
 	inv := &inventory{keys: map[int]int{}}
 	frozen.EachKey(func(db int, rec keyspace.Record) bool {
 		switch {
@@ -80,6 +81,7 @@ func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inve
 		}
 		return true
 	})
+
 	frozen.EachIndex(func(db int, def *search.Definition, aliases []string) {
 		inv.indexes = append(inv.indexes, &index{Definition: def, db: db, aliases: aliases})
 	})
@@ -88,6 +90,7 @@ func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inve
 			return nil, err
 		}
 	}
+
 	var err error
 	inv.libraries, err = librariesOf(data.engine)
 	return inv, err

@@ -40,12 +40,14 @@ func Log(args []string) int {
 	flags.Var(&keys, "keys", "list only the writes to keys that match this `pattern`; may be repeated")
 	node := flags.String("from", "", "address of a running node")
 	reach.Add(flags)
+
 	words, code := access.Arguments(flags, logUsage, args, func(words int) bool {
 		return words == 1 && *node == "" || words == 0 && *node != ""
 	})
 	if code >= 0 {
 		return code
 	}
+
 	return access.Run("log", func(ctx context.Context) error {
 		out := bufio.NewWriter(os.Stdout)
 		p := &printer{out: out, keys: keys}
@@ -57,6 +59,7 @@ func Log(args []string) int {
 			sayTime(*since, t)
 			p.sinceMs = t.UnixMilli()
 		}
+
 		if *node != "" {
 			at, err := reach.Node(*node)
 			if err != nil {
@@ -65,6 +68,7 @@ func Log(args []string) int {
 			reach.WarnOfDatabase(at)
 			return errors.Join(p.printNode(ctx, at), out.Flush())
 		}
+
 		if err := reach.CheckUnused("without --from"); err != nil {
 			return err
 		}
@@ -124,6 +128,7 @@ func (p *printer) print(ctx context.Context, source string) error {
 		defer unlock()
 		return cluster.ReadLog(wal.OS, source, p.follow(ctx, nil))
 	}
+
 	from, err := openStore(source)
 	if err != nil {
 		return err
@@ -136,6 +141,7 @@ func (p *printer) print(ctx context.Context, source string) error {
 	if len(list) == 0 {
 		return fmt.Errorf("%s has neither a backup nor the data of a node", source)
 	}
+
 	for _, h := range list {
 		if len(list) > 1 { // each shard and cluster has its own log indexes
 			fmt.Fprintf(p.out, "-- cluster %s, shard %d --\n", h.clusterID(), h.shard())
@@ -144,6 +150,7 @@ func (p *printer) print(ctx context.Context, source string) error {
 			if i > 0 {
 				fmt.Fprintf(p.out, "-- entries are missing, up to %d --\n", s.base.last.Index)
 			}
+
 			// The snapshot may have the first parts of large batches.
 			begin := func(r *cluster.Replay) error { return s.loadSnapshot(ctx, from, r.LoadUnfinished) }
 			if s.skipUntil(p.sinceMs - largeMs) {
@@ -271,6 +278,7 @@ func describe(c *engine.Change) string {
 	if c.Copy {
 		return "(a full copy begins: of a database that moves here, or after REPLICAOF in the place of all data)"
 	}
+
 	var b []byte
 	if c.DB != 0 {
 		b = fmt.Appendf(b, "[db %d] ", c.DB)
@@ -285,6 +293,7 @@ func describe(c *engine.Change) string {
 	if c.Queued {
 		b = append(b, "[MULTI] "...)
 	}
+
 	isSecret := secretArguments(c.Args)
 	b = append(b, strings.ToUpper(string(c.Args[0][:min(len(c.Args[0]), argBytesMax)]))...)
 	for i, a := range c.Args[1:] {

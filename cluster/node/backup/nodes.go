@@ -50,6 +50,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
 	}
+
 	nodes, err := f.status(ctx)
 	if err != nil && f.isNamed && strings.HasPrefix(err.Error(), "NOPERM") {
 		known, err := f.near.lacksShards(ctx)
@@ -66,12 +67,14 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if f.pick == nil { // the present state says nothing about a point in the past
 		err = missingData(nodes)
 	}
+
 	shards := byShard(nodes)
 	moves := map[int64]int64{}
 	for _, number := range slices.Sorted(maps.Keys(shards)) {
 		if f.only != 0 && number != f.only {
 			continue
 		}
+
 		members := slices.DeleteFunc(shards[number], func(n health.Node) bool { return n.State != health.Up })
 		node, failed := f.nodeOf(ctx, number, members, id)
 		if failed != nil {
@@ -81,6 +84,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 			}
 			continue
 		}
+
 		hasLeader := slices.ContainsFunc(members, isLeaderUp)
 		f.chosen[number] = node
 		if len(shards) > 1 || f.pick != nil && !hasLeader {
@@ -92,6 +96,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 				moves[number] = max(moves[number], n.Int("moves"))
 				moved = moved || n.Fields["moves"] == "" && len(shards) > 1 // older versions do not tell
 			}
+
 			// Without a leader, the node cannot catch up with the other members.
 			i := slices.IndexFunc(members, func(n health.Node) bool { return n.Address == node.address })
 			if node.mayLag && f.pick != nil && i >= 0 {
@@ -100,6 +105,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 		}
 		list = append(list, node)
 	}
+
 	moved = moved || !maps.Equal(moves, f.moves)
 	f.moves = moves
 	return list, moved, err

@@ -124,10 +124,12 @@ func (p *plan) buildFromStore(ctx context.Context, data *state, r *cluster.Repla
 			}
 		}
 	}
+
 	end, err := p.replay(ctx, p.shards[0], p.at, data, r)
 	if err != nil {
 		return "", err
 	}
+
 	said = fmt.Sprintf("%s, as of %s (entry %d)", p.cluster, showTime(end.unixMs), end.index)
 	switch {
 	case p.isAlone:
@@ -135,6 +137,7 @@ func (p *plan) buildFromStore(ctx context.Context, data *state, r *cluster.Repla
 	case len(p.shards) == 1 && data.hasAll():
 		return said, nil
 	}
+
 	p.into = &engine.Gathered{Engine: data.engine}
 	if err = p.add(p.into, end); err == nil {
 		err = p.addAll(ctx, p.shards[1:])
@@ -148,6 +151,7 @@ func (p *plan) buildFromStore(ctx context.Context, data *state, r *cluster.Repla
 	if err != nil {
 		return "", err
 	}
+
 	p.notes = append(p.describe(), p.notes...)
 	return fmt.Sprintf("all shards of %s", p.cluster), nil
 }

@@ -84,11 +84,13 @@ func parseTime(text string, now time.Time) (t time.Time, err error) {
 	if ago, ok := parsePeriod(strings.TrimPrefix(strings.TrimSuffix(typed, " ago"), "-")); ok {
 		return now.Add(-ago), nil
 	}
+
 	noTime := fmt.Errorf("%q is not a valid time: give %s", text, timeForms)
 	m := timePattern.FindStringSubmatch(typed)
 	if m == nil {
 		return t, noTime
 	}
+
 	date, clock, seconds := m[1], m[2], m[3]
 	if seconds == "" {
 		seconds = ":00"
@@ -97,6 +99,7 @@ func parseTime(text string, now time.Time) (t time.Time, err error) {
 	if !ok {
 		return t, fmt.Errorf("%q has an unknown time zone: give UTC, or an offset such as +01:00", text)
 	}
+
 	if date == "" {
 		date = now.In(zone).Format(time.DateOnly)
 	}
@@ -107,6 +110,7 @@ func parseTime(text string, now time.Time) (t time.Time, err error) {
 	if m[1] == "" && wall.Sub(wallClock(now.In(zone))) > day/2 {
 		wall = wall.Add(-day)
 	}
+
 	switch times := timesAt(wall, zone); {
 	case len(times) == 0:
 		return t, fmt.Errorf("%q was left out when the clocks were changed: add the zone, such as +01:00", text)

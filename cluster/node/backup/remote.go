@@ -113,12 +113,14 @@ func (r *remote) open(ctx context.Context, subcommand string) (s Snapshot, err e
 	if err != nil {
 		return s, err
 	}
+
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		name, value := v.Elems[i].Str, v.Elems[i+1].Str
 		if name == "cluster" {
 			s.Cluster = value
 			continue
 		}
+
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil {
 			return s, fmt.Errorf("RAFT BACKUP %s: %s: %w", subcommand, name, err)
@@ -146,10 +148,12 @@ func (r *remote) Ask(ctx context.Context, command ...string) (v client.Value, er
 		if v, err = r.try(ctx, command); err == nil || errors.As(err, &refused) {
 			return v, err
 		}
+
 		r.close() // a late reply must not be taken for that of the next command
 		if ctx.Err() != nil || !r.known || errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > patience {
 			return v, err
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryWait):

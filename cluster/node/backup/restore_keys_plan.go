@@ -75,10 +75,12 @@ func (k *keyPlan) countExisting(ctx context.Context) (map[int]int, error) {
 		if pending == 0 {
 			return nil
 		}
+
 		defer to.closeWhenDone(ctx)()
 		if _, err := to.conn.Write(commands); err != nil {
 			return err
 		}
+
 		for commands = commands[:0]; pending > 0; pending-- {
 			v, err := client.ReadReply(to.in, 0)
 			if err != nil {
@@ -91,6 +93,7 @@ func (k *keyPlan) countExisting(ctx context.Context) (map[int]int, error) {
 		}
 		return refusal
 	}
+
 	err := k.each(func(db int, rec keyspace.Record) error {
 		if db != k.target.db || pending == keysInFlight || len(commands) > bytesInFlight {
 			if err := flush(); err != nil {
@@ -100,6 +103,7 @@ func (k *keyPlan) countExisting(ctx context.Context) (map[int]int, error) {
 				return fmt.Errorf("cannot select database %d at %s: %v", db, to.Addr, err)
 			}
 		}
+
 		// One key per command, because the keys of database 0 may be on different shards.
 		commands = client.AppendCommand(commands, "EXISTS", string(rec.Key()))
 		pending++
@@ -125,10 +129,12 @@ func (k *keyPlan) compareIndexes(ctx context.Context, p *plan) error {
 				return refusal
 			}
 		}
+
 		if slices.ContainsFunc(current.Elems, func(name client.Value) bool { return name.Str == x.Name }) {
 			rows = append(rows, fmt.Sprintf("%s exists, and is not changed", x))
 			continue
 		}
+
 		switch some, all := k.selectsDocuments(x); {
 		case refusal != nil && some:
 			rows = append(rows, fmt.Sprintf("%s may be missing (%v). To create it:%s", x, refusal, x.script()))
@@ -142,6 +148,7 @@ func (k *keyPlan) compareIndexes(ctx context.Context, p *plan) error {
 			rows = append(rows, fmt.Sprintf("%s has none of the selected keys, and is not restored", x))
 		}
 	}
+
 	p.row("indexes", "%s", listOrNone(rows, "\n"))
 	return nil
 }

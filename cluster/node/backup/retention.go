@@ -35,6 +35,7 @@ func prune(ctx context.Context, from Store, own string, since time.Time) (remove
 	if i < 0 {
 		return 0, nil
 	}
+
 	var files []file
 	for _, c := range list {
 		for _, h := range c.shards {
@@ -46,6 +47,7 @@ func prune(ctx context.Context, from Store, own string, since time.Time) (remove
 			}
 		}
 	}
+
 	for _, f := range files {
 		if err := from.Remove(ctx, f.Name); err == nil {
 			removed++

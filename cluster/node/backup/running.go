@@ -78,6 +78,7 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 		if _, err := listClusters(ctx, to.backup, ""); err != nil { // a mistyped path must not pass unnoticed
 			return nil, err
 		}
+
 		exact := w
 		exact.allowsPartial = false
 		// Any error recurs below, unless the cluster has the missing part.
@@ -86,6 +87,7 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 			return w.plan(ctx, to.backup)
 		}
 	}
+
 	nodes.only = int64(w.shard)
 	if !w.at.isEnd() {
 		nodes.pick = func(ctx context.Context, shard int64, candidates []*remote) (*remote, error) {
@@ -97,6 +99,7 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 			return candidates[i], err
 		}
 	}
+
 	copies, err := copyShards(ctx, nodes, to, 0)
 	for _, s := range copies {
 		err = errors.Join(err, s.mark(ctx, to))
@@ -104,6 +107,7 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", to, err)
 	}
+
 	if w.at.index != 0 && w.cluster == "" && len(copies) > 0 {
 		// A restored cluster uses the entry numbers of its predecessor again, and the backup may have both.
 		w.cluster = copies[0].history.clusterID()
@@ -153,10 +157,12 @@ func (s *layeredStore) pick(ctx context.Context, list []candidate, at pointInTim
 			reasons = append(reasons, fmt.Sprintf("%s: %v", c.address, err))
 		}
 	}
+
 	i, err := s.continuing(ctx, list)
 	if err != nil || i >= 0 {
 		return max(i, 0), err
 	}
+
 	// With a backup, the plan decides, because the backup may be that of a predecessor, and names its periods.
 	if replied >= 0 && (!isRequired || s.backup != nil) {
 		return replied, nil

@@ -178,6 +178,7 @@ func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Val
 	v, err := checkKeys(credentials.Value{AccessKeyID: p["aws_access_key_id"],
 		SecretAccessKey: p["aws_secret_access_key"], SessionToken: p["aws_session_token"]},
 		"aws_access_key_id and aws_secret_access_key")
+
 	hasSource := p["source_profile"] != "" || p["credential_source"] != ""
 	switch {
 	case p["role_arn"] != "" && hasSource && (err != nil || len(sourceOf) == 0):
@@ -193,6 +194,7 @@ func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Val
 	case p["credential_process"] != "":
 		v, err = s.ofProcess(p["credential_process"])
 	}
+
 	if err != nil && (err != errNoLogin || len(sourceOf) > 0) {
 		err = fmt.Errorf("profile %s: %w", name, err)
 	}
@@ -218,10 +220,12 @@ func (s *loginSearch) ofRole(p awsSection, sourceOf []string) (v credentials.Val
 	if err != nil {
 		return v, err
 	}
+
 	sts, err := s.endpoint("sts")
 	if err != nil {
 		return v, err
 	}
+
 	role := &credentials.STSAssumeRole{STSEndpoint: sts.String(), Options: credentials.STSAssumeRoleOptions{
 		AccessKey: v.AccessKeyID, SecretKey: v.SecretAccessKey, SessionToken: v.SessionToken,
 		Location: cmp.Or(s.region(), "us-east-1"), RoleARN: p["role_arn"], ExternalID: p["external_id"],

@@ -56,12 +56,14 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
+
 		for _, u := range page.Uploads {
 			name, isBelow := strings.CutPrefix(u.Key, s.prefix)
 			_, isOurs := parseName(Stored{Name: name})
 			if !isBelow || !isOurs || strings.Contains(name, "/") || u.Initiated.After(since) {
 				continue
 			}
+
 			last, err := s.lastActive(ctx, u)
 			if err == nil && !last.IsZero() && last.Before(since) {
 				err = s.abort(ctx, u.Key, u.UploadID)
@@ -70,6 +72,7 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 				return err
 			}
 		}
+
 		if !page.IsTruncated || page.NextKeyMarker == key && page.NextUploadIDMarker == id {
 			return nil
 		}

@@ -39,6 +39,7 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 		if err == nil || ctx.Err() != nil || !isTransient(err) {
 			return err
 		}
+
 		if failedAt.IsZero() {
 			failedAt = time.Now()
 		}
@@ -49,6 +50,7 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 		if time.Since(failedAt) > limit {
 			return fmt.Errorf("%w (tried again for %v)", err, limit)
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w (after: %v)", context.Cause(ctx), err)
@@ -124,9 +126,11 @@ func isTransient(err error) bool {
 		return status >= 500 && status != http.StatusNotImplemented || status == http.StatusRequestTimeout ||
 			status == http.StatusTooManyRequests || slices.Contains(transientCodes, reply.Code)
 	}
+
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || errors.Is(err, http.ErrSchemeMismatch) {
 		return false
 	}
+
 	_, ofNetwork := errors.AsType[net.Error](err)
 	_, ofXML := errors.AsType[*xml.SyntaxError](err)
 	return ofNetwork || ofXML || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)

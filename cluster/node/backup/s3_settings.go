@@ -31,6 +31,7 @@ type awsSettings struct {
 func readAWS() (*awsSettings, error) {
 	a := &awsSettings{sections: map[string]awsSection{}}
 	a.name = cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+
 	for _, f := range [][2]string{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
 		named := os.Getenv(f[0])
 		path := inHome(cmp.Or(named, "~/.aws/"+f[1]))
@@ -50,6 +51,7 @@ func readAWS() (*awsSettings, error) {
 		}
 		a.files = append(a.files, path)
 	}
+
 	if a.name != "default" && a.profile() == nil {
 		return nil, a.lacks("profile " + a.name)
 	}
@@ -76,6 +78,7 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 	if strings.Contains(text, "\x00") {
 		return fmt.Errorf("%s seems to be in UTF-16: save it as UTF-8", path)
 	}
+
 	section := awsSection{}
 	parent, parentIndent := "", 0 // a setting without a value, which may have others below it
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
@@ -83,6 +86,7 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 		if line = strings.TrimSpace(awsComment.ReplaceAllString(line, "")); line == "" {
 			continue
 		}
+
 		if end := strings.IndexByte(line, ']'); line[0] == '[' && end > 0 {
 			name := strings.Join(strings.Fields(strings.ReplaceAll(line[1:end], `"`, "")), " ")
 			if name == "default" || isCredentials {
@@ -94,15 +98,18 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 			a.sections[name] = section
 			continue
 		}
+
 		at := strings.IndexAny(line, "=:")
 		if at < 1 {
 			return fmt.Errorf("%s, line %d: neither [SECTION] nor NAME = VALUE", path, i+1)
 		}
 		name, value := strings.ToLower(strings.TrimSpace(line[:at])), strings.TrimSpace(line[at+1:])
+		// Quotes are removed only if a single pair encloses the whole value.
 		if n := len(value) - 1; n > 0 && strings.ContainsAny(value[:1], `"'`) &&
 			strings.IndexByte(value[1:], value[0]) == n-1 {
 			value = value[1:n]
 		}
+
 		if parent != "" && indent > parentIndent {
 			name = parent + "." + name
 		} else {
@@ -137,6 +144,7 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 	if a.isOn("ignore_configured_endpoint_urls") {
 		return a.endpointAtAWS(service), nil
 	}
+
 	profile := a.profile()
 	variable := "AWS_ENDPOINT_URL_" + strings.ToUpper(service)
 	services := "services " + profile["services"]
@@ -144,6 +152,7 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 	if profile["services"] != "" && a.sections[services] == nil {
 		return nil, a.lacks("section [" + services + "]")
 	}
+
 	for _, place := range [][2]string{
 		{variable, os.Getenv(variable)},
 		{"AWS_ENDPOINT_URL", os.Getenv("AWS_ENDPOINT_URL")},

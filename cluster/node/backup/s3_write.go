@@ -31,12 +31,14 @@ func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size i
 	if size >= 0 && size <= s3WholeMost {
 		write = s.writeWhole
 	}
+
 	file := &sized{from: from, size: size}
 	err := write(ctx, s.prefix+name, file)
 	// The file may be there already: by another backup, or by a try whose reply was lost.
 	if file.ended && (isRetained(err) || s3Code(err) == minio.NoSuchUpload) && s.has(ctx, s.prefix+name, file.got) {
 		err = nil
 	}
+
 	if err == nil {
 		s.clean(ctx)
 	}
@@ -60,6 +62,7 @@ func (r *sized) fill(b []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	r.got += int64(n)
 	if r.size >= 0 && (r.got > r.size || r.ended && r.got < r.size) {
 		return nil, fmt.Errorf("%d bytes have come, and the file has %d", r.got, r.size)
@@ -118,12 +121,16 @@ func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([
 		size = s3UnknownSize
 	}
 	partBytes := max(s3PartBytes, size/s3PartsMost+1)
+
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
+	// The number of buffers limits the parts in flight. Each buffer is allocated at its first use.
 	free := make(chan []byte, s3PartsAtOnce)
 	for range s3PartsAtOnce {
 		free <- nil
 	}
+
 	var (
 		sending sync.WaitGroup
 		mu      sync.Mutex
@@ -137,6 +144,7 @@ func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([
 		if buffer == nil {
 			buffer = make([]byte, partBytes)
 		}
+
 		data, err := from.fill(buffer)
 		if err != nil {
 			fail(err)
@@ -145,6 +153,7 @@ func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([
 		if len(data) == 0 && number > 1 {
 			break
 		}
+
 		sending.Go(func() {
 			part, err := s.sendPart(ctx, key, id, number, data)
 			if err != nil {
@@ -156,6 +165,7 @@ func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([
 			free <- buffer
 		})
 	}
+
 	sending.Wait()
 	slices.SortFunc(parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
 	return parts, context.Cause(ctx)
