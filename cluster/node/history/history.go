@@ -119,6 +119,7 @@ func (k Key) Commands(c *Call) (multi bool, commands [][]string) {
 		return command(append([]string{"EVAL", text, "1", k.Name}, args...)...)
 	}
 	a, b := k.Name+"a", k.Name+"b"
+
 	switch c.Kind {
 	case Write:
 		switch k.Type {
@@ -155,6 +156,8 @@ func (k Key) Commands(c *Call) (multi bool, commands [][]string) {
 	case Watch:
 		return command("WATCH", k.Name)
 	}
+
+	// The remaining kind is Read, whose command depends on the key's type.
 	switch {
 	case k.Type == Queue:
 		return command("LRANGE", k.Name, "0", "-1")

@@ -82,6 +82,7 @@ type hints struct {
 	missing map[string]bool // queue elements that only a call of unknown outcome can have popped
 }
 
+// model returns the sequential model against which porcupine checks the given calls on k.
 func (k Key) model(calls []*Call) porcupine.Model {
 	h := &hints{key: k, client: map[int]int{}, order: map[*Call]int{}, missing: map[string]bool{}}
 	var lastRead *Call
@@ -94,6 +95,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 			replies[c.Client]++
 			h.order[c] = replies[c.Client]
 		}
+
 		if c.Kind == Read {
 			if lastRead == nil || c.Begin > lastRead.Begin {
 				lastRead = c
@@ -106,6 +108,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 			h.missing[c.Arg] = true
 		}
 	}
+
 	for _, c := range calls {
 		if !c.Unknown && (c.Kind == Pop || c.Kind == BlockingPop || c == lastRead) {
 			for element := range strings.FieldsSeq(c.Reply) {
@@ -113,6 +116,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 			}
 		}
 	}
+
 	seed := maphash.MakeSeed()
 	return porcupine.Model{
 		Init: func() any { return state{} },
@@ -137,6 +141,7 @@ func (h *hints) step(s *state, c *Call) bool {
 			return false
 		}
 	}
+
 	switch c.Kind {
 	case Watch:
 		s.watched[at] = unchanged

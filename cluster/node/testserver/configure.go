@@ -31,6 +31,7 @@ func (s *Server) configure(nodes int, directives []string) error {
 		return fmt.Errorf("%w: %q is not a flag: a directive starts with --, as in --maxmemory", ErrOptions,
 			directives[0])
 	}
+
 	var join []string
 	for i := range nodes {
 		n := &Node{server: s, number: i + 1, notes: wal.NewMemFS()}
@@ -43,6 +44,7 @@ func (s *Server) configure(nodes int, directives []string) error {
 		if n.cfg, err = config.Load(n.args, nil); err != nil {
 			return fmt.Errorf("%w: %w", ErrOptions, err)
 		}
+
 		at := n.cfg.Announce()
 		n.announced = net.JoinHostPort(at.Host, strconv.Itoa(at.Port))
 		s.durable = n.cfg.Bool("appendonly")
@@ -54,6 +56,7 @@ func (s *Server) configure(nodes int, directives []string) error {
 		}
 		join = append(join, n.announced)
 	}
+
 	if nodes == 1 {
 		return nil
 	}

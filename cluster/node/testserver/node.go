@@ -117,12 +117,14 @@ func (n *Node) start(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		e, err := node.Embed(cfg, host)
 		if errors.Is(err, syscall.EADDRINUSE) && time.Since(began) < time.Second {
 			// A child process that the test is just starting has copies of all sockets, until it runs its program.
 			time.Sleep(time.Millisecond)
 			continue
 		}
+
 		if err == nil {
 			n.life.Store(e)
 			if err = e.AwaitOpen(ctx); errors.Is(err, node.ErrEnded) {

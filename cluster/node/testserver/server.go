@@ -84,15 +84,18 @@ func (s *Server) start(nodes ...*Node) error {
 	defer s.hurrySince.Store(nil)
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
+
 	for _, n := range nodes {
 		if err := n.start(ctx); err != nil {
 			return err
 		}
 	}
+
 	running := s.running()
 	if len(running) <= len(s.nodes)/2 || !s.durable && len(running) < len(s.nodes) {
 		return nil // an in-memory cluster may need all its nodes to bootstrap again
 	}
+
 	var addrs []string
 	for _, n := range running {
 		addrs = append(addrs, n.announced)

@@ -56,6 +56,8 @@ func buildBinary() error {
 	if err := testcache.DependOn(root, "."); err != nil {
 		return err
 	}
+
+	// With -exec echo, go run prints the path of the executable instead of running the executable.
 	args, env := []string{"run", "-exec", "echo"}, os.Environ()
 	if os.Getenv("TEST_RACE") == "1" {
 		args, env = append(args, "-race"), append(env, "CGO_ENABLED=1") // The race detector needs cgo.
@@ -64,6 +66,7 @@ func buildBinary() error {
 			return err
 		}
 	}
+
 	// go run caches the executable, so all test packages share one link step. The first run may print a temporary
 	// path; only later runs print the path in the cache.
 	for range 2 {
@@ -74,6 +77,7 @@ func buildBinary() error {
 		if err != nil {
 			return fmt.Errorf("go run: %w\n%s", err, complaints.Bytes())
 		}
+
 		build.bin = strings.TrimSpace(string(out))
 		if _, err := os.Stat(build.bin); err == nil {
 			return nil

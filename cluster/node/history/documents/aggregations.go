@@ -70,12 +70,14 @@ func (q *query) readGroups(groups []client.Value, written []*write) (fault strin
 			most = max(most, written[i].N)
 			q.hits = append(q.hits, hit{written[i].key, written[i].document})
 		}
+
 		got := fmt.Sprint(group.Field("count").Str, " ", group.Field("sum").Str, " ", group.Field("max").Str)
 		if want := fmt.Sprint(len(ids), sum, most); got != want {
 			return fmt.Sprintf("the group %q has the count, sum and maximum %s, and its documents %s", color, got, want)
 		}
 		colors[color] = true
 	}
+
 	if len(colors) != len(groups) || q.total != len(groups) {
 		return fmt.Sprintf("%d groups with %d colors have the total %d", len(groups), len(colors), q.total)
 	}
@@ -91,6 +93,7 @@ func (r *Request) Continues(v client.Value, now time.Duration) bool {
 	if q == nil || q.form != byCursor || len(v.Elems) != 2 || v.Elems[1].Int == 0 {
 		return false
 	}
+
 	q.addPage(v, now)
 	r.Commands = [][]string{{"FT.CURSOR", "READ", q.index, strconv.FormatInt(v.Elems[1].Int, 10)}}
 	return true

@@ -74,6 +74,7 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 			seen[x] = min(cmp.Or(seen[x], never), q.end)
 		}
 	}
+
 	writes := map[string][]write{}
 	for _, w := range h.written {
 		if writes[w.key] == nil {
@@ -83,6 +84,7 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 			writes[w.key] = append(writes[w.key], *w)
 		}
 	}
+
 	t := timeline{}
 	for key, list := range writes {
 		// firstEnd[i] is the earliest end in list[i:]
@@ -95,7 +97,9 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 			w.end = min(w.end, cmp.Or(seen[hit{key, w.document}], never))
 			firstEnd[i] = min(w.end, firstEnd[i+1])
 		}
+
 		for _, w := range list {
+			// The comparison never returns 0, so the search finds the first write that began after w had ended.
 			later, _ := slices.BinarySearchFunc(list, w.end, func(x write, end time.Duration) int {
 				if x.begin > end {
 					return 1

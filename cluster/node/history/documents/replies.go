@@ -50,6 +50,7 @@ func (r *Request) Done(v client.Value, now time.Duration) error {
 	if q == nil {
 		return nil
 	}
+
 	var read []client.Value
 	if q.scans {
 		if len(v.Elems) != len(r.Commands) {
@@ -60,6 +61,7 @@ func (r *Request) Done(v client.Value, now time.Duration) error {
 		}
 		v, read = v.Elems[0], v.Elems[1:]
 	}
+
 	q.end = cmp.Or(q.end, now)
 	if q.noIndex = isNoIndex(v); !q.noIndex {
 		if q.form == byCursor {

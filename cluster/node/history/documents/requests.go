@@ -106,6 +106,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	k := pick(r, hashes, jsons)
 	index := k.index(r.IntN(2))
 	key, _ := k.firm(r.IntN(firmKeys))
+
 	switch n := r.IntN(100); {
 	case n < 6:
 		return h.writes(index, anIndex, now, k.create(index))
@@ -119,6 +120,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	case n < 55:
 		return &Request{Commands: h.changeLoose(r, k), history: h}
 	}
+
 	q := &query{kind: k, index: index, begin: now, least: 1 + r.IntN(3), most: numberMax - r.IntN(3), limit: 100}
 	q.color = pick(r, "", pick(r, colors...))
 	q.word = pick(r, "", "", pick(r, words...))
@@ -130,6 +132,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	if q.scans = !h.Cut && r.IntN(3) == 0; q.scans && q.sorted {
 		q.offset = r.IntN(3)
 	}
+
 	if h.Aggregates {
 		q.form = pick(r, bySearch, bySearch, byRows, byCursor, byGroups)
 	}
@@ -240,11 +243,13 @@ func (q *query) commands() [][]string {
 	if q.word != "" {
 		text += " " + q.word
 	}
+
 	by := "n"
 	if q.nearest {
 		text = fmt.Sprintf("(%s)=>[KNN %d @v $zero AS distance]", text, q.offset+q.limit)
 		by = "distance"
 	}
+
 	all := [][]string{{"FT.SEARCH", q.index, text, "LIMIT", strconv.Itoa(q.offset), strconv.Itoa(q.limit)}}
 	if q.form != bySearch {
 		all[0] = append([]string{"FT.AGGREGATE", q.index, text}, q.aggregation(by)...)
@@ -254,6 +259,7 @@ func (q *query) commands() [][]string {
 	if q.nearest || q.byRadius {
 		all[0] = append(all[0], "PARAMS", "2", "zero", "0", "DIALECT", "2")
 	}
+
 	if q.scans {
 		for _, key := range q.kind.keys() {
 			all = append(all, []string{map[kind]string{hashes: "HGETALL", jsons: "JSON.GET"}[q.kind], key})

@@ -35,6 +35,7 @@ func (h *history) why(a, b int) *reason {
 	if !h.happened[a] || !h.happened[b] {
 		return nil
 	}
+
 	for _, x := range h.all[a].Ops {
 		for _, y := range h.all[b].Ops {
 			if x.Key == y.Key {
@@ -44,6 +45,7 @@ func (h *history) why(a, b int) *reason {
 			}
 		}
 	}
+
 	switch t, u := h.all[a], h.all[b]; {
 	case t.Line != 0 && t.Line == u.Line && a < b && t.Outcome == Done && u.Outcome == Done:
 		return &reason{line, "<b> was sent behind <a> over the same connection"}

@@ -69,6 +69,7 @@ func (h *history) linkReads(g *graph) {
 	after := map[*versions]int{} // nodes that come after the longest reads
 	following := map[*versions][]int{}
 	for _, k := range h.keys {
+		// at[i] is the transaction of the first known append at position i or later, or -1 if there is none.
 		next := -1
 		at := make([]int, len(k.order)+1)
 		for i := len(k.order); i >= 0; i-- {
@@ -78,6 +79,7 @@ func (h *history) linkReads(g *graph) {
 			at[i] = next
 		}
 		following[k] = at
+
 		if len(k.later) == 0 {
 			continue
 		}
@@ -89,11 +91,13 @@ func (h *history) linkReads(g *graph) {
 			g.link(after[k], t)
 		}
 	}
+
 	for i, t := range h.all {
 		for _, op := range t.Ops {
 			if op.Append != "" || !h.happened[i] {
 				continue
 			}
+
 			k := h.keys[op.Key]
 			n := len(op.List)
 			if n > 0 {
@@ -151,11 +155,13 @@ func (g *graph) components() (found [][]int) {
 	var stack []int
 	visited := 0
 	const left = int(^uint(0) >> 1)
+
 	var visit func(n int)
 	visit = func(n int) {
 		visited++
 		index[n], low[n] = visited, visited
 		stack = append(stack, n)
+
 		for _, m := range g.next[n] {
 			if index[m] == 0 {
 				visit(int(m))
@@ -165,6 +171,8 @@ func (g *graph) components() (found [][]int) {
 		if low[n] < index[n] {
 			return
 		}
+
+		// n is the root of a component, which consists of n and all nodes above n on the stack.
 		at := len(stack) - 1
 		for stack[at] != n {
 			at--
@@ -172,11 +180,14 @@ func (g *graph) components() (found [][]int) {
 		if len(stack)-at > 1 {
 			found = append(found, slices.Clone(stack[at:]))
 		}
+
+		// The maximal low value replaces the usual on-stack flag: a node that has left the stack lowers no other node.
 		for _, m := range stack[at:] {
 			low[m] = left
 		}
 		stack = stack[:at]
 	}
+
 	for n := range g.next {
 		if index[n] == 0 {
 			visit(n)

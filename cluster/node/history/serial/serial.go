@@ -125,12 +125,14 @@ func (h *history) collect() error {
 				}
 				continue
 			}
+
 			if a := h.appends[op.Append]; a != nil {
 				return fmt.Errorf("this history can't be checked: %s is appended twice, by\n%s\n%s", op.Append, h.describe(a.by), h.describe(i))
 			}
 			h.appends[op.Append] = &appended{op.Append, op.Key, i, -1}
 		}
 	}
+
 	for k, list := range longest {
 		for at, element := range list {
 			switch a := h.appends[element]; {
@@ -157,11 +159,13 @@ func (h *history) arrange() error {
 	for i, t := range h.all {
 		h.happened[i] = t.Outcome == Done || slices.ContainsFunc(t.Ops, func(op Op) bool { return op.Append != "" && h.appends[op.Append].at >= 0 })
 	}
+
 	for i, t := range h.all {
 		for _, op := range t.Ops {
 			if op.Append == "" || !h.happened[i] {
 				continue
 			}
+
 			a := h.appends[op.Append]
 			k := h.keys[op.Key]
 			switch at := op.Len - 1; {

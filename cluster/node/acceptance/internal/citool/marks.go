@@ -23,6 +23,7 @@ func readTests(dir string) (map[string][]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	tests := map[string][]string{}
 	for _, name := range slices.Concat(pkg.TestGoFiles, pkg.XTestGoFiles) {
 		path := filepath.Join(dir, name)
@@ -30,18 +31,21 @@ func readTests(dir string) (map[string][]string, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		testOf := map[*ast.CommentGroup]string{}
 		for _, decl := range file.Decls {
 			if fn, ok := decl.(*ast.FuncDecl); ok && isTest(fn) {
 				tests[fn.Name.Name], testOf[fn.Doc] = nil, fn.Name.Name
 			}
 		}
+
 		for _, group := range file.Comments {
 			for _, line := range group.List {
 				mark, isMark := strings.CutPrefix(line.Text, "//ci:")
 				if !isMark {
 					continue
 				}
+
 				mark, _, _ = strings.Cut(mark, " ") // A reason may follow.
 				test := testOf[group]
 				if test == "" || !slices.Contains(knownMarks, mark) {

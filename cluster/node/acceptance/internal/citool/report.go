@@ -39,6 +39,7 @@ func report(in io.Reader, out, results io.Writer) error {
 			fmt.Fprintln(out, lines.Text())
 			continue
 		}
+
 		switch e.Action {
 		case "build-output":
 			fmt.Fprint(out, e.Output)
@@ -51,6 +52,7 @@ func report(in io.Reader, out, results io.Writer) error {
 				reportPackage(out, e, output)
 				continue
 			}
+
 			text := output[e.name()]
 			delete(output, e.name())
 			if e.Action == "fail" {
@@ -58,6 +60,7 @@ func report(in io.Reader, out, results io.Writer) error {
 			} else if e.Action == "skip" && len(text) > 0 {
 				e.Output = strings.TrimSpace(text[len(text)-1])
 			}
+
 			if err := json.NewEncoder(results).Encode(e); err != nil {
 				return err
 			}
@@ -66,6 +69,7 @@ func report(in io.Reader, out, results io.Writer) error {
 			}
 		}
 	}
+
 	slices.SortStableFunc(ended, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
 	for _, e := range ended[:min(len(ended), slowestShown)] {
 		fmt.Fprintf(out, "slowest: %6.1fs %s\n", e.Elapsed, e.name())

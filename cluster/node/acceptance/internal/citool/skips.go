@@ -20,6 +20,7 @@ func checkSkips(results, list string, dirs []string) error {
 			reasons[dir+" "+test] = "no step has run this test to its end"
 		}
 	}
+
 	for line := range strings.Lines(results) {
 		var e event
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
@@ -31,10 +32,12 @@ func checkSkips(results, list string, dirs []string) error {
 			hasRun[e.name()] = true
 		}
 	}
+
 	allowed, err := parseAllowedSkips(list)
 	if err != nil {
 		return err
 	}
+
 	var missing []string
 	for name, reason := range reasons {
 		covers := func(a allowedSkip) bool {
@@ -47,6 +50,7 @@ func checkSkips(results, list string, dirs []string) error {
 	if len(missing) == 0 {
 		return nil
 	}
+
 	slices.Sort(missing)
 	return fmt.Errorf("these tests never ran; make them run, or give the reason in .ci/skips:\n%s",
 		strings.Join(missing, "\n"))

@@ -51,9 +51,12 @@ func Boot(t *testing.T, o Options) *Machine {
 		}
 		return cmd
 	}
+
+	// A trial boot without systemd tells an unsuitable host from a real failure.
 	if out, err := first("", "/bin/true").CombinedOutput(); err != nil {
 		t.Skipf("this host cannot boot a machine: %v %s", err, out)
 	}
+
 	cmd := first(o.Prepare, "/usr/lib/systemd/systemd", "--unit=systemd-journald.service")
 	var log strings.Builder
 	cmd.Stdout, cmd.Stderr = &log, &log
@@ -65,6 +68,7 @@ func Boot(t *testing.T, o Options) *Machine {
 			t.Logf("the machine's console (%v):\n%s", err, &log)
 		}
 	})
+
 	m := &Machine{PID: fmt.Sprint(cmd.Process.Pid)}
 	harness.Within(t, harness.WaitMax, "systemd to start", m.checkBooted)
 	t.Cleanup(func() {
@@ -104,6 +108,7 @@ func newCgroup(t *testing.T) *os.File {
 		t.Skipf("systemd needs control groups: %v", err)
 	}
 	t.Cleanup(func() { must(t, syscall.Unmount(all, syscall.MNT_DETACH)) })
+
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	must(t, err)
 	_, own, _ := strings.Cut(string(groups), "0::")
@@ -114,6 +119,7 @@ func newCgroup(t *testing.T) *os.File {
 	must(t, os.Chmod(dir, 0o755))
 	group, err := os.Open(dir)
 	must(t, err)
+
 	t.Cleanup(func() {
 		var dirs []string
 		must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -122,6 +128,8 @@ func newCgroup(t *testing.T) *os.File {
 			}
 			return err
 		}))
+
+		// A cgroup can be removed only after its children, and only when its processes have ended.
 		for _, dir := range slices.Backward(dirs) {
 			harness.Within(t, harness.WaitMax, "the machine's processes to end", func() error { return os.Remove(dir) })
 		}
