@@ -28,6 +28,7 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	if request == nil {
 		return false
 	}
+
 	q := v.Begin(request.Timeout)
 	if q == nil || v.Failed(q.Work(o.steps.Bytes()/compiledBytesPerStep)) {
 		return false
@@ -39,11 +40,14 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	if v.Failed(err) {
 		return false
 	}
+
 	a := aggregation{options: &o, q: q, request: request, pipeline: pipeline}
 	state := &a.state
 	if v.Failed(state.read(v.Found)) {
 		return false
 	}
+
+	// Scores depend on the statistics of all shards, so a first round over the shards only collects the statistics.
 	isAlone := v.IsLast && len(v.Found) == 0
 	if request.WithScores && !isAlone && !state.isCounted {
 		counts, err := q.Count(request)
@@ -52,6 +56,7 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 		v.Found = state.appendHead(nil)
 		return !v.Failed(err)
 	}
+
 	page, wantsPage := c.Reply.(pageReply)
 	switch {
 	case wantsPage && o.withCursor && a.usesPages(c, v):
@@ -65,6 +70,7 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 			err = a.stream(c, v)
 		}
 	}
+
 	return !v.Failed(err) && !v.IsLast && !a.hasAnswered
 }
 

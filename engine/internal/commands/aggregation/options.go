@@ -96,6 +96,7 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 		shown := expression.Shown(string(rest[0][:min(len(rest[0]), 256)]))
 		return 0, fmt.Errorf("Unknown argument `%s` at position %d for <main>", shown, at)
 	}
+
 	o.query = append(o.query, rest[:used]...)
 	return used, nil
 }

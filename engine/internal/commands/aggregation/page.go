@@ -89,6 +89,7 @@ func (a *aggregation) fill(page pageReply, c *core.Call) error {
 	if !ok {
 		cursor = new(aggregate.Cursor)
 	}
+
 	w, source := &rowWriter{rows, c}, a.source()
 	source.Count, source.Room, source.Emit = count, room, func(row aggregate.Output) bool {
 		a.form.Write(w, row)
@@ -98,9 +99,11 @@ func (a *aggregation) fill(page pageReply, c *core.Call) error {
 		remote := func(question []byte) ([]byte, error) { return page.Ask(view, question) }
 		source.Remotes = append(source.Remotes, remote)
 	}
+
 	if err := cursor.Read(source); err != nil {
 		return err
 	}
+
 	isComplete := cursor.IsExhausted()
 	if !isComplete && page.BeginRest(cursor.Left()) {
 		// An error, such as a timeout, is left to the page that needs the failing row.
@@ -108,6 +111,7 @@ func (a *aggregation) fill(page pageReply, c *core.Call) error {
 			page.DropRest()
 		}
 	}
+
 	if isComplete {
 		page.EndPage(cursor.Total(), nil, 0)
 	} else {

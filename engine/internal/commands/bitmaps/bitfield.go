@@ -55,15 +55,18 @@ func bitfield(c *core.Call, readOnly bool) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	val, _, ok := c.GetString(key)
 	if !ok || !elements.GrowsString(c, len(val), grow) {
 		return
 	}
+
 	changed := grow > len(val)
 	if changed {
 		val = growString(c, key, grow)
 	}
+
 	c.Array(len(fields))
 	for i := range fields {
 		c.CountSteps(1)
@@ -73,23 +76,28 @@ func bitfield(c *core.Call, readOnly bool) {
 			c.Int(old)
 			continue
 		}
+
 		result, fits := f.apply(old)
 		if !fits && f.overflow == 'f' {
 			c.Null()
 			continue
 		}
+
 		if result != old && !changed {
+			// The string is already long enough. growString is called for the first change to get writable bytes.
 			val, changed = growString(c, key, grow), true
 		}
 		if changed {
 			f.write(val, result)
 		}
+
 		if f.op == 's' {
 			c.Int(old)
 		} else {
 			c.Int(result)
 		}
 	}
+
 	if changed {
 		c.Notify(core.NotifyString, "setbit", key)
 	}
@@ -131,6 +139,7 @@ func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField
 			c.Err(core.ErrSyntax)
 			return nil, 0, false
 		}
+
 		if !parseFieldType(c, &f, i+1) {
 			return nil, 0, false
 		}
@@ -138,6 +147,7 @@ func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField
 			return nil, 0, false
 		}
 		i += 3
+
 		if f.op != 'g' {
 			if f.value, ok = c.ArgInt(i); !ok {
 				return nil, 0, false
@@ -147,6 +157,7 @@ func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField
 		}
 		fields = append(fields, f)
 	}
+
 	if readOnly && grow > 0 {
 		c.Err("ERR BITFIELD_RO only supports the GET subcommand")
 		return nil, 0, false
@@ -166,6 +177,7 @@ func parseFieldType(c *core.Call, f *bitField, i int) bool {
 			return true
 		}
 	}
+
 	c.Err("ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
 	return false
 }
@@ -235,6 +247,7 @@ func (f *bitField) applySigned(base, add int64) (int64, bool) {
 	narrow := f.width != 64
 	over := base > greatest || narrow && add > up || base >= 0 && add > 0 && add > up
 	under := !over && (base < least || narrow && add < down || base < 0 && add < 0 && add < down)
+
 	switch {
 	case !over && !under:
 		return base + add, true
@@ -243,6 +256,8 @@ func (f *bitField) applySigned(base, add int64) (int64, bool) {
 	case f.overflow == 's':
 		return least, false
 	}
+
+	// The two shifts keep the low f.width bits of the sum and extend their sign.
 	shift := uint(64 - f.width)
 	return (base + add) << shift >> shift, false
 }

@@ -28,6 +28,7 @@ func argBitOffset(c *core.Call, i int, hash bool, width int) (int64, bool) {
 	if hash && len(text) > 0 && text[0] == '#' {
 		text, unit = text[1:], int64(width)
 	}
+
 	n, ok := value.ParseInt(text)
 	if !ok || n < 0 || n > c.StringBytesMax()*8/unit || n*unit+int64(width)-1 >= c.StringBytesMax()*8 {
 		c.Err(errBitOffset)
@@ -70,22 +71,26 @@ func cmdSetbit(c *core.Call) {
 		c.Err(errBitValue)
 		return
 	}
+
 	key := c.Args[1]
 	val, _, ok := c.GetString(key)
 	if !ok || !elements.GrowsString(c, len(val), int(i>>3)+1) {
 		return
 	}
+
 	old := bitAt(val, i)
 	if old == on && i>>3 < int64(len(val)) { // Nothing changes, so no keyspace event is sent.
 		c.Int(old)
 		return
 	}
+
 	b := growString(c, key, int(i>>3)+1)
 	mask := byte(1) << (7 - uint(i&7))
 	b[i>>3] &^= mask
 	if on == 1 {
 		b[i>>3] |= mask
 	}
+
 	c.Notify(core.NotifyString, "setbit", key)
 	c.Int(old)
 }
@@ -125,16 +130,19 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 		c.Err(core.ErrSyntax)
 		return r, false
 	}
+
 	start, ok := c.ArgInt(i)
 	if !ok {
 		return r, false
 	}
+
 	asBits := n == 3 && c.ArgIs(i+2, "bit")
 	badUnit := n == 3 && !asBits && !c.ArgIs(i+2, "byte")
 	if badUnit && !counts {
 		c.Err(core.ErrSyntax)
 		return r, false
 	}
+
 	if asBits {
 		total *= 8
 	}
@@ -144,6 +152,7 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 			return r, false
 		}
 	}
+
 	if counts && r.endGiven && start < 0 && end < 0 && start > end &&
 		(!badUnit || c.Level() < feature.BitRangeArguments) {
 		return bitRange{from: 1, to: 0}, true
@@ -152,6 +161,7 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 		c.Err(core.ErrSyntax)
 		return r, false
 	}
+
 	if start < 0 {
 		start = max(start+total, 0)
 	}
@@ -159,6 +169,7 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 		end = max(end+total, 0)
 	}
 	end = min(end, total-1)
+
 	switch {
 	case start > end:
 		r.from, r.to = 1, 0
@@ -249,14 +260,17 @@ func cmdBitpos(c *core.Call) {
 	if !isBitRange(c, 3, false) {
 		return
 	}
+
 	val, found, ok := c.GetString(c.Args[1])
 	if !ok {
 		return
 	}
 	if !found {
+		// A missing key consists of zeros: the first 0 is at position 0, and a search for 1 gives -1.
 		c.Int(-bit)
 		return
 	}
+
 	r, ok := argBitRange(c, 3, len(val), false)
 	if !ok || c.TooSlow(int((r.to-r.from)/8/core.BytesPerStep)) {
 		return
@@ -267,6 +281,7 @@ func cmdBitpos(c *core.Call) {
 			return
 		}
 	}
+
 	if r.from > r.to || bit == 1 || r.endGiven {
 		c.Int(-1)
 	} else {
@@ -363,6 +378,7 @@ const bitopBytesPerStep = 64
 // source i, and the pieces of two consecutive sources must be valid at the same time. seen is scratch memory for BITOP
 // ONE.
 func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []byte) {
+	// If the operation has a last step, source 0 is left for that step.
 	next := 0
 	if op.last != nil {
 		next = 1
@@ -387,6 +403,7 @@ func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []b
 			first = result
 		}
 	}
+
 	if op.last != nil {
 		op.last(result, source(0))
 	}
@@ -398,6 +415,7 @@ func cmdBitop(c *core.Call) {
 		c.Err(core.ErrSyntax)
 		return
 	}
+
 	op := &bitops[at]
 	if op.name == "not" && len(c.Args) != 4 {
 		c.Err("ERR BITOP NOT must be called with a single source key.")
@@ -407,6 +425,7 @@ func cmdBitop(c *core.Call) {
 		c.Err(core.Error("ERR BITOP " + strings.ToUpper(op.name) + " must be called with at least two source keys."))
 		return
 	}
+
 	sources, size := make([][]byte, 0, 8), 0
 	for _, key := range c.Args[3:] {
 		source, _, ok := c.GetString(key)
@@ -417,6 +436,7 @@ func cmdBitop(c *core.Call) {
 		size = max(size, len(source))
 		c.CountSteps(1)
 	}
+
 	to := c.Args[2]
 	if size == 0 {
 		if c.Delete(to) {
@@ -425,10 +445,12 @@ func cmdBitop(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	// Twice the size must fit into memory, because the keyspace copies the result.
 	if !core.Affords(c, core.StepsTimes(size/bitopBytesPerStep, len(sources))) || !c.Fits(2*size) {
 		return
 	}
+
 	m := bitopMemories.Get().(*bitopMemory)
 	c.SetEncoded(to, op.combine(c, m, size, sources), value.StringRaw, core.NoTTL, false)
 	bitopMemories.Put(m)

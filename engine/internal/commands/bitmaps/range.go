@@ -31,10 +31,13 @@ func cmdBitrangeintarray(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	from, to := q.span(len(val))
 	if c.TooSlow(int((to - from) / 8 / core.BytesPerStep)) {
 		return
 	}
+
+	// The reply begins with the number of offsets, so a first pass only counts the matches.
 	n := int64(0)
 	q.eachByte(c, val, from, to, func(_ int64, matches byte) bool {
 		n += int64(bits.OnesCount8(matches))
@@ -45,6 +48,7 @@ func cmdBitrangeintarray(c *core.Call) {
 	if q.inBits {
 		n = min(n, q.limit)
 	}
+
 	if n > elements.RepliesMax {
 		c.Err("ERR the range has too many offsets for one reply: use LIMIT")
 		return
@@ -52,6 +56,7 @@ func cmdBitrangeintarray(c *core.Call) {
 	if c.TooSlow(int(n + (to-from)/8/core.BytesPerStep)) {
 		return
 	}
+
 	c.Array(int(n))
 	q.eachByte(c, val, from, to, func(at int64, matches byte) bool {
 		for ; matches != 0 && n > 0; n-- {
@@ -71,6 +76,7 @@ func parseBitQuery(c *core.Call) (q bitQuery, ok bool) {
 	if q.end, ok = c.ArgInt(3); !ok {
 		return q, false
 	}
+
 	q.limit = math.MaxInt64
 	for i := 4; i < len(c.Args); i++ {
 		switch {

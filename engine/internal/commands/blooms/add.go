@@ -63,6 +63,7 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 		}
 		f = empty
 	}
+
 	if empty != nil || f.IsScaling() && f.Room() < uint64(len(in.items)) {
 		var draft *bloom.Filter
 		if draft, outcomes = addToClone(c, f, empty != nil, in.items, buf[:0]); draft == nil {
@@ -78,6 +79,7 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 	} else {
 		return
 	}
+
 	if empty != nil {
 		replicateEmpty(c, empty)
 	}
@@ -99,6 +101,7 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 	if !tally.Add(f.Layers() + pageSteps(f, len(items))) {
 		return nil, nil
 	}
+
 	for _, item := range items {
 		layers := draft.Layers()
 		o := addItem(draft, item)
@@ -109,11 +112,13 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 		if !tally.Add(steps) || draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
 			return nil, nil
 		}
+
 		outcomes = append(outcomes, o)
 		if o == full {
 			break
 		}
 	}
+
 	c.SetSpent(tally.Total)
 	return draft, outcomes
 }
@@ -203,6 +208,7 @@ func replyOutcomes(c *core.Call, in insertion, outcomes []outcome) {
 		}
 		return
 	}
+
 	if c.Command().Name != "bf.add" {
 		c.Array(len(outcomes))
 	}

@@ -29,6 +29,7 @@ func cmdScanDump(c *core.Call) {
 		c.Err("Second argument must be numeric")
 		return
 	}
+
 	layer, offset, isInside := f.Locate(max(iterator, 0) - headerIterator)
 	size := 0
 	if isInside {
@@ -37,6 +38,7 @@ func cmdScanDump(c *core.Call) {
 	if !affords(c, f.Layers()+size/core.ElementBytes) {
 		return
 	}
+
 	chunk, next := make([]byte, 0, size), int64(0)
 	if iterator == 0 {
 		chunk, next = f.AppendHeader(chunk), headerIterator
@@ -48,6 +50,7 @@ func cmdScanDump(c *core.Call) {
 		chunk = f.AppendBits(chunk, layer, offset+len(chunk), n)
 		c.CountSteps(core.StepsFor(n))
 	}
+
 	c.Array(2)
 	c.Int(next)
 	c.Bulk(chunk)

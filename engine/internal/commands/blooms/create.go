@@ -76,28 +76,33 @@ func parseReserve(c *core.Call) (o bloom.Options, fault core.Error) {
 	if len(c.Args) > 7 {
 		return o, c.Command().ArityError()
 	}
+
 	o, ok := defaults(c), false
 	if o.ErrorRate, ok = value.ParseFloat(c.Args[2]); !ok {
 		return o, "ERR bad error rate"
 	} else if !isErrorRate(o.ErrorRate) {
 		return o, "ERR error rate must be in the range (0.000000, 1.000000)"
 	}
+
 	if o.Capacity, ok = value.ParseInt(c.Args[3]); !ok {
 		return o, "ERR bad capacity"
 	} else if !isCapacity(o.Capacity) {
 		return o, "ERR capacity must be in the range [1, 1073741824]"
 	}
+
 	options := c.Args[4:]
 	indexOf := func(word string) int {
 		return slices.IndexFunc(options, func(arg []byte) bool { return core.EqualFold(arg, word) })
 	}
 	o.NonScaling = o.NonScaling || indexOf("nonscaling") >= 0
+
 	at := indexOf("expansion")
 	if at < 0 {
 		return o, ""
 	} else if at+1 == len(options) {
 		return o, "ERR no expansion"
 	}
+
 	switch o.Expansion, ok = value.ParseInt(options[at+1]); {
 	case !ok:
 		return o, "ERR bad expansion"

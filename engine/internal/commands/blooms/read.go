@@ -78,16 +78,19 @@ func cmdInfo(c *core.Call) {
 		c.Err(c.Command().ArityError())
 		return
 	}
+
 	f, fields := findExisting(c), infoFields
 	if f == nil {
 		return
 	}
+
 	if len(c.Args) == 3 {
 		i := slices.IndexFunc(fields, func(field infoField) bool { return c.ArgIs(2, field.option) })
 		if i < 0 {
 			c.Err("Invalid information value")
 			return
 		}
+
 		fields = fields[i : i+1]
 		if c.Proto() == 2 {
 			c.Array(1)
@@ -95,6 +98,7 @@ func cmdInfo(c *core.Call) {
 			return
 		}
 	}
+
 	c.Map(len(fields))
 	for _, field := range fields {
 		c.Status(field.title)

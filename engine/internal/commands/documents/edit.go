@@ -108,10 +108,12 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 	if unusable == nil && !operand.IsNumber() {
 		unusable = jsondoc.Error("bad input number")
 	}
+
 	last, err := j.changeEach(j.Args[2], jsondoc.Number, func(v jsondoc.Value, r *jsonResult) error {
 		if unusable != nil {
 			return unusable
 		}
+
 		j.budget.Spend(op.Steps(v, operand))
 		v, err := op.Compute(r.number[:], v, operand)
 		if err != nil {
@@ -120,6 +122,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 		r.set(v.Size())
 		return j.editor.Replace(v, j.budget.ShapeOf(v))
 	})
+
 	switch {
 	case err != nil:
 		return err
@@ -275,6 +278,7 @@ func cmdJSONArrPop(j *jsonCall) error {
 			return errJSONFormat
 		}
 	}
+
 	path, index := j.pathArg(at), int64(-1)
 	if at+1 < len(j.Args) {
 		if n, ok := value.ParseInt(j.Args[at+1]); ok {
@@ -284,6 +288,7 @@ func cmdJSONArrPop(j *jsonCall) error {
 	if format != jsonAsText && jsondoc.IsLegacy(path) {
 		return jsondoc.Error("Legacy paths are supported only with FORMAT STRINGS")
 	}
+
 	last, err := j.changeEach(path, jsondoc.Array, func(v jsondoc.Value, r *jsonResult) error {
 		n := v.Len()
 		i := nearestIndex(index, n)
@@ -291,11 +296,13 @@ func cmdJSONArrPop(j *jsonCall) error {
 		if !ok {
 			return nil
 		}
+
 		if err := j.print(element, r); err != nil {
 			return err
 		}
 		return j.editor.Cut(i, i+1, n)
 	})
+
 	switch {
 	case err != nil:
 		return err

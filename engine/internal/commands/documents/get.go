@@ -91,6 +91,7 @@ func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, er
 		case j.Proto() == 2 && len(paths) == 0:
 			return nil, 0, jsondoc.Error("ERR FORMAT argument is not supported on RESP2")
 		}
+
 		i++
 		if i == len(j.Args) {
 			return nil, 0, j.errArity()
@@ -157,6 +158,7 @@ func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
 		if len(j.results)+len(j.found.Matches) > jsondoc.MatchesMax {
 			return jsondoc.ErrMatches
 		}
+
 		if format == jsonAsElements {
 			j.printer.Indent, j.printer.Newline, j.printer.Space = nil, nil, nil
 		}
@@ -172,6 +174,7 @@ func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
 	if err := j.budget.Err(); err != nil {
 		return err
 	}
+
 	results := j.results
 	j.Array(len(paths))
 	for _, n := range j.order {
@@ -202,11 +205,13 @@ func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 		j.Null()
 		return
 	}
+
 	text := j.printer.Text[r.from:r.to]
 	if format == jsonAsText || format == jsonAsScalars && (text[0] == '"' || text[0] == '[' || text[0] == '{') {
 		j.Bulk(text)
 		return
 	}
+
 	j.parser.Reset()
 	if v, err := j.parser.Parse(text); err != nil {
 		j.Err(core.Error(err.Error()))
@@ -259,6 +264,7 @@ func cmdJSONMget(j *jsonCall) error {
 	if err := j.budget.Err(); err != nil {
 		return err
 	}
+
 	j.results = append(j.results, make([]jsonResult, len(keys))...)
 	printKey := func(i int) error {
 		j.CountSteps(1)
@@ -268,6 +274,7 @@ func cmdJSONMget(j *jsonCall) error {
 		if err := j.found.Find(&j.path, j.doc, &j.budget); err != nil {
 			return err
 		}
+
 		from := len(j.printer.Text)
 		if err := j.printMatches(j.path.IsLegacy()); err == nil {
 			j.results[i] = jsonResult{isSet: true, from: from, to: len(j.printer.Text)}
@@ -276,6 +283,7 @@ func cmdJSONMget(j *jsonCall) error {
 		}
 		return nil
 	}
+
 	// An error replaces the whole reply, so all keys are printed first. A large streamed reply drops that text, and
 	// prints each key again when the key is sent.
 	_, isStreamed := j.Reply.(replies.Streamer)
@@ -284,6 +292,7 @@ func cmdJSONMget(j *jsonCall) error {
 		dropped += len(j.printer.Text)
 		j.printer = jsondoc.Printer{Text: j.printer.Text[:0], Budget: &j.budget}
 	}
+
 	for i := range keys {
 		if err := printKey(i); err != nil {
 			return err
@@ -295,6 +304,7 @@ func cmdJSONMget(j *jsonCall) error {
 			}
 		}
 	}
+
 	j.Array(len(keys))
 	if dropped > 0 {
 		j.settled, j.budget.Spent = true, 0 // The same work has fitted into the budgets once.

@@ -33,6 +33,7 @@ func (j *jsonCall) streamGet(s replies.Streamer, paths [][]byte, onlyFirst bool)
 			j.printer.Err = jsondoc.ErrLongText
 		}
 	})
+
 	switch {
 	case err != nil:
 	case size == len(kept):

@@ -42,11 +42,13 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 	case !found:
 		return j.nullUnless(how.noKey)
 	}
+
 	if err := j.evaluate(path); err != nil {
 		return err
 	} else if j.path.Computes() && how.fits != nil {
 		return jsondoc.ErrComputed
 	}
+
 	matches := j.found.Matches
 	if isLegacy = j.path.IsLegacy(); isLegacy {
 		if len(matches) == 0 {
@@ -55,6 +57,7 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 			return how.odd
 		}
 	}
+
 	j.clearResults()
 	for i, m := range matches {
 		if how.fits == nil || how.fits(m.Value) {
@@ -65,6 +68,7 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 			return err
 		}
 	}
+
 	if !isLegacy {
 		j.Array(len(matches))
 	}

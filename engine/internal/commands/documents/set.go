@@ -75,6 +75,7 @@ func (j *jsonCall) set(w jsonWrite) error {
 	if err != nil {
 		return err
 	}
+
 	done, isRoot := false, isJSONRoot(j.Args[2])
 	switch {
 	case !found && w.onlyOld, found && isRoot && w.onlyNew:
@@ -91,6 +92,7 @@ func (j *jsonCall) set(w jsonWrite) error {
 			return err
 		}
 	}
+
 	j.replyDone(done)
 	return nil
 }
@@ -139,6 +141,7 @@ func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, 
 	if err != nil {
 		return false, err
 	}
+
 	shape, written := j.budget.ShapeOf(v), 0
 	j.beginEdit()
 	for _, m := range j.found.Matches {
@@ -153,12 +156,14 @@ func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, 
 		default:
 			err = j.editor.Replace(v, shape)
 		}
+
 		if err == nil {
 			written++
 		} else if !errors.Is(err, jsondoc.ErrTooDeep) {
 			return false, err
 		}
 	}
+
 	return written > 0 && (w.merges || written == len(j.found.Matches)), nil
 }
 
@@ -208,6 +213,7 @@ func (j *jsonCall) msetAll() error {
 				done, err = j.write(path, v, jsonWrite{})
 			}
 			all = all && done && err == nil
+
 			draft, isChanged := j.editor.Result()
 			if isChanged = isChanged && err == nil; isChanged {
 				v, j.grown = draft.Detached(), j.grown+j.draftGrowth()
@@ -217,10 +223,12 @@ func (j *jsonCall) msetAll() error {
 				continue
 			}
 		}
+
 		drafts[string(key)] = v
 		changed = append(changed, key)
 		written = append(written, 1+3*i)
 	}
+
 	for _, key := range changed { // each write has also copied its document
 		if !j.refused && !core.AffordsResending(j.Call, key) {
 			return nil
@@ -229,6 +237,7 @@ func (j *jsonCall) msetAll() error {
 	if !j.fitsSoFar() {
 		return jsondoc.ErrSteps
 	}
+
 	for _, j.key = range changed {
 		if v, isNew := drafts[string(j.key)]; isNew {
 			delete(drafts, string(j.key))
@@ -238,6 +247,7 @@ func (j *jsonCall) msetAll() error {
 			j.notify()
 		}
 	}
+
 	for _, at := range written {
 		j.CountSteps(1)
 		if j.Level() >= feature.JSONMsetInFeed {
@@ -269,10 +279,12 @@ func cmdJSONDel(j *jsonCall) error {
 		j.Int(0)
 		return nil
 	}
+
 	if err := j.locate(j.pathArg(2)); err != nil {
 		return err
 	}
 	j.found.KeepOutermost(&j.path)
+
 	isGone := j.path.IsRoot()
 	if !isGone {
 		j.beginEdit()
@@ -289,6 +301,7 @@ func cmdJSONDel(j *jsonCall) error {
 	if j.refused {
 		return jsondoc.ErrSteps
 	}
+
 	if isGone {
 		j.Delete(j.key)
 		j.notify()
@@ -308,6 +321,7 @@ func cmdJSONClear(j *jsonCall) error {
 	if err := j.locateIn(j.pathArg(2)); err != nil {
 		return err
 	}
+
 	j.found.KeepOutermost(&j.path)
 	j.beginEdit()
 	var cleared int64
@@ -320,6 +334,7 @@ func cmdJSONClear(j *jsonCall) error {
 			cleared++
 		}
 	}
+
 	if err := j.saveEdit(); err != nil {
 		return err
 	}

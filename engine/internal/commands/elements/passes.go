@@ -72,6 +72,7 @@ func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
 	room, _ := core.MemoryLeft(c)
 	s.c = c
 	s.rangeSize = max(room/2/rankedBytes, countMax/passesMax, samplesPerRange)
+
 	var sample []bound
 	stride := uint64(s.rangeSize / samplesPerRange)
 	next := 0
@@ -89,6 +90,7 @@ func (s *PassSorter) Plan(c *core.Call, countMax int) (count int) {
 		}
 		count++
 	})
+
 	slices.SortFunc(sample, func(a, b bound) int {
 		c.CountSteps(core.StepsFor(min(len(a.text), len(b.text))))
 		return s.compare(a.bits, &value.Element{Str: a.text}, a.at, &b)
@@ -135,6 +137,7 @@ func (s *PassSorter) Each(start, end int, emit func(*Ranked)) {
 		}
 		return e.Str
 	}}
+
 	for i, rank := 0, 0; i <= len(s.bounds) && max(rank, start) < end; i, rank = i+1, rank+len(items) {
 		items, keys = items[:0], keys[:0]
 		at := 0
@@ -149,6 +152,7 @@ func (s *PassSorter) Each(start, end int, emit func(*Ranked)) {
 		if rank+len(keys) <= start {
 			continue
 		}
+
 		spare = slices.Grow(spare, len(keys))
 		order.Sort(keys, spare[:len(keys)])
 		for _, key := range keys[max(start-rank, 0):min(end-rank, len(keys))] {

@@ -70,6 +70,7 @@ func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, fu
 			val(b)
 		}
 	}
+
 	switch {
 	case size == 0 && !o.Counted:
 		c.Null()
@@ -86,15 +87,18 @@ func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, fu
 	case !o.Repeats:
 		o.Count = min(o.Count, int64(size))
 	}
+
 	n := int(o.Count)
 	if price := core.StepsTimes(n, stepsPerPick(c, o)); o.Repeats && !core.MayRepeat(c, price) || c.TooSlow(price) {
 		return
 	}
+
 	if o.Values && c.Proto() != 3 {
 		c.Array(2 * n)
 	} else {
 		c.Array(n)
 	}
+
 	if !o.Repeats {
 		pickSome(countedRand{c}, n, one)
 		return

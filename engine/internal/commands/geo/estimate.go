@@ -68,6 +68,7 @@ func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, insid
 		a.box && geoLatDistance(p.lat, a.center.lat) > a.height/2 {
 		return 0, false
 	}
+
 	cos := estimateCosLat(p.lat)
 	if a.box {
 		across := estimateDistance(p, geoPoint{a.center.lon, p.lat}, float64(cos*cos))
@@ -77,6 +78,7 @@ func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, insid
 			return 0, false
 		}
 	}
+
 	metres = estimateDistance(a.center, p, float64(cosCenter*cos))
 	switch {
 	case a.box || a.polygon.vertices != nil:

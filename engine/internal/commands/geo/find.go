@@ -43,6 +43,7 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 	f := geoFinder{geoSearch: g, c: c, view: s.View(), window: g.area.window(),
 		cosCenter: estimateCosLat(g.area.center.lat),
 		hits:      make([]geoHit, 0, min(s.Len(), 128)), work: core.NewTally(c), byTime: core.IsUnpriced(c)}
+
 	more := true
 	for _, cell := range g.area.cells() {
 		from, to := cell.scores()
@@ -57,6 +58,7 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 	if !f.flush() {
 		return nil, false
 	}
+
 	if g.ascending || g.descending || g.count > 0 && !g.any {
 		g.sort(c, f.hits)
 	}
@@ -75,17 +77,20 @@ func (f *geoFinder) search(from, to float64) (more bool) {
 			return true
 		}
 		rank += len(run)
+
 		if f.byTime && run[len(run)-1].Score < to && f.misses(run) {
 			if !f.did(1) {
 				return false
 			}
 			continue
 		}
+
 		for i := range run {
 			m := &run[i]
 			if m.Score >= to {
 				return true
 			}
+
 			cell := exactmath.Uint64(m.Score)
 			near := f.window.overlaps(cell, cell)
 			steps := 1
@@ -127,6 +132,7 @@ func (f *geoFinder) consider(m *value.Scored) (more bool) {
 	if !inside || f.last != nil && (metres > f.last.metres) != f.descending && !isNear(metres, f.last.metres) {
 		return true
 	}
+
 	f.hits = append(f.hits, geoHit{m.Member, m.Score, metres})
 	if f.count > 0 && !f.any && int64(len(f.hits)-16)/2 >= f.count {
 		f.narrow()
@@ -164,11 +170,14 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 		g.sortExactly(c, hits)
 		return
 	}
+
 	flip := uint64(0)
 	if g.descending {
 		flip = math.MaxUint64
 	}
 	keys := radix.Keys(len(hits), func(i int) uint64 { return radix.FloatBits(hits[i].metres) ^ flip }, c.CountSteps)
+
+	// The keys are in the order of the estimates. Only runs of nearly equal estimates need the exact distances.
 	from, apart := 0, false // keys[from:to] have nearly equal distances. apart is true if their positions differ.
 	for to := 1; to <= len(keys); to++ {
 		c.CountSteps(1)
@@ -178,6 +187,7 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 				continue
 			}
 		}
+
 		ties := keys[from:to]
 		if apart {
 			for i, k := range ties {
@@ -191,6 +201,7 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 		}
 		from, apart = to, false
 	}
+
 	radix.Arrange(hits, keys, c.CountSteps)
 }
 

@@ -75,6 +75,8 @@ options:
 		c.Err(core.ErrSyntax)
 		return
 	}
+
+	// GEOADD runs as ZADD, with each pair of coordinates replaced by its score.
 	const scoreDigitsMax = 17
 	places := (len(c.Args) - i) / 3
 	args := append(make([][]byte, 0, i+2*places), c.Args[:i]...)
@@ -88,6 +90,7 @@ options:
 		scores = strconv.AppendInt(scores, int64(geoScore(p)), 10)
 		args = append(args, scores[from:len(scores):len(scores)], c.Args[i+2])
 	}
+
 	c.Args = args
 	zsets.HandleZadd(c)
 }

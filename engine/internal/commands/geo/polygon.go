@@ -45,6 +45,7 @@ func (g *geoPolygon) contains(p geoPoint) (inside bool) {
 	if p.lon < g.low.lon || p.lon > g.high.lon || p.lat < g.low.lat || p.lat > g.high.lat {
 		return false
 	}
+
 	before := g.vertices[len(g.vertices)-1]
 	for _, v := range g.vertices {
 		if (v.lat > p.lat) != (before.lat > p.lat) {

@@ -254,6 +254,7 @@ func geoFind(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) {
 		c.Err(fault)
 		return
 	}
+
 	if !found {
 		if g.stored {
 			zsets.Store(c, g.store, nil, "", false)
@@ -262,10 +263,12 @@ func geoFind(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) {
 		}
 		return
 	}
+
 	g.steps = placeSteps
 	if g.by == "bypolygon" && !affordsPolygon(c, g, s) {
 		return
 	}
+
 	switch hits, ok := g.find(c, s); {
 	case !ok:
 	case g.stored:
@@ -332,6 +335,7 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 		ok = argPolygon(c, g, i+1)
 		n = 2 + 2*len(g.area.polygon.vertices)
 	}
+
 	if !ok {
 		return -1
 	}
@@ -395,6 +399,7 @@ func geoReply(c *core.Call, g *geoSearch, hits []geoHit) {
 			more++
 		}
 	}
+
 	c.Array(len(hits))
 	for _, h := range hits {
 		if more > 0 {
@@ -405,6 +410,7 @@ func geoReply(c *core.Call, g *geoSearch, hits []geoHit) {
 		if more == 0 {
 			continue
 		}
+
 		point := geoPointOf(h.score)
 		if g.dist {
 			replyDistance(c, printableDistance(g.area.center, point, h.metres, g.unit))

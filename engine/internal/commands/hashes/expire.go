@@ -120,6 +120,7 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 	if !ok {
 		return
 	}
+
 	h := value.ReadHash(rec, found)
 	var first int64 // the decision on the first field, which is usually the only one
 	decided := false
@@ -130,10 +131,12 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 		}
 		return n > 0
 	})
+
 	// The hash is opened for writing only if a field changes, so that a no-op does not invalidate WATCH.
 	if changes {
 		h = c.EditHash(key, rec, true)
 	}
+
 	c.Array(len(fields))
 	for i, field := range fields {
 		c.CountSteps(4 * core.StepsFor(len(field)))
@@ -141,11 +144,13 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 		if i > 0 {
 			n = do.Decide(deadlineOfField(&h, field))
 		}
+
 		if do.Values {
 			fieldValue(c, &h, field)
 		} else {
 			c.Int(n)
 		}
+
 		switch n {
 		case elements.FieldChanged:
 			h.SetDeadline(field, do.UnixMs)
@@ -157,6 +162,7 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 			sendsField(c, key, &h, field, false)
 		}
 	}
+
 	if changes {
 		c.Notify(core.NotifyHash, do.Event, key)
 		c.Save(key, h.Stored())
@@ -260,6 +266,7 @@ func cmdHsetex(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	rec, found, ok := c.FindHash(key)
 	if !ok {
@@ -269,6 +276,7 @@ func cmdHsetex(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	h := value.ReadHash(rec, found)
 	for i := 0; i < len(pairs) && (o.fnx || o.fxx); i += 2 {
 		c.CountSteps(core.StepsFor(len(pairs[i])))
@@ -277,6 +285,7 @@ func cmdHsetex(c *core.Call) {
 			return
 		}
 	}
+
 	h = c.EditHash(key, rec, found)
 	for i := 0; i < len(pairs); i += 2 {
 		field, val := pairs[i], pairs[i+1]
@@ -291,18 +300,21 @@ func cmdHsetex(c *core.Call) {
 		sendsField(c, key, &h, field, true)
 		c.CountSteps(4 * core.StepsFor(len(field)+len(val)))
 	}
+
 	stored := h.Stored()
 	if stored.Len > 0 { // the event of a new key comes first, and the event of a deleted key last
 		c.Save(key, stored)
 	} else if !found {
 		core.NotifyCreated(c, key)
 	}
+
 	c.Notify(core.NotifyHash, "hset", key)
 	if o.Expires && o.UnixMs <= c.DueMs() {
 		c.Notify(core.NotifyHash, "hdel", key)
 	} else if o.Expires {
 		c.Notify(core.NotifyHash, "hexpire", key)
 	}
+
 	if stored.Len == 0 {
 		c.Save(key, stored)
 	}
@@ -346,6 +358,7 @@ func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 			}
 		}
 	}
+
 	c.Err(errNoFields)
 	return o, nil, false
 }

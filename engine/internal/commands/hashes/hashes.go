@@ -206,11 +206,13 @@ func cmdHincrby(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	rec, found, ok := c.FindHash(key)
 	if !ok {
 		return
 	}
+
 	h := value.ReadHash(rec, found)
 	n := int64(0)
 	if val, has := h.Get(c.Args[2]); has {
@@ -224,10 +226,12 @@ func cmdHincrby(c *core.Call) {
 			return
 		}
 	}
+
 	if by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by {
 		c.Err("ERR increment or decrement would overflow")
 		return
 	}
+
 	var text [20]byte
 	h = c.EditHash(key, rec, found)
 	h.Replace(c.Args[2], strconv.AppendInt(text[:0], n+by, 10))
@@ -249,16 +253,19 @@ func cmdHincrbyfloat(c *core.Call) {
 		c.Err("ERR value is NaN or Infinity")
 		return
 	}
+
 	key := c.Args[1]
 	rec, found, ok := c.FindHash(key)
 	if !ok {
 		return
 	}
+
 	h := value.ReadHash(rec, found)
 	val, has := h.Get(c.Args[2])
 	if !elements.AffordsFloats(c, val.Str, c.Args[3]) {
 		return
 	}
+
 	if has && !sum.Parse(core.ElementText(val)) {
 		c.Err("ERR hash value is not a float")
 		return
@@ -267,6 +274,7 @@ func cmdHincrbyfloat(c *core.Call) {
 		c.Err("ERR increment would produce NaN or Infinity")
 		return
 	}
+
 	text := sum.AppendTo(nil)
 	h = c.EditHash(key, rec, found)
 	h.Replace(c.Args[2], text)
@@ -347,6 +355,7 @@ func cmdHscan(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	hits := c.Workspace().Elements()
 	matcher := core.NewGlobFilter(c, o.Pattern)
 	keep := func(field, val value.Element) bool {
@@ -358,6 +367,7 @@ func cmdHscan(c *core.Call) {
 		}
 		return true
 	}
+
 	scan := func(position uint64, count int) uint64 { return h.Scan(position, count, keep) }
 	next := core.ScanElements(c, cursor, o.Count, scan)
 	if !matcher.Stopped {

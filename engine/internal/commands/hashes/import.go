@@ -21,11 +21,13 @@ func cmdHimportSet(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	list, isList := bytes.CutPrefix(c.Args[3], []byte(fieldset.Mark))
 	fields, rest := 0, list
 	for _, rest, ok = fieldset.Next(rest); ok; _, rest, ok = fieldset.Next(rest) {
 		fields++
 	}
+
 	switch {
 	case !isList || len(rest) > 0:
 		c.Err("ERR no such fieldset")
@@ -37,6 +39,7 @@ func cmdHimportSet(c *core.Call) {
 		defer c.BlessAgain(key, c.IsBlessed(key))
 		c.Delete(key)
 	}
+
 	h := c.EditHash(key, core.Record{}, false)
 	for _, val := range values {
 		var field []byte
@@ -44,6 +47,7 @@ func cmdHimportSet(c *core.Call) {
 		h.Set(field, val)
 		c.CountSteps(core.StepsFor(len(field) + len(val)))
 	}
+
 	c.Save(key, h.Stored())
 	c.Notify(core.NotifyHash, "hset", key)
 	c.OK()

@@ -61,6 +61,7 @@ func cmdPfadd(c *core.Call) {
 	if !ok || !core.Affords(c, core.StepsTimes(len(b)/core.BytesPerStep/64, len(c.Args))) {
 		return
 	}
+
 	changed, isCopy := !found, false
 	if !found {
 		b, isCopy = editHll(c, nil, false), true
@@ -79,6 +80,7 @@ func cmdPfadd(c *core.Call) {
 		}
 		c.CountSteps(8 + len(e)/core.BytesPerStep + len(b)/core.BytesPerStep/64)
 	}
+
 	if !changed {
 		c.Int(0)
 		return

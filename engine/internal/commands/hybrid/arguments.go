@@ -119,6 +119,7 @@ func (o options) number(name string, least, most float64, to *float64) error {
 	if !o.has(name) {
 		return nil
 	}
+
 	f, err := strconv.ParseFloat(shown(o[name]), 64)
 	*to = f
 	if err != nil || len(o[name]) > keywordMax || !(least <= f && f <= most) {

@@ -67,6 +67,7 @@ func (p *progress) encode(run *aggregate.Run, work func(steps int) error) ([]byt
 		state[1] = 1
 	}
 	state = appendBytes(state, p.counts.Append(nil))
+
 	isWritten := map[string]bool{}
 	for _, r := range []ranking{p.text, p.nearest} {
 		state = binary.AppendUvarint(state, uint64(len(r)))
@@ -83,6 +84,7 @@ func (p *progress) encode(run *aggregate.Run, work func(steps int) error) ([]byt
 				}
 				encoded = aggregate.AppendRow(nil, &row)
 			}
+
 			isWritten[string(hit.Key)] = true
 			state = binary.LittleEndian.AppendUint64(appendBytes(state, hit.Key), math.Float64bits(hit.Score))
 			state = appendBytes(state, encoded)

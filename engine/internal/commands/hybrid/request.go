@@ -47,6 +47,7 @@ func parse(a arguments) (*request, error) {
 		k: 10, radius: math.Inf(1), fusion: fusion{window: 20, constant: 60, alpha: 0.3, beta: 0.7},
 		has: map[string]bool{}, named: map[string]bool{},
 	}
+
 	if err := r.parseSearch(&a); err != nil {
 		return nil, err
 	}
@@ -58,11 +59,13 @@ func parse(a arguments) (*request, error) {
 			return nil, err
 		}
 	}
+
 	r.window = min(r.window, search.MaxResults)
 	r.k = min(r.k, r.window)
 	if r.fusedName == scoreName {
 		r.fusedName, r.named[scoreName] = "", true
 	}
+
 	switch {
 	case r.has["NOSORT"] && r.has["SORTBY"]:
 		return nil, errors.New("NOSORT is not allowed with SORTBY")
@@ -187,10 +190,12 @@ func (r *request) parseOption(a *arguments) (err error) {
 		*a = (*a)[used:]
 		return cmp.Or(err, r.noteNames(keyword, step))
 	}
+
 	if r.has[keyword] {
 		return errors.New(keyword + ": Argument specified multiple times")
 	}
 	r.has[keyword] = true
+
 	switch word := a.next(); keyword {
 	case "NOSORT":
 	case "COMBINE":

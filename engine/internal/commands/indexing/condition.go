@@ -36,11 +36,13 @@ func meetsCondition(c *core.Call, d *search.Definition, h *value.Hash, text []by
 			return len(doc.fields) - 1, nil
 		})
 	}
+
 	var result expression.Value
 	if err == nil {
 		result, err = (&expression.Evaluator{Env: &doc, Use: expression.InQuery}).Evaluate(root)
 	}
 	c.SetSpent(len(text) + core.StepsFor(doc.takenBytes))
+
 	switch {
 	case doc.takenBytes > conditionBytesMax:
 		replyError(c, expression.ErrTooLarge)

@@ -41,11 +41,13 @@ func cmdCreate(c *core.Call) {
 		okIfConditional(c, "Index already exists")
 		return
 	}
+
 	d, err := search.ParseCreate(c.Args[1:], core.IsJSONPath)
 	if err != nil {
 		replyError(c, err)
 		return
 	}
+
 	// The new name would hide an alias, so the user must also be allowed to use the index behind that alias.
 	hidden := catalog.Aliased(c.Args[1])
 	if c.Level() < feature.IndexPermissions || catalog.MayDefine(d) && (hidden == nil || catalog.MayUse(hidden)) {

@@ -148,6 +148,7 @@ func (a *addition) parseOptions(c *core.Call) core.Error {
 		default:
 			return core.Error(core.OneLine(fmt.Sprintf("Unknown keyword `%.128s` provided", c.Args[i])))
 		}
+
 		if option != "" {
 			i++
 			if i == len(c.Args) {
@@ -170,6 +171,7 @@ func (a *addition) declareProperties(c *core.Call, d *search.Definition) bool {
 	if options == nil {
 		return true
 	}
+
 	if catalog := core.CatalogOf(c); !catalog.IsShared() {
 		args := slices.Insert(d.Args(), 1, options...)
 		c.SetSpent(len(args))
@@ -179,11 +181,13 @@ func (a *addition) declareProperties(c *core.Call, d *search.Definition) bool {
 			replyError(c, err)
 			return false
 		}
+
 		// If FT.CREATE has set an option to the empty name, that later option overrides the inserted one.
 		if !slices.ContainsFunc(a.properties(next), func(p property) bool { return !p.isDeclared }) {
 			return catalog.Define(next)
 		}
 	}
+
 	c.Err(core.Error(fmt.Sprintf("FT.ADD cannot change the definition of this index: create the index with %s %s",
 		options[0], options[1])))
 	return false

@@ -31,6 +31,7 @@ func cmdSynUpdate(c *core.Call) {
 	if x == nil {
 		return
 	}
+
 	id, terms := c.Args[2], c.Args[3:]
 	if c.ArgIs(3, "skipinitialscan") { // Synonyms are applied to queries, so there is no scan to skip.
 		terms = terms[1:]
@@ -39,6 +40,7 @@ func cmdSynUpdate(c *core.Call) {
 		c.Err(errTooManyTerms)
 		return
 	}
+
 	growth := 0
 	for _, term := range terms {
 		if max(len(term), len(id)) > termBytesMax {
@@ -50,6 +52,7 @@ func cmdSynUpdate(c *core.Call) {
 	if !c.Fits(growth) {
 		return
 	}
+
 	table := x.Synonyms
 	for _, term := range terms {
 		table = table.With(query.Lower(textOf(term)), textOf(id))
@@ -71,11 +74,14 @@ func cmdSynDump(c *core.Call) {
 	if x == nil {
 		return
 	}
+
 	steps := 2*x.Synonyms.Len() + core.StepsFor(x.Synonyms.Bytes())
 	if c.TooSlow(steps) {
 		return
 	}
 	c.SetSpent(steps)
+
+	// The reply needs the number of terms and the length of each array in advance, so a first pass counts them.
 	var groupCounts []int // for each term
 	last := ""
 	for term := range x.Synonyms.All {
@@ -85,6 +91,7 @@ func cmdSynDump(c *core.Call) {
 		groupCounts[len(groupCounts)-1]++
 		c.CountSteps(1)
 	}
+
 	c.Map(len(groupCounts))
 	groupsLeft := 0
 	for term, group := range x.Synonyms.All {

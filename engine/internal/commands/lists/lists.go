@@ -38,6 +38,7 @@ func push(c *core.Call, front, mustExist bool) {
 		c.Int(0)
 		return
 	}
+
 	l := c.EditList(key, rec, found)
 	l.GrowBy(values)
 	for i := 0; i < len(values); i++ {
@@ -47,6 +48,7 @@ func push(c *core.Call, front, mustExist bool) {
 		} else {
 			l.Push(v, front)
 		}
+
 		more := 0
 		if !front && i+1 < len(values) {
 			more = l.FillBack(values[i+1:])
@@ -54,6 +56,7 @@ func push(c *core.Call, front, mustExist bool) {
 		i += more
 		c.CountSteps(core.StepsFor(len(v)) + more)
 	}
+
 	n := l.Len()
 	c.Save(key, c.Workspace().StoredList(l))
 	c.Notify(core.NotifyList, pushEvent(front), key)
@@ -89,6 +92,7 @@ func pop(c *core.Call, front bool) {
 		c.Err(c.Command().ArityError())
 		return
 	}
+
 	key := c.Args[1]
 	counted := len(c.Args) == 3
 	count := int64(1)
@@ -98,6 +102,7 @@ func pop(c *core.Call, front bool) {
 			return
 		}
 	}
+
 	rec, found, ok := c.Find(key, value.TypeList)
 	switch {
 	case !ok:
@@ -203,6 +208,7 @@ func cmdLset(c *core.Call) {
 		c.Err(core.ErrNoSuchKey)
 		return
 	}
+
 	i, ok := c.ArgInt(2)
 	if !ok {
 		return
@@ -212,6 +218,7 @@ func cmdLset(c *core.Call) {
 		c.Err("ERR index out of range")
 		return
 	}
+
 	l := c.EditList(key, rec, true)
 	l.Grow(len(c.Args[3]), 0)
 	if kept := core.ImmutableArg(c, c.Args[3]); kept != nil {
@@ -220,6 +227,7 @@ func cmdLset(c *core.Call) {
 		l.Set(l.Seek(at), c.Args[3])
 	}
 	l.Shrink()
+
 	c.Save(key, c.Workspace().StoredList(l))
 	c.Notify(core.NotifyList, "lset", key)
 	c.OK()
@@ -264,11 +272,13 @@ func cmdLtrim(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	rec, found, ok := c.Find(key, value.TypeList)
 	if !ok {
 		return
 	}
+
 	if found {
 		l := c.EditList(key, rec, true)
 		from, n := elements.RangeIn(start, end, l.Len())
@@ -282,6 +292,7 @@ func cmdLtrim(c *core.Call) {
 			l.RemoveRange(0, min(from, core.ChangeMax))
 			c.CountSteps(1 + min(from, core.ChangeMax)/elementsPerStep)
 		}
+
 		l.Shrink()
 		c.Notify(core.NotifyList, "ltrim", key)
 		c.Save(key, c.Workspace().StoredList(l))
@@ -298,6 +309,7 @@ func cmdLinsert(c *core.Call) {
 		c.Err(core.ErrSyntax)
 		return
 	}
+
 	rec, found, ok := c.Find(key, value.TypeList)
 	if !ok {
 		return
@@ -306,11 +318,13 @@ func cmdLinsert(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	p, found := c.ListOf(rec).First(c.Args[3], c.CountSteps)
 	if !found {
 		c.Int(-1)
 		return
 	}
+
 	l := c.EditList(key, rec, true)
 	l.Grow(len(c.Args[4]), 1)
 	if kept := core.ImmutableArg(c, c.Args[4]); kept != nil {
@@ -320,6 +334,7 @@ func cmdLinsert(c *core.Call) {
 	} else {
 		l.InsertBefore(p, c.Args[4])
 	}
+
 	n := l.Len()
 	c.Save(key, c.Workspace().StoredList(l))
 	c.Notify(core.NotifyList, "linsert", key)
@@ -361,6 +376,7 @@ func cmdLpos(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	l, ok := c.ReadList(c.Args[1])
 	if !ok {
 		return
@@ -373,10 +389,12 @@ func cmdLpos(c *core.Call) {
 		}
 		return
 	}
+
 	hits, ok := positions(c, l, o.FindOptions)
 	if !ok {
 		return
 	}
+
 	if !o.counted {
 		if len(hits) == 0 {
 			c.Null()
@@ -385,6 +403,7 @@ func cmdLpos(c *core.Call) {
 		}
 		return
 	}
+
 	c.Array(len(hits))
 	for _, i := range hits {
 		c.Int(int64(i))
@@ -402,6 +421,7 @@ func positions(c *core.Call, l *value.List, o value.FindOptions) (hits []int, ok
 	if o.Limit != 0 && o.Limit < uint64(limit) {
 		limit = int(o.Limit)
 	}
+
 	l.Search(c.Args[2], o.Backward, limit, func(compared int, isEqual bool) bool {
 		switch {
 		case !isEqual:
@@ -412,6 +432,7 @@ func positions(c *core.Call, l *value.List, o value.FindOptions) (hits []int, ok
 		default:
 			hits = append(hits, compared-1)
 		}
+
 		more := (o.Count == 0 || uint64(len(hits)) < o.Count) && uint64(compared) != o.Limit
 		if !more {
 			compared-- // The comparison that ends the search is not charged.
@@ -435,6 +456,7 @@ func parseLpos(c *core.Call) (o lposOptions, ok bool) {
 			c.Err(core.ErrSyntax)
 			return o, false
 		}
+
 		n, isInt := value.ParseInt(c.Args[i+1])
 		switch {
 		case c.ArgIs(i, "rank"):

@@ -89,6 +89,7 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 	if !ok {
 		return
 	}
+
 	// The reply begins with the number of members, so they are collected first. If they do not fit into memory, this
 	// pass only counts them, and a second pass sends them.
 	const memberBytes, checkPeriod = 512, 1024 // The size includes the garbage of the growing slice, in both runs.
@@ -100,6 +101,7 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 		}
 		return true
 	})
+
 	c.Set(n)
 	if n > len(all) {
 		eachInResult(op, c, sets, func(m value.Element) bool {
@@ -108,6 +110,7 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 		})
 		return
 	}
+
 	for _, m := range all {
 		c.ReplyElement(m)
 		c.CountSteps(1)

@@ -18,6 +18,7 @@ func cmdSadd(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	s := value.ReadSet(rec, found)
 	members = skipPresent(c, &s, members)
 	// No member is new. The set is not opened for writing, so that WATCH and client-side caches stay valid.
@@ -25,6 +26,7 @@ func cmdSadd(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	s = c.EditSet(key, rec, found)
 	s.Expect(members[0], len(c.Args)-2)
 	n := int64(0)
@@ -34,6 +36,7 @@ func cmdSadd(c *core.Call) {
 		}
 		c.CountSteps(core.StepsFor(len(m)))
 	}
+
 	c.Save(key, s.Stored())
 	if n > 0 {
 		c.Notify(core.NotifySet, "sadd", key)
@@ -103,6 +106,7 @@ func cmdSmove(c *core.Call) {
 	if _, _, ok := c.FindSet(to); !ok {
 		return
 	}
+
 	s := value.ReadSet(src, true)
 	switch has := s.HasAny(c.Args[3:4]); {
 	case !has:
@@ -112,11 +116,13 @@ func cmdSmove(c *core.Call) {
 		c.Int(1)
 		return
 	}
+
 	s = c.EditSet(from, src, true)
 	unixMs := s.Deadline(member)
 	s.Remove(member)
 	c.Notify(core.NotifySet, "srem", from)
 	c.Save(from, s.Stored())
+
 	addMoved(c, to, member, unixMs)
 	c.Int(1)
 }
@@ -209,6 +215,7 @@ func cmdSpop(c *core.Call) {
 		c.Err(core.ErrSyntax)
 		return
 	}
+
 	key := c.Args[1]
 	counted := len(c.Args) == 3
 	count := int64(1)
@@ -218,6 +225,7 @@ func cmdSpop(c *core.Call) {
 			return
 		}
 	}
+
 	rec, found, ok := c.FindSet(key)
 	switch {
 	case !ok:
@@ -229,10 +237,12 @@ func cmdSpop(c *core.Call) {
 		c.Set(0)
 		return
 	}
+
 	s := value.ReadSet(rec, true)
 	if counted {
 		c.Set(int(min(count, int64(s.Len()))))
 	}
+
 	if count >= int64(s.Len()) {
 		s.Each(func(m value.Element) bool {
 			c.ReplyElement(m)
@@ -244,6 +254,7 @@ func cmdSpop(c *core.Call) {
 		c.Notify(core.NotifyGeneric, "del", key)
 		return
 	}
+
 	gone := [][]byte{key}
 	for left := int(count); left > 0; {
 		some := left
@@ -251,6 +262,7 @@ func cmdSpop(c *core.Call) {
 		if c.Level() >= feature.SpopInBatches {
 			some = min(left, core.ChangeMax)
 		}
+
 		s = c.EditSet(key, rec, true)
 		s.PopRandom(c.Rand(), some, func(member []byte) {
 			c.ReplyElement(value.Element{Str: member})
@@ -260,11 +272,13 @@ func cmdSpop(c *core.Call) {
 		})
 		c.Save(key, s.Stored())
 		c.CountSteps(some)
+
 		left -= some
 		if left > 0 {
 			rec, _ = c.Lookup(key)
 		}
 	}
+
 	c.Notify(core.NotifySet, "spop", key)
 	c.Replicate("SREM", gone...)
 }

@@ -21,6 +21,7 @@ func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 			if o.by != nil && !o.unsorted {
 				weight, found = byPattern(c, &by, c.Workspace().Text(&e), &names)
 			}
+
 			switch item.Text, item.Value = e, e; {
 			case o.unsorted:
 				item.Number++
@@ -36,16 +37,19 @@ func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 			default:
 				item.Number, isValid = sortNumber(weight)
 			}
+
 			c.CountSteps(core.StepsFor(len(e.Str) + len(weight.Str)))
 			visit(&item)
 			return isValid
 		})
 	}
+
 	start, end := o.limits(sorter.Plan(c, value.Len(rec)))
 	if !isValid {
 		c.Err(errWeight)
 		return
 	}
+
 	c.Array((end - start) * max(len(o.gets), 1))
 	gets := o.parseGets(c)
 	sorter.Each(start, end, func(item *elements.Ranked) {

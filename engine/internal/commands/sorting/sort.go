@@ -86,10 +86,12 @@ func sort(c *core.Call, mayStore bool) {
 	if !ok {
 		return
 	}
+
 	if rec, found := c.Peek(c.Args[1]); found && isSortable(rec) {
 		if !o.affords(c, rec, mayStore) {
 			return
 		}
+
 		bytes := value.Len(rec) * itemBytes
 		if o.by != nil || o.gets != nil { // sortInput copies the elements.
 			bytes += rec.Size()
@@ -99,15 +101,18 @@ func sort(c *core.Call, mayStore bool) {
 			return
 		}
 	}
+
 	items := sortItems{elements: c.Workspace().Elements()}
 	defer func() { c.Workspace().KeepElements(items.elements) }()
 	if !sortInput(c, &o, &items) {
 		return
 	}
+
 	if !o.unsorted {
 		if !sortWeights(c, &o, &items) {
 			return
 		}
+
 		// Elements with equal numeric weights are ordered by their bytes, so that the result is the same on every
 		// node.
 		order := radix.TextOrder{Text: items.text, Descending: o.desc, CountSteps: c.CountSteps}
@@ -116,12 +121,14 @@ func sort(c *core.Call, mayStore bool) {
 		}
 		order.Sort(items.order, items.spare)
 	}
+
 	start, end := o.limits(len(items.order))
 	items.order = items.order[start:end]
 	if o.store != nil {
 		sortStore(c, &o, &items)
 		return
 	}
+
 	c.Array(len(items.order) * max(len(o.gets), 1))
 	sortOutput(c, &o, &items, func(val []byte, found bool) bool {
 		replyValue(c, val, found)
@@ -226,6 +233,7 @@ func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
 			c.Err(core.ErrSyntax)
 			return o, false
 		}
+
 		if core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get")) && !staysInSlot(c, c.Args[i]) {
 			c.Err(core.Error("ERR " + strings.ToUpper(string(c.Args[i-1])) +
 				" option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."))
@@ -241,11 +249,13 @@ func staysInSlot(c *core.Call, pattern []byte) bool {
 	if !hasStar { // A pattern without "*" looks up no keys.
 		return true
 	}
+
 	// Only a hash tag before the "*" fixes the slot. The element that replaces the "*" can contain a hash tag of its
 	// own, and the text after "->" is not part of the key name.
 	if c.Level() >= feature.SortTagBeforeStar {
 		pattern = head
 	}
+
 	_, tag, _ := bytes.Cut(pattern, []byte("{"))
 	tag, _, closed := bytes.Cut(tag, []byte("}"))
 	return closed && len(tag) > 0 && bytes.IndexByte(tag, '*') < 0 && core.SlotOf(pattern) == core.SlotOf(c.Args[1])
@@ -257,12 +267,14 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	if !found {
 		return true
 	}
+
 	// A BY or GET lookup may delete an expired key, which can move the elements in memory, so they are copied.
 	looksUp := o.by != nil || o.gets != nil
 	if !isSortable(rec) {
 		c.Err(core.ErrWrongType)
 		return false
 	}
+
 	items.elements = slices.Grow(items.elements, value.Len(rec))
 	items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
 	add := func(e value.Element) bool {
@@ -275,6 +287,7 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 		return true
 	}
 	eachElement(c, rec, add)
+
 	switch isSet := value.TypeOf(rec) == value.TypeSet; {
 	case !o.unsorted:
 	case isSet && (o.store != nil || c.InScript() && c.Level() >= feature.OrderedSortInScripts):
@@ -297,6 +310,7 @@ func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
 	if o.alpha && o.by != nil {
 		items.weights = make([][]byte, len(items.elements))
 	}
+
 	for i, weight := range items.elements {
 		c.CountSteps(1)
 		found, number := true, 0.0
@@ -306,6 +320,7 @@ func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
 		if size := len(weight.Str); size >= core.BytesPerStep && !work.Add(comparisons*core.StepsFor(size)) {
 			return false
 		}
+
 		switch {
 		case !found, o.alpha && o.by == nil:
 		case o.alpha && len(weight.Str) > 0: // without a copy, because many elements may have the same long weight
@@ -418,6 +433,7 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 	if work.Stopped || !size.Fits() {
 		return
 	}
+
 	var result value.Stored
 	if len(values) > 0 {
 		l := c.EditList(o.store, core.Record{}, false)
@@ -430,6 +446,7 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 		}
 		result = c.Workspace().StoredList(l)
 	}
+
 	core.StoreResult(c, o.store, result, core.NotifyList, "sortstore")
 	c.Int(int64(len(values)))
 }

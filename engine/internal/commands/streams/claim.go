@@ -130,6 +130,7 @@ func parseXnack(c *core.Call) (o xnackOptions, ok bool) {
 		c.Err("ERR mode must be SILENT, FAIL, or FATAL")
 		return o, false
 	}
+
 	for i := 4; i < len(c.Args); i++ {
 		more := len(c.Args) - i - 1
 		switch {
@@ -166,6 +167,7 @@ func parseXnack(c *core.Call) (o xnackOptions, ok bool) {
 			return o, false
 		}
 	}
+
 	if o.ids == nil {
 		c.Err("ERR syntax error, expected IDS keyword")
 		return o, false
@@ -181,15 +183,18 @@ func cmdXnack(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	o, ok := parseXnack(c)
 	if !ok || !affordsFinding(c, s, o.ids, 0) || !affordsResending(c, key) ||
 		o.force && !c.Fits(len(o.ids)*pendingCharge(c)) {
 		return
 	}
+
 	s = c.EditStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	g.OrderByAge(c.CountSteps)
+
 	n, entries := int64(0), s.Finder()
 	for _, id := range o.ids {
 		c.CountSteps(4)
@@ -203,10 +208,12 @@ func cmdXnack(c *core.Call) {
 		} else if p.IsReleased() && c.Level() < feature.XnackOfReleased {
 			continue
 		}
+
 		p.Deliveries = o.deliveries(p.Deliveries)
 		s.Release(g, p, c.NowMs())
 		n++
 	}
+
 	c.Int(n)
 	if c.Level() < feature.StreamCommandsInFeed {
 		c.ReplicateValue(key)

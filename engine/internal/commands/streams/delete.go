@@ -44,6 +44,7 @@ func (d *deletion) parse(c *core.Call, i int) bool {
 			return false
 		}
 	}
+
 	if d.at == 0 {
 		c.Err(core.ErrSyntax)
 	}
@@ -56,11 +57,13 @@ func deleteEntries(c *core.Call, acks bool) {
 	if acks {
 		options++
 	}
+
 	var d deletion
 	s, ok := c.ReadStream(key)
 	if !ok || !d.parse(c, options) {
 		return
 	}
+
 	if s == nil || acks && s.Group(c.Args[2]) == nil {
 		c.Array(d.end - d.at)
 		for range d.end - d.at {
@@ -69,6 +72,7 @@ func deleteEntries(c *core.Call, acks bool) {
 		}
 		return
 	}
+
 	groups := 0 // the steps for checking one entry against all consumer groups
 	if d.refs != value.KeepRefs {
 		groups = 2 * s.Groups.Len()
@@ -77,16 +81,19 @@ func deleteEntries(c *core.Call, acks bool) {
 	if !ok || !affordsFinding(c, s, ids, groups) {
 		return
 	}
+
 	s = c.EditStream(key)
 	var g *value.StreamGroup
 	if acks {
 		g = s.MutableGroup(s.Group(c.Args[2]))
 	}
+
 	c.Array(len(ids))
 	for _, id := range ids {
 		c.CountSteps(s.StepsToFind(id) + groups)
 		c.Int(d.remove(s, g, id))
 	}
+
 	if acks {
 		sendsAcks(c, key, g, d.acked)
 	}

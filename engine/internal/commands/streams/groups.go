@@ -70,6 +70,7 @@ func cmdXgroupCreate(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[2]
 	s, ok := c.ReadStream(key)
 	if !ok {
@@ -79,6 +80,7 @@ func cmdXgroupCreate(c *core.Call) {
 		c.Err(errGroupNeedsKey)
 		return
 	}
+
 	if len(c.Args) > 8 {
 		c.ReplySubcommandSyntax()
 		return
@@ -91,6 +93,7 @@ func cmdXgroupCreate(c *core.Call) {
 		c.Err("BUSYGROUP Consumer Group name already exists")
 		return
 	}
+
 	isNew := s == nil
 	if isNew {
 		s = makeStream(c, key)
@@ -98,6 +101,7 @@ func cmdXgroupCreate(c *core.Call) {
 		s = c.EditStream(key)
 	}
 	s.AddGroup(c.Args[3], last, entriesRead(c, s, o.read))
+
 	c.OK()
 	c.Notify(core.NotifyStream, "xgroup-create", key)
 	if isNew && s.Sent != nil {
@@ -240,10 +244,12 @@ func cmdXack(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	ids, ok := argStreamIDs(c, 3, len(c.Args))
 	if !ok {
 		return
 	}
+
 	s = c.EditStream(c.Args[1])
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	n := int64(0)
@@ -253,6 +259,7 @@ func cmdXack(c *core.Call) {
 		}
 		c.CountSteps(2)
 	}
+
 	c.Int(n)
 	if n > 0 {
 		c.ReplicateVerbatim()

@@ -95,6 +95,7 @@ func cmdXidmprecord(c *core.Call) {
 		c.Err("ERR idempotent ID must be non-empty")
 		return
 	}
+
 	s, ok := c.ReadStream(key)
 	if ok && s == nil {
 		c.Err(core.ErrNoSuchKey)
@@ -102,6 +103,7 @@ func cmdXidmprecord(c *core.Call) {
 	if !ok || s == nil || !affordsFinding(c, s, []value.StreamID{id}, 0) {
 		return
 	}
+
 	_, exists := s.Find(id)
 	switch known, isKnown := s.Sent.Find(producer, sentID); {
 	case !exists && !isReplayed(c):
@@ -149,6 +151,7 @@ func cmdXcfgset(c *core.Call) {
 		c.Err(core.ErrNoSuchKey)
 		return
 	}
+
 	seconds, perMax := int64(0), int64(0)
 	for i := 2; i < len(c.Args); i += 2 {
 		more := i+1 < len(c.Args)
@@ -169,6 +172,7 @@ func cmdXcfgset(c *core.Call) {
 		c.Err("ERR At least one parameter must be specified")
 		return
 	}
+
 	s = c.EditStream(key)
 	sent := s.MutableSent()
 	if seconds != 0 && seconds*1000 != sent.DurationMs || perMax != 0 && int(perMax) != sent.PerMax {
@@ -180,6 +184,7 @@ func cmdXcfgset(c *core.Call) {
 	if perMax != 0 {
 		sent.PerMax = int(perMax)
 	}
+
 	c.ElementsChanged(key)
 	sendsWindow(c, key, s)
 	c.OK()

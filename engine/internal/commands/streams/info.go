@@ -33,6 +33,7 @@ func cmdXinfoStream(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	count := int64(infoCount)
 	full := len(c.Args) > 3
 	if full {
@@ -49,6 +50,7 @@ func cmdXinfoStream(c *core.Call) {
 			}
 		}
 	}
+
 	price := s.StepsToFind(s.First) + s.StepsToFind(s.Last)
 	if full {
 		price += entriesPrice(c, s, value.StreamID{}, value.StreamIDMax, count) + groupsPrice(c, s, infoLimit(count))
@@ -56,6 +58,7 @@ func cmdXinfoStream(c *core.Call) {
 	if !core.Affords(c, price) {
 		return
 	}
+
 	fields := 10
 	if full {
 		fields = 9
@@ -64,6 +67,7 @@ func cmdXinfoStream(c *core.Call) {
 		fields += 6
 	}
 	c.Map(fields)
+
 	infoInt(c, "length", int64(s.Length))
 	infoInt(c, "radix-tree-keys", int64(s.Nodes.Len()))
 	infoInt(c, "radix-tree-nodes", int64(s.Nodes.Len())+1)
@@ -72,10 +76,12 @@ func cmdXinfoStream(c *core.Call) {
 	infoInt(c, "entries-added", s.Added)
 	infoID(c, "recorded-first-entry-id", s.First)
 	infoSent(c, s.Sent)
+
 	if full {
 		infoFull(c, s, count)
 		return
 	}
+
 	infoInt(c, "groups", int64(s.Groups.Len()))
 	c.BulkString("first-entry")
 	infoEntry(c, s, s.First)
@@ -156,6 +162,7 @@ func infoLimit(count int64) int {
 func infoFull(c *core.Call, s *value.Stream, count int64) {
 	c.BulkString("entries")
 	entries(c, s, value.StreamID{}, value.StreamIDMax, count, false)
+
 	c.BulkString("groups")
 	c.Array(s.Groups.Len())
 	limit := infoLimit(count)
@@ -166,6 +173,7 @@ func infoFull(c *core.Call, s *value.Stream, count int64) {
 		} else {
 			c.Map(7)
 		}
+
 		c.BulkString("name")
 		c.BulkString(g.Name)
 		infoProgress(c, s, g)
@@ -173,6 +181,7 @@ func infoFull(c *core.Call, s *value.Stream, count int64) {
 		if g.Released > 0 { // The field is omitted when zero, because go-redis fails on unknown fields.
 			infoInt(c, "nacked-count", int64(g.Released))
 		}
+
 		c.BulkString("pending")
 		infoPending(c, g, limit)
 		c.BulkString("consumers")
@@ -257,6 +266,7 @@ func cmdXinfoConsumers(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	g := s.Group(c.Args[3])
 	if g == nil {
 		key, name := core.Truncate(c.Args[2], len(c.Args[2])), core.Truncate(c.Args[3], len(c.Args[3]))
@@ -268,6 +278,7 @@ func cmdXinfoConsumers(c *core.Call) {
 	if !core.Affords(c, 2*g.Consumers.Len()) {
 		return
 	}
+
 	c.Array(g.Consumers.Len())
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
 		u := x.Consumer
@@ -276,6 +287,7 @@ func cmdXinfoConsumers(c *core.Call) {
 		if u.ActiveMs >= 0 {
 			inactive = max(c.ShownMs()-u.ActiveMs, 0)
 		}
+
 		c.Map(4)
 		c.BulkString("name")
 		c.BulkString(u.Name)

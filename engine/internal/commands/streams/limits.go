@@ -50,17 +50,20 @@ func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []x
 	if o.maxSize > 0 {
 		room.bytes = o.maxSize
 	}
+
 	delivered := map[*value.Stream]bool{}
 	for i := range list {
 		src := &list[i]
 		if len(delivered) > 0 && room.isUsedUp() {
 			return list[:i], ready
 		}
+
 		// If XREADGROUP names a stream again, the remaining entries are only known after the first delivery, so they
 		// are left for a later command.
 		if src.ready = src.ready && !(o.grouped && delivered[src.s]); !src.ready {
 			continue
 		}
+
 		ready++
 		room.bytes -= headBytes(2) + bulkBytes(len(src.key)) + headBytes(1)
 		n := int64(0)
@@ -93,8 +96,10 @@ func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadR
 			}
 			return
 		}
+
 		after = g.Last
 		if o.claim {
+			// With CLAIM, each entry also has an idle time and a delivery count, which are 0 for a new entry.
 			more = 2 * headBytes(0)
 			most := min(room.entries, max(room.bytes, 0)/more+1)
 			if o.count > 0 {
@@ -108,6 +113,7 @@ func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadR
 			}
 		}
 	}
+
 	if from, ok := after.Next(); ok {
 		s.Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool { return f(entryReplyBytes(e) + more) })
 	}

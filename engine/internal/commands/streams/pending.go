@@ -97,9 +97,11 @@ func pendingSummary(c *core.Call, g *value.StreamGroup) {
 		c.NullArray()
 		return
 	}
+
 	last, _ := g.Pending.Max()
 	c.ReplyStreamID(first.ID)
 	c.ReplyStreamID(last.ID)
+
 	busy := 0
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
 		c.CountSteps(1)
@@ -108,6 +110,7 @@ func pendingSummary(c *core.Call, g *value.StreamGroup) {
 		}
 		return true
 	})
+
 	c.Array(busy)
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
 		c.CountSteps(core.StepsFor(len(x.Name)))
@@ -128,6 +131,7 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 			return
 		}
 	}
+
 	list := make([]value.PendingEntry, 0, max(0, min(o.count, int64(g.Pending.Len()), 128)))
 	work := core.NewTally(c)
 	keep := func(p value.PendingEntry) bool {
@@ -139,6 +143,7 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 		}
 		return true
 	}
+
 	if u == nil {
 		g.Pending.Ascend(value.PendingEntry{ID: o.from}, keep)
 	} else {
@@ -150,6 +155,7 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 	if work.Stopped {
 		return
 	}
+
 	c.Array(len(list))
 	for _, p := range list {
 		c.CountSteps(core.StepsFor(len(p.Consumer)))
@@ -216,6 +222,7 @@ func parseXclaim(c *core.Call, at int) (o xclaimOptions, ok bool) {
 			return o, false
 		}
 	}
+
 	// An AOF is replayed while the clock is at 0, so its times all lie in the future.
 	if deliveredMs < 0 || deliveredMs > c.NowMs() && !isReplayed(c) {
 		deliveredMs = c.NowMs()
@@ -240,6 +247,8 @@ func cmdXclaim(c *core.Call) {
 	if !ok {
 		return
 	}
+
+	// The options begin at the first argument that is not an ID.
 	ids := make([]value.StreamID, 0, min(len(c.Args)-5, 1024))
 	at := 5
 	for ; at < len(c.Args); at++ {
@@ -250,16 +259,19 @@ func cmdXclaim(c *core.Call) {
 		ids = append(ids, id)
 		c.CountSteps(1)
 	}
+
 	o, ok := parseXclaim(c, at)
 	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.Fits(len(ids)*pendingCharge(c)) {
 		return
 	}
+
 	s = c.EditStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	advances := g.Last.Before(o.last)
 	if advances {
 		g.Last = o.last
 	}
+
 	u := lookupConsumer(c, s, g, c.Args[3], key)
 	claimed, entries := ids[:0], s.Finder()
 	for _, id := range ids {
@@ -268,6 +280,7 @@ func cmdXclaim(c *core.Call) {
 			forgetPending(c, key, s, g, id)
 			continue
 		}
+
 		switch {
 		case !had && !o.force:
 			continue
@@ -276,6 +289,7 @@ func cmdXclaim(c *core.Call) {
 		case idleMs > 0 && c.NowMs()-p.DeliveredMs < idleMs:
 			continue
 		}
+
 		p.DeliveredMs = o.deliveredMs
 		if o.retries >= 0 {
 			p.Deliveries = o.retries
@@ -287,6 +301,7 @@ func cmdXclaim(c *core.Call) {
 		u.SeenMs = u.ActiveMs
 		claimed = append(claimed, id)
 	}
+
 	if advances && len(claimed) == 0 {
 		sendsLastID(c, key, g, u)
 	}
@@ -336,6 +351,7 @@ func cmdXautoclaim(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	count, justID := int64(claimCountDefault), false
 	for i := 6; i < len(c.Args); i++ {
 		switch {
@@ -352,10 +368,12 @@ func cmdXautoclaim(c *core.Call) {
 			return
 		}
 	}
+
 	s, g, ok := pendingGroup(c)
 	if !ok {
 		return
 	}
+
 	work := core.NewTally(c)
 	list, cursor := idlePending(&work, s, g, from, c.NowMs()-max(idleMs, 0), count)
 	if !work.Stopped {
@@ -368,6 +386,7 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 	s := c.EditStream(c.Args[1])
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	u := lookupConsumer(c, s, g, c.Args[3], c.Args[1])
+
 	var gone []value.StreamID
 	claimed := make([]value.StreamID, 0, len(list))
 	entries := s.Finder()
@@ -377,6 +396,7 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 			gone = append(gone, p.ID)
 			continue
 		}
+
 		p.DeliveredMs = c.NowMs()
 		if !justID {
 			countDelivery(c, &p)
@@ -385,6 +405,7 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 		u.ActiveMs = c.NowMs()
 		claimed = append(claimed, p.ID)
 	}
+
 	c.Array(3)
 	c.ReplyStreamID(cursor)
 	replyClaimed(c, s, claimed, justID)

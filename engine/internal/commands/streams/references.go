@@ -105,11 +105,13 @@ func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.St
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	s, ok := c.ReadStream(key)
 	if !ok {
 		return
 	}
+
 	groups := 0 // the steps for checking one entry against all consumer groups
 	if s != nil {
 		if refs != value.KeepRefs {
@@ -120,6 +122,7 @@ func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.St
 		}
 		s = c.EditStream(key)
 	}
+
 	length := 0
 	c.Array(len(ids))
 	for _, id := range ids {
@@ -132,6 +135,7 @@ func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.St
 		length = max(length, s.Length)
 		c.Int(remove(s, id, refs))
 	}
+
 	if s != nil && s.Length < length {
 		c.Notify(core.NotifyStream, "xdel", key)
 	}

@@ -34,12 +34,14 @@ func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup)
 	if !core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
 		return
 	}
+
 	// A replica limits ENTRIESREAD to entries-added, so a higher value needs a higher entries-added for a moment.
 	if c.Level() >= feature.StreamCommandsInFeed && g.Read > s.Added && s.Added >= int64(s.Length) &&
 		!s.Last.Before(s.MaxRemoved) {
 		c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(g.Read))
 		defer c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(s.Added))
 	}
+
 	c.Replicate("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"),
 		decimal(g.Read))
 }

@@ -83,6 +83,7 @@ options:
 			return 0, false
 		}
 	}
+
 	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.Level() >= feature.XtrimArguments {
 		c.Err("ERR syntax error, XTRIM must be called with a trimming strategy")
 		return 0, false
@@ -108,6 +109,7 @@ func cmdXadd(c *core.Call) {
 		c.Err(errStreamIDZero)
 		return
 	}
+
 	key, pairs := c.Args[1], c.Args[at+1:]
 	s, ok := c.ReadStream(key)
 	if !ok {
@@ -120,6 +122,7 @@ func cmdXadd(c *core.Call) {
 	if wasSent(c, &o, s, pairs) {
 		return
 	}
+
 	id, fault := xaddID(c, &o, s)
 	if fault == "" && entryBytes(pairs) > value.StreamEntryBytesMax {
 		fault = errStreamTooLarge
@@ -131,6 +134,7 @@ func cmdXadd(c *core.Call) {
 	if !affordsTrim(c, key, s, &o.trim, 1) {
 		return
 	}
+
 	hadWindow := s != nil && s.Sent != nil
 	if s == nil {
 		s = makeStream(c, key)
@@ -138,16 +142,19 @@ func cmdXadd(c *core.Call) {
 		s = c.EditStream(key)
 		c.Signal(key)
 	}
+
 	s.AppendImmutable(id, pairs, c.Encoding(), func(v []byte) []byte { return core.ImmutableArg(c, v) })
 	if o.producer != nil {
 		s.AddSent(o.producer, o.sentID)
 		c.ElementsChanged(key)
 	}
+
 	c.ReplyStreamID(id)
 	c.Notify(core.NotifyStream, "xadd", key)
 	if c.HasReplicas() {
 		sendsEntry(c, &o, s, pairs, hadWindow)
 	}
+
 	if trimStream(c, s, &o.trim) > 0 {
 		trimmed(c, key, s, &o.trim)
 	}
@@ -251,6 +258,7 @@ func xrange(c *core.Call, low, high int, reverse bool) {
 	if !ok {
 		return
 	}
+
 	count := int64(-1)
 	for i := 4; i < len(c.Args); i += 2 {
 		if !c.ArgIs(i, "count") || i+1 == len(c.Args) {
@@ -262,6 +270,7 @@ func xrange(c *core.Call, low, high int, reverse bool) {
 		}
 		count = max(count, 0)
 	}
+
 	s, ok := c.ReadStream(c.Args[1])
 	switch {
 	case !ok:
@@ -303,10 +312,12 @@ func cmdXdel(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	ids, ok := argStreamIDs(c, 2, len(c.Args))
 	if !ok || !affordsFinding(c, s, ids, 0) {
 		return
 	}
+
 	n := int64(0)
 	for _, id := range ids {
 		entries := s.Finder()
@@ -319,6 +330,7 @@ func cmdXdel(c *core.Call) {
 		s.Remove(id)
 		n++
 	}
+
 	if n > 0 {
 		c.Notify(core.NotifyStream, "xdel", key)
 	}
@@ -364,6 +376,7 @@ func cmdXsetid(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	added, maxRemoved := int64(-1), value.StreamID{}
 	for i := 3; i < len(c.Args); i += 2 {
 		switch more := i+1 < len(c.Args); {
@@ -388,6 +401,7 @@ func cmdXsetid(c *core.Call) {
 			return
 		}
 	}
+
 	key := c.Args[1]
 	s, ok := c.ReadStream(key)
 	switch {

@@ -46,6 +46,7 @@ func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id val
 			t.Limit != 0 && n == t.Limit {
 			return false
 		}
+
 		goes := t.Refs != value.NoRefs || !s.IsReferenced(e.ID)
 		if goes {
 			n++
@@ -101,6 +102,7 @@ func affordsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim,
 	if !core.Affords(c, s.Groups.Len()) { // the first entry is compared with all groups before the tally counts it
 		return false
 	}
+
 	work := core.NewTally(c)
 	eachTrimmed(s, t, s.Length+adds, func(value.StreamID, bool) bool { return work.Add(2 * (1 + s.Groups.Len())) })
 	return !work.Stopped && (work.Total == 0 || affordsResending(c, key))
@@ -126,12 +128,14 @@ func parseTrim(c *core.Call, o *xaddOptions, i int) (int, bool) {
 		c.Err(errTrimBoth)
 		return 0, false
 	}
+
 	byLength := c.ArgIs(i, "maxlen")
 	i++
 	if b := c.Args[i]; i+1 < len(c.Args) && len(b) == 1 && (b[0] == '~' || b[0] == '=') {
 		t.Approx = b[0] == '~'
 		i++
 	}
+
 	var ok bool
 	if byLength {
 		t.ByLength = true

@@ -220,6 +220,7 @@ func cmdMsetex(c *core.Call) {
 		c.Err("ERR wrong number of key-value pairs")
 		return
 	}
+
 	pairs := c.Args[2 : 2+2*n]
 	o, ok := parseSetOptions(c, 2+len(pairs), false)
 	if !ok {
@@ -233,6 +234,7 @@ func cmdMsetex(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	for i := 0; i < len(pairs); i += 2 {
 		c.CountSteps(1)
 		if found := (o.nx || o.xx || o.keepTTL) && c.Exists(pairs[i]); o.nx && found || o.xx && !found {
@@ -240,6 +242,7 @@ func cmdMsetex(c *core.Call) {
 			return
 		}
 	}
+
 	mset(c, 2, 2+len(pairs), ttl)
 	c.Int(1)
 }

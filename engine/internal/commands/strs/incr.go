@@ -52,6 +52,7 @@ func incr(c *core.Call, by int64) {
 	if !ok {
 		return
 	}
+
 	var n int64
 	if found {
 		if n, ok = value.ParseInt(val); !ok {
@@ -59,10 +60,12 @@ func incr(c *core.Call, by int64) {
 			return
 		}
 	}
+
 	if by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by {
 		c.Err("ERR increment or decrement would overflow")
 		return
 	}
+
 	n += by
 	c.SetString(key, strconv.AppendInt(c.Scratch(), n, 10), core.KeepTTL)
 	c.Notify(core.NotifyString, "incrby", key)

@@ -76,11 +76,13 @@ func increxInteger(c *core.Call, o *increxOptions, old int64) {
 			sum = o.least.n
 		}
 	}
+
 	added := sum - old
 	if added < 0 != (sum < old) {
 		errFromLevel5(c, "ERR applied increment would overflow", "ERR increment or decrement would overflow")
 		return
 	}
+
 	storeIncrex(c, strconv.AppendInt(c.Scratch(), sum, 10), o)
 	c.Array(2)
 	c.Int(sum)
@@ -170,6 +172,7 @@ func storeIncrex(c *core.Call, sum []byte, o *increxOptions) {
 	if deleteIfPast(c, key, ttl) {
 		return
 	}
+
 	encoding, event := value.StringCompact, "incrby"
 	if o.isFloat {
 		encoding = value.StringText
@@ -178,6 +181,7 @@ func storeIncrex(c *core.Call, sum []byte, o *increxOptions) {
 	if o.isFloat && c.Level() >= feature.IncrexLikeRedis {
 		event = "incrbyfloat"
 	}
+
 	persists := o.persist && c.Level() >= feature.IncrexLikeRedis && c.Deadline(key) != 0
 	c.SetEncoded(key, sum, encoding, ttl, false)
 	c.Notify(core.NotifyString, event, key)
@@ -195,6 +199,7 @@ func parseIncrex(c *core.Call) (o increxOptions, ok bool) {
 		if i+1 < len(c.Args) {
 			next = c.Args[i+1]
 		}
+
 		hasTime := o.persist || o.expire != core.ExpireNone
 		switch unit := core.ExpireUnitOf(a); {
 		case core.EqualFold(a, "saturate"):
@@ -231,6 +236,7 @@ func parseIncrex(c *core.Call) (o increxOptions, ok bool) {
 		}
 		i++
 	}
+
 	if o.enx && o.expire == core.ExpireNone {
 		errFromLevel5(c, "ERR ENX flag requires an expiration", core.ErrSyntax)
 		return o, false

@@ -36,6 +36,7 @@ func parseLcsOptions(c *core.Call) (o lcsOptions, ok bool) {
 			return o, false
 		}
 	}
+
 	if o.idx && o.length {
 		c.Err("ERR If you want both the length and indexes, please just use IDX.")
 		return o, false
@@ -60,10 +61,12 @@ func cmdLcs(c *core.Call) {
 		}
 		text[i] = rec.Value()
 	}
+
 	o, ok := parseLcsOptions(c)
 	if !ok {
 		return
 	}
+
 	a, b := text[0], text[1]
 	cells := (uint64(len(a)) + 1) * (uint64(len(b)) + 1)
 	if cells*4 > uint64(c.StringBytesMax()) {
@@ -73,6 +76,7 @@ func cmdLcs(c *core.Call) {
 	if c.TooSlow(int(cells / lcsCellsPerStep)) {
 		return
 	}
+
 	m := lcsFill(c, a, b, !o.length)
 	switch {
 	case o.idx:
@@ -121,6 +125,7 @@ func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 	if needsWay {
 		m.skipsA = make([]uint64, len(a)*len(b)/64+2)
 	}
+
 	words := (len(short) + 63) / 64
 	places, matches := lcsMatches(short, words)
 	row := slices.Repeat([]uint64{math.MaxUint64}, words)
@@ -134,6 +139,7 @@ func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 			if !needsWay {
 				continue
 			}
+
 			skips := ^row[w]
 			if !aIsLong {
 				skips = above&match | above&^sum
@@ -142,6 +148,7 @@ func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 		}
 		c.CountSteps(1 + len(short)/lcsCellsPerStep)
 	}
+
 	for _, w := range row {
 		m.length += uint32(bits.OnesCount64(^w))
 	}
@@ -226,6 +233,7 @@ func replyLcsRanges(c *core.Call, m *lcsMatrix, o lcsOptions) {
 			kept = append(kept, r)
 		}
 	}
+
 	c.Map(2)
 	c.BulkString("matches")
 	c.Array(len(kept))
@@ -245,6 +253,7 @@ func replyLcsRanges(c *core.Call, m *lcsMatrix, o lcsOptions) {
 			c.Int(int64(r.aEnd - r.aStart + 1))
 		}
 	}
+
 	c.BulkString("len")
 	c.Int(int64(m.length))
 }

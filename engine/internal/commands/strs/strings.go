@@ -44,6 +44,7 @@ func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 		if unit == core.ExpireNone {
 			continue
 		}
+
 		if o.keepTTL || o.persist || o.expire != core.ExpireNone && o.expire != unit || i+1 == len(c.Args) {
 			c.Err(core.ErrSyntax)
 			return o, false
@@ -132,6 +133,7 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 		if !ok {
 			return
 		}
+
 		var old []byte
 		if exists {
 			old = rec.Value()
@@ -139,6 +141,7 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 		if !core.Affords(c, len(old)/core.BytesPerStep) {
 			return
 		}
+
 		found, holds = exists, o.when.holds(c, old, exists)
 		switch {
 		case !o.get:
@@ -151,12 +154,14 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 	} else if o.nx || o.xx || o.keepTTL {
 		found = c.Exists(key)
 	}
+
 	if o.nx && found || o.xx && !found || !holds {
 		if !o.get {
 			c.Null()
 		}
 		return
 	}
+
 	if o.expire == core.ExpireNone || !deleteIfPast(c, key, ttl) {
 		c.SetEncoded(key, val, value.StringCompact, ttl, isWorthSharing(c, key, val))
 		c.Notify(core.NotifyString, "set", key)
@@ -164,6 +169,7 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 			c.Notify(core.NotifyGeneric, "expire", key)
 		}
 	}
+
 	if o.when.word == "ifeq" {
 		c.SyncIfLock(key, o.when.arg)
 	}
@@ -271,6 +277,7 @@ func cmdGetex(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	key := c.Args[1]
 	rec, found, ok := c.Find(key, value.TypeString)
 	if !ok {
@@ -280,14 +287,17 @@ func cmdGetex(c *core.Call) {
 		c.Null()
 		return
 	}
+
 	var unixMs int64
 	if o.expire != core.ExpireNone {
 		if unixMs, ok = c.ArgDeadline(o.expireAt, o.expire); !ok {
 			return
 		}
 	}
+
 	c.ReplyValue(rec)
 	c.CountSteps(len(rec.Value()) / core.BytesPerStep)
+
 	switch {
 	case o.expire != core.ExpireNone && unixMs <= c.DueMs():
 		c.SyncIfLock(key, rec.Value())

@@ -139,6 +139,7 @@ func cmdGet(c *core.Call) {
 		c.Err(fault)
 		return
 	}
+
 	d, found, ok := find(c)
 	if !ok {
 		return
@@ -147,16 +148,19 @@ func cmdGet(c *core.Call) {
 		c.Err("Invalid query")
 		return
 	}
+
 	tally := core.NewTally(c)
 	r.Work = tally.Add
 	matches, ok := d.Complete(r.Request)
 	if !ok {
 		return
 	}
+
 	if r.trims && len(matches) > 0 && matches[0].Score > 0 {
 		least := float64(matches[0].Score) / trimRatio
 		matches = matches[:sort.Search(len(matches), func(i int) bool { return float64(matches[i].Score) < least })]
 	}
+
 	for _, m := range matches {
 		if r.withPayloads && !tally.Add(core.StepsFor(len(m.Payload))) {
 			return
@@ -198,6 +202,7 @@ func parseGet(c *core.Call) (r getRequest, fault core.Error) {
 	if len(r.Prefix) > prefixBytesMax {
 		return r, "Invalid query length"
 	}
+
 	for i := 3; i < len(c.Args) && fault == ""; i++ {
 		switch {
 		case c.ArgIs(i, "fuzzy"):

@@ -44,6 +44,7 @@ func parseExpireConditions(c *core.Call) (o elements.ExpireConditions, ok bool) 
 			return o, false
 		}
 	}
+
 	if o.NX && (o.XX || o.GT || o.LT) {
 		c.Err("ERR NX and XX, GT or LT options at the same time are not compatible")
 		return o, false
@@ -69,12 +70,14 @@ func expire(c *core.Call, unit core.ExpireUnit) {
 		c.Err(core.InvalidExpireError(c.Command()))
 		return
 	}
+
 	key := c.Args[1]
 	rec, found := c.Lookup(key)
 	if !found || !o.Allow(core.DeadlineOf(rec), unixMs) {
 		c.Int(0)
 		return
 	}
+
 	if unixMs <= c.DueMs() {
 		if value.TypeOf(rec) == value.TypeString { // The release of a lock is as durable as its extension.
 			c.SyncIfLock(key, rec.Value())

@@ -126,6 +126,7 @@ func cmdVinfo(v *vectorCall) core.Error {
 	if s == nil {
 		return v.without(fault, core.Reply.NullArray)
 	}
+
 	o, inputDim := s.Index().Options(), 0
 	if p := s.Projection(); p != nil {
 		inputDim = p.In()
@@ -139,6 +140,7 @@ func cmdVinfo(v *vectorCall) core.Error {
 		{"vset-uid", int64(s.ID())}, {"hnsw-max-node-uid", int64(s.Added())},
 		{"links-pending", int64(s.Index().Pending())},
 	}
+
 	v.Map(1 + len(figures))
 	v.Status("quant-type")
 	v.Status(vectorFormNames[o.Form])
@@ -168,12 +170,14 @@ func cmdVrandmember(v *vectorCall) core.Error {
 		n = max(n, -math.MaxInt64)
 		o = elements.RandOptions{Counted: true, Repeats: n < 0, Count: max(n, -n)}
 	}
+
 	s, fault := v.set()
 	if s == nil && o.Counted {
 		return v.without(fault, emptyArray)
 	} else if s == nil {
 		return v.without(fault, core.Reply.Null)
 	}
+
 	picks := min(o.Count, elements.RepliesMax)
 	if !o.Repeats {
 		picks = min(picks, int64(s.Len()))
@@ -181,6 +185,7 @@ func cmdVrandmember(v *vectorCall) core.Error {
 	if !core.Affords(v.Call, core.StepsTimes(int(picks), s.NameBytes()/s.Len()/core.BytesPerStep)) {
 		return ""
 	}
+
 	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) {
 		s.RandomSome(r, n, func(name []byte) { f(value.Element{Str: name}, value.Element{}) })
 	}
@@ -248,10 +253,12 @@ func cmdVrange(v *vectorCall) core.Error {
 	case start[0] == '+' || end[0] == '-':
 		return "ERR '-' can only be used as first argument, '+' only as second"
 	}
+
 	s, fault := v.set()
 	if s == nil {
 		return v.without(fault, emptyArray)
 	}
+
 	first := start.rank(s, '(')
 	n := max(0, end.rank(s, '[')-first)
 	if count >= 0 {
@@ -260,6 +267,7 @@ func cmdVrange(v *vectorCall) core.Error {
 	if v.TooSlow(n + rangeBytes(s, first, n)/core.BytesPerStep) {
 		return ""
 	}
+
 	v.Array(n)
 	for slot := range s.From(first) {
 		n--

@@ -96,6 +96,7 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 		}
 		bytes += int(nanos) * comparedPerNano
 	}
+
 	// A calling script is charged the estimate, which depends only on the replicated state.
 	price := bytes/comparedPerStep + search.Count
 	c.SetSpent(price)
@@ -105,12 +106,14 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 	if c.IsApplying() {
 		c.Charge(price + int(nanos/filterNanosPerSurcharge) + reserveFor(s, o.filter))
 	}
+
 	search.Work = x.begin(c)
 	if o.filter != nil {
 		if search.Within = x.match(s, o.filter); search.Within == nil {
 			return nil, false
 		}
 	}
+
 	found, ok = s.Index().Search(&x.query, search, x.found[:0])
 	if cap(found) <= vectorsFoundKeep {
 		x.found = found
@@ -170,6 +173,7 @@ func cmdVsim(v *vectorCall) core.Error {
 	if p := s.Projection(); p != nil && v.TooSlowSearch(projectionSteps(p)) {
 		return ""
 	}
+
 	args, fault := v.readQuery(s)
 	if fault != "" {
 		return fault
@@ -181,6 +185,7 @@ func cmdVsim(v *vectorCall) core.Error {
 	for _, arg := range args { // Count the work of parsing a FILTER expression.
 		v.CountSteps(len(arg) / filterBytesPerStep)
 	}
+
 	found, ok := v.search.run(v.Call, s, &o)
 	for len(found) > 0 && unlikeness(found[len(found)-1]) > o.epsilon {
 		found = found[:len(found)-1]
@@ -201,10 +206,12 @@ func (v *vectorCall) readQuery(s *value.VectorSet) (rest [][]byte, fault core.Er
 		v.search.prepareSlot(s, slot)
 		return v.Args[4:], ""
 	}
+
 	rest, ok := v.readVector(v.Args[2:])
 	if !ok {
 		return nil, errVector
 	}
+
 	vector := v.vector
 	// A vector with the set's own dimension is taken as already reduced, like the output of VEMB.
 	if len(vector) != s.Dim() {
@@ -215,6 +222,7 @@ func (v *vectorCall) readQuery(s *value.VectorSet) (rest [][]byte, fault core.Er
 			return nil, fault
 		}
 	}
+
 	v.search.known = v.search.known[:0]
 	if s.Index().Store().Prepare(&v.search.query, vector) != nil {
 		return nil, errVector
@@ -332,23 +340,28 @@ func cmdVlinks(v *vectorCall) core.Error {
 	if len(v.Args) > 4 || o.withScores && !v.ArgIs(3, "withscores") {
 		return v.Command().ArityError()
 	}
+
 	s, slot, fault := v.element()
 	if s == nil {
 		return v.without(fault, core.Reply.Null)
 	}
+
 	links := s.Index().Links(slot, nil)
 	if v.IsApplying() && !core.Affords(v.Call, linksPrice(s, len(links))) {
 		return ""
 	}
+
 	v.search.prepareSlot(s, slot)
 	found, ok := v.search.linked(v.Call, s, links)
 	m := s.Index().Options().M
 	if ok && len(found) == 0 {
+		// The search may find the element itself, which is not its own neighbour.
 		o.count = m + 1
 		found, ok = v.search.run(v.Call, s, &o)
 		found = slices.DeleteFunc(found, func(f vectors.Found) bool { return f.Slot == slot })
 		found = found[:min(len(found), m)]
 	}
+
 	if ok && core.Affords(v.Call, replySteps(s, found, &o)) {
 		v.Array(1)
 		v.replyFound(s, found, &o)

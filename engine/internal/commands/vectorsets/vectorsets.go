@@ -99,6 +99,7 @@ func (v *vectorCall) readVector(args [][]byte) (rest [][]byte, ok bool) {
 		if len(blob) == 0 || len(blob)%4 != 0 || len(blob)/4 > vectors.MaxDim {
 			return nil, false
 		}
+
 		vector := resized(&v.vector, len(blob)/4)
 		for i := range vector {
 			vector[i] = math.Float32frombits(binary.LittleEndian.Uint32(blob[4*i:]))
@@ -109,6 +110,7 @@ func (v *vectorCall) readVector(args [][]byte) (rest [][]byte, ok bool) {
 		if !ok {
 			return nil, false
 		}
+
 		vector := resized(&v.vector, dim)
 		for i := range vector {
 			if vector[i], ok = value.ParseComponent(args[2+i]); !ok {
@@ -172,6 +174,7 @@ func (v *vectorCall) parseAdd() (o vectorAdd, fault core.Error) {
 		}
 		args = args[2:]
 	}
+
 	if args, ok = v.readVector(args); !ok || o.reduce > len(v.vector) {
 		return o, errVector
 	}
@@ -179,6 +182,7 @@ func (v *vectorCall) parseAdd() (o vectorAdd, fault core.Error) {
 		return o, v.Command().ArityError()
 	}
 	o.name = args[0]
+
 	for i := 1; i < len(args); i++ {
 		switch word, hasValue := args[i], i+1 < len(args); {
 		case core.EqualFold(word, "cas"):
@@ -254,10 +258,12 @@ func cmdVadd(v *vectorCall) core.Error {
 	if fault != "" {
 		return fault
 	}
+
 	s, fault := v.set()
 	if fault != "" {
 		return fault
 	}
+
 	isNewKey := s == nil
 	if isNewKey {
 		s, fault = v.newSet(&o)
@@ -267,18 +273,21 @@ func cmdVadd(v *vectorCall) core.Error {
 	if fault != "" {
 		return fault
 	}
+
 	vector := v.vector
 	if p := s.Projection(); p != nil {
 		if vector, fault = v.project(p); fault != "" {
 			return fault
 		}
 	}
+
 	steps := len(v.vector)/componentsPerStep + len(o.attributes)/core.ElementBytes
 	moved := keptAttributeBytes(s, o.name) / core.ElementBytes
 	v.Charge(moved)
 	if !v.Fits(columnGrowth(o.attributes)) {
 		return ""
 	}
+
 	if !isNewKey {
 		s = v.edit()
 	}
@@ -293,6 +302,7 @@ func cmdVadd(v *vectorCall) core.Error {
 	if isNewKey {
 		v.PutObject(v.Args[1], value.TypeVectorSet, 0, s)
 	}
+
 	v.SetSpent(steps)
 	v.Notify(core.NotifyModule, "vadd", v.Args[1])
 	v.CountSteps(steps + moved)

@@ -205,6 +205,7 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 			return false
 		}
 	}
+
 	for j := range o.sources {
 		o.sources[j].counts = count
 	}
@@ -335,6 +336,7 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	for i := range o.sources {
 		total += o.sources[i].len()
 	}
+
 	union := c.Workspace().ZsetUnion(total)
 	did := c.CountSteps
 	lookups := core.NewTally(c)
@@ -344,11 +346,13 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 		// A member of a big sorted set must not keep the other members of a packed source alive.
 		clones := o.size.IsPriced() && total > c.Workspace().Config.Limits.ZsetMaxListpackEntries &&
 			!source.isSet && source.zset.IsPacked()
+
 		source.each(func(m value.Scored) bool {
 			c.CountSteps(2 * core.StepsFor(len(m.Member)))
 			if o.size.OnlyMeasures {
 				return o.measureInUnion(i, m, &lookups)
 			}
+
 			member, isNew := union.Add(m, did)
 			if !isNew {
 				member.Score = o.aggregate.of(member.Score, m.Score)
@@ -453,6 +457,7 @@ func cmdZintercard(c *core.Call) {
 		c.Err(core.ErrSyntax)
 		return
 	}
+
 	o := zopOptions{sources: make([]zsource, n)}
 	for i := range o.sources { // Redis looks at the keys before the options
 		if !readSource(c, &o.sources[i], c.Args[2+i]) {
@@ -463,6 +468,7 @@ func cmdZintercard(c *core.Call) {
 	if !ok || !zinter.affords(c, o.sources) {
 		return
 	}
+
 	o.bySize(c)
 	n = 0
 	o.sources[0].each(func(m value.Scored) bool {

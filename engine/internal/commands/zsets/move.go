@@ -116,6 +116,7 @@ func cmdZmovemember(c *core.Call) {
 	if nx || xx {
 		at++
 	}
+
 	n, isInt := value.ParseInt(c.Args[at+1])
 	names := c.Args[at+2:]
 	switch {
@@ -129,10 +130,12 @@ func cmdZmovemember(c *core.Call) {
 		c.Err(core.ErrSyntax)
 		return
 	}
+
 	src, dst, ok := readZmove(c)
 	if !ok {
 		return
 	}
+
 	var members []movedMember
 	seen := map[string]bool{}
 	for _, name := range names {
@@ -146,6 +149,7 @@ func cmdZmovemember(c *core.Call) {
 			members = append(members, movedMember{name, score})
 		}
 	}
+
 	if len(members) == 0 {
 		c.NullArray()
 		return

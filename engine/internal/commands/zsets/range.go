@@ -206,6 +206,7 @@ func zrangeOptions(c *core.Call, key int, z *zrange, store, free bool) (withScor
 			return false, false
 		}
 	}
+
 	if z.by == byAny {
 		z.by = byRank
 	}
@@ -227,6 +228,8 @@ func zrangeParsed(c *core.Call, key int, z zrange, store, free bool) {
 	if !ok {
 		return
 	}
+
+	// A reversed range of scores or names gives its upper bound first.
 	lower, upper := key+1, key+2
 	if z.reverse && z.by != byRank {
 		lower, upper = upper, lower
@@ -234,6 +237,7 @@ func zrangeParsed(c *core.Call, key int, z zrange, store, free bool) {
 	if !parseBounds(c, &z, lower, upper) {
 		return
 	}
+
 	s, ok := c.ReadZset(c.Args[key])
 	if !ok {
 		return
@@ -242,11 +246,13 @@ func zrangeParsed(c *core.Call, key int, z zrange, store, free bool) {
 		c.NullArray()
 		return
 	}
+
 	from, n := z.ranks(c, &s)
 	if store {
 		zrangeStore(c, &z, &s, from, n)
 		return
 	}
+
 	if c.TooSlow(n) {
 		return
 	}
@@ -256,6 +262,7 @@ func zrangeParsed(c *core.Call, key int, z zrange, store, free bool) {
 	} else {
 		c.Array(n)
 	}
+
 	s.Walk(from, n, z.reverse, withScores, func(member value.Element, score float64) {
 		if nested {
 			c.Array(2)
