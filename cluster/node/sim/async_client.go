@@ -115,6 +115,8 @@ func (t *asyncClient) Readable() {
 		if n > 0 && err == nil {
 			continue
 		}
+
+		// The handler of a reply may hang up, so the socket is compared again after each reply.
 		for t.sock == sock && len(t.in) > 0 {
 			b := bytes.NewReader(t.in)
 			r := bufio.NewReaderSize(b, 64)
@@ -127,6 +129,7 @@ func (t *asyncClient) Readable() {
 			t.in = t.in[len(t.in)-b.Len()-r.Buffered():]
 			t.of.received(v)
 		}
+
 		if err != nil && t.sock == sock {
 			t.of.dropped()
 		}

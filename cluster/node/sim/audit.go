@@ -170,6 +170,7 @@ func (c auditedCluster) Repair(node int, remedy audit.Remedy) (changed bool, err
 	default:
 		changed = f.repair(p, remedy)
 	}
+
 	if changed {
 		c.w.trace.add(p.i, "repair", "%s", remedy)
 	}

@@ -41,6 +41,7 @@ func (k *key) check() {
 			replies.WriteString(o.Reply)
 		}
 	}
+
 	var calls []*history.Call
 	for _, o := range k.ops {
 		c := o.Call
@@ -48,6 +49,7 @@ func (k *key) check() {
 		c.Client = o.by()
 		c.Unknown = o.state == unknown
 		c.Watches = o.client != nil && k.Type == history.Register && c.Kind == history.Read
+
 		unchanged := c.Reply == history.Null && c.Kind != history.Pop
 		switch {
 		case o.state == done && !o.reads() && o.traced() && !unchanged && entry == 0:
@@ -70,6 +72,7 @@ func (k *key) check() {
 		}
 		calls = append(calls, &c)
 	}
+
 	switch k.Check(calls, checkLimit) {
 	case history.Illegal:
 		w.failf("the history of group %d key %s is not linearizable:\n%s", k.checker.group, k.Name, k)

@@ -90,11 +90,13 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 		got.proposal = binary.LittleEndian.Uint64(e.Data)
 	}
 	b.w.trace.mix(e.Index<<32 ^ uint64(sum)<<8 ^ uint64(p.i))
+
 	if e.Own != nil {
 		if t := e.Own.Proposer.(*batch); t.id != got.proposal || t.p != p {
 			b.w.failf("node %d group %d: entry %d of proposal %d is given to the owner of %d", p.i, b.group, e.Index, got.proposal, t.id)
 		}
 	}
+
 	if b.isOff {
 		return
 	}
@@ -105,6 +107,7 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 		}
 		return
 	}
+
 	if was, ok := b.entries[e.Index]; ok {
 		if was.term != got.term || was.sum != got.sum || was.prev != got.prev || was.proposal != got.proposal {
 			b.w.failf("group %d: entry %d is (term %d, proposal %d, sum %08x, after %d) at node %d and (term %d, proposal %d, sum %08x, after %d) at node %d",
@@ -113,6 +116,7 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 	} else {
 		b.first(p, e, got)
 	}
+
 	if e.Own != nil {
 		b.proposals[got.proposal-1].outcome = acknowledged
 	}
@@ -224,6 +228,7 @@ func (b *stateChecker) check() {
 		if !p.used || !p.has(b.group) {
 			continue
 		}
+
 		m := p.machines[b.group]
 		if m.stray {
 			b.w.failf("group %d: node %d ends with entries that were replaced", b.group, p.i)
@@ -232,12 +237,14 @@ func (b *stateChecker) check() {
 			b.w.failf("group %d: node %d ends at entry %d of %d", b.group, p.i, m.state().Applied(), b.last)
 		}
 		b.state(p, b.last, m.hash(), "at the end")
+
 		for _, t := range p.batches {
 			if !t.done {
 				b.w.failf("group %d: the outcome of proposal %d at node %d was never reported", t.checker.group, t.id, p.i)
 			}
 		}
 	}
+
 	for i, r := range b.proposals {
 		if r.outcome == acknowledged && !r.lost && (r.index == 0 || r.index > b.last) {
 			b.w.failf("group %d: proposal %d was acknowledged and is lost", b.group, i+1)

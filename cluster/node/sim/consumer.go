@@ -115,11 +115,13 @@ func (c *consumer) note(m *machine) {
 	if ms, ok := e.Deadline(); ok && ms <= e.ClockMs() {
 		return
 	}
+
 	last, ok := lastChange(e)
 	if !ok {
 		return
 	}
 	c.noted[m.group] = m.given
+
 	var out answer
 	args := bytesOf("KEYS", "*")
 	e.View(0, engine.Lookup(args[0]), args, 0, &out, 0)
@@ -135,6 +137,7 @@ func (c *consumer) note(m *machine) {
 			}
 		}
 	}
+
 	sum := sumOf(keys)
 	if was, known := c.states[last]; known && was != sum {
 		c.w.failf("node %d: entry %d has changed keys, and the stream has no entry after %s", m.p.i, m.given, last)
@@ -178,10 +181,12 @@ func (c *consumer) ask(words ...string) {
 			c.Closed()
 		}
 	})
+
 	if c.sock != nil {
 		c.send()
 		return
 	}
+
 	p := pick(c.rand, c.w.procs...)
 	if p.node == nil || !p.member() {
 		c.again()
@@ -198,6 +203,7 @@ func (c *consumer) ask(words ...string) {
 			c.again()
 			return nil
 		}
+
 		c.sock = s
 		c.w.after(0, func() {
 			if c.attempt == attempt {
@@ -250,6 +256,7 @@ func (c *consumer) Readable() {
 			break
 		}
 	}
+
 	v, err := respclient.ReadReply(bufio.NewReader(bytes.NewReader(c.in)), 0)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF):
@@ -257,6 +264,7 @@ func (c *consumer) Readable() {
 	case err != nil:
 		c.w.failf("the consumer gets what is no reply: %v: %q", err, short(string(c.in)))
 	}
+
 	c.in = nil
 	c.w.trace.mix(uint64(len(v.Elems)))
 	if c.take(v) {
@@ -264,6 +272,7 @@ func (c *consumer) Readable() {
 	} else {
 		c.again()
 	}
+
 	if c.rand.IntN(30) == 0 {
 		c.Closed()
 	}

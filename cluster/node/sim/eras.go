@@ -28,6 +28,7 @@ func (e *era) check() error {
 	if !e.over {
 		return serial.Check(e.history)
 	}
+
 	before := slices.Clone(e.late)
 	for _, t := range e.history {
 		if t.Writes() || t.End < e.moment {
@@ -40,12 +41,15 @@ func (e *era) check() error {
 	if err := serial.Check(append(before, e.kept)); err != nil {
 		return err
 	}
+
+	// The history after the loss begins with an artificial transaction that appends all surviving elements.
 	start := &serial.Transaction{}
 	for _, op := range e.kept.Ops {
 		for _, element := range op.List {
 			start.Ops = append(start.Ops, serial.Op{Key: op.Key, Append: element})
 		}
 	}
+
 	after := append([]*serial.Transaction{start}, e.last...)
 	// Add a transaction of unknown outcome only if it took effect after the loss. Otherwise the values that it read
 	// under WATCH may be among the lost data.
@@ -86,6 +90,7 @@ func (x *transactions) left(group uint32, to uint64) *serial.Transaction {
 		if p.node == nil || p.machines[group] == nil || p.machines[group].stray || p.machines[group].state().Applied() != to {
 			continue
 		}
+
 		read := &serial.Transaction{End: serial.Never}
 		for _, key := range x.era.keys {
 			read.Ops = append(read.Ops, serial.Op{Key: key, List: strings.Fields(view(p.machines[group].state(), "LRANGE", key, "0", "-1"))[1:]})

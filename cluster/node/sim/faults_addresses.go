@@ -48,6 +48,7 @@ func (n *network) ask(from *proc, addr string, q cluster.Question, body []byte, 
 		}
 	}
 	n.w.after(dialTimeout, func() { finish(nil, errTimeout) })
+
 	for _, to := range n.w.procs {
 		if to.addr.Client() != addr {
 			continue
@@ -60,6 +61,7 @@ func (n *network) ask(from *proc, addr string, q cluster.Question, body []byte, 
 				n.w.after(n.delay(to, from), func() { finish(nil, syscall.ECONNREFUSED) })
 				return
 			}
+
 			asked := to.generation
 			to.post(func() {
 				to.node.Answer(q, body, func(reply []byte, err error) {
@@ -103,12 +105,14 @@ func restartEach(f *faults, r *rand.Rand) bool {
 	if f.w.mode == Memory && r.IntN(2) == 0 {
 		return restartVoters(f, r)
 	}
+
 	all := f.others()
 	for _, p := range all {
 		if len(f.w.votersOf(p.group())) < 3 || !p.member() || p.leaving || !p.node.MayServe() {
 			return false
 		}
 	}
+
 	f.changing++ // prevents faults that lose data during the restarts
 	f.restarting = true
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })

@@ -143,6 +143,7 @@ func misdirectWrite(f *faults, r *rand.Rand) bool {
 	if f.w.mode == Memory || p.disk.cut || p.disk.failSync || !f.mayLose(p) {
 		return false
 	}
+
 	p.fs.MisplaceNextWrite(pick[int64](r, 512, 4096, 64<<10, -512, -4096))
 	p.after(between(r, time.Millisecond, 50*time.Millisecond), func() {
 		p.crash(false)

@@ -103,6 +103,7 @@ func oldCopy(f *faults, r *rand.Rand) bool {
 	if f.w.mode == Memory || !p.member() {
 		return false
 	}
+
 	if r.IntN(2) == 0 { // isolate the node, so that the writes that it accepts cannot commit
 		wait = between(r, 50*time.Millisecond, 600*time.Millisecond)
 		f.w.load.rush(p, r, wait)
@@ -110,11 +111,13 @@ func oldCopy(f *faults, r *rand.Rand) bool {
 			f.stallBoth(p, o, wait)
 		}
 	}
+
 	f.later(wait, func() {
 		c := p.copyDisk()
 		if c == nil {
 			return
 		}
+
 		f.later(between(r, 0, 2*time.Second), func() {
 			end := f.w.now + 3*time.Second
 			f.whenTrue(func() bool { return f.w.now > end || f.mayLose(p) }, func() {
@@ -138,6 +141,7 @@ func oldVote(f *faults, r *rand.Rand) bool {
 	if f.w.mode == Memory || p == nil || !f.mayLose(p) {
 		return false
 	}
+
 	const quiet = 100 * time.Millisecond // time for all earlier writes to reach every node
 	f.w.load.hush = f.w.now + 2*quiet
 	f.alone = f.w.now + 4*time.Second
@@ -146,11 +150,13 @@ func oldVote(f *faults, r *rand.Rand) bool {
 		if c == nil || f.w.leader(1) != l {
 			return
 		}
+
 		lastOfGroup0 := func() uint64 {
 			now := p.node.Status()
 			return statusOf(&now, 0).Last
 		}
 		copied := lastOfGroup0()
+
 		for _, o := range f.others(l) {
 			f.stallBoth(o, l, between(r, time.Second, 3*time.Second))
 		}
@@ -213,6 +219,7 @@ func (f *faults) copyAll(r *rand.Rand) {
 	for _, p := range f.others() {
 		f.later(between(r, 0, window), func() { copies[p] = p.copyDisk() })
 	}
+
 	f.later(window+between(r, 0, time.Second), func() {
 		all := f.others()
 		if !joinsBetweenCopies && slices.ContainsFunc(all,
@@ -220,6 +227,7 @@ func (f *faults) copyAll(r *rand.Rand) {
 			f.whenTrue(func() bool { return oldCopies(f, r) }, func() {})
 			return
 		}
+
 		f.striking = false
 		for _, p := range all {
 			if since := p.lacksSince(); since < never {
@@ -228,7 +236,9 @@ func (f *faults) copyAll(r *rand.Rand) {
 			}
 		}
 		f.strikeAll(all)
+
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		// The second factor makes at least half of these disasters spare no disk.
 		intact := r.IntN(len(all)/2+1) * r.IntN(2)
 		for i, p := range all {
 			if c := copies[p]; i >= intact && c != nil {

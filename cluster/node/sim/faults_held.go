@@ -160,10 +160,12 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	for end := w.now + healLimit; w.now < end && !w.settled(); { // under load, followers catch up only briefly
 		w.runFor(10 * time.Millisecond)
 	}
+
 	all := slices.Clone(w.procs[:w.size])
 	if w.mode == Memory || w.shards || !w.isWhole() || !w.settled() || len(w.voters()) < 3 {
 		return
 	}
+
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	survivor, returned := all[0], all[1]
 	w.trace.add(survivor.i, "disaster", "recover one node, and start node %d with its old directory", returned.i)
@@ -175,11 +177,14 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 		p.off = false
 		disks[p] = p.fs
 	}
+
 	survivor.recoverWith(cluster.OpenCopy)
 	survivor.start("")
 	w.until("the recovered node serves", healLimit, survivor.ready)
+
 	returned.start("join")
 	w.audit(returned)
+
 	for _, p := range f.others(survivor) {
 		if p.fs == disks[p] {
 			p.wipe()

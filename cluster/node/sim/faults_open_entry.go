@@ -21,6 +21,7 @@ func cutLeaderInScript(f *faults, r *rand.Rand) bool {
 	if lagging == nil || !f.w.sessions || f.under > 0 {
 		return false
 	}
+
 	f.stallBoth(lagging, l, patience)
 	isReady := func(p *proc) bool {
 		if p.core == nil || p.node == nil || lagging.node == nil {
@@ -33,6 +34,7 @@ func cutLeaderInScript(f *faults, r *rand.Rand) bool {
 		lagging.look()
 		return p.of(sessionsGroup).First > lagging.of(sessionsGroup).Last+1
 	}
+
 	var watch func()
 	watch = func() {
 		switch {

@@ -16,11 +16,13 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 	if f.isChanging() || f.w.now < f.alone || !f.w.settled() {
 		return false
 	}
+
 	all := f.others()
 	if f.w.lists { // the survivor must be in the join list, or new nodes would not find it
 		all = f.w.procs[:f.w.size]
 	}
 	p := pick(r, all...)
+
 	f.changing++
 	f.striking = true
 	behind := between(r, 0, time.Second) * time.Duration(r.IntN(2))
@@ -29,6 +31,7 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 			f.stallFor(o, p, behind)
 		}
 	}
+
 	f.later(behind, func() {
 		f.changing--
 		f.changedAt = f.w.now
@@ -36,6 +39,7 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 		for _, o := range f.others(p) {
 			o.replaceDisk()
 		}
+
 		again := func() {
 			f.striking = false
 			for _, o := range f.others(p) {
@@ -46,6 +50,7 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 			p.recoverInMemory(again)
 			return
 		}
+
 		p.crash(r.IntN(2) == 0)
 		if p.recover() {
 			p.start("")
@@ -71,6 +76,7 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 		p.machines[group] = &machine{p: p, group: group, checker: p.w.checkers[group-1], engine: engine.New(opt)}
 		return &stopped{machine: p.machines[group]}
 	}
+
 	p.keeps(true)
 	n, left, err := open(cfg)
 	if err == nil {
@@ -78,12 +84,14 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 			err = n.Close()
 		}
 	}
+
 	p.busyUntil = p.localNow()
 	p.inTurn = false
 	p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)
 	if err != nil {
 		p.w.failf("node %d can't be recovered: %v", p.i, err)
 	}
+
 	p.keeps(false)
 	p.fs.Kill()
 	return true

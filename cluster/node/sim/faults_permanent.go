@@ -17,6 +17,7 @@ func (q *quorum) permanentFaults(p *proc) []fault {
 			return true
 		}}
 	}
+
 	kinds := []fault{
 		always("keep a node as it is", 1, func(*faults, *rand.Rand) {}),
 		always("keep a node frozen", 2, func(*faults, *rand.Rand) { p.pause(0) }),
@@ -37,11 +38,13 @@ func (q *quorum) permanentFaults(p *proc) []fault {
 			f.slowLinks(p, between(r, 50*time.Millisecond, 600*time.Millisecond), 0)
 		}),
 	}
+
 	if q.canSpare(p) {
 		kinds = append(kinds,
 			always("keep a node down", 3, func(_ *faults, r *rand.Rand) { p.crash(r.IntN(2) == 0) }),
 			always("keep a node in a crash loop", 2, func(_ *faults, r *rand.Rand) { q.crashLoop(p, r) }))
 	}
+
 	if q.w.mode != Memory && p.node != nil {
 		kinds = append(kinds,
 			always("keep a disk full", 3, func(f *faults, _ *rand.Rand) { f.fill(p, 0, 0) }),

@@ -25,6 +25,8 @@ func (w *world) normalService() liveness.Bounds {
 	return liveness.Bounds{Window: 2 * time.Second, Mean: mean, Worst: 4 * mean}
 }
 
+// checkLiveness heals only a quorum, gives other nodes permanent faults, and requires normal service from that quorum
+// (C28).
 func (w *world) checkLiveness() {
 	f := w.faults
 	r := w.rng("liveness", 0)
@@ -35,13 +37,16 @@ func (w *world) checkLiveness() {
 			f.end(l)
 		}
 	}
+
 	if r.IntN(3) == 0 && f.injectNext([]fault{farBehindKind}) { // the quorum may then need a snapshot
 		w.runFor(between(r, 200*time.Millisecond, 800*time.Millisecond))
 	}
+
 	q := newQuorum(w, r)
 	q.maintain()
 	w.runFor(between(r, 0, 200*time.Millisecond))
 	q.maintain()
+
 	for _, p := range w.procs {
 		if slices.Contains(q.rest, p) {
 			f.injectNext(q.permanentFaults(p))
@@ -49,6 +54,7 @@ func (w *world) checkLiveness() {
 			f.n++ // each node's fault keeps its number when Shrink leaves other faults out
 		}
 	}
+
 	w.load.isQuiet = true
 	w.stats.disturbed = q.awaitService()
 	w.stats.unhealed = len(f.others(q.healed...))
@@ -64,12 +70,14 @@ func (q *quorum) awaitService() time.Duration {
 	var terms []uint64
 	probes := w.startProbes(nil)
 	defer func() { probes.stop() }()
+
 	for began := w.now; ; w.runFor(lookEvery) {
 		q.watchPaths()
 		isHandoverLate := w.now-began > handoverTime
 		if q.maintain() || isHandoverLate && (w.correctClocks(q.healed...) || q.adopt(q.rightfulLeaders())) {
 			began = w.now
 		}
+
 		if voters := q.voters(); !slices.Equal(voters, served) {
 			probes.stop()
 			served = voters
@@ -79,6 +87,7 @@ func (q *quorum) awaitService() time.Duration {
 			probes.Disturb(w.now, "elections do not end: the terms with a leader were %v, and are %v", terms, now)
 			terms = now
 		}
+
 		err := probes.Check(w.now)
 		if err == nil {
 			return w.now - began - probes.Window

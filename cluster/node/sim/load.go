@@ -151,6 +151,7 @@ func (l *load) next(c *client) {
 	if l.stopped {
 		return
 	}
+
 	c.turns--
 	if c.turns <= 0 || c.p == nil || c.p.node == nil || l.progress[c.p] {
 		c.turns = 1 + c.rand.IntN(40)
@@ -161,10 +162,12 @@ func (l *load) next(c *client) {
 		l.again(c, l.w.now+time.Millisecond)
 		return
 	}
+
 	o := l.compose(c)
 	o.p = c.p
 	c.cur = o
 	l.send(o)
+
 	l.w.after(giveUpAfter, func() {
 		if c.cur == o {
 			c.cur, c.p = nil, nil
@@ -216,6 +219,7 @@ func (l *load) composeFor(s *session, i int) *op {
 			return l.named(&op{key: k, Call: history.Call{Kind: history.Exec}})
 		}
 	}
+
 	switch k := s.rand.IntN(20); {
 	case s.isShared:
 		counter := l.key(b, history.Counter, s.id%3)
@@ -274,6 +278,7 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 	if r.IntN(5) < 2 && of != history.Queue {
 		return o
 	}
+
 	switch o.Kind = pick(r, writes[of]...); o.Kind {
 	case history.Recreate:
 		if last := o.key.last; last != "" && last != history.Null {
@@ -288,6 +293,7 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 			o.Kind = history.BlockingMove
 		}
 	}
+
 	if of == history.Expiring {
 		o.TTL = time.Duration(20+r.IntN(3000)) * time.Millisecond
 		o.Arg = strings.Repeat("x", l.size(r))

@@ -64,9 +64,11 @@ func newLockers(w *world) *lockers {
 	if w.mode.loses() { // longer TTLs let locks outlast the restart after a power failure
 		l.most *= 4
 	}
+
 	if r := w.rng("lockers", 0); !w.sessions || w.source != nil || !w.mode.loses() && r.IntN(3) > 0 {
 		return l
 	}
+
 	for i := range locksCount {
 		l.locks = append(l.locks, &lock{name: fmt.Sprint("lock", i), owners: map[uint64]int{},
 			released: map[uint64]bool{}, undecided: map[uint64]int{}, freed: map[uint64]time.Duration{}})
@@ -107,6 +109,7 @@ func (l *lockers) look(m *machine) {
 	if len(l.all) == 0 || m.stray {
 		return
 	}
+
 	seen := l.seen[i]
 	lost := len(m.checker.replaced.all) != l.replaced[i]
 	if lost { // skip the older states of nodes that are still replaying the surviving entries
@@ -117,6 +120,7 @@ func (l *lockers) look(m *machine) {
 	}
 	l.seen[i] = e.Applied()
 	l.replaced[i] = len(m.checker.replaced.all)
+
 	for _, k := range l.locks {
 		token, here := l.read(e, "GET", k.name)
 		if !here {
@@ -125,6 +129,7 @@ func (l *lockers) look(m *machine) {
 		if lost {
 			l.forget(k, m.checker.replaced.last().moment)
 		}
+
 		switch {
 		case lost && k.freed[token] != 0 && k.freed[token] < m.checker.replaced.last().moment:
 			l.w.failf("after entry %d of group %d, %s has token %d, which was released", e.Applied(), m.group, k.name,
@@ -137,6 +142,7 @@ func (l *lockers) look(m *machine) {
 			l.w.failf("after entry %d of group %d, %s has token %d after %d", e.Applied(), m.group, k.name, token,
 				k.highest)
 		}
+
 		k.token = token
 		k.highest = max(k.highest, token)
 		k.lookedAt = l.w.now
@@ -188,6 +194,7 @@ func (l *lockers) cutPower(r *rand.Rand) {
 	if f.stopped || l.w.auditing || f.changing > 0 || l.w.calm > 0 || l.w.now < f.alone {
 		return
 	}
+
 	for _, p := range l.w.procs {
 		if p.node != nil {
 			p.crash(true)
@@ -247,6 +254,7 @@ func (c *locker) next() {
 		c.again(300 * time.Millisecond)
 		return
 	}
+
 	if c.sock == nil {
 		if c.l.stopped && c.token == 0 {
 			c.ended = true
@@ -257,6 +265,7 @@ func (c *locker) next() {
 			c.again(10 * time.Millisecond)
 			return
 		}
+
 		c.then(2*dialTimeout, c.next)
 		made := c.made
 		w.net.connect(w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
@@ -272,6 +281,7 @@ func (c *locker) next() {
 		})
 		return
 	}
+
 	if c.token == 0 {
 		c.lock()
 	} else {
@@ -370,6 +380,7 @@ func (c *locker) replied(text string) {
 	if asked != "LOCK" && code != "-UNCERTAIN" {
 		c.on.undecided[c.token]--
 	}
+
 	switch {
 	case text[0] == '-':
 		if c.l.w.updates && strings.HasPrefix(text, "-ERR unknown command") || code == "-UNCERTAIN" ||

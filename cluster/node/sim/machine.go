@@ -45,11 +45,14 @@ func (p *proc) connect(cfg *cluster.Config) {
 	behind := cfg.NewStateMachine
 	ready := cfg.ReadsReady
 	failed := cfg.ReadsFailed
+
 	p.limitReserve(cfg)
+	// The simulator puts a proposal ID before each batch, and the functions that inspect a batch must not see that ID.
 	cfg.MustSync = func(data []byte) bool { return engine.MustSync(data[min(proposalIDBytes, len(data)):]) }
 	if isWrite := cfg.IsClientWrite; isWrite != nil {
 		cfg.IsClientWrite = func(data []byte) bool { return isWrite(data[min(proposalIDBytes, len(data)):]) }
 	}
+
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
 		m := &machine{p: p, group: group, checker: p.w.checkers[group-1]}
 		if core != nil && group == p.group() {
@@ -60,6 +63,7 @@ func (p *proc) connect(cfg *cluster.Config) {
 		p.machines[group] = m
 		return m
 	}
+
 	cfg.ReadsReady = func(group uint32, ticket uint64) {
 		if core != nil && group == p.group() {
 			ready(group, ticket)
@@ -97,6 +101,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		m.p.chargeRequests(1)
 		m.given = e.Index
 		m.givenBytes += int64(len(data))
+
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]
 		}
@@ -106,6 +111,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 			return err
 		}
 		checkEdits()
+
 		if m.behind != nil && m.p.w.source != nil && !m.p.core.IsBehind() {
 			m.p.w.source.compare(m.p)
 		}
@@ -181,6 +187,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func() {
 		was := m.state().Applied()
 		take()
@@ -189,10 +196,12 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		m.p.w.stats.Restores++
 		m.traceCheckpoint(now)
 		m.p.w.trace.add(m.p.i, "restore", "group %d: %d -> %d", m.group, was, now)
+
 		// The state may go back only if it included entries that the cluster has lost.
 		if to, strays := m.checker.replaced.strays[m.p]; now < was && !(strays && was > to) {
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)
 		}
+
 		m.checker.restored(m.p, now)
 		m.checker.state(m.p, now, m.hash(), "restored")
 		m.checkIndexes()

@@ -200,6 +200,7 @@ func (d *dialing) knock() {
 	if d.ended || d.to.off || n.path(d.from, d.to).stalls > 0 || n.path(d.to, d.from).stalls > 0 {
 		return
 	}
+
 	d.ended = true
 	if d.to.node == nil {
 		n.w.after(n.delay(d.to, d.from), func() {
@@ -208,12 +209,14 @@ func (d *dialing) knock() {
 		})
 		return
 	}
+
 	a := &socket{net: n, p: d.from, generation: d.generation}
 	b := &socket{net: n, p: d.to, generation: d.to.generation, other: a}
 	a.other = b
 	a.arrives = a.arrive
 	b.arrives = b.arrive
 	n.sockets = append(n.sockets, a, b)
+
 	d.to.post(func() { b.user = d.accept(b); b.news() })
 	n.w.after(n.delay(d.to, d.from), func() { d.ended = false; d.finish(a, nil) })
 }
@@ -253,6 +256,7 @@ func (n *network) gone(p *proc) {
 	n.sweep()
 }
 
+// sweep forgets the closed sockets that can no longer affect their other end.
 func (n *network) sweep() {
 	live := n.sockets[:0]
 	for _, s := range n.sockets {
@@ -281,6 +285,7 @@ func (n *network) snap(a, b *proc, r *rand.Rand) {
 		if s.closed || !(s.p == a && s.other.p == b || s.p == b && s.other.p == a) {
 			continue
 		}
+
 		if k := len(s.arriving); k > 0 {
 			k = r.IntN(k)
 			s.arriving = s.arriving[:k+1]
@@ -302,6 +307,7 @@ func (n *network) describe() string {
 			}
 		}
 	}
+
 	for _, s := range n.sockets {
 		if !s.closed && (len(s.arriving) > 0 || len(s.readable) > 0 || s.full) {
 			fmt.Fprintf(&b, "connection from %d to %d: %d packets on the way, %d bytes not read", s.other.p.i, s.p.i, len(s.arriving), len(s.readable))
@@ -359,6 +365,7 @@ func (s *socket) arrive() {
 	if n.path(s.other.p, s.p).stalls > 0 || s.p.off {
 		return
 	}
+
 	for len(s.arriving) > 0 && s.arriving[0].at <= n.w.now {
 		k := s.arriving[0]
 		s.arriving = slices.Delete(s.arriving, 0, 1)
@@ -368,12 +375,14 @@ func (s *socket) arrive() {
 			}
 			continue
 		}
+
 		n.w.trace.mix(uint64(n.w.now) ^ uint64(s.p.i)<<56 ^ uint64(crc32.ChecksumIEEE(k.data))<<8)
 		if len(s.readable) == 0 {
 			s.readable = k.data
 		} else {
 			s.readable = append(s.readable, k.data...)
 		}
+
 		s.eof = s.eof || k.fin
 		if k.rst {
 			s.reset = true

@@ -20,6 +20,7 @@ func (x *once) use(o *op) {
 	if x.id == "" || o.reads() || o.Kind == history.Exec || o.Kind == history.BlockingPop || o.Kind == history.BlockingMove || o.session.rand.IntN(3) > 0 {
 		return
 	}
+
 	x.number++
 	o.once = []string{"ONCE", x.id, fmt.Sprint(x.number)}
 }

@@ -156,6 +156,8 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	multi, cmds := o.commands()
 	out := history.ReplyText(v)
 	code, _, _ := strings.Cut(out, " ")
+
+	// sure is true if the reply proves that this attempt had no effect.
 	sure := false
 	for _, s := range notApplied {
 		sure = sure || code == s
@@ -166,6 +168,8 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		sure = true
 		w.stats.Killed++
 	}
+
+	// In a transaction, MULTI, EXEC and ONCE each add a reply to those of the commands.
 	parts := len(cmds) + 2
 	if multi && o.once != nil {
 		parts++
@@ -178,11 +182,13 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		}
 		return false
 	}
+
 	sure = o.session.abortsAfterWatch(o, v, multi) || sure
 	if o.begins && !v.IsError() {
 		o.session.once.id, o.session.once.number = out, 0
 		o.Arg = out
 	}
+
 	switch {
 	case o.once != nil && (askedAgain[code] || code == "-EXECABORT" && !strings.Contains(out, "OOM") || sure && o.Seq == 0):
 		if sure && o.load.stopped { // stop retrying, because the memory may stay full
@@ -213,10 +219,12 @@ func (o *op) answered(out string, at time.Duration) {
 	if o.state == done || o.state == void {
 		w.failf("node %d answers %v twice", o.p.i, o)
 	}
+
 	o.state = done
 	o.Reply = out
 	o.End = at
 	w.trace.text(out)
+
 	if o.reads() {
 		if o.key != nil {
 			o.key.checker.served(o)
@@ -231,6 +239,7 @@ func (o *op) answered(out string, at time.Duration) {
 			o.load.progress[o.p] = true
 		}
 	}
+
 	switch {
 	case o.key == nil:
 	case o.Kind == history.Watch:

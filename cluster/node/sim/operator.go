@@ -34,6 +34,7 @@ func (w *world) operate() {
 			p.wipe()
 		}
 	}
+
 	switch f := w.faults; {
 	case f.stopped:
 		w.promote()
@@ -196,6 +197,8 @@ func (w *world) settled() bool {
 	return true
 }
 
+// groupSettled reports whether a group, as its leader l sees it, has exactly the members with the sorted IDs ids and
+// the right number of voters, and whether all its nodes have applied the same entries.
 func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 	g := l.of(id)
 	var members []string
@@ -212,9 +215,11 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 		}
 	}
 	slices.Sort(members)
+
 	if want = min(want, 5); want%2 == 0 {
 		want--
 	}
+
 	voters := 0
 	for _, m := range g.Members {
 		if m.Voter {
@@ -224,9 +229,11 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 			return false
 		}
 	}
+
 	if !slices.Equal(members, ids) || len(g.Members) != len(ids) || voters < want || voters > want && !w.votesGiven() {
 		return false
 	}
+
 	for _, p := range w.procs {
 		if p.used && p.has(id) && p.of(id).Applied != g.Applied {
 			return false
@@ -252,6 +259,7 @@ func (w *world) describe() string {
 			fmt.Fprintf(&s, "node %d: down, off %v\n", p.i, p.off)
 			continue
 		}
+
 		st := p.node.Status()
 		fmt.Fprintf(&s, "node %d: id %.8s number %d paused %d joining %v removed %v ready %v full %v, %d members\n",
 			p.i, st.NodeID, st.Number, p.paused, st.Joining, st.Removed, st.Ready, st.NoSpace, len(st.Members))
@@ -265,6 +273,7 @@ func (w *world) describe() string {
 					e.IsHere(0), e.LastMove(0), p.node.Places().ShardOf(0), p.node.Places().PlacedBy(0), p.node.Places().Moves(), p.node.Places().Kept(), e.Followed())
 			}
 		}
+
 		for _, g := range st.Groups {
 			fmt.Fprintf(&s, "  group %d: %s term %d leader %d commit %d applied %d log %d..%d snapshot %d:", g.Group, g.Role, g.Term, g.Leader, g.Commit, g.Applied, g.First, g.Last, g.SnapshotIndex)
 			for _, m := range g.Members {
@@ -279,6 +288,7 @@ func (w *world) describe() string {
 			s.WriteString("\n")
 		}
 	}
+
 	s.WriteString(w.net.describe())
 	return s.String()
 }

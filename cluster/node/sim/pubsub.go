@@ -17,6 +17,7 @@ func init() {
 		if !w.sessions || w.rng("audience", 0).IntN(2) == 0 {
 			return nil
 		}
+
 		x := &audience{w: w, byText: map[string]*published{}}
 		logIsKept := w.mode == Always && !w.mixed && !w.updates && !w.disaster && w.source == nil
 		for i := range 2 {
@@ -25,6 +26,7 @@ func init() {
 			c.of = c
 			x.publishers = append(x.publishers, c)
 		}
+
 		for i := range 4 {
 			c := &subscriber{x: x, asyncClient: asyncClient{w: w, rand: w.rng("subscriber", i)}}
 			c.of = c

@@ -114,6 +114,7 @@ func (x *queues) check() {
 				isPostponed = e.ClockMs() > l.instant().UnixMs+engine.ReceiptTimeoutMs
 				return isPostponed
 			}
+
 			names := view(e, "LRANGE", jobList, "0", "-1") + " " + view(e, "ZRANGE", jobSet, "0", "-1")
 			for name := range strings.FieldsSeq(names) {
 				queued[name] = true
@@ -121,6 +122,7 @@ func (x *queues) check() {
 		}
 		return true
 	})
+
 	protected, repeats := 0, 0
 	for _, j := range x.jobs {
 		deliveries := j.received
@@ -128,6 +130,7 @@ func (x *queues) check() {
 			deliveries++
 		}
 		repeats += max(deliveries-1, 0)
+
 		switch {
 		case j.isDoubted || isPostponed:
 		case deliveries > 1 && !w.returnsPops:

@@ -18,6 +18,7 @@ func init() {
 		if !w.sessions || w.source != nil || w.shards || w.rng("departures", 0).IntN(2) == 0 {
 			return nil
 		}
+
 		x := &departures{w: w}
 		x.pusher = userConn{asyncClient{w: w, rand: w.rng("departures", 1)}, x.received, x.restart}
 		x.worker = userConn{asyncClient{w: w, rand: w.rng("departures", 2)}, x.received, x.restart}

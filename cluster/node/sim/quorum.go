@@ -149,6 +149,7 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 		if !slices.Contains(q.rest, l) || w.net.areGood(l, q.healed...) {
 			continue
 		}
+
 		good := 0
 		isSlow := false
 		hasSuccessor := false
@@ -160,6 +161,7 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 				hasSuccessor = hasSuccessor || isHealed && w.net.areGood(p, w.load.procs()...)
 			}
 		}
+
 		if good > len(voters)/2 && (isSlow || !hasSuccessor) {
 			numbers = append(numbers, l.stats.Number)
 		}

@@ -85,13 +85,16 @@ func (c *ranger) compare(before, after map[string]string) {
 		} else if strings.HasPrefix(key, "lock") { // another client may have acquired the lock meanwhile
 			value = before[key]
 		}
+
 		if was, known := before[key]; !known || was != value || count > 0 && (key > last) == reverse {
 			c.w.failf("node %d replies to %q with %q after %q, which is not so", c.p.i, c.args, key, last)
 		}
+
 		last = key
 		seen[key] = true
 		count++
 	}
+
 	limit, _ := strconv.Atoi(c.args[5])
 	for key := range after {
 		if !seen[key] && (count < limit || (key > last) == reverse) {

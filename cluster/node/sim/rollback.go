@@ -102,6 +102,7 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 					lost++
 				}
 			}
+
 			most = max(most, lack)
 			if lack > b.voters/2 && lost > 0 {
 				moment = min(moment, act)
@@ -111,6 +112,7 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 			}
 		}
 	}
+
 	if most <= b.voters/2 {
 		b.w.failf("group %d: entry %d, applied at %v, is lost, though at most %d of %d voters lacked it at one time",
 			b.group, index, at, most, b.voters)
@@ -167,6 +169,7 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 		}
 		return true
 	}
+
 	if ok && was.term != e.Term || !ok && got.prev < b.last {
 		elected := b.elected(p)
 		if m.stray = elected <= b.replaced.led && p != b.replaced.kept; m.stray {
@@ -177,6 +180,7 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 		b.replace(p, got.prev)
 		b.replaced.led = max(b.replaced.led, elected)
 	}
+
 	b.checkGapMarker(p, e)
 	delete(b.replaced.strays, p)
 	return false
@@ -214,9 +218,11 @@ func (b *stateChecker) replace(p *proc, to uint64) {
 		delete(b.entries, i)
 		delete(b.states, i)
 	}
+
 	b.w.trace.add(p.i, "replace", "group %d: entries %d to %d", b.group, to+1, b.last)
 	b.last, b.lastMs, b.lastTerm = to, b.entries[to].ms, b.entries[to].term
 	b.replaced.all = append(b.replaced.all, r)
+
 	for _, q := range b.w.procs {
 		switch {
 		case q.node == nil:
@@ -226,6 +232,7 @@ func (b *stateChecker) replace(p *proc, to uint64) {
 			b.replaced.mayStray(q, to)
 		}
 	}
+
 	b.w.load.retireKeys()
 	for _, a := range b.w.witnesses() {
 		a.cut(b.group, to)

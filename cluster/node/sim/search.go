@@ -17,6 +17,7 @@ func init() {
 		if r := w.rng("searchers", 0); !w.sessions || w.source != nil || !w.shards && r.IntN(2) == 0 {
 			return nil
 		}
+
 		x := &searchers{w: w, history: documents.History{Cut: w.cuts, Aggregates: !w.updates}}
 		for i := range searchersCount {
 			c := &searcher{x: x, asyncClient: asyncClient{w: w, rand: w.rng("searcher", i)}}
@@ -131,11 +132,13 @@ func (c *searcher) received(v respclient.Value) {
 		}
 		return
 	}
+
 	c.asked = nil
 	c.w.trace.mix(uint64(len(v.Elems)))
 	if c.w.updates && len(v.Elems) > 0 && strings.HasPrefix(v.Elems[0].Str, "ERR unknown command") {
 		v = v.Elems[0] // the node supports the query, but the cluster's feature level does not yet
 	}
+
 	switch code, _, _ := strings.Cut("-"+v.Str, " "); {
 	case r.HasCursor() && c.rand.IntN(8) == 0: // the reply is lost with its connection, and the client asks again
 		c.asked = r

@@ -33,8 +33,11 @@ func Seeds(opt Options, n, shrink int, each func(Options, Result) (more bool)) T
 	next, end := opt.Seed, opt.Seed+uint64(n)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
+
+	// Each setter returns the previous value, which the deferred call restores. A negative limit only reads the limit.
 	defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), int64(runtime.GOMAXPROCS(0))*heapMax)))
+
 	began := time.Now()
 	for range min(runtime.GOMAXPROCS(0), n) {
 		wg.Go(func() {
@@ -49,6 +52,7 @@ func Seeds(opt Options, n, shrink int, each func(Options, Result) (more bool)) T
 				if r.Err != nil && shrink > 0 {
 					opt, r = Shrink(opt, r, shrink)
 				}
+
 				mu.Lock()
 				total.add(r)
 				if !each(opt, r) {
@@ -57,6 +61,7 @@ func Seeds(opt Options, n, shrink int, each func(Options, Result) (more bool)) T
 			}
 		})
 	}
+
 	wg.Wait()
 	total.Took = time.Since(began)
 	return total

@@ -32,6 +32,7 @@ func newCore(p *proc) *node.Core {
 			background = p.inTask
 			batchMax = 0
 		}
+
 		c, err = node.NewCore(node.CoreOptions{
 			Background: background, Wait: p.Wait, Simulated: true,
 			Config: cfg, Log: p.w.trace.logger(p.i), Rand: p.w.rng("sessions", p.i<<20+p.generation), Now: p.instant(), Propose: p.relay, BatchMax: batchMax, Level: p.level,
@@ -46,6 +47,7 @@ func newCore(p *proc) *node.Core {
 			return c
 		}
 	}
+
 	p.w.failf("node %d: %v", p.i, err)
 	return nil
 }
@@ -101,6 +103,7 @@ func (s *session) next() {
 	if s.sock != nil && (over || s.turns <= 0 || s.l.progress[s.p]) {
 		s.drop()
 	}
+
 	switch {
 	case over:
 	case s.sock != nil:
@@ -116,6 +119,7 @@ func (s *session) connect() {
 		s.again(time.Millisecond)
 		return
 	}
+
 	s.made++
 	made := s.made
 	s.l.w.net.connect(s.l.w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
@@ -129,6 +133,7 @@ func (s *session) connect() {
 			s.again(time.Millisecond)
 			return nil
 		}
+
 		s.p, s.sock = p, sock
 		s.turns = 1 + s.rand.IntN(40)
 		if s.id%2 == 1 && s.fixed == nil { // In an outage, a library gets closes where other clients get errors.
@@ -145,6 +150,7 @@ func (s *session) talk() {
 	if s.sock == nil || len(s.queue) > 0 {
 		return
 	}
+
 	s.turns--
 	s.made++
 	made := s.made
@@ -154,6 +160,7 @@ func (s *session) talk() {
 		s.again(0)
 		return
 	}
+
 	more, within := 4, 400*time.Millisecond
 	if s.l.w.now < s.l.crowd {
 		more, within = 1, 150*time.Millisecond
@@ -172,6 +179,7 @@ func (s *session) talk() {
 	case s.rand.IntN(more) == 0 && s.fixed == nil:
 		s.askMore(within)
 	}
+
 	since := s.l.w.now
 	waited := false
 	// Sample before the timeout too, because the reply to a blocked call may be in flight at the timeout.
@@ -208,6 +216,7 @@ func (s *session) ask(first, n int) {
 			n = 1 // its EXEC
 		}
 	}
+
 	if first == 0 {
 		s.askAgain()
 	}
@@ -218,11 +227,13 @@ func (s *session) ask(first, n int) {
 		o.Begin = s.l.w.now
 		s.seq++
 		o.Seq = s.seq
+
 		s.l.open++
 		s.l.asked++
 		if o.key != nil {
 			o.key.ops = append(o.key.ops, o)
 		}
+
 		s.once.use(o)
 		s.queue = append(s.queue, o)
 		s.out = o.request(s.out)

@@ -101,6 +101,7 @@ func (w *world) startMoves() {
 	if !w.shards {
 		return
 	}
+
 	r := w.rng("moves", 0)
 	cutAt := w.now + between(r, 0, w.opt.Faulty)
 	var next func()
@@ -148,6 +149,7 @@ func (w *world) endMoves() {
 	if !w.shards {
 		return
 	}
+
 	w.until("nothing moves", settleLimit, func() bool {
 		for _, p := range w.procs {
 			if !p.used {
@@ -165,6 +167,7 @@ func (w *world) endMoves() {
 		}
 		return !slices.ContainsFunc(w.checkers, func(b *stateChecker) bool { return w.leader(b.group) == nil })
 	})
+
 	owned := uint64(0)
 	for _, b := range w.checkers {
 		owned |= partsOf(w.leader(b.group).core.State())

@@ -12,12 +12,14 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 	if skip == nil {
 		skip = map[int]bool{}
 	}
+
 	var left []int
 	for id := 1; id <= failed.FaultsMax; id++ {
 		if !skip[id] {
 			left = append(left, id)
 		}
 	}
+
 	for part := max(len(left)/2, 1); len(left) > 0; part = max(part/2, 1) {
 		fewer := false
 		for from := 0; from < len(left); {
@@ -27,6 +29,7 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 			for _, id := range left[from:to] {
 				try.Skip[id] = true
 			}
+
 			runs--
 			if runs < 0 {
 				return opt, failed
@@ -36,18 +39,21 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 				from = to
 				continue
 			}
+
 			// skipping a long fault makes time for new faults
 			for id := failed.FaultsMax + 1; id <= res.FaultsMax; id++ {
 				if !try.Skip[id] && !slices.Contains(left, id) {
 					left = append(left, id)
 				}
 			}
+
 			opt = try
 			failed = res
 			skip = try.Skip
 			fewer = true
 			left = append(left[:from:from], left[to:]...)
 		}
+
 		if part == 1 && !fewer {
 			break
 		}

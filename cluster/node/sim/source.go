@@ -260,6 +260,7 @@ func (w *world) follow() {
 	w.faults.start()
 	w.order("REPLICAOF", "source", "6379")
 	w.runFor(w.opt.Faulty / 2)
+
 	w.faults.stop()
 	s.steady = true
 	s.stalled = 0
@@ -269,6 +270,7 @@ func (w *world) follow() {
 		w.order("REPLICAOF", "source", "6379")
 	}
 	w.until("the link is up", settleLimit, s.isFollowed)
+
 	s.stop()
 	if p := w.leader(sessionsGroup); s.rand.IntN(2) == 0 && w.faults.mayDie(p) {
 		w.after(between(s.rand, 0, 100*time.Millisecond), func() {
@@ -278,9 +280,11 @@ func (w *world) follow() {
 	} else if s.rand.IntN(2) == 0 {
 		w.after(between(s.rand, 0, 20*time.Millisecond), s.breakConns)
 	}
+
 	w.order("REPLICAOF", "NO", "ONE")
 	w.runFor(100 * time.Millisecond)
 	w.until("all have caught up after REPLICAOF NO ONE", settleLimit, func() bool { return w.settled() && w.level() })
+
 	for _, p := range w.procs {
 		if !p.used {
 			continue
@@ -323,11 +327,13 @@ func (o *order) ask() {
 		}
 	}
 	o.w.after(20*time.Second, again)
+
 	p := pick(o.rand, o.w.procs...)
 	if p.node == nil || !p.member() {
 		o.w.after(50*time.Millisecond, again)
 		return
 	}
+
 	o.w.net.connect(o.w.outside, p, p.acceptClient, func(s *socket, err error) socketHandler {
 		if err != nil || o.attempt != attempt {
 			o.w.after(50*time.Millisecond, again)
@@ -407,6 +413,7 @@ func (s *source) dial(p *proc, id string, offset int64) *sourceConn {
 		if _, err := state.WriteRDB(&file, false); err != nil {
 			s.w.failf("the source: %v", err)
 		}
+
 		c.full = true
 		c.file = file.Bytes()
 		c.offset = s.offset
@@ -416,6 +423,7 @@ func (s *source) dial(p *proc, id string, offset int64) *sourceConn {
 			c.offset = s.offset
 		}
 	}
+
 	s.w.trace.add(p.i, "source", "a connection from %d of %.9s on, full %v", offset, id, c.full)
 	s.conns = append(s.conns, c)
 	return c

@@ -37,6 +37,7 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 			replies = append(replies, o.core.Server().NodeStatus())
 		}
 	}
+
 	var v respclient.Value
 	for _, fields := range p.core.Server().ClusterStatus(replies) {
 		var m respclient.Value
@@ -49,6 +50,7 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 	if err != nil {
 		w.failf("node %d: its status can't be read: %v", p.i, err)
 	}
+
 	r := health.Judge(nodes)
 	r.Troubles = slices.DeleteFunc(r.Troubles, w.isExplained)
 	return r, nodes
@@ -85,6 +87,7 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 		}) {
 		return false
 	}
+
 	says, nodes := f.w.judge(by)
 	// Unlike the real command, judge neither needs a running event loop nor waits for a silent node. The asked node may
 	// therefore not have noticed yet that a silent member has lost its disk, which ending the faults cannot undo.
@@ -95,6 +98,7 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	if says.MayFail < 1 || slices.ContainsFunc(nodes, isGoneUnnoticed) {
 		return false
 	}
+
 	up := slices.DeleteFunc(f.others(), func(p *proc) bool {
 		return !p.member() || !slices.ContainsFunc(nodes,
 			func(n health.Node) bool { return n.ID == p.stats.NodeID && n.State == health.Up })
@@ -103,6 +107,7 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 		return false
 	}
 	dies := pick(r, up...)
+
 	f.endAll()
 	for _, p := range f.others() {
 		p.paused = 0
@@ -114,6 +119,7 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	dies.crash(r.IntN(2) == 0)
 	f.w.load.since = f.w.now
 	f.w.load.progress = map[*proc]bool{}
+
 	f.awaitOthers(dies, f.w.now+claimLimit, says, func() {
 		f.changing--
 		f.changedAt = f.w.now
@@ -175,6 +181,7 @@ func (w *world) checkFindings(p *proc, said health.Report, nodes []health.Node) 
 			w.failf("C33: the status of node %d lists a former member without an ID: %+v", p.i, n)
 		}
 	}
+
 	for _, t := range said.Troubles {
 		if !w.mayCause(t.Kind) {
 			w.failf("C33: node %d reports a fault that was not injected: %+v\n%s", p.i, t, w.describe())

@@ -185,6 +185,7 @@ func (c *transactor) next() {
 		c.again(0)
 		return
 	}
+
 	c.turns--
 	switch {
 	case c.watched != nil:
@@ -205,6 +206,7 @@ func (c *transactor) next() {
 	default:
 		c.transact(pick(c.rand, 1, 1, 1, 2, 3, 6))
 	}
+
 	if c.sock != nil && len(c.queue) > 0 {
 		c.then(giveUpAfter+between(c.rand, 0, 2*time.Second), c.dropped)
 	}
@@ -336,6 +338,7 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 	if t.form == serial.Block && t.once == nil && len(v.Elems) == len(t.Ops)-t.Watched && t.dropKilled(&v) {
 		text = history.ReplyText(v)
 	}
+
 	switch refused := isRefusal(text); {
 	case t.once != nil && (strings.HasPrefix(text, "-UNCERTAIN") || refused && t.doubted):
 		t.doubted = true
@@ -353,6 +356,7 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 			c.w.failf("node %d replies to %q: %v", c.p.i, t.commands, err)
 		}
 	}
+
 	c.over(t)
 	if c.watched != nil {
 		if t.Outcome != serial.Done {

@@ -69,6 +69,7 @@ func (w *world) update(r *rand.Rand) {
 	if !f.mayDie(p) {
 		return
 	}
+
 	lowest := w.lowestLevel(p)
 	if p.level < lowest && r.IntN(2) == 0 && f.mayLose(p) {
 		// The feature level must rise once this last old node has left all groups.
@@ -77,6 +78,7 @@ func (w *world) update(r *rand.Rand) {
 		f.change(via, func(done func(error)) { via.node.RemoveMember(id, done) })
 		return
 	}
+
 	switch {
 	case p.level < engine.Level && (p.level <= lowest || r.IntN(2) == 0):
 		p.level += 1 + r.IntN(engine.Level-p.level)
@@ -85,6 +87,7 @@ func (w *world) update(r *rand.Rand) {
 	default:
 		return
 	}
+
 	w.stats.Updates++
 	w.trace.add(p.i, "update", "to level %d", p.level)
 	f.changing++ // another old node must stay until all nodes know this node's new version

@@ -115,6 +115,7 @@ func (c change) plant(dir, mistake string, bodies, changed map[string]string) er
 	}
 	function := regexp.MustCompile(`(?s)(\nfunc ` + receiver + name + `\([^\n]*\{\n)(.*?\n)\}\n`)
 	text := regexp.MustCompile(strings.Join(strings.Fields(regexp.QuoteMeta(c.text)), `\s+`))
+
 	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return err
@@ -128,6 +129,7 @@ func (c change) plant(dir, mistake string, bodies, changed map[string]string) er
 		if found == nil || strings.HasSuffix(path, "_test.go") {
 			continue
 		}
+
 		head, body := found[1], found[2]
 		before, again := bodies[path+head]
 		if !again {
@@ -138,6 +140,8 @@ func (c change) plant(dir, mistake string, bodies, changed map[string]string) er
 		}
 		after := text.ReplaceAllLiteralString(before, c.mistake)
 		bodies[path+head] = after
+
+		// The function becomes a chain of if and else, with one branch for each mistake and the original body last.
 		choice := fmt.Sprintf("if plantedMistake == %q {", mistake)
 		planted := cmp.Or(changed[path], string(source))
 		if again {

@@ -66,6 +66,7 @@ func (a *Account) Check() error {
 		if a.Versions[r.After].Acknowledged != Never {
 			first = max(first, r.After)
 		}
+
 		if r.Allowed && !a.hasLoggedIn(r) {
 			return fmt.Errorf("%s has a session by a revoked password: %+v", a.Name, r)
 		}
@@ -75,6 +76,7 @@ func (a *Account) Check() error {
 			}
 			continue
 		}
+
 		agrees := func(v Version) bool { return a.allows(v, r) == r.Allowed }
 		if !slices.ContainsFunc(a.Versions[first:last+1], agrees) {
 			return fmt.Errorf("%s is judged by outdated users: %+v, but the user had the versions %d to %d, from %+v",

@@ -127,6 +127,7 @@ func (x *Administrator) change(a *account) {
 	if !a.last().Exists { // with the same permissions as before, so that only its identity differs
 		v.Exists, v.Born = true, n
 	}
+
 	command := []string{"ACL", "DELUSER", a.Name}
 	if v.Exists {
 		command = []string{"ACL", "SETUSER", a.Name, "reset", "on", ">" + password(n), "~" + v.Prefix + "*", "+@all"}
@@ -138,6 +139,7 @@ func (x *Administrator) change(a *account) {
 	if a.last().Exists && x.rand.IntN(2) == 0 { // wakes BLPOP calls that blocked before the change
 		commands = append(commands, []string{"RPUSH", a.last().Prefix + "jobs", fmt.Sprint(n)})
 	}
+
 	a.Versions = append(a.Versions, v)
 	x.replies = len(commands)
 	x.Then(giveUpAfter, x.dropped)

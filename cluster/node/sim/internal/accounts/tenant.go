@@ -122,6 +122,7 @@ func (c *tenant) received(v client.Value) {
 	r := c.request
 	r.Replied = c.cluster.Now()
 	r.Allowed = !isDenial(v)
+
 	switch {
 	case v.IsError() && r.Allowed: // the error says nothing about permissions
 		if c.replies > 0 || r.Command == Login || c.rand.IntN(20) == 0 {
@@ -142,6 +143,7 @@ func (c *tenant) received(v client.Value) {
 			c.cluster.Failf("node %d replies to BLPOP with %q, which nobody has pushed", c.node(), v.Elems[1].Str)
 		}
 	}
+
 	if r.Command != Login || !r.Allowed {
 		c.account.Requests = append(c.account.Requests, r)
 	}
