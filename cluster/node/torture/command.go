@@ -39,6 +39,7 @@ func Command(args []string) int {
 	sims := flags.Int("sim", 0, "simulate this many seeds, starting at --seed or 1; only --mode also applies")
 	flags.TextVar(&opt.Mode, "mode", sim.Any, "durability: always, everysec, no (as in appendfsync), memory or any")
 	keep := flags.Bool("keep", false, "keep the directory even after PASS")
+
 	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
 		return code
 	}
@@ -46,16 +47,19 @@ func Command(args []string) int {
 		printFaults()
 		return 0
 	}
+
 	if opt.Nodes != 3 && opt.Nodes != 5 || opt.Rate < 1 ||
 		opt.Shards < 1 || opt.Shards > 2 || opt.Shards == 2 && opt.Netns || *sims < 0 {
 		fmt.Fprintln(os.Stderr,
 			"foxtail torture: --nodes must be 3 or 5, --shards 1 or 2 (only 1 with --netns), and --rate above 0")
 		return access.ExitUsage
 	}
+
 	if *sims > 0 {
 		access.WarnOfUnused(flags, "with --sim", "time", "nodes", "shards", "rate", "dir", "faults", "netns", "keep")
 		return simulate(sim.Options{Seed: max(opt.Seed, 1), Mode: opt.Mode}, *sims)
 	}
+
 	if *names != "" {
 		opt.Faults = strings.Split(*names, ",")
 	}
@@ -65,6 +69,7 @@ func Command(args []string) int {
 			return access.ExitUsage
 		}
 	}
+
 	if opt.Seed == 0 {
 		opt.Seed = uint64(time.Now().UnixNano() % 1e9)
 	}
@@ -74,12 +79,14 @@ func Command(args []string) int {
 			return 2
 		}
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := opt.prepare(); err != nil {
 		fmt.Fprintln(os.Stderr, "foxtail torture:", err)
 		return 2
 	}
+
 	fmt.Printf("foxtail torture: seed %d, %d nodes, %v, in %s\n", opt.Seed, opt.Nodes, opt.Time, opt.Dir)
 	repeat := opt.command()
 	err := Run(ctx, opt)
@@ -87,6 +94,7 @@ func Command(args []string) int {
 		fmt.Printf("\n%v\n\nFAIL         data and logs are in %s\nagain        %s\n", err, opt.Dir, repeat)
 		return 1
 	}
+
 	fmt.Printf("PASS\nagain        %s\n", repeat)
 	if *keep {
 		fmt.Println("data and logs are in", opt.Dir)

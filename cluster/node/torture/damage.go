@@ -86,12 +86,15 @@ func (s *step) flip(n *process.Node) (name string, at int, err error) {
 	if err != nil || len(segments) == 0 {
 		return "", 0, fmt.Errorf("%s: %d segments: %w", n.Dir, len(segments), err)
 	}
+
 	for range 100 {
 		path := segments[s.rng.IntN(len(segments))]
 		b, err := os.ReadFile(path)
 		if err != nil {
 			return "", 0, err
 		}
+
+		// The random shift favors the start of the segment, because the end may be unused.
 		at := s.rng.IntN(max(len(b)>>s.rng.IntN(12), 1))
 		bit := byte(1) << s.rng.IntN(8)
 		b[at] ^= bit
@@ -101,6 +104,7 @@ func (s *step) flip(n *process.Node) (name string, at int, err error) {
 		if _, err := s.check(n); err != nil {
 			return filepath.Base(path), at, nil
 		}
+
 		b[at] ^= bit
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			return "", 0, err

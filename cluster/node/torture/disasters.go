@@ -38,6 +38,7 @@ func (s *step) runDisaster(disaster func() error) error {
 	}); err != nil {
 		return err
 	}
+
 	s.load.Stop()
 	s.idle = true
 	if err := s.load.Verify(s.nodes[s.rng.IntN(len(s.nodes))].Addr()); err != nil {
@@ -48,18 +49,21 @@ func (s *step) runDisaster(disaster func() error) error {
 		return bad
 	}
 	fmt.Fprintf(s.opt.Out, "\nbefore a disaster:\n%v\n\n", report)
+
 	if err := disaster(); err != nil {
 		return err
 	}
 	if err := s.waitReady(); err != nil {
 		return err
 	}
+
 	if err := s.nodes[0].WaitFor("FLUSHALL", func() error {
 		_, err := process.Ask(s.nodes[0].Addr(), "FLUSHALL")
 		return err
 	}); err != nil {
 		return err
 	}
+
 	s.lives++
 	s.startLoad()
 	s.idle = false
@@ -82,12 +86,14 @@ func oldCopies(s *step, _ int) error {
 		}
 		time.Sleep(s.ms(0, 1000)) // each copy is taken at a different time
 	}
+
 	intact := s.rng.IntN(2) * s.rng.IntN(len(order)/2+1)
 	s.note("of all but %d nodes", intact)
 	return s.runDisaster(func() error {
 		if err := each(order, func(i int) error { return s.nodes[i].Kill() }); err != nil {
 			return err
 		}
+
 		s.rng.Shuffle(len(order), func(i, k int) { order[i], order[k] = order[k], order[i] })
 		for k, i := range order {
 			var err error
@@ -101,6 +107,7 @@ func oldCopies(s *step, _ int) error {
 				return err
 			}
 		}
+
 		return each(order, func(i int) error {
 			time.Sleep(s.ms(0, 800)) // stagger the starts, so that later nodes find a running cluster
 			return s.nodes[i].Launch()

@@ -117,9 +117,11 @@ func oldCopy(s *step, i int) error {
 	if err := errors.Join(n.Launch(), n.WaitReady()); err != nil {
 		return err
 	}
+
 	age := s.ms(0, 3000)
 	s.note("%v old", age)
 	time.Sleep(age) // the copy becomes outdated meanwhile
+
 	if err := n.Kill(); err != nil {
 		return err
 	}
@@ -130,6 +132,7 @@ func oldCopy(s *step, i int) error {
 			}
 		}
 	}
+
 	if err := errors.Join(os.RemoveAll(n.Dir), os.Rename(saved, n.Dir)); err != nil {
 		return err
 	}
@@ -142,6 +145,7 @@ func remove(s *step, i int) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range members {
 		if m.Addr == s.nodes[i].Addr() {
 			_, err = process.Ask(other.Addr(), "RAFT", "SERVER", "REMOVE", m.ID)
@@ -150,6 +154,7 @@ func remove(s *step, i int) error {
 	if unlessBusy(err) != nil {
 		return err
 	}
+
 	// After -UNCERTAIN the removal continues.
 	if err := process.Until("the removal", func() error {
 		members, err := other.Members()
@@ -160,6 +165,7 @@ func remove(s *step, i int) error {
 	}); err != nil {
 		return err
 	}
+
 	if s.nodes[i].Running() {
 		return wipe(s, i)
 	}

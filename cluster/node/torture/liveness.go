@@ -86,18 +86,23 @@ func (s *step) checkLiveness(ctx context.Context, faulty int, normal time.Durati
 		defer p.close()
 		clients[p] = watch.Add(0, "the client at "+n.Name)
 	}
+
 	for local := time.Duration(0); ctx.Err() == nil; sleep(ctx, probePause) {
 		for p, client := range clients {
+			// local is a moving average of the time for ECHO, which needs no other node. The bounds therefore grow on a
+			// busy machine.
 			sent := time.Now()
 			if p.do("ECHO", "") == nil {
 				local += (time.Since(sent) - local) / 4
 			}
 			mean := latencyFloor + slowdownMax*normal + localRequests*local
 			watch.Bounds = liveness.Bounds{Window: livenessWindow, Mean: mean, Worst: worstFactor * mean}
+
 			client.Sent(time.Since(began))
 			err := p.writeAndRead()
 			client.Done(time.Since(began), err)
 		}
+
 		switch err := watch.Check(time.Since(began)); {
 		case err == nil:
 			s.note("normal service after %v", (time.Since(began) - livenessWindow).Round(100*time.Millisecond))

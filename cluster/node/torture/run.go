@@ -95,6 +95,7 @@ func Run(ctx context.Context, opt Options) (err error) {
 	if err != nil {
 		return err
 	}
+
 	defer func() {
 		err = r.withLogs(err)
 		for _, n := range slices.Concat(r.nodes, r.others) {
@@ -104,10 +105,12 @@ func Run(ctx context.Context, opt Options) (err error) {
 			err = errors.Join(err, r.links.Close())
 		}
 	}()
+
 	if err := r.start(); err != nil {
 		return err
 	}
 	r.say("%d nodes are up", len(r.nodes))
+
 	r.startLoad()
 	err = r.torture(ctx, chosen)
 	if !r.idle {
@@ -116,6 +119,7 @@ func Run(ctx context.Context, opt Options) (err error) {
 	if err == nil {
 		err = r.verify()
 	}
+
 	report := r.load.Report()
 	if bad := report.Bad(); bad != nil && (err == nil || report.ProblemsCount > 0) {
 		err = errors.Join(err, bad)
@@ -174,6 +178,7 @@ func (r *run) start() error {
 	}
 	args = append(args, r.setup.args...)
 	r.say("starting with %s", strings.Join(args, " "))
+
 	for i := range r.opt.Nodes {
 		n, err := process.New(fmt.Sprintf("node %d", i+1), r.opt.Exe, fmt.Sprintf("%s/%d", r.opt.Dir, i+1), args...)
 		if err != nil {
@@ -181,6 +186,7 @@ func (r *run) start() error {
 		}
 		r.nodes = append(r.nodes, n)
 	}
+
 	if err := r.addShard(args); err != nil {
 		return err
 	}
@@ -190,6 +196,7 @@ func (r *run) start() error {
 	if err := r.prepareAudits(); err != nil {
 		return err
 	}
+
 	r.listAll()
 	for _, n := range r.nodes {
 		if err := n.Launch(); err != nil {
@@ -245,6 +252,7 @@ func (r *run) connect() error {
 		}
 		return nil
 	}
+
 	var ports []int
 	all := slices.Concat(r.nodes, r.others)
 	for _, n := range all {
@@ -254,6 +262,7 @@ func (r *run) connect() error {
 	if err != nil {
 		return err
 	}
+
 	r.links = p
 	for i, n := range all {
 		n.Announced = p.Port(i)
@@ -268,6 +277,8 @@ func (r *run) torture(ctx context.Context, faults []fault) error {
 		s := &step{run: r, rng: rand.New(rand.NewPCG(r.opt.Seed, n))}
 		s.formerAddrs = r.clientAddrs()
 		s.remedies = map[remedyAt]func() error{}
+
+		// Faults are drawn without replacement, so that each fault has its turn before the bag is filled again.
 		if len(bag) == 0 {
 			bag = slices.Clone(faults)
 			s.rng.Shuffle(len(bag), func(i, k int) { bag[i], bag[k] = bag[k], bag[i] })
@@ -277,6 +288,7 @@ func (r *run) torture(ctx context.Context, faults []fault) error {
 		if second := faults[s.rng.IntN(len(faults))]; second.gentle && second.name != hit[0].name && !hit[0].alone && s.rng.IntN(3) == 0 {
 			hit = []fault{second, hit[0]}
 		}
+
 		if err := s.do(ctx, hit); err != nil {
 			return fmt.Errorf("after %s: %w", s.text.String(), err)
 		}
@@ -303,12 +315,14 @@ func (s *step) note(format string, args ...any) { fmt.Fprintf(&s.text, ", "+form
 // repair registers f to be called when the fault ends.
 func (s *step) repair(f func() error) { s.repairs = append(s.repairs, f) }
 
+// do injects the given faults, audits the status, repairs the faults, and waits until the cluster has recovered.
 func (s *step) do(ctx context.Context, hit []fault) error {
 	normal, err := s.normalLatency()
 	if err != nil {
 		return err
 	}
 	s.load.TakeGap()
+
 	var node int
 	for i, f := range hit {
 		if i > 0 {
@@ -325,6 +339,7 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 			return err
 		}
 	}
+
 	f := hit[len(hit)-1]
 	end := time.Now().Add(s.ms(0, 2500))
 	if len(hit) == 1 && f.sparesQuorum() {
@@ -335,9 +350,11 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 	if !f.instant {
 		sleep(ctx, time.Until(end))
 	}
+
 	if err := s.audit(s.rng.IntN(len(s.formerAddrs))); err != nil {
 		return err
 	}
+
 	for _, repair := range slices.Backward(s.repairs) {
 		if err := repair(); err != nil {
 			return err
@@ -348,8 +365,10 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 		return err
 	}
 	took := time.Since(repaired)
+
 	sleep(ctx, time.Duration(200+s.rng.IntN(800))*time.Millisecond)
 	gap := s.load.TakeGap()
+
 	for _, h := range hit {
 		if s.tally[h.name] == nil {
 			s.tally[h.name] = &tally{}

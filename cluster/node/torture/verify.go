@@ -35,10 +35,12 @@ func (r *run) verify() error {
 			return err
 		}
 	}
+
 	r.say("the load has ended; all nodes restart for the last checks")
 	if err := r.restartAll(); err != nil {
 		return err
 	}
+
 	for _, n := range r.nodes {
 		if err := n.WaitReady(); err != nil {
 			return err
@@ -50,6 +52,7 @@ func (r *run) verify() error {
 	if err := process.Until("equal states", r.sameState); err != nil {
 		return fmt.Errorf("T4: %w", err)
 	}
+
 	for _, n := range r.nodes { // all at once, because a voter would otherwise wait for the stopped ones to return
 		if err := n.Signal(syscall.SIGTERM); err != nil {
 			return fmt.Errorf("%s: SIGTERM: %w", n.Name, err)
@@ -60,6 +63,7 @@ func (r *run) verify() error {
 			return fmt.Errorf("%s: SIGTERM: %w", n.Name, err)
 		}
 	}
+
 	if r.setup.mode == sim.Memory { // there are no files
 		return nil
 	}

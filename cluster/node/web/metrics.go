@@ -48,8 +48,10 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			e.emit(r.name, r.help, r.kind, v)
 		}
 	}
+
 	e.emit("redis_up", "1 if the node is ready for clients, as for /readyz.", gauge, truth(info["serving_ready"] == "1"))
 	e.instance(info)
+
 	for _, code := range commonErrors {
 		info["errorstat_"+code] = cmp.Or(info["errorstat_"+code], "count=0")
 	}
@@ -60,6 +62,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			e.emit("redis_errors_total", "Error replies by prefix.", counter, pairs(info[field])["count"], "err", code)
 		}
 	}
+
 	config := e.config(c[1])
 	// Without the permission for CONFIG, the count is 0, and only databases with keys are shown.
 	databases, _ := strconv.Atoi(config["databases"])
@@ -259,12 +262,14 @@ func (e emitter) raft(info map[string]string) {
 		e.emit("foxtail_raft_role", "1 for the current Raft role of this node, 0 for the other roles.", gauge,
 			truth(info["raft_role"] == role), "role", role)
 	}
+
 	var shard []string // shard 1 has no label, as in a cluster without shards
 	if n, _ := number(info["raft_shard"]); n > 1 {
 		shard = []string{"shard", info["raft_shard"]}
 	}
 	e.emit("foxtail_raft_leader_known", "1 if the node knows a leader of its shard.", gauge,
 		truth(info["raft_leader"] != ""), shard...)
+
 	for _, kind := range []string{"reads", "writes"} {
 		cause, ok := info["serving_"+kind]
 		if !ok {
@@ -278,14 +283,17 @@ func (e emitter) raft(info map[string]string) {
 				"with the cause. Absent while they succeed.", gauge, seconds, "kind", kind, "cause", cause)
 		}
 	}
+
 	differs := strings.FieldsFunc(info["raft_state_differs"], func(r rune) bool { return r == ',' || r == ' ' })
 	e.emit("foxtail_state_differs", "Members whose data has diverged from the majority. "+
 		"Any value above 0 needs attention.", gauge, float64(len(differs)))
+
 	for i := 0; ; i++ {
 		text, ok := info["raft_peer"+strconv.Itoa(i)]
 		if !ok {
 			return
 		}
+
 		_, addr, _ := strings.Cut(text, "addr=")
 		addr, _, _ = strings.Cut(addr, ",")
 		peer := pairs(text)
@@ -315,11 +323,13 @@ func (e emitter) replication(info map[string]string) {
 				help: "Replication offset that has been received."},
 		}, labels...)
 	}
+
 	for i := 0; ; i++ {
 		text, ok := info["slave"+strconv.Itoa(i)]
 		if !ok {
 			return
 		}
+
 		words := map[string]string{}
 		for pair := range strings.SplitSeq(text, ",") {
 			name, value, _ := strings.Cut(pair, "=")

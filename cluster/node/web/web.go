@@ -88,12 +88,15 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "too many concurrent scrapes", http.StatusServiceUnavailable)
 		return
 	}
+
 	if p.mayScrape != nil && !p.mayScrape(r) {
 		http.Error(w, "the metrics require a client certificate, as tls-port does", http.StatusForbidden)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
 	defer cancel()
+
 	commands := questions
 	user, password, login := r.BasicAuth()
 	if login {
@@ -102,6 +105,7 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 		}
 		commands = append([][]string{{"AUTH", user, password}}, questions...)
 	}
+
 	replies, err := p.node.Ask(ctx, r.RemoteAddr, commands...)
 	if err != nil {
 		http.Error(w, reason(err), http.StatusServiceUnavailable)
@@ -113,6 +117,7 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collector(replies[len(commands)-len(questions):]))
 	if disk, ok := p.node.(Disk); ok && disk.DiskBytes() > 0 {

@@ -44,6 +44,7 @@ func (l *Load) useKey(c *client, value string) {
 		l.useExpiring(c, k, first, value)
 		return
 	}
+
 	in := history.Call{Kind: kinds[k.Type][c.rng.IntN(len(kinds[k.Type]))], Arg: value, Other: c.rng.IntN(3) == 0}
 	switch in.Kind {
 	case history.Add:
@@ -84,6 +85,7 @@ func (l *Load) call(c *client, k *key, in history.Call) (*history.Call, outcome)
 		}
 		commands = [][]string{{"EXEC"}}
 	}
+
 	in.Client = c.id
 	in.Begin = l.now()
 	do := c.do
@@ -91,12 +93,14 @@ func (l *Load) call(c *client, k *key, in history.Call) (*history.Call, outcome)
 		do = c.once
 	}
 	v, o := do(commands[0]...)
+
 	in.End = l.now()
 	in.Reply = history.ReplyText(v)
 	in.Unknown = o == unknown
 	if in.Unknown {
 		in.End = history.Never
 	}
+
 	if o != refused {
 		k.add(&in)
 	}
@@ -119,9 +123,11 @@ func (l *Load) useExpiring(c *client, k *key, first bool, value string) {
 		}
 		return
 	}
+
 	k.slot.mu.Lock()
 	until := k.until
 	k.slot.mu.Unlock()
+
 	read, o := l.call(c, k, history.Call{Kind: history.Read})
 	if early := until - expirySlack - read.End; o == done && read.Reply == history.Null && early > 0 && !l.moved.Load() {
 		l.problem("L5: %s vanished %v before its time", k.Name, early)

@@ -40,19 +40,23 @@ func (l *Load) nextChanges(c *client, blockMs string) outcome {
 		}
 		return o
 	}
+
 	v, o := c.do("XREAD", "BLOCK", blockMs, "STREAMS", changesKey, f.after)
 	if o != done || v.Null {
 		return o
 	}
+
 	for _, entry := range v.Elems[0].Elems[1].Elems {
 		var fields []string
 		for _, field := range entry.Elems[1].Elems {
 			fields = append(fields, field.Str)
 		}
+
 		n, err := strconv.Atoi(fields[len(fields)-1])
 		if err != nil || f.last >= 0 && n != f.last+1 {
 			l.problem("L7: the change %s of the counter is %q, and the last one was %d", entry.Elems[0].Str, strings.Join(fields, " "), f.last)
 		}
+
 		f.after = entry.Elems[0].Str
 		f.last = n
 		l.plus(&l.report.Changes)

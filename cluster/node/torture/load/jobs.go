@@ -86,6 +86,7 @@ func (l *Load) workOnJobs(id int) {
 	if id%3 == 0 {
 		command = []string{"BZPOPMIN", jobSet, "0.5"}
 	}
+
 	for !l.stopped() {
 		began := time.Now()
 		v, o := c.do(command...)
@@ -106,6 +107,7 @@ func (l *Load) workOnJobs(id int) {
 			c.close()
 			l.pause(10 * time.Millisecond)
 		}
+
 		if c.rng.IntN(25) == 0 {
 			c.close() // The next pop picks a node again, so that a restarted node gets workers.
 		}

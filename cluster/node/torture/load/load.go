@@ -88,11 +88,13 @@ func Start(opt Options) *Load {
 		opt.Rate = rateDefault
 	}
 	opt.Addrs = slices.Clone(opt.Addrs) // copied, because SetAddr modifies the slice
+
 	l := &Load{
 		opt: opt, begin: time.Now(), stop: make(chan struct{}), checked: make(chan struct{}),
 		slots: map[history.Type][]*slot{}, left: make(chan *key, 256), report: Report{Errors: map[string]int{}},
 	}
 	l.gap.last = l.begin
+
 	for of := range kinds {
 		for i := range slotsPerType {
 			l.slots[of] = append(l.slots[of], &slot{of: of, place: i})
@@ -101,6 +103,7 @@ func Start(opt Options) *Load {
 	for i := range locks {
 		l.locks = append(l.locks, &lock{name: fmt.Sprint("lock:", i), tokens: map[uint64]struct{}{}})
 	}
+
 	many := func(n, id int, run func(id int)) {
 		for i := range n {
 			l.clients.Go(func() { run(id + i) })
@@ -112,6 +115,7 @@ func Start(opt Options) *Load {
 	many(subscribers, subscriberID, l.subscribe)
 	many(transactors, transactorID, l.transact)
 	many(len(opt.Addrs)*readersPerNode, readerID, func(id int) { l.readAt(id, id%len(opt.Addrs)) })
+
 	l.searched.history.Cut = opt.Moves
 	if opt.Searches {
 		many(searchers, searcherID, l.search)
@@ -121,6 +125,7 @@ func Start(opt Options) *Load {
 		many(jobProducers, producerID, l.produce)
 		many(jobWorkers, jobWorkerID, l.workOnJobs)
 	}
+
 	l.clients.Go(l.probe)
 	if !opt.Moves { // with shards, database 0 may be partitioned, which rules out this change stream
 		l.clients.Go(func() { l.follow(followerID) })
@@ -244,6 +249,7 @@ func (l *Load) Verify(addr string) error {
 	if !c.connect() {
 		return fmt.Errorf("%s does not accept connections", addr)
 	}
+
 	l.mu.Lock()
 	settled, open := l.settled, l.open
 	l.mu.Unlock()
@@ -254,12 +260,14 @@ func (l *Load) Verify(addr string) error {
 		}
 		settled = settled[len(some):]
 	}
+
 	for _, k := range open {
 		if read, o := l.call(c, k, history.Call{Kind: history.Read}); o != done {
 			return fmt.Errorf("%s: %s", k.Name, read.Reply)
 		}
 		l.check(k)
 	}
+
 	if err := l.verifySets(c); err != nil {
 		return err
 	}
@@ -276,6 +284,7 @@ func (l *Load) Verify(addr string) error {
 			return err
 		}
 	}
+
 	v, o := c.do("GET", "total")
 	if o != done {
 		return fmt.Errorf("GET total: %s", v.Str)

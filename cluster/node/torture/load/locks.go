@@ -32,6 +32,7 @@ func (l *Load) lock(id int) {
 		k.mu.Lock()
 		least := k.told
 		k.mu.Unlock()
+
 		asked := time.Now()
 		ms := 100 + c.rng.IntN(lockMaxMs)
 		v, o := c.do("LOCK", k.name, strconv.Itoa(ms), "BLOCK", "1000")
@@ -42,17 +43,20 @@ func (l *Load) lock(id int) {
 		if v.Null {
 			continue
 		}
+
 		token := history.ReplyText(v)
 		if fault := k.take(token, least); fault != "" {
 			l.problem("L8: %s", fault)
 		}
 		l.plus(&l.report.Locks)
+
 		if c.rng.IntN(4) == 0 {
 			l.pause(time.Duration(c.rng.IntN(ms*5/4)) * time.Millisecond)
 		}
 		if c.rng.IntN(20) == 0 {
 			continue // let the lock expire
 		}
+
 		v, o = c.do("DELIFEQ", k.name, token)
 		if early := time.Duration(ms)*time.Millisecond - expirySlack - time.Since(asked); o == done && v.Int != 1 && early > 0 && !l.moved.Load() {
 			l.problem("L8: %s had token %s for %v more, and was taken from its holder", k.name, token, early)

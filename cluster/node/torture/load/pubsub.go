@@ -73,10 +73,12 @@ func (l *Load) checkSilence(c *client) {
 	if v, err := c.conn.Do("PING"); err != nil || len(v.Elems) == 0 || v.Elems[0].Str != "pong" {
 		return
 	}
+
 	before := l.Report().Published
 	if _, err := c.conn.Receive(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return
 	}
+
 	missed := l.Report().Published - before
 	if v, err := c.conn.Do("PING"); err == nil && len(v.Elems) > 0 && v.Elems[0].Str == "pong" && missed >= many {
 		l.problem("L4: a subscriber is left connected and deaf: it has got none of %d messages", missed)

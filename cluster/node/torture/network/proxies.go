@@ -208,6 +208,8 @@ func (n *Proxies) pass(c *conn, from int) bool {
 		link := n.links[way{c.nodes[from], c.nodes[1-from]}]
 		changed := n.changed
 		n.mu.Unlock()
+
+		// A nil channel is never ready, so a cut link waits for a change, and a delayed link waits for its timer.
 		var wait <-chan time.Time
 		if !link.Cut {
 			d := link.Delay
@@ -221,6 +223,7 @@ func (n *Proxies) pass(c *conn, from int) bool {
 			changed = nil
 			wait = time.After(d)
 		}
+
 		select {
 		case <-changed:
 		case <-wait:
@@ -245,6 +248,7 @@ const (
 func (n *Proxies) identify(c *conn, b []byte) (done bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	c.head = append(c.head, b...)
 	from, err := -1, error(nil)
 	for f := c.head; len(f) >= frameHeader && from < 0 && err == nil; {
@@ -265,12 +269,14 @@ func (n *Proxies) identify(c *conn, b []byte) (done bool) {
 		}
 		f = f[size:]
 	}
+
 	if len(c.head) > headMax && from < 0 && err == nil {
 		err = fmt.Errorf("no address in %d bytes", len(c.head))
 	}
 	if from < 0 && err == nil {
 		return false
 	}
+
 	c.nodes[0] = from
 	c.head = nil
 	if err != nil {

@@ -68,10 +68,12 @@ func setUp(nodes int, seed uint64) (n *Switch, err error) {
 			}
 		}
 	}()
+
 	clients, subnet, err := clientsDevice(nodes + 1)
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range nodes {
 		s := newSpace()
 		sys.spaces = append(sys.spaces, s)
@@ -91,6 +93,7 @@ func setUp(nodes int, seed uint64) (n *Switch, err error) {
 			return nil, err
 		}
 	}
+
 	n = start(subnet, append(devices, clients), seed)
 	n.system = sys
 	return n, nil
@@ -190,10 +193,12 @@ func configure(name string, addr []byte) error {
 		return err
 	}
 	defer unix.Close(sock)
+
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
 		return err
 	}
+
 	set := func(request uint, value []byte) error {
 		if err := ifr.SetInet4Addr(value); err != nil {
 			return err
@@ -208,6 +213,7 @@ func configure(name string, addr []byte) error {
 			return err
 		}
 	}
+
 	ifr.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
 	return unix.IoctlIfreq(sock, unix.SIOCSIFFLAGS, ifr)
 }

@@ -20,6 +20,7 @@ func (n *Node) Members() ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var members []Member
 	for _, e := range v.Elems {
 		var m Member
@@ -36,6 +37,7 @@ func (n *Node) Members() ([]Member, error) {
 				m.Voter = text != "learner"
 			}
 		}
+
 		if m.ID == "" || m.Addr == "" {
 			return nil, fmt.Errorf("RAFT SERVER LIST: a member without id or address: %v", e)
 		}

@@ -11,12 +11,14 @@ func WaitMoves(addr string) error {
 			if err == nil && v.IsError() {
 				err = errors.New(v.Str)
 			}
+
 			moves := ""
 			for _, shard := range v.Elems {
 				for _, move := range shard.Field("moves").Elems {
 					moves += move.Str + "; "
 				}
 			}
+
 			if err == nil && moves == last {
 				err = errors.New(moves)
 			}
