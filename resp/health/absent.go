@@ -202,6 +202,7 @@ func nodeDown(v *view) []finding {
 	if v.up < v.needed || len(down) == 0 {
 		return nil
 	}
+
 	steps := v.bringBack(down)
 	learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down })
 	for _, n := range absent(down, Ended, Unreached) {
@@ -220,6 +221,7 @@ func nodeDown(v *view) []finding {
 			learners = learners[1:]
 		}
 	}
+
 	return []finding{{
 		Kind: "node-down", Headline: whoIsAbsent(down), Detail: strings.TrimSpace(whyAbsent(down)),
 		Seconds: least(down, "down_seconds"), Nodes: ids(down), Steps: steps,

@@ -13,6 +13,7 @@ func archiveMissing(v *view) (found []finding) {
 	if by == nil {
 		return nil
 	}
+
 	for _, shard := range shards(v.nodes, v.groups) {
 		lacking := shard.where(func(n *Node) bool {
 			return n.Fields["archive_enabled"] == "0" && (n.Voter || n.Role == "leader" || n.Fields["joins"] == "1")
@@ -20,12 +21,14 @@ func archiveMissing(v *view) (found []finding) {
 		if len(lacking) == 0 {
 			continue
 		}
+
 		own, has := shard.said("archive")
 		f := finding{
 			Kind: "archive-missing", Nodes: ids(lacking),
 			Headline: "The archive is not configured on " + names(lacking),
 			Detail:   "Only the leader archives, so archiving stops when a node without the archive is elected.",
 		}
+
 		for i, n := range lacking {
 			if n.Role == "leader" {
 				f.Headline = "The archive is not configured on the leader " + n.Name
@@ -36,10 +39,12 @@ func archiveMissing(v *view) (found []finding) {
 		if len(lacking) > 1 && lacking[0].Role == "leader" {
 			f.Headline += ", nor on " + names(lacking[1:])
 		}
+
 		if has == nil && shard.shard != "" {
 			f.Headline = "The archive is not configured on shard " + shard.shard
 			f.Detail = "A restore needs the archive of every shard."
 		}
+
 		if has == nil {
 			own = destination
 		}

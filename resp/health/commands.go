@@ -201,6 +201,7 @@ func (rd Reader) adapt(command string, nodes []Node) string {
 			flags = append(flags, launch.Quote(word))
 		}
 	}
+
 	program, rest, _ := strings.Cut(command, " ")
 	sub, args, _ := strings.Cut(rest, " ")
 	switch {

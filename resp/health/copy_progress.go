@@ -11,17 +11,20 @@ func stuckCopy(v *view) []finding {
 	if n == nil {
 		return nil
 	}
+
 	f := finding{Seconds: n.Int("stuck_seconds"), Nodes: []string{n.ID}, Detail: capitalized(reason) + "."}
 	if failures := n.Int("stuck_failures"); failures > 0 {
 		f.Detail = fmt.Sprintf("%d attempts have failed. The last error: %s.", failures,
 			strings.TrimSuffix(reason, "."))
 	}
+
 	if strings.Contains(reason, "OOM ") {
 		f.Steps = append(f.Steps, v.limitOfMemory()[0])
 	}
 	if strings.Contains(reason, "no space") {
 		f.Steps = append(f.Steps, step(FreeDisk, "Free disk space on "+n.Name, "df -h", n))
 	}
+
 	if move, from := n.Fields["stuck_move"], n.Fields["stuck_move_from"]; move != "" {
 		f.Kind, f.Headline = "move-stuck", "The move of "+move+" from shard "+from+" is stuck"
 		what := strings.NewReplacer("database", "DB", "slots", "SLOTS").Replace(move)
@@ -31,6 +34,7 @@ func stuckCopy(v *view) []finding {
 				cli(v.host, "FOXTAIL MOVE "+what+" TO "+from)))
 		return []finding{f}
 	}
+
 	if len(sourceLost(v)) > 0 { // that finding has the same error
 		return nil
 	}

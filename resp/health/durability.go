@@ -16,6 +16,7 @@ func promises(views []view) string {
 			single = append(single, views[i].nodes[0].Fields["shard"])
 		}
 	}
+
 	text := texts[0]
 	if len(slices.Compact(slices.Clone(texts))) > 1 {
 		for i := range views {
@@ -23,6 +24,7 @@ func promises(views []view) string {
 		}
 		text = strings.Join(texts, " ")
 	}
+
 	switch v := &views[0]; {
 	case len(single) == 0:
 		return text
@@ -66,6 +68,7 @@ func (v *view) promise() string {
 	if len(voters) == 0 {
 		return ""
 	}
+
 	weak := slices.Clone(voters)
 	slices.SortStableFunc(weak, func(a, b *Node) int { return int(a.mode() - b.mode()) })
 	weak = weak[:min(v.needed, len(weak))]
@@ -75,6 +78,7 @@ func (v *view) promise() string {
 			synced++
 		}
 	}
+
 	text := ""
 	switch first := weak[0].mode(); {
 	case first == syncsAlways && v.voters == 1:

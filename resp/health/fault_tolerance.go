@@ -223,6 +223,7 @@ func (v *view) unknown() (why string, isPassing bool) {
 	case len(v.groups) == 0:
 		return olderVersion(up), false
 	}
+
 	for _, g := range v.groups {
 		leader := v.where(func(n *Node) bool { return n.Int("number") == g.leader })
 		switch {

@@ -53,16 +53,19 @@ func Read(v client.Value) ([]Node, error) {
 	if v.IsError() {
 		return nil, client.ReplyError(v.Str)
 	}
+
 	nodes := make([]Node, 0, len(v.Elems))
 	for _, m := range v.Elems {
 		f := map[string]string{}
 		for i := 0; i+1 < len(m.Elems); i += 2 {
 			f[m.Elems[i].Str] = m.Elems[i+1].Str
 		}
+
 		n := Node{ID: f["id"], Address: f["address"], Role: f["role"], State: State(f["state"]), Voter: f["voter"] == "1", Lag: -1, Fields: f}
 		if n.State == "" {
 			return nil, errors.New("this is no reply to RAFT STATUS")
 		}
+
 		if _, ok := f["lag"]; ok {
 			n.Lag = n.Int("lag")
 		}
@@ -77,10 +80,12 @@ func Read(v client.Value) ([]Node, error) {
 	if len(nodes) == 0 {
 		return nil, errors.New("the reply to RAFT STATUS names no node")
 	}
+
 	slices.SortStableFunc(nodes, func(a, b Node) int { // 10.0.0.9 before 10.0.0.10
 		return cmp.Or(cmp.Compare(len(a.Address), len(b.Address)), cmp.Compare(a.Address, b.Address))
 	})
 	shorten(nodes)
+
 	for _, g := range groupsOf(nodes) {
 		for i := range nodes { // RAFT STATUS knows only who may vote in other shards, so use the leader's list
 			if n := &nodes[i]; g.isKnown && n.Int("shard") == int64(g.number) {
@@ -101,6 +106,7 @@ func shorten(nodes []Node) {
 		oneHost = oneHost && hosts[i] == hosts[0]
 	}
 	domain := commonDomain(hosts)
+
 	for i := range nodes {
 		n := &nodes[i]
 		_, port, err := net.SplitHostPort(n.Address)
@@ -120,6 +126,7 @@ func shorten(nodes []Node) {
 				n.Name = net.JoinHostPort(n.Name, port)
 			}
 		}
+
 		if n.isReplaced() {
 			n.Name = "former " + n.Name
 		}

@@ -64,6 +64,7 @@ func (v *view) isCutFromLeader(n *Node) bool {
 	if leader == nil || leader == n || leader.State == Down || n.State == Down {
 		return false
 	}
+
 	isUnheard := slices.Contains(v.faulty(isSilent), n)
 	if n.State == Silent { // other nodes have a connection, or the state would be Down
 		return lacks(leader, n)
@@ -104,6 +105,7 @@ func cutOff(v *view) (found []finding) {
 			if a.State != Up || b.State != Up || !lacks(a, b) && !lacks(b, a) || a == leader || b == leader {
 				continue
 			}
+
 			f := finding{
 				Kind: "cut-off", Headline: a.Name + " and " + b.Name + " have no peer connection",
 				Detail: "Other nodes are connected to both.", Nodes: []string{a.ID, b.ID},
@@ -130,6 +132,7 @@ func behind(v *view) []finding {
 	if len(nodes) == 0 {
 		return nil
 	}
+
 	var lags []string
 	var seconds int64
 	for _, n := range nodes {
@@ -142,12 +145,14 @@ func behind(v *view) []finding {
 				missing, seconds = max(missing, g.commit-one.match), max(seconds, one.behind)
 			}
 		}
+
 		if missing = cmp.Or(missing, n.Lag); missing > 0 {
 			lags = append(lags, n.Name+" lacks "+counted(int(missing), "committed entry", "committed entries")+".")
 		} else {
 			lags = append(lags, n.Name+" has not applied all committed entries.")
 		}
 	}
+
 	first := nodes[0]
 	steps := []Step{
 		v.watch("Wait while the lag falls", nodes...),
@@ -156,6 +161,7 @@ func behind(v *view) []finding {
 	if seconds >= catchUpSeconds {
 		steps = []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+names(nodes), "", nodes...), steps[0]}
 	}
+
 	return []finding{{
 		Kind: "behind", Headline: names(nodes) + verb(nodes, " is", " are") + " behind the leader", Seconds: seconds,
 		Detail: strings.Join(lags, " "), Nodes: ids(nodes),

@@ -89,6 +89,7 @@ func Judge(nodes []Node) Report {
 		found = append(found, find(&views[i], finders, views[i].shard)...)
 	}
 	found = append(found, find(&all, clusterFinders, "")...)
+
 	unknown := r.countVotes(views, &all)
 	s := observe(nodes, views)
 	r.verdict(&s, order(&all, found, s.primaryOutages()))
@@ -96,6 +97,7 @@ func Judge(nodes []Node) Report {
 		r.Detail = strings.TrimSpace(r.Detail + " " + cmp.Or(unknown, promises(views)))
 	}
 	r.Detail = strings.TrimSpace(r.Detail + " " + lastBackup(&all))
+
 	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
 	r.IsPassing = isStarting || len(s.unsure) > 0 || r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
 	return r
@@ -199,6 +201,7 @@ func (v *view) votes() string {
 	if v.voters == 0 {
 		return "not in a cluster yet"
 	}
+
 	up, what := v.up, "up"
 	full := v.where(func(n *Node) bool {
 		return n.Voter && n.State != Down && (n.diskFull() || n.Fields[dirTrouble] != "")
@@ -206,6 +209,7 @@ func (v *view) votes() string {
 	if len(full) > 0 {
 		up, what = up-len(full), "up with a writable disk"
 	}
+
 	text := fmt.Sprintf("%d of %d %s", up, v.voters, what)
 	spare := v.spare()
 	switch unknown, _ := v.unknown(); {

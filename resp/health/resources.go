@@ -30,12 +30,14 @@ func filesGone(v *view) []finding {
 	if len(nodes) == 0 {
 		return nil
 	}
+
 	first := nodes[0]
 	f := finding{
 		Kind: "files-gone", Headline: names(nodes) + verb(nodes, " has lost its", " have lost their") + " files",
 		Detail: first.Fields[dirTrouble] + ". New log entries would not survive a restart.", Nodes: ids(nodes),
 		Steps: []Step{step(RestoreDirectory, "Put the data directory of "+names(nodes)+" back", "", nodes...)},
 	}
+
 	others := v.where(func(n *Node) bool {
 		return n.Voter && n.State == Up && n.Fields[dirTrouble] == "" && !n.diskFull()
 	})
@@ -44,6 +46,7 @@ func filesGone(v *view) []finding {
 		f.Steps = append(f.Steps, v.restart(RejoinNode, text, first)...)
 		return []finding{f}
 	}
+
 	f.Detail += " Do not stop " + names(nodes) + ": all data is still in memory."
 	f.Steps = append(f.Steps,
 		step(Backup, "If the directory is permanently lost, save the data elsewhere",

@@ -62,6 +62,7 @@ func observe(nodes []Node, views []view) serving {
 		if n.State != Up {
 			continue
 		}
+
 		outages, isUnsure := n.outages(views)
 		for _, o := range outages {
 			s.add(o)
@@ -76,6 +77,8 @@ func observe(nodes []Node, views []view) serving {
 			s.working = append(s.working, n)
 		}
 	}
+
+	// Comparing the lengths first puts the shard numbers, which are strings, in numeric order.
 	slices.SortStableFunc(s.outages, func(a, b Outage) int {
 		return cmp.Or(cmp.Compare(len(a.Shard), len(b.Shard)), cmp.Compare(a.Shard, b.Shard))
 	})
@@ -120,12 +123,14 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		}
 		byShard[o.Shard] = o
 	}
+
 	for _, shard := range strings.Fields(n.Fields["shards_lost"]) {
 		byShard[shard] = Outage{Nodes: []string{n.ID}, Shard: shard, Reads: DataLost, Writes: DataLost, Seconds: -1}
 	}
 	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
 		found = append(found, byShard[shard])
 	}
+
 	isNamed := slices.ContainsFunc(found, func(o Outage) bool { return o.Reads == Unplaced })
 	if n.Fields["databases_unserved"] != "" && !isNamed {
 		found = append(found, Outage{Nodes: []string{n.ID}, Reads: Unplaced, Writes: Unplaced, Seconds: -1})
@@ -159,6 +164,7 @@ func (n *Node) observed(v *view) Outage {
 				o.Writes = causeOf(value)
 			}
 		}
+
 		// The duration is known only where the outage originates.
 		if _, seconds := v.observing(cmp.Or(o.Writes, o.Reads)); seconds > 0 {
 			o.Seconds = seconds

@@ -15,11 +15,13 @@ func neverReached(v *view) []finding {
 	if len(nodes) == 0 {
 		return nil
 	}
+
 	f := finding{
 		Kind: "never-reached", Nodes: ids(nodes),
 		Headline: names(nodes) + verb(nodes, " has", " have") + " joined, but " + verb(nodes, "was", "were") +
 			" never reachable",
 	}
+
 	var reasons []string
 	var removals []Step
 	for _, n := range nodes {
@@ -36,6 +38,7 @@ func neverReached(v *view) []finding {
 		removals = append(removals, step(RemoveNode, "If "+n.Name+" no longer runs and is not needed, remove it",
 			cli(v.host, "RAFT SERVER REMOVE "+n.ID), n))
 	}
+
 	f.Detail = strings.Join(reasons, " ") + " A new member gets data and a vote only over that port."
 	f.Steps = append(f.Steps, removals...)
 	return []finding{f}

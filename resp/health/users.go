@@ -26,6 +26,7 @@ func usersFileDiffers(v *view) (found []finding) {
 		if len(nodes) == 0 {
 			continue
 		}
+
 		f := finding{
 			Kind: directive + "-differs", Nodes: ids(nodes),
 			Headline: "The " + directive + " of " + names(nodes) + " differs from the users of the cluster",
@@ -34,6 +35,7 @@ func usersFileDiffers(v *view) (found []finding) {
 			Steps: []Step{step(FixConfig, "On "+names(nodes)+", set requirepass to the current password. A "+
 				"corrected file needs no restart", "", nodes...)},
 		}
+
 		if directive == "aclfile" {
 			f.Detail = "The users of the cluster stay in effect."
 			if differing := nodes[0].Fields["users_differing"]; differing != "" {

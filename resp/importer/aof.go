@@ -35,15 +35,18 @@ func readManifest(path string) (paths []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
+
 		words, _ := wire.SplitArgs([]byte(line), nil)
 		has := map[string]string{}
 		for i := 0; i+1 < len(words); i += 2 {
 			has[strings.ToLower(string(words[i]))] = string(words[i+1])
 		}
+
 		file := filepath.Join(filepath.Dir(path), has["file"])
 		switch kind := has["type"]; {
 		case has["file"] == "" || kind != "b" && kind != "i" && kind != "h":
@@ -54,6 +57,7 @@ func readManifest(path string) (paths []string, err error) {
 			paths = append(paths, file)
 		}
 	}
+
 	if len(paths) == 0 {
 		return nil, fmt.Errorf("%s names no file", path)
 	}
@@ -79,12 +83,14 @@ func readAOF(data []byte, at int, isLast bool, to reader) error {
 	if written := bytes.TrimRight(data[at:], "\x00"); isLast && at+len(written) > 0 {
 		data = data[:at+len(written)]
 	}
+
 	for at < len(data) {
 		if data[at] == '#' { // a timestamp annotation
 			line, _, _ := bytes.Cut(data[at:], []byte("\n"))
 			at += len(line) + 1
 			continue
 		}
+
 		args, size, err := parseCommand(data[at:])
 		if isLast && err == io.ErrUnexpectedEOF {
 			if !isTornCommand(data[at:]) {
@@ -95,12 +101,14 @@ func readAOF(data []byte, at int, isLast bool, to reader) error {
 		} else if err != nil {
 			return damageAt(data, at, err)
 		}
+
 		to.progress(at, len(data))
 		if err := to.command(args); err != nil {
 			return err
 		}
 		at += size
 	}
+
 	if at < all {
 		to.note(fmt.Sprintf("the last %d bytes are an incomplete command, as after a crash, and were skipped", all-at))
 	}
@@ -143,6 +151,7 @@ func parseCommand(data []byte) (args [][]byte, size int, err error) {
 	if endsLinesWithLF(data) {
 		lineEnd = lineEnd[1:]
 	}
+
 	number := func(kind byte) (n int) {
 		line, _, whole := bytes.Cut(data[at:], []byte("\n"))
 		switch {
@@ -158,6 +167,7 @@ func parseCommand(data []byte) (args [][]byte, size int, err error) {
 		at += len(line) + 1
 		return n
 	}
+
 	n := number('*')
 	for i := 0; i < n && err == nil; i++ {
 		switch length := number('$'); {

@@ -39,6 +39,7 @@ func Export(args []string) int {
 		"server that will load the file, redis or valkey; their formats differ for hash fields that expire")
 	shard := flags.Uint("shard", 0, "export only the shard with this `number`; --from must be a node of that shard")
 	reach.Add(flags)
+
 	return run(flags, exportUsage, args, func(ctx context.Context, path string) error {
 		if address.IsURL(path) { // an error about the file would print the password
 			return access.UsageError("FILE must be the name of a file; a running cluster is named by --from")
@@ -51,6 +52,7 @@ func Export(args []string) int {
 			return access.UsageError("--for must be redis or valkey")
 		}
 		reach.WarnOfDatabase(node)
+
 		to := node.Source()
 		to.CopyOnly = true
 		to.Valkey = *reader == "valkey"

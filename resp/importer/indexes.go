@@ -45,6 +45,7 @@ func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 		}
 		return nil
 	}
+
 	isFoxtail := strings.Contains(replies[0].Str, "raft_node_id")
 	for db := 0; db == 0 || isFoxtail; db++ {
 		replies, err := m.ask([]string{"SELECT", strconv.Itoa(db)}, []string{"FT._LIST"})
@@ -57,6 +58,7 @@ func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 		if replies[1].IsError() {
 			return fmt.Errorf("FT._LIST: %s", replies[1].Str)
 		}
+
 		for _, name := range replies[1].Elems {
 			x, err := m.index(db, name.Str)
 			if err == nil && x != nil {
@@ -107,6 +109,7 @@ func (s *sender) index(x *index) error {
 		}
 		return replies[1], nil
 	}
+
 	create := append([]string{"FT.CREATE", x.name}, x.args...)
 	reply, err := ask(create...)
 	exists := strings.Contains(reply.Str, "already exists")
@@ -124,10 +127,12 @@ func (s *sender) index(x *index) error {
 	case reply.IsError():
 		return s.leaveOut(x.String(), reply.Str)
 	}
+
 	s.indexes++
 	if x.hidesAliases && s.indexes == 1 {
 		s.note("the source does not list the aliases of indexes: if it has any, add them with FT.ALIASADD")
 	}
+
 	verb := "FT.ALIASADD"
 	if s.o.replace {
 		verb = "FT.ALIASUPDATE"
@@ -142,6 +147,7 @@ func (s *sender) index(x *index) error {
 			}
 		}
 	}
+
 	if exists { // The synonyms belong to the definition, which the import has left unchanged.
 		return nil
 	}
@@ -179,6 +185,7 @@ func createArgs(info client.Value) []string {
 	if prefixes := wordsOf(definition.Field("prefixes").Elems); len(prefixes) > 0 {
 		args = appendCounted(args, "PREFIX", prefixes)
 	}
+
 	for _, option := range [][2]string{
 		{"filter", "FILTER"}, {"default_language", "LANGUAGE"}, {"language_field", "LANGUAGE_FIELD"},
 		{"score_field", "SCORE_FIELD"}, {"payload_field", "PAYLOAD_FIELD"},
@@ -191,12 +198,14 @@ func createArgs(info client.Value) []string {
 	if wordOf(definition.Field("indexes_all")) == "true" {
 		args = append(args, "INDEXALL", "ENABLE")
 	}
+
 	args = append(args, wordsOf(info.Field("index_options").Elems)...)
 	if list := info.Field("stopwords_list"); !list.Null {
 		stopWords := wordsOf(list.Elems)
 		slices.Sort(stopWords)
 		args = appendCounted(args, "STOPWORDS", stopWords)
 	}
+
 	args = append(args, "SCHEMA")
 	for _, field := range info.Field("attributes").Elems {
 		args = append(args, fieldArgs(wordsOf(field.Elems))...)
@@ -211,6 +220,7 @@ func fieldArgs(words []string) []string {
 	if len(words) < head {
 		return words // FT.CREATE will report the error
 	}
+
 	args := []string{words[1], "AS", words[3], words[5]}
 	kind := words[5]
 	var algorithm string
@@ -221,6 +231,7 @@ func fieldArgs(words []string) []string {
 		if i+1 < len(words) {
 			next = words[i+1]
 		}
+
 		switch {
 		case name == "SORTABLE" || name == "UNF" || name == "NOINDEX": // Redis takes these only after all others
 			last = append(last, name)
@@ -240,6 +251,7 @@ func fieldArgs(words []string) []string {
 		}
 		i++
 	}
+
 	if kind == "VECTOR" {
 		args = slices.Insert(args, 4, appendCounted(nil, algorithm, vector)...)
 	}

@@ -113,6 +113,7 @@ func (l *loader) command(args [][]byte) (err error) {
 			return nil
 		}
 	}
+
 	switch name := args[0]; {
 	case engine.EqualFold(name, "select") && len(args) == 2:
 		l.db, err = strconv.Atoi(string(args[1]))

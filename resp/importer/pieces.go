@@ -42,11 +42,13 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 		payload = &value.LongPayload{Reader: bytes.NewReader(r.Value), Size: len(r.Value)}
 	}
 	name := fmt.Sprintf("key %q", r.Key)
+
 	// Only the database is tested. PING would fail at a node that serves keys but still builds its search indexes.
 	reply, err := s.askIn(r.DB, "SELECT", strconv.Itoa(r.DB))
 	if err != nil || reply.IsError() {
 		return errors.Join(err, s.direct.count("database "+strconv.Itoa(r.DB), reply))
 	}
+
 	key := string(r.Key)
 	sent := 0
 	err = RestoreInPieces(key, r.UntilMs, options, payload, payload.Size, func(args []string, piece []byte) error {
@@ -61,6 +63,7 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 		}
 		return err
 	})
+
 	switch {
 	case errors.Is(err, errSentWhole):
 		return nil

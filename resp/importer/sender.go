@@ -100,6 +100,7 @@ func (s *sender) record(r *value.RDBRecord) error {
 		s.libraries++
 		return s.add("a library", append(append([]string{"FUNCTION", "LOAD"}, replace...), string(r.Function))...)
 	}
+
 	if missing, err := s.missing(r); missing {
 		return err
 	}
@@ -107,6 +108,7 @@ func (s *sender) record(r *value.RDBRecord) error {
 		s.expired++
 		return nil
 	}
+
 	if err := s.selectDB(r.DB); err != nil {
 		return err
 	}
@@ -114,6 +116,7 @@ func (s *sender) record(r *value.RDBRecord) error {
 	if s.o.rate > 0 {
 		time.Sleep(time.Until(s.began.Add(time.Duration(s.keys) * time.Second / time.Duration(s.o.rate))))
 	}
+
 	options := append([]string{"ABSTTL"}, replace...)
 	if isLong(r) {
 		return s.sendLong(r, options)

@@ -64,6 +64,7 @@ func isAddress(text string) bool {
 	if _, err := os.Stat(text); err == nil {
 		return false
 	}
+
 	// A text with a password must not appear in the error about a missing file.
 	colon, slash := strings.IndexByte(text, ':'), strings.IndexByte(text, '/')
 	return colon >= 0 && (slash < 0 || colon < slash) || text == "localhost" || net.ParseIP(text) != nil
@@ -134,13 +135,16 @@ func (s *server) mastersOf(ctx context.Context, node *access.Node) ([]string, er
 	if err != nil {
 		return nil, err
 	}
+
 	var hosts []string
 	s.absentSlots = slotCount
 	for _, served := range slots.Elems {
+		// An element of CLUSTER SLOTS begins with the first slot, the last slot, and the primary's host and port.
 		if len(served.Elems) < 3 || len(served.Elems[2].Elems) < 2 {
 			return nil, errors.New("the cluster does not say where its masters are")
 		}
 		s.absentSlots -= int(served.Elems[1].Int - served.Elems[0].Int + 1)
+
 		at := served.Elems[2].Elems
 		host := at[0].Str
 		if host == "" { // an empty host means the node that was asked
@@ -327,11 +331,13 @@ func (s *server) read(to reader) error {
 	if len(s.masters) == 0 {
 		return nil
 	}
+
 	// All primaries have the same indexes. Create them before the keys, so that they are complete when the last key
 	// has arrived.
 	if err := s.masters[0].indexes(to, s.isWanted); err != nil || s.indexesOnly {
 		return err
 	}
+
 	for i, m := range s.masters {
 		if i == 0 { // all primaries have the same function libraries
 			if err := m.functions(to); err != nil {

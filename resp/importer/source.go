@@ -40,6 +40,7 @@ func filesAt(path string) ([]string, error) {
 	case !info.IsDir():
 		return []string{path}, nil
 	}
+
 	found, err := manifestsIn(path)
 	switch {
 	case err != nil:
@@ -49,6 +50,7 @@ func filesAt(path string) ([]string, error) {
 	case len(found) > 1:
 		return nil, fmt.Errorf("%s has the files of several servers: name one of %s", path, strings.Join(found, ", "))
 	}
+
 	at := func(name string) string { return filepath.Join(path, name) }
 	newest, err := Newest(at("dump.rdb"), at("appendonlydir"), at("appendonly.aof"))
 	if err == nil && newest == "" {
@@ -104,6 +106,7 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 		}
 	}
 	look(aof, aof)
+
 	manifests, err := manifestsIn(aofDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", err
@@ -113,6 +116,7 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 	if len(manifests) > 1 && slices.Contains(manifests, own) {
 		name, manifests = own, []string{own} // several servers share the directory
 	}
+
 	for _, manifest := range manifests {
 		files, err := readManifest(manifest)
 		if err != nil {
@@ -122,11 +126,13 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 			look(name, file)
 		}
 	}
+
 	if info, err := os.Stat(rdb); err != nil || !info.Mode().IsRegular() {
 		return newest, nil
 	} else if newest == "" {
 		return rdb, nil
 	}
+
 	data, err := mapFile(rdb)
 	if err != nil {
 		return "", err

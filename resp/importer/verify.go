@@ -152,6 +152,7 @@ func (v *verifier) flush() error {
 	if len(v.batch) == 0 {
 		return nil
 	}
+
 	commands := make([][]string, 0, 2*len(v.batch)+1)
 	for i := range v.batch {
 		key := string(v.batch[i].Key)
@@ -161,6 +162,7 @@ func (v *verifier) flush() error {
 	if err != nil {
 		return err
 	}
+
 	nowMs, err := unixMs(replies[len(commands)])
 	if err != nil { // The user may lack the permission for TIME.
 		nowMs = time.Now().UnixMilli()
@@ -192,6 +194,7 @@ func (v *verifier) flush() error {
 		}
 		v.differ(fmt.Sprintf("key %q in database %d %s", r.Key, r.DB, what))
 	}
+
 	v.batch = v.batch[:0]
 	return nil
 }
