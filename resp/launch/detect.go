@@ -40,6 +40,7 @@ func (p *process) detect(dir string) (l Launch) {
 	if p.ownsContainer() {
 		return p.container()
 	}
+
 	l.By = Hand
 	if unit, ofUser := p.unit(); ofUser {
 		l.By = UserSystemd
@@ -49,17 +50,20 @@ func (p *process) detect(dir string) (l Launch) {
 		l.Name = unit
 		l.User = p.user
 	}
+
 	l.Program = Quote(p.args[0])
 	l.Dir = Quote(p.absolute(dir))
 	if strings.Contains(p.args[0], "/") {
 		l.Program = Quote(p.absolute(p.args[0]))
 	}
+
 	args := p.args[1:]
 	if len(args) > 0 && (args[0] == "serve" || args[0] == "refill") {
 		args = args[1:]
 	}
 	l.Args = withoutSecrets(args)
 	l.Env = p.directives()
+
 	i := slices.Index(args, "--dir") + 1
 	hasOwnDir := i > 0 && i < len(args) && filepath.IsAbs(args[i])
 	if !hasOwnDir || slices.ContainsFunc(slices.Concat(args, l.Env), p.isRelativeFile) {
@@ -155,6 +159,7 @@ func (p *process) unit() (name string, ofUser bool) {
 	if started != strconv.Itoa(p.pid) && (started != "unknown" || p.ppid != 1 || p.getenv("INVOCATION_ID") == "") {
 		return "", false
 	}
+
 	for line := range strings.Lines(p.read("proc/self/cgroup")) {
 		above, last := path.Split(strings.TrimSpace(line))
 		if name, ok := strings.CutSuffix(last, ".service"); ok && !strings.HasPrefix(name, "user@") {
@@ -211,6 +216,7 @@ func withoutSecrets(args []string) (words []string) {
 		}
 		directive := args[:n]
 		args = args[n:]
+
 		if m != nil && (isSecret(m[1]) || slices.ContainsFunc(directive, urlLogin.MatchString)) {
 			words = append(words, "--"+m[1], variable(m[1]))
 			continue

@@ -41,6 +41,7 @@ func (s *spool) receive(from io.Reader) {
 	buf := make([]byte, 256<<10)
 	for {
 		n, err := from.Read(buf)
+
 		s.mu.Lock()
 		for s.written >= s.max && s.err == nil {
 			s.wait(s.changed)
@@ -53,12 +54,14 @@ func (s *spool) receive(from io.Reader) {
 				s.size = max(s.size, s.written)
 			}
 		}
+
 		if s.err == nil {
 			s.err = err
 		}
 		ended := s.err != nil
 		s.changed.Broadcast()
 		s.mu.Unlock()
+
 		if ended {
 			return
 		}

@@ -101,6 +101,7 @@ func (s *Spikes) Graph(event string, nowSec int64) string {
 	sum := s.summary(nowSec)
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s - high %d ms, low %d ms (all time high %d ms)\n%s\n", event, sum.high, sum.low, s.WorstMs, strings.Repeat("-", 80))
+
 	for row := rows - 1; row >= 0; row-- {
 		for _, x := range s.Last {
 			level := int((x.Ms - sum.low) * (rows*int64(len(steps)) - 1) / max(sum.high-sum.low, 1))
@@ -116,6 +117,7 @@ func (s *Spikes) Graph(event string, nowSec int64) string {
 		b.WriteByte('\n')
 	}
 	b.WriteByte('\n')
+
 	// Print each age vertically, one character per line.
 	ages := make([]string, len(s.Last))
 	longest := 0

@@ -165,6 +165,7 @@ func (t terminal) nodes(nodes []health.Node) string {
 		if c.head == headShard && nodes[0].Fields["shard"] == "" || c.head == headPriority && !hasPriority {
 			continue
 		}
+
 		cells, width := []string{c.head}, utf8.RuneCountInString(c.head)
 		for j := range nodes {
 			text := c.text(&nodes[j])
@@ -173,6 +174,7 @@ func (t terminal) nodes(nodes []health.Node) string {
 			}
 			cells, width = append(cells, text), max(width, utf8.RuneCountInString(text))
 		}
+
 		for j, text := range cells {
 			space := strings.Repeat(" ", width-utf8.RuneCountInString(text))
 			if i < 2 {
@@ -186,6 +188,7 @@ func (t terminal) nodes(nodes []health.Node) string {
 			lines[j].WriteString(text + "  ")
 		}
 	}
+
 	var b strings.Builder
 	for j := range lines {
 		line := strings.TrimRight(lines[j].String(), " ")

@@ -48,6 +48,7 @@ func Command(args []string) int {
 	if code >= 0 {
 		return code
 	}
+
 	node, err := reach.Node(append(words, defaultAddr)[0])
 	if err == nil && len(words) > 1 {
 		err = errors.New("give only one HOST:PORT, because each node reports on all nodes")
@@ -56,10 +57,12 @@ func Command(args []string) int {
 		fmt.Fprintln(os.Stderr, "foxtail status:", err)
 		return exitUsage
 	}
+
 	a := asker{node: node, reader: readerOf(flags)}
 	// The credentials may come from a URL, which the suggested commands must not repeat.
 	login := node.Source()
 	a.reader.User, a.reader.AskPassword = login.User, login.Password != "" && os.Getenv("REDISCLI_AUTH") == ""
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if *ready && len(words) == 0 && flags.NFlag() == 1 {
@@ -69,6 +72,7 @@ func Command(args []string) int {
 		access.WarnOfUnused(flags, "with --ready", "watch")
 		return a.ready(ctx)
 	}
+
 	out := terminal{Writer: os.Stdout, styled: isTerminal(os.Stdout)}
 	if *watch {
 		return a.watch(ctx, out, time.Second)

@@ -60,6 +60,7 @@ func whyUnreached(err error) (because, advice string) {
 		misname x509.HostnameError
 	)
 	errors.As(err, &op)
+
 	switch {
 	case errors.As(err, &name) && name.IsNotFound:
 		return "its name is unknown here", "Check the spelling of " + name.Name + "." + mayRun

@@ -44,11 +44,13 @@ func decode(data []byte) (string, error) {
 	default:
 		return string(data), nil
 	}
+
 	units := make([]uint16, len(data)/2)
 	for i := range units {
 		units[i] = order.Uint16(data[2*i:])
 	}
 	text := string(utf16.Decode(units))
+
 	// Detect a UTF-8 line that was appended to a UTF-16 file. Such a line makes the length odd, or leaves its newline
 	// byte inside the last code unit.
 	if last := units[len(units)-1]; len(data)%2 != 0 || last > 0xff && (last>>8 == '\n' || last&0xff == '\n') {

@@ -17,6 +17,7 @@ func (s *Store) AddCounts(reply []byte, db int, index []byte, w Writer) {
 		w.Raw(reply)
 		return
 	}
+
 	name, _, _ := bytes.Cut(bytes.TrimPrefix(valueOf(reply, "index_name"), []byte("+")), []byte("\r\n"))
 	now, _ := s.Now()
 	var idle, total, ofIndex int
@@ -32,6 +33,8 @@ func (s *Store) AddCounts(reply []byte, db int, index []byte, w Writer) {
 			ofIndex++
 		}
 	}
+
+	// Each call of add writes the reply up to one counter, so the calls must follow the order of the reply.
 	add := func(key string, count int) {
 		if value := valueOf(stats, key); value != nil {
 			w.Raw(reply[:len(reply)-len(value)])

@@ -48,6 +48,7 @@ func (p *Page) EndRow(elements int) (fits bool) {
 		p.Rollback(p.size)
 		return false
 	}
+
 	p.size = p.Len()
 	p.rows.width = elements
 	p.rows.left++

@@ -70,6 +70,7 @@ func (s *Store) portion(id uint64, offset []byte, now time.Duration) []string {
 	if p == nil || err != nil || from < 0 || from >= len(p.text) {
 		return nil
 	}
+
 	to := min(from+portionBytes, len(p.text))
 	p.until = now + parkedIdleMax
 	if to == len(p.text) {

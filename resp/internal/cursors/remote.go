@@ -46,6 +46,7 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 		send(nil)
 		return
 	}
+
 	from := Client{User: string(words[2]), Rights: string(words[3]), Connection: string(words[4]), IsRemote: true}
 	from.Proto = 2
 	if string(words[5]) == "3" {
@@ -56,6 +57,7 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 		send(nil)
 		return
 	}
+
 	w := wire.NewWriter(nil, from.Proto)
 	now, _ := s.Now()
 	s.Run(&r, now, &w, func() Waiter {

@@ -109,11 +109,13 @@ func Parse(args [][]byte, from Client) (r Request, fault engine.Error) {
 	case !engine.EqualFold(args[1], "read"):
 		return r, engine.Error(fmt.Sprintf("ERR unknown subcommand '%.128s'. FT.CURSOR has READ, DEL and GC", args[1]))
 	}
+
 	id, err := strconv.ParseInt(string(args[3]), 10, 64)
 	if err != nil {
 		return r, "Bad cursor ID"
 	}
 	r.id = uint64(id)
+
 	switch {
 	case len(args) == 4:
 	case len(args) != 6 || r.action != actionRead || !engine.EqualFold(args[4], "count"):

@@ -126,6 +126,7 @@ func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAli
 	now, _ := s.Now()
 	c := s.byID[id]
 	verb := string(words[0])
+
 	switch {
 	case err == nil && verb == verbPortion:
 		send(s.portion(id, words[2], now))

@@ -118,6 +118,7 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 		}
 	}
 	slices.Sort(slots)
+
 	r.Map(2)
 	r.BulkString("samples")
 	r.Array(len(slots))
@@ -131,6 +132,7 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 			r.Int(int64(n))
 		}
 	}
+
 	events := m.distinctEvents()
 	r.BulkString("events")
 	r.Array(len(events))

@@ -32,6 +32,7 @@ func (o *options) parse(args [][]byte, hasSlots bool) (e engine.Error) {
 	if args, e = o.parseMetrics(args); e != "" {
 		return e
 	}
+
 	for len(args) >= 2 && e == "" {
 		option := strings.ToLower(keyword(args[0]))
 		arg := args[1]
@@ -54,6 +55,7 @@ func (o *options) parse(args [][]byte, hasSlots bool) (e engine.Error) {
 			e = engine.ErrSyntax
 		}
 	}
+
 	if e == "" && len(args) > 0 {
 		return engine.ErrSyntax
 	}
@@ -73,6 +75,7 @@ func (o *options) parseMetrics(args [][]byte) (rest [][]byte, e engine.Error) {
 	if len(args) < 2 || !engine.EqualFold(args[0], "metrics") {
 		return nil, "ERR METRICS parameter is required"
 	}
+
 	n, e := parseUpTo(args[1], 2, "")
 	switch args = args[2:]; {
 	case e != "":
@@ -80,6 +83,7 @@ func (o *options) parseMetrics(args [][]byte) (rest [][]byte, e engine.Error) {
 	case int(n) > len(args):
 		return nil, "ERR METRICS count does not match number of metric types provided"
 	}
+
 	for _, arg := range args[:n] {
 		name := strings.ToUpper(keyword(arg))
 		if name == "CPU" && o.tracksTime || name == "NET" && o.tracksBytes {

@@ -10,6 +10,7 @@ import (
 func (s *session) reply(r engine.Reply) {
 	isSampled := s.slots != nil && s.sampleRatio > 1
 	hasSlots := s.slots != nil
+
 	var fields []func()
 	field := func(shown bool, name string, write func()) {
 		if shown {
@@ -17,6 +18,7 @@ func (s *session) reply(r engine.Reply) {
 		}
 	}
 	number := func(shown bool, name string, n int64) { field(shown, name, func() { r.Int(n) }) }
+
 	active := int64(0)
 	if s.isActive {
 		active = 1
@@ -37,6 +39,7 @@ func (s *session) reply(r engine.Reply) {
 	number(s.tracksBytes, "total-net-bytes", s.bytes.sampled)
 	field(s.tracksTime, "by-cpu-time-us", func() { replyHeavy(r, s.time.keys.Top(int(s.count)), 1000) })
 	field(s.tracksBytes, "by-net-bytes", func() { replyHeavy(r, s.bytes.keys.Top(int(s.count)), 1) })
+
 	r.Array(1)
 	r.Map(len(fields))
 	for _, write := range fields {

@@ -61,6 +61,7 @@ func (b *Budget) Ask(c *Claim, size, room int) bool {
 		}
 		return false
 	}
+
 	c.size = max(c.size, size)
 	b.endWait(c)
 	return true

@@ -106,12 +106,14 @@ func (l *Uploads) Turn(c Conditions) (next time.Duration) {
 	elapsed := min(now-l.lastTurn, 2*TurnPeriod) // A longer time is a pause of this node, in which it has read nothing.
 	l.list = slices.DeleteFunc(l.list, func(u *Upload) bool { return u.client == nil })
 	l.lastTurn = now
+
 	l.others = c.ClientBytes
 	for _, u := range l.list {
 		if u.Memory > 0 || u.window > 0 {
 			l.others -= u.client.Counted()
 		}
 	}
+
 	for _, u := range l.list {
 		switch {
 		case u.client == nil:

@@ -42,6 +42,7 @@ func (x *Report) Info(data *engine.Stats, add func(name string, value any)) {
 	m := x.Process
 	scripts := x.Engine.ScriptStats()
 	dataset, _ := x.dataset(data)
+
 	fields := []field{
 		{"used_memory", infotext.Bytes(x.Used)},
 		{"used_memory_rss", infotext.Bytes(m.Resident)},
@@ -73,6 +74,7 @@ func (x *Report) Info(data *engine.Stats, add func(name string, value any)) {
 		{"mem_once_replies", x.Engine.OnceBytes()},
 		{"mem_allocator", "go"},
 	}
+
 	for _, f := range fields {
 		add(f.name, f.value)
 	}
@@ -90,6 +92,7 @@ func (x *Report) Stats(r engine.Reply) {
 	m := x.Process
 	data := x.Engine.Stats()
 	dataset, keys := x.dataset(&data)
+
 	ints := []struct {
 		name string
 		n    int64
@@ -111,6 +114,7 @@ func (x *Report) Stats(r engine.Reply) {
 		{"allocator-fragmentation.ratio", stats.Ratio(m.Held, m.Heap)},
 		{"allocator-rss.ratio", stats.Ratio(m.Resident, m.Held)}, {"rss-overhead.ratio", 1},
 	}
+
 	r.Map(len(alwaysZero) + len(ints) + len(floats))
 	for _, name := range alwaysZero {
 		r.BulkString(name)

@@ -81,6 +81,7 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 	if !s.hasWork() {
 		return turn.Idle()
 	}
+
 	s.updatePeers()
 	hub := s.Hub
 	topics := hub.TopicCount(pubsub.Channel) + hub.TopicCount(pubsub.ShardChannel) + hub.TopicCount(pubsub.Pattern)
@@ -89,6 +90,7 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 		bytes += s.drain(p, now)
 		s.mustList = s.mustList || p.queuedBytes > s.listBytes+queuedBytesMax
 	}
+
 	if bytes >= bulkBytes {
 		if now-s.bulkAt > receiptTimeout {
 			s.topicsMax = 0
@@ -100,6 +102,7 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 		s.Patience.Announce(s.topicsMax, now)
 	}
 	s.announced, s.announcing = s.announcing, 0
+
 	if s.hasWork() {
 		return turn.Each(now + input.StepPeriod)
 	}
@@ -117,6 +120,7 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 	if !all && !s.Hub.HasNews() {
 		return 0
 	}
+
 	node := s.Self()
 	if all {
 		// The full subscription list replaces all queued updates. Flow control is reset so that the first message is a
@@ -130,6 +134,7 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 		s.listBytes = 0
 		s.Network.Broadcast(binary.LittleEndian.AppendUint64(slices.Clone(s.Headers.Greeting), node))
 	}
+
 	s.Hub.News(node, all, func(news []byte) {
 		bytes += len(news)
 		s.send(slices.Concat(s.Headers.News, news), now)

@@ -72,6 +72,7 @@ func Decode(text string, fields []any) bool {
 		if err != nil || i == len(texts) {
 			return false
 		}
+
 		switch v := v.(type) {
 		case *int64:
 			*v, err = strconv.ParseInt(texts[i], 10, 64)

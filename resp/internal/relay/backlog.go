@@ -109,6 +109,7 @@ func (l *backlog) resume(position uint64, since time.Duration) (from uint64, bat
 	skip(l.unknown, Any)
 	skip(l.dropped[Events], Events)
 	skip(l.dropped[Any], Any)
+
 	for i, b := range l.batches {
 		if b.position > from && b.at >= since && !(b.replayed && position == 0) {
 			return from, l.batches[i:], lost

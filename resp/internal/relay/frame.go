@@ -68,6 +68,7 @@ func (f *frame) decode(b []byte) (records []byte, err error) {
 	if f.kind > kindCopy {
 		return nil, nil
 	}
+
 	// Without records, a frame may only pass over positions that have no messages.
 	end, isWhole := eachRecord(b, math.MaxUint64, nil)
 	if !isWhole || len(b) > 0 && end != f.to || len(b) == 0 && f.from < f.last && f.from < f.to {

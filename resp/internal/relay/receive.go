@@ -56,12 +56,14 @@ func (r *Relay) receive(f *frame, records []byte) {
 		s = &stream{id: f.stream, originSilent: originTicks}
 		r.streams[f.stream] = s
 	}
+
 	s.unmentioned = 0
 	if f.kind == kindOrigin {
 		r.checkHistory(s, f)
 		s.originSilent = 0
 	}
 	s.term = max(s.term, f.term)
+
 	before := s.head
 	last := mark{f.last, now - duration(f.lastAge)}
 	if f.from > s.head && f.last > s.head {
@@ -74,6 +76,7 @@ func (r *Relay) receive(f *frame, records []byte) {
 		}
 		s.drop(mark{min(f.from, f.last), last.at}, Any)
 	}
+
 	if len(records) > 0 && f.to > s.head {
 		eachRecord(records, s.head, r.host.Deliver)
 		s.keep(batch{mark: mark{f.to, last.at}, class: Any, records: records}, copyBytesMax)

@@ -152,10 +152,12 @@ func (r *Relay) answer(request *frame) {
 	if l == nil || request.process != r.process || request.from >= l.head || isRepeated {
 		return
 	}
+
 	from, batches, lost := l.resume(request.from, duration(request.clock))
 	if lost != None && f.kind == kindCopy {
 		return // the origin has a longer backlog
 	}
+
 	f.resumes = 1
 	f.lost = uint64(lost)
 	f.to = from
@@ -168,6 +170,7 @@ func (r *Relay) answer(request *frame) {
 		f.lost = 0
 		r.resent[key] = mark{request.from, now}
 	}
+
 	f.from, f.to = f.to, l.head
 	r.host.SendTo(request.node, r.encode(&f, nil)) // if this is lost, the next announcement takes its place
 }

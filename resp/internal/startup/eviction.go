@@ -94,6 +94,7 @@ func (n *Notes) chooseLimit(s Survey, state *engine.Engine) map[string]string {
 	if !ok {
 		return nil
 	}
+
 	lines := safest.lines()
 	maps.DeleteFunc(lines, func(name, value string) bool {
 		current, isLogged := logged(state, name)
@@ -105,6 +106,7 @@ func (n *Notes) chooseLimit(s Survey, state *engine.Engine) map[string]string {
 	if len(lines) == 0 && n.Chosen != nil {
 		return nil
 	}
+
 	if n.Chosen == nil {
 		n.Chosen = map[string]string{bytesDirective: "", policyDirective: ""}
 	}

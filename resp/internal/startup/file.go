@@ -177,6 +177,7 @@ func (v version) edits(f File, k kind, state *engine.Engine) map[string]string {
 			lines[name] = value
 		}
 	}
+
 	for name, old := range v.Hashes {
 		_, isKept := f.Lines[name]
 		value, isLogged := logged(state, name)
@@ -188,6 +189,7 @@ func (v version) edits(f File, k kind, state *engine.Engine) map[string]string {
 			lines[name] = defaults[name]
 		}
 	}
+
 	maps.DeleteFunc(lines, func(name, value string) bool {
 		since := v.DirectivesSince
 		if isUser(name) {

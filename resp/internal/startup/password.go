@@ -124,6 +124,7 @@ func (r *Record) KeepPassword(n Node, state *engine.Engine) {
 		r.revision = state.UsersChanged()
 		r.isUnused = false
 	}
+
 	r.isAbsent = !n.Password.IsGiven
 	r.hasHistory = true
 }

@@ -78,6 +78,7 @@ func (s Start) Plan(r *Record, state *engine.Engine) map[string]string {
 	lines := r.lines.edits(s.File, editable(s.File, state.Level()), state)
 	notes := notesOf(state)
 	mayFill := notes.IsOpen && notes.Founders == 0
+
 	// A restored cluster has none of the members that had the agreed File.
 	isNew := notes.Author == "" || r.password == restored && notes.Agreed.differs(s.File, s.File.kinds())
 	if isNew {
@@ -89,11 +90,13 @@ func (s Start) Plan(r *Record, state *engine.Engine) map[string]string {
 			notes.Founders = s.Founders
 		}
 	}
+
 	for name, value := range s.File.Lines {
 		if _, isLogged := logged(state, name); mayFill && !isLogged && !(notes.IsOpen && IsLimit(name)) {
 			lines[name] = value
 		}
 	}
+
 	if len(lines) == 0 && !isNew {
 		return nil
 	}

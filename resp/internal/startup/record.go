@@ -42,6 +42,7 @@ const (
 func Parse(text string, f File) Record {
 	lines := strings.Split(text, "\n")
 	r := Record{password: lines[0], lines: version{}.with(f, f.kinds(), 0)}
+
 	for _, line := range lines[1:] {
 		switch name, value, _ := strings.Cut(line, " "); name {
 		case linesLine:

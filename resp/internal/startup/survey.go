@@ -59,11 +59,13 @@ func NewSurvey(replies [][]string, shardOf map[string]uint32) (s Survey) {
 		nodes = append(nodes, fields)
 		derived[int(sizing.DataWithin(int64(number(fields["container_memory"]))))] = true
 	}
+
 	for _, fields := range nodes {
 		shard, isMember := shardOf[fields["raft_node_id"]]
 		if digest, isRecent := fields[digestField]; !isMember || isRecent && digest == "" || fields["maxmemory"] == "" {
 			continue
 		}
+
 		bytes := number(fields["maxmemory"])
 		m := Member{shard: shard, digest: fields[digestField], limit: limit{bytes, fields["maxmemory_policy"]}}
 		if given, policy, ok := strings.Cut(fields[limitField], " "); ok {
@@ -71,11 +73,13 @@ func NewSurvey(replies [][]string, shardOf map[string]uint32) (s Survey) {
 		} else if derived[bytes] {
 			m.limit.bytes = 0
 		}
+
 		used := number(fields["memory_counted"])
 		m.isEvicting = m.limit.evicts() && number(fields["evicted_keys"]) > 0 && used <= bytes+bytes/4 && bytes > 0
 		m.isOverLimit = used > bytes && bytes > 0
 		s.Members = append(s.Members, m)
 	}
+
 	s.IsComplete = len(s.Members) == len(shardOf)
 	s.shards = len(slices.Compact(slices.Sorted(maps.Values(shardOf))))
 	return s
