@@ -101,6 +101,7 @@ func (b *body) reserve(fresh int, room int64) {
 		!wire.DeservesBlob(int(length), int(b.size)+fresh) {
 		return
 	}
+
 	b.blob = wire.NewBlob(int(length), len(b.head.path))
 	rest := b.blob.Bytes()
 	for _, piece := range b.pieces {

@@ -36,6 +36,7 @@ func (b *body) frame(c byte) fault {
 	if b.line.size > headMax {
 		return errLongHead
 	}
+
 	switch {
 	case b.state < atSizeLF:
 		return b.frameSize(c)

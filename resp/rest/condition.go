@@ -32,6 +32,7 @@ func parseTags(field []byte, weak bool) (t tags) {
 		if rest[0] == '*' && len(bytes.Trim(field, "*, \t")) == 0 {
 			return tags{present: true, any: true}
 		}
+
 		tag, isWeak := bytes.CutPrefix(rest, []byte("W/"))
 		tag, opens := bytes.CutPrefix(tag, []byte(`"`))
 		tag, after, closes := bytes.Cut(tag, []byte(`"`))
@@ -39,10 +40,12 @@ func parseTags(field []byte, weak bool) (t tags) {
 			t.malformed = true
 			return t
 		}
+
 		if (weak || !isWeak) && len(tag) == digestSize && len(bytes.Trim(tag, hexDigits)) == 0 {
 			t.digests = append(t.digests, tag)
 		}
 	}
+
 	t.malformed = t.present && items == 0
 	return t
 }

@@ -75,17 +75,20 @@ func (f *Front) Readable() {
 	if f.phase == phaseClosed {
 		return
 	}
+
 	room := f.site.read
 	if f.phase != phaseBody || f.upload == nil {
 		room = room[:gatherMax]
 	} else if space := f.body.space(); len(space) > 0 {
 		room = space
 	}
+
 	// Do not read while input is paused. More body bytes would exceed the memory budget. More bytes after the headers
 	// would require a newer read of the ACL users, so the request might never begin.
 	if f.isHeld {
 		return
 	}
+
 	n, err := f.Socket.Read(room)
 	if session, waits := f.session.(waitingSession); waits && n > 0 {
 		session.Received()
@@ -96,6 +99,7 @@ func (f *Front) Readable() {
 			session.NoteEOF()
 		}
 	}
+
 	switch {
 	case err != nil && (!f.eof || f.phase == phaseEnd):
 		f.Closed()
@@ -146,6 +150,7 @@ func (f *Front) advance(fresh []byte) {
 			f.end()
 		}
 	}
+
 	in := fresh
 	isOwn := len(f.in) > 0
 	if isOwn {
@@ -157,6 +162,7 @@ func (f *Front) advance(fresh []byte) {
 	if f.phase == phaseBody && !f.isHeld {
 		in = f.takeBody(in)
 	}
+
 	switch {
 	case len(in) == 0 || f.phase >= phaseEnd:
 		f.in = nil
@@ -166,6 +172,7 @@ func (f *Front) advance(fresh []byte) {
 		// The input is in the read buffer that all connections share, which the next read overwrites.
 		f.in = bytes.Clone(in)
 	}
+
 	switch {
 	case f.phase == phaseRun:
 		f.feed()
@@ -218,6 +225,7 @@ func (f *Front) watch(isActive bool) {
 	if f.phase == phaseClosed {
 		return
 	}
+
 	reads := !f.eof && !f.isHeld && (f.phase <= phaseBody || f.phase == phaseEnd ||
 		len(f.in) < aheadMax || f.asked.reads && f.isBlocked())
 	if want := (interest{reads, f.asked.writes || f.unsent != nil}); want != f.watched {
@@ -225,6 +233,7 @@ func (f *Front) watch(isActive bool) {
 		f.Socket.WantRead(want.reads)
 		f.Socket.WantWrite(want.writes)
 	}
+
 	held := cap(f.in) + cap(f.unsent)
 	if f.body != nil && f.body.refusal == "" {
 		held += f.body.memory()
@@ -248,11 +257,13 @@ func (f *Front) flush(complete bool) (ok bool) {
 		s.release(&out.head)
 		s.release(&out.body)
 	}
+
 	if complete {
 		f.phase = phaseResponded
 		f.closes = out.closes
 		f.endExchange()
 	}
+
 	ok = f.send()
 	switch {
 	case !complete:

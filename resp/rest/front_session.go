@@ -46,6 +46,7 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	if f.phase == phaseClosed || !f.send() {
 		return 0, net.ErrClosed
 	}
+
 	switch {
 	case f.unsent != nil:
 		return 0, nil
@@ -62,12 +63,14 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	if f.phase != phaseRun || n == len(p) {
 		return len(p), nil
 	}
+
 	x := f.x
 	piece := p[n:min(len(p), pieceMax)]
 	x.out.body = f.site.buffer(x.out.body)
 	if !x.out.begun {
 		x.out.head = f.site.buffer(x.out.head)
 	}
+
 	wasStream := x.isStream()
 	x.session = f.session
 	complete := x.take(piece)
@@ -75,12 +78,14 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	if !wasStream && x.isStream() {
 		f.site.after(commentPause, &f.site.streams, f)
 	}
+
 	if !f.flush(complete) {
 		return n, net.ErrClosed
 	}
 	if f.hasMoreForSession() { // MULTI has succeeded, so the rest of the transaction may follow
 		f.wake()
 	}
+
 	// While output is pending, report the last byte as unwritten. Otherwise the session could end in the middle of the
 	// response, and would not notice a client that does not read (H5).
 	n += len(piece)

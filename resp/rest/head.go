@@ -131,6 +131,7 @@ func (h *head) parse(b []byte) fault {
 	if f := h.parseFirst(line); f != "" {
 		return f
 	}
+
 	keeps := false
 	for line, b = nextLine(b); len(line) > 0; line, b = nextLine(b) {
 		n := token(line)
@@ -143,6 +144,7 @@ func (h *head) parse(b []byte) fault {
 				return malformed("a header has a control character")
 			}
 		}
+
 		switch f := fieldNamed(line[:n]); {
 		case f == fieldCount:
 		case f == fieldConnection:
@@ -156,6 +158,7 @@ func (h *head) parse(b []byte) fault {
 			h.fields[f] = value[:len(value):len(value)] // so that appending does not overwrite the input
 		}
 	}
+
 	h.closes = h.closes || h.old && !keeps
 	if !h.old && !h.has(fieldHost) {
 		return malformed("the Host header is missing")
@@ -246,6 +249,7 @@ func (h *head) parseFrame() fault {
 			return errTooLarge
 		}
 	}
+
 	switch {
 	case h.hasBody() && (h.is("GET") || h.is("HEAD") || h.is("DELETE")):
 		return malformed("only POST and PUT have a body")

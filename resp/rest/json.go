@@ -55,11 +55,14 @@ func (r *jsonReader) command(to *commands, before [][]byte) (name []byte, f faul
 	if r.takes(']') {
 		return nil, errEmpty
 	}
+
+	// A RESP command begins with the number of its arguments, so a copy of the reader counts them first.
 	n := 0
 	for ahead, more := *r, true; more; more = ahead.takes(',') {
 		ahead.value()
 		n++
 	}
+
 	to.begin(len(before) + n)
 	to.add(before...)
 	for i := range n {
@@ -76,6 +79,7 @@ func (r *jsonReader) command(to *commands, before [][]byte) (name []byte, f faul
 		}
 		to.add(arg)
 	}
+
 	if !r.takes(']') {
 		return nil, errJSON
 	}
@@ -107,6 +111,7 @@ scan:
 			break
 		}
 	}
+
 	v := r.b[:n]
 	r.b = r.b[n:]
 	return v

@@ -32,6 +32,7 @@ func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
 	if len(key) == 0 {
 		return r.planList(p, h)
 	}
+
 	var ttl []byte
 	for q, rest, ok := nextParameter(h.query); ok; q, rest, ok = nextParameter(rest) {
 		switch seconds, _ := decimal(q.value); {
@@ -44,6 +45,7 @@ func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
 			ttl = bytes.TrimLeft(q.value, "0")
 		}
 	}
+
 	key = r.unescaped(key, false)
 	if h.is("GET") || h.is("HEAD") {
 		p.kind = kindGet
@@ -53,6 +55,7 @@ func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
 		p.commands.command(r.words...)
 		return ""
 	}
+
 	f := r.beginOnce(h)
 	if f == "" && h.is("PUT") {
 		f = r.planPut(p, h, key, body, ttl)

@@ -52,11 +52,13 @@ func (r *planner) planList(p *plan, h *head) fault {
 			return "ERR the query parameters of a list are prefix, after and limit"
 		}
 	}
+
 	c := h.conditions()
 	p.noneMatch.any = c.noneMatch.any
 	if c.match.present && !c.match.any {
 		return errNoTag
 	}
+
 	from, to := append([]byte("["), prefix...), []byte("+")
 	if after != nil && bytes.Compare(after[1:], prefix) >= 0 {
 		from = after
@@ -67,6 +69,7 @@ func (r *planner) planList(p *plan, h *head) fault {
 			break
 		}
 	}
+
 	r.word("RANGE")
 	r.words = append(r.words, from, to)
 	r.word("COUNT", strconv.Itoa(p.limit+1))
@@ -136,6 +139,7 @@ func (l *listReplies) textEnd() {
 	if l.index >= l.limit {
 		return
 	}
+
 	l.add(append(l.encoder.end(l.out.body), '"'))
 	l.binary = append(l.exact.end(l.binary), '"')
 	if l.isAtCursor() && (l.base64 || l.encoder.replaced || resemblesCursor(l.after[1:])) {

@@ -101,18 +101,21 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 	r.words = r.words[:0]
 	r.text = r.text[:0]
 	p.replies = 1
+
 	if f = p.takeForm(h); f != "" {
 		return f
 	}
 	if key, isKV := h.key(); isKV {
 		return r.planKey(p, h, key, body)
 	}
+
 	if f = h.checkCommand(); f != "" {
 		return f
 	}
 	if f = r.beginOnce(h); f != "" {
 		return f
 	}
+
 	json := jsonReader{b: body, limits: r.limits}
 	switch string(bytes.TrimSuffix(h.path, []byte("/"))) {
 	case "":
@@ -230,11 +233,13 @@ func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 			return errOnce
 		}
 	}
+
 	for rest, more := h.path[1:], true; more; {
 		var piece []byte
 		piece, rest, more = bytes.Cut(rest, []byte("/"))
 		r.words = append(r.words, r.unescaped(piece, false))
 	}
+
 	if p.kind != kindEvents { // ignore a subscription's body, for which one library sends []
 		if len(body) > 0 || h.is("PUT") {
 			r.words = append(r.words, body)
@@ -249,6 +254,7 @@ func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 			}
 		}
 	}
+
 	if int64(len(body)) > r.limits.Argument {
 		return errLong
 	}

@@ -82,6 +82,7 @@ func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 		}
 		line, r.line = r.line, nil
 	}
+
 	v := &r.v
 	*v = value{kind: line[0], line: bytes.TrimSuffix(line[1:], []byte("\r")), n: -1, depth: len(r.open)}
 	if v.depth > 0 {
@@ -91,6 +92,7 @@ func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 		v.n, _ = number.ParseInt(v.line)
 	}
 	to.value(v)
+
 	text := v.line
 	v.line = nil
 	r.inLine = !ends

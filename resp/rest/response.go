@@ -39,6 +39,7 @@ func statusOf(f fault) int {
 	case errTransferCoding:
 		return 501
 	}
+
 	switch code, _, _ := strings.Cut(string(f), " "); code {
 	case "NOAUTH", "WRONGPASS":
 		return 401
@@ -49,6 +50,7 @@ func statusOf(f fault) int {
 	case "UNCERTAIN":
 		return 504
 	}
+
 	if f == "ERR max number of clients reached" {
 		return 503
 	}
@@ -141,6 +143,7 @@ func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 		}
 		dst = r.appendHead(dst, complete, s)
 	}
+
 	switch {
 	case r.bare:
 	case !r.chunked:
@@ -163,6 +166,7 @@ func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
 	// them.
 	dst = strconv.AppendUint(append(dst, "Upstash-Sync-Token: "...), s.responses, 36)
 	r.begun = true
+
 	if complete && r.length < 0 {
 		r.length = int64(len(r.body))
 	}
@@ -171,11 +175,13 @@ func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
 	case r.length >= 0:
 		dst = strconv.AppendInt(append(dst, "\r\nContent-Length: "...), r.length, 10)
 	case r.old:
+		// HTTP/1.0 has no chunks, so closing the connection marks the end of the body.
 		r.closes = true
 	default:
 		dst = append(dst, "\r\nTransfer-Encoding: chunked"...)
 		r.chunked = true
 	}
+
 	if r.closes {
 		dst = append(dst, "\r\nConnection: close"...)
 	} else if r.old {

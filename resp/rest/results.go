@@ -98,6 +98,7 @@ func (r *results) value(v *value) {
 	if r.skips = v.depth == 0 && r.frames(v) || r.once && v.depth == 1 && v.index == 0; r.skips {
 		return
 	}
+
 	b := r.out.body
 	if v.depth == r.top && r.count > 0 || v.depth > r.top && v.index > 0 {
 		b = append(b, ',')
@@ -108,6 +109,7 @@ func (r *results) value(v *value) {
 			b = append(b, `{"result":`...)
 		}
 	}
+
 	switch r.depth = v.depth; {
 	case v.kind == '-':
 		b = appendError(b, v.line)

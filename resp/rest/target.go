@@ -16,6 +16,7 @@ func (h *head) parseTarget(target []byte) fault {
 			return malformed("the path has a character that must be written as % and two hexadecimal digits")
 		}
 	}
+
 	h.path, h.query, _ = bytes.Cut(target, []byte("?"))
 	if len(h.path) > 0 && h.path[0] == '/' {
 		return ""
@@ -24,6 +25,7 @@ func (h *head) parseTarget(target []byte) fault {
 		h.path = rootPath
 		return ""
 	}
+
 	scheme, rest, _ := bytes.Cut(h.path, []byte("://"))
 	if !engine.EqualFold(scheme, "http") && !engine.EqualFold(scheme, "https") {
 		return malformed("the target does not begin with /, http:// or https://")
@@ -49,6 +51,7 @@ func isAuthority(b []byte) bool {
 	if inBrackets {
 		b = b[1 : len(b)-1]
 	}
+
 	for i, c := range b {
 		switch {
 		case c-'0' <= 9, (c|0x20)-'a' <= 'z'-'a', c == '.':

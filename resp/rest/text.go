@@ -62,6 +62,7 @@ func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 		if n == len(p) {
 			break
 		}
+
 		c, size := p[n], 1
 		switch {
 		case c < utf8.RuneSelf && escaped[c] != 0:
