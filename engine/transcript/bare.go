@@ -66,9 +66,11 @@ func (b *Bare) Do(name string, args [][]byte) (Value, bool, error) {
 	if c.waiting {
 		return Value{}, false, fmt.Errorf("connection %q still waits for a reply", name)
 	}
+
 	if v, ok := b.session(c, args); ok {
 		return v, false, nil
 	}
+
 	cmd, fault := b.engines[0].Resolve(args)
 	if c.multi {
 		if fault != "" {
@@ -78,6 +80,7 @@ func (b *Bare) Do(name string, args [][]byte) (Value, bool, error) {
 		c.queue = append(c.queue, engine.Queued{DB: c.db, Args: slices.Clone(args)})
 		return Value{Kind: Status, Str: []byte("QUEUED")}, false, nil
 	}
+
 	if fault != "" {
 		return Err("%s", string(fault)), false, nil
 	}
@@ -85,6 +88,7 @@ func (b *Bare) Do(name string, args [][]byte) (Value, bool, error) {
 		v, err := b.view(c.db, cmd, args)
 		return v, false, err
 	}
+
 	b.batch.Reset()
 	b.batch.Command(c.db, args)
 	return b.apply(c)
@@ -203,6 +207,7 @@ func (b *Bare) apply(c *bareConn) (Value, bool, error) {
 	if c != nil {
 		entry.Origin = b.term
 	}
+
 	var replies []Value
 	waiting := 0
 	for i, e := range b.engines {
@@ -211,6 +216,7 @@ func (b *Bare) apply(c *bareConn) (Value, bool, error) {
 			return Value{}, false, err
 		}
 		s.deliver()
+
 		if s.blocked {
 			waiting++
 			continue
@@ -218,12 +224,14 @@ func (b *Bare) apply(c *bareConn) (Value, bool, error) {
 		if b.batch.Len() == 0 {
 			continue
 		}
+
 		v, err := s.own.one()
 		if err != nil {
 			return v, false, err
 		}
 		replies = append(replies, v)
 	}
+
 	switch {
 	case waiting == len(b.engines):
 		c.waiting = true
@@ -233,6 +241,7 @@ func (b *Bare) apply(c *bareConn) (Value, bool, error) {
 	case len(replies) == 0:
 		return Value{}, false, nil
 	}
+
 	v, err := b.agree(replies)
 	return v, false, err
 }

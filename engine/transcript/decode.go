@@ -24,6 +24,7 @@ func readValue(r *bufio.Reader, depth int) (Value, error) {
 	if depth > replyDepthMax {
 		return Value{}, errors.New("reply: nested too deeply")
 	}
+
 	line, err := readLine(r)
 	if err != nil {
 		return Value{}, err
@@ -31,6 +32,7 @@ func readValue(r *bufio.Reader, depth int) (Value, error) {
 	if len(line) == 0 {
 		return Value{}, errors.New("reply: empty line")
 	}
+
 	v := Value{Kind: Kind(line[0])}
 	text := string(line[1:])
 	switch v.Kind {
@@ -54,6 +56,7 @@ func readValue(r *bufio.Reader, depth int) (Value, error) {
 		}
 		return v, nil
 	}
+
 	n, err := strconv.Atoi(text)
 	if err != nil {
 		return v, fmt.Errorf("reply: %q: %w", line, err)

@@ -69,6 +69,7 @@ func Parse(name string, text []byte) (*File, error) {
 	if n := len(f.lines); f.lines[n-1] == "" {
 		f.lines = f.lines[:n-1]
 	}
+
 	var marks Marks
 	for i := 0; i < len(f.lines); {
 		line := f.lines[i]
@@ -88,6 +89,7 @@ func Parse(name string, text []byte) (*File, error) {
 			i++
 			continue
 		}
+
 		step, err := parsePrompt(line)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, i+1, err)
@@ -104,6 +106,7 @@ func Parse(name string, text []byte) (*File, error) {
 		step.wantTo, step.Want = i, want.String()
 		f.Steps = append(f.Steps, step)
 	}
+
 	if marks != (Marks{}) {
 		return nil, fmt.Errorf("%s: a marker at the end marks nothing", name)
 	}
@@ -149,9 +152,11 @@ func (f *File) directive(line string, marks *Marks) (*Step, error) {
 	case "unordered", "approx", "regexp", "noredis", "noredis-file", "server":
 		return nil, f.marker(name, rest, marks)
 	}
+
 	if *marks != (Marks{}) {
 		return nil, fmt.Errorf("a marker stands before @%s, which has no reply", name)
 	}
+
 	step := &Step{Text: line}
 	var err error
 	switch name {
@@ -168,6 +173,7 @@ func (f *File) directive(line string, marks *Marks) (*Step, error) {
 		}
 		return step, err
 	}
+
 	if rest != "" {
 		return nil, fmt.Errorf("@%s takes no argument", name)
 	}
@@ -210,6 +216,7 @@ func (f *File) marker(name, rest string, marks *Marks) error {
 		}
 		return err
 	}
+
 	if rest == "" {
 		return fmt.Errorf("@%s needs a reason", name)
 	}
@@ -238,11 +245,13 @@ func (f *File) Rewrite(got map[int]string) []byte {
 			out.WriteByte('\n')
 		}
 	}
+
 	for _, s := range f.Steps {
 		text, ok := got[s.Line]
 		if !ok {
 			continue
 		}
+
 		copyTo(s.wantFrom)
 		for line := range strings.Lines(text) {
 			line = strings.TrimSuffix(line, "\n")
@@ -254,6 +263,7 @@ func (f *File) Rewrite(got map[int]string) []byte {
 		}
 		next = s.wantTo
 	}
+
 	copyTo(len(f.lines))
 	return out.Bytes()
 }

@@ -159,9 +159,11 @@ func (b *Remote) Do(name string, args [][]byte) (Value, bool, error) {
 	if c.waiting {
 		return Value{}, false, fmt.Errorf("connection %q still waits for a reply", name)
 	}
+
 	if _, err := c.stream.Write(AppendCommand(nil, args)); err != nil {
 		return Value{}, false, err
 	}
+
 	giveUp := time.Now().Add(replyWait)
 	for {
 		v, err := c.read(10 * time.Millisecond)
@@ -172,6 +174,7 @@ func (b *Remote) Do(name string, args [][]byte) (Value, bool, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return v, false, err
 		}
+
 		// Count these before asking the server. Otherwise a command that unblocks in between would make this command
 		// look blocked.
 		others := b.stillWaiting()
@@ -183,6 +186,7 @@ func (b *Remote) Do(name string, args [][]byte) (Value, bool, error) {
 			c.waiting, c.runID = true, runID
 			return v, true, nil
 		}
+
 		if time.Now().After(giveUp) {
 			return v, false, fmt.Errorf("no reply within %v, and the server counts no blocked client", replyWait)
 		}

@@ -75,12 +75,14 @@ func (f *File) Run(b Backend, opt Options) (Report, error) {
 		r.report.Skipped = len(f.Steps)
 		return r.report, nil
 	}
+
 	for i := range f.Steps {
 		s := &f.Steps[i]
 		if opt.Redis && s.NoRedis != "" || opt.Bare && s.Server != "" {
 			r.report.Skipped++
 			continue
 		}
+
 		err := r.step(f, b, s)
 		if errors.Is(err, ErrEnd) {
 			r.report.Skipped += len(f.Steps) - i
@@ -89,6 +91,7 @@ func (f *File) Run(b Backend, opt Options) (Report, error) {
 		if err != nil {
 			return r.report, fmt.Errorf("%s:%d: %s: %w", f.Name, s.Line, s.Text, err)
 		}
+
 		r.report.Steps++
 		if opt.Between != nil && len(r.open) == 0 {
 			if err := opt.Between(); err != nil {
@@ -124,10 +127,12 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 		r.raw = s.Proto == 3
 		return b.Proto(s.Proto)
 	}
+
 	v, waiting, err := r.reply(b, s)
 	if err != nil {
 		return err
 	}
+
 	got, full := "", v
 	if !waiting {
 		if !r.raw {
@@ -135,15 +140,18 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 		}
 		got = v.String()
 	}
+
 	if r.opt.Record != nil {
 		r.opt.Record[s.Line] = got
 		return nil
 	}
+
 	if !r.opt.Bare && s.drift() > s.Approx {
 		late := *s
 		late.Approx = s.drift()
 		s = &late
 	}
+
 	ok, err := s.judge(got)
 	if pairs, nested := v.pairs(); !ok && err == nil && nested && r.opt.RESP3 && !r.raw {
 		ok, err = s.judge(pairs.String())
@@ -151,6 +159,7 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 	if nested, isMap := full.nested(); !ok && err == nil && isMap && r.opt.RESP3 && !r.raw {
 		ok, err = s.judge(nested.String())
 	}
+
 	if !ok && err == nil {
 		r.report.Mismatches = append(r.report.Mismatches, &Mismatch{f.Name, s.Line, s.Text, s.Want, got})
 	}
@@ -172,12 +181,14 @@ func (r *run) reply(b Backend, s *Step) (v Value, waiting bool, err error) {
 		}
 		return v, false, err
 	}
+
 	began := time.Now()
 	v, waiting, err = b.Do(s.Conn, s.Args)
 	mayHaveBlocked := !r.opt.Bare && r.opt.Record == nil && time.Since(began) >= timeoutMin
 	if err == nil && !waiting && s.Want == "" && mayHaveBlocked && v.String() == "(nil)\n" {
 		r.early[s.Conn], waiting = v, true
 	}
+
 	r.note(s, v, waiting)
 	return v, waiting, err
 }

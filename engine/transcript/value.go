@@ -102,6 +102,7 @@ func (v Value) appendElems(out []byte, prefix string) []byte {
 	case Set:
 		sep = '~'
 	}
+
 	width := len(strconv.Itoa(n))
 	inner := prefix + fmt.Sprintf("%*s", width+2, "")
 	for i := 0; i < len(v.Elems); i += step {
@@ -110,6 +111,7 @@ func (v Value) appendElems(out []byte, prefix string) []byte {
 		}
 		out = fmt.Appendf(out, "%*d%c ", width, i/step+1, sep)
 		out = v.Elems[i].append(out, inner)
+
 		if v.Kind == Map {
 			out = append(out[:len(out)-1], " => "...)
 			if e := v.Elems[i+1]; len(e.Elems) > 0 && e.Kind != Map {

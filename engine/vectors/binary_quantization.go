@@ -43,6 +43,7 @@ func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool
 	if s.signs.words == 0 || w.Count <= 0 || q.head.scale == 0 {
 		return s.Scan(q, w, found)
 	}
+
 	m, vectors := &q.signs, 0
 	m.open = resized(m.open, (s.slots+63)/64)
 	s.words(w.Within, m.open)
@@ -52,10 +53,12 @@ func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool
 	if s.SignsCost(vectors) == s.ScanCost(vectors) || w.Count > vectors/8 && !w.HasRadius {
 		return s.Scan(q, w, found)
 	}
+
 	signs := 64 * s.signs.words
 	if len(m.cosines) != signs+1 {
 		m.cosines = highestCosines(m.cosines, signs)
 	}
+
 	n := s.newNearest(q, w, found)
 	level, isDone := n.findLevels(2*min(w.Count, vectors) + 16)
 	// Each round compares whole levels, so the order of slots has no say, and what it finds spares later rounds work.
@@ -78,6 +81,7 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 	level = 64 * len(own)
 	m.levels, m.counts = resized(m.levels, 64*len(m.open)), resized(m.counts, level+1)
 	clear(m.counts)
+
 	var masks [signPiece]uint64
 	unreported, upToLevel := s.levelsCost(), 0
 	// The first pieces are small: their limit is still high, and lets most slots pass.
@@ -86,6 +90,7 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 		levels := m.levels[64*first:][:64*len(open)]
 		s.signs.levels(own, 64*first, levels)
 		kernel.AtMost(levels, uint16(level), masks[:len(open)])
+
 		for i, word := range open {
 			for word &= masks[i]; word != 0; word &= word - 1 {
 				m.counts[levels[64*i+bits.TrailingZeros64(word)]]++
@@ -95,6 +100,7 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 		for ; upToLevel-int(m.counts[level]) >= least; level-- {
 			upToLevel -= int(m.counts[level])
 		}
+
 		work := min(unreported, len(levels)*8*len(own))
 		unreported -= work
 		if !n.work.allows(work) {
@@ -133,9 +139,11 @@ func (n *nearest) compareUpTo(level int) bool {
 	if level < 0 {
 		return true
 	}
+
 	s, m := n.store, &n.query.signs
 	metric, own := s.options.Metric, n.query.head.length
 	limit := n.limit // a fixed copy, so that the result does not depend on slot order
+
 	var masks [signPiece]uint64
 	for first := 0; first < len(m.open); first += signPiece {
 		open := m.open[first:min(first+signPiece, len(m.open))]
@@ -145,6 +153,7 @@ func (n *nearest) compareUpTo(level int) bool {
 			if word == 0 {
 				continue
 			}
+
 			open[i] &^= word
 			for rest := word; rest != 0 && metric != Cosine; rest &= rest - 1 {
 				slot := 64*(first+i) + bits.TrailingZeros64(rest)
@@ -152,6 +161,7 @@ func (n *nearest) compareUpTo(level int) bool {
 					word &^= rest & -rest
 				}
 			}
+
 			if !n.addWord(first+i, word) {
 				return false
 			}

@@ -122,6 +122,7 @@ func (w *worker) bypassDoomed(level int, slot uint32) {
 		w.connect(level, slot)
 		return
 	}
+
 	w.begin(0)
 	w.skip(slot)
 	w.visit(links)
@@ -132,12 +133,14 @@ func (w *worker) bypassDoomed(level int, slot uint32) {
 	}
 	candidates := w.visited[1:]
 	w.work += len(candidates) * stepBytes
+
 	kept := len(links)
 	for _, to := range w.choose(level, chosenMemory[:0], w.rank(slot, candidates), len(old)) {
 		if len(links) < len(old) && !slices.Contains(links, to) {
 			links = append(links, to)
 		}
 	}
+
 	w.replaceList(level, slot, links)
 	for _, from := range links[kept:] {
 		if isOn(level, from) { // bad edits may lead to another level

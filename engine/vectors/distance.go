@@ -149,6 +149,7 @@ func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest 
 			return found[:0], false
 		}
 	}
+
 	compared, continues := 0, true
 	slices.SortFunc(found, func(a, b Found) int {
 		compared++
@@ -165,6 +166,7 @@ func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest 
 	if !continues {
 		return found[:0], false
 	}
+
 	n := min(max(count, 0), len(found))
 	for n > 0 && n < len(found) && found[n].Distance == found[n-1].Distance {
 		n++

@@ -82,6 +82,7 @@ func (x *Index) Apply(encoded []byte) error {
 	if err != nil {
 		return err
 	}
+
 	if e.after != x.stamp || !x.isLinking {
 		return ErrStale
 	}
@@ -91,14 +92,17 @@ func (x *Index) Apply(encoded []byte) error {
 	if err := x.checkChanges(e); err != nil {
 		return err
 	}
+
 	for _, slot := range e.linked {
 		x.markLinked(slot)
 	}
+
 	var links [maxWidth]uint32
 	for r := readerOf(e.changes); len(r.Rest) > 0; {
 		layer, slot, keep, added := nextChange(&r, links[:])
 		x.layers[layer].set(slot, keep, added)
 	}
+
 	for _, slot := range e.doomed {
 		x.doomed.add(slot)
 	}
@@ -136,21 +140,25 @@ func (x *Index) checkSlots(e *edits) error {
 	if !isRising(e.linked) || !isRising(e.doomed) || !isRising(e.freed) || len(e.starts) > maxStarts {
 		return errors.New("edits have slots out of order, or too many starts")
 	}
+
 	for _, slot := range e.linked {
 		if !x.used.has(slot) || x.linked.has(slot) || isAmong(e.freed, slot) {
 			return fmt.Errorf("edits link slot %d, which does not wait", slot)
 		}
 	}
+
 	for _, slot := range e.doomed {
 		if x.live.has(slot) || !x.linked.has(slot) || x.doomed.has(slot) {
 			return fmt.Errorf("edits tidy slot %d, which needs no tidying", slot)
 		}
 	}
+
 	for _, slot := range e.freed {
 		if x.live.has(slot) || !x.used.has(slot) || x.linked.has(slot) != x.doomed.has(slot) {
 			return fmt.Errorf("edits free slot %d, which is not ready for that", slot)
 		}
 	}
+
 	for _, slot := range e.starts {
 		if !x.linked.has(slot) && !isAmong(e.linked, slot) || isAmong(e.freed, slot) {
 			return fmt.Errorf("edits start searches at slot %d, which has no links", slot)

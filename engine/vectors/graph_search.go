@@ -198,6 +198,7 @@ func (w *graphSearch) walk(level, width int) {
 	for i := range w.beam {
 		w.beam[i] &^= followed
 	}
+
 	for at := 0; !w.isEnded; at = min(at, w.compare()) {
 		var ahead [stride + 2]unsafe.Pointer // lists to follow now, and two that are likely to come next
 		n, beam := 0, w.beam[:min(width, len(w.beam))]
@@ -216,6 +217,7 @@ func (w *graphSearch) walk(level, width int) {
 		if n == 0 {
 			return
 		}
+
 		kernel.Prefetch(ahead[:n], 4*int(lists.width))
 		for _, list := range ahead[:min(n, stride)] {
 			w.visit(listAt(list))

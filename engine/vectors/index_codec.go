@@ -31,10 +31,12 @@ func (x *Index) Encode(b []byte, flush func([]byte) []byte) []byte {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	b = appendSlots(appendCompaction(appendFlag(b, x.isLinking), x.compaction), x.starts)
+
 	for first := uint32(0); first < x.slots; first += 64 {
 		for _, set := range x.sets() {
 			b = binary.LittleEndian.AppendUint64(b, set.word(first))
 		}
+
 		for slot := range slotsIn(first, first+64, x.used.word) {
 			b = x.store.AppendEncoded(b, slot)
 			if x.linked.has(slot) {
@@ -75,6 +77,7 @@ func (r *indexReader) index() (x *Index, err error) {
 	if version := r.byte(); version != indexVersion && !r.Failed {
 		return nil, fmt.Errorf("the index of vectors has the unknown version %d", version)
 	}
+
 	var o IndexOptions
 	o.Form, o.Metric, o.Dim, o.M = Form(r.byte()), Metric(r.byte()), int(r.uint32()), int(r.uint32())
 	effort, slots := r.uint32(), r.uint32()
@@ -82,6 +85,7 @@ func (r *indexReader) index() (x *Index, err error) {
 	if o.Check() != nil || o.M == 0 || o.LinkFrom == 0 || effort == 0 || effort >= maxSlots || slots > maxSlots {
 		return nil, errIndexDamaged
 	}
+
 	x = NewIndex(o)
 	x.effort = int(effort)
 	x.slots = slots
@@ -90,6 +94,7 @@ func (r *indexReader) index() (x *Index, err error) {
 	x.isLinking = r.flag()
 	x.compaction = r.compaction()
 	x.starts = r.slots()
+
 	var reached uint32 // all links lead below
 	for first := uint32(0); first < slots && !r.Failed; first += 64 {
 		reached = max(reached, x.decodeSlots(r, first))
@@ -97,6 +102,7 @@ func (r *indexReader) index() (x *Index, err error) {
 	if r.Failed || reached > slots || x.checkSets() != nil {
 		return nil, errIndexDamaged
 	}
+
 	// Apply cannot rule out links to free slots, so the store must reserve those slots for searches to read. The size
 	// check keeps a small input from causing a large allocation.
 	if x.used.firstAbsent(0) < reached && x.checkLinks() != nil {
@@ -114,18 +120,21 @@ func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
 	for _, set := range x.sets() {
 		set.setWord(first, r.uint64())
 	}
+
 	var links [maxWidth]uint32
 	for slot := range slotsIn(first, first+64, x.used.word) {
 		if slot >= x.slots || x.store.SetEncoded(slot, r.take(x.store.EncodedBytes())) != nil {
 			r.Failed = true
 			return 0
 		}
+
 		if !x.linked.has(slot) {
 			continue
 		}
 		if !x.live.has(slot) {
 			x.removed++
 		}
+
 		for layer := range layersOf(slot) {
 			list := r.counted(links[:0], int(r.byte()))
 			if len(list) > x.layers[layer].most() {
@@ -151,10 +160,12 @@ func (x *Index) checkSets() error {
 			return fmt.Errorf("a slot from %d on is in two states", first)
 		}
 	}
+
 	removed := 0
 	for range slotsIn(0, x.slots, x.removedWord) {
 		removed++
 	}
+
 	switch {
 	case removed != x.removed || x.store.Len() != x.used.count:
 		return errors.New("the counts of vectors are wrong")

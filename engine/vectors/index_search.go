@@ -48,26 +48,31 @@ func (x *Index) Search(q *Query, s Search, found []Found) (_ []Found, isDone boo
 	if s.Count = min(s.Count, x.Len()); s.Count <= 0 {
 		return found, true
 	}
+
 	r := spareSearchers.Get().(*searcher)
 	r.x = x
 	r.query = q
 	r.meter = s.Work
 	r.search = s
 	r.isEnded = false
+
 	start := len(found)
 	found = r.find(found)
 	isDone = !r.isEnded
+
 	r.x, r.query, r.meter, r.search = nil, nil, nil, Search{}
 	spareSearchers.Put(r)
 	if !isDone {
 		return found[:start], false
 	}
+
 	for _, slot := range s.Known {
 		isKnown := func(f Found) bool { return f.Slot == slot }
 		if x.matches(slot, s.Within) && !slices.ContainsFunc(found[start:], isKnown) {
 			found = append(found, Found{Slot: slot})
 		}
 	}
+
 	nearest, isDone := x.store.Refine(q, found[start:], s.Count, s.Work)
 	return found[:start+min(len(nearest), s.Count)], isDone
 }
@@ -122,6 +127,7 @@ func (r *searcher) find(found []Found) []Found {
 		}
 		return r.scan(r.subsetOf(x.live.word), x.Len(), found)
 	}
+
 	waiting := x.Waiting()
 	if waiting > fewWaiting {
 		found = r.scan(r.subsetOf(func(slot uint32) uint64 { return x.live.word(slot) &^ x.linked.word(slot) }),
@@ -129,6 +135,7 @@ func (r *searcher) find(found []Found) []Found {
 	} else if waiting > 0 {
 		r.compareWaiting()
 	}
+
 	// Refine can change the order only of those whose distances differ by about the error of rounding.
 	beam := r.beam
 	if len(beam) > s.Count && x.options.Metric == Cosine {
@@ -137,6 +144,7 @@ func (r *searcher) find(found []Found) []Found {
 			beam = beam[:n]
 		}
 	}
+
 	for _, it := range beam {
 		found = append(found, Found{Slot: it.slot()})
 	}

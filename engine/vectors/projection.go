@@ -29,6 +29,8 @@ func NewProjection(in, out int, matrix []float32) (*Projection, error) {
 	if !IsFinite(matrix) {
 		return nil, ErrNotFinite
 	}
+
+	// A matrix that equals the default is not retained, because the default needs no storage.
 	p := &Projection{in: in, out: out}
 	var row []float32
 	for i := 0; i < out && matrix != nil; i++ {
@@ -79,6 +81,7 @@ func (p *Projection) ApplyWith(out, v []float32, work func(numbers int)) ([]floa
 	if !IsFinite(v) {
 		return out, ErrNotFinite
 	}
+
 	if p.matrix != nil {
 		for row := range slices.Chunk(p.matrix, p.in) {
 			out = append(out, saturate(kernel.Dot(row, v)))
@@ -88,12 +91,15 @@ func (p *Projection) ApplyWith(out, v []float32, work func(numbers int)) ([]floa
 		}
 		return out, nil
 	}
+
 	// The first rows repeat after size columns, so the columns are added up first.
 	size := 1 << bits.Len(uint(p.out-1))
 	sums := resized(make([]float64, 0, 512), size)
 	for i, f := range v {
 		sums[i&(size-1)] += float64(f)
 	}
+
+	// This is the fast Walsh-Hadamard transform.
 	for half := 1; half < size; half *= 2 {
 		for start := 0; start < size; start += 2 * half {
 			for i := start; i < start+half; i++ {
@@ -101,6 +107,7 @@ func (p *Projection) ApplyWith(out, v []float32, work func(numbers int)) ([]floa
 			}
 		}
 	}
+
 	unit := float64(p.unit())
 	for _, sum := range sums[:p.out] {
 		out = append(out, saturate(sum*unit))

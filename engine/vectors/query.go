@@ -45,12 +45,14 @@ func (s *Store) Prepare(q *Query, v []float32) error {
 	if !isFinite {
 		return ErrNotFinite
 	}
+
 	length := math.Sqrt(kernel.Dot(v, v))
 	fraction, exponent := math.Frexp(length)
 	q.head = vectorHead{length: math.Ldexp(float64(float32(fraction)), exponent)}
 	q.fineScale = 0
 	q.steps = resized(q.steps, s.bodyBytes)
 	clear(q.steps)
+
 	if s.options.Form == Bits {
 		for i, f := range v {
 			var bit int8
@@ -61,6 +63,7 @@ func (s *Store) Prepare(q *Query, v []float32) error {
 		}
 		return nil
 	}
+
 	if top > 0 {
 		q.round(v, top, length)
 	}

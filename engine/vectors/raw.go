@@ -104,12 +104,15 @@ func (s *Store) setData(slot uint32, data []byte, head vectorHead, factor float6
 	if !(head.length >= 0 && head.length <= maxLength && head.peak >= 0 && head.peak <= math.MaxFloat32) {
 		return ErrDamaged
 	}
+
 	q := spareQueries.Get().(*Query)
 	defer spareQueries.Put(q)
+
 	if s.options.Form == Floats {
 		q.floats = resized(q.floats, s.options.Dim)
 		for i := range q.floats {
 			f := math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
+			// The difference is NaN if f is infinite or NaN.
 			if f-f != 0 {
 				return ErrNotFinite
 			}
@@ -117,6 +120,7 @@ func (s *Store) setData(slot uint32, data []byte, head vectorHead, factor float6
 		}
 		return s.Set(slot, q.floats)
 	}
+
 	q.head, q.steps = head, resized(q.steps, s.bodyBytes)
 	clear(q.steps)
 	if s.options.Form == Bits {

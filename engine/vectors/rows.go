@@ -117,6 +117,7 @@ func (r *rows) add(row uint32, has isLive) unsafe.Pointer {
 	block, place := r.locate(row)
 	r.extend(row+1, block, has)
 	r.ownPage(block)
+
 	fill := r.fill(block)
 	fill.live++
 	r.live++

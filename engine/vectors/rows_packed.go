@@ -77,6 +77,7 @@ func (r *rows) pack(block uint32, has isLive) {
 		r.setBlock(block, emptyBlock(), 0)
 		return
 	}
+
 	p := unsafe.Add(newBlock(r.packedHeadBytes()+int(fill.live)*r.size), 1)
 	n := uint32(0)
 	for place := uint32(0); place < r.perBlock && n < uint32(fill.live); place++ {
@@ -88,12 +89,14 @@ func (r *rows) pack(block uint32, has isLive) {
 		if !has(row) {
 			continue
 		}
+
 		w.places |= 1 << (place % 32)
 		n++
 		if isPacked(old) && packedHas(old, place) || !isPacked(old) && place < uint32(fill.stored) {
 			copyBytes(r.packedRow(p, place), r.at(row), r.size)
 		}
 	}
+
 	r.setBlock(block, p, n)
 }
 

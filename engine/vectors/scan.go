@@ -136,6 +136,7 @@ func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 		}
 		return len(bodies)
 	}
+
 	scale := n.query.head.scale
 	own := n.query.head.length
 	limit := n.limit
@@ -143,6 +144,7 @@ func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 	ownReach := float32(reach*scale) + 8*cosineNoise
 	metric := n.store.options.Metric
 	least := float32(1 - limit)
+
 	for i, body := range bodies {
 		head := headOf(body)
 		highest := float32((float32(float32(products[i])*scale)+reach)*head.scale) + ownReach
@@ -208,6 +210,7 @@ func cosineError(cosine, sines float64) float64 {
 // lower records high as an upper bound on one vector's distance, and tightens n.limit to the n.count-th smallest such
 // bound.
 func (n *nearest) lower(high float64) {
+	// The n.count smallest bounds form a binary max-heap, so the greatest of them is heap[0].
 	heap := n.query.highs
 	switch {
 	case n.count >= n.store.count:
@@ -231,6 +234,7 @@ func (n *nearest) lower(high float64) {
 		}
 		heap[i] = high
 	}
+
 	if len(heap) == n.count {
 		n.limit = min(n.limit, heap[0])
 	}

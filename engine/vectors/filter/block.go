@@ -129,16 +129,19 @@ func (w *writer) addFields(json string) (complete bool) {
 			complete = false
 			return len(seen) < textFieldsMax
 		}
+
 		repeated := slices.Contains(seen, name)
 		seen = append(seen, name)
 		if repeated || name == "" || skip(name, 0, isNameByte) < len(name) {
 			return true
 		}
+
 		v, end := readValue(json, at)
 		members := 0
 		if end >= 0 && v.kind == kindList {
 			eachMember(v.text, func(value) bool { members++; return members <= membersLeft })
 		}
+
 		if members > membersLeft {
 			complete = false
 		} else if end >= 0 {
@@ -232,6 +235,7 @@ func (w *writer) remove() {
 	if b.partial&w.bit != 0 {
 		w.totals.partialBytes -= size
 	}
+
 	i := b.rank(w.place)
 	if len(b.texts) <= cap(b.texts)/4+1 {
 		b.texts = slices.Concat(b.texts[:i], b.texts[i+1:])
@@ -240,11 +244,13 @@ func (w *writer) remove() {
 	}
 	b.slots &^= w.bit
 	b.partial &^= w.bit
+
 	for i := len(b.fields) - 1; i >= 0; i-- {
 		f := &b.fields[i]
 		if f.slots&w.bit == 0 {
 			continue
 		}
+
 		c := w.own(f)
 		w.removeValues(&c.values)
 		if c.members != nil {
@@ -254,6 +260,7 @@ func (w *writer) remove() {
 				w.totals.columnBytes -= membersBytes
 			}
 		}
+
 		f.slots &^= w.bit
 		if f.slots == 0 {
 			w.totals.columnBytes -= columnBytes + int64(len(c.name))

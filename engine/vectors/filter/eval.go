@@ -57,10 +57,12 @@ func (e *evaluator) eval(n *node) value {
 		e.spend(nodeCost)
 		return boolValue(!e.eval(n.left).isTrue())
 	}
+
 	a, b := e.eval(n.left), e.eval(n.right)
 	if !e.spend(nodeCost + a.cost() + b.cost()) {
 		return value{}
 	}
+
 	switch n.op {
 	case opAnd:
 		return boolValue(a.isTrue() && b.isTrue())

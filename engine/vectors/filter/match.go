@@ -154,6 +154,7 @@ func (m *matcher) truth(n *node, among uint64) uint64 {
 	if among == 0 || m.ended {
 		return 0
 	}
+
 	switch {
 	case n.op == opAnd:
 		return m.truth(n.right, m.truth(n.left, among))
@@ -217,11 +218,13 @@ func (m *matcher) spread(n *node) {
 	if n == nil {
 		return
 	}
+
 	m.spread(n.left)
 	m.spread(n.right)
 	if n.op != opField || m.found[n.field].isSpread {
 		return
 	}
+
 	m.found[n.field].isSpread = true
 	m.spend(2 * blockSlots)
 	c := m.found[n.field].column
@@ -231,6 +234,7 @@ func (m *matcher) spread(n *node) {
 			to[bits.TrailingZeros64(slots)] = v
 		}
 	}
+
 	for _, e := range c.numbers {
 		fill(e.slots, numberValue(e.num))
 	}
@@ -238,6 +242,7 @@ func (m *matcher) spread(n *node) {
 		fill(e.slots, value{kind: kindString, text: e.text})
 	}
 	fill(c.nulls, value{kind: kindNull})
+
 	for lists := c.lists & m.complete; lists != 0; lists &= lists - 1 {
 		if i := bits.TrailingZeros64(lists); m.spend(jsonByteCost * len(m.block.text(i))) {
 			to[i], _ = fieldOf(m.block.text(i), n.name)
@@ -281,6 +286,7 @@ func (m *matcher) within(v *values, r numberRange) uint64 {
 	if hasZero {
 		slots |= v.nulls | v.lists
 	}
+
 	for i := range v.strings {
 		e := &v.strings[i]
 		if e.isNumeric && r.has(m.numberOf(value{kind: kindString, text: e.text})) || !e.isNumeric && hasZero {

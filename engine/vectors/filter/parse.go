@@ -110,6 +110,7 @@ type stacks struct {
 
 // tree links tokens into an expression tree and returns its root, or nil if they do not form a valid expression.
 func tree(tokens []node) *node {
+	// This is the shunting-yard algorithm.
 	var s stacks
 	for i := range tokens {
 		switch n := &tokens[i]; n.op {
@@ -124,6 +125,7 @@ func tree(tokens []node) *node {
 			}
 			s.operators = s.operators[:len(s.operators)-1]
 		case opPower:
+			// Powers group from the right, so an earlier power stays on the stack.
 			s.reduce(opNot.precedence())
 			s.operators = append(s.operators, n)
 		default:
@@ -131,6 +133,7 @@ func tree(tokens []node) *node {
 			s.operators = append(s.operators, n)
 		}
 	}
+
 	s.reduce(opOr.precedence())
 	if s.failed || len(s.operators) > 0 || len(s.operands) != 1 {
 		return nil

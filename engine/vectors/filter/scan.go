@@ -136,6 +136,7 @@ func (s *scanner) list() (*list, bool) {
 		if !ok {
 			break
 		}
+
 		members = append(members, v)
 		s.members++
 		s.at = skipSpaces(s.text, s.at)

@@ -68,12 +68,14 @@ func parseNumber(s string) (f float64, ok bool) {
 	if len(s) > numberLenMax {
 		return 0, false
 	}
+
 	s, _, _ = strings.Cut(s, "\x00")
 	s = s[skipSpaces(s, 0):]
 	digits := s
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		digits = s[1:]
 	}
+
 	switch {
 	case digits == "":
 		return 0, false
@@ -88,6 +90,7 @@ func parseNumber(s string) (f float64, ok bool) {
 	case len(digits) > 2 && digits[1]|0x20 == 'x' && !strings.ContainsAny(digits, "pP"):
 		s += "p0" // Go insists on an exponent
 	}
+
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
 		return 0, false

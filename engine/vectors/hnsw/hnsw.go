@@ -212,12 +212,14 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 	for i := range b.beam {
 		b.beam[i].followed, b.seenBy[b.beam[i].to] = false, b.search
 	}
+
 	for next := 0; next < len(b.beam); {
 		c := &b.beam[next]
 		next++
 		if c.followed {
 			continue
 		}
+
 		c.followed, b.nodes = true, b.nodes[:0]
 		for _, e := range l.edges[c.to] {
 			if b.seenBy[e.to] != b.search {
@@ -225,12 +227,14 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 				b.nodes = append(b.nodes, e.to)
 			}
 		}
+
 		for i, distance := range b.measure(node, b.nodes) {
 			if len(b.beam) < size {
 				b.beam = append(b.beam, candidate{})
 			} else if distance >= b.beam[len(b.beam)-1].distance {
 				continue
 			}
+
 			at := len(b.beam) - 1
 			for ; at > 0 && b.beam[at-1].distance > distance; at-- {
 				b.beam[at] = b.beam[at-1]

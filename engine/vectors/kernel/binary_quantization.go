@@ -55,9 +55,11 @@ func RotatedSigns(steps []int8, scratch []float32, out []uint64) {
 	if n%64 != 0 || len(steps) == 0 || len(steps)%Width != 0 || len(out) == 0 {
 		panic("kernel: steps are not padded")
 	}
+
 	from, to := scratch[:n:n], scratch[n:]
 	widen(steps, from[:len(steps)])
 	clear(from[len(steps):])
+
 	// A stage turns each pair by 45 degrees, and deals the results out like cards. After log n stages, each component
 	// has a part of all. That is not enough for vectors with few large components, which need a dozen more.
 	for stage := range bits.Len(uint(n-1)) + 14 {
@@ -68,5 +70,6 @@ func RotatedSigns(steps []int8, scratch []float32, out []uint64) {
 		}
 		from, to = to, from
 	}
+
 	signBits(from[:64*len(out)], out)
 }
