@@ -151,6 +151,7 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	if c.refusedSetup != nil && !c.passesRefusedSetup(cmd) {
 		return refuse(c.refusedSetup.reply)
 	}
+
 	isOpen := c.isOpen(cmd)
 	// Clients ask a Sentinel for the master during an election, so only a login waits there.
 	mayLogIn := cmd.row.Flags&engine.NoAuth != 0 && (c.mode != Sentinel || cmd.sentinel != forAll || len(args) > 2)
@@ -158,6 +159,7 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 		c.mode == Forwarded && c.multi == nil && cmd.setsUpForwarding() && c.standing != stranger {
 		return decision{}
 	}
+
 	db, context := c.db, "toplevel"
 	if c.multi != nil {
 		db, context = engine.AnyDB, "multi"
@@ -167,6 +169,7 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	if c.standing == confirmed && rule.skipsRead && refusal.Err == "" {
 		return decision{}
 	}
+
 	isReached := rule.unconfirmed == reachAnybody ||
 		rule.unconfirmed == reachThisMachine && isLoopback(c.sock)
 	isDelegated := c.standing == unconfirmed && a.isJudgedElsewhere(c, cmd, args)
@@ -175,6 +178,7 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 		a.confirm(c)
 		refusal = c.permit.Check(db, cmd.row, args)
 	}
+
 	switch {
 	case proof == awaited:
 		return holdFor(flow.Users)

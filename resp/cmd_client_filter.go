@@ -42,6 +42,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 		option := strings.ToLower(string(clip(args[0])))
 		taken := 1
 		name, negated := strings.CutPrefix(option, "not-")
+
 		var test clientTest
 		switch {
 		case option == "skipme":
@@ -64,6 +65,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 		default:
 			test, e = testOf(name, args[1])
 		}
+
 		args = args[1+taken:]
 		if e != "" {
 			return e
@@ -72,6 +74,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 			f.tests[option] = func(c *Conn) bool { return test(c) != negated }
 		}
 	}
+
 	if len(args) > 0 {
 		return engine.ErrSyntax
 	}

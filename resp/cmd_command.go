@@ -205,10 +205,12 @@ func cmdCommandGetkeysandflags(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(e)
 		return
 	}
+
 	r.Array(len(all))
 	if len(all) == 0 {
 		return
 	}
+
 	// Each key has the flags of the specification that finds it.
 	for i := range cmd.row.Keys {
 		one := *cmd.row

@@ -22,10 +22,12 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(errDebug)
 		return
 	}
+
 	if row := engine.DebugCommand(args[1]); row != nil && row.ArityOK(len(args)) {
 		debugRead(c, row, args, r)
 		return
 	}
+
 	switch sub := strings.ToLower(string(clip(args[1]))); {
 	case sub == "clock-offset" && len(args) == 3:
 		debugClockOffset(c, args[2], r)

@@ -79,6 +79,7 @@ func cmdLatencyHistogram(c *Conn, args [][]byte, r engine.Reply) {
 			used = append(used, cmd)
 		}
 	}
+
 	t := c.srv.table
 	if len(args) == 2 {
 		t.each(add)
@@ -92,12 +93,14 @@ func cmdLatencyHistogram(c *Conn, args [][]byte, r engine.Reply) {
 			})
 		}
 	}
+
 	r.Map(len(used))
 	for _, cmd := range used {
 		r.BulkString(cmd.name)
 		r.Map(2)
 		r.BulkString("calls")
 		r.Int(int64(max(cmd.stats.Calls, cmd.stats.Times.Total()))) // a call may have begun before CONFIG RESETSTAT
+
 		r.BulkString("histogram_usec")
 		buckets := cmd.stats.Times.ByUsec()
 		r.Map(len(buckets))

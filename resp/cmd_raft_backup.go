@@ -19,26 +19,31 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		backupOfShard(c, args, r)
 		return
 	}
+
 	if len(args) == 3 && (what == "snapshot" || what == "base") {
 		if op := c.operator(r); op != nil {
 			openSnapshot(c, op, what == "base")
 		}
 		return
 	}
+
 	if len(args) == 3 && what == "cpu" {
 		user, sys := stats.CPUSeconds()
 		r.Int(int64((user + sys) * 1e6))
 		return
 	}
+
 	if len(args) == 4 && what == "done" {
 		noteBackup(c.operator(r), args[3], r)
 		return
 	}
+
 	if len(args) != 6 || what != "read" && what != "log" {
 		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, DONE milliseconds, READ term index offset, " +
 			"or LOG term index cluster")
 		return
 	}
+
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)
 	index, err2 := strconv.ParseUint(string(args[4]), 10, 64)
 	offset := int64(0)
@@ -50,6 +55,7 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err("ERR value is not an integer or out of range")
 		return
 	}
+
 	op := c.operator(r)
 	switch {
 	case op == nil:

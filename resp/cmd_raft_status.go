@@ -44,11 +44,13 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 			parts = append(parts, texts)
 		}
 	}
+
 	st := s.replica.Status()
 	g := st.data()
 	if len(g.Members) == 0 || g.Role == "removed" && g.member(st.Number) == nil { // This node is in no cluster.
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
+
 	g = s.topology.withAdmitted(g)
 	shards := s.topology.otherShards()
 	for i := range g.Members {
@@ -58,6 +60,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 		}
 		members = append(members, fields)
 	}
+
 	for _, shard := range shards {
 		for i := range shard.Members {
 			members = append(members,
@@ -117,15 +120,18 @@ func (s *Server) NodeStatus() (texts []string) {
 			}
 		}
 	}
+
 	for _, name := range statusFields {
 		if v, ok := values[name]; ok {
 			texts = append(texts, name, v)
 		}
 	}
+
 	keys := 0
 	for _, db := range source.data.DBs {
 		keys += db.Keys
 	}
+
 	if s.topology.places.Shards { // A backup uses this sum to detect that a database has moved to or from the shard.
 		moves := uint64(0)
 		for number := range engine.Numbers {
@@ -133,6 +139,7 @@ func (s *Server) NodeStatus() (texts []string) {
 		}
 		texts = append(texts, "moves", fmt.Sprint(moves))
 	}
+
 	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
 		"memory_full", fmt.Sprint(b2i(s.gate.Has(flow.MemoryFull))), "appendfsync", s.cfg.Str("appendfsync"))
 	if m := source.status.data().member(source.status.Number); m != nil && m.Memory > 0 {
@@ -145,6 +152,7 @@ func (s *Server) NodeStatus() (texts []string) {
 		texts = append(texts, "awaits_indexes", "1")
 	}
 	texts = append(texts, s.longWork.statusFields()...)
+
 	members := source.status.data().Members
 	for _, shard := range s.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)
@@ -176,6 +184,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 			own = withoutPeers(part)
 			linked = true
 		}
+
 		for i := 0; i < len(part); i += 2 {
 			id, addr, active, behind := readPeer(part[i], part[i+1])
 			switch {
@@ -191,6 +200,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 			}
 		}
 	}
+
 	role := memberRole(g, m)
 	state := "up"
 	switch {
@@ -204,6 +214,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if role == "leader" {
 		lag = "0"
 	}
+
 	fields := []string{"id", m.ID, "address", m.addr(), "role", role, "state", state, "voter", fmt.Sprint(b2i(m.Voter)), "number", fmt.Sprint(m.Number)}
 	if m.Name != "" {
 		fields = append(fields, "name", m.Name)
@@ -237,6 +248,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	} else if m.Former {
 		fields = append(fields, "former", "removed")
 	}
+
 	if own != nil {
 		// A replaced member is unreachable at the address of its successor.
 		unreached = slices.DeleteFunc(unreached, func(addr string) bool { return slices.Contains(reached, addr) })

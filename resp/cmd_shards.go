@@ -28,17 +28,20 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	r.Map(9)
 	r.BulkString("shard")
 	r.Int(int64(v.Number))
+
 	r.BulkString("leader")
 	if v.leader != nil {
 		r.BulkString(v.leader.addr())
 	} else {
 		r.Null()
 	}
+
 	r.BulkString("nodes")
 	r.Array(len(v.Members))
 	for i := range v.Members {
 		r.BulkString(v.Members[i].addr())
 	}
+
 	keys, bytes := 0, 0
 	r.BulkString("databases")
 	dbs := engine.Whole(v.dbs)
@@ -47,6 +50,7 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 		r.Int(int64(db.DB))
 		keys, bytes = keys+db.Keys, bytes+db.Bytes
 	}
+
 	for _, f := range []struct {
 		name string
 		n    int64
@@ -54,6 +58,7 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 		r.BulkString(f.name)
 		r.Int(f.n)
 	}
+
 	r.BulkString("moves")
 	moves := slices.DeleteFunc(slices.Clone(l.moves()), func(m balance.Move) bool { return m.From != v.Number })
 	for _, w := range v.Waiting {
@@ -66,6 +71,7 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	for _, g := range groups {
 		r.BulkString(g.String() + g.progress(v, all))
 	}
+
 	r.BulkString("slots")
 	slots := []slotRange(nil)
 	if l.places.Cut {
@@ -209,6 +215,7 @@ func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Er
 	if slots.first < 0 || slots.first > slots.last || slots.last >= engine.Slots {
 		return nil, "ERR Invalid or out of range slot"
 	}
+
 	first := engine.PartOf(slots.first)
 	last := engine.PartOf(slots.last)
 	from, _ := engine.SlotsOf(first)
@@ -220,6 +227,7 @@ func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Er
 		return nil, engine.Error(fmt.Sprintf("ERR slots move in blocks of %d: the next larger range is %v",
 			engine.Slots/engine.Parts, whole))
 	}
+
 	for part := first; part <= last; part++ {
 		if l.shardOf(part) != to || l.places.Moving[part] {
 			parts = append(parts, part)
@@ -381,6 +389,7 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 	if uptime := time.Duration(node.uptimeSec) * time.Second; !v.heard || uptime < v.uptime {
 		v.uptime = uptime
 	}
+
 	counts := node.leads || !v.heard
 	v.heard = true
 	v.ops += node.ops
@@ -388,11 +397,13 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 	if counts {
 		v.dbs = nil
 	}
+
 	for i := range v.Members {
 		if node.leads && int64(v.Members[i].Number) == node.number {
 			v.leader = &v.Members[i]
 		}
 	}
+
 	for _, text := range records {
 		var db databaseRecord
 		switch {

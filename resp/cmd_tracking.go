@@ -165,14 +165,17 @@ func cmdClientTrackinginfo(c *Conn, _ [][]byte, r engine.Reply) {
 			}
 		}
 	}
+
 	r.Map(3)
 	r.BulkString("flags")
 	r.Set(len(flags))
 	for _, f := range flags {
 		r.BulkString(f)
 	}
+
 	r.BulkString("redirect")
 	r.Int(c.redirection())
+
 	r.BulkString("prefixes")
 	r.Array(len(prefixes))
 	for _, p := range prefixes {

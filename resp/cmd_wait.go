@@ -139,6 +139,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 		r.Err(errUncertain)
 		return
 	}
+
 	mayBlock := c.queue.Empty() // Otherwise the command is in a transaction or a running pipeline.
 	if mayBlock {
 		s.acks.statusAt = statusMoment{}
@@ -148,11 +149,13 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 		r.Err("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 		return
 	}
+
 	w.index, w.term = s.engine().Begun(), st.data().LastTerm
 	if !mayBlock || s.acks.suffice(w, st) {
 		s.acks.reply(w, st, r)
 		return
 	}
+
 	c.block(flow.Acks, &blockedCall{acks: w}, timeout)
 	s.acks.ask = s.now.Mono
 	s.acks.pause = askPauseFirst
@@ -201,6 +204,7 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 	if g.Durable >= w.index {
 		local = 1
 	}
+
 	voters := 0
 	self := 0
 	for i := range g.Members {
@@ -214,11 +218,13 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 			}
 			continue
 		}
+
 		h := a.positions[m.Number]
 		if h.term >= w.term && h.index >= w.index && (!w.aof || h.durable >= w.index) {
 			others++
 		}
 	}
+
 	// An applied entry is committed, so a majority of the voters have it even if none has answered the poll. If every
 	// node syncs before it acknowledges an entry, that majority also has the entry on disk.
 	if voters > 0 && (!w.aof || st.SyncsAlways) {
@@ -271,6 +277,7 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	if len(a.waiting) == 0 {
 		return turn.Idle()
 	}
+
 	st := a.replica.Status()
 	asks := false
 	wake := turn.Never
@@ -287,6 +294,7 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	if !asks {
 		return turn.Each(wake)
 	}
+
 	if now >= a.ask {
 		a.peers.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castAsk}, st.Number))
 		a.ask = now + a.pause
