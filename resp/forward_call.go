@@ -231,6 +231,7 @@ func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
 		call.addReply(message)
 		message = call.sofar
 	}
+
 	s := c.srv
 	if !silent && call.cmd.needsCursors(c.sock, call.args) && !call.isOnce() {
 		s.cursors.rewrite(s.cursors.clientOf(c, call.db), &c.out, message, call.cmd, call.args)
@@ -238,10 +239,12 @@ func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
 		c.out.Raw(message)
 	}
 	c.queue.Pop()
+
 	// The call may have changed this shard through another node. Later reads must see that change, so they cannot rely
 	// on an earlier proof that the local state is up to date (S2).
 	c.recency.received()
 	c.forwarder.sendRest(call)
+
 	if call.cmd.watches && message[0] == '-' {
 		c.noteRefusedWatch()
 	}

@@ -77,6 +77,7 @@ func (f *forwardSession) send(call *forwardedCall) bool {
 	if f.sock == nil && !f.connect() {
 		return false
 	}
+
 	call.at = f
 	call.skip = f.owes
 	f.owes = 0
@@ -85,10 +86,12 @@ func (f *forwardSession) send(call *forwardedCall) bool {
 		f.db = call.db
 		call.skip++
 	}
+
 	if t := f.conn.track; t != nil && (t.OptIn && call.tracks || t.OptOut && !call.tracks) {
 		f.out = client.AppendCommand(f.out, "CLIENT", "CACHING", map[bool]string{true: "YES", false: "NO"}[t.OptIn])
 		call.skip++
 	}
+
 	if call.steps != nil {
 		f.out = client.AppendCommand(f.out, "MULTI")
 		for _, st := range call.steps {
@@ -97,6 +100,7 @@ func (f *forwardSession) send(call *forwardedCall) bool {
 		call.skip += 1 + len(call.steps)
 		f.db = -1
 	}
+
 	f.out = call.appendCommand(f.out)
 	f.calls = append(f.calls, call)
 	f.sock.WantRead(true)
@@ -235,6 +239,7 @@ func (f *forwardSession) beginRelay() bool {
 	if len(f.in) < relayMin || f.in[0] == '>' || f.in[0] == '-' || !f.isFirst() || len(f.calls) == 0 {
 		return false
 	}
+
 	c := f.conn
 	call := f.calls[0]
 	isRewritten := call.hop != nil && isHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
@@ -355,6 +360,7 @@ func (f *forwardSession) followLeader(call *forwardedCall) (mustDrain bool) {
 		f.followAt = now + followPeriod
 		return false
 	}
+
 	if len(f.calls) > 0 {
 		return true
 	}

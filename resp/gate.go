@@ -78,6 +78,7 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 			class |= relayed.class & flow.MemoryFull
 		}
 	}
+
 	if c.isOnce() { // The request may have run before, and then the engine has its reply.
 		class &^= flow.MemoryFull
 	}
@@ -87,6 +88,7 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 	if c.multi == nil {
 		return class &^ c.srv.pauseExemption(cmd, args)
 	}
+
 	// A command that is only queued needs no keys yet. EXEC waits for whatever one of its commands would wait for.
 	class &^= flow.Applying | flow.Overdue
 	if cmd.kind == kindWrite {

@@ -68,6 +68,7 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 				c.interrupt(e)
 			}
 		}
+
 		switch silentAt := c.active + silenceMax; {
 		case c.life.Is(flow.Closed):
 		case c.life.Is(flow.Lingering) && now >= c.dropUntil:
@@ -85,6 +86,7 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 			wake = min(wake, silentAt)
 		}
 	}
+
 	x.ending = slices.DeleteFunc(x.ending, func(c *Conn) bool { return c.life.Is(flow.Closed) })
 	if len(x.ending) == 0 {
 		return turn.Idle()
@@ -127,6 +129,7 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 	if !c.queue.Concerns(e) {
 		return result
 	}
+
 	// The newest request comes first, because ending the oldest one sends replies, which shifts the queue.
 	recalls := false
 	for i := len(c.queue.All()) - 1; i >= 0; i-- {
@@ -158,6 +161,7 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 	if recalls {
 		x.writes.refuseAll(x.errorOf(e))
 	}
+
 	// A lasting event is repeated in every turn, so a flush without news would keep the loop from ever sleeping.
 	before := len(c.queue.All())
 	if !c.life.Is(flow.Closed) {

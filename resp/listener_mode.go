@@ -47,6 +47,7 @@ func (l *clients) adviseOnTopology(name, addr string) {
 	if name != "cluster|slots" && name != "cluster|shards" && name != "cluster|nodes" || l.now.Mono < l.nextAdvice {
 		return
 	}
+
 	l.nextAdvice = l.now.Mono + topologyAdvicePause
 	l.log.Info("a client asked for the cluster topology at a port without cluster support; if the client fails, "+
 		"use its standalone mode, or start the nodes with --cluster-client-port and connect to that port",

@@ -125,6 +125,7 @@ func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
 		a.logIn(c, cr, isCurrent)
 		return ""
 	}
+
 	a.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(cr.user))))
 	if isCurrent {
 		return errWrongPass

@@ -252,6 +252,7 @@ func (d *disconnector) begin(node Observer, why cause) {
 	}
 	d.isDone = true
 	d.since = d.now.Mono
+
 	var conns []*Conn
 	d.clients.each(func(c *Conn) {
 		if !c.life.Had(flow.Outage) && !isOperating(c) {
@@ -261,6 +262,7 @@ func (d *disconnector) begin(node Observer, why cause) {
 	if len(conns) == 0 {
 		return
 	}
+
 	d.log.Warn("closing client connections so that clients move to another node", "clients", len(conns),
 		"because", why.text())
 	for _, c := range conns {
@@ -273,6 +275,7 @@ func (d *disconnector) begin(node Observer, why cause) {
 			c.queueFlush()
 		}
 	}
+
 	node.GiveUp()
 	d.bell.Ring()
 }

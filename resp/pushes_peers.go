@@ -157,6 +157,7 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 		s.Shard.Flush()
 		return turn.Idle()
 	}
+
 	if s.Node == 0 {
 		s.Node = r.replica.Status().Number
 	}
@@ -167,6 +168,7 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 		r.followLog(leads, isTick)
 		wake = turn.Each // a new leader announces its position at once
 	}
+
 	if r.reached {
 		r.reached = false
 		s.Reached()

@@ -87,6 +87,7 @@ func (a *authorizer) prove(r *recency, isHurried bool) proof {
 	if r.ticket == 0 && !r.isProven && (prospect == readsSucceed || prospect == readsStall && !isHurried) {
 		r.ticket, r.isProven = a.replica.Read()
 	}
+
 	// A later round that has succeeded also covers a ticket whose own round has failed.
 	r.isProven = r.isProven || r.ticket != 0 && r.ticket <= a.reads.readyTicket
 	switch {
@@ -95,6 +96,7 @@ func (a *authorizer) prove(r *recency, isHurried bool) proof {
 	case r.ticket <= a.reads.failedTicket, prospect == readsRefused, prospect == readsStall && isHurried:
 		return unproven
 	}
+
 	a.bell.Ring()
 	return awaited
 }

@@ -282,6 +282,7 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 	if l.gate.Has(flow.Loading) {
 		return turn.Each(turn.Never)
 	}
+
 	l.conns = slices.DeleteFunc(l.conns, func(c *Conn) bool { return c.life.Is(flow.Closed) })
 	needed := int64(-1)
 	follows := false
@@ -309,11 +310,13 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 			c.kill()
 			continue
 		}
+
 		next = min(next, f.keepAlive(now))
 		more = f.feed() || more
 		if f.nextAt > now {
 			next = min(next, f.nextAt)
 		}
+
 		if !f.rdbOnly {
 			follows = true
 			lasting = lasting || f.only == nil
@@ -323,6 +326,7 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 		}
 	}
 	e.FeedLog().Keep(l.cfg.Int("repl-backlog-size"), needed)
+
 	ping, ttl := l.cfg.Int("repl-ping-replica-period")*1000, l.cfg.Int("repl-backlog-ttl")*1000
 	if asked := (feedRequest{id, askedMs}); asked != l.asked {
 		l.asked, l.askedAt = asked, now
@@ -331,6 +335,7 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 	if e.FeedIsBrief() && ttl > 0 { // The stream slows every write, so it ends soon after a move.
 		ttl = min(ttl, feedBriefMs)
 	}
+
 	switch {
 	case follows && !lasting && (id == "" || silent >= ping):
 		l.wish(engine.FeedMove)
@@ -341,6 +346,7 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 	case id != "" && ttl > 0 && silent >= max(ttl, 2*ping):
 		l.wish(engine.FeedOff)
 	}
+
 	if more {
 		next = now
 	}
@@ -402,6 +408,7 @@ func (f *replicaStream) start(id string) {
 		s.stats.PartialSyncs++
 		s.log.Info("partial resynchronization of a Redis replica", "client", c.describe(), "offset", f.offset)
 	case id != "" && len(f.id) == len(id) && !f.canResume(s.engine()) && s.now.Mono-f.since < feedAheadMax:
+		// The replica may be ahead of this node, and can then resume once this node has caught up.
 		return
 	default:
 		f.state = replicaSyncs
@@ -409,6 +416,7 @@ func (f *replicaStream) start(id string) {
 		if len(f.id) > 1 { // not PSYNC ? -1
 			s.stats.PartialRefused++
 		}
+
 		target := f.version.target(s.engine(), f.id, f.offset)
 		f.id, f.offset = s.replicaStreams.at(s.replica.Status())
 		f.told = f.offset
@@ -451,6 +459,7 @@ func (f *replicaStream) feed() (more bool) {
 		c.srv.now.Mono >= f.nextAt {
 		f.takePiece(f.file)
 	}
+
 	if f.state != replicaOnline || f.obstacle() != "" {
 		return false
 	}
@@ -459,10 +468,12 @@ func (f *replicaStream) feed() (more bool) {
 	if id, _ := c.srv.engine().FeedState(); id != f.id {
 		return false
 	}
+
 	log := c.srv.engine().FeedLog()
 	if f.only != nil {
 		return f.feedDatabase(log)
 	}
+
 	for c.out.Len() < feedChunk && log.Has(f.offset) {
 		p := log.After(f.offset)
 		if len(p) == 0 {
@@ -496,6 +507,7 @@ func (f *replicaStream) feedDatabase(log *engine.FeedLog) (more bool) {
 		return false
 	}
 	f.nextAt = c.srv.now.Mono + feedGather
+
 	for searched := f.offset; c.out.Len() < feedChunk && log.Has(f.offset) && f.offset < log.Last(); {
 		if f.offset-searched > feedSearchMax {
 			return true
@@ -504,10 +516,12 @@ func (f *replicaStream) feedDatabase(log *engine.FeedLog) (more bool) {
 		if f.only.Lost {
 			return true // the next turn closes the connection
 		}
+
 		if from != f.told && (from < to || from-f.told > feedSkipMax) {
 			c.out.Raw(client.AppendCommand(nil, "REPLCONF", "SKIP", strconv.FormatInt(from, 10), strconv.Itoa(db)))
 			f.told = from
 		}
+
 		for at := from; at < to; at = f.told {
 			p := log.After(at)
 			p = p[:min(int64(len(p)), to-at)]
@@ -515,6 +529,7 @@ func (f *replicaStream) feedDatabase(log *engine.FeedLog) (more bool) {
 			f.told += int64(len(p))
 			c.srv.stats.ReplicaBytes += uint64(len(p))
 		}
+
 		f.offset = to
 		c.queueFlush()
 	}
@@ -618,6 +633,7 @@ func (f *replicaStream) offerCopy(state *engine.Snapshot, target value.RDBTarget
 		f.sendCopy(state, target)
 		return
 	}
+
 	_, most := f.version.bounds(c.srv.engine())
 	var refusal string
 	var version uint16
@@ -663,11 +679,13 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 	c.srv.stats.FullSyncs++
 	c.srv.log.Info("full synchronization of a Redis replica", "client", c.describe(), "offset", f.offset)
 	c.srv.replicaStreams.bell.Ring()
+
 	byMark := f.byMark
 	mark := hexID(c.srv.rand)
 	w := &fullSync{state: state, wait: c.srv.waitFor}
 	w.changed = sync.NewCond(&w.mu)
 	f.file = w
+
 	write := func(w io.Writer) (int64, error) { return state.WriteRDBForReplica(w, target) }
 	if f.foxtail {
 		write = state.WriteRDBForFoxtail
@@ -680,21 +698,25 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 	if f.noKeys {
 		write = func(w io.Writer) (int64, error) { return state.WriteRDBWithoutKeys(w, !f.noFunctions) }
 	}
+
 	progress, release := c.srv.keepView(state, 1+b2i(!byMark), func() {
 		c.srv.log.Warn("giving up a full synchronization that is too slow, to stay within the memory limit",
 			"client", c.describe())
 		c.kill()
 	})
+
 	c.srv.background(func() {
 		defer w.end(false)
 		head := "$EOF:" + mark + "\r\n"
 		if !byMark {
+			// The length must precede the file, so a first pass only counts the bytes.
 			size, err := write(progress)
 			if err != nil {
 				return // the synchronization was given up, and the connection is being closed
 			}
 			head = "$" + strconv.FormatInt(size, 10) + "\r\n"
 		}
+
 		w.announce(head)
 		_, err := write(io.MultiWriter(w, progress))
 		if err == nil && byMark {
@@ -706,6 +728,8 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 	})
 }
 
+// takePiece waits in the background for the next piece of the RDB file, and appends the piece to the connection's
+// output. At the end of the file, the replica enters its next state.
 func (f *replicaStream) takePiece(w *fullSync) {
 	c := f.conn
 	var piece []byte

@@ -64,9 +64,11 @@ func (r *resumption) noteAwake(now time.Duration) {
 	if gap < 2*r.election || now-r.dueAt < r.election || !r.hasPeers() {
 		return
 	}
+
 	r.isChecking = true
 	r.resumedAt = now
 	r.noteAccepted(now)
+
 	var departed []*Conn
 	hasWrites := false
 	r.clients.each(func(c *Conn) {
@@ -78,6 +80,7 @@ func (r *resumption) noteAwake(now time.Duration) {
 	if len(departed) == 0 {
 		return
 	}
+
 	r.log.Warn("this node was paused, and drops the requests of the clients that have left meanwhile",
 		"pause", gap.Round(time.Millisecond), "clients", len(departed))
 	for _, c := range departed {

@@ -47,6 +47,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 		}
 		given[shutdownOptions[i]] = true
 	}
+
 	s := c.srv
 	switch {
 	case given["abort"] && len(given) > 1 || given["save"] && given["nosave"]:
@@ -239,6 +240,7 @@ func (c *Conn) end(replied bool) {
 			return // the next flush looks again
 		}
 	}
+
 	if !replied {
 		c.kill()
 		return

@@ -150,6 +150,7 @@ func (p *nodeStart) delaysServing() bool {
 		p.isDelayingStart = n.IsAlone && (p.onUserReset != nil || p.record.IsEdited(p.password) ||
 			p.record.HasUserEdits(p.file) || ok && proposal.Condition == engine.ProposeAlways)
 	}
+
 	if p.isDelayingStart && !was {
 		p.wake()
 	}
@@ -169,11 +170,13 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	case p.gate.Has(flow.Loading) || !p.loading.upToDate:
 		return turn.Idle()
 	}
+
 	p.authorizer.changes.begin(p.engine())
 	p.proposeLines()
 	if !p.isBusy && p.isPasswordOpen {
 		p.proposePassword()
 	}
+
 	isSurveyDue := !p.isBusy && !p.isDelayingStart && p.continueSurvey(now)
 	switch {
 	case p.isBusy:
@@ -334,6 +337,7 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 		s.result = nil
 		return false
 	}
+
 	if s.result == nil && now >= s.askAt {
 		s.pause = min(max(2*s.pause, startPoll), surveyPauseMax)
 		s.askAt = now + s.pause
@@ -342,21 +346,26 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 	if s.result == nil {
 		return true
 	}
+
 	survey := *s.result
 	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
 	if !p.topology.isHome() {
 		s.result = nil
 		return !s.isLimitConfirmed
 	}
+
 	if lines := p.describe().Agree(survey, p.engine()); lines != nil {
 		p.propose(lines, func() {}) // The next turn continues with the same survey.
 		return true
 	}
+
 	s.result = nil
 	s.isSettled = survey.IsComplete && !p.notes.IsOpen
 	return !s.isSettled
 }
 
+// askMembers starts a survey by sending RAFT STATUS to the other nodes. The startup is busy until the survey has its
+// result.
 func (p *nodeStart) askMembers() {
 	s := &p.survey
 	end := func(replies [][]string) {
@@ -370,10 +379,12 @@ func (p *nodeStart) askMembers() {
 				shardOf[m.ID] = shard.Number
 			}
 		}
+
 		survey := startup.NewSurvey(append(replies, s.ownStatus()), shardOf)
 		s.result = &survey
 		p.isBusy = false
 	}
+
 	p.isBusy = true
 	q := &peerQuery{wait: surveyWait, end: func(_ engine.Reply, replies [][]string) {
 		end(replies)

@@ -61,6 +61,7 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 			add("tls_"+c.Kind+"_cert_due", c.File)
 		}
 	}
+
 	var full []string
 	for _, m := range st.data().Members {
 		if m.DiskFull {
@@ -70,6 +71,7 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	if len(full) > 0 {
 		add("members_disk_full", strings.Join(full, ","))
 	}
+
 	add("archive_enabled", b2i(st.Archive != ""))
 	if st.Archive != "" {
 		add("archive", st.Archive)
@@ -80,6 +82,7 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	if st.BackupAge != 0 {
 		add("backup_age_seconds", int64(st.BackupAge/time.Second))
 	}
+
 	stuck := st.Stuck
 	if st.data().Role == "leader" && stuck.Reason == "" {
 		stuck = l.waitingMove()
@@ -87,6 +90,7 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	if stuck.Reason == "" {
 		return texts
 	}
+
 	add("stuck_reason", strings.Join(strings.Fields(stuck.Reason), " "))
 	add("stuck_seconds", int64(stuck.For/time.Second))
 	add("stuck_failures", stuck.Failures)

@@ -159,11 +159,14 @@ func (l *topology) membersOf(shard uint32, st *Status) (members []MemberStatus, 
 		}
 		return members, mastersOf(members, g.Leader, st.Number)
 	}
+
 	for _, other := range l.allShards() {
 		if other.Number == shard {
 			members = other.Members
 		}
 	}
+
+	// Each test is weaker than the previous one, so a node may be listed more than once.
 	for _, isNext := range []func(m *MemberStatus) bool{
 		func(m *MemberStatus) bool { return m.isAvailable() && m.Leads },
 		(*MemberStatus).isAvailable,

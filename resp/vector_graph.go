@@ -72,6 +72,7 @@ func (l *graphBuilder) hasStep() bool {
 		}
 		l.end()
 	}
+
 	if !e.Links.NeedWork() || l.now.Mono < l.restUntil || !l.mayWork() {
 		return false
 	}

@@ -83,6 +83,7 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 	if !isOwn {
 		return
 	}
+
 	o := b.ops[i]
 	q := &o.conn.queue
 	if q.postponedAt >= len(b.postponed) || b.postponed[q.postponedAt].ops[0].conn != o.conn {
@@ -94,6 +95,7 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
 		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
 	}
+
 	again := b.postponed[q.postponedAt].Batch
 	again.limitMemory()
 	if o.argsAt >= 0 {
@@ -104,6 +106,7 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 	} else {
 		encode(&again.enc)
 	}
+
 	if at := slices.IndexFunc(b.execs, func(x ownedExec) bool { return x.op == i }); at >= 0 {
 		again.execs = append(again.execs, ownedExec{len(again.ops), b.execs[at].exec})
 	}
@@ -143,6 +146,7 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	if len(w.postponed) == 0 {
 		return turn.Idle()
 	}
+
 	isRoomTaken := w.isRetrying
 	var due []*Batch
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
@@ -153,11 +157,13 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 			}
 			return true
 		}
+
 		r := c.queue.Front()
 		if r.Op.batch != p.Batch || !r.Is(flow.Logged) || c.queue.endsAtFront() ||
 			w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
 			return false
 		}
+
 		if r.Wait() == flow.Eviction {
 			hasRoom := !isRoomTaken && p.wait.IsOver(w.engine(), now, w.now.UnixMs)
 			isRoomTaken = true
@@ -168,12 +174,15 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 			w.isRetrying = true
 			p.whenDone = append(p.whenDone, func(bool) { w.isRetrying = false })
 		}
+
 		due = append(due, p.Batch)
 		return true
 	})
+
 	for _, b := range due {
 		w.submit(b)
 	}
+
 	// A single node applies an entry at the end of the turn that proposed it, so no event would start the turn in which
 	// the node takes the next step of eviction.
 	if applied := w.engine().Applied(); len(due) > 0 || applied != w.roomCheckedAt {
