@@ -45,12 +45,14 @@ func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
 	h.step()
 	changed := h.changed
 	h.changed = nil
+
 	b := binary.LittleEndian.AppendUint64(nil, node)
 	head := len(b)
 	b = append(b, 0)
 	if all {
 		b[head] = 1
 	}
+
 	for _, c := range changed {
 		b = append(b, byte(c.kind))
 		b = binary.AppendUvarint(b, uint64(h.Subscribers(c.kind, []byte(c.name))))
@@ -61,6 +63,7 @@ func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
 			b = append(b[:head], 0)
 		}
 	}
+
 	if len(b) > head+1 || b[head] == 1 {
 		send(b)
 	}
@@ -111,6 +114,7 @@ func (o *Others) Learn(news []byte) error {
 	if len(news) < 9 {
 		return errors.New("news of subscriptions: too short")
 	}
+
 	node, all := NewsOf(news)
 	c := o.nodes[node]
 	if c == nil || all {
@@ -123,6 +127,7 @@ func (o *Others) Learn(news []byte) error {
 		}
 		o.nodes[node] = c
 	}
+
 	for r := (binread.Reader{Rest: news[9:]}); len(r.Rest) > 0; {
 		k := Kind(r.Byte())
 		n := r.Uvarint()

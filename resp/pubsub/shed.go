@@ -33,18 +33,21 @@ func (h *Hub) shed(found []*topic, channel []byte) []*topic {
 		order = append(order, ranked{t, math.MaxInt})
 		return true
 	})
+
 	for i := range order {
 		for _, c := range order[i].clients {
 			order[i].weight = min(order[i].weight, load[c])
 		}
 	}
 	slices.SortStableFunc(order, func(a, b ranked) int { return cmp.Compare(a.weight, b.weight) })
+
 	h.budget.renew()
 	left := allowance(channel) + h.budget.reserve()/shedShare
 	for _, r := range order {
 		if !r.indexed {
 			continue // its only subscriber was cut off
 		}
+
 		share := left / 2
 		left -= share
 		if matchWithin(readOnly(r.name), channel, &share) {

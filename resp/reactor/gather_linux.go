@@ -93,6 +93,7 @@ func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 		g.reads[0] = nil
 		g.reads = g.reads[:0]
 	}
+
 	if g.ring == nil {
 		for i, c := range g.reads {
 			piece := g.input[i*gatherReadMax:][:gatherReadMax]
@@ -100,6 +101,7 @@ func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 		}
 		return
 	}
+
 	for first := 0; first < len(g.reads); first += ringSize {
 		some := g.reads[first:min(first+ringSize, len(g.reads))]
 		piece := func(i int) []byte { return g.input[(first+i)*gatherReadMax:][:gatherReadMax] }

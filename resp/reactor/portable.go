@@ -91,11 +91,13 @@ func (e *portable) collect() {
 	if len(e.mu.listed) == 0 && len(e.mu.accepted) == 0 {
 		return
 	}
+
 	listed := e.mu.listed
 	e.mu.listed = e.spareList[:0]
 	for i, c := range listed {
 		listed[i] = nil
 		c.listed = false
+
 		ev := Event{Conn: c.Conn}
 		ev.Readable = c.wantRead && (len(c.chunk) > 0 || c.readErr != nil)
 		ev.Writable = c.wantWrite && (len(c.out) < edgeOutputSize || c.writeErr != nil)
@@ -104,12 +106,14 @@ func (e *portable) collect() {
 		if c.closed || !ev.Readable && !ev.Writable && !ev.Closed {
 			continue
 		}
+
 		if at := c.event; at >= len(e.r.events) || e.r.events[at].Conn != c.Conn {
 			e.r.add(ev)
 		}
 		e.list(c)
 	}
 	e.spareList = listed
+
 	for i, a := range e.mu.accepted {
 		e.mu.accepted[i] = acceptedConn{}
 		if a.l.closed {
@@ -355,6 +359,7 @@ func (c *portableConn) writer() {
 	var sending []byte
 	c.e.mu.Lock()
 	defer c.e.mu.Unlock()
+
 	for {
 		for len(c.out) == 0 && !c.ended {
 			if c.lastWrite {
@@ -366,6 +371,7 @@ func (c *portableConn) writer() {
 		if len(c.out) == 0 || c.writeErr != nil {
 			break
 		}
+
 		sending, c.out = c.out, sending[:0]
 		c.isSending = true
 		c.e.mu.Unlock()
@@ -375,6 +381,7 @@ func (c *portableConn) writer() {
 		if err != nil {
 			c.writeErr = err
 		}
+
 		c.e.list(c)
 		c.e.mu.Unlock()
 		c.e.r.wake()
@@ -385,6 +392,7 @@ func (c *portableConn) writer() {
 			return
 		}
 	}
+
 	// The loop has closed the connection, and left closing the socket to this goroutine.
 	c.e.mu.Unlock()
 	_ = c.nc.Close()

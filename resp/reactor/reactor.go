@@ -300,14 +300,17 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	if r.closed {
 		return nil, ErrClosed
 	}
+
 	wasBusy := len(r.events) > 1
 	r.events = r.events[:0]
 	ran := r.runPosts()
 	if r.closed {
 		return nil, ErrClosed
 	}
+
 	r.portable.collect()
 	r.tls.beginTurn()
+
 	timeout := time.Duration(-1)
 	if !until.IsZero() {
 		timeout = max(0, time.Until(until))
@@ -315,6 +318,7 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	if ran || len(r.events) > 0 {
 		timeout = 0
 	}
+
 	if err := r.sleep(timeout, wasBusy); err != nil {
 		return nil, err
 	}
@@ -404,12 +408,14 @@ func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener
 	if network == "unix" {
 		removeStale(addr)
 	}
+
 	// Turn off Go's default TCP keepalive, which costs four system calls per connection. The code that uses a
 	// connection sets the keepalive that it needs.
 	ln, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), network, addr)
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Listener{r: r, addr: ln.Addr().String()}
 	switch {
 	case secure != nil:
@@ -422,6 +428,7 @@ func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
+
 	if p, ok := l.l.(interface{ setOwner(*Listener) }); ok {
 		p.setOwner(l)
 	}

@@ -84,6 +84,7 @@ const (
 // errNoRing is returned where the kernel is too old.
 var errNoRing = errors.New("io_uring needs Linux 6.3 or newer")
 
+// newRing creates an io_uring instance, and maps its submission and completion queues into memory.
 func newRing() (*ring, error) {
 	p := ringParams{flags: ringSubmitAll | ringCooperative}
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, ringSize, uintptr(unsafe.Pointer(&p)), 0)
@@ -94,6 +95,7 @@ func newRing() (*ring, error) {
 	if p.features&ringRecent == 0 {
 		return nil, errors.Join(errNoRing, g.close())
 	}
+
 	var err error
 	size := max(int(p.calls.order)+4*ringSize, int(p.results.entries)+int(unsafe.Sizeof(*g.results)))
 	if g.memory, err = unix.Mmap(g.fd, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_POPULATE); err == nil {
@@ -102,12 +104,14 @@ func newRing() (*ring, error) {
 	if err != nil {
 		return nil, errors.Join(os.NewSyscallError("mmap", err), g.close())
 	}
+
 	at := func(offset uint32) *uint32 { return (*uint32)(unsafe.Pointer(&g.memory[offset])) }
 	g.tail = at(p.calls.tail)
 	g.resultHead = at(p.results.head)
 	g.resultTail = at(p.results.tail)
 	g.queue = (*[ringSize]ringCall)(unsafe.Pointer(&g.calls[0]))
 	g.results = (*[2 * ringSize]ringResult)(unsafe.Pointer(&g.memory[p.results.entries]))
+
 	for i := range uint32(ringSize) {
 		*at(p.calls.order + 4*i) = i
 	}
@@ -138,6 +142,7 @@ func (g *ring) run() []int32 {
 	if g.expected > 0 {
 		flags = ringGetResults
 	}
+
 	before := *g.tail
 	atomic.StoreUint32(g.tail, before+uint32(added))
 	n, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(g.fd), uintptr(added), uintptr(g.expected), flags, 0, 0)
@@ -145,18 +150,21 @@ func (g *ring) run() []int32 {
 	if errno != 0 {
 		taken = 0
 	}
+
 	if taken < added {
 		atomic.StoreUint32(g.tail, before+uint32(taken))
 	}
 	for i := taken; i < added; i++ {
 		g.returned[i] = -int32(unix.EAGAIN)
 	}
+
 	head := *g.resultHead
 	for ; head != atomic.LoadUint32(g.resultTail); head++ {
 		r := &g.results[head%uint32(len(g.results))]
 		g.returned[r.id] = r.returned
 	}
 	atomic.StoreUint32(g.resultHead, head)
+
 	g.added = 0
 	g.expected = 0
 	return g.returned[:added]

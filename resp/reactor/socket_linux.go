@@ -93,6 +93,7 @@ func (c *epollConn) read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+
 	h := &c.gathers
 	if c.hasInput() {
 		n, err := copy(p, h.input), h.inputErr
@@ -104,6 +105,7 @@ func (c *epollConn) read(p []byte) (int, error) {
 		h.isLast = true
 		return 0, err
 	}
+
 	switch n := c.receive(p); {
 	case n == 0:
 		c.gathers.isLast = true
@@ -166,10 +168,12 @@ func writeParts(s socket, parts *[3][]byte) (n int, ok bool, err error) {
 	if !isPlain {
 		return 0, false, nil
 	}
+
 	c.sendAll()
 	if c.gathers.unsentErr != nil || len(c.gathers.unsent) > 0 {
 		return 0, true, c.gathers.unsentErr
 	}
+
 	var vectors [len(parts)]unix.Iovec
 	for i, p := range parts {
 		vectors[i].Base = unsafe.SliceData(p)
@@ -177,6 +181,7 @@ func writeParts(s socket, parts *[3][]byte) (n int, ok bool, err error) {
 	}
 	message := unix.Msghdr{Iov: &vectors[0]}
 	message.SetIovlen(len(vectors))
+
 	for {
 		switch n, _, errno := unix.RawSyscall(unix.SYS_SENDMSG, uintptr(c.fd), uintptr(unsafe.Pointer(&message)),
 			unix.MSG_NOSIGNAL); errno {

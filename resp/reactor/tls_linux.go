@@ -96,10 +96,12 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+
 	if turn := c.r.tls.turn; c.turn != turn {
 		c.turn = turn
 		c.allowed = tlsReadMax
 	}
+
 	c.holds = true
 	c.isDrained = false
 	for c.holds && c.readErr == nil && n < len(p) && c.allowed > 0 {
@@ -114,6 +116,7 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 			c.readErr = err
 		}
 	}
+
 	if len(c.r.tls.records) > 0 { // an alert, or our new keys
 		_ = c.send() // the next Write fails, too
 		if len(c.gathers.unsent) > tlsUnsentMax {
@@ -121,6 +124,7 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 			c.readErr = errUnreadRecords
 		}
 	}
+
 	if c.readErr == io.EOF {
 		c.gathers.isLast = true
 	}

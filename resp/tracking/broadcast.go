@@ -77,6 +77,7 @@ func (b *broadcasts) add(key []byte, writer *Client) {
 		if p == nil || p.overflowed {
 			continue
 		}
+
 		by, known := p.changed[string(key)]
 		switch {
 		case known && by != writer:
@@ -88,6 +89,7 @@ func (b *broadcasts) add(key []byte, writer *Client) {
 			if p.overflowed = b.bytes+len(key) > changesBytesMax; p.overflowed {
 				continue
 			}
+
 			b.bytes += len(key) + changeBytes
 			name := string(key)
 			p.changed[name] = writer

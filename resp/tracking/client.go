@@ -81,6 +81,7 @@ func (m *Mode) Check(now *Client) engine.Error {
 	case now != nil && (m.OptIn && now.OptOut || m.OptOut && now.OptIn):
 		return "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
 	}
+
 	var old []string
 	if now != nil {
 		old = now.Prefixes

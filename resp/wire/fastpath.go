@@ -26,6 +26,9 @@ func splitShort(args [][]byte, buf []byte, i, n int) (_ [][]byte, end int) {
 		if len(buf)-i < len("$0\r\n\r\n") {
 			return args, 0
 		}
+
+		// The size has one to four digits, a to d. Subtraction of bytes wraps around, so any other character yields a
+		// value above 9.
 		h := (*[6]byte)(buf[i:])
 		a, b, c, d := int(h[1]-'0'), int(h[2]-'0'), int(h[3]-'0'), int(h[4]-'0')
 		var size int
@@ -45,6 +48,7 @@ func splitShort(args [][]byte, buf []byte, i, n int) (_ [][]byte, end int) {
 		default:
 			return args, 0
 		}
+
 		if i+size+2 > len(buf) {
 			return args, 0
 		}

@@ -85,6 +85,7 @@ func (in *Input) Space() []byte {
 	if in.blobs.lacking > 0 {
 		return in.blobs.space()
 	}
+
 	rest := in.framed()
 	if rest+in.Lacking() <= len(in.shared.read) && rest <= parkedSizeMax {
 		in.moveToShared()
@@ -95,12 +96,14 @@ func (in *Input) Space() []byte {
 		}
 		return in.buf[len(in.buf):min(len(in.buf)+size, cap(in.buf))]
 	}
+
 	if in.shared.holder == in {
 		in.Park()
 	}
 	if in.full() {
 		in.grow()
 	}
+
 	lacking := in.Lacking()
 	free := in.buf[len(in.buf):cap(in.buf)]
 	if lacking > readSizeMax {
@@ -244,6 +247,7 @@ func (in *Input) Growth() func() []byte {
 	if in.shared.holder == in || size < bigSizeMin || in.blobs.lacking > 0 || !in.full() {
 		return in.splitAhead()
 	}
+
 	in.growing = true
 	return func() []byte { return enlarge(rest, size) }
 }
@@ -256,6 +260,7 @@ func (in *Input) splitAhead() func() []byte {
 	if in.args <= input.ManyArgs || in.left == 0 || in.left > leftMax || in.blobs.ahead != nil || in.discarded != nil {
 		return nil
 	}
+
 	in.growing = true
 	in.blobs.ahead = new(splitFrame)
 	blobs := in.blobs

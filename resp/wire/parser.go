@@ -47,10 +47,12 @@ func (in *Input) Next(authenticated bool) ([][]byte, error) {
 			return args, nil
 		}
 	}
+
 	for in.err == nil && in.pos < len(in.buf) {
 		if in.discarded != nil {
 			return in.skip(authenticated)
 		}
+
 		var args [][]byte
 		var complete bool
 		if in.left > 0 || in.buf[in.pos] == '*' {
@@ -61,6 +63,7 @@ func (in *Input) Next(authenticated bool) ([][]byte, error) {
 		if !complete {
 			break
 		}
+
 		in.consume(in.pos)
 		if in.blobs.size > 0 {
 			in.size += in.blobs.finish()
@@ -85,6 +88,7 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 			}
 			return nil, false
 		}
+
 		switch {
 		case n > math.MaxInt32:
 			in.err = errMultibulkLen
@@ -98,6 +102,7 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 		in.args = int(n)
 		in.left = int(n)
 	}
+
 	args = in.slots()
 	buf := in.buf
 	for in.left > 0 {
@@ -110,6 +115,7 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 			in.shared.args = args[:0]
 			return nil, false
 		}
+
 		if !resumed {
 			args = append(args, buf[in.pos:end:end])
 		}
@@ -117,6 +123,7 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 		in.bulk = -1
 		in.left--
 	}
+
 	if resumed {
 		return in.splitResumed(args), true
 	}
@@ -183,6 +190,7 @@ func (in *Input) header(tooLong error) (n int64, ok bool) {
 	if in.left > 0 {
 		want = '$'
 	}
+
 	i := in.pos + 1
 	// Nearly every header has at most nine digits and is there in full.
 	if buf[in.pos] == want {
@@ -193,6 +201,7 @@ func (in *Input) header(tooLong error) (n int64, ok bool) {
 			}
 			n = n*10 + int64(c)
 		}
+		// The line must be complete, and the number must have at least one digit and no leading zero.
 		if i+1 < len(buf) && buf[i] == '\r' && i > in.pos+1 && (buf[in.pos+1] != '0' || i == in.pos+2) {
 			in.pos = i + 2
 			return n, true
@@ -267,12 +276,15 @@ func parseInt(b []byte) (int64, bool) {
 	if negative {
 		digits = b[1:]
 	}
+
+	// An int64 has at most 19 digits, and 19 digits cannot overflow the uint64 below.
 	if len(digits) == 0 || len(digits) > 19 {
 		return 0, false
 	}
 	if digits[0] == '0' {
 		return 0, len(b) == 1
 	}
+
 	var u uint64
 	for _, c := range digits {
 		if c < '0' || c > '9' {
@@ -280,6 +292,7 @@ func parseInt(b []byte) (int64, bool) {
 		}
 		u = u*10 + uint64(c-'0')
 	}
+
 	switch {
 	case negative && u == 1<<63:
 		return math.MinInt64, true

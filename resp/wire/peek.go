@@ -8,11 +8,13 @@ func (in *Input) PeekKeys(keys [][]byte) [][]byte {
 	if in.left != 0 {
 		return keys
 	}
+
 	for len(keys) < cap(keys) {
 		n, i := peekLength(buf, at, '*')
 		if n < 2 {
 			break
 		}
+
 		var key []byte
 		for arg := range n {
 			var size int
@@ -24,6 +26,7 @@ func (in *Input) PeekKeys(keys [][]byte) [][]byte {
 			}
 			i += size + 2
 		}
+
 		keys = append(keys, key)
 		at = i
 	}
