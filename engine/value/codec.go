@@ -216,6 +216,7 @@ func (z *bigZset) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 func decodeZset(d *decoder) (keyspace.Object, error) {
 	d.version()
 	z := newBigZset(d.seed())
+
 	var last Scored
 	var score [8]byte
 	for i := range d.Count(9) {
@@ -226,6 +227,7 @@ func decodeZset(d *decoder) (keyspace.Object, error) {
 		if d.Failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) || spot.Found {
 			return nil, errMalformed
 		}
+
 		z.insert(spot, x)
 		last = x
 	}

@@ -37,6 +37,7 @@ func EncodingAt(rec keyspace.Record, kept, shown *Limits) string {
 				return "hashtable"
 			}
 		}
+
 		f.ints = s.kind == setTable && s.Len() <= shown.SetMaxIntsetEntries
 		name := f.name("hashtable", s.Len(), func(take func(Element) bool) { s.Each(take) })
 		switch {
@@ -94,6 +95,7 @@ func listEncodingAt(rec keyspace.Record, size int) string {
 	} else {
 		n, bytes = packLen(rec.Value()), len(rec.Value())-packHead
 	}
+
 	if size >= 0 && n <= max(size, 1) && bytes <= 8<<10 || size < 0 && bytes+rdbPackOverhead <= 4<<10<<(min(-size, 5)-1) {
 		return "listpack"
 	}

@@ -105,6 +105,7 @@ func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs in
 	if unixMs == 0 || pos < 0 {
 		return
 	}
+
 	isLater := func(i int) bool {
 		ms := d.list().Deadline(i)
 		return ms > unixMs || ms == unixMs && bytes.Compare(d.nameAt(pack, i, &buf), field) > 0
@@ -113,6 +114,7 @@ func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs in
 	if i > 0 && isLater(i-1) { // a new deadline is usually the latest
 		i = sort.Search(i-1, isLater)
 	}
+
 	d.data = d.list().Insert(i, unixMs, pos, tag)
 	d.listedBytes += d.bytesOf(field, unixMs)
 }

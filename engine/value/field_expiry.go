@@ -202,6 +202,7 @@ func insertDeadline(p, field []byte, unixMs int64) []byte {
 		if ms < unixMs {
 			break
 		}
+
 		at = elementBefore(p, at)
 		if ms == unixMs {
 			other, num, isInt, _ := decodeAt(p, at)
@@ -214,6 +215,7 @@ func insertDeadline(p, field []byte, unixMs int64) []byte {
 		}
 		pos = at
 	}
+
 	var buf [96]byte
 	entry := appendIntElement(appendElement(buf[:0], field), unixMs)
 	p = room.OpenGap(room.GrowTightly(p, len(entry)), pos, 0, len(entry))

@@ -48,6 +48,7 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 	if len(d.Rest) == 0 || d.Rest[0] != timedVersion {
 		return decodeTable(d)
 	}
+
 	d.Byte()
 	t := &timedValue{timedParts: &timedParts{pack: d.OwnBytes()}}
 	t.table, _ = d.nested(decodeTable).(*fieldTable)
@@ -55,10 +56,12 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 	if d.Failed || (t.table == nil) != groupsCheck(t.pack, width) {
 		return nil, errMalformed
 	}
+
 	isBig := d.nested(l.loadBig) != nil
 	if d.Failed || isBig && len(packed) > 0 || !isBig && !l.loadPacked(packed) {
 		return nil, errMalformed
 	}
+
 	t.seal()
 	return t, nil
 }
@@ -113,6 +116,7 @@ func (l *deadlineLoader) loadBig(d *decoder) (keyspace.Object, error) {
 	} else {
 		l.deadlines.order = deadlineorder.New()
 	}
+
 	var last Scored
 	var score [8]byte
 	for range d.Count(9) {

@@ -78,6 +78,7 @@ func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTab
 	if !kept {
 		s.Object = t
 	}
+
 	p, buf := t.timedParts, t.pack
 	p.pack, t.table = pack, table
 	switch isBorrowed := !kept || t.sealed != (deadlinelist.Sealed{}); {
@@ -92,6 +93,7 @@ func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTab
 		p.pack, p.deadlines.data = room.Fitted(pack), room.Fitted(p.deadlines.data)
 		return
 	}
+
 	if table == nil {
 		buf = pack
 	}

@@ -118,15 +118,18 @@ func (t *fieldTable) set(field, value []byte) bool {
 			return isNew
 		}
 	}
+
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
 	i, old, found := s.find(hash, field)
 	if found {
 		t.bytes += len(value) - len(old)
+		// A first byte of zero marks a bigEntry, whose bytes must not be overwritten.
 		if len(old) == len(value) && s.data[uint32(s.index[i])] != 0 {
 			copy(old, value)
 			return false
 		}
+
 		from := uint32(s.index[i])
 		s.forget(from)
 		to := s.put(field, value)
@@ -137,6 +140,7 @@ func (t *fieldTable) set(field, value []byte) bool {
 		s.tidy()
 		return false
 	}
+
 	t.insert(s, i, hash, s.put(field, value), len(field)+len(value))
 	return true
 }
@@ -170,20 +174,24 @@ func (t *fieldTable) delete(field []byte) bool {
 	if t.staged {
 		t.settle()
 	}
+
 	hash := hashField(t.seed, field)
 	at := t.place(hash)
 	i, value, found := t.dir[at].find(hash, field)
 	if !found {
 		return false
 	}
+
 	t.count--
 	t.bytes -= len(field) + len(value)
 	s := t.mutable(at)
 	s.forget(uint32(s.index[i]))
 	s.index = append(s.index[:i], s.index[i+1:]...)
 	s.tidy()
+
 	for t.join(hash) {
 	}
+
 	// The count is well below the limit, so that the form does not alternate. A flat table has no room for deadlines.
 	if t.count <= flatEntriesMax/2 && t.fitsFlat() && t.dir[0].trailer == 0 {
 		t.fold()
@@ -298,12 +306,14 @@ func (t *fieldTable) split(hash uint32) {
 	} else if s.depth+1 == t.depth {
 		t.deepest++ // one more is counted below
 	}
+
 	at := t.place(hash)
 	bit := uint64(1) << (63 - s.depth)
 	cut := 0
 	for cut < len(s.index) && s.index[cut]&bit == 0 {
 		cut++
 	}
+
 	var low, high *segment
 	if t.staged {
 		low, high = splitStaged(s, cut)
@@ -313,6 +323,7 @@ func (t *fieldTable) split(hash uint32) {
 	if low.depth == t.depth {
 		t.deepest++
 	}
+
 	width := 1 << (t.depth - low.depth)
 	first := at &^ (2*width - 1)
 	t.fill(first, low)
@@ -376,12 +387,14 @@ func (t *fieldTable) join(hash uint32) bool {
 	if s.depth == 0 || len(s.index) >= segmentJoin {
 		return false
 	}
+
 	width := 1 << (t.depth - s.depth)
 	first := at &^ (2*width - 1)
 	low, high := t.dir[first], t.dir[first+width]
 	if low.depth != high.depth || len(low.index)+len(high.index) >= segmentJoin {
 		return false
 	}
+
 	both := &segment{token: t.token, depth: low.depth - 1, index: make([]uint64, 0, segmentJoin)}
 	both.trailer = max(low.trailer, high.trailer)
 	for _, s := range [2]*segment{low, high} {
@@ -389,6 +402,7 @@ func (t *fieldTable) join(hash uint32) bool {
 			both.index = append(both.index, x>>32<<32|uint64(both.take(s, uint32(x))))
 		}
 	}
+
 	t.fill(first, both)
 	if low.depth == t.depth {
 		t.deepest -= 2
@@ -452,6 +466,7 @@ func (t *fieldTable) scan(cursor uint64, count int, f func(field, value []byte))
 	if cursor > 1<<32-1 {
 		return 0
 	}
+
 	at := t.place(uint32(cursor))
 	i := t.dir[at].lower(uint32(cursor))
 	last := uint32(0)
@@ -466,6 +481,7 @@ func (t *fieldTable) scan(cursor uint64, count int, f func(field, value []byte))
 			last = hash
 			n++
 		}
+
 		width := 1 << (t.depth - s.depth)
 		at = at&^(width-1) + width
 		if at >= len(t.dir) {

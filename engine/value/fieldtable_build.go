@@ -41,16 +41,19 @@ func (w *Workspace) put(t *fieldTable, field, value []byte) bool {
 			return isNew
 		}
 	}
+
 	if !t.staged || len(field)+len(value) > entryInlineMax ||
 		t.count >= stagedEntriesMax || len(w.staged) >= stagedBytesMax {
 		return t.set(field, value)
 	}
+
 	hash := hashField(t.seed, field)
 	s := t.dir[t.place(hash)]
 	i, _, found := s.find(hash, field)
 	if found {
 		return t.set(field, value)
 	}
+
 	offset := uint32(len(w.staged))
 	w.staged = appendEntry(w.staged, field, value)
 	s.data = w.staged

@@ -84,10 +84,12 @@ func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
 		copy(old, value)
 		return false, true
 	}
+
 	if count > flatEntriesMax || size > flatBytesMax {
 		t.unfold()
 		return false, false
 	}
+
 	b, lead, gap := t.flat.Bytes(), byte(0), 1+inlineSize(field, value)
 	if isNew {
 		pos, lead = t.flatPlace(field)
@@ -95,11 +97,13 @@ func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
 	} else {
 		lead = b[pos]
 	}
+
 	if more := gap - (end - pos); len(b)+more > cap(b) {
 		b = room.Copy(b, more)
 	}
 	b = room.OpenGap(b, pos, end-pos, gap)
 	appendEntry(append(b[:pos], lead), field, value) // fills the gap
+
 	t.keepFlat(b)
 	t.count, t.bytes = count, size
 	return isNew, true

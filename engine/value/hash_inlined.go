@@ -92,10 +92,12 @@ func DecodeInlined(buf []byte, typ Type, encoded []byte) (inlined []byte, ok boo
 	if typ != TypeHash {
 		return buf, false
 	}
+
 	d := decoderIn(encoded)
 	d.version()
 	seed := d.seedWords()
 	t := fieldTable{depth: d.Byte(), count: d.Count(2)}
+
 	b := append(buf[:0], make([]byte, inlinedEntriesAt)...)
 	var last []byte
 	lastHash := uint32(0)
@@ -105,6 +107,7 @@ func DecodeInlined(buf []byte, typ Type, encoded []byte) (inlined []byte, ok boo
 		if d.Failed || !t.canInline() {
 			return b, false
 		}
+
 		hash := hashField(&seed, field)
 		if i > 0 && !follows(hash, field, lastHash, last) {
 			return b, false
@@ -112,6 +115,7 @@ func DecodeInlined(buf []byte, typ Type, encoded []byte) (inlined []byte, ok boo
 		b = appendEntry(append(b, byte(hash>>24)), field, value)
 		last, lastHash = field, hash
 	}
+
 	t.appendInlinedHead(b[:0]) // fills the room before the entries
 	return appendSeed(b, &seed), t.count > 0 && d.done() == nil
 }

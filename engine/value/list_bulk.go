@@ -9,6 +9,7 @@ func (l *List) FillBack(values [][]byte) (n int) {
 	if last < 0 || l.blocks()[last].shared != nil {
 		return 0
 	}
+
 	b, size := l.blocks()[last], 0
 	room := l.limits.bytes - packOverhead - b.size()
 	most := min(len(values), l.limits.count-b.n)
@@ -22,12 +23,14 @@ func (l *List) FillBack(values [][]byte) (n int) {
 	if n == 0 {
 		return 0
 	}
+
 	b = l.mutable(last)
 	l.openTail(b, size)
 	buf := b.buf
 	for _, v := range values[:n] {
 		buf = appendElement(buf, v)
 	}
+
 	b.buf, b.n = buf, b.n+n
 	l.count += n
 	l.bytes += size

@@ -100,12 +100,14 @@ func (l *List) remove(p ListPosition) ListPosition {
 	if l.blocks()[p.block].shared != nil {
 		l.replaceBlock(p.block, l.newPlaceholder(nil))
 	}
+
 	offset := p.pos - l.blocks()[p.block].head
 	b := l.mutable(p.block)
 	pos := b.head + offset
 	next := elementSkip(b.buf, pos)
 	l.removed(next-pos, 1)
 	b.n--
+
 	if b.n == 0 {
 		l.dropBlock(p.block)
 		if p.block < len(l.blocks()) {
@@ -113,10 +115,12 @@ func (l *List) remove(p ListPosition) ListPosition {
 		}
 		return ListPosition{p.block, 0}
 	}
+
 	if pos == b.head {
 		b.head = next
 		return ListPosition{p.block, next}
 	}
+
 	b.buf = room.OpenGap(b.buf, pos, next-pos, 0)
 	if pos < len(b.buf) {
 		return ListPosition{p.block, pos}
@@ -133,6 +137,7 @@ func (l *List) RemoveRange(i, n int) {
 	if n <= 0 {
 		return
 	}
+
 	p := l.Seek(i)
 	for n > 0 {
 		b := l.blocks()[p.block]
@@ -149,6 +154,7 @@ func (l *List) RemoveRange(i, n int) {
 				end = elementSkip(b.buf, end)
 				take++
 			}
+
 			n -= take
 			l.removed(end-pos, take)
 			b.n -= take
@@ -159,6 +165,7 @@ func (l *List) RemoveRange(i, n int) {
 			}
 			p.block++
 		}
+
 		if p.block < len(l.blocks()) {
 			p.pos = l.blocks()[p.block].head
 		}

@@ -87,6 +87,7 @@ func (l *List) Positions(s []byte, o FindOptions) (hits []int) {
 		i, step = l.Len()-1, -1
 		p = l.Seek(i)
 	}
+
 	for looked := uint64(0); more && (o.Limit == 0 || looked < o.Limit); looked++ {
 		if w.is(l.Get(p)) {
 			if o.Skip > 0 {
@@ -95,6 +96,7 @@ func (l *List) Positions(s []byte, o FindOptions) (hits []int) {
 				return hits
 			}
 		}
+
 		if o.Backward {
 			p, more = l.prev(p)
 		} else {

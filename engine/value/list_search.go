@@ -41,6 +41,7 @@ func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n i
 	if b.shared != nil {
 		return 1, b.find(b.head, w) >= 0
 	}
+
 	first, last := w.ends()
 	p, next := b.buf, *pos
 	for n < limit {
@@ -50,12 +51,15 @@ func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n i
 			at = elementBefore(p, next)
 			next = at
 		}
+
+		// As in packFind, the length byte and the last byte reject most short strings without decoding them.
 		if c := p[at]; c&0xC0 == 0x80 && (c != first || p[at+int(c)-0x80] != last) {
 			if !backward {
 				next += int(c) - 0x80 + 2
 			}
 			continue
 		}
+
 		str, num, isInt, after := decodeAt(p, at)
 		if !backward {
 			next = after
@@ -126,11 +130,13 @@ func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 	if equal == 0 {
 		return 0
 	}
+
 	if b.shared != nil {
 		l.removed(b.size(), 1)
 		l.blocks()[i] = new(listBlock)
 		return 1
 	}
+
 	n := min(equal, most)
 	b = l.mutable(i)
 	to, from := b.head, b.head
@@ -142,6 +148,7 @@ func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 		}
 	}
 	to += copy(b.buf[to:], b.buf[from:])
+
 	l.removed(len(b.buf)-to, n)
 	b.buf, b.n = b.buf[:to], b.n-n
 	return n

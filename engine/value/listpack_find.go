@@ -9,10 +9,12 @@ import "math/bits"
 // names of one length mostly differ in their last byte, so these two bytes reject nearly all other elements.
 func packFind(p []byte, pos, step int, w wanted) int {
 	first, last := w.ends()
+	// int13 is the two-byte encoding of w as a 13-bit integer, or -1, which matches no element.
 	int13 := -1
 	if w.IsInt && w.Num >= -4096 && w.Num <= 4095 {
 		int13 = 0xC000 | int(w.Num)&0x1FFF
 	}
+
 	for uint(pos) < uint(len(p)) {
 		at, c := pos, p[pos]
 		switch {
@@ -38,6 +40,7 @@ func packFind(p []byte, pos, step int, w wanted) int {
 				return at
 			}
 		}
+
 		if step == 1 {
 			continue
 		}

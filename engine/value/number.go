@@ -16,6 +16,7 @@ func ParseInt(s []byte) (int64, bool) {
 	if len(s) == 0 || len(s) > 20 {
 		return 0, false
 	}
+
 	digits, negative := s, false
 	if s[0] == '-' {
 		digits, negative = s[1:], true
@@ -29,6 +30,7 @@ func ParseInt(s []byte) (int64, bool) {
 	if len(digits) > 19 {
 		return 0, false
 	}
+
 	var u uint64
 	for _, c := range digits {
 		if c < '0' || c > '9' {
@@ -36,6 +38,7 @@ func ParseInt(s []byte) (int64, bool) {
 		}
 		u = u*10 + uint64(c-'0') // 19 digits stay below 2^64
 	}
+
 	if negative {
 		if u > 1<<63 {
 			return 0, false
@@ -92,6 +95,7 @@ func parseDouble(b []byte) (f float64, inRange, ok bool) {
 	if len(b) == 0 || len(b) > 5*1024 {
 		return 0, false, false
 	}
+
 	hex, nonzero := false, false
 	for i, c := range b {
 		switch {

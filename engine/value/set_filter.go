@@ -9,6 +9,7 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 	if s.Len() == 0 {
 		return true
 	}
+
 	work := stepBatch{did: did}
 	alike := !s.hidesSome() && (s.kind != setTable || !s.table.isFlat())
 	more := true
@@ -18,6 +19,7 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 			(s.kind != setTable || o.table.seed == s.table.seed && !o.table.isFlat())
 	}
 	work.add(len(others) / 16)
+
 	switch {
 	case alike && s.kind == setInts:
 		more = filterInts(s.blob, others, in, &work, f)
@@ -38,6 +40,7 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 			return more
 		})
 	}
+
 	did(work.steps)
 	return more
 }

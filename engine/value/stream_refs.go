@@ -47,11 +47,13 @@ func (s *Stream) trimReferenced(t *StreamTrim) int64 {
 		if t.ByLength && int64(s.Length)-n <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) || t.Limit != 0 && n == t.Limit {
 			return false
 		}
+
 		if t.Refs != NoRefs || !s.IsReferenced(e.ID) {
 			ids = append(ids, e.ID)
 		}
 		return true
 	})
+
 	for _, id := range ids {
 		s.RemoveReferenced(id, t.Refs)
 	}
@@ -71,9 +73,11 @@ func (s *Stream) TrimmedByNodes(t *StreamTrim, visit func()) (ids []StreamID) {
 			}
 			isLast = t.ByLength && left-int64(node.live) < t.MaxLen || t.ByID && !node.last.Before(t.MinID)
 		}
+
 		if t.ByLength && left <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
 			return false
 		}
+
 		visit()
 		if t.Refs != NoRefs || !s.IsReferenced(e.ID) {
 			ids = append(ids, e.ID)

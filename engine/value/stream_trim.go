@@ -25,12 +25,14 @@ func (s *Stream) Trim(t *StreamTrim) (removed int64) {
 	if t.Refs != KeepRefs && t.Applies(s) {
 		return s.trimReferenced(t)
 	}
+
 	for t.Applies(s) {
 		head, _ := s.Nodes.Min()
 		n := head.node
 		if t.Limit != 0 && removed+int64(n.live) > t.Limit {
 			break
 		}
+
 		whole := t.ByLength && int64(s.Length-n.live) >= t.MaxLen || t.ByID && n.last.Before(t.MinID)
 		if !whole {
 			if !t.Approx {
@@ -38,6 +40,7 @@ func (s *Stream) Trim(t *StreamTrim) (removed int64) {
 			}
 			break
 		}
+
 		removed += int64(n.live)
 		t.Last = n.last
 		s.drop(n)
@@ -52,11 +55,13 @@ func (s *Stream) trimNode(n *streamNode, t *StreamTrim) (removed int64) {
 	if !t.ByID { // a removed entry may end a trim by ID, and skipped differs between replicas
 		pos += n.skipped
 	}
+
 	for pos < len(n.buf) {
 		e := n.entry(pos)
 		if t.ByLength && int64(s.Length) <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
 			break
 		}
+
 		if !e.removed {
 			n = s.mutable(n)
 			n.remove(pos)
@@ -66,6 +71,7 @@ func (s *Stream) trimNode(n *streamNode, t *StreamTrim) (removed int64) {
 		}
 		pos = e.next
 	}
+
 	if n.live == 0 { // the entries from MinID on had been removed before
 		s.drop(n)
 	}

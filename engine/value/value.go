@@ -97,6 +97,7 @@ func EncodingOf(rec keyspace.Record) string {
 	if t := TypeOf(rec); t == TypeJSON || t == TypeVectorSet || t == TypeBloom || t == suggest.Type {
 		return "raw"
 	}
+
 	switch o := rec.Object().(type) {
 	case *Stream:
 		return "stream"

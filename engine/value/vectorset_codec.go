@@ -69,6 +69,7 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
+
 	isNamed := make([]bool, s.index.Slots())
 	var last []byte
 	for i := range s.Len() {
@@ -78,6 +79,7 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 			i > 0 && string(name) <= string(last) {
 			return nil, errMalformed
 		}
+
 		isNamed[slot] = true
 		last = append(last[:0], name...)
 		s.names.Insert(name, uint32(slot))
@@ -85,6 +87,7 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 			s.attributes.Set(uint32(slot), attributes)
 		}
 	}
+
 	if s.Len() == 0 {
 		d.Fail()
 	}

@@ -34,6 +34,7 @@ func parseShortDecimal(b []byte) (f float32, ok bool) {
 	if len(b) == 0 {
 		return 0, false
 	}
+
 	sign := 0 // no branch: half of the components are negative
 	if b[0] == '-' {
 		sign = 1
@@ -42,12 +43,14 @@ func parseShortDecimal(b []byte) (f float32, ok bool) {
 	if i == sign {
 		return 0, false
 	}
+
 	places := 0
 	if i < len(b) && b[i] == '.' {
 		point := i
 		digits, i = readDigits(digits, b, point+1)
 		places = i - point - 1
 	}
+
 	if rest := b[i:]; len(rest) > 0 {
 		if len(rest) < 3 || len(rest) > 4 || rest[0]|0x20 != 'e' || rest[1] != '-' {
 			return 0, false
@@ -61,8 +64,10 @@ func parseShortDecimal(b []byte) (f float32, ok bool) {
 	if places >= len(tenths) {
 		return 0, false
 	}
+
 	const dropped, half, margin = 1<<29 - 1, 1 << 28, 16
 	near := float64(digits) * tenths[places]
+	// The unsigned subtraction wraps, so one comparison tests whether the dropped bits are within margin of half.
 	if math.Float64bits(near)&dropped-(half-margin) <= 2*margin {
 		return 0, false
 	}

@@ -29,6 +29,8 @@ func SortMembers(members []Scored, did func(steps int)) {
 		keys := radix.Keys(len(members), func(i int) uint64 { return radix.FloatBits(members[i].Score) }, did)
 		radix.Arrange(members, keys, did)
 	}
+
+	// The members are now in score order, so only the runs of equal scores remain to be sorted by name.
 	for from, to := 0, 1; to <= len(members); to++ {
 		if to%1024 == 0 {
 			did(1024)
@@ -127,6 +129,7 @@ func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 		}
 		return uint64(hashField(z.seed, stringBytes(name)))
 	}, did)
+
 	for last := 1; last < len(keys); last++ { // equal hashes must be in the order of their members
 		if last%1024 == 0 {
 			did(1024)
@@ -140,6 +143,7 @@ func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 			}
 		}
 	}
+
 	counted := 0
 	z.bytes = 0
 	z.index = scoreindex.Load(len(keys), func(i int) scoreindex.Entry {
@@ -169,6 +173,8 @@ func loadScoreTree(items []Scored, did func(int)) scoreTree {
 		items = items[n:]
 		did(n)
 	}
+
+	// Each round builds one level. A parent has a copy of its children, so the parents can reuse the array of nodes.
 	for len(nodes) > 1 {
 		parents := nodes[:0]
 		for len(nodes) > 0 {
@@ -176,6 +182,7 @@ func loadScoreTree(items []Scored, did func(int)) scoreTree {
 			if n > scoreKidsMax {
 				n = (scoreKidsMax + 1) / 2
 			}
+
 			p := &scoreNode{token: t.token, kids: slices.Clone(nodes[:n]), first: make([]Scored, n)}
 			for i, kid := range p.kids {
 				p.count += kid.count
@@ -187,6 +194,7 @@ func loadScoreTree(items []Scored, did func(int)) scoreTree {
 		}
 		nodes = parents
 	}
+
 	t.root = nodes[0]
 	return t
 }

@@ -37,6 +37,7 @@ func (s *Zset) Range(rank, n int, did func(steps int)) []Scored {
 	if n == 0 {
 		return nil
 	}
+
 	members := make([]Scored, 0, n)
 	if s.z != nil {
 		for len(members) < n {
@@ -46,10 +47,14 @@ func (s *Zset) Range(rank, n int, did func(steps int)) []Scored {
 		}
 		return members
 	}
+
 	p := s.pack[packSeek(s.pack, 2*rank):]
 	if rank+n < s.Len() {
 		p = p[:skipPairs(p, 0, n)]
 	}
+
+	// The names are substrings of one copy of the listpack, which saves an allocation for each name. The text of an
+	// element follows a header of 1, 2 or 5 bytes.
 	text := string(p)
 	for pos := 0; pos < len(p); {
 		var m Scored
