@@ -138,6 +138,7 @@ func (m RDBMeter) Open(p []byte, versionMax uint16, trusted bool) (value []byte,
 	if n < 0 {
 		return nil, 0, false
 	}
+
 	version = binary.LittleEndian.Uint16(p[n:])
 	sum := binary.LittleEndian.Uint64(p[n+2:])
 	return p[:n], version, version <= versionMax && (trusted && sum == 0 || m.Work.checksum(p[:n+2]) == sum)

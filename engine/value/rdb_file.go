@@ -201,6 +201,7 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 			}
 			r = RDBRecord{}
 		}
+
 		if err := f.fault(begins); err != nil {
 			return r, err
 		}
@@ -256,6 +257,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 	if f.d.Failed {
 		return false, f.fault(f.at())
 	}
+
 	from, rest := f.at(), f.d.Rest
 	if f.skips {
 		if _, known := f.skipValue(kind); !known {
@@ -263,12 +265,14 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 		}
 		return false, f.fault(from)
 	}
+
 	if kind == rdbModule {
 		if r.Missing = missingModule(rest); r.Missing != "" {
 			f.skipOther(kind)
 			return false, f.fault(from)
 		}
 	}
+
 	if what := missingRDB(kind, f.Version); kind == rdbArray && what != "" {
 		f.skipArray()
 		if !f.d.Failed && !f.isWhole() { // only the checksum shows that the array has ended here
@@ -280,6 +284,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 		return false, fmt.Errorf("offset %d: key %q and the rest of the file can't be read: %s are not supported. %s",
 			from, r.Key, what, byKeys)
 	}
+
 	d, form := &f.d, kind
 	switch {
 	case kind == rdbHashTemplate || kind == rdbHashTemplateListpack:
@@ -291,6 +296,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 		d, f.named = &f.named, rdbReader{}
 		form, d.Rest = f.withEarliest(kind)
 	}
+
 	if !f.read(d, form, r) {
 		return f.odd(kind, rest, r)
 	}
@@ -310,6 +316,7 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	if d.mended {
 		r.Note = noteMended
 	}
+
 	switch data = data[:len(data)-len(d.Rest)]; {
 	case f.into != nil && v.Type == TypeString && len(v.Blob) >= OwnedStringMin && data[0] != rdbSpecial|rdbLZF:
 		v.Blob = f.copyRead(len(v.Blob))

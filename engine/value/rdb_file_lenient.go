@@ -83,6 +83,7 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		}
 	}
 	text := func() { f.text() }
+
 	switch {
 	case f.isEarlyHash(kind) && kind == rdbHashTimedEarly:
 		each(func() { d.number(); text(); text() })
@@ -92,6 +93,7 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 	case kind >= rdbHashValkey && (f.Version >= rdbVersionValkey) != (kind == rdbHashValkey):
 		return 0, false
 	}
+
 	switch kind {
 	case rdbList, rdbSet:
 		each(text)
@@ -184,6 +186,7 @@ func (f *RDBFile) skipArray() {
 	}
 }
 
+// skipStream skips a stream of the given RDB type. It follows the layout that rdbReader.stream reads.
 func (f *RDBFile) skipStream(kind byte) {
 	d := &f.d
 	each := func(skip func()) { d.times(func() bool { skip(); return true }) }
@@ -193,9 +196,11 @@ func (f *RDBFile) skipStream(kind byte) {
 		}
 	}
 	id := func() { d.Take(16) }
+
 	each(func() { f.text(); f.text() })
 	numbers(3, rdbStream)
 	numbers(5, rdbStream2)
+
 	each(func() { // a group
 		f.text()
 		numbers(2, rdbStream)
@@ -213,6 +218,7 @@ func (f *RDBFile) skipStream(kind byte) {
 			each(id)
 		}
 	})
+
 	numbers(2, rdbStream4)
 	if kind >= rdbStream4 {
 		each(func() {

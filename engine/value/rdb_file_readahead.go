@@ -21,9 +21,11 @@ type parsedRecords struct {
 // is valid only during the call, except for objects and for strings of at least OwnedStringMin bytes.
 func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]RDBRecord) error) (err error) {
 	f.into = &Workspace{Config: config}
+	// Two batches circulate, so that one is decoded while do processes the other.
 	read, free := make(chan *parsedRecords), make(chan *parsedRecords, 2)
 	free <- new(parsedRecords)
 	free <- new(parsedRecords)
+
 	background(func() {
 		defer close(read)
 		for p := range free {
@@ -34,6 +36,7 @@ func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]
 			}
 		}
 	})
+
 	for p := range read {
 		if err != nil {
 			continue // drain the channel until the background goroutine has ended
@@ -47,6 +50,7 @@ func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]
 			close(free)
 		}
 	}
+
 	if err == io.EOF {
 		err = nil
 	}

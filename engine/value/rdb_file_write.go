@@ -75,6 +75,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 			return false
 		}
 	}
+
 	hasOpcode := f.version >= rdbVersion812 && !f.valkey
 	if rec.Blessed() && !hasOpcode {
 		f.Note(rdbNoteNoEvict, "1")
@@ -85,10 +86,12 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	if rec.Blessed() && hasOpcode {
 		f.buf = append(f.buf, rdbNoEvict)
 	}
+
 	if f.valkey && RDBVersion(rec) == rdbVersion812 {
 		f.err = fmt.Errorf("members of the set %.64q have expiry times, which Valkey does not support", rec.Key())
 		return false
 	}
+
 	out := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true, shortBackLens: f.ShortBackLens}
 	last := []byte(nil)
 	f.key, f.isBegun = rec.Key(), false
@@ -101,6 +104,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	} else {
 		last = appendRDBValue(f.value[:0], rec, out)
 	}
+
 	f.value = f.piece(last)
 	return f.err == nil
 }

@@ -111,6 +111,7 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 	if name != moduleJSON {
 		return v, false
 	}
+
 	text := d.moduleString()
 	switch encoding {
 	case jsonAsText:
@@ -128,9 +129,11 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 		return v, false
 	}
 	d.expect(moduleEnd)
+
 	if d.Failed || int64(len(text)) > textBytesMax || !d.reserve(documentBytesPerText*len(text)) {
 		return v, false
 	}
+
 	parser := jsondoc.Parser{Pause: func(steps int) { d.did(steps / jsonStepsPerStep) }}
 	parser.PacksFloats = d.meter.PacksFloats
 	doc, err := parser.Parse(text)

@@ -47,6 +47,7 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 	if len(p) < ziplistHead+1 || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) || p[len(p)-1] != ziplistEnd {
 		return false
 	}
+
 	told := int(binary.LittleEndian.Uint16(p[8:]))
 	pos := ziplistHead
 	end := len(p) - 1
@@ -54,6 +55,7 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 	before := 0
 	for ; pos < end; n++ {
 		start := pos
+		// Each entry begins with the size of the previous entry.
 		prev, size := int(p[pos]), 1
 		if prev == ziplistLong {
 			if end-pos < 5 {
@@ -61,6 +63,7 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 			}
 			prev, size = int(binary.LittleEndian.Uint32(p[pos+1:])), 5
 		}
+
 		e, used := ziplistElement(p[pos+size : end])
 		if used == 0 || prev != before || !f(e) {
 			return false
@@ -68,6 +71,7 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 		pos += size + used
 		before = pos - start
 	}
+
 	return n == told || told == rdbPackUncounted
 }
 
@@ -134,6 +138,7 @@ func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 	if len(p) < 2 || p[len(p)-1] != 0xFF {
 		return false
 	}
+
 	b := p[1 : len(p)-1]
 	for value := false; len(b) > 0; value = !value {
 		n, head := int(b[0]), 1
@@ -143,6 +148,7 @@ func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 			}
 			n, head = int(binary.LittleEndian.Uint32(b[1:])), 5
 		}
+
 		free := 0
 		if value {
 			if len(b) <= head {
@@ -151,6 +157,7 @@ func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 			free = int(b[head])
 			head++
 		}
+
 		if n == 255 || n > len(b)-head || free > len(b)-head-n || !f(Element{Str: b[head : head+n : head+n]}) {
 			return false
 		}

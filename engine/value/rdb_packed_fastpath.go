@@ -43,10 +43,12 @@ func plainEnd(p []byte, pos int) int {
 		}
 		return pos + 2
 	}
+
 	size := elementSizeAt(p[pos:])
 	if size < 0 {
 		return 0
 	}
+
 	e, end := elementAt(p, pos)
 	if e.IsInt && size == intElementSize(e.Num) {
 		return end
@@ -69,6 +71,7 @@ func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 	if len(p) > adoptedBytesMax {
 		return v, 0
 	}
+
 	limits := &w.Config.Limits
 	if kind == rdbSetIntset {
 		if !isPlainIntset(p, limits.SetMaxIntsetEntries) {
@@ -78,6 +81,7 @@ func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 		w.Keep(v.Blob)
 		return v, v.Len
 	}
+
 	body, n, ok := listpackBody(p)
 	switch {
 	case !ok || n == 0:
@@ -99,6 +103,7 @@ func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 	if !ok {
 		return v, 0
 	}
+
 	v.Blob = append(packNew(w.Copy(nil)), body...)
 	packSetLen(v.Blob, n)
 	w.Keep(v.Blob)
@@ -119,11 +124,13 @@ func (w *Workspace) arePlain(p []byte, n, step, textMax int) bool {
 	if n%step != 0 || n > len(p) || textMax < intTextMax {
 		return false
 	}
+
 	var few [256]uint32
 	hashes := few[:]
 	if 2*n/step > len(few) {
 		hashes = make([]uint32, 2<<bits.Len(uint(n/step-1)))
 	}
+
 	pos, mask := 0, uint32(len(hashes)-1)
 	for i := range n {
 		if pos == len(p) {
@@ -138,7 +145,9 @@ func (w *Workspace) arePlain(p []byte, n, step, textMax int) bool {
 				return false
 			}
 		}
+
 		if i&(step-1) == 0 {
+			// The top bit is set because 0 marks an empty slot.
 			hash := hashField(&w.Config.Seed, p[pos:end]) | 1<<31
 			slot := hash & mask
 			for ; hashes[slot] != 0; slot = (slot + 1) & mask {

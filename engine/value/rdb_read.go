@@ -105,12 +105,14 @@ func (d *rdbReader) transient(buffer int) []byte {
 		d.Rest = b[end:]
 		return b[1:end:end]
 	}
+
 	n, special := d.length()
 	if !special {
 		s := d.Take(n)
 		d.did(len(s) / checksumBytesPerStep)
 		return s
 	}
+
 	switch n {
 	case rdbInt8:
 		return d.intText(int64(int8(d.Byte())), buffer)

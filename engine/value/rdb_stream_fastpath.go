@@ -63,10 +63,12 @@ func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNod
 		int64(total) != 4+fields+live*(fields+4) {
 		return nil
 	}
+
 	r.skip(int(fields))
 	if r.int() != 0 {
 		return nil
 	}
+
 	head, last := r.pos-start, id
 	for i := range live {
 		flags, ms, seq := r.int(), r.int(), r.int()
@@ -80,6 +82,7 @@ func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNod
 	if r.failed || r.pos != len(buf) {
 		return nil
 	}
+
 	return &streamNode{token: o, ID: id, last: last, live: int(live), nfields: int(fields), head: head,
 		buf: bytes.Clone(buf[start:])}
 }

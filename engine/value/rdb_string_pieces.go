@@ -63,6 +63,7 @@ func (s openedString) expand(do func(offset int, piece []byte)) bool {
 	if s.packedSize > uint64(d.Left()) {
 		return false
 	}
+
 	end := d.Left() - int(s.packedSize)
 	const full = lzfWindow + rdbPieceBytes
 	out := make([]byte, min(size, full+lzfRunOutputMax))
@@ -77,6 +78,7 @@ func (s openedString) expand(do func(offset int, piece []byte)) bool {
 		if !ok {
 			return false
 		}
+
 		if d.Rest, used = d.Rest[read:], written; used >= full {
 			done := used - lzfWindow
 			do(offset, out[:done])
@@ -84,6 +86,7 @@ func (s openedString) expand(do func(offset int, piece []byte)) bool {
 			d.did(done / lzfBytesPerStep)
 		}
 	}
+
 	do(offset, out[:used])
 	return d.did(used/lzfBytesPerStep) && d.Left() == end && offset+used == size
 }

@@ -57,6 +57,7 @@ func (l *tableLoader) add(field, value []byte) bool {
 	if len(field)+len(value) > entryInlineMax || len(l.data) > loadedBytesMax {
 		return false
 	}
+
 	hash := uint64(hashField(l.seed, field))
 	run := l.slots[hash*l.spread>>32:]
 	at, end := 0, 0
@@ -75,10 +76,12 @@ func (l *tableLoader) add(field, value []byte) bool {
 			at += max(-order, 0)
 		}
 	}
+
 	for ; end > at; end-- {
 		run[end] = run[end-1]
 	}
 	run[at] = hash<<32 | uint64(len(l.offsets))
+
 	l.data = appendEntry(l.data, field, value)
 	l.offsets, l.bytes = append(l.offsets, uint32(len(l.data))), l.bytes+len(field)+len(value)
 	return true
@@ -193,6 +196,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	size := d.size
 	loads := n >= loadedMin && n <= uint64(min(loadedMax, d.Left()))
 	isTable := false
+
 	addEach := func() {
 		set := r.set
 		if r.setNew != nil {
@@ -203,6 +207,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 		}
 		loads, d.size = false, size
 	}
+
 	if loads {
 		l.reset(r.seed, int(n))
 		d.size = func() int {
@@ -212,6 +217,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 			return r.bytes(&fieldTable{count: l.len(), bytes: l.bytes})
 		}
 	}
+
 	ok = d.repeat(n, func() bool {
 		field, value, ok := r.next()
 		if ok && loads && l.add(field, value) {
@@ -223,6 +229,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 		}
 		return ok && r.set(field, value)
 	})
+
 	if ok && loads && r.build != nil {
 		r.build(l)
 		loads = false
@@ -233,6 +240,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	if ok && loads && t == nil {
 		addEach()
 	}
+
 	d.size = size
 	return t, ok
 }
@@ -284,6 +292,7 @@ func (d *rdbReader) plainSet(v *Set) bool {
 		},
 		bytes: (*fieldTable).Bytes,
 	})
+
 	if t != nil {
 		*v = Set{kind: setTable, table: t, work: v.work}
 	}

@@ -139,6 +139,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 	}
 	nodes := 0
 	each := texts(add)
+
 	switch kind {
 	case rdbList:
 		return d.times(func() bool { s := d.string(); return !d.Failed && add(s) })
@@ -151,6 +152,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 			return d.ziplist(each)
 		})
 	}
+
 	return d.times(func() bool {
 		const plain, packed = 1, 2
 		nodes++
@@ -298,6 +300,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	one := func(f func([]byte) bool) func() bool {
 		return func() bool { s := d.string(); return !d.Failed && f(s) }
 	}
+
 	ok := false
 	switch d.number() {
 	case packed:
@@ -308,6 +311,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	if !ok {
 		return false
 	}
+
 	if kind == rdbHashNames {
 		for next := one(set); len(names) > 0; {
 			d.nextItem()
@@ -317,6 +321,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 		}
 		return true
 	}
+
 	first := true // the first element is Redis' template ID, not a value
 	return d.listpack(texts(func(value []byte) bool {
 		if first {

@@ -138,6 +138,7 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 	hasAttributes := s.Columns().Len() > 0
 	slots, m := s.slots(out.RDBWork), x.Options().M
 	dst = appendRDBVectorHead(dst, s, out)
+
 	var raw vectors.Raw
 	var numbers []uint64
 	var ids []uint32
@@ -154,10 +155,12 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 				}
 			}
 		}
+
 		dst = out.moduleString(dst, s.Name(slot))
 		if hasAttributes {
 			dst = out.moduleString(dst, stringBytes(s.Attributes(slot)))
 		}
+
 		if graph == nil && x.Options().Form == vectors.Floats { // dividing by the length would cost a last digit
 			raw = vectors.Raw{Data: x.Store().AppendEncoded(raw.Data[:0], slot), Length: 1}
 		} else {
@@ -181,17 +184,20 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 	if s.Columns().Len() > 0 {
 		flags |= vectorsHaveAttributes
 	}
+
 	dst = rdbmodule.AppendStart(dst, moduleVectorSet, 0)
 	options := uint64(o.M<<8 | slices.Index(vectorForms, o.Form))
 	dst = appendModuleNumbers(dst, uint64(o.Dim), uint64(s.Len()), options, flags)
 	if p == nil {
 		return dst
 	}
+
 	size := 4 * p.In() * p.Out()
 	dst = appendRDBLen(append(appendModuleNumbers(dst, uint64(p.In())), moduleString), size)
 	if out.flush == nil {
 		dst = slices.Grow(dst, size)
 	}
+
 	var row []float32
 	for i := range p.Out() {
 		dst = out.flush.ifFull(dst)
@@ -228,15 +234,18 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 		m != 0 && m < VectorMMin || m > VectorMMax || flags&^(vectorsHaveMatrix|vectorsHaveAttributes) != 0 {
 		return v, false
 	}
+
 	var p *vectors.Projection
 	if flags&vectorsHaveMatrix != 0 {
 		if p = d.projection(dim); p == nil {
 			return v, false
 		}
 	}
+
 	stored := vectors.StoreOptions{Dim: int(dim), Form: vectorForms[form]}
 	s := NewVectorSet(0, vectors.IndexOptions{StoreOptions: stored, M: int(m), LinkFrom: config.LinksFrom}, p)
 	d.size = s.Bytes
+
 	for ; count > 0; count-- {
 		d.nextItem()
 		var attributes []byte
@@ -249,6 +258,7 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 		if d.Failed {
 			return v, false
 		}
+
 		if stored.Form != vectors.Bytes {
 			raw.Range = 0 // Redis leaves this field uninitialized for the other forms
 		}
@@ -259,6 +269,7 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 		s.SetAttributes(slot, string(attributes))
 		d.did(4 + rdbVectorSteps(s, 4) + len(attributes)/lzfBytesPerStep)
 	}
+
 	d.expect(moduleEnd)
 	return Stored{Type: TypeVectorSet, Len: s.Len(), Object: s}, !d.Failed
 }
@@ -317,6 +328,7 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 		left--
 		return d.moduleNumber()
 	}
+
 	next() // its ID
 	head := next()
 	version, level := head>>24, head&0xff
@@ -332,6 +344,7 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 			}
 		}
 	}
+
 	last := next()
 	if left != 0 {
 		d.Fail()

@@ -113,6 +113,7 @@ func appendRDBInt(dst []byte, n int32) []byte {
 func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	const plain, packed = 1, 2 // the kinds of nodes: a single element, or a listpack
 	dst = append(dst, rdbListQuick2)
+
 	var blocks []*listBlock
 	if l, _ := rec.Object().(*List); l != nil {
 		blocks = l.blocks()
@@ -122,11 +123,13 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 			return out.pack(append(appendRDBLen(dst, 1), packed), rec.Value()[packHead:], blocks[0].n)
 		}
 	}
+
 	count := 0
 	for _, b := range blocks {
 		count += max(1, len(out.splitBlock(b)))
 	}
 	dst = appendRDBLen(dst, count)
+
 	for _, b := range blocks {
 		switch nodes := out.splitBlock(b); {
 		case nodes != nil:
