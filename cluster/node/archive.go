@@ -26,6 +26,7 @@ func (db *Node) startArchive() (stop func(), err error) {
 	if dest == "" {
 		return func() {}, nil
 	}
+
 	a, err := backup.NewArchive(archiveSource{db}, dest, db.cfg.Str("archive-keep"), archiveSource{db}.leads, db.log)
 	if err != nil {
 		return nil, fmt.Errorf("archive: %w", err)
@@ -37,12 +38,14 @@ func (db *Node) startArchive() (stop func(), err error) {
 			db.node.ArchiveTracker().Completed(at.UnixMilli() + db.clockOffset + db.forwardedMs)
 		})
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		a.Run(ctx)
 	}()
+
 	return func() {
 		cancel()
 		select {

@@ -117,6 +117,7 @@ func (m *machine) work(yield func(struct{}) bool) {
 			_, command := m.engine.Running()
 			m.watch.panicked(command)
 		}
+
 		switch r := r.(type) {
 		case nil, unwound:
 		// The panic is raised again on the event loop, which would lose the coroutine's stack trace.
@@ -126,6 +127,7 @@ func (m *machine) work(yield func(struct{}) bool) {
 			panic(r)
 		}
 	}()
+
 	m.yield = yield
 	m.hookEngine()
 	for more := true; more; more = yield(struct{}{}) {
@@ -136,6 +138,7 @@ func (m *machine) work(yield func(struct{}) bool) {
 			m.err = m.applyNow(&m.entry)
 			m.watch.end()
 		}
+
 		size := len(m.entry.Data)
 		m.entry, m.running = cluster.Entry{}, false
 		m.defragmentation.afterEntry(m.engine, size) // A panic here must not be blamed on the entry.
@@ -210,6 +213,7 @@ func (m *machine) catchUp() error {
 	if m.unloaded || !m.canResume() {
 		return nil
 	}
+
 	m.beginSlice()
 	defer m.countSlice(m.core.clock.Now())
 	if m.running {
@@ -217,6 +221,7 @@ func (m *machine) catchUp() error {
 			return err
 		}
 	}
+
 	for !m.running && len(m.items) > 0 {
 		next := m.items[0]
 		m.items[0] = backlogItem{}
@@ -229,6 +234,7 @@ func (m *machine) catchUp() error {
 			next.run()
 			continue
 		}
+
 		// A verdict follows its script in the log, so every recorded verdict is eventually dropped here.
 		m.forget(next.Index - 1)
 		m.size -= len(next.Data) + entryBytes
@@ -236,6 +242,7 @@ func (m *machine) catchUp() error {
 			return err
 		}
 	}
+
 	if !m.isBehind() {
 		m.items = nil
 		m.kill = killRequest{}

@@ -194,6 +194,7 @@ func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writ
 			done(err)
 		})
 	})
+
 	switch err = cmp.Or(err, ctx.Err()); {
 	case err != nil:
 		return nil, err
@@ -203,6 +204,7 @@ func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writ
 	case isDurable:
 		return db.restartFor(func(*Node) error { return recoverUnattended(dir, secure, out) })
 	}
+
 	err = db.awaitLoop(func(done func(error)) {
 		operator{db.Core}.RecoverCluster(func(said []byte, err error) {
 			report = string(said)
@@ -253,6 +255,7 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 	if err := db.callOnLoop(db.mayRestore); err != nil {
 		return err
 	}
+
 	data, state, err := backup.Load(ctx, r.Source, r.At, r.Cluster, r.Shard, r.AllowPartial, out)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
@@ -261,6 +264,7 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 		fmt.Fprintln(out, "nothing was changed, because of --dry-run")
 		return nil
 	}
+
 	used := make(chan struct{})
 	state.State = data.Snapshot()
 	state.Commit = func() {
@@ -269,6 +273,7 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 		db.log.Info("the cluster was bootstrapped from a backup", "source", r.Source)
 		close(used)
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, restoreWait, errors.New("nothing was restored, because this node "+
 		"cannot bootstrap the cluster: its log names the nodes that are missing or that refuse its login"))
 	defer cancel()
@@ -280,6 +285,7 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 			return err
 		}
 	}
+
 	select {
 	case <-used:
 		fmt.Fprintln(out, "done: this node has bootstrapped a cluster from the backup, and the other nodes can join")

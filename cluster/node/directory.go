@@ -65,6 +65,7 @@ func Check(args []string) int {
 	if code >= 0 {
 		return code
 	}
+
 	dir := "./foxtail-data"
 	if len(words) > 0 {
 		dir = words[0]
@@ -72,16 +73,19 @@ func Check(args []string) int {
 	if !backup.IsNode(dir) {
 		return opt.Check(dir)
 	}
+
 	if opt != (backup.CheckOptions{}) {
 		fmt.Fprintf(os.Stderr,
 			"foxtail check: --max-age and --cluster apply only to backups, and %s is a data directory\n", dir)
 		return access.ExitUsage
 	}
+
 	d, err := inspectWithProgress(progress.OnTerminal(context.Background()), dir, cluster.Addr{})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "foxtail check:", err)
 		return 2
 	}
+
 	fmt.Print(d)
 	if d.CanCatchUp() {
 		fmt.Println("DAMAGED:", catchUpAdvice)
@@ -148,6 +152,7 @@ func refill(cfg *config.Config, out io.Writer) error {
 		return err
 	}
 	fmt.Fprint(out, d)
+
 	var others []cluster.Addr
 	for _, join := range cfg.Join() {
 		a, err := cluster.ParseAddr(join)
@@ -158,6 +163,7 @@ func refill(cfg *config.Config, out io.Writer) error {
 			others = append(others, a)
 		}
 	}
+
 	names, err := d.SetAside(append(others, d.Others...))
 	for _, name := range names {
 		fmt.Fprintln(out, "renamed:", name)

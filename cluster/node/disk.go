@@ -31,6 +31,7 @@ func (db *Node) openDisk(cfg *config.Config) (disk wal.FS, err error) {
 	if usec := cfg.Int("debug-sync-delay"); usec > 0 {
 		disk = delaySyncs(disk, time.Duration(usec)*time.Microsecond)
 	}
+
 	const directive = "dir-quota"
 	bytes := cfg.Int(directive)
 	if bytes == 0 {
@@ -39,6 +40,7 @@ func (db *Node) openDisk(cfg *config.Config) (disk wal.FS, err error) {
 		})
 		return disk, nil
 	}
+
 	q, err := wal.NewQuota(disk, cfg.Str("dir"), bytes)
 	if err != nil {
 		return nil, err

@@ -253,6 +253,7 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 			}
 			return nil
 		}
+
 		switch {
 		case errors.Is(mark.err, cluster.ErrNoSpace):
 			return nil // nothing expires until there is room
@@ -261,6 +262,7 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 			n.Propose(n.DataGroup(), &cluster.Proposal{Proposer: &mark})
 			e.waitsBell.Ring() // the next turn sends it
 		}
+
 		if !mark.isApplied || e.db.IsBehind() {
 			return errors.New("the log has not reached that time")
 		}

@@ -26,12 +26,14 @@ func (db *Node) serveHTTP() (stop func(), err error) {
 	if port == 0 {
 		return func() {}, nil
 	}
+
 	var mayScrape func(*http.Request) bool
 	secure := db.cfg.Int("tls-port") != 0
 	if secure {
 		mayScrape = db.security.mayScrape
 	}
 	s := web.NewServer(loopClient{db}, db.log, mayScrape)
+
 	for _, b := range db.cfg.HTTPBinds() {
 		l, err := net.Listen(b.Network, net.JoinHostPort(b.Host, strconv.FormatInt(port, 10)))
 		if b.Optional && (errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)) {
@@ -41,6 +43,7 @@ func (db *Node) serveHTTP() (stop func(), err error) {
 			s.Close()
 			return nil, fmt.Errorf("http-port: %w", err)
 		}
+
 		if secure {
 			l = tls.NewListener(l, db.security.web())
 		}
@@ -107,6 +110,7 @@ func (l loopClient) Ask(ctx context.Context, from string, commands ...[]string) 
 	for _, c := range commands {
 		s.requests = client.AppendCommand(s.requests, c...)
 	}
+
 	l.db.reactor.Post(s.begin)
 	select {
 	case <-s.done:
@@ -117,6 +121,7 @@ func (l loopClient) Ask(ctx context.Context, from string, commands ...[]string) 
 	if len(s.replies) == 0 {
 		return nil, errors.New("the node is stopping")
 	}
+
 	in := bufio.NewReader(bytes.NewReader(s.replies))
 	replies := make([]client.Value, len(commands))
 	for i := range replies {

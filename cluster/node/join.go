@@ -144,11 +144,13 @@ func readSizeFile(path string) (int64, error) {
 		return 0, err
 	}
 	defer file.Close()
+
 	const limit = 64
 	text, err := io.ReadAll(io.LimitReader(file, limit))
 	if err != nil {
 		return 0, err
 	}
+
 	size, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	if err != nil || len(text) == limit || size < 0 || size > ordinal.MaxSize {
 		return 0, fmt.Errorf("%s must contain one number from 0 to %d", path, ordinal.MaxSize)

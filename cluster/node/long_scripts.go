@@ -99,17 +99,20 @@ func (m *machine) decide(s engine.LongScript, ended bool) engine.Verdict {
 			m.decided(v)
 			return v
 		}
+
 		m.asked.limit = m.engine.LongQuery()
 		if !m.isLong {
 			m.isLong = true
 			m.ringVerdicts()
 		}
+
 		if !ended && m.mustStop == nil {
 			m.heap.look(s.Whole(), m.core.server.MemoryLimit())
 		}
 		if !ended && !m.isTooLarge() {
 			return engine.Undecided
 		}
+
 		// Only the log may decide. If this node kept or killed the work by itself, its state could differ from the
 		// state of the other nodes.
 		m.waits = true
@@ -146,12 +149,14 @@ func (m *machine) decided(v engine.Verdict) {
 		m.queryTime += m.core.clock.turn - m.asked.since
 		m.asked.limit = engine.TimeLimit{}
 	}
+
 	k := &m.kill
 	isWhole := m.asked.work.Query == 0
 	m.isLong = false
 	if !k.isOpen || !k.proposed || !isWhole && v != engine.Kill && v != engine.KillRest {
 		return
 	}
+
 	k.isOpen = false
 	if _, isScript := m.engine.RunningScript(); isScript && v == engine.Kill {
 		k.scripts++
@@ -195,6 +200,7 @@ func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 	if !m.isLong && m.kill.entry == 0 {
 		return turn.Idle()
 	}
+
 	if now >= m.retryAt {
 		m.proposeKill(now)
 		m.proposeAsLeader(now)
@@ -235,6 +241,7 @@ func (m *machine) proposeAsLeader(now time.Duration) {
 	if _, leads := m.core.node.Leads(m.core.node.DataGroup()); !leads {
 		return
 	}
+
 	work := q.work
 	v := engine.Keep
 	switch {
@@ -247,6 +254,7 @@ func (m *machine) proposeAsLeader(now time.Duration) {
 	default:
 		return
 	}
+
 	q.proposed = true
 	m.proposeVerdict(work, v, now, func() { q.proposed = false })
 }

@@ -45,11 +45,13 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	case d.machine.isBehind():
 		return turn.Each(turn.Never)
 	}
+
 	d.underWay, d.began = true, now
 	if e.IsCut() && e.Undivided() == 0 {
 		node.Places().EndCut(func(error) { d.ended(moveLook) }) // group 0 says whether it has worked
 		return turn.Idle()
 	}
+
 	var b engine.BatchWriter
 	if e.IsCut() {
 		b.Divide(d.keys)

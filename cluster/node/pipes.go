@@ -176,11 +176,14 @@ func (t *pipes) receive(from uint64, b []byte) {
 		b = b[pipeHead:]
 		id := pipeID{from, kind&byReceiver != 0, number}
 		kind &^= byReceiver
+
 		var data []byte
+		// Only pipeOpen and pipeData carry data. In the other records, size is not a length.
 		if kind <= pipeData {
 			size = min(size, len(b))
 			data, b = b[:size], b[size:]
 		}
+
 		s := t.all[id]
 		switch {
 		case kind == pipeOpen && s == nil && !id.here:
@@ -272,6 +275,7 @@ func (t *pipes) deliver() (more bool) {
 		}
 	}
 	t.full = t.full[:0]
+
 	ready := t.ready
 	t.ready = nil
 	for _, s := range ready {
@@ -279,6 +283,7 @@ func (t *pipes) deliver() (more bool) {
 		if s.closed {
 			continue
 		}
+
 		if s.wantRead && s.hasNews() {
 			s.owner.Readable()
 		}

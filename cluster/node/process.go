@@ -25,11 +25,13 @@ func Serve(cfg *config.Config, version string) (err error) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	defer close(asked)
 	defer signal.Stop(asked)
+
 	started := launch.Detect(cfg.Str("dir"))
 	started.TLS = cfg.PeersUseTLS()
 	if socket := cfg.Str("control-socket"); socket != "" {
 		started.SetControl(socket, cfg.Bool("await-refill"))
 	}
+
 	db := &Node{version: version, launch: started.String()}
 	defer db.closeLog()
 	defer func() {
@@ -42,12 +44,14 @@ func Serve(cfg *config.Config, version string) (err error) {
 			}
 		}
 	}()
+
 	if err := db.prepare(cfg, os.Stderr); err != nil {
 		return err
 	}
 	if err := db.serveControl(); err != nil {
 		return err
 	}
+
 	if cfg.Str("pprof-bind") == "" {
 		runtime.MemProfileRate = 0 // no heap profile can be asked for
 	}
@@ -58,11 +62,13 @@ func Serve(cfg *config.Config, version string) (err error) {
 	}
 	paceCollector(cfg)
 	keepProcessorIdle()
+
 	nodeCfg := db.nodeConfig()
 	nodeCfg.Memory = containerMemory(db.log)
 	if cfg.Bool("await-restore") {
 		db.awaitRestore(&nodeCfg)
 	}
+
 	go func() {
 		db.runRepair()
 		db.open(nodeCfg)

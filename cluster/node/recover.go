@@ -145,10 +145,12 @@ func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, 
 		return nil, errors.New("the directory is corrupted, and its data would be incomplete: " +
 			"recover another node, or an earlier copy of this directory, unless the report names another remedy")
 	}
+
 	seed, err := randomSeed()
 	if err != nil {
 		return nil, err
 	}
+
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	r := &recovery{watch: startWatchdog(log, dir, entryMarker{})}
 	r.config = cluster.Config{
@@ -162,12 +164,15 @@ func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, 
 	return r, nil
 }
 
+// recoverDir implements "foxtail recover DIR", with --new-cluster if isCopy is true. It prints the report, and recovers
+// the node only after confirmed has returned true.
 func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question string) bool) error {
 	prepared, err := prepareRecovery(dir, nil, out)
 	if err != nil {
 		return err
 	}
 	defer prepared.watch.stop()
+
 	open := cluster.OpenSurvivor
 	if isCopy {
 		open = cluster.OpenCopy
@@ -176,6 +181,7 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprint(out, describe(r, prepared.state.engine, time.Now()))
 	question := "Make this node the only member of a new cluster?"
 	if !r.NewCluster {
@@ -183,6 +189,7 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 		fmt.Fprintln(out, "\nSay yes only if the nodes that don't reply are permanently lost, "+
 			"or stay stopped until this node runs.")
 	}
+
 	err = errNotConfirmed
 	if confirmed(question) {
 		err = n.Recover()
@@ -190,6 +197,7 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 	if err := errors.Join(err, n.Close()); err != nil {
 		return err
 	}
+
 	fmt.Fprintln(out, "done: start the node as before.", nextSteps(r))
 	return nil
 }
@@ -257,6 +265,7 @@ func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	if len(r.Others) > 0 && !r.NewCluster {
 		fmt.Fprintln(&b, "members that do not reply:", clientAddrs(r.Others))
 	}
+
 	if r.Meta {
 		fmt.Fprintln(&b, "\nThe cluster metadata has lost quorum: the list of members, and the placement of databases.")
 		fmt.Fprintln(&b, "The metadata is recovered from this node. No data is affected, and all members stay.")
@@ -267,6 +276,7 @@ func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	if r.Shard != 0 || !r.Meta {
 		b.WriteString(describeData(r, e, now))
 	}
+
 	if len(r.Newer) > 0 {
 		fmt.Fprintln(&b, "RISK: the log is newer at", clientAddrs(r.Newer)+": recover that node instead")
 	}
@@ -351,6 +361,7 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 		return err
 	}
 	defer r.watch.stop()
+
 	var dropped droppedWrites
 	n, survivor, err := cluster.OpenSurvivorBefore(r.config, cluster.Truncation{Before: index, Dropped: dropped.add})
 	kept := filepath.Join(dir, fmt.Sprint(droppedPrefix, index))
@@ -365,10 +376,12 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(out, "node %s: the state before entry %d has %d keys\n",
 		survivor.NodeID, index, countKeys(r.state.engine))
 	fmt.Fprintf(out, "DROPPED: entries %d to %d, the end of this node's log, with %s", index, survivor.Last, &dropped)
 	fmt.Fprint(out, describeRisks(survivor))
+
 	err = errNotConfirmed
 	if confirmed(fmt.Sprintf("Drop these writes from %s?", dir)) {
 		if kept, err = copyLog(dir, kept); err == nil {
@@ -378,6 +391,7 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 	if err := errors.Join(err, n.Close()); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(out, "The former log is kept in %s. To list all dropped writes, run: foxtail log %[1]s\n", kept)
 	fmt.Fprintln(out, "done: start this node as before.", nextSteps(survivor))
 	return nil

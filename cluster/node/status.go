@@ -24,6 +24,7 @@ func (r replica) Status() resp.Status {
 		r.addMaintenance(&s)
 		return s
 	}
+
 	always := r.cfg.Bool("appendonly") && r.cfg.Str("appendfsync") == "always"
 	n := r.node.Status()
 	s := resp.Status{NodeID: n.NodeID, ClusterID: n.ClusterID, Number: n.Number, Level: n.Level, Ready: n.Ready, AppendOnly: r.cfg.Bool("appendonly"), SyncsAlways: always, Fsyncs: n.Log.Syncs,
@@ -34,6 +35,7 @@ func (r replica) Status() resp.Status {
 	s.JoinTrouble = n.JoinTrouble
 	s.Rivals = n.Rivals
 	s.IsRival = n.IsRival
+
 	for _, l := range n.Losses {
 		s.Losses = append(s.Losses, fmt.Sprintf("%s:%d:%d", l.Kind, l.Shard, l.UnixMs))
 	}
@@ -41,6 +43,7 @@ func (r replica) Status() resp.Status {
 	for _, a := range n.Asides {
 		s.Asides = append(s.Asides, resp.QuarantinedLog{Dir: a.Dir, First: a.First, Last: a.Last})
 	}
+
 	known := map[uint64]resp.MemberStatus{}
 	for i := range n.Members {
 		known[n.Members[i].Number] = member(&n.Members[i])
@@ -52,12 +55,14 @@ func (r replica) Status() resp.Status {
 		m.Memory = 0 // the container of a former member must not limit the data
 		known[m.Number] = m
 	}
+
 	s.Groups = slices.Grow(s.Groups, len(n.Groups))
 	r.addMaintenance(&s)
 	s.Files = n.Files
 	if n.NoSpace || n.Files != "" {
 		s.DiskError = cmp.Or(n.Files, "no space left for the log")
 	}
+
 	for _, g := range n.Groups {
 		s.LogBytes += g.LogBytes
 		if g.Group != 0 {
@@ -67,6 +72,7 @@ func (r replica) Status() resp.Status {
 				s.SnapshotLastError = g.SnapshotError.Error()
 			}
 		}
+
 		out := resp.GroupStatus{
 			Group: g.Group, Role: g.Role, Term: g.Term, Leader: g.Leader, Commit: g.Commit, Applied: g.Applied, FirstIndex: g.First, LastIndex: g.Last,
 			LastTerm: g.LastTerm, Durable: g.Durable, MayLack: g.MayLack,
@@ -74,6 +80,7 @@ func (r replica) Status() resp.Status {
 			StateUnfinished: g.State.Unfinished,
 			BrakeCause:      g.BrakeCause, BrakeMember: g.BrakeMember, BrakeTimes: g.BrakeTimes,
 		}
+
 		for _, m := range g.Members {
 			member := known[m.Number] // the zero value if the cluster metadata does not list the member yet
 			member.Number = m.Number

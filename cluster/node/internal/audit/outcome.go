@@ -102,10 +102,12 @@ func checkOneCluster(c Cluster, o outcomes) error {
 		if write == nil {
 			continue
 		}
+
 		c.Ask(requestTimeout, []*Request{write})
 		if !write.succeeded() {
 			continue
 		}
+
 		c.Ask(requestTimeout, reads)
 		for _, read := range reads {
 			if read.succeeded() && read.Reply.Str != value {

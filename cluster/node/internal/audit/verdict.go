@@ -32,11 +32,13 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 			continue
 		}
 		isCovered = isCovered || node == asked
+
 		for _, a := range o.all {
 			if a.node != node {
 				continue
 			}
 			anyFails = anyFails || !a.isServed()
+
 			// The asked node may withhold its verdict because of a silent shard, but must report any other failure.
 			isUnknown := member.Asked && slices.Contains(s.report.Unknown, member.ID) && hasSilentShard
 			if o.isInconclusive(a) || isUnknown && (a.isServed() || isSilentShard(s.members, a.shard)) {
@@ -47,6 +49,7 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 			}
 		}
 	}
+
 	switch {
 	case !isCovered:
 		return fmt.Errorf("omits %s itself", o.nodes[asked].Name)
@@ -82,12 +85,14 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		if outage.Reads == health.Unplaced { // it concerns only some databases, so it implies nothing for this access
 			return nil
 		}
+
 		isMentioned = true
 		if outage.Shard == "" || outage.Shard == strconv.Itoa(a.shard) {
 			readsFail = readsFail || outage.Reads != ""
 			writesFail = writesFail || outage.Writes != ""
 		}
 	}
+
 	// A node that is starting, stopping or removed counts like a stopped node, unless the status was requested there.
 	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Stopping, health.Removed},
 		health.Cause(member.Fields["serving_reads"]))

@@ -43,6 +43,7 @@ func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.So
 	if isOther || hasData && !f.hadData || advances {
 		*f = linkFailures{}
 	}
+
 	if f.count >= failuresShown {
 		l.LastError = f.text
 	}

@@ -54,12 +54,14 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	if err != nil {
 		return 0, l.fail(err)
 	}
+
 	id, offset, _ := c.Stream()
 	data, err := l.receiveCopy(c)
 	if err != nil {
 		return 0, err
 	}
 	defer syscall.Munmap(data)
+
 	spoolBytes, err := l.spoolLimit(data)
 	if err != nil {
 		return 0, err
@@ -70,6 +72,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	}
 	c.Spool(rest, spoolBytes)
 	l.applied.Store(0) // the stream may begin
+
 	keys := 0
 	unread, err := l.eachRecord("checking", data, value.RDBNoValues, 0, func(r *value.RDBRecord) error {
 		if r.Function == nil {
@@ -89,6 +92,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	if keys == 0 && l.hasKeys && l.from.ID != "" {
 		return 0, l.fail(errEmpty)
 	}
+
 	err = l.step(
 		func(b *engine.BatchWriter, began uint64) {
 			if f := l.f.Machine.State().Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
@@ -107,11 +111,13 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	if err != nil {
 		return 0, err
 	}
+
 	db = value.RDBStreamDB(data)
 	records, err := l.load(data, db)
 	if err != nil {
 		return 0, err
 	}
+
 	err = l.step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, records, offset, id) },
 		func(f engine.Following, _ uint64) bool {
 			l.f.log.Info("full synchronization from the Redis primary is complete", "source", l.addr, "bytes",
@@ -133,6 +139,7 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 	if err := l.add(0, 0, db, false, nil); err != nil { // a copy without records has a database, too
 		return 0, err
 	}
+
 	longFrom := 0
 	if l.inPieces {
 		longFrom = engine.PiecesFrom
@@ -145,6 +152,7 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 		}
 		return err
 	}
+
 	// The file has a checksum, and so has the log.
 	_, err = l.eachRecord("loading", data, value.RDBUnsummed, longFrom, func(r *value.RDBRecord) error {
 		if r.Long != nil {

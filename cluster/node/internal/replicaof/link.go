@@ -316,12 +316,14 @@ func (l *sourceLink) wake() { l.f.sources.Post(func() {}) }
 func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *engine.BatchWriter)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for l.bytes > sourceBytesMax && l.ctx.Err() == nil {
 		l.f.sources.Wait(l.changed)
 	}
 	if l.ctx.Err() != nil {
 		return context.Cause(l.ctx)
 	}
+
 	var s *stretch
 	// An entry that is being retried must not grow, because its first proposal may still be applied.
 	if n := len(l.waiting); n > 0 && l.waiting[n-1].encode == nil && !l.waiting[n-1].again &&
@@ -333,11 +335,13 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 		l.bytes += s.Size()
 		l.waiting = append(l.waiting, s)
 	}
+
 	before := s.Size()
 	if encode != nil {
 		encode(&s.BatchWriter)
 	}
 	l.bytes += s.Size() - before
+
 	s.after = to
 	s.db = db
 	s.wantsAck = s.wantsAck || wantsAck

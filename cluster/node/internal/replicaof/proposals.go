@@ -112,11 +112,13 @@ func (s *stretch) Applied(index uint64) {
 	f := s.link.f.Machine.State().Followed()
 	l.inFlight--
 	l.largeInFlight = false
+
 	isCurrent := f.Began == l.began && f.Fault == ""
 	worked := isCurrent && (f.Offset == s.after || s.again && f.Offset > s.after)
 	if s.worked != nil {
 		worked = s.worked(f, index)
 	}
+
 	switch {
 	case worked:
 	case isCurrent && (l.inFlight > 0 || len(l.failed) > 0) && (s.encode != nil || f.Offset <= s.before):
@@ -126,6 +128,7 @@ func (s *stretch) Applied(index uint64) {
 		l.close(errOvertaken)
 		return
 	}
+
 	l.began = f.Began
 	if !f.Copying {
 		l.applied.Store(f.Offset)
@@ -150,6 +153,7 @@ func (l *sourceLink) canPropose() bool {
 	if l.pausesCopy() && (l.inFlight > 0 || l.f.Clock.TurnBegan() < l.nextAt) {
 		return false
 	}
+
 	size := l.waiting[0].Size()
 	return l.inFlight == 0 || size <= 2*stretchMax &&
 		(l.inFlight < stretchesMax || size >= l.stretchMax && l.inFlight < fullStretchMax)

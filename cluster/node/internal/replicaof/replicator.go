@@ -124,12 +124,14 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 		f.link.sendKeepAlives(now)
 		wake = now + sourceTell
 	}
+
 	state := f.Machine.State().Followed()
 	stage, received := watchedAttemptOf(f.link)
 	f.stall.observe(now, state, stage, received)
 	if state.Began == 0 && f.began == 0 || f.Machine.IsBehind() {
 		return wake
 	}
+
 	if f.failure.Error != "" && f.failure.Began != state.Began && state.Move == 0 {
 		// The failure and its backoff belonged to the previous source.
 		f.failure = resp.SourceLink{}
@@ -137,12 +139,14 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 		f.pause = 0
 	}
 	f.began = state.Began
+
 	wasEnding := f.ending && f.fault == "" // One iteration may apply both a resumption and the next cutover.
 	if state.Ending && !wasEnding {
 		f.retryAt = 0
 		f.cutover = cutover{deadline: now + endMax}
 	}
 	f.ending = state.Ending
+
 	if state.Began == 0 || state.Fault != "" || f.link != nil && f.link.began != state.Began {
 		f.drop()
 	}
@@ -151,15 +155,18 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 	} else if state.Fault != "" {
 		f.failures.noteFault(state)
 	}
+
 	if state.Began == 0 || state.Fault != "" {
 		f.retryAt = 0
 		f.pause = 0
 		return wake
 	}
+
 	move := (*cluster.Move)(nil)
 	if state.Move != 0 {
 		move = f.WantedMove(state.Move)
 	}
+
 	if f.link == nil {
 		_, leads := f.Node.Leads(f.Node.DataGroup())
 		switch {
@@ -259,6 +266,7 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 	if f.link != l {
 		return
 	}
+
 	l.count()
 	f.link = nil
 	if err == nil || f.Machine.State().Followed().Fault != "" {
@@ -268,21 +276,25 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 		f.retryAt = f.Clock.TurnBegan() + 2*sourceTell // the other node announces its connection within this time
 		return
 	}
+
 	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: isAbsent(err)}
 	if !errors.Is(err, errOvertaken) {
 		f.failures.note(err.Error(), l.state.Load() != "connecting", f.Machine.State().Followed())
 	}
 	f.tell(f.failure)
+
 	if errors.Is(err, errOvertaken) {
 		f.log.Info("reconnecting to the Redis primary", "source", l.addr, "because", err)
 		f.retryAt = 0
 		return
 	}
+
 	f.stall.stage, _ = attemptOf(l)
 	f.stall.failed(f.Clock.TurnBegan(), err)
 	if l.wasUp = l.wasUp || l.state.Load() == "connected"; l.wasUp {
 		f.pause = 0
 	}
+
 	f.pause = min(max(2*f.pause, sourcePauseMin), sourcePauseMax)
 	if l.from.Move != 0 {
 		// clients may wait for the database
@@ -292,6 +304,7 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 		f.cutover.noteFailure(f.Clock.TurnBegan(), l, err)
 		f.pause = sourcePauseMin
 	}
+
 	f.retryAt = f.Clock.TurnBegan() + f.pause
 	f.log.Warn("the connection to the Redis primary was lost; reconnecting", "source", l.addr, "error", err)
 }

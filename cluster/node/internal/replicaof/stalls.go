@@ -126,6 +126,7 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 	if w.stage == stageStreaming {
 		streamed = now - w.stageAt
 	}
+
 	switch silence := now - w.progressAt; {
 	case w.failures >= stallFailures && now-w.firstAt >= stallAge && w.stage <= w.failedIn && streamed < stallRecovered:
 		return resp.StuckCopy{Reason: w.reason, For: now - w.firstAt, Failures: w.failures}

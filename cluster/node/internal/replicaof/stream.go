@@ -43,6 +43,7 @@ func (s *stream) receive() error {
 		if err := s.prepareArrival(); err != nil {
 			return err
 		}
+
 		args, err := s.conn.Next()
 		if err != nil {
 			if s.isComplete(from, err) {
@@ -54,11 +55,13 @@ func (s *stream) receive() error {
 		if unixMs, left := engine.ReadLeft(args, l.from.Move); left {
 			return s.arrive(from, to, unixMs)
 		}
+
 		collector.MakeRoom(int(to - from)) // take copies the command
 		if fault := s.take(from, to, args); fault != nil {
 			return fault
 		}
 		l.received.Store(to)
+
 		if l.goal.awaitsSilence() {
 			if err := s.awaitSilence(args[0]); err != nil {
 				return err
@@ -111,12 +114,14 @@ func (s *stream) prepareArrival() error {
 	if l.from.Move == 0 || l.mayLeave.Load() || s.inside {
 		return nil
 	}
+
 	lag := s.conn.(movingConn).Lag
 	isFar := func() bool {
 		waits := s.catchUp.shouldWait(lag(), s.conn.HeardAt())
 		l.lagFalls.Store(waits)
 		return waits
 	}
+
 	if isFar() {
 		return nil
 	}
@@ -124,10 +129,12 @@ func (s *stream) prepareArrival() error {
 	if isFar() {
 		return nil
 	}
+
 	if !l.enoughUp.Load() {
 		l.waitsUp.Store(true) // Replicator.work reconnects once enough nodes are up
 		return nil
 	}
+
 	// The intent is committed before the source shard is asked, so that a later leader of this shard knows that the
 	// source may already have given up the database.
 	err := l.step(func(b *engine.BatchWriter, _ uint64) { b.MustArrive(l.from.Move, l.from.Into) },
@@ -191,6 +198,7 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	l := s.link
 	name := args[0]
 	is := func(word string) bool { return engine.EqualFold(name, word) }
+
 	wantsAck := false
 	var encode func(b *engine.BatchWriter)
 	switch packed, has := engine.ReadBelongings(args, l.from.Move); {
@@ -241,6 +249,7 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	default:
 		return s.takeWrite(from, to, args)
 	}
+
 	if s.inside {
 		if encode != nil {
 			s.then = append(s.then, encode)
@@ -260,12 +269,14 @@ func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
 	} else {
 		s.bytes = 0
 	}
+
 	if l.inPieces {
 		args, err = engine.SplitRestore(args, to, func(piece [][]byte) error { return s.sendAhead(from, db, piece) })
 		if err != nil {
 			return err
 		}
 	}
+
 	for _, arg := range args {
 		s.bytes += len(arg) + binary.MaxVarintLen32
 	}
@@ -273,6 +284,7 @@ func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
 		return l.fail(fmt.Errorf("%.40s for key %.200q makes a write of the primary larger than %d MB, "+
 			"which is the limit of a log entry", args[0], args[min(1, len(args)-1)], commandBytesMax>>20))
 	}
+
 	if s.inside {
 		s.queued = append(s.queued, engine.Queued{DB: db, Args: engine.CloneArgs(args)})
 		return nil
