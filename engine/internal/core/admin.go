@@ -44,10 +44,13 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	if r.err != nil {
 		return
 	}
+
 	reply := sink.Reply(op)
 	if head[0] != adminFeed && head[0] != adminShared && !e.shared.mayChange(reply) {
 		return
 	}
+
+	// The arguments of a deferred call are evaluated here, so both calls get the values from before the change.
 	isCommand := head[0] != adminRequirepass && head[0] != adminConfigure
 	if isCommand {
 		defer e.users.recordCommand(e.users)
@@ -55,6 +58,7 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	if head[0] != adminFeed && head[0] != adminShared {
 		defer e.recordLines(e.settings.values, e.users, isCommand)
 	}
+
 	switch head[0] {
 	case adminConfigure:
 		e.applyConfigure(r, base, words, reply)

@@ -41,6 +41,7 @@ func Changes(data []byte) (list []Change, err error) {
 			}
 			kind = r.kind()
 		}
+
 		found := r.changes(kind)
 		if r.err != nil {
 			return list, r.err
@@ -62,11 +63,13 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 		return []Change{{DB: db, Args: args}}
 	case opExec:
 		r.db()
+		// Skip the watches, each of which has a database, a key and a log index.
 		for n := r.count(); n > 0 && r.err == nil; n-- {
 			r.db()
 			r.bytes()
 			r.uint()
 		}
+
 		for n := r.count(); n > 0 && r.err == nil; n-- {
 			db, args := r.command(nil)
 			list = append(list, Change{DB: db, Args: args, Queued: true})

@@ -27,6 +27,7 @@ var unpriced = func() (names Names[*[]string]) {
 func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 	f := forecast{hasIndexes: b.memory.indexes.used}
 	r := &f.reader
+
 	for r.begin(data); r.more() && !f.hasUnprovenScript; {
 		switch kind := r.kind(); kind {
 		case opAs:

@@ -30,6 +30,7 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 	if seconds, isInt := value.ParseInt(c.Args[i]); isInt && seconds >= 0 && seconds <= math.MaxInt64/1000 {
 		return c.deadlineAfter(seconds * 1000)
 	}
+
 	var x longdouble.Float
 	if !x.Parse(c.Args[i]) {
 		c.Err(errTimeoutFloat)
@@ -43,6 +44,7 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 		}
 		return 0, false
 	}
+
 	x.F.Mul(&x.F, new(big.Float).SetPrec(longdouble.Bits).SetInt64(1000))
 	ms, exact := x.F.Int64()
 	if !x.F.IsInt() && x.F.Sign() > 0 {

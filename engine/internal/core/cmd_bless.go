@@ -72,12 +72,14 @@ func cmdBlessScan(c *Call) {
 		c.Err(ErrSyntax)
 		return
 	}
+
 	blessed := c.e.data.blessedIn(c.db)
 	// A frozen view does not know the number of blessed keys, so a view must be scanned even if the count is 0.
 	if blessed == 0 && !c.e.data.isView && (c.db != 0 || !c.e.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}
+
 	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
 	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)), new(Tally),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))

@@ -76,6 +76,7 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed 
 		return nil, nil, l.err
 	}
 	l.chooseFields()
+
 	size := len(hits)
 	if isStreamed {
 		size = min(size, keptHitsMax)
@@ -87,6 +88,7 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed 
 			loaded = append(loaded, l.hit)
 		}
 	}
+
 	if len(loaded) < len(hits) {
 		again := l
 		reload = func(i int) *loadedHit {
@@ -110,6 +112,7 @@ func (l *contentLoader) chooseFields() {
 			l.distances[i] = []byte(name)
 		}
 	}
+
 	returned := slices.Clone(l.request.Return)
 	by := l.request.SortBy
 	if by != nil && l.request.Return == nil {
@@ -119,6 +122,7 @@ func (l *contentLoader) chooseFields() {
 		first := returned[i]
 		returned = slices.Insert(slices.Delete(returned, i, i+1), 0, first)
 	}
+
 	parsed := 0
 	for _, r := range returned {
 		l.count(len(r.Name) + len(r.Path))
@@ -163,6 +167,7 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 	if request.NoContent && !request.WithPayloads {
 		return
 	}
+
 	if !l.open(hit.Part, hit.Key) {
 		l.err = errors.New("The index has a key that is gone")
 		return
@@ -172,6 +177,7 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 			l.hit.payload = l.keep(text)
 		}
 	}
+
 	l.items = l.items[:0]
 	if request.NoContent {
 		return
@@ -181,6 +187,7 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 			l.add(name, appendShown(l.text[:0], d.Number))
 		}
 	}
+
 	switch {
 	case request.Return != nil:
 		for i := 0; i < len(l.fields) && l.err == nil; i++ {
@@ -192,6 +199,7 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 	default:
 		l.addHash(hit.Sort)
 	}
+
 	if request.Marks() {
 		l.mark()
 	}
@@ -276,11 +284,13 @@ func (l *contentLoader) addField(f *returnedField) {
 		l.addMatches(f.name, matches)
 		return
 	}
+
 	var text []byte
 	found := false
 	if !l.def.JSON {
 		text, found = l.doc.field(f.field)
 	}
+
 	switch {
 	case !found && f.Path == "__key":
 		l.add(f.name, l.hit.key)
@@ -303,6 +313,7 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	if len(matches) == 0 || l.err != nil {
 		return
 	}
+
 	first := matches[0]
 	text := l.text[:0]
 	switch kind := first.Kind(); {
@@ -312,6 +323,7 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 			text = l.appendText(append(text, ','), matches[i])
 		}
 		text = append(text, ']')
+		// The opening bracket replaces the comma before the first match.
 		text[0] = '['
 	case kind == jsondoc.Null:
 		l.items = append(l.items, name, nil)
@@ -324,6 +336,7 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	default:
 		text = l.appendText(text, first)
 	}
+
 	l.text = text
 	l.add(name, text)
 }

@@ -23,11 +23,13 @@ func cmdMemoryUsage(c *Call) {
 			return
 		}
 	}
+
 	rec, found := c.Lookup(c.Args[2])
 	if !found {
 		c.Null()
 		return
 	}
+
 	size := keyOverhead + len(rec.Key())
 	if n, isObject := rec.ObjectBytes(); isObject {
 		size += n

@@ -146,12 +146,14 @@ func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 	if k.Unknown || k.Flags&KeyNotKey != 0 {
 		return 0, none, 1, true
 	}
+
 	first = k.Index
 	if k.Keyword != "" {
 		if first = k.findKeyword(args); first == none {
 			return 0, none, 1, true
 		}
 	}
+
 	step = max(k.Step, 1)
 	switch {
 	case k.KeyNum:

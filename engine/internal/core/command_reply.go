@@ -156,6 +156,7 @@ func (k *KeySpec) lastAbsolute() int {
 func (c *Command) ReplyInfo(r Reply) {
 	doc := c.Doc()
 	first, last, step := c.KeyRange()
+
 	r.Array(10)
 	r.BulkString(c.Name)
 	r.Int(int64(c.Arity))
@@ -164,10 +165,12 @@ func (c *Command) ReplyInfo(r Reply) {
 	r.Int(int64(last))
 	r.Int(int64(step))
 	cmddocs.ReplyNames(r, "@", c.Categories().categoryNames())
+
 	r.Set(len(doc.Tips))
 	for _, t := range doc.Tips {
 		r.BulkString(t)
 	}
+
 	r.Set(len(c.Keys))
 	for i := range c.Keys {
 		note := ""
@@ -176,6 +179,7 @@ func (c *Command) ReplyInfo(r Reply) {
 		}
 		c.Keys[i].reply(r, note)
 	}
+
 	if len(c.Sub) == 0 {
 		r.Set(0) // Redis sends a set if there are no subcommands, and an array otherwise
 		return

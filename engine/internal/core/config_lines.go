@@ -136,16 +136,19 @@ func (e *Engine) recordLines(settings map[string]string, before users, isCommand
 	if e.entry.level < ConfigureLevel {
 		return
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if settings[name] != e.settings.values[name] && name != StartupSetting {
 			e.lines.former.add(name, settings[name])
 		}
 	}
+
 	for _, old := range before.list {
 		now := e.users.named(old.Name)
 		if now == old || now != nil && now.Describe() == old.Describe() {
 			continue
 		}
+
 		e.lines.former.add(UserLine+old.Name, old.Describe())
 		for _, hash := range old.Passwords {
 			if isCommand && (now == nil || !slices.Contains(now.Passwords, hash)) {
@@ -153,6 +156,7 @@ func (e *Engine) recordLines(settings map[string]string, before users, isCommand
 			}
 		}
 	}
+
 	for _, user := range e.users.list {
 		if before.named(user.Name) == nil {
 			e.lines.former.add(UserLine+user.Name, "")
