@@ -92,6 +92,7 @@ func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets
 		db >= len(x.data.dbs) || x.data.isDividing() {
 		return false, !cmd.Has(IgnoresDB)
 	}
+
 	x.named, _ = cmd.KeysOf(args, x.named) // the command itself rejects malformed arguments
 	for _, key := range x.named {
 		meets = meets || timers.Expires(x.data.dbs[x.data.numberOf(db, key)].space, key, x.entry.clockMs, upToMs)

@@ -52,6 +52,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 	if p := g.permits[id.User]; p != nil && p.user == u && p.Born == id.Born && p.Revision == g.users.changed {
 		return p
 	}
+
 	p := &Permit{Identity: id, Revision: g.users.changed, user: u}
 	switch {
 	case u == nil && id.User == "default":
@@ -61,6 +62,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 	case !u.Everything():
 		p.Limits = u
 	}
+
 	if g.permits == nil {
 		g.permits = map[string]*Permit{}
 	}
@@ -173,6 +175,7 @@ func (g *Gate) refuse(r Refusal, reply Reply, inExec bool) bool {
 func (g *Gate) usersChanged(sink Sink) (steps int) {
 	g.permits = nil
 	g.renew()
+
 	var calls []*blocking.Call
 	var refusals []Refusal
 	g.blocked.calls.Scan(func(call *blocking.Call) bool {
@@ -184,12 +187,14 @@ func (g *Gate) usersChanged(sink Sink) (steps int) {
 		if p.Limits == nil {
 			return true
 		}
+
 		steps += len(call.Args)
 		if r := p.checkAt(g.entry.level, shown(call.DB), commandOf(call), call.Args); r.Err != "" {
 			calls, refusals = append(calls, call), append(refusals, r)
 		}
 		return true
 	})
+
 	for i, call := range calls {
 		if g.onRefusal != nil {
 			g.onRefusal(refusals[i], call.ID, false)
@@ -328,9 +333,11 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	if g.entry.level < feature.PermissionGate {
 		return
 	}
+
 	r := batchReader{data: batch.data[from:batch.pos]}
 	r.uint() // the length
 	r.uint() // the zero byte
+
 	switch r.uint() {
 	case noteAdmitted:
 		a := &g.admitted
@@ -355,6 +362,7 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	default:
 		r.fail("kind")
 	}
+
 	if r.err != nil {
 		batch.fail("a note on permissions is damaged")
 	}

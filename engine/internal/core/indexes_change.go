@@ -128,10 +128,12 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 		b.put(rec, nowMs, doc)
 		return
 	}
+
 	// An index that has left out expired keys or fields gets them back when their expiry time is removed.
 	if b.due.hidMs == 0 && (ch.kind == changedNoValue || ch.kind == changedFieldDeadlines) {
 		return
 	}
+
 	ch.changes = append(ch.changes[:0], make([]search.Change, len(b.def.Paths))...)
 	doc.open(b.def, rec, nowMs)
 	if ch.kind == changedPath {
@@ -141,10 +143,12 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 		if path, isRead := b.def.PathAt(ch.names[i]); isRead {
 			ch.changes[path] = search.Replaced
 		}
+		// The position is even, because a stride of 2 visits no odd position.
 		if i%64 == 62 {
 			doc.countSteps(16)
 		}
 	}
+
 	searchIndex(b).Update(rec.Key(), doc, ch.changes)
 	doc.close()
 }

@@ -119,6 +119,7 @@ func BeginPop(c *Call, key []byte, from blocking.Source) {
 	if !c.e.opt.keepsPops || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < feature.PopDelivery {
 		return
 	}
+
 	// IDs follow the clock, so that a late receipt confirms no other pop after the end of the log was lost.
 	p.last = max(p.last+1, uint64(p.entry.clockMs)<<8)
 	p.open = openPop{Copy: blocking.Copy{Pop: p.last, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from}, key: key}
@@ -126,6 +127,7 @@ func BeginPop(c *Call, key []byte, from blocking.Source) {
 		p.announce(Pop{ID: p.last, Origin: p.entry.origin})
 		return
 	}
+
 	pop := Pop{ID: p.last, Origin: p.servedOrigin, WasBlocked: true}
 	if held, isHeld := c.Reply.(*servedReply); isHeld {
 		held.pop = pop // The sink does not know yet which call is being served.
@@ -321,6 +323,7 @@ func (p *poppedCopies) returnAllIn(number int) {
 // key has another type by now, or if the cluster has become a replica.
 func (p *poppedCopies) giveBack(db int, c blocking.Copy) (elements int) {
 	p.remove(db, c.Pop, c.Part)
+
 	var words [][]byte
 	c.Each(func(element []byte, score float64) {
 		elements++
@@ -330,6 +333,7 @@ func (p *poppedCopies) giveBack(db int, c blocking.Copy) (elements int) {
 		}
 	})
 	slices.Reverse(words) // This also puts each score in front of its member.
+
 	var args [][]byte
 	switch c.Source {
 	case blocking.ListHead:
@@ -339,6 +343,7 @@ func (p *poppedCopies) giveBack(db int, c blocking.Copy) (elements int) {
 	default: // A member that was added again keeps its newer score.
 		args = [][]byte{[]byte("ZADD"), c.Key(), []byte("NX")}
 	}
+
 	if p.push(db, append(args, words...)) {
 		p.stats.popsReturned += uint64(elements)
 	} else {
@@ -444,12 +449,14 @@ func (p *poppedCopies) restoreCopy(d *payload) {
 	db, pop, part, dueMs, source := d.uint(), d.uint(), d.uint(), d.uint(), d.uint()
 	c := blocking.Copy{Pop: pop, Part: uint32(part), DueMs: int64(dueMs), Source: blocking.Source(source)}
 	c.Data = append([]byte(nil), d.take(d.count())...)
+
 	isValid := db < uint64(p.data.selectable) && pop != 0 && pop <= p.last && part <= math.MaxUint32 &&
 		dueMs < math.MaxInt64/2 && source <= uint64(blocking.SortedSet) && c.Each(func([]byte, float64) {})
 	if isValid && p.count > 0 {
 		before, exists := p.ofDB[db].LastUpTo(math.MaxUint64)
 		isValid = !exists || before.DueMs <= c.DueMs && (before.Pop < pop || before.Pop == pop && before.Part < c.Part)
 	}
+
 	switch {
 	case d.b.err != nil:
 	case !isValid:

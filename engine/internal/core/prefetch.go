@@ -107,11 +107,13 @@ func (p *prefetched) decode(r *batchReader, most int) {
 		}
 		p.args = args
 		p.commands = append(p.commands, prefetchedCommand{db, from, len(args)})
+
 		if len(p.commands) == most || len(p.args) >= argsKeptMax || !r.more() || r.data[r.pos] != opCommand {
 			break
 		}
 		r.pos++
 	}
+
 	if len(p.commands) > 0 && r.pos > r.prefetchedTo && (len(p.commands) > 1 || r.more()) {
 		p.loadAhead(r, r.pos, p.commands[0].db)
 	}

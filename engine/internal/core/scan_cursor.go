@@ -82,6 +82,7 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 	if isView {
 		return scanView(space, cursor, grain, count, f)
 	}
+
 	var end uint64  // once the step must end, the first hash that is left to the next step
 	var last []byte // the key that f has seen last
 	isCut, hasVisited := false, false
@@ -95,6 +96,7 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 			end = grainEnd(uint64(space.Hash(last)), grain)
 		}
 	}
+
 	next := space.Scan(cursor, count, visit)
 	if hasVisited {
 		end = grainEnd(uint64(space.Hash(last)), grain)
@@ -102,6 +104,7 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 	for !isCut && next != 0 && next < end {
 		next = space.Scan(next, 1, visit)
 	}
+
 	if isCut {
 		return end
 	}

@@ -350,22 +350,27 @@ func (s *scriptStore) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockScripts {
 		return
 	}
+
 	d := b.decoder()
 	if version := d.uint(); b.err == nil && version != scriptsVersion {
 		b.fail("scripts have version %d, this program reads %d", version, scriptsVersion)
 	}
+
 	text := func() string { return string(d.take(d.count())) }
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		body := text()
 		s.load(lua.SHA1Hex(body), body, 0)
 	}
+
 	var evals []string
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		evals = append(evals, text())
 	}
+	// The snapshot lists the most recently used script first, and keep adds at the front, so go backwards.
 	for i := len(evals) - 1; i >= 0; i-- {
 		s.keep(lua.SHA1Hex(evals[i]), evals[i])
 	}
+
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		l := &library{name: text(), code: text()}
 		for n := d.count(); n > 0 && b.err == nil; n-- {
@@ -377,6 +382,7 @@ func (s *scriptStore) restore(b *blockReader) {
 		}
 		s.addLibrary(l)
 	}
+
 	d.done()
 	b.next()
 }

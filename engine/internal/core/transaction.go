@@ -20,10 +20,12 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 		e.prefetched.loadAhead(r, start, db)
 	}
 	e.multi.isLoaded = start < r.prefetchedTo
+
 	watches := e.multi.watches[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		watches = append(watches, Watch{DB: r.db(), Key: r.bytes(), Index: r.uint()})
 	}
+
 	queued := e.multi.queued[:0]
 	args := e.multi.args[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
@@ -32,6 +34,7 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 		db, args = r.command(args)
 		queued = append(queued, Queued{DB: db, Args: args[from:]})
 	}
+
 	if r.err == nil {
 		if reply := sink.Reply(op); e.Gate.renewed == nil || !e.Gate.refusesExec(queued, reply) {
 			if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
@@ -40,6 +43,7 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 			e.exec(watches, queued, reply)
 		}
 	}
+
 	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
 }
 
@@ -89,12 +93,14 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 			return t.runGuarded(reply)
 		}
 	}
+
 	reply.Array(len(queued))
 	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
 	loaded := 0
 	if e.multi.isLoaded {
 		loaded = len(queued)
 	}
+
 	for i, q := range queued {
 		if i == loaded {
 			loaded += e.prefetched.loadQueued(queued[i:])

@@ -26,6 +26,7 @@ func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
 	if cmd.Name != "vadd" {
 		return args
 	}
+
 	at := 2
 	if EqualFold(args[at], "reduce") {
 		at += 2
@@ -38,6 +39,7 @@ func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
 	if !ok {
 		return args
 	}
+
 	p.blob = p.blob[:0]
 	for _, text := range rest[:dim] {
 		f, ok := value.ParseComponent(text)
@@ -46,6 +48,7 @@ func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
 		}
 		p.blob = binary.LittleEndian.AppendUint32(p.blob, math.Float32bits(f))
 	}
+
 	clear(p.args)
 	p.args = append(append(append(p.args[:0], args[:at]...), wordFP32, p.blob), rest[dim:]...)
 	return p.args
