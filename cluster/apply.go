@@ -17,6 +17,7 @@ func (g *group) apply() (bytes int, err error) {
 		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
 			ents = nil // while they waited, a snapshot that contains them was installed
 		}
+
 		_, isBacklogFull := g.n.cfg.Behind(g.id)
 		mustWait := isBacklogFull || g.loader.unloaded || !g.direct.isOn && g.delayConfChange(ents)
 		if mustWait {

@@ -71,19 +71,23 @@ func Restore(cfg Config, build func(*Replay) error) error {
 		state, err := r.g.sm.Snapshot() // omits incomplete large batches, whose last fragments will never arrive
 		return &InitialState{Index: r.g.applied, UnixMs: r.g.lastMs, State: state, Commit: func() {}}, err
 	}
+
 	n, err := openWith(cfg, func(n *Node) error {
 		if n.NodeID != "" {
 			return fmt.Errorf("%w: %s already contains the data of a node", ErrRefused, n.cfg.Dir)
 		}
+
 		n.makeID()
 		n.Restoring = true
 		n.keys.makeKey()
 		if err := n.store.saveIdentity(); err != nil {
 			return err
 		}
+
 		if err := n.bootstrapper.prepareInitialStates(); err != nil {
 			return err
 		}
+
 		n.Restoring = false
 		n.markRestored(n.cfg.Groups)
 		return n.bootstrapper.found()

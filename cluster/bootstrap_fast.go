@@ -27,23 +27,28 @@ func (h *fastBootstrap) turn() {
 	if h.cfg.Hurry == nil || now < h.nextAt {
 		return
 	}
+
 	pause := h.cfg.Hurry()
 	h.nextAt = 0
 	if pause == 0 {
 		return
 	}
 	h.nextAt = now + pause
+
 	h.discovery.hurry()
 	if len(h.groups.all) == 0 {
 		return
 	}
+
 	h.peers.update()
 	for _, p := range h.peers.byNumber {
 		p.dial.hurry()
 	}
 	h.transport.dial()
+
 	h.readiness.tick()
 	h.readiness.sendNews()
+
 	for _, g := range h.groups.all {
 		if g.snapshots.isWanted && g.snapshots.failedAt == 0 {
 			g.snapshots.take()

@@ -111,6 +111,7 @@ func (s *discovery) rejoinIfWanted() {
 	if s.cfg.Seed == "" || s.lost <= lostTicks || !slices.ContainsFunc(s.seen, isSelf) {
 		return
 	}
+
 	knowsRemoval := s.groups.removedAnywhere()
 	data := s.groups.byID(s.groups.dataID())
 	for _, at := range s.seen {
@@ -118,6 +119,7 @@ func (s *discovery) rejoinIfWanted() {
 		if at.err != nil || m == nil || at.info.ClusterID != s.id.ClusterID || m.Wanted.Excludes(s.cfg.Name) {
 			continue
 		}
+
 		// Between members of different epochs, epoch_conflict.go decides which side yields.
 		isSameEpoch := at.info.Epochs[0] == s.id.Epochs[0] && at.info.Epochs[data.id] == s.id.Epochs[data.id]
 		if s.id.Number < m.NextNumber && !slices.Contains(m.Numbers, s.id.Number) && (knowsRemoval || isSameEpoch) {

@@ -73,12 +73,14 @@ func (e *election) campaign() {
 
 	ticks := g.n.cfg.ElectionTicks
 	e.elapsed, e.timeout = 0, ticks/2+1+g.n.cfg.Rand.IntN(ticks)
+
 	// A sole voter's disk may be an old copy that lacks later voters, and leading alone would then split the cluster
 	// (mayLeadAlone). A restarted voter abstains (I4). A log that has lost entries must not win (L1, R1).
 	if !g.isVoter() || g.removed || g.isSoleVoter() && !g.mayLeadAlone() ||
 		!g.isSoleVoter() && (g.n.proc.muteTicks > 0 || e.yieldsToOthers()) || !g.mayElect(g.n.Number, g.end()) {
 		return
 	}
+
 	defer g.guard("campaign")
 	_ = g.rn.Campaign()
 	g.refresh()

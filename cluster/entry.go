@@ -71,6 +71,7 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 		h.unixMs, h.seed = int64(le.Uint64(b[17:])), le.Uint64(b[25:])
 		return h, b[entryHeaderMin:], nil
 	}
+
 	f := binread.Reader{Rest: b}
 	version := f.Byte()
 	h.incarnation = f.Uint64()
@@ -81,6 +82,7 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 		h.fragment = readFragment(&f)
 	}
 	h.fragment.setsTime = version == timeEntryVersion
+
 	switch {
 	case len(b) > 0 && (version < entryVersion || version > timeEntryVersion):
 		return h, nil, fmt.Errorf("entry version %d requires a newer version of Foxtail", version)

@@ -84,10 +84,12 @@ func (g *group) unrecovered(end writePosition) (hasWrite bool, lastMs int64, err
 		if ents[0].GetType() != pb.EntryNormal || len(ents[0].GetData()) == 0 {
 			continue
 		}
+
 		h, data, err := decodeEntry(ents[0].GetData())
 		if err != nil || !end.before(writePosition{h.unixMs, i}) {
 			return false, lastMs, err
 		}
+
 		lastMs = max(lastMs, h.unixMs)
 		if h.fragment.total != 0 || h.incarnation != 0 && len(data) > 0 && g.n.cfg.IsClientWrite(data) {
 			return true, lastMs, nil
@@ -104,6 +106,7 @@ func (es *epochs) suspend(otherDeclined bool) {
 		if !mustAdopt || g.id == 0 {
 			continue
 		}
+
 		if recovered, ok := e.recoveryPoint(); ok {
 			hasWrite, lastMs, err := g.unrecovered(recovered.last)
 			if err != nil {
@@ -114,6 +117,7 @@ func (es *epochs) suspend(otherDeclined bool) {
 				es.decline(g.id)
 			}
 		}
+
 		if g.lead != raft.None { // a higher term makes a leader step down, and a follower forget its leader
 			g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &es.id.Number, To: &es.id.Number,
 				Term: new(g.term + 1)})

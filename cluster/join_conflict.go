@@ -81,6 +81,7 @@ func (c *joinCheck) judge(seen []probeResult) {
 	if !c.isActive {
 		return
 	}
+
 	own := []string{c.cfg.Announce.Client()}
 	for _, at := range seen {
 		if at.err == nil && at.info.NodeID == c.id.NodeID && !at.isCopy {
@@ -88,15 +89,18 @@ func (c *joinCheck) judge(seen []probeResult) {
 		}
 	}
 	c.isActive = !c.hasOtherMembers() && len(exceptAddresses(c.cfg.Join, own...)) > 0
+
 	var conflicts []string
 	for _, at := range seen {
 		if c.isActive && c.isInConflict(at, own) {
 			conflicts = append(conflicts, at.addr)
 		}
 	}
+
 	isNews := !c.hasReplies || !slices.Equal(conflicts, c.id.LastJoin.Conflicts)
 	c.hasReplies = true
 	c.keep(conflicts)
+
 	switch {
 	case len(conflicts) == 0:
 	case c.readiness.serves:

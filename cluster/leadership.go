@@ -90,6 +90,7 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 	if !g.isLeader() || g.isSoleVoter() {
 		return false
 	}
+
 	c := ls.contest(g.id)
 	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
 	// While long turns are expected, late replies say nothing about fitness, so only urgent handicaps count.
@@ -99,6 +100,7 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ls.peers.active(to) {
 		return true
 	}
+
 	to, rank := ls.fittest(g, c, own)
 	if to == 0 {
 		return false
@@ -194,6 +196,7 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 	if h.to == 0 || g.lead == raft.None {
 		return
 	}
+
 	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
 		if end := ls.proc.ticks + ls.handoverTicks(); end > h.until && ls.isDraining(g, h) {
 			c.handover.until = end
@@ -205,10 +208,12 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 		}
 		g.rn.TransferLeader(ls.id.Number) // raft's way to cancel a transfer
 	}
+
 	c.handover = (handover{})
 	if g.lead == h.to {
 		return
 	}
+
 	address := ls.memberLog.address(h.to)
 	c.addFailure(h.to, address, ls.proc.ticks)
 	delete(c.candidates, h.to)

@@ -109,10 +109,12 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
 	}
+
 	missed := ls.missedMembers(g, ls.id.Number)
 	if missed == 0 {
 		c.connectedAt = ls.proc.ticks
 	}
+
 	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
 		slowNetwork.when(ls.hasSlowNetwork(g)) | missed.when(ls.proc.ticks-c.connectedAt > pingWindowTicks) |
 		longLag.when(ls.appliesEarlierTerm(g, c)) | exhaustedDisk.when(w.isExhausted)
@@ -146,15 +148,18 @@ func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64,
 	if own&slowNetwork != 0 { // even the follower's slowest recent round trip must be much shorter
 		isFar = max(ls.quorumDelay(g, p.number).longest, p.network.asLeader)*leaderFactor >= ownDelay.shortest
 	}
+
 	// A node of an older version reports no connections, so that node counts as connected like the leader.
 	missed := own & (missesLearner | missesVoter)
 	if len(p.network.trips) > 0 {
 		missed = ls.missedMembers(g, p.number)
 	}
+
 	// A long script or a heavy load delays the state machines of all nodes, and is no fault of this follower.
 	isBehind := slices.Contains(p.fitness.candidacy.Behind, g.id)
 	allAreBusy := c.isBehind && own&longLag == 0
 	lags := isBehind && !allAreBusy || g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
+
 	wanted := g.voters()
 	return fullDisk.when(p.disk.noSpace) | stopsSoon.when(p.news.phase >= stopping) |
 		stalledDisk.when(p.disk.flags&diskStalled != 0) |
@@ -207,6 +212,7 @@ func (ls *leadership) misses(g *group, number, member uint64) bool {
 		trip, _ := ls.measuredBy(v, member)
 		return trip.longest < endlessDelay
 	}
+
 	if p := ls.peers.byNumber[member]; number == ls.id.Number && p != nil && ls.reaches(member) && ls.peers.hears(p) {
 		return false // both links work, although the member's messages may wait behind a large write that it forwards
 	}

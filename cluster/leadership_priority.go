@@ -136,6 +136,7 @@ func (ls *leadership) followLeader(g *group, c *contest) {
 		return now-s.at > forgottenAfter*stable ||
 			s.isOf(last.number, last.address) && g.lead == last.number && now-last.since > provenAfter*stable
 	})
+
 	if g.lead == raft.None {
 		return
 	}
@@ -230,6 +231,7 @@ func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 		g.inFlightSnapshots() {
 		return false
 	}
+
 	// Writes wait until the successor has the whole log and is elected, so the successor and a quorum must be
 	// responsive at this moment.
 	log := c.candidates[number].log

@@ -29,6 +29,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 		fail(ErrBusy)
 		return
 	}
+
 	var to uint64
 	if nodeID != "" {
 		r := n.meta.byID(nodeID)
@@ -38,6 +39,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 		}
 		to = r.Number
 	}
+
 	switch {
 	case g.lead == raft.None:
 		fail(ErrNoLeader)
@@ -49,6 +51,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	case to == 0 && !g.isLeader():
 		to = n.Number
 	}
+
 	if to == 0 {
 		if !n.leadership.handOver(g, deposed) {
 			fail(ErrNotMoved)
@@ -73,10 +76,12 @@ func (t *transfer) tick() {
 	if t.done == nil {
 		return
 	}
+
 	there := g.lead != raft.None && (g.lead == t.to || t.to == 0 && g.lead != g.n.Number)
 	if !there && g.n.proc.ticks < t.until {
 		return
 	}
+
 	done := t.done
 	t.done = nil
 	if there {

@@ -94,6 +94,7 @@ func (r *levelRaise) propose(sm Leveled, to int) {
 	if g.reconciler.waitUntil != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
 		return
 	}
+
 	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
 		r.raisedTo, r.raisedIn = to, g.term
 	}

@@ -82,6 +82,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 	if p == nil {
 		return
 	}
+
 	if wasUp {
 		n.cfg.Cut(p.number)
 	}
@@ -91,6 +92,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		}
 		return
 	}
+
 	if p.link != l {
 		return
 	}
@@ -135,6 +137,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	if t.isOfGroup() && !n.epochs.isSame(p, g.id) {
 		return nil
 	}
+
 	switch t {
 	case fRaft:
 		return n.receivedRaft(p, g, f)
@@ -147,6 +150,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		if f.Failed || inc == 0 || seq == 0 || t == fForwardFragment && at.total == 0 {
 			return fmt.Errorf("%w: forwarded proposal", errFrame)
 		}
+
 		n.outbox.clientsWait(p)
 		buffer := n.transport.offer.take(len(f.Rest))
 		if buffer == nil {

@@ -124,30 +124,36 @@ func (l *Link) authenticate(nonce []byte) error {
 	return nil
 }
 
+// verify checks the dialling node's fAuth frame. Only a node that knows the cluster's secret gets a verdict in reply.
 func (l *Link) verify(payload []byte) error {
 	if p := l.unsigned(payload); p != nil {
 		return l.t.noteOlder(p)
 	}
+
 	f := binread.Reader{Rest: payload}
 	ids := f.Take(3 * 8)
 	mac := f.Take(macBytes)
 	signature := f.Take(ed25519.SignatureSize)
 	isMember := l.t.id.Number != 0 &&
 		hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.Rest...)))
+
 	var peer announcement
 	if err := json.Unmarshal(f.Rest, &peer); err != nil || f.Failed {
 		return fmt.Errorf("%w: announcement: %v", errFrame, err)
 	}
 	id := binread.Reader{Rest: ids}
 	from, to, incarnation := id.Uint64(), id.Uint64(), id.Uint64()
+
 	if !isMember {
 		l.t.bootstrapper.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
 	}
+
 	v := l.t.checkPeer(from, to, incarnation)
 	if v == welcome && !l.t.keys.hasSigned(from, peer.Admissions, mac, signature) {
 		v = unprovenNode
 	}
+
 	shown := make([]shownAdmission, len(l.t.id.Admissions))
 	for i, a := range l.t.id.Admissions {
 		shown[i].admission = a
@@ -157,12 +163,14 @@ func (l *Link) verify(payload []byte) error {
 	if err != nil {
 		return err
 	}
+
 	mac = l.t.keys.mac("acceptor", l.nonces, append([]byte{byte(v)}, own...))
 	l.put(fWelcome, []byte{byte(v)}, mac, ed25519.Sign(l.t.id.PrivateKey, mac), own)
 	if v != welcome {
 		l.closeWhenSent = true
 		return nil
 	}
+
 	l.state = linkUp
 	l.t.events.onAccepted(l, from, incarnation, peer)
 	return nil
@@ -187,6 +195,7 @@ func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 
 var errStranger = fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
 
+// welcomed checks the accepting node's fWelcome frame, and acts on its verdict.
 func (l *Link) welcomed(payload []byte) error {
 	f := binread.Reader{Rest: payload}
 	v := f.Take(1)
@@ -197,6 +206,7 @@ func (l *Link) welcomed(payload []byte) error {
 	if err := errors.Join(json.Unmarshal(f.Rest, &shown), json.Unmarshal(f.Rest, &first)); err != nil || f.Failed {
 		return fmt.Errorf("%w: admissions: %v", errFrame, err)
 	}
+
 	number := l.peer.number
 	switch {
 	case !hmac.Equal(mac, l.t.keys.mac("acceptor", l.nonces, slices.Concat(v, f.Rest))):
@@ -206,6 +216,7 @@ func (l *Link) welcomed(payload []byte) error {
 	case !l.t.keys.hasSigned(number, shown, mac, signature):
 		return fmt.Errorf("the process at %s cannot prove that it is node %d", l.sock.RemoteAddr(), number)
 	}
+
 	switch verdict(v[0]) {
 	case welcome:
 		l.state = linkUp
@@ -219,6 +230,7 @@ func (l *Link) welcomed(payload []byte) error {
 			"a copy of this node's directory. Stop the process that uses the copy, and delete only the copy",
 			l.t.cfg.Announce.Client())
 	}
+
 	l.t.epochs.note(first[0].Epochs)
 	return errUnproven
 }

@@ -104,6 +104,7 @@ func (p *reassembly) add(payload []byte, lacking int) error {
 	if f.Failed || len(p.buf) > 0 && (of != p.of || total != p.total) || total > piecesRoom+messageBytesMax {
 		return fmt.Errorf("%w: a fragment is out of order", errFrame)
 	}
+
 	if len(p.buf) == 0 {
 		if cap(p.buf) < total {
 			p.buf = unclearedBytes(total)
@@ -112,6 +113,7 @@ func (p *reassembly) add(payload []byte, lacking int) error {
 		p.of = of
 		p.total = total
 	}
+
 	p.buf = append(p.buf, f.Rest...)
 	p.lacking = lacking
 	return nil

@@ -92,10 +92,12 @@ func (gs *gaps) propose() (done bool) {
 	if gs.isSettled() {
 		return true
 	}
+
 	if sm, ok := g.sm.(Gapped); ok && (gs.isFound || gs.mayLack()) {
 		if g.n.meta.ClusterID == "" { // it is not known yet whether all members know such an entry
 			return false
 		}
+
 		// The entry itself raises the level of the log, so it must not reach a node of an older version.
 		if g.n.meta.Known >= gapLevel && (g.hasReached(gapLevel) || !g.hasOlder(gapLevel)) {
 			if !g.proposeEntry(0, 0, fragment{}, sm.GapEntry()) {
@@ -104,6 +106,7 @@ func (gs *gaps) propose() (done bool) {
 			g.n.cfg.Log.Warn("the cluster may have returned to an earlier state, as after a restore, a recovery or "+
 				"a power loss; consumers of change streams will get TRIMMED and must copy the keys again",
 				"group", groupName(g.id), "term", g.term)
+
 			// A sole voter's gap may come from a restore, which is no loss, or from a recovery, which has noted one.
 			isNew := !g.isSoleVoter() || g.n.Gaps[g.id] > max(g.n.RecoveredTerm, bootstrapTerm)
 			if gs.isProven || gs.mayLack() && isNew {
@@ -112,6 +115,7 @@ func (gs *gaps) propose() (done bool) {
 			}
 		}
 	}
+
 	gs.gapTerm = g.term
 	gs.isFound = false
 	gs.isProven = false

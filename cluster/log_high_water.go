@@ -124,6 +124,7 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 			g.n.readiness.sendNews()
 		}
 	}
+
 	if g.began.term < r.term && (g.term < r.term || g.term == r.term && g.lead == raft.None) ||
 		g.outgrown && g.isLeader() {
 		defer g.guard("forget a vote")
@@ -143,6 +144,7 @@ func (g *group) mayLeadAlone() bool {
 		func(a string) bool { return a != n.cfg.Announce.Client() }) {
 		return !g.outgrown
 	}
+
 	return n.discovery.wait > 0 && !slices.ContainsFunc(n.discovery.seen, func(at probeResult) bool {
 		return at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID &&
 			!n.groups.hasAdmitted(at.info)
@@ -159,6 +161,7 @@ func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 	if knows || g.applied >= g.lastWritten() {
 		return knows
 	}
+
 	ents, err := g.st.Entries(g.applied+1, g.lastWritten()+1, turnBytesMax)
 	return err == nil && slices.ContainsFunc(ents, func(e *pb.Entry) bool {
 		if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {

@@ -36,6 +36,7 @@ func (rc *reconciler) reconcile() {
 	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < rc.waitUntil {
 		return
 	}
+
 	if len(g.conf.GetVotersOutgoing()) > 0 {
 		// Raft leaves a joint configuration when it has applied an entry. But it can't while leadership is
 		// being transferred, and if that fails, there may be no other entry for long.
@@ -44,6 +45,7 @@ func (rc *reconciler) reconcile() {
 		}
 		return
 	}
+
 	wanted := m.Nodes
 	if g.id == 0 && len(m.Leaving) > 0 { // after a recovery of group 0, a leaving member still needs the metadata
 		wanted = m.possibleVoters()
@@ -56,12 +58,14 @@ func (rc *reconciler) reconcile() {
 			return
 		}
 	}
+
 	for _, number := range g.conf.GetLearners() {
 		if m.isGone(number) || g.id != 0 && m.isFormer(number) {
 			rc.change(single(pb.ConfChangeRemoveNode, number))
 			return
 		}
 	}
+
 	if want := g.voters(); len(want) > 0 {
 		rc.changeVoters(want)
 	}
@@ -74,6 +78,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	g := rc.g
 	voters := g.conf.GetVoters()
 	progress := g.rn.Status().Progress
+
 	var add, drop []uint64
 	missing := 0
 	for _, v := range want {
@@ -85,6 +90,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 			missing++
 		}
 	}
+
 	if missing == 0 {
 		for _, v := range voters {
 			if !slices.Contains(want, v) && (g.n.meta.isFormer(v) || g.n.meta.byNumber(v) != nil) {
@@ -104,6 +110,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	if len(add)+len(drop) == 0 {
 		return
 	}
+
 	if i := slices.Index(drop, g.n.Number); i >= 0 {
 		if g.n.leadership.handOver(g, losesVote) {
 			return // the next leader goes on
@@ -112,6 +119,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 			drop = slices.Delete(drop, i, i+1) // a possible successor must become a voter first
 		}
 	}
+
 	alive, next := 0, 0
 	for _, v := range slices.Concat(voters, add) {
 		if !slices.Contains(drop, v) {
@@ -125,6 +133,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	if alive <= next/2 {
 		return
 	}
+
 	var changes []*pb.ConfChangeSingle
 	for _, v := range add {
 		changes = append(changes, single(pb.ConfChangeAddNode, v))

@@ -149,6 +149,7 @@ func (ro *roster) seesLeft(r leavingRecord) bool {
 	if g := ro.groups.byID(id); g == nil || !g.leaderReady() {
 		return false
 	}
+
 	return !slices.ContainsFunc(ro.groups.all, func(g *group) bool {
 		return g.hasVoter(r.Number) || g.id != 0 && slices.Contains(g.members(), r.Number)
 	})
@@ -166,6 +167,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 		number := ro.meta.formerNumber(nodeID)
 		return ro.meta.isRemoved(number) && !ro.votes(number) || number == ro.id.Number && ro.groups.byID(0).removed
 	}
+
 	remove := func(err error) {
 		if err != nil {
 			done(err)
@@ -179,6 +181,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 			ro.await(hasLeft, done)
 		})
 	}
+
 	if ro.mustDemoteFirst(ro.meta.byID(nodeID)) {
 		ro.demote(nodeID, remove)
 	} else {

@@ -32,17 +32,23 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	if len(nodes) < 2 || m.Level < votesLevel {
 		return false
 	}
+
 	size := min(eligible, m.MaxVoters)
 	if first := len(nodes[0]); len(nodes) == 2 && first > 0 {
+		// The nodes of the first shard must be able to form a majority.
 		size = min(size, 2*first-1)
 	}
+	// The size is rounded down to an odd number.
 	size -= 1 - size%2
+
 	most := func(r *NodeRecord) int { // votes that the shard of a node may have
 		if len(nodes) == 2 && r.Shard == 0 {
 			return size/2 + 1
 		}
 		return size / 2
 	}
+
+	// Small shards may be unable to supply that many voters within the limit per shard.
 	for ; len(nodes) > 2 && size > 3; size -= 2 {
 		votes := 0
 		for _, of := range nodes {
@@ -52,6 +58,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 			break
 		}
 	}
+
 	former := g.Voters
 	g.Voters = nil
 	votes := map[uint32]int{}
@@ -71,6 +78,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 			votes[next.Shard]++
 		}
 	}
+
 	var voters, all []*NodeRecord
 	for i := range m.Nodes {
 		if r := &m.Nodes[i]; !r.NonVoter {
@@ -80,11 +88,13 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 			}
 		}
 	}
+
 	hasRoom := func(r *NodeRecord) bool { return votes[r.Shard] < most(r) }
 	give(voters, hasRoom)
 	give(all, hasRoom)
 	// Ignore the limits if votes remain: the first shard has no eligible node, and another shard is too small.
 	give(all, func(*NodeRecord) bool { return true })
+
 	if m.Level >= zoneVotesLevel {
 		g.Voters = spreadOverZones(g.Voters, all, most)
 	}

@@ -180,16 +180,19 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	may := g.mayDelay(p, m, size)
 	continuesChain := may && (size > 0 || m.GetType() == pb.MsgHeartbeat) &&
 		!slices.ContainsFunc(d.messages, groupMessage.isAwaited)
+
 	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
 	if i := slices.IndexFunc(d.messages, same); i >= 0 && raftwire.Join(d.messages[i].m, m) {
 		d.messages = slices.Delete(d.messages, i, i+1)
 	} else if i >= 0 {
 		o.release(p)
 	}
+
 	if !may || d.bytes+size > delayedBytesMax {
 		o.release(p)
 		return false
 	}
+
 	if d.since == 0 {
 		d.since = max(o.proc.now.Mono, 1)
 		d.due = o.proc.now.Mono + delayMax
@@ -307,6 +310,7 @@ func (g *group) chooseQuorum(needed map[*peer]bool) {
 			v := voter{p: p}
 			replies := g.n.proc.ticks-p.presence.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
 			clientsWait := g.n.proc.ticks < p.delay.clientsWaitingUntil
+			// Each merit is one bit of the rank, so a merit outweighs all later merits together.
 			merits := []bool{replies, pr.Match >= g.commit, clientsWait, !p.delay.delayable}
 			for _, good := range merits {
 				v.rank *= 2
@@ -317,7 +321,9 @@ func (g *group) chooseQuorum(needed map[*peer]bool) {
 			voters = append(voters, v)
 		}
 	})
+
 	slices.SortStableFunc(voters, func(a, b voter) int { return cmp.Compare(b.rank, a.rank) })
+	// The leader's own vote completes the majority.
 	for _, v := range voters[:min(len(voters), len(g.conf.GetVoters())/2)] {
 		needed[v.p] = true
 	}

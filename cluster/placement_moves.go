@@ -255,6 +255,7 @@ func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 	case m.shardOf(db) != shard || last <= m.placedBy(db) || isOf(db, m.Moves) || isOf(db, m.Kept):
 		return nil
 	}
+
 	m.hearMove(last)
 	v := Move{Number: m.nextMove(), DB: db, From: shard, Cancelled: true, Returns: true}
 	m.Moves = append(slices.Clip(m.Moves), v)
@@ -270,6 +271,7 @@ func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 func (m *meta) askNext(number uint64) bool {
 	m.Moves = slices.Clone(m.Moves)
 	v := m.move(number)
+
 	next := uint32(0)
 	for _, g := range m.Groups {
 		if (g.ID == homeShard || g.Shard) && g.ID != v.From && g.ID > v.To && len(g.Voters) > 0 &&
@@ -277,6 +279,7 @@ func (m *meta) askNext(number uint64) bool {
 			next = g.ID
 		}
 	}
+
 	if next != 0 {
 		v.To = next
 	}

@@ -50,6 +50,7 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
 	if s.isCopy {
 		return nil, nil
 	}
+
 	for _, r := range s.meta.possibleVoters() {
 		if r.Number == s.id.Number {
 			continue
@@ -61,6 +62,7 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
 		if !ok {
 			continue
 		}
+
 		there = append(there, info)
 		s.epochs.note(info.Epochs)
 		if w := info.Where; w != nil && !info.Epochs[0].before(s.epochs.known()[0]) &&
@@ -82,6 +84,7 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refus
 	if s.cfg.InMemory || s.cfg.Ask == nil {
 		return info, false, nil
 	}
+
 	s.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
 		if lookup, isLookup := errors.AsType[*net.DNSError](err); isLookup && !lookup.IsNotFound {
 			refusal = fmt.Errorf("%w: %s may still run, but the name servers fail (%w). Repair the DNS, or put "+
@@ -105,6 +108,7 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 	if err := s.checkRunning(there); err != nil {
 		return nil, err
 	}
+
 	for _, g := range s.groups.all {
 		isWanted := s.isCopy || s.truncates(g.id) || g.id != 0 && s.id.hasDeclined()
 		switch {
@@ -116,6 +120,7 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 			lacking = append(lacking, g)
 		}
 	}
+
 	switch {
 	case len(lacking) > 0 && s.groups.hasShards():
 		return lacking, s.checkLevel(lacking[0].id, there)
@@ -134,6 +139,7 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 		return fmt.Errorf("%w: this directory has only one of several shards. To copy such a cluster, "+
 			"use foxtail backup and foxtail restore", ErrRefused)
 	}
+
 	if own := s.meta.byNumber(s.id.Number); own != nil && len(s.meta.Nodes) > 1 && !s.isCopy {
 		info, _, err := s.askMember(own)
 		if err != nil {
@@ -144,6 +150,7 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 				own.Addr.Client(), copyAdvice)
 		}
 	}
+
 	var running []string
 	for _, info := range there {
 		m := s.meta.record(cmp.Or(s.meta.at(info.Addr), info.Number))
@@ -167,6 +174,7 @@ func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
 	if s.meta.Level >= epochLevel {
 		return nil
 	}
+
 	var left []string
 	if first == 0 {
 		for _, info := range there {
@@ -180,6 +188,7 @@ func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
 		}
 		return nil
 	}
+
 	for _, v := range s.groups.byID(first).members() {
 		if m := s.meta.byNumber(v); v != s.id.Number && m != nil {
 			left = append(left, m.Addr.Client())
@@ -200,10 +209,12 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	if g.lead != raft.None && !g.isLeader() { // this node runs, and has heard a leader within an election timeout
 		return true
 	}
+
 	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
 	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.end().Less(s.id.Lost[group]) {
 		now.Voters = voters // The lost end of the log may have added voters.
 	}
+
 	up := []uint64{s.id.Number}
 	for _, info := range there {
 		if info.Groups == nil {
@@ -217,6 +228,7 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 			}
 		}
 	}
+
 	voters := 0
 	for _, v := range now.Voters {
 		// Voters that joined after this node had stopped were not asked. A leader shows that enough of them run.

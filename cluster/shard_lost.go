@@ -55,6 +55,7 @@ func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 		f.groups.byID(0).lead == raft.None {
 		return
 	}
+
 	op := metaOp{Kind: "empty", NodeID: f.id.NodeID, InMemory: f.cfg.InMemory, Seen: f.meta.NextNumber}
 	f.roster.proposeMeta(op, func(uint64, error) {}) // a later tick says it again
 }
@@ -120,6 +121,7 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	case g.ID == homeShard:
 		return "", fmt.Errorf("%w: shard %d holds the cluster metadata and cannot be abandoned", ErrRefused, shard)
 	}
+
 	var with []string
 	for i := range ro.meta.Nodes {
 		r := &ro.meta.Nodes[i]

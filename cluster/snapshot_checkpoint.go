@@ -120,12 +120,14 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 		c.take(e, 2*ticksMax) // the next tick begins the snapshot
 		return
 	}
+
 	if k := c.kept; k != nil {
 		if g.n.proc.ticks < k.until && k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
 			return
 		}
 		c.drop()
 	}
+
 	if g.n.cfg.InMemory && !g.direct.isOn && (e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes) {
 		if mayWait, _ := c.machine.Forecast(e.Data); mayWait {
 			c.take(e, g.n.cfg.ElectionTicks)

@@ -65,6 +65,7 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 			written += int64(n)
 		}
 	}
+
 	put(binary.LittleEndian.AppendUint32(nil, uint32(len(s.unfinished))))
 	for _, u := range s.unfinished {
 		warned := uint64(0)
@@ -77,11 +78,13 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 		}
 		put(u.data)
 	}
+
 	// A snapshot view without a virtual file is serialized only once, so the unfinished batches can be released now.
 	// They would otherwise stay in memory until the end of the snapshot, even after their values were overwritten.
 	if c, ok := w.(counter); ok && c.view.file == nil {
 		clear(s.unfinished)
 	}
+
 	if err != nil {
 		return written, err
 	}

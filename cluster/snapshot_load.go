@@ -206,10 +206,12 @@ func (l *snapshotLoader) wipeFor(m *pb.Message) bool {
 		l.wipedTerm = m.GetTerm()
 		return true
 	}
+
 	// Only the end of the written log is remembered in former, so unwritten entries would escape R4.
 	if g.term != m.GetTerm() || g.role != raft.StateFollower || g.snapshots.isTaking || g.hasUnwritten() {
 		return false
 	}
+
 	g.n.cfg.Log.Warn("this node is too far behind the leader and releases its data to make room for a snapshot; "+
 		"it replies -LOADING until it has finished", "group", groupName(g.id), "last", g.lastWritten())
 	if l.former.Less(g.end()) {
@@ -257,6 +259,7 @@ func (l *snapshotLoader) noteAppend(m *pb.Message) {
 	if !l.unloaded || m.GetType() != pb.MsgApp || m.GetTerm() != l.wipedTerm || g.inFlightSnapshots() {
 		return
 	}
+
 	l.wipedTerm = 0
 	g.n.proc.nextTurn(func() {
 		if p := g.n.peers.byNumber[m.GetFrom()]; p != nil && p.link != nil {

@@ -48,6 +48,8 @@ func (r *snapshotReceiver) ack(in *incomingSnapshot, state byte) {
 	}
 }
 
+// begin starts to receive the snapshot that m announces, in place of any running transfer. If this node needs no
+// snapshot or cannot take one now, begin tells the sender so.
 func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Message) {
 	g := r.g
 	in := &incomingSnapshot{from: p.number, stream: stream, size: size, msg: m, heard: g.n.proc.ticks}
@@ -57,11 +59,13 @@ func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Messa
 		r.ack(in, snapAccepted)
 		return
 	}
+
 	// Only one snapshot is loaded at a time, because its data may fill the memory.
 	if g.isInstalling() || g.n.cfg.InMemory && g.loader.unloadsFor(size) && !g.loader.wipeFor(m) {
 		r.ack(in, snapFailed)
 		return
 	}
+
 	if r.incoming != nil {
 		r.drop(r.incoming)
 	}
@@ -71,6 +75,7 @@ func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Messa
 		r.fail(in, err)
 		return
 	}
+
 	g.n.cfg.Log.Info("receiving a snapshot", "group", groupName(g.id), "from", p.addr.Client(),
 		"index", meta.GetIndex(), "bytes", size)
 	r.incoming = in
@@ -126,20 +131,24 @@ func (r *snapshotReceiver) queueChunk(in *incomingSnapshot, off int64, b []byte)
 	return nil
 }
 
+// write passes the queued chunks to the sink in the background. New chunks gather in the spare buffer meanwhile.
 func (r *snapshotReceiver) write(in *incomingSnapshot) {
 	g := r.g
 	if in.busy || len(in.queue) == 0 || g.loader.holdsOldState() {
 		return
 	}
+
 	b := in.queue
 	in.busy = true
 	in.queue = in.spare
 	in.spare = nil
+
 	var err error
 	g.n.cfg.Background(func() { _, err = in.sink.Write(b) }, func() {
 		in.busy = false
 		in.spare = b[:0]
 		in.heard = g.n.proc.ticks
+
 		switch {
 		case in.aborted:
 			_ = in.sink.Abort() // nothing names the file

@@ -385,8 +385,10 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 	if off >= f.info.FileBytes {
 		return 0, io.EOF
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p := f.passFor(off)
 	for n < len(b) {
 		if len(p.data) == 0 {
@@ -398,6 +400,7 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 				break
 			}
 		}
+
 		k := int(min(max(off-p.off, 0), int64(len(p.data)))) // the bytes to skip before off
 		if k == 0 {
 			k = copy(b[n:], p.data)
@@ -406,6 +409,7 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 		p.data = p.data[k:]
 		p.off += int64(k)
 	}
+
 	if p.off > f.reached.Load() {
 		f.reached.Store(p.off)
 	}

@@ -140,8 +140,10 @@ func (s *stopPermission) tick() {
 			s.grant()
 		}
 	}
+
 	intent := stopIntent{Asks: asks, WithAll: asks && s.withAll, Permitted: s.proc.now.Mono < s.permittedUntil}
 	s.readiness.announceStopIntent(intent)
+
 	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
 	if !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending && !s.meta.isFormer(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
@@ -182,6 +184,7 @@ func (s *stopPermission) decide() error {
 	if len(protected) == 0 {
 		return nil
 	}
+
 	s.isLogFull = s.isLogFull || protected[0].n.writer.noSpace // this node's list of holders stays out of date
 	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(s.groups.all[0]) && !s.isLogFull && !s.meta.isFormer(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
@@ -191,9 +194,11 @@ func (s *stopPermission) decide() error {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}
+
 	if err := s.check(protected, usesLog); err != nil {
 		return err
 	}
+
 	if usesLog {
 		s.propose("stop", func(err error) {
 			s.isLogFull = errors.Is(err, ErrNoSpace)
@@ -266,10 +271,12 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 		return p != nil && (p.isComing() || p.news.phase < stopping && s.peers.hears(p)) &&
 			!p.news.stopIntent.WithAll && !p.news.stopIntent.Permitted && !p.recovery.isRival
 	}
+
 	mayRun := func(number uint64) bool {
 		p := s.peers.byNumber[number]
 		return p != nil && (p.news.stoppingAt == 0 || p.presence.heardTick > p.news.stoppingAt+pingTicks)
 	}
+
 	voters := g.conf.GetVoters()
 	return (g.isMajorityUp(voters) || !slices.ContainsFunc(voters, mayRun) || s.hasLostQuorum(g)) &&
 		s.proc.now.Mono >= s.emptyUntil && !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wanted(g.id)), stays)
@@ -295,6 +302,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 	case len(voters) <= 2:
 		return errors.New("the quorum depends on this node until the other members have their votes")
 	}
+
 	var absent []string
 	var present []uint64
 	for _, number := range voters {
@@ -328,9 +336,11 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			present = append(present, number)
 		}
 	}
+
 	if len(present) <= len(voters)/2 {
 		return fmt.Errorf("the quorum depends on this node: %s", strings.Join(absent, ", "))
 	}
+
 	couldLead := func(candidate uint64) bool {
 		return g.hasQuorumOf(func(v uint64) bool {
 			return slices.Contains(present, v) && (v == candidate || s.reaches(v, candidate) && s.reaches(candidate, v))

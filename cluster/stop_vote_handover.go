@@ -81,10 +81,12 @@ func (g *group) voters() []uint64 {
 	if !slices.ContainsFunc(want, g.n.readiness.isYielding) {
 		return want
 	}
+
 	progress := g.rn.Status().Progress
 	stays := func(v uint64) bool {
 		return !g.n.readiness.isYielding(v) && (v == g.n.Number || g.n.peers.active(v) && g.caughtUp(progress[v]))
 	}
+
 	var left []uint64
 	for _, v := range want {
 		if stays(v) {

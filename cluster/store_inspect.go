@@ -37,6 +37,7 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 		return nil, err
 	}
 	d := &Directory{Log: rep, fs: fsys, dir: dir, local: own}
+
 	for i := range rep.Snapshots {
 		s := &rep.Snapshots[i]
 		// accepts any feature level, because the snapshot is only read
@@ -48,6 +49,7 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 			s.Err = tryState(fsys, s.File, sm)
 		}
 	}
+
 	for _, g := range rep.Groups {
 		m := g.Snapshot
 		if m.GetIndex() > bootstrapIndex && !slices.ContainsFunc(rep.Snapshots, func(s wal.SnapReport) bool {
@@ -56,6 +58,7 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 			rep.LogError = missingSnapshot(wal.SnapFile(dir, g.Group, m.GetTerm(), m.GetIndex()))
 		}
 	}
+
 	return d, d.readIdentity(rep.Node)
 }
 
@@ -83,12 +86,14 @@ func (d *Directory) readIdentity(meta []byte) error {
 			return fmt.Errorf("cluster: identity: %w", err)
 		}
 	}
+
 	d.NodeID = id.NodeID
 	d.Number = id.Number
 	d.Shard = id.Shard
 	if id.Quarantined != nil {
 		d.Quarantined = id.Quarantined
 	}
+
 	for _, number := range slices.Sorted(maps.Keys(id.Peers)) {
 		if number != id.Number {
 			d.Others = append(d.Others, id.Peers[number])
@@ -97,6 +102,7 @@ func (d *Directory) readIdentity(meta []byte) error {
 	if len(d.Others) > 0 {
 		return nil
 	}
+
 	var err error
 	if d.Others, err = loadMembers(d.fs, d.dir, d.local); err != nil && d.NodeID == "" {
 		return fmt.Errorf("cluster: members: %w", err)
@@ -134,14 +140,17 @@ func (d *Directory) SetAside(others []Addr) (names []string, err error) {
 	case len(others) == 0:
 		return nil, ErrNoOthers
 	}
+
 	lock, err := d.fs.Lock(d.dir)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
+
 	if err := writeNote(d.fs, filepath.Join(d.dir, membersFile(d.local)), membersMagic, others); err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
+
 	list, err := d.fs.List(d.dir)
 	if err != nil {
 		return nil, err
@@ -150,15 +159,18 @@ func (d *Directory) SetAside(others []Addr) (names []string, err error) {
 	for _, name := range list {
 		taken[name] = true
 	}
+
 	slices.Reverse(list) // the newest segment first: without it, no node can open the log
 	for _, name := range list {
 		if !wal.IsFile(name) {
 			continue
 		}
+
 		to := name + asideSuffix
 		for n := 2; taken[to]; n++ {
 			to = fmt.Sprintf("%s%s-%d", name, asideSuffix, n)
 		}
+
 		if err := d.fs.Rename(filepath.Join(d.dir, name), filepath.Join(d.dir, to)); err != nil {
 			return names, err
 		}

@@ -122,11 +122,13 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	if !write.NeedsDisk() {
 		return true, w.finish()
 	}
+
 	if write.Syncs() && w.cfg.BeforeSync != nil {
 		w.cfg.BeforeSync()
 	}
 	w.writing = true
 	w.latency.began = max(w.cfg.Clock(), 1)
+
 	switch {
 	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
 		w.cfg.Background(w.run, w.ended)
@@ -223,6 +225,7 @@ func (w *writer) gatherUpdates() (sync bool) {
 	w.updates = w.updates[:0]
 	for _, g := range w.groups.all {
 		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted || len(g.appended) > 0
+
 		g.gathered = nil
 		for _, m := range g.appends {
 			hardState := &g.hardState

@@ -46,25 +46,30 @@ func (w *writer) syncPeriodically() {
 	if w.cfg.Sync != EverySec || w.syncing || w.writing || !w.store.log.Unsynced() {
 		return
 	}
+
 	w.noteUnsynced() // records other than entries must reach the disk too
 	a := &w.latency.unsyncedSince
 	if w.proc.now.Mono-a.since < syncPause {
 		return
 	}
+
 	w.syncing = true
 	a.syncing = a.since
 	a.since = 0
 	begin := max(w.cfg.Clock(), 1)
 	a.began = begin
+
 	run, done := w.store.log.StartSync()
 	for _, g := range w.groups.all {
 		g.syncingUpTo = g.lastWritten()
 	}
+
 	var err error
 	w.cfg.Background(func() { err = run() }, func() {
 		took := w.cfg.Clock() - begin
 		a.began = 0
 		w.tookWrite(took)
+
 		w.afterWrite(func() {
 			w.syncing = false
 			a.syncing = 0
@@ -72,6 +77,7 @@ func (w *writer) syncPeriodically() {
 				w.proc.fail(err)
 				return
 			}
+
 			for _, g := range w.groups.all {
 				g.durable = max(g.durable, g.syncingUpTo) // another sync may have gone further meanwhile
 			}

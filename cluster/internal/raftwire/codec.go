@@ -135,12 +135,14 @@ func Decode(b []byte) (*pb.Message, error) {
 // decodeCommon decodes the Raft message in b without the protobuf library. It returns nil if b is malformed, or has a
 // field that only the library decodes.
 func decodeCommon(b []byte) *pb.Message {
+	// The fields of pb.Message are pointers. This struct holds the message and their values in one allocation.
 	d := &struct {
 		pb.Message
 		to, from, term, logTerm, index, commit, rejectHint uint64
 		kind                                               pb.MessageType
 		reject                                             bool
 	}{}
+
 	for len(b) > 0 {
 		tag, v, data, rest := nextField(b)
 		switch b = rest; tag {

@@ -25,6 +25,7 @@ func IsValid(m *pb.Message, from, to uint64) bool {
 			bad = bad || e.GetIndex() != m.GetIndex()+1+uint64(i) || e.GetTerm() == 0
 		}
 	}
+
 	if m.GetType() != pb.MsgReadIndex && m.GetTerm() == 0 {
 		bad = true
 	}

@@ -54,6 +54,7 @@ func LastField(b []byte, number protowire.Number) (before, field []byte) {
 		if size < 0 || n == number && (t != protowire.BytesType || at+size != len(b)) {
 			break
 		}
+
 		if n == number {
 			_, _, tagSize := protowire.ConsumeTag(b[at:])
 			field, _ = protowire.ConsumeBytes(b[at+tagSize:])
