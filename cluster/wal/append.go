@@ -117,6 +117,7 @@ func (l *Log) checkFollows(updates []Update) {
 			last = earlier.Entries[n-1].GetIndex()
 		}
 	}
+
 	for i, e := range u.Entries[1:] {
 		want := u.Entries[0].GetIndex() + 1 + uint64(i)
 		if e.GetIndex() != want {
@@ -160,10 +161,12 @@ func (l *Log) remember(u *Update, places []loc) []loc {
 	if u.Snapshot == nil && len(u.Entries) == 0 && u.HardState == nil {
 		return places // an empty update writes no record, so it must not create the group
 	}
+
 	g := l.groupOf(u.Group)
 	if m := u.Snapshot; m != nil {
 		l.installed(g, metaOf(m), true)
 	}
+
 	for _, e := range u.Entries {
 		at := loc{size: uint32(len(e.GetData()))}
 		if l.fs != nil {
@@ -177,6 +180,7 @@ func (l *Log) remember(u *Update, places []loc) []loc {
 		l.place(g, e.GetIndex(), e.GetTerm(), at)
 		l.tailBytes += g.tail.push(e)
 	}
+
 	if hs := u.HardState; hs != nil {
 		g.hard = hardState{term: hs.GetTerm(), vote: hs.GetVote(), commit: hs.GetCommit()}
 	}

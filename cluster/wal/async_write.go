@@ -174,9 +174,11 @@ func (w *Write) Finish() error {
 	if !w.isOpen {
 		return w.err
 	}
+
 	w.Run()
 	l := w.l
 	w.isOpen = false
+
 	switch {
 	case w.err != nil:
 	case w.remember != nil:
@@ -185,6 +187,7 @@ func (w *Write) Finish() error {
 		l.rememberUpdates(w.updates)
 	}
 	w.updates, w.segs = nil, nil
+
 	if w.err == nil && w.sync && l.reclaim && l.fs != nil && !l.unsynced() {
 		w.err = l.release()
 	}

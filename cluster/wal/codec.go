@@ -96,9 +96,11 @@ func decodeCheckpoint(b []byte) ([]*group, error) {
 		if m := d.Bytes(); len(m) > 0 {
 			g.meta = append([]byte(nil), m...)
 		}
+
 		if !d.Failed && (g.last < g.base || g.last == ^uint64(0) || len(list) > 0 && g.id <= list[len(list)-1].id) {
 			return nil, errors.New("a group's state contradicts itself")
 		}
+
 		g.have = g.last + 1
 		list = append(list, g)
 	}

@@ -159,6 +159,7 @@ func (l *Log) compact(g *group, index, term uint64) {
 	if index <= g.base {
 		return
 	}
+
 	if upto := min(index, g.last); upto >= g.have {
 		n := int(upto - g.have + 1)
 		for i := g.have; i <= upto; i++ {
@@ -175,6 +176,7 @@ func (l *Log) compact(g *group, index, term uint64) {
 		}
 		g.have = upto + 1
 	}
+
 	l.tailBytes -= g.tail.compact(index)
 	g.base, g.baseTerm = index, term
 	if index >= g.last {

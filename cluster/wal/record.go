@@ -127,11 +127,13 @@ func decodeHeader(b []byte, salt uint64, off int64) (h header, ok bool) {
 	if len(b) < recordHeader || b[16] == 0 || b[16] >= byte(kindEnd) || b[17] != recordVersion {
 		return h, false
 	}
+
 	le := binary.LittleEndian
 	h.crc = le.Uint32(b)
 	if h.crc != headerCRC(b, salt, off) {
 		return h, false
 	}
+
 	h.prev = le.Uint32(b[4:])
 	h.length = le.Uint32(b[8:])
 	h.payloadCRC = le.Uint32(b[12:])

@@ -114,19 +114,23 @@ func (s *segment) readSegmentHeader() (logID uint64, err error) {
 	if string(b[:8]) != segmentMagic {
 		return 0, s.damage(0, "no segment header")
 	}
+
 	le := binary.LittleEndian
 	version := le.Uint32(b[8:])
 	crc := le.Uint32(b[12:])
+	// The checksum covers the header with a zero in the checksum's own field.
 	le.PutUint32(b[12:], 0)
 	if payloadCRC(b) != crc {
 		return 0, s.damage(0, "checksum of the segment header does not match")
 	}
+
 	if version != segmentVersion {
 		return 0, &VersionError{File: s.name, Got: version, Want: segmentVersion}
 	}
 	if got := le.Uint64(b[24:]); got != s.seq {
 		return 0, s.damage(24, fmt.Sprintf("header is that of segment %d", got))
 	}
+
 	s.salt = le.Uint64(b[32:])
 	s.crc = crc
 	return le.Uint64(b[16:]), nil

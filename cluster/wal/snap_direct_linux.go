@@ -30,6 +30,7 @@ func (f *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 	if f.refused || len(p) != directPiece || off%directAlign != 0 || misalignment(p) != 0 {
 		return f.File.WriteAt(p, off)
 	}
+
 	if f.direct == nil {
 		f.direct, err = os.OpenFile(f.name, os.O_WRONLY|syscall.O_DIRECT, 0)
 	}
@@ -38,6 +39,7 @@ func (f *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 			return n, noSpace(err)
 		}
 	}
+
 	f.refused = true
 	return f.File.WriteAt(p, off)
 }

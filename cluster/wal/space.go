@@ -76,6 +76,7 @@ func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 		}
 		s = l.active()
 	}
+
 	end := s.used + size + l.overhead() + sealBytes
 	least, want := end, end
 	// Entries must leave the reserve free, so that the node can still record votes and terms on a full disk (W7).
@@ -87,6 +88,7 @@ func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 			want = least + l.opt.GraceBytes
 		}
 	}
+
 	if restore, err = l.provide(s, end, want); errors.Is(err, ErrNoSpace) && want > least {
 		l.isLow = true
 		restore, err = l.provide(s, end, least)

@@ -93,6 +93,7 @@ func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if lo == hi {
 		return nil, nil
 	}
+
 	t := &g.tail
 	if t.len() == 0 || lo < t.first {
 		if t.len() > 0 {
@@ -100,6 +101,7 @@ func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		}
 		return s.l.read(g, lo, hi, maxSize)
 	}
+
 	var size uint64
 	n := uint64(0)
 	for i := lo; i < hi; i++ {
@@ -109,6 +111,7 @@ func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		}
 		n++
 	}
+
 	list := make([]*raftpb.Entry, n)
 	copy(list, t.ents[t.head+int(lo-t.first):])
 	return list, nil
@@ -138,6 +141,7 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if !l.pending.isOpen && errors.Is(l.failed, ErrClosed) {
 		return nil, ErrClosed
 	}
+
 	var list []*raftpb.Entry
 	var size uint64
 	var chunk []byte // bytes read from segment chunkSeq, starting at chunkOff
@@ -149,6 +153,7 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		if size > maxSize && len(list) > 0 {
 			break
 		}
+
 		off, want := int64(at.off8)*8, int64(at.size)+recordHeader
 		if at.seq != chunkSeq || off < chunkOff || off+want > chunkOff+int64(len(chunk)) {
 			n := l.readAhead(g, i, hi, maxSize)
@@ -163,6 +168,7 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 				chunk = chunk[:k]
 			}
 		}
+
 		e, err := l.decodeEntry(g, i, at, chunk[off-chunkOff:][:want:want])
 		if err != nil {
 			return nil, err
@@ -183,6 +189,7 @@ func (l *Log) readAhead(g *group, i, hi, maxSize uint64) int64 {
 		next := g.locs[i-g.have]
 		stop := int64(next.off8)*8 + recordHeader + int64(next.size)
 		size += uint64(next.size)
+
 		// A key may keep the buffer of a large entry, and must not keep other entries alive with it.
 		isLarge := max(at.size, next.size) >= 64<<10
 		if next.seq != at.seq || stop < end || stop-start > readBytes || size > maxSize || isLarge {
@@ -217,10 +224,12 @@ func (l *Log) decodeEntry(g *group, i uint64, at loc, b []byte) (*raftpb.Entry, 
 	if !ok {
 		return nil, seg.damage(off, fmt.Sprintf("group %d: no valid record header for entry %d", g.id, i))
 	}
+
 	term, _ := g.term(i)
 	if h.kind != kindEntry && h.kind != kindMoved || h.group != g.id || h.index != i || h.term != term || h.length != at.size {
 		return nil, seg.damage(off, fmt.Sprintf("group %d: another record than entry %d of term %d", g.id, i, term))
 	}
+
 	data := b[recordHeader:]
 	if payloadCRC(data) != h.payloadCRC {
 		return nil, seg.damage(off, fmt.Sprintf("group %d: checksum of entry %d does not match", g.id, i))
