@@ -58,7 +58,9 @@ func (s *Space) Append(key, tail []byte, encoding uint8, version uint64) bool {
 	}
 
 	size := len(r.Value())
-	if r.word()&flagValSide == 0 || !s.sidePinned(h, r.x) || r.x.lacksRoom || size+len(tail) > cap(r.x.data) {
+	isPinnedBigValue := r.word()&flagValSide != 0 && s.sidePinned(h, r.x)
+	canShareArray := isPinnedBigValue && !r.x.lacksRoom && size+len(tail) <= cap(r.x.data)
+	if !canShareArray {
 		copy(s.extend(hash, h, r, key, size+len(tail), encoding, version)[size:], tail)
 		return true
 	}
@@ -84,7 +86,8 @@ func (s *Space) extend(hash uint32, h handle, r Record, key []byte, newLen int, 
 	}
 
 	// The length is unchanged and the record is not shared, so the caller can write in place.
-	if newLen == len(value) && !s.pinned(h, r) && (r.x == nil || !s.sidePinned(h, r.x)) {
+	canReuseRecord := newLen == len(value) && !s.pinned(h, r)
+	if canReuseRecord && (r.x == nil || !s.sidePinned(h, r.x)) {
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).Value()
 	}
 

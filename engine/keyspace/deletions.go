@@ -113,7 +113,9 @@ func (d *deletions) load(b []byte) error {
 	at := -1
 	for range count {
 		gap, v := read(), read()
-		if bad || gap == 0 || gap > deletionSlots || at+int(gap) >= deletionSlots || v == 0 || v > versionMax {
+		isValidGap := gap != 0 && gap <= deletionSlots && at+int(gap) < deletionSlots
+		isValidVersion := v != 0 && v <= versionMax
+		if bad || !isValidGap || !isValidVersion {
 			return ErrDeletions
 		}
 

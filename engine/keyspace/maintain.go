@@ -171,7 +171,9 @@ func (s *Space) moveRecord(h handle) {
 // three quarters full and another page of its size class has free slots.
 func (a *arena) evacuate(id uint32) {
 	m := &a.meta[id]
-	if a.pages[id].data == nil || m.at < 0 || m.live == 0 || int(m.live)*4 >= int(m.slots)*3 || len(a.classes[m.class].partial) < 2 {
+	isPartlyUsed := a.pages[id].data != nil && m.at >= 0 && m.live != 0
+	isSparse := int(m.live)*4 < int(m.slots)*3
+	if !isPartlyUsed || !isSparse || len(a.classes[m.class].partial) < 2 {
 		return
 	}
 

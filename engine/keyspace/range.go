@@ -25,9 +25,10 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 	for more { // one bucket at a time, so that only the buckets that are reached get sorted
 		i := u.firstOf(from, to, reverse)
 		start, end, isLast := from, to, true
-		if reverse && i > 0 && bytes.Compare(u.all[i].low, from) > 0 {
+		hasLowerBucket, hasHigherBucket := i > 0, i+1 < len(u.all)
+		if reverse && hasLowerBucket && bytes.Compare(u.all[i].low, from) > 0 {
 			start, to, isLast = u.all[i].low, u.all[i].low, false
-		} else if !reverse && i+1 < len(u.all) && (to == nil || bytes.Compare(u.all[i+1].low, to) < 0) {
+		} else if !reverse && hasHigherBucket && isBelowBound(u.all[i+1].low, to) {
 			end, from, isLast = u.all[i+1].low, u.all[i+1].low, false
 		}
 
@@ -38,6 +39,9 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 		}
 	}
 }
+
+// isBelowBound reports whether key is below the exclusive upper bound of a range. A nil bound is open.
+func isBelowBound(key, bound []byte) bool { return bound == nil || bytes.Compare(key, bound) < 0 }
 
 // firstOf returns the number of the bucket in which a Range begins.
 func (t *buckets) firstOf(from, to []byte, reverse bool) int {
