@@ -337,7 +337,8 @@ func (c *copier) openSnapshot(ctx context.Context) (f file, err error) {
 
 // fileOf validates a node's description of a snapshot, and converts it into the description of a backup file.
 func fileOf(s Snapshot) (f file, err error) {
-	if len(s.Cluster) < clusterChars || s.Last.Index == 0 || s.Bytes == 0 && s.Last.Index > 1 {
+	lacksSize := s.Bytes == 0 && s.Last.Index > 1
+	if len(s.Cluster) < clusterChars || s.Last.Index == 0 || lacksSize {
 		return f, errors.New("the node does not describe its snapshot")
 	}
 	return file{Stored: Stored{Size: s.Bytes}, cluster: s.Cluster[:clusterChars], last: s.Last, fromMs: s.UnixMs, toMs: s.UnixMs}, nil

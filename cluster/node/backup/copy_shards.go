@@ -70,7 +70,8 @@ func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration
 			c := &copier{to: to, keep: keep, node: node, isCatchingUp: round > 0 || isForRestore}
 			start := time.Now()
 			h, err := c.run(ctx)
-			if err != nil && len(list) == 1 || ctx.Err() != nil {
+			hasOnlyShardFailed := err != nil && len(list) == 1
+			if hasOnlyShardFailed || ctx.Err() != nil {
 				return nil, errors.Join(failed, err)
 			}
 			if err != nil {

@@ -98,7 +98,9 @@ func (r *entryReader) next() (*pb.Entry, error) {
 	if err := proto.Unmarshal(data.Bytes(), e); err != nil {
 		return nil, r.damage(err.Error())
 	}
-	if r.at.Index != 0 && e.GetIndex() != r.at.Index+1 || e.GetTerm() < r.at.Term {
+
+	isOutOfSequence := r.at.Index != 0 && e.GetIndex() != r.at.Index+1
+	if isOutOfSequence || e.GetTerm() < r.at.Term {
 		return nil, r.damage(fmt.Sprintf("entry %d of term %d follows entry %d of term %d", e.GetIndex(), e.GetTerm(), r.at.Index, r.at.Term))
 	}
 

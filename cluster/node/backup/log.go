@@ -42,7 +42,10 @@ func Log(args []string) int {
 	reach.Add(flags)
 
 	words, code := access.Arguments(flags, logUsage, args, func(words int) bool {
-		return words == 1 && *node == "" || words == 0 && *node != ""
+		if *node != "" {
+			return words == 0
+		}
+		return words == 1
 	})
 	if code >= 0 {
 		return code

@@ -87,8 +87,10 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 
 		hasLeader := slices.ContainsFunc(members, isLeaderUp)
 		f.chosen[number] = node
-		if len(shards) > 1 || f.pick != nil && !hasLeader {
-			if node.mayLag = !hasLeader; node.mayLag && f.pick == nil {
+		restoresWithoutLeader := f.pick != nil && !hasLeader
+		if len(shards) > 1 || restoresWithoutLeader {
+			node.mayLag = !hasLeader
+			if node.mayLag && f.pick == nil {
 				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
 			}
 			for _, n := range members {

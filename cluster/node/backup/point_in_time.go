@@ -21,7 +21,9 @@ func (m pointInTime) isEnd() bool { return m == pointInTime{} }
 
 // includes reports whether the log entry with this index and timestamp is at or before the point in time m.
 func (m pointInTime) includes(index uint64, unixMs int64) bool {
-	return (m.index == 0 || index <= m.index) && (m.unixMs == 0 || unixMs <= m.unixMs)
+	includesIndex := m.index == 0 || index <= m.index
+	includesTime := m.unixMs == 0 || unixMs <= m.unixMs
+	return includesIndex && includesTime
 }
 
 func (m pointInTime) String() string {

@@ -150,7 +150,8 @@ func (r *remote) Ask(ctx context.Context, command ...string) (v client.Value, er
 		}
 
 		r.close() // a late reply must not be taken for that of the next command
-		if ctx.Err() != nil || !r.known || errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > patience {
+		mayRetry := ctx.Err() == nil && r.known && !errors.Is(err, os.ErrDeadlineExceeded)
+		if !mayRetry || time.Since(began) > patience {
 			return v, err
 		}
 

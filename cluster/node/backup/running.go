@@ -83,7 +83,8 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 		exact.allowsPartial = false
 		// Any error recurs below, unless the cluster has the missing part.
 		p, err := exact.plan(ctx, to.backup)
-		if err == nil && !w.at.isEnd() && p.coversAllShards() && (w.cluster != "" || nodes.near.isOf(ctx, p.cluster)) {
+		isCovered := err == nil && !w.at.isEnd() && p.coversAllShards()
+		if isCovered && (w.cluster != "" || nodes.near.isOf(ctx, p.cluster)) {
 			return w.plan(ctx, to.backup)
 		}
 	}

@@ -180,8 +180,9 @@ func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Val
 		"aws_access_key_id and aws_secret_access_key")
 
 	hasSource := p["source_profile"] != "" || p["credential_source"] != ""
+	isSourceWithKeys := err == nil && len(sourceOf) > 0
 	switch {
-	case p["role_arn"] != "" && hasSource && (err != nil || len(sourceOf) == 0):
+	case p["role_arn"] != "" && hasSource && !isSourceWithKeys:
 		if slices.Contains(sourceOf, name) {
 			return v, fmt.Errorf("profile %s is its own source, and has no keys", name)
 		}

@@ -59,8 +59,9 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 
 		for _, u := range page.Uploads {
 			name, isBelow := strings.CutPrefix(u.Key, s.prefix)
-			_, isOurs := parseName(Stored{Name: name})
-			if !isBelow || !isOurs || strings.Contains(name, "/") || u.Initiated.After(since) {
+			_, hasBackupName := parseName(Stored{Name: name})
+			isOurs := isBelow && hasBackupName && !strings.Contains(name, "/")
+			if !isOurs || u.Initiated.After(since) {
 				continue
 			}
 
@@ -73,7 +74,8 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 			}
 		}
 
-		if !page.IsTruncated || page.NextKeyMarker == key && page.NextUploadIDMarker == id {
+		repeatsPage := page.NextKeyMarker == key && page.NextUploadIDMarker == id
+		if !page.IsTruncated || repeatsPage {
 			return nil
 		}
 		key, id = page.NextKeyMarker, page.NextUploadIDMarker

@@ -123,8 +123,9 @@ var transientCodes = []string{
 func isTransient(err error) bool {
 	if reply, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		status := reply.StatusCode
-		return status >= 500 && status != http.StatusNotImplemented || status == http.StatusRequestTimeout ||
-			status == http.StatusTooManyRequests || slices.Contains(transientCodes, reply.Code)
+		isServerFault := status >= 500 && status != http.StatusNotImplemented
+		invitesRetry := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+		return isServerFault || invitesRetry || slices.Contains(transientCodes, reply.Code)
 	}
 
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || errors.Is(err, http.ErrSchemeMismatch) {

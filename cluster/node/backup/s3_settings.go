@@ -163,13 +163,16 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 			continue
 		}
 		u, err := url.Parse(strings.TrimSpace(place[1]))
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		if err != nil || !isHTTPURL(u) {
 			return nil, fmt.Errorf("%s is not a URL such as https://HOST:PORT: %q", place[0], place[1])
 		}
 		return u, nil
 	}
 	return a.endpointAtAWS(service), nil
 }
+
+// isHTTPURL reports whether u has a host, and the scheme http or https.
+func isHTTPURL(u *url.URL) bool { return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https") }
 
 func (a *awsSettings) endpointAtAWS(service string) *url.URL {
 	host := service

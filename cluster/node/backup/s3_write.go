@@ -35,7 +35,8 @@ func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size i
 	file := &sized{from: from, size: size}
 	err := write(ctx, s.prefix+name, file)
 	// The file may be there already: by another backup, or by a try whose reply was lost.
-	if file.ended && (isRetained(err) || s3Code(err) == minio.NoSuchUpload) && s.has(ctx, s.prefix+name, file.got) {
+	mayExist := file.ended && (isRetained(err) || s3Code(err) == minio.NoSuchUpload)
+	if mayExist && s.has(ctx, s.prefix+name, file.got) {
 		err = nil
 	}
 
@@ -58,13 +59,17 @@ func (r *sized) fill(b []byte) ([]byte, error) {
 	n := 0
 	for n < len(b) && !r.ended {
 		more, err := r.from.Read(b[n:])
-		if n, r.ended = n+more, err == io.EOF; err != nil && !r.ended {
+		n += more
+		r.ended = err == io.EOF
+		if err != nil && !r.ended {
 			return nil, err
 		}
 	}
 
 	r.got += int64(n)
-	if r.size >= 0 && (r.got > r.size || r.ended && r.got < r.size) {
+	isTooLong := r.size >= 0 && r.got > r.size
+	isTooShort := r.size >= 0 && r.ended && r.got < r.size
+	if isTooLong || isTooShort {
 		return nil, fmt.Errorf("%d bytes have come, and the file has %d", r.got, r.size)
 	}
 	return b[:n], nil
