@@ -59,8 +59,9 @@ func newField(in Input, path string, isSortValue bool) *field {
 	}
 
 	isStored := isSortValue && (!d.JSON || in.Dialect < allMatchesDialect)
+	isNumeric := f.attribute != nil && f.attribute.Type == search.NumericField
 	switch {
-	case f.attribute != nil && f.attribute.Type == search.NumericField && (isStored || !d.JSON):
+	case isNumeric && (isStored || !d.JSON):
 		f.origin = storedNumber
 	case isStored:
 		f.origin = storedText

@@ -79,9 +79,11 @@ type Writer interface {
 func (p *Pipeline) StreamedTotal(total int64, rows, proto int) int64 {
 	skipped := 0
 	for _, s := range p.stages {
-		if s.grouping != nil || s.normalizes || s.sorting != nil && s.sorting.keys != nil {
+		sortsByKeys := s.sorting != nil && s.sorting.keys != nil
+		if s.grouping != nil || s.normalizes || sortsByKeys {
 			return total
-		} else if s.sorting != nil {
+		}
+		if s.sorting != nil {
 			skipped += s.sorting.offset
 		}
 	}

@@ -251,10 +251,13 @@ func (r *Run) Restore(state []byte) error {
 	r.readFailure(in)
 	r.collector.read(in)
 
-	if r.err == nil && (version != stateVersion || in.Failed || in.Left() > 0) {
+	if r.err != nil {
+		return r.err
+	}
+	if version != stateVersion || in.Failed || in.Left() > 0 {
 		return errors.New("The state of the aggregation from another shard is damaged or of an unknown version")
 	}
-	return r.err
+	return nil
 }
 
 // Finish runs the stages after the first one and returns the result of the aggregation. All rows must have been added.

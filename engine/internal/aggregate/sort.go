@@ -140,14 +140,24 @@ func (m *meter) compareValues(a, b *expression.Value) int {
 
 func (s *sorter) add(row *Row) {
 	size, length := s.offset+s.count, row.size()
-	if size == 0 || !s.hold(s.bound.offer(length, 2*size)) || s.last != nil && s.compare(row, s.last) > 0 {
+	if size == 0 || !s.hold(s.bound.offer(length, 2*size)) {
+		return
+	}
+	if s.isPastCutoff(row) {
 		return
 	}
 
 	s.spend(unitsPerStep + length/unitBytes)
-	if s.kept, s.isSorted = append(s.kept, row.clone()), false; len(s.kept) >= 2*size {
+	s.kept = append(s.kept, row.clone())
+	s.isSorted = false
+	if len(s.kept) >= 2*size {
 		s.trim()
 	}
+}
+
+// isPastCutoff reports whether row sorts after s.last, and therefore cannot be among the selected rows.
+func (s *sorter) isPastCutoff(row *Row) bool {
+	return s.last != nil && s.compare(row, s.last) > 0
 }
 
 func (s *sorter) trim() {

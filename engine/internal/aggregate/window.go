@@ -48,13 +48,19 @@ func (w *window) add(row *Row) {
 }
 
 func (w *window) addReference(ref *Row) {
-	if w.last != nil && w.compare(ref, w.last) > 0 || w.after != nil && w.compare(ref, w.after) <= 0 {
+	if w.isPastCutoff(ref) {
+		return
+	}
+	precedesWindow := w.after != nil && w.compare(ref, w.after) <= 0
+	if precedesWindow {
 		return
 	}
 
 	size := ref.size()
 	w.spend(unitsPerStep + size/unitBytes)
-	if w.kept, w.bytes = append(w.kept, ref.clone()), w.bytes+size; len(w.kept) >= 2*w.count || w.bytes > w.room {
+	w.kept = append(w.kept, ref.clone())
+	w.bytes += size
+	if len(w.kept) >= 2*w.count || w.bytes > w.room {
 		w.shrink(w.room * 2 / 3)
 	}
 }

@@ -64,10 +64,17 @@ func planLayer(capacity uint64, errorRate float64, flags uint64) (Layer, error) 
 // isValid reports whether the layer's parameters keep lookups within the bit array and within bounded time. Unlike
 // current versions of Redis, it accepts unused trailing bits, which early versions of the Redis module wrote.
 func (l *Layer) isValid() bool {
-	return l.ErrorRate > 0 && l.ErrorRate < 1 &&
-		l.Hashes >= 1 && l.Hashes <= hashesMax && float64(l.Hashes) == hashesFor(l.BitsPerItem) &&
-		l.Bytes <= BytesMax && l.Bits > 0 && l.Bits <= 8*l.Bytes && l.Log2Bits < 64 && 1<<l.Log2Bits <= l.Bits &&
-		l.Capacity <= countMax && l.Count <= countMax
+	isRateValid := l.ErrorRate > 0 && l.ErrorRate < 1
+	areHashesBounded := l.Hashes >= 1 && l.Hashes <= hashesMax
+	if !isRateValid || !areHashesBounded {
+		return false
+	}
+
+	hashesMatch := float64(l.Hashes) == hashesFor(l.BitsPerItem)
+	bitsFit := l.Bytes <= BytesMax && l.Bits > 0 && l.Bits <= 8*l.Bytes
+	log2BitsFit := l.Log2Bits < 64 && 1<<l.Log2Bits <= l.Bits
+	countsFit := l.Capacity <= countMax && l.Count <= countMax
+	return hashesMatch && bitsFit && log2BitsFit && countsFit
 }
 
 // layer is one fixed-size Bloom filter within a Filter: its parameters and its bit array.

@@ -203,7 +203,9 @@ func (r *Converter) short(e cborElement, bits uint64) float64 {
 	for digits := 5; digits >= 0; digits-- { // half way to a neighbour, the one whose last bit is 0 is taken
 		x := rounded(size, digits, 64)
 		low, high := (size+below)/2, (size+above)/2
-		if low < x && x < high || bits&1 == 0 && (x == low || x == high) {
+		isNearest := low < x && x < high
+		winsTie := bits&1 == 0 && (x == low || x == high)
+		if isNearest || winsTie {
 			near = math.Copysign(x, f)
 		}
 	}

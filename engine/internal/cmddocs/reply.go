@@ -117,8 +117,10 @@ type Pair struct {
 // ReplyPairs replies with pairs as a map. Pairs whose value is nil, "" or an empty []string are omitted.
 func ReplyPairs(r replies.Reply, pairs ...Pair) {
 	pairs = slices.DeleteFunc(pairs, func(p Pair) bool {
-		names, isNames := p.Value.([]string)
-		return p.Value == "" || p.Value == nil || isNames && len(names) == 0
+		if names, isNames := p.Value.([]string); isNames {
+			return len(names) == 0
+		}
+		return p.Value == "" || p.Value == nil
 	})
 
 	r.Map(len(pairs))

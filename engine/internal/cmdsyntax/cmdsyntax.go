@@ -70,7 +70,12 @@ func (r *syntaxReader) repeated() int {
 	}
 
 	n := slices.Index(r.words[r.at:], "...") - 1
-	if r.words[r.at] != "[" || n < 1 || n > r.at || !slices.Equal(r.words[r.at-n:r.at], r.words[r.at+1:r.at+1+n]) {
+	if r.words[r.at] != "[" || n < 1 || n > r.at {
+		return 0
+	}
+	preceding := r.words[r.at-n : r.at]
+	bracketed := r.words[r.at+1 : r.at+1+n]
+	if !slices.Equal(preceding, bracketed) {
 		return 0
 	}
 

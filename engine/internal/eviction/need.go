@@ -90,7 +90,10 @@ func (n *Need) Deletes(keys [][]byte, taken int) {
 // be a loop that would fill any room.
 func (n *Need) EndScript(freed int, hasEnded bool) {
 	n.undone += max(freed, 0)
-	n.isPartial = n.isPartial || (!hasEnded || n.repeats) && n.total(0) <= 2*n.undone
+	mayNeedMore := !hasEnded || n.repeats
+	if !n.isPartial && mayNeedMore {
+		n.isPartial = n.total(0) <= 2*n.undone
+	}
 }
 
 func (n *Need) total(taken int) int { return max(n.peak, taken+n.undone+n.sum+n.lacking) }
@@ -140,7 +143,8 @@ func (n *Need) Plan(m Memory, taken int, hasEvicted bool) (evictTo, retryAt int,
 
 	kept := n.keyBytes - min(n.newBytes, taken+n.undone) // The operation's own results are part of its need.
 	fits := m.fixed()+need <= m.Limit && m.fixed()+kept <= evictTo
-	return evictTo, evictTo + margin/2, fits && (!n.isPartial || evictTo >= m.Limit || hasEvicted)
+	mayWait := !n.isPartial || evictTo >= m.Limit || hasEvicted
+	return evictTo, evictTo + margin/2, fits && mayWait
 }
 
 // Exceeds reports whether the need so far is above the limit, so that further measuring is useless.

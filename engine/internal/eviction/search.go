@@ -23,7 +23,10 @@ func (s *Search) FindsKey(data Keys, p Policy, random func() *rand.Rand) bool {
 	hasKeys := false
 	for db := range data.Databases() {
 		space, keys, spared := data.Permitted(db, p)
-		if keys > spared || keys > 0 && db == s.db && s.lastKeyCanGo(data, space, p) {
+		if keys > spared {
+			return true
+		}
+		if keys > 0 && db == s.db && s.lastKeyCanGo(data, space, p) {
 			return true
 		}
 		hasKeys = hasKeys || keys > 0

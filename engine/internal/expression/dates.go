@@ -277,7 +277,9 @@ func (r *timeReader) readConversion(letter byte) (ok bool) {
 	case 'H', 'k', 'I', 'l':
 		r.isHalfDay = letter == 'I' || letter == 'l'
 		r.hour, ok = r.digits(2, 0, 23)
-		ok = ok && (!r.isHalfDay || r.hour >= 1 && r.hour <= 12)
+		if ok && r.isHalfDay {
+			ok = r.hour >= 1 && r.hour <= 12
+		}
 	case 'p':
 		n, ok = r.name([]string{"AM", "PM"})
 		r.isPM = n == 1
@@ -309,8 +311,14 @@ func (r *timeReader) readConversion(letter byte) (ok bool) {
 // digits reads a number of at most count digits.
 func (r *timeReader) digits(count int, least, most int64) (n int64, ok bool) {
 	r.text = bytes.TrimLeft(r.text, whiteSpace)
-	for ; count > 0 && len(r.text) > 0 && r.text[0]-'0' <= 9 && 10*n <= most; count-- {
-		n, r.text, ok = 10*n+int64(r.text[0]-'0'), r.text[1:], true
+	for ; count > 0 && len(r.text) > 0; count-- {
+		digit := r.text[0] - '0' // A byte below '0' wraps around to more than 9.
+		if digit > 9 || 10*n > most {
+			break
+		}
+		n = 10*n + int64(digit)
+		r.text = r.text[1:]
+		ok = true
 	}
 	return n, ok && n >= least && n <= most
 }

@@ -153,7 +153,8 @@ func (p *parser) parseOperand() *Node {
 	start := p.at
 	for p.at < len(p.text) {
 		b := p.text[p.at]
-		isSign := (b == '-' || b == '+') && (p.at == start || p.text[p.at-1]|0x20 == 'e')
+		allowsSign := p.at == start || p.text[p.at-1]|0x20 == 'e' // A sign may begin a number or its exponent.
+		isSign := allowsSign && (b == '-' || b == '+')
 		if !isSign && !isNameByte(b) && b != '.' {
 			break
 		}
@@ -177,7 +178,9 @@ func (p *parser) parseOperand() *Node {
 }
 
 func isNameByte(b byte) bool {
-	return b == '_' || '0' <= b && b <= '9' || 'a' <= b|0x20 && b|0x20 <= 'z'
+	isDigit := '0' <= b && b <= '9'
+	isLetter := 'a' <= b|0x20 && b|0x20 <= 'z'
+	return b == '_' || isDigit || isLetter
 }
 
 // takeWhile consumes and returns bytes for as long as belongs accepts them. A backslash escapes punctuation or a

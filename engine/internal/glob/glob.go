@@ -176,11 +176,12 @@ func EndsWithStar(pattern string) (is bool) {
 	inClass := false
 	for i := 0; i < len(pattern); i++ {
 		is = pattern[i] == '*' && !inClass
+		beginsRange := i+2 < len(pattern) && pattern[i+1] == '-' && pattern[i] != ']'
 		switch {
 		case pattern[i] == '\\':
 			i++
-		case inClass && i+2 < len(pattern) && pattern[i+1] == '-' && pattern[i] != ']':
-			i += 2 // a range, which may end with a bracket
+		case inClass && beginsRange:
+			i += 2 // A range may end with a bracket.
 		case pattern[i] == '[' || pattern[i] == ']':
 			inClass = pattern[i] == '['
 		}

@@ -131,7 +131,8 @@ func Check(p []byte) bool {
 	}
 
 	width, n := binary.LittleEndian.Uint32(p), uint64(binary.LittleEndian.Uint32(p[4:]))
-	if width != 2 && width != 4 && width != 8 || uint64(len(p)) != head+n*uint64(width) {
+	isKnownWidth := width == 2 || width == 4 || width == 8
+	if !isKnownWidth || uint64(len(p)) != head+n*uint64(width) {
 		return false
 	}
 

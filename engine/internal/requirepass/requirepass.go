@@ -88,11 +88,16 @@ func (h *History) Accepts(p Proposal, current []string, isSet bool) bool {
 	case IfUnset:
 		return !isSet && p.Hash != ""
 	case IfNew:
-		return !slices.Contains(current, p.Hash) && !slices.ContainsFunc(h.former, func(f former) bool {
-			return f.hash == p.Hash && (f.until > p.Since || f.revoked && f.hash != "")
-		})
+		isStale := func(f former) bool {
+			lagsBehind := f.until > p.Since
+			isRevoked := f.revoked && f.hash != ""
+			return f.hash == p.Hash && (lagsBehind || isRevoked)
+		}
+		return !slices.Contains(current, p.Hash) && !slices.ContainsFunc(h.former, isStale)
 	}
-	return !slices.Equal(current, []string{p.Hash}) || p.Hash != "" && h.Source != p.Node
+
+	changesSource := p.Hash != "" && h.Source != p.Node
+	return !slices.Equal(current, []string{p.Hash}) || changesSource
 }
 
 // Record notes that a revision of the users has changed the passwords from before to after. source is the node whose

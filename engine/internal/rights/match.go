@@ -46,14 +46,19 @@ func isWord(arg []byte, word string) bool {
 // subscription pattern, which must literally equal one of the selector's patterns unless all channels are allowed.
 func AllowsChannel(s *Selector, channel []byte, isPattern bool) bool {
 	return s.AllChannels || slices.ContainsFunc(s.Channels, func(p string) bool {
-		return isPattern && p == string(channel) || !isPattern && glob.Match([]byte(p), channel)
+		if isPattern {
+			return p == string(channel)
+		}
+		return glob.Match([]byte(p), channel)
 	})
 }
 
 // AllowsKey reports whether one of the selector's patterns allows a key. The caller must test AllKeys first.
 func AllowsKey(s *Selector, key []byte, read, write bool) bool {
 	return slices.ContainsFunc(s.Keys, func(k Key) bool {
-		return (k.Read || !read) && (k.Write || !write) && glob.Match([]byte(k.Pattern), key)
+		coversRead := k.Read || !read
+		coversWrite := k.Write || !write
+		return coversRead && coversWrite && glob.Match([]byte(k.Pattern), key)
 	})
 }
 
@@ -61,8 +66,8 @@ func AllowsKey(s *Selector, key []byte, read, write bool) bool {
 // with prefix. That holds if one of its key patterns ends with a wildcard "*" and matches prefix.
 func AllowsPrefix(s *Selector, prefix string, write bool) bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(k Key) bool {
-		return k.Read && (k.Write || !write) && glob.EndsWithStar(k.Pattern) &&
-			glob.Match([]byte(k.Pattern), []byte(prefix))
+		coversAccess := k.Read && (k.Write || !write)
+		return coversAccess && glob.EndsWithStar(k.Pattern) && glob.Match([]byte(k.Pattern), []byte(prefix))
 	})
 }
 
