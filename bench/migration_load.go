@@ -124,7 +124,8 @@ func (w *migrationWriter) run(ctx context.Context) {
 			w.load.paused.RLock()
 			servers := *w.load.servers.Load()
 			want := servers[(w.id+try)%len(servers)]
-			if conn == nil || want != addr && try > 0 || len(servers) == 1 && want != addr {
+			maySwitch := try > 0 || len(servers) == 1
+			if conn == nil || maySwitch && want != addr {
 				if conn != nil {
 					conn.Close()
 				}

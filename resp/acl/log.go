@@ -31,10 +31,13 @@ func (l *Log) Add(d Denial, nowMs int64, most int) {
 		l.counts = map[string]uint64{}
 	}
 	l.counts[d.Reason]++
+
 	d.Object = d.Object[:min(len(d.Object), objectMax)]
 	d.Count, d.CreatedMs, d.UpdatedMs = 1, nowMs, nowMs
 	i := slices.IndexFunc(l.entries, func(e Denial) bool {
-		return e.Reason == d.Reason && e.Context == d.Context && e.Object == d.Object && e.User == d.User && nowMs-e.CreatedMs < mergeMs
+		isSame := e.Reason == d.Reason && e.Context == d.Context && e.Object == d.Object && e.User == d.User
+		isRecent := nowMs-e.CreatedMs < mergeMs
+		return isSame && isRecent
 	})
 	switch {
 	case i >= 0:

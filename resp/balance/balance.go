@@ -207,7 +207,16 @@ func (s *state) uneven() (sum int64) {
 
 func (s *state) mayMove(db, to int) bool {
 	from := s.at[db]
-	return !s.dbs[db].Fixed && from != to && !s.shards[to].Leaves && s.shards[to].Voters >= s.shards[from].Voters && s.dbs[db].Load > 0
+	if s.dbs[db].Fixed || from == to {
+		return false
+	}
+	return s.accepts(to, from) && s.dbs[db].Load > 0
+}
+
+// accepts reports whether the shard to may take databases of the shard from. The receiving shard must stay in the
+// cluster, and must have at least as many voters.
+func (s *state) accepts(to, from int) bool {
+	return !s.shards[to].Leaves && s.shards[to].Voters >= s.shards[from].Voters
 }
 
 // drain moves the databases off the shards that are being emptied, largest first. Each database goes to the least
@@ -219,8 +228,8 @@ func (s *state) drain() {
 		}
 
 		best := -1
-		for to, shard := range s.shards {
-			if !shard.Leaves && shard.Voters >= s.shards[from].Voters && (best < 0 || s.loads[to] < s.loads[best]) {
+		for to := range s.shards {
+			if s.accepts(to, from) && (best < 0 || s.loads[to] < s.loads[best]) {
 				best = to
 			}
 		}

@@ -66,6 +66,10 @@ func shortCommand(exe string) string {
 func isGoRun(exe string) bool {
 	info, ok := debug.ReadBuildInfo()
 	module, err := os.ReadFile("go.mod")
-	return ok && err == nil && strings.Contains(exe, "go-build") &&
-		strings.HasPrefix(string(module), "module "+info.Main.Path+"\n")
+	if !ok || err != nil {
+		return false
+	}
+
+	isBuiltByGoRun := strings.Contains(exe, "go-build")
+	return isBuiltByGoRun && strings.HasPrefix(string(module), "module "+info.Main.Path+"\n")
 }

@@ -38,7 +38,10 @@ func Command(args []string) int {
 		return code
 	}
 
-	if *nodes < 1 || *nodes > 9 || *shards < 1 || *nodes%*shards != 0 || *port < 1 || *port+*nodes > 55535 {
+	isValidSize := *nodes >= 1 && *nodes <= 9
+	dividesEvenly := *shards >= 1 && *nodes%*shards == 0
+	portsFit := *port >= 1 && *port+*nodes <= 55535
+	if !isValidSize || !dividesEvenly || !portsFit {
 		fmt.Fprintln(os.Stderr, "foxtail demo: --nodes must be 1 to 9 and a multiple of --shards, "+
 			"and every port + 10000 must be at most 65535")
 		return access.ExitUsage

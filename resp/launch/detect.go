@@ -155,8 +155,7 @@ func (p *process) container() Launch {
 // systemd started the process directly, because terminals and cron jobs also run inside services and inherit their
 // variables.
 func (p *process) unit() (name string, ofUser bool) {
-	started := cmp.Or(p.getenv("SYSTEMD_EXEC_PID"), "unknown") // systemd sets this only since version 248
-	if started != strconv.Itoa(p.pid) && (started != "unknown" || p.ppid != 1 || p.getenv("INVOCATION_ID") == "") {
+	if !p.isStartedBySystemd() {
 		return "", false
 	}
 
@@ -167,6 +166,15 @@ func (p *process) unit() (name string, ofUser bool) {
 		}
 	}
 	return "", false
+}
+
+// isStartedBySystemd reports whether systemd has started this process directly.
+func (p *process) isStartedBySystemd() bool {
+	started := cmp.Or(p.getenv("SYSTEMD_EXEC_PID"), "unknown") // systemd sets this only since version 248
+	if started != "unknown" {
+		return started == strconv.Itoa(p.pid)
+	}
+	return p.ppid == 1 && p.getenv("INVOCATION_ID") != ""
 }
 
 // directives returns the FOXTAIL_* environment variables as shell assignments, with placeholders for secrets.
@@ -208,7 +216,8 @@ func withoutSecrets(args []string) (words []string) {
 	for len(args) > 0 {
 		m := flagName.FindStringSubmatch(args[0])
 		n := 1
-		if m != nil && m[2] == "" && isSecret(m[1]) && len(args) > 1 {
+		expectsSecret := m != nil && m[2] == "" && isSecret(m[1])
+		if expectsSecret && len(args) > 1 {
 			n++ // a password may look like a flag
 		}
 		for n < len(args) && !strings.HasPrefix(args[n], "--") {

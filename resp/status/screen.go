@@ -162,7 +162,10 @@ func (t terminal) nodes(nodes []health.Node) string {
 	lines := make([]strings.Builder, len(nodes)+1)
 	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int("leader_priority") > 0 })
 	for i, c := range columns {
-		if c.head == headShard && nodes[0].Fields["shard"] == "" || c.head == headPriority && !hasPriority {
+		if c.head == headShard && nodes[0].Fields["shard"] == "" {
+			continue
+		}
+		if c.head == headPriority && !hasPriority {
 			continue
 		}
 

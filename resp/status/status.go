@@ -82,7 +82,8 @@ func Command(args []string) int {
 
 func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	isCharDevice := err == nil && info.Mode()&os.ModeCharDevice != 0
+	return isCharDevice && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
 // asker queries one node for the status of the cluster.

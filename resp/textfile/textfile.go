@@ -33,13 +33,17 @@ func Lines(data []byte) ([]string, error) {
 
 func decode(data []byte) (string, error) {
 	begins := func(mark string) bool { return bytes.HasPrefix(data, []byte(mark)) }
+	// Without a byte order mark, the zero high bytes of the first two characters reveal UTF-16.
+	looksLittleEndian := len(data) >= 4 && data[0] != 0 && data[1] == 0 && data[3] == 0
+	looksBigEndian := len(data) >= 4 && data[0] == 0 && data[1] != 0 && data[2] == 0
+
 	var order binary.ByteOrder
 	switch {
 	case begins("\xff\xfe\x00\x00"), begins("\x00\x00\xfe\xff"):
 		return "", errors.New("the file is encoded in UTF-32: save it as UTF-8")
-	case begins("\xff\xfe"), len(data) >= 4 && data[0] != 0 && data[1] == 0 && data[3] == 0:
+	case begins("\xff\xfe"), looksLittleEndian:
 		order = binary.LittleEndian
-	case begins("\xfe\xff"), len(data) >= 4 && data[0] == 0 && data[1] != 0 && data[2] == 0:
+	case begins("\xfe\xff"), looksBigEndian:
 		order = binary.BigEndian
 	default:
 		return string(data), nil
@@ -53,7 +57,9 @@ func decode(data []byte) (string, error) {
 
 	// Detect a UTF-8 line that was appended to a UTF-16 file. Such a line makes the length odd, or leaves its newline
 	// byte inside the last code unit.
-	if last := units[len(units)-1]; len(data)%2 != 0 || last > 0xff && (last>>8 == '\n' || last&0xff == '\n') {
+	last := units[len(units)-1]
+	hasStrayNewline := last > 0xff && (last>>8 == '\n' || last&0xff == '\n')
+	if len(data)%2 != 0 || hasStrayNewline {
 		return "", errors.New("the file begins in the encoding UTF-16, and ends in another one: save it as UTF-8")
 	}
 	return text, nil

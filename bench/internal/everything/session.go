@@ -140,7 +140,9 @@ func (s *session) run(count int) (sum cost, err error) {
 				sum.wall += time.Since(began)
 			}
 
-			if i == 1 && s.before == "" || i == 3 && s.after == "" {
+			isEmptyPreparation := i == 1 && s.before == ""
+			isEmptyCleanup := i == 3 && s.after == ""
+			if isEmptyPreparation || isEmptyCleanup {
 				cpu[i] = cpu[i-1]
 			} else if cpu[i], err = s.server.SettledCPU(); err != nil {
 				return sum, err
