@@ -36,11 +36,19 @@ func describe(e expr) string {
 	case *eParen:
 		return describe(e.e)
 	case *eBin: // of "and" and "or" with a constant on the left, Lua may compile only the right side
-		if k, ok := e.l.(*eConst); ok && (e.op == tAnd && truthy(k.v) || e.op == tOr && !truthy(k.v)) {
+		if k, ok := e.l.(*eConst); ok && yieldsRightOperand(e.op, k.v) {
 			return describe(e.r)
 		}
 	}
 	return ""
+}
+
+// yieldsRightOperand reports whether op is an "and" or an "or" that does not short-circuit on the given left operand.
+func yieldsRightOperand(op token, left Value) bool {
+	if truthy(left) {
+		return op == tAnd
+	}
+	return op == tOr
 }
 
 func shortName(e expr) string {
