@@ -157,7 +157,8 @@ func checkPorts(cfg *config.Config) error {
 	names := []string{"port", "tls-port", "cluster-client-port", "sentinel-port", "rest-port"}
 	overlapsBind := func(web config.Bind) bool {
 		return slices.ContainsFunc(cfg.Binds(), func(b config.Bind) bool {
-			return b.Network == web.Network && (b.Host == web.Host || b.Host == "" || web.Host == "")
+			hostsOverlap := b.Host == web.Host || b.Host == "" || web.Host == ""
+			return b.Network == web.Network && hostsOverlap
 		})
 	}
 	if slices.ContainsFunc(cfg.HTTPBinds(), overlapsBind) {

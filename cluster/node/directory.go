@@ -136,8 +136,8 @@ func explain(err error) error {
 // repair, or if the directive join has led to another cluster.
 func MustRestart(err error) bool {
 	var diverged *cluster.DivergedError
-	return errors.As(err, &diverged) && diverged.Replaced || errors.Is(err, errRestart) ||
-		errors.Is(err, cluster.ErrJoinConflict)
+	isOverwritten := errors.As(err, &diverged) && diverged.Replaced
+	return isOverwritten || errors.Is(err, errRestart) || errors.Is(err, cluster.ErrJoinConflict)
 }
 
 // Refill renames the files of a corrupted data directory to *.damaged. The next call of Serve then joins the cluster

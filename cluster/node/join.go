@@ -83,8 +83,12 @@ func explainRefusedLogin(q cluster.Question, user string, err error) error {
 // client protocol. Only the initial identity request (Who) gets this hint, because later requests go to nodes that
 // have already answered.
 func explainHangUp(q cluster.Question, err error) error {
-	if q != cluster.Who ||
-		!errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, client.ErrReply) {
+	if q != cluster.Who {
+		return err
+	}
+
+	hasHungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	if !hasHungUp && !errors.Is(err, client.ErrReply) {
 		return err
 	}
 	return fmt.Errorf("%w (join needs the client port of a node, not its cluster-port, and matching TLS settings)", err)
@@ -152,7 +156,9 @@ func readSizeFile(path string) (int64, error) {
 	}
 
 	size, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil || len(text) == limit || size < 0 || size > ordinal.MaxSize {
+	mayBeCutOff := len(text) == limit
+	isInRange := size >= 0 && size <= ordinal.MaxSize
+	if err != nil || mayBeCutOff || !isInRange {
 		return 0, fmt.Errorf("%s must contain one number from 0 to %d", path, ordinal.MaxSize)
 	}
 	return size, nil

@@ -150,10 +150,12 @@ func (m *machine) decided(v engine.Verdict) {
 		m.asked.limit = engine.TimeLimit{}
 	}
 
+	m.isLong = false
+
 	k := &m.kill
 	isWhole := m.asked.work.Query == 0
-	m.isLong = false
-	if !k.isOpen || !k.proposed || !isWhole && v != engine.Kill && v != engine.KillRest {
+	decidesWhole := isWhole || v == engine.Kill || v == engine.KillRest
+	if !k.isOpen || !k.proposed || !decidesWhole {
 		return
 	}
 
@@ -194,8 +196,8 @@ func liveHeap() uint64 {
 // verdictTurn is the task that proposes to keep or kill long scripts and commands. It runs in every iteration of the
 // event loop while such work is undecided or a SCRIPT KILL request is pending.
 func (m *machine) verdictTurn(now time.Duration) turn.Wake {
-	if k := &m.kill; k.entry != 0 && (!m.isBehind() || !k.isOpen && k.entry != m.engine.Begun()) {
-		*k = killRequest{}
+	if m.kill.entry != 0 && m.isKillObsolete() {
+		m.kill = killRequest{}
 	}
 	if !m.isLong && m.kill.entry == 0 {
 		return turn.Idle()
@@ -208,6 +210,15 @@ func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 	return turn.Each(turn.Never)
 }
 
+// isKillObsolete reports whether the SCRIPT KILL request has nothing left to end: the node has caught up, or the
+// request has been served and another entry has begun.
+func (m *machine) isKillObsolete() bool {
+	if !m.isBehind() {
+		return true
+	}
+	return !m.kill.isOpen && m.kill.entry != m.engine.Begun()
+}
+
 // killRestLevel is the first feature level with the verdict engine.KillRest.
 const killRestLevel = 5
 
@@ -216,16 +227,19 @@ const killRestLevel = 5
 func (m *machine) proposeKill(now time.Duration) {
 	k := &m.kill
 	work := m.asked.work.Whole()
+	needsProposal := k.isOpen && !k.proposed
+	awaitsVerdict := k.isOpen && k.proposed
+	isRestDue := k.wantsRest && !k.restProposed && now >= k.at+killGrace
+
 	switch {
 	case k.entry == 0:
-	case k.isOpen && !k.proposed && m.isLong && m.known.Of(work) == engine.Undecided:
+	case needsProposal && m.isLong && m.known.Of(work) == engine.Undecided:
 		k.proposed = true
 		if k.entry != work.Entry {
 			k.entry, k.at = work.Entry, now
 		}
 		m.proposeVerdict(work, engine.Kill, now, func() { k.proposed = false })
-	case k.wantsRest && !k.restProposed && now >= k.at+killGrace && !(k.isOpen && k.proposed) &&
-		k.entry == m.engine.Begun() && m.engine.Level() >= killRestLevel:
+	case isRestDue && !awaitsVerdict && k.entry == m.engine.Begun() && m.engine.Level() >= killRestLevel:
 		k.restProposed = true
 		m.proposeVerdict(engine.RestOf(k.entry), engine.KillRest, now, func() { k.restProposed = false })
 	}
@@ -235,7 +249,8 @@ func (m *machine) proposeKill(now time.Duration) {
 // exceeded its memory or time limit. It does nothing on a follower.
 func (m *machine) proposeAsLeader(now time.Duration) {
 	q := &m.asked
-	if !m.isLong || q.proposed || m.kill.isOpen || m.known.Of(q.work) != engine.Undecided {
+	isVerdictUnderWay := q.proposed || m.kill.isOpen
+	if !m.isLong || isVerdictUnderWay || m.known.Of(q.work) != engine.Undecided {
 		return
 	}
 	if _, leads := m.core.node.Leads(m.core.node.DataGroup()); !leads {

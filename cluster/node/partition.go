@@ -37,8 +37,9 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	e := d.machine.engine
 	node := d.node
 	wanted, divided := node.Places().Cut()
+	needsStep := wanted && !divided && !d.underWay
 	switch {
-	case !wanted || divided || d.underWay || node.Places().ShardOf(0) != node.DataGroup() || !leadsAmongShards(node):
+	case !needsStep || node.Places().ShardOf(0) != node.DataGroup() || !leadsAmongShards(node):
 		return turn.Idle()
 	case now < d.nextAt:
 		return turn.At(d.nextAt)

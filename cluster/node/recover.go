@@ -67,7 +67,14 @@ func Recover(args []string) int {
 		return nil
 	})
 	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool {
-		return words == 1 && (before == 0 || !*isCopy) && !(*resets && (*isCopy || before != 0))
+		drops := before != 0
+		if *resets && (*isCopy || drops) {
+			return false
+		}
+		if *isCopy && drops {
+			return false
+		}
+		return words == 1
 	})
 	if code >= 0 {
 		return code

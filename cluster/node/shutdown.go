@@ -108,8 +108,17 @@ func (c *Core) BeginShutdown() {
 // ShutdownDone reports whether a graceful shutdown has finished: leadership is transferred, and the clients are gone.
 // It does not wait for clients while a long script keeps the server busy.
 func (c *Core) ShutdownDone() bool {
-	return c.leaving && (c.node == nil || c.node.LeadershipTransferred() &&
-		(c.server.IsBusy() || c.server.Clients() == 0 && !c.server.OwesReceipts() && c.node.Idle()))
+	switch {
+	case !c.leaving:
+		return false
+	case c.node == nil:
+		return true
+	case !c.node.LeadershipTransferred():
+		return false
+	case c.server.IsBusy():
+		return true
+	}
+	return c.server.Clients() == 0 && !c.server.OwesReceipts() && c.node.Idle()
 }
 
 // leave is the task that closes the client sessions during a shutdown, as soon as leadership has passed to another

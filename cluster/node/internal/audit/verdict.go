@@ -41,7 +41,10 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 
 			// The asked node may withhold its verdict because of a silent shard, but must report any other failure.
 			isUnknown := member.Asked && slices.Contains(s.report.Unknown, member.ID) && hasSilentShard
-			if o.isInconclusive(a) || isUnknown && (a.isServed() || isSilentShard(s.members, a.shard)) {
+			if o.isInconclusive(a) {
+				continue
+			}
+			if isUnknown && (a.isServed() || isSilentShard(s.members, a.shard)) {
 				continue
 			}
 			if err := checkAccess(&s.report, member, a); err != nil {
@@ -96,6 +99,7 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 	// A node that is starting, stopping or removed counts like a stopped node, unless the status was requested there.
 	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Stopping, health.Removed},
 		health.Cause(member.Fields["serving_reads"]))
+	countsAsStopped := isAbsent && !member.Asked
 	switch {
 	case !isMentioned:
 		return errors.New("says nothing about reads and writes")
@@ -103,7 +107,7 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		return fmt.Errorf("the result of GET is %v", a.get)
 	case writesFail == a.set.succeeded():
 		return fmt.Errorf("the result of SET is %v", a.set)
-	case !a.isServed() && r.Level != health.Failure && (member.Asked || !isAbsent):
+	case !a.isServed() && r.Level != health.Failure && !countsAsStopped:
 		return fmt.Errorf("the level is %v although requests fail", r.Level)
 	}
 	return nil

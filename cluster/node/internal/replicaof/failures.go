@@ -40,7 +40,8 @@ func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.So
 	isOther := now.Move != f.at.Move || now.Host != f.at.Host || now.Port != f.at.Port
 	hasData := l.Status == "sync" || l.Status == "connected"
 	advances := l.Status == "connected" && (now.Offset != f.at.Offset || now.Began != f.at.Began)
-	if isOther || hasData && !f.hadData || advances {
+	getsFurther := hasData && !f.hadData
+	if isOther || getsFurther || advances {
 		*f = linkFailures{}
 	}
 

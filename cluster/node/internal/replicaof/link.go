@@ -325,9 +325,7 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 	}
 
 	var s *stretch
-	// An entry that is being retried must not grow, because its first proposal may still be applied.
-	if n := len(l.waiting); n > 0 && l.waiting[n-1].encode == nil && !l.waiting[n-1].again &&
-		l.waiting[n-1].Size() < l.stretchMax {
+	if n := len(l.waiting); n > 0 && l.mayExtend(l.waiting[n-1]) {
 		s = l.waiting[n-1]
 	} else {
 		s = &stretch{link: l, before: from}
@@ -346,6 +344,13 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 	s.db = db
 	s.wantsAck = s.wantsAck || wantsAck
 	return nil
+}
+
+// mayExtend reports whether more commands may be added to the waiting entry s. An entry that is being retried must not
+// grow, because its first proposal may still be applied.
+func (l *sourceLink) mayExtend(s *stretch) bool {
+	isControlStep := s.encode != nil
+	return !isControlStep && !s.again && s.Size() < l.stretchMax
 }
 
 // waitApplied blocks until at most the given number of bytes from the replication source remain unapplied, or until

@@ -114,14 +114,17 @@ func (s *stretch) Applied(index uint64) {
 	l.largeInFlight = false
 
 	isCurrent := f.Began == l.began && f.Fault == ""
-	worked := isCurrent && (f.Offset == s.after || s.again && f.Offset > s.after)
+	wasAppliedBefore := s.again && f.Offset > s.after
+	worked := isCurrent && (f.Offset == s.after || wasAppliedBefore)
 	if s.worked != nil {
 		worked = s.worked(f, index)
 	}
 
+	hasOthersPending := l.inFlight > 0 || len(l.failed) > 0
+	isOvertaken := s.encode == nil && f.Offset > s.before
 	switch {
 	case worked:
-	case isCurrent && (l.inFlight > 0 || len(l.failed) > 0) && (s.encode != nil || f.Offset <= s.before):
+	case isCurrent && hasOthersPending && !isOvertaken:
 		l.keep(s) // an entry before it has failed, or will
 		return
 	default:
@@ -155,8 +158,15 @@ func (l *sourceLink) canPropose() bool {
 	}
 
 	size := l.waiting[0].Size()
-	return l.inFlight == 0 || size <= 2*stretchMax &&
-		(l.inFlight < stretchesMax || size >= l.stretchMax && l.inFlight < fullStretchMax)
+	isLarge := size > 2*stretchMax
+	switch {
+	case isLarge:
+		return l.inFlight == 0
+	case size >= l.stretchMax:
+		return l.inFlight < fullStretchMax
+	default:
+		return l.inFlight < stretchesMax
+	}
 }
 
 // MoveInFlight returns how many of the proposals that cluster.Node.InFlight counts belong to a database move. They must

@@ -147,7 +147,9 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 	}
 	f.ending = state.Ending
 
-	if state.Began == 0 || state.Fault != "" || f.link != nil && f.link.began != state.Began {
+	isStopped := state.Began == 0 || state.Fault != ""
+	isLinkStale := f.link != nil && f.link.began != state.Began
+	if isStopped || isLinkStale {
 		f.drop()
 	}
 	if state.Move == 0 {
@@ -156,7 +158,7 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 		f.failures.noteFault(state)
 	}
 
-	if state.Began == 0 || state.Fault != "" {
+	if isStopped {
 		f.retryAt = 0
 		f.pause = 0
 		return wake
@@ -169,8 +171,9 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 
 	if f.link == nil {
 		_, leads := f.Node.Leads(f.Node.DataGroup())
+		copiesFromPrimary := state.Copying && state.Move == 0
 		switch {
-		case !leads && state.Copying && state.Move == 0 && !state.Ending:
+		case !leads && copiesFromPrimary && !state.Ending:
 			// If this node is elected, another node may still be running the full synchronization. Wait long enough
 			// for that node to announce itself, so that the synchronization is not restarted.
 			f.retryAt = now + 2*sourceTell
@@ -225,7 +228,10 @@ func (f *Replicator) IsDue() bool {
 		return false
 	}
 	state := f.Machine.State().Followed()
-	return state.Began != f.began || state.Ending != f.ending || f.link != nil && f.link.canPropose()
+	if state.Began != f.began || state.Ending != f.ending {
+		return true
+	}
+	return f.link != nil && f.link.canPropose()
 }
 
 // reportFault logs the error that has stopped replication from Redis, unless it has just logged the same error.

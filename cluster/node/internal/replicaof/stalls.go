@@ -127,8 +127,10 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 		streamed = now - w.stageAt
 	}
 
+	keepsFailing := w.failures >= stallFailures && now-w.firstAt >= stallAge
+	hasRecovered := w.stage > w.failedIn || streamed >= stallRecovered
 	switch silence := now - w.progressAt; {
-	case w.failures >= stallFailures && now-w.firstAt >= stallAge && w.stage <= w.failedIn && streamed < stallRecovered:
+	case keepsFailing && !hasRecovered:
 		return resp.StuckCopy{Reason: w.reason, For: now - w.firstAt, Failures: w.failures}
 	case w.stage == stageWaiting, w.stage == stageStreaming && w.job.move == 0: // a primary may be idle
 	case silence >= stallSilence:
