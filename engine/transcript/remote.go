@@ -206,7 +206,8 @@ func (b *Remote) stillWaiting() map[string]int {
 }
 
 func (b *Remote) noteDB(c *remoteConn, args [][]byte, v Value) {
-	if len(args) == 2 && bytes.EqualFold(args[0], []byte("SELECT")) && v.Kind == Status && string(v.Str) == "OK" {
+	isSelect := len(args) == 2 && bytes.EqualFold(args[0], []byte("SELECT"))
+	if isSelect && v.Kind == Status && string(v.Str) == "OK" {
 		c.db = args[1]
 	}
 }

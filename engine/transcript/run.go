@@ -78,7 +78,9 @@ func (f *File) Run(b Backend, opt Options) (Report, error) {
 
 	for i := range f.Steps {
 		s := &f.Steps[i]
-		if opt.Redis && s.NoRedis != "" || opt.Bare && s.Server != "" {
+		isSkippedOnRedis := opt.Redis && s.NoRedis != ""
+		lacksServer := opt.Bare && s.Server != ""
+		if isSkippedOnRedis || lacksServer {
 			r.report.Skipped++
 			continue
 		}
@@ -153,11 +155,14 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 	}
 
 	ok, err := s.judge(got)
-	if pairs, nested := v.pairs(); !ok && err == nil && nested && r.opt.RESP3 && !r.raw {
-		ok, err = s.judge(pairs.String())
-	}
-	if nested, isMap := full.nested(); !ok && err == nil && isMap && r.opt.RESP3 && !r.raw {
-		ok, err = s.judge(nested.String())
+	allowsRESP3Shapes := r.opt.RESP3 && !r.raw
+	if allowsRESP3Shapes {
+		if pairs, nested := v.pairs(); !ok && err == nil && nested {
+			ok, err = s.judge(pairs.String())
+		}
+		if nested, isMap := full.nested(); !ok && err == nil && isMap {
+			ok, err = s.judge(nested.String())
+		}
 	}
 
 	if !ok && err == nil {
@@ -185,7 +190,8 @@ func (r *run) reply(b Backend, s *Step) (v Value, waiting bool, err error) {
 	began := time.Now()
 	v, waiting, err = b.Do(s.Conn, s.Args)
 	mayHaveBlocked := !r.opt.Bare && r.opt.Record == nil && time.Since(began) >= timeoutMin
-	if err == nil && !waiting && s.Want == "" && mayHaveBlocked && v.String() == "(nil)\n" {
+	hasUnexpectedReply := err == nil && !waiting && s.Want == ""
+	if hasUnexpectedReply && mayHaveBlocked && v.String() == "(nil)\n" {
 		r.early[s.Conn], waiting = v, true
 	}
 

@@ -137,7 +137,8 @@ func (x *Index) checkSlots(e *edits) error {
 	if e.isReset && len(e.starts)+len(e.linked)+len(e.doomed)+len(e.freed)+len(e.changes) > 0 {
 		return errors.New("edits drop all links and do more")
 	}
-	if !isRising(e.linked) || !isRising(e.doomed) || !isRising(e.freed) || len(e.starts) > maxStarts {
+	areInOrder := isRising(e.linked) && isRising(e.doomed) && isRising(e.freed)
+	if !areInOrder || len(e.starts) > maxStarts {
 		return errors.New("edits have slots out of order, or too many starts")
 	}
 
@@ -160,7 +161,7 @@ func (x *Index) checkSlots(e *edits) error {
 	}
 
 	for _, slot := range e.starts {
-		if !x.linked.has(slot) && !isAmong(e.linked, slot) || isAmong(e.freed, slot) {
+		if !x.isOrGetsLinked(slot, e) || isAmong(e.freed, slot) {
 			return fmt.Errorf("edits start searches at slot %d, which has no links", slot)
 		}
 	}
@@ -174,7 +175,8 @@ func (x *Index) checkChanges(e *edits) error {
 	var links [maxWidth]uint32
 	for r := readerOf(e.changes); len(r.Rest) > 0; {
 		layer, slot, keep, added := nextChange(&r, links[:])
-		if r.Failed || layer >= layers || !isOn(layer, slot) || !x.linked.has(slot) && !isAmong(e.linked, slot) {
+		isOnLayer := !r.Failed && layer < layers && isOn(layer, slot)
+		if !isOnLayer || !x.isOrGetsLinked(slot, e) {
 			return fmt.Errorf("edits change a list of slot %d that does not exist", slot)
 		}
 		if keep+len(added) > x.layers[layer].most() || !x.used.hasAll(added) {
@@ -182,6 +184,11 @@ func (x *Index) checkChanges(e *edits) error {
 		}
 	}
 	return nil
+}
+
+// isOrGetsLinked reports whether a slot is linked already, or is among the slots that e links.
+func (x *Index) isOrGetsLinked(slot uint32, e *edits) bool {
+	return x.linked.has(slot) || isAmong(e.linked, slot)
 }
 
 func isRising(slots []uint32) bool {

@@ -122,7 +122,13 @@ func (l *linker) descend(slot uint32, size, low, high int) (found int) {
 // note appends to l.near[level] the search results that are valid link targets for slot on that level.
 func (l *linker) note(slot uint32, level int, found []beamItem) {
 	for _, it := range found {
-		if other := it.slot(); other != slot && (level == 0 || isOn(level, other)) && l.x.mayLeadTo(other) {
+		other := it.slot()
+		if other == slot {
+			continue
+		}
+
+		isOnLevel := level == 0 || isOn(level, other)
+		if isOnLevel && l.x.mayLeadTo(other) {
 			l.near[level] = append(l.near[level], it&^followed)
 		}
 	}

@@ -39,7 +39,8 @@ type IndexOptions struct {
 
 // Check returns an error if the options are invalid.
 func (o IndexOptions) Check() error {
-	if o.M != 0 && (o.M < 2 || o.M > maxM) || o.LinkFrom < 0 {
+	hasValidM := o.M == 0 || o.M >= 2 && o.M <= maxM
+	if !hasValidM || o.LinkFrom < 0 {
 		return errors.New("invalid options of links")
 	}
 	return o.StoreOptions.Check()

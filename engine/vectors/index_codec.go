@@ -82,7 +82,9 @@ func (r *indexReader) index() (x *Index, err error) {
 	o.Form, o.Metric, o.Dim, o.M = Form(r.byte()), Metric(r.byte()), int(r.uint32()), int(r.uint32())
 	effort, slots := r.uint32(), r.uint32()
 	o.LinkFrom = int(min(r.uint64(), math.MaxInt))
-	if o.Check() != nil || o.M == 0 || o.LinkFrom == 0 || effort == 0 || effort >= maxSlots || slots > maxSlots {
+	hasUnsetOption := o.M == 0 || o.LinkFrom == 0 || effort == 0
+	isTooLarge := effort >= maxSlots || slots > maxSlots
+	if o.Check() != nil || hasUnsetOption || isTooLarge {
 		return nil, errIndexDamaged
 	}
 
@@ -166,10 +168,11 @@ func (x *Index) checkSets() error {
 		removed++
 	}
 
+	needsEdits := x.linked.count > 0 || x.used.count != x.Len() || x.Len() >= x.options.LinkFrom
 	switch {
 	case removed != x.removed || x.store.Len() != x.used.count:
 		return errors.New("the counts of vectors are wrong")
-	case !x.isLinking && (x.linked.count > 0 || x.used.count != x.Len() || x.Len() >= x.options.LinkFrom):
+	case !x.isLinking && needsEdits:
 		return errors.New("an index that takes no edits needs some")
 	case len(x.starts) > maxStarts || !x.linked.hasAll(x.starts):
 		return errors.New("searches start at a vector without links")

@@ -23,7 +23,9 @@ type Projection struct {
 // NewProjection returns a projection with input dimension in and output dimension out, each from 1 to MaxDim. A nil
 // matrix selects the default. Otherwise matrix holds out × in finite numbers in row-major order, and may be retained.
 func NewProjection(in, out int, matrix []float32) (*Projection, error) {
-	if min(in, out) < 1 || max(in, out) > MaxDim || matrix != nil && int64(len(matrix)) != int64(in)*int64(out) {
+	areInRange := min(in, out) >= 1 && max(in, out) <= MaxDim
+	matrixFits := matrix == nil || int64(len(matrix)) == int64(in)*int64(out)
+	if !areInRange || !matrixFits {
 		return nil, errors.New("invalid dimensions of a projection")
 	}
 	if !IsFinite(matrix) {

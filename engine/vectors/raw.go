@@ -101,7 +101,9 @@ func (s *Store) SetEncoded(slot uint32, b []byte) error {
 // scale is recomputed. For the form Floats, each component is multiplied by factor.
 func (s *Store) setData(slot uint32, data []byte, head vectorHead, factor float64) error {
 	const maxLength = 0x1p136 // of MaxDim times the greatest float32
-	if !(head.length >= 0 && head.length <= maxLength && head.peak >= 0 && head.peak <= math.MaxFloat32) {
+	hasValidLength := head.length >= 0 && head.length <= maxLength
+	hasValidPeak := head.peak >= 0 && head.peak <= math.MaxFloat32
+	if !hasValidLength || !hasValidPeak {
 		return ErrDamaged
 	}
 

@@ -121,10 +121,18 @@ func (r *rows) add(row uint32, has isLive) unsafe.Pointer {
 	fill := r.fill(block)
 	fill.live++
 	r.live++
-	if p := r.block(block); isPacked(p) && !packedHas(p, place) || !isPacked(p) && place >= uint32(fill.stored) {
+	if !storesPlace(r.block(block), *fill, place) {
 		r.makeRoom(block, func(other uint32) bool { return other == row || has(other) })
 	}
 	return r.change(row)
+}
+
+// storesPlace reports whether the block at p, which has the given fill, has memory for the row at a place.
+func storesPlace(p unsafe.Pointer, fill blockFill, place uint32) bool {
+	if isPacked(p) {
+		return packedHas(p, place)
+	}
+	return place < uint32(fill.stored)
 }
 
 // makeRoom rebuilds a block that lacks memory for a row. In a small array, a block grows by an eighth of the array.

@@ -92,7 +92,7 @@ func (r *rows) pack(block uint32, has isLive) {
 
 		w.places |= 1 << (place % 32)
 		n++
-		if isPacked(old) && packedHas(old, place) || !isPacked(old) && place < uint32(fill.stored) {
+		if storesPlace(old, fill, place) {
 			copyBytes(r.packedRow(p, place), r.at(row), r.size)
 		}
 	}

@@ -46,7 +46,10 @@ var (
 
 // Check returns an error if the options are invalid.
 func (o StoreOptions) Check() error {
-	if o.Dim < 1 || o.Dim > MaxDim || o.Form > Floats || o.Metric > L2 || o.Form == Bits && o.Metric != Cosine {
+	hasValidDim := o.Dim >= 1 && o.Dim <= MaxDim
+	hasKnownKinds := o.Form <= Floats && o.Metric <= L2
+	metricFitsForm := o.Form != Bits || o.Metric == Cosine
+	if !hasValidDim || !hasKnownKinds || !metricFitsForm {
 		return errors.New("invalid dimensions, form or metric of vectors")
 	}
 	return nil

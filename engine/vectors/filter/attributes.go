@@ -130,12 +130,15 @@ func readScalar(json string, at int) (v value, end int) {
 	default:
 		word, v := wordAt(json, at)
 		end = at + len(word)
-		if c = byteAt(json, end); word != "" && (end == len(json) || isSpace(c) || c == ',' || c == ']' || c == '}') {
+		if word != "" && (end == len(json) || endsValue(byteAt(json, end))) {
 			return v, end
 		}
 	}
 	return v, -1
 }
+
+// endsValue reports whether c may follow a JSON value.
+func endsValue(c byte) bool { return isSpace(c) || c == ',' || c == ']' || c == '}' }
 
 // readInteger is the fast path of readScalar for a number of at most 15 digits and nothing else, which a float64 holds
 // exactly. end is -1 for any other text.

@@ -77,9 +77,9 @@ func (n *node) cost(asTruth bool) int {
 		return entryCost
 	case asTruth && (n.op == opAnd || n.op == opOr || n.op == opNot):
 		return n.left.cost(true) + n.right.cost(true)
-	case asTruth && (n.comparesField() || n.op == opIn && n.left.op == opConstant && n.right.op == opField):
+	case asTruth && (n.comparesField() || n.isConstantInField()):
 		return entryCost
-	case asTruth && n.op == opIn && n.left.op == opField && n.right.list != nil && n.right.list.isShort():
+	case asTruth && n.isFieldInShortList():
 		return entryCost * len(n.right.list.members)
 	case n.op == opPower && n.right.constant.num != 2:
 		return powerCost + n.left.cost(false) + n.right.cost(false)
@@ -87,8 +87,20 @@ func (n *node) cost(asTruth bool) int {
 	return nodeCost + n.left.cost(false) + n.right.cost(false)
 }
 
+// comparesField reports whether n compares a field with a constant, as in .year > 1980.
 func (n *node) comparesField() bool {
-	return n.op >= opGreater && n.op <= opUnequal && n.left.op == opField && n.right.op == opConstant
+	isComparison := n.op >= opGreater && n.op <= opUnequal
+	return isComparison && n.left.op == opField && n.right.op == opConstant
+}
+
+// isConstantInField reports whether n looks for a constant in a field, as in "red" in .colors.
+func (n *node) isConstantInField() bool {
+	return n.op == opIn && n.left.op == opConstant && n.right.op == opField
+}
+
+// isFieldInShortList reports whether n looks for a field's value in a short list, as in .year in [1980, 1990].
+func (n *node) isFieldInShortList() bool {
+	return n.op == opIn && n.left.op == opField && n.right.list != nil && n.right.list.isShort()
 }
 
 // matcher runs an expression on one block after the other.
@@ -180,13 +192,13 @@ func (m *matcher) truth(n *node, among uint64) uint64 {
 			return among &^ m.equal(m.valuesIn(n.left), n.right.constant)
 		}
 		return among & m.within(m.valuesIn(n.left), rangeOf(n.op, m.numberOf(n.right.constant)))
-	case n.op == opIn && n.left.op == opField && n.right.list != nil && n.right.list.isShort():
+	case n.isFieldInShortList():
 		var slots uint64
 		for _, member := range n.right.list.members {
 			slots |= m.equal(m.valuesIn(n.left), member)
 		}
 		return among & slots
-	case n.op == opIn && n.left.op == opConstant && n.right.op == opField:
+	case n.isConstantInField():
 		return among & m.containing(m.found[n.right.field].column, n.left.constant, among)
 	}
 	return m.truthOfEach(n, among)
@@ -289,7 +301,11 @@ func (m *matcher) within(v *values, r numberRange) uint64 {
 
 	for i := range v.strings {
 		e := &v.strings[i]
-		if e.isNumeric && r.has(m.numberOf(value{kind: kindString, text: e.text})) || !e.isNumeric && hasZero {
+		isWithin := hasZero // a string that is not numeric counts as 0
+		if e.isNumeric {
+			isWithin = r.has(m.numberOf(value{kind: kindString, text: e.text}))
+		}
+		if isWithin {
 			slots |= e.slots
 		}
 	}

@@ -69,7 +69,7 @@ func (s *scanner) all() ([]node, error) {
 
 func (s *scanner) next(wantsOperand bool) (n node, ok bool) {
 	switch c := s.peek(0); {
-	case isDigit(c) || c == '-' && wantsOperand && isDigit(s.peek(1)):
+	case isDigit(c), wantsOperand && s.isAtNegativeNumber():
 		n.constant, ok = s.number()
 	case c == '"' || c == '\'':
 		n.constant, ok = s.string()
@@ -88,6 +88,9 @@ func (s *scanner) next(wantsOperand bool) (n node, ok bool) {
 	}
 	return n, ok
 }
+
+// isAtNegativeNumber reports whether a minus sign and a digit come next.
+func (s *scanner) isAtNegativeNumber() bool { return s.peek(0) == '-' && isDigit(s.peek(1)) }
 
 func (s *scanner) operator() (n node, ok bool) {
 	for _, known := range spellings {

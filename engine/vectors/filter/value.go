@@ -103,8 +103,12 @@ func isNaN(s string) bool {
 	if len(s) < 3 || !strings.EqualFold(s[:3], "nan") {
 		return false
 	}
+	if len(s) == 3 {
+		return true
+	}
+
 	end := skip(s, 4, func(c byte) bool { return c != '-' && isNameByte(c) })
-	return len(s) == 3 || s[3] == '(' && end == len(s)-1 && s[end] == ')'
+	return s[3] == '(' && end == len(s)-1 && s[end] == ')'
 }
 
 // closingQuote returns where the string ends whose opening quote is s[at], or -1.

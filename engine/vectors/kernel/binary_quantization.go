@@ -52,7 +52,8 @@ var flips = func() (f [2 * flipWindow]uint32) {
 // rotation depends on that length. len(steps) is a multiple of Width.
 func RotatedSigns(steps []int8, scratch []float32, out []uint64) {
 	n := len(scratch) / 2
-	if n%64 != 0 || len(steps) == 0 || len(steps)%Width != 0 || len(out) == 0 {
+	isPadded := n%64 == 0 && len(steps)%Width == 0
+	if !isPadded || len(steps) == 0 || len(out) == 0 {
 		panic("kernel: steps are not padded")
 	}
 
