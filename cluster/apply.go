@@ -19,8 +19,10 @@ func (g *group) apply() (bytes int, err error) {
 		}
 
 		_, isBacklogFull := g.n.cfg.Behind(g.id)
-		mustWait := isBacklogFull || g.loader.unloaded || !g.direct.isOn && g.delayConfChange(ents)
-		if mustWait {
+		if isBacklogFull || g.loader.unloaded {
+			return bytes, nil
+		}
+		if !g.direct.isOn && g.delayConfChange(ents) {
 			return bytes, nil
 		}
 

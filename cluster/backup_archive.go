@@ -93,7 +93,9 @@ func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
 // wrong clock, and is ignored.
 func (t *ArchiveTracker) BackedUp(unixMs, nowMs int64) {
 	limit := nowMs + archiveClockSkew.Milliseconds()
-	if unixMs != 0 && unixMs <= limit && (unixMs > t.id.BackupMs || t.id.BackupMs > limit) && t.id.Number != 0 {
+	isPlausible := unixMs != 0 && unixMs <= limit
+	supersedesStored := unixMs > t.id.BackupMs || t.id.BackupMs > limit
+	if isPlausible && supersedesStored && t.id.Number != 0 {
 		t.id.BackupMs = unixMs
 		t.writer.afterWrite(t.store.keepIdentity)
 	}

@@ -116,13 +116,15 @@ func (s *discovery) rejoinIfWanted() {
 	data := s.groups.byID(s.groups.dataID())
 	for _, at := range s.seen {
 		m := at.membership
-		if at.err != nil || m == nil || at.info.ClusterID != s.id.ClusterID || m.Wanted.Excludes(s.cfg.Name) {
+		describesOwnCluster := at.err == nil && m != nil && at.info.ClusterID == s.id.ClusterID
+		if !describesOwnCluster || m.Wanted.Excludes(s.cfg.Name) {
 			continue
 		}
 
 		// Between members of different epochs, epoch_conflict.go decides which side yields.
 		isSameEpoch := at.info.Epochs[0] == s.id.Epochs[0] && at.info.Epochs[data.id] == s.id.Epochs[data.id]
-		if s.id.Number < m.NextNumber && !slices.Contains(m.Numbers, s.id.Number) && (knowsRemoval || isSameEpoch) {
+		hasLeft := s.id.Number < m.NextNumber && !slices.Contains(m.Numbers, s.id.Number)
+		if hasLeft && (knowsRemoval || isSameEpoch) {
 			s.store.quarantine(&DivergedError{
 				Group: data.id, Index: data.lastWritten(), Replaced: true, Obsolete: knowsRemoval && isSameEpoch,
 			})

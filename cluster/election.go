@@ -74,10 +74,19 @@ func (e *election) campaign() {
 	ticks := g.n.cfg.ElectionTicks
 	e.elapsed, e.timeout = 0, ticks/2+1+g.n.cfg.Rand.IntN(ticks)
 
-	// A sole voter's disk may be an old copy that lacks later voters, and leading alone would then split the cluster
-	// (mayLeadAlone). A restarted voter abstains (I4). A log that has lost entries must not win (L1, R1).
-	if !g.isVoter() || g.removed || g.isSoleVoter() && !g.mayLeadAlone() ||
-		!g.isSoleVoter() && (g.n.proc.muteTicks > 0 || e.yieldsToOthers()) || !g.mayElect(g.n.Number, g.end()) {
+	if !g.isVoter() || g.removed {
+		return
+	}
+	// A sole voter's disk may be an old copy that lacks later voters, and leading alone would then split the cluster.
+	if g.isSoleVoter() && !g.mayLeadAlone() {
+		return
+	}
+	// A restarted voter abstains (I4).
+	if !g.isSoleVoter() && (g.n.proc.muteTicks > 0 || e.yieldsToOthers()) {
+		return
+	}
+	// A log that has lost entries must not win (L1, R1).
+	if !g.mayElect(g.n.Number, g.end()) {
 		return
 	}
 
@@ -107,7 +116,8 @@ func (e *election) yieldsToOthers() bool {
 // applied first, as one of them may add a voter.
 func (e *election) campaignAlone() {
 	g := e.g
-	if g.role == raft.StateFollower && g.lead == raft.None && g.applied == g.commit && g.isSoleVoter() {
+	awaitsLeader := g.role == raft.StateFollower && g.lead == raft.None
+	if awaitsLeader && g.applied == g.commit && g.isSoleVoter() {
 		e.campaign()
 	}
 }
@@ -124,10 +134,14 @@ func (e *election) muted(m *pb.Message) bool {
 	g := e.g
 	switch m.GetType() {
 	case pb.MsgTimeoutNow:
-		return g.n.proc.stopping || g.removed || g.n.clocks.aheadMs != 0 || !g.mayElect(g.n.Number, g.end())
+		isUnfit := g.n.proc.stopping || g.removed || g.n.clocks.aheadMs != 0
+		return isUnfit || !g.mayElect(g.n.Number, g.end())
 	case pb.MsgVote, pb.MsgPreVote:
-		return g.n.proc.muteTicks > 0 && m.GetFrom() != g.heardLeader || g.n.meta.isGone(m.GetFrom()) ||
-			!g.mayElect(m.GetFrom(), wal.End{Term: m.GetLogTerm(), Index: m.GetIndex()})
+		abstains := g.n.proc.muteTicks > 0 && m.GetFrom() != g.heardLeader
+		if abstains || g.n.meta.isGone(m.GetFrom()) {
+			return true
+		}
+		return !g.mayElect(m.GetFrom(), wal.End{Term: m.GetLogTerm(), Index: m.GetIndex()})
 	}
 	return false
 }

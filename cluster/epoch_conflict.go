@@ -91,7 +91,8 @@ func (g *group) unrecovered(end writePosition) (hasWrite bool, lastMs int64, err
 		}
 
 		lastMs = max(lastMs, h.unixMs)
-		if h.fragment.total != 0 || h.incarnation != 0 && len(data) > 0 && g.n.cfg.IsClientWrite(data) {
+		isProposal := h.incarnation != 0 && len(data) > 0
+		if h.fragment.total != 0 || isProposal && g.n.cfg.IsClientWrite(data) {
 			return true, lastMs, nil
 		}
 	}
@@ -113,7 +114,9 @@ func (es *epochs) suspend(otherDeclined bool) {
 				es.proc.fail(fmt.Errorf("group %d: compare the log with a recovered one: %w", g.id, err))
 				return
 			}
-			if hasWrite && (g.lead != raft.None || lastMs >= recovered.unixMs || otherDeclined) {
+
+			hasContinued := g.lead != raft.None || lastMs >= recovered.unixMs
+			if hasWrite && (hasContinued || otherDeclined) {
 				es.decline(g.id)
 			}
 		}

@@ -93,8 +93,11 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 
 	c := ls.contest(g.id)
 	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
+	if own.handicaps == 0 && len(c.candidates) == 0 {
+		return false
+	}
 	// While long turns are expected, late replies say nothing about fitness, so only urgent handicaps count.
-	if own.handicaps == 0 && len(c.candidates) == 0 || ls.proc.extraTimeout > 0 && own.handicaps < losesVote {
+	if ls.proc.extraTimeout > 0 && own.handicaps < losesVote {
 		return false
 	}
 	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ls.peers.active(to) {
@@ -232,8 +235,11 @@ const drainTimeouts = 30
 func (ls *leadership) isDraining(g *group, h handover) bool {
 	match, _ := g.progress(h.to)
 	isQueued := max(match, g.commit) < g.lastWritten()
-	return h.reason == slowNetwork && isQueued && ls.proc.ticks-h.began < ls.timeouts(drainTimeouts) &&
-		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk.flags == 0
+	hasTimeLeft := ls.proc.ticks-h.began < ls.timeouts(drainTimeouts)
+	if h.reason != slowNetwork || !isQueued || !hasTimeLeft {
+		return false
+	}
+	return ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk.flags == 0
 }
 
 // justFailedAt returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed
@@ -244,7 +250,8 @@ func (ls *leadership) justFailedAt(c *contest, number uint64, own fitness) uint6
 	for _, b := range c.backoffs {
 		age := ls.proc.ticks - b.at
 		pauses := !own.handicaps.isUrgent()
-		if b.number == number && (age <= ls.timeouts(2) || pauses && age <= ls.timeouts(3*stableTimeouts)) {
+		isRecent := age <= ls.timeouts(2) || pauses && age <= ls.timeouts(3*stableTimeouts)
+		if b.number == number && isRecent {
 			return b.at
 		}
 	}

@@ -102,9 +102,11 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	disk := stalledDisk.when(w.stalled() >= paceHangs) | slowDisk.when(w.staysSlow())
 	hasFasterDisk := func(v uint64) bool {
 		p := ls.peers.byNumber[v]
-		return ls.misses(g, ls.id.Number, v) ||
-			p != nil && p.up() && p.disk.flags&diskStalled == 0 &&
-				p.disk.syncMean > 0 && p.disk.syncMean*leaderFactor < w.syncTime()
+		if ls.misses(g, ls.id.Number, v) {
+			return true
+		}
+		hasWorkingDisk := p != nil && p.up() && p.disk.flags&diskStalled == 0
+		return hasWorkingDisk && p.disk.syncMean > 0 && p.disk.syncMean*leaderFactor < w.syncTime()
 	}
 	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
@@ -158,7 +160,8 @@ func (ls *leadership) peerHandicaps(g *group, c *contest, p *peer, match uint64,
 	// A long script or a heavy load delays the state machines of all nodes, and is no fault of this follower.
 	isBehind := slices.Contains(p.fitness.candidacy.Behind, g.id)
 	allAreBusy := c.isBehind && own&longLag == 0
-	lags := isBehind && !allAreBusy || g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
+	appliesSlowly := isBehind && !allAreBusy
+	lags := appliesSlowly || g.catchUp.bytesAfter(match) > longLagBytes || g.catchUp.isOutpaced(p.number)
 
 	wanted := g.voters()
 	return fullDisk.when(p.disk.noSpace) | stopsSoon.when(p.news.phase >= stopping) |
@@ -184,7 +187,12 @@ func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
 // isAvailable reports whether a peer serves clients, has a disk that accepts writes, and was heard within an election
 // timeout. A peer that is starting, loading or stopping does not serve.
 func (ls *leadership) isAvailable(p *peer) bool {
-	return p != nil && ls.peers.serves(p) && !p.disk.noSpace && ls.proc.ticks-p.presence.heardTick <= ls.timeouts(1)
+	if p == nil || !ls.peers.serves(p) {
+		return false
+	}
+
+	wasHeardLately := ls.proc.ticks-p.presence.heardTick <= ls.timeouts(1)
+	return !p.disk.noSpace && wasHeardLately
 }
 
 // missedMembers returns missesVoter or missesLearner, or both, if the given node cannot reach members that another
@@ -213,7 +221,9 @@ func (ls *leadership) misses(g *group, number, member uint64) bool {
 		return trip.longest < endlessDelay
 	}
 
-	if p := ls.peers.byNumber[member]; number == ls.id.Number && p != nil && ls.reaches(member) && ls.peers.hears(p) {
+	p := ls.peers.byNumber[member]
+	concernsOwnLinks := number == ls.id.Number && p != nil
+	if concernsOwnLinks && ls.reaches(member) && ls.peers.hears(p) {
 		return false // both links work, although the member's messages may wait behind a large write that it forwards
 	}
 	return member != number && !ls.isConnected(number, member) && slices.ContainsFunc(g.conf.GetVoters(), isReachedBy)
@@ -322,8 +332,12 @@ func (pf *peerFitness) reported(said candidacy) {
 
 // reaches reports whether a node is this one, or a peer that answers this node's pings.
 func (ls *leadership) reaches(number uint64) bool {
+	if number == ls.id.Number {
+		return true
+	}
+
 	p := ls.peers.byNumber[number]
-	return number == ls.id.Number || p != nil && p.up() && ls.proc.ticks-p.link.heard <= 2*silentTicks
+	return p != nil && p.up() && ls.proc.ticks-p.link.heard <= 2*silentTicks
 }
 
 // watchApplying measures how far this node's state machine trails the commit index, which no other node can see. The

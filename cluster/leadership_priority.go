@@ -132,9 +132,10 @@ func (ls *leadership) followLeader(g *group, c *contest) {
 	now := ls.proc.ticks
 	stable := uint64(ls.cfg.StableTicks)
 	last := c.leader
+	isLeaderProven := g.lead == last.number && now-last.since > provenAfter*stable
 	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
-		return now-s.at > forgottenAfter*stable ||
-			s.isOf(last.number, last.address) && g.lead == last.number && now-last.since > provenAfter*stable
+		isForgotten := now-s.at > forgottenAfter*stable
+		return isForgotten || s.isOf(last.number, last.address) && isLeaderProven
 	})
 
 	if g.lead == raft.None {
@@ -142,7 +143,8 @@ func (ls *leadership) followLeader(g *group, c *contest) {
 	}
 	if g.lead != last.number {
 		p := ls.peers.byNumber[last.number]
-		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && (p == nil || p.news.stoppingAt < last.since) {
+		stoppedGracefully := p != nil && p.news.stoppingAt >= last.since
+		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && !stoppedGracefully {
 			c.addFailure(last.number, last.address, now)
 		}
 		c.leader = tenure{number: g.lead, address: ls.memberLog.address(g.lead), since: now}
@@ -226,9 +228,11 @@ func (ls *leadership) earnedPriority(c *contest, number uint64, isForced bool) i
 // in progress.
 func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	now := ls.proc.ticks
+	if ls.dueAt(c, number) > now || ls.isChosen(g, c) {
+		return false
+	}
 	changesMembers := now < g.reconciler.waitUntil || len(g.conf.GetVotersOutgoing()) > 0
-	if ls.dueAt(c, number) > now || ls.isChosen(g, c) || g.transfer.done != nil || changesMembers ||
-		g.inFlightSnapshots() {
+	if g.transfer.done != nil || changesMembers || g.inFlightSnapshots() {
 		return false
 	}
 
@@ -236,6 +240,9 @@ func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	// responsive at this moment.
 	log := c.candidates[number].log
 	brief := max(ls.handoverTicks()/2, ticksMax)
-	return log.since == now && log.took <= brief && now-ls.peers.byNumber[number].presence.heardTick <= brief &&
-		g.hasQuorumOf(func(v uint64) bool { return v == ls.id.Number || ls.isAvailable(ls.peers.byNumber[v]) })
+	keepsUp := log.since == now && log.took <= brief
+	if !keepsUp || now-ls.peers.byNumber[number].presence.heardTick > brief {
+		return false
+	}
+	return g.hasQuorumOf(func(v uint64) bool { return v == ls.id.Number || ls.isAvailable(ls.peers.byNumber[v]) })
 }

@@ -77,7 +77,8 @@ func (t *transfer) tick() {
 		return
 	}
 
-	there := g.lead != raft.None && (g.lead == t.to || t.to == 0 && g.lead != g.n.Number)
+	isWantedLeader := g.lead == t.to || t.to == 0 && g.lead != g.n.Number
+	there := g.lead != raft.None && isWantedLeader
 	if !there && g.n.proc.ticks < t.until {
 		return
 	}
@@ -107,7 +108,10 @@ func (n *Node) Shutdown() {
 // each other.
 func (n *Node) LeadershipTransferred() bool {
 	for _, g := range n.groups.all {
-		if g.isLeader() && !g.isSoleVoter() && (g.id != 0 || n.peers.anyStays(g.conf.GetVoters())) {
+		if !g.isLeader() || g.isSoleVoter() {
+			continue
+		}
+		if g.id != 0 || n.peers.anyStays(g.conf.GetVoters()) {
 			return false
 		}
 	}

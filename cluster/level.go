@@ -88,7 +88,8 @@ func (n *Node) raiseLevels() {
 
 func (r *levelRaise) propose(sm Leveled, to int) {
 	g := r.g
-	if !g.leaderReady() || g.n.writer.noSpace || r.raisedTo == to && r.raisedIn == g.term {
+	isProposed := r.raisedTo == to && r.raisedIn == g.term
+	if !g.leaderReady() || g.n.writer.noSpace || isProposed {
 		return
 	}
 	if g.reconciler.waitUntil != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied

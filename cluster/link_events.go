@@ -147,7 +147,9 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		if t == fForwardFragment {
 			at = readFragment(&f)
 		}
-		if f.Failed || inc == 0 || seq == 0 || t == fForwardFragment && at.total == 0 {
+		isIdentified := inc != 0 && seq != 0
+		isOfEmptyBatch := t == fForwardFragment && at.total == 0
+		if f.Failed || !isIdentified || isOfEmptyBatch {
 			return fmt.Errorf("%w: forwarded proposal", errFrame)
 		}
 

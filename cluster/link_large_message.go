@@ -101,7 +101,8 @@ func (p *reassembly) add(payload []byte, lacking int) error {
 	of := frameType(f.Byte())
 	left := int(f.Uint32())
 	total := max(len(p.buf), piecesRoom) + len(f.Rest) + lacking + left
-	if f.Failed || len(p.buf) > 0 && (of != p.of || total != p.total) || total > piecesRoom+messageBytesMax {
+	isOfOtherMessage := len(p.buf) > 0 && (of != p.of || total != p.total)
+	if f.Failed || isOfOtherMessage || total > piecesRoom+messageBytesMax {
 		return fmt.Errorf("%w: a fragment is out of order", errFrame)
 	}
 

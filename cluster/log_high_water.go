@@ -125,8 +125,10 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 		}
 	}
 
-	if g.began.term < r.term && (g.term < r.term || g.term == r.term && g.lead == raft.None) ||
-		g.outgrown && g.isLeader() {
+	hasLostTerm := g.began.term < r.term
+	mayVoteAgain := g.term < r.term || g.term == r.term && g.lead == raft.None
+	mustStepDown := g.outgrown && g.isLeader()
+	if hasLostTerm && mayVoteAgain || mustStepDown {
 		defer g.guard("forget a vote")
 		// Step cannot fail, because the message is valid.
 		_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number,
@@ -140,14 +142,18 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 // that it does not know.
 func (g *group) mayLeadAlone() bool {
 	n := g.n
-	if g.outgrown || n.cfg.Ask == nil || !slices.ContainsFunc(n.cfg.Join,
-		func(a string) bool { return a != n.cfg.Announce.Client() }) {
-		return !g.outgrown
+	if g.outgrown {
+		return false
+	}
+
+	isOtherAddress := func(a string) bool { return a != n.cfg.Announce.Client() }
+	if n.cfg.Ask == nil || !slices.ContainsFunc(n.cfg.Join, isOtherAddress) {
+		return true
 	}
 
 	return n.discovery.wait > 0 && !slices.ContainsFunc(n.discovery.seen, func(at probeResult) bool {
-		return at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID &&
-			!n.groups.hasAdmitted(at.info)
+		isMember := at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID
+		return isMember && !n.groups.hasAdmitted(at.info)
 	})
 }
 
@@ -169,6 +175,7 @@ func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 		}
 		_, data, err := decodeEntry(e.GetData())
 		op, unknown := decodeMetaOp(data)
-		return err == nil && unknown == nil && op.Kind == "admit" && op.NodeID == o.NodeID
+		isDecoded := err == nil && unknown == nil
+		return isDecoded && op.Kind == "admit" && op.NodeID == o.NodeID
 	})
 }

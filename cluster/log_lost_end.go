@@ -29,7 +29,8 @@ const replicatedMembers = 3
 func (st *store) noteMembership() {
 	data := st.groups.byID(st.groups.dataID())
 	isReplaying := slices.ContainsFunc(st.groups.all, (*group).isReplayingLog)
-	if st.cfg.InMemory || data == nil || isReplaying || len(st.id.LostVoters) > 0 {
+	mayBeOutdated := isReplaying || len(st.id.LostVoters) > 0
+	if st.cfg.InMemory || data == nil || mayBeOutdated {
 		return
 	}
 

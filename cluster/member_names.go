@@ -125,6 +125,8 @@ func (ro *roster) checkReplacement(req JoinRequest) error {
 // isUnreachable reports whether this node has tried in vain to reach a peer, and does not hear from the peer either.
 // A missing link alone proves little: this node may have just started, or may have a stale DNS answer.
 func (ps *peers) isUnreachable(p *peer) bool {
-	return p != nil && !p.up() && p.dial.failure != nil &&
-		(!ps.hears(p) || ps.proc.ticks-p.presence.heardTick > silentTicks)
+	if p == nil || p.up() || p.dial.failure == nil {
+		return false
+	}
+	return !ps.hears(p) || ps.proc.ticks-p.presence.heardTick > silentTicks
 }

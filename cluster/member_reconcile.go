@@ -33,7 +33,8 @@ func (rc *reconciler) changeEnded() { rc.waitUntil = 0 }
 func (rc *reconciler) reconcile() {
 	g := rc.g
 	m := g.n.meta
-	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < rc.waitUntil {
+	canPropose := g.leaderReady() && !g.n.writer.noSpace
+	if !canPropose || m.ClusterID == "" || g.n.proc.ticks < rc.waitUntil {
 		return
 	}
 
@@ -52,8 +53,9 @@ func (rc *reconciler) reconcile() {
 	}
 	for _, r := range wanted {
 		p := g.n.peers.byNumber[r.Number]
-		if m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number) && p != nil && p.up() &&
-			g.n.epochs.isSame(p, g.id) {
+		isMissing := m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number)
+		isConnected := p != nil && p.up()
+		if isMissing && isConnected && g.n.epochs.isSame(p, g.id) {
 			rc.change(single(pb.ConfChangeAddLearnerNode, r.Number))
 			return
 		}
@@ -146,7 +148,8 @@ func (rc *reconciler) changeVoters(want []uint64) {
 
 func (g *group) caughtUp(pr tracker.Progress) bool {
 	last, err := g.st.LastIndex()
-	return err == nil && pr.RecentActive && pr.State == tracker.StateReplicate && pr.Match+caughtUpEntries >= last
+	isReplicating := pr.RecentActive && pr.State == tracker.StateReplicate
+	return err == nil && isReplicating && pr.Match+caughtUpEntries >= last
 }
 
 func single(t pb.ConfChangeType, number uint64) *pb.ConfChangeSingle {

@@ -104,8 +104,12 @@ func (m *meta) isGone(number uint64) bool { return m.isFormer(number) && m.leavi
 
 // neverVotesAgain reports whether a node is gone, or was replaced and is not connected.
 func (ps *peers) neverVotesAgain(number uint64) bool {
+	if ps.meta.isGone(number) {
+		return true
+	}
+
 	r := ps.meta.leaving(number)
-	return ps.meta.isGone(number) || r != nil && r.IsReplaced && !ps.active(number)
+	return r != nil && r.IsReplaced && !ps.active(number)
 }
 
 // formerRecord returns what this node knows of a node that is no member. A node that was removed below leavingLevel
@@ -143,7 +147,7 @@ func (ro *roster) reportLeft() {
 // vote in group 0. The leader of r's shard decides, or the leader of group 0 if that shard has no data.
 func (ro *roster) seesLeft(r leavingRecord) bool {
 	id := max(r.Shard, homeShard)
-	if shard := ro.meta.group(id); shard == nil || shard.Shard && (shard.Founder == 0 || ro.meta.isLost(shard)) {
+	if shard := ro.meta.group(id); shard == nil || ro.meta.isShardWithoutData(shard) {
 		id = 0
 	}
 	if g := ro.groups.byID(id); g == nil || !g.leaderReady() {
@@ -153,6 +157,11 @@ func (ro *roster) seesLeft(r leavingRecord) bool {
 	return !slices.ContainsFunc(ro.groups.all, func(g *group) bool {
 		return g.hasVoter(r.Number) || g.id != 0 && slices.Contains(g.members(), r.Number)
 	})
+}
+
+// isShardWithoutData reports whether g is a shard that no node has bootstrapped yet, or whose data is lost.
+func (m *meta) isShardWithoutData(g *GroupRecord) bool {
+	return g.Shard && (g.Founder == 0 || m.isLost(g))
 }
 
 // ErrStillVotes is the ErrUncertain of a removal or a demotion that has begun, but has not ended in time.
@@ -165,7 +174,10 @@ func (n *Node) RemoveMember(nodeID string, done func(error)) { n.roster.remove(n
 func (ro *roster) remove(nodeID string, done func(error)) {
 	hasLeft := func() bool {
 		number := ro.meta.formerNumber(nodeID)
-		return ro.meta.isRemoved(number) && !ro.votes(number) || number == ro.id.Number && ro.groups.byID(0).removed
+		if ro.meta.isRemoved(number) && !ro.votes(number) {
+			return true
+		}
+		return number == ro.id.Number && ro.groups.byID(0).removed
 	}
 
 	remove := func(err error) {
@@ -193,8 +205,10 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 // feature level deletes the record at once. The last voter of a shard cannot be demoted. Neither can the lost members
 // of a shard without a leader, which a recovery below epochLevel needs to be removed (forcedRecovery.checkLevel).
 func (ro *roster) mustDemoteFirst(r *NodeRecord) bool {
-	return r != nil && ro.meta.Level < leavingLevel && !ro.meta.lastVoter(r.Number) &&
-		(ro.meta.Level >= epochLevel || ro.groups.byID(ro.groups.dataID()).lead != raft.None)
+	if r == nil || ro.meta.Level >= leavingLevel || ro.meta.lastVoter(r.Number) {
+		return false
+	}
+	return ro.meta.Level >= epochLevel || ro.groups.byID(ro.groups.dataID()).lead != raft.None
 }
 
 // Demote takes a node's vote away until Promote gives it back. The errors are those of RemoveMember.
@@ -219,7 +233,8 @@ func (ro *roster) votes(number uint64) bool {
 // votesInOtherShard reports whether a connected member of another shard says that it is a voter of that shard.
 func (ro *roster) votesInOtherShard(r *NodeRecord) bool {
 	p := ro.peers.byNumber[r.Number]
-	return r.Shard != ro.id.Shard && p != nil && p.up() && !slices.Contains(p.news.learns, max(r.Shard, homeShard))
+	isConnected := p != nil && p.up()
+	return r.Shard != ro.id.Shard && isConnected && !slices.Contains(p.news.learns, max(r.Shard, homeShard))
 }
 
 // changeHolds is the time, as a multiple of Config.HoldMs, for which a removal or a demotion is awaited. Such a change

@@ -66,8 +66,10 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 		for len(g.Voters) < size {
 			var next *NodeRecord
 			for _, r := range among {
-				if !slices.Contains(g.Voters, r.Number) && mayHave(r) &&
-					(next == nil || m.near(g, r) < m.near(g, next)) {
+				if slices.Contains(g.Voters, r.Number) || !mayHave(r) {
+					continue
+				}
+				if next == nil || m.near(g, r) < m.near(g, next) {
 					next = r
 				}
 			}

@@ -39,17 +39,19 @@ func (o *outbox) flush() {
 // message is dropped, and a dropped append is usually reported to raft as an unreachable peer.
 func (o *outbox) sendRaft(g *group, m *pb.Message) {
 	p := o.peers.byNumber[m.GetTo()]
+	isDown := p == nil || !p.up()
+	isAppend := m.GetType() == pb.MsgApp
+
 	switch {
 	case m.GetType() == pb.MsgSnap:
 		g.sender.begin(p, m)
-	case p == nil || !p.up() || p.link.unsent > unsentBytesMax:
+	case isDown || p.link.unsent > unsentBytesMax:
 		// While a big message is being sent, raft must not send it again. The
 		// follower will notice that this message is missing, and say so.
-		if m.GetType() == pb.MsgApp && (p == nil || !p.up() || p.link.bigs == 0) {
+		if isAppend && (isDown || p.link.bigs == 0) {
 			g.unreachable(m.GetTo())
 		}
-	case m.GetType() == pb.MsgApp && p.link.unsent > probeUnsentMax &&
-		(p.link.repeats(g.id, m) || g.probing(m.GetTo())):
+	case isAppend && p.link.unsent > probeUnsentMax && (p.link.repeats(g.id, m) || g.probing(m.GetTo())):
 		// A probe is being sent already. Each reply to a heartbeat makes raft send
 		// another, which would fill a slow link with copies of the same entries.
 	case o.delay(g, p, m):
@@ -178,8 +180,8 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	d := &p.link.delayed
 	size := entriesBytes(m.GetEntries())
 	may := g.mayDelay(p, m, size)
-	continuesChain := may && (size > 0 || m.GetType() == pb.MsgHeartbeat) &&
-		!slices.ContainsFunc(d.messages, groupMessage.isAwaited)
+	isChainable := size > 0 || m.GetType() == pb.MsgHeartbeat
+	continuesChain := may && isChainable && !slices.ContainsFunc(d.messages, groupMessage.isAwaited)
 
 	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
 	if i := slices.IndexFunc(d.messages, same); i >= 0 && raftwire.Join(d.messages[i].m, m) {
