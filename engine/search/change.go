@@ -49,7 +49,8 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	defer u.release()
 	for _, i := range d.texts {
 		change := changes[d.Fields[i].PathIndex]
-		u.replacesTexts = u.replacesTexts || change == Replaced || change != Unchanged && d.NoFreqs
+		needsReplacing := change == Replaced || change != Unchanged && d.NoFreqs
+		u.replacesTexts = u.replacesTexts || needsReplacing
 	}
 
 	if !u.read() {
@@ -73,7 +74,11 @@ type indexUpdate struct {
 // field must be read again in full.
 func (u *indexUpdate) changeOf(f *Field) Change {
 	change := u.changes[f.PathIndex]
-	if u.replacesTexts && f.Type == TextField && !f.NoIndex || f.Type == VectorField && change == ElementsAdded {
+	isIndexedText := f.Type == TextField && !f.NoIndex
+	if u.replacesTexts && isIndexedText {
+		return Replaced
+	}
+	if f.Type == VectorField && change == ElementsAdded {
 		return Replaced
 	}
 	return change

@@ -98,8 +98,9 @@ func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 		}
 
 		// Redis validates only these paths. Any other invalid path is accepted and matches nothing.
-		isChecked := f.Type == VectorField || isText && d.hasAlias && !d.NoOffsets
-		if d.JSON && isChecked && isPath != nil && !isPath(f.Path) {
+		isCheckedText := isText && d.hasAlias && !d.NoOffsets
+		isChecked := d.JSON && (f.Type == VectorField || isCheckedText)
+		if isChecked && isPath != nil && !isPath(f.Path) {
 			return fmt.Errorf("Invalid JSONPath '%s' in attribute '%s' in index '%s'",
 				shown(f.Path), shown(f.Name), shown(d.Name))
 		}
@@ -120,6 +121,7 @@ func (f *Field) parse(c *cursor, isJSON bool) (err error) {
 		return fmt.Errorf("Invalid field type for field `%s`", shown(f.Name))
 	}
 	c.at++
+
 	switch f.Type = FieldType(t); f.Type {
 	case TextField:
 		err = f.parseText(c)
@@ -145,7 +147,8 @@ func (f *Field) parse(c *cursor, isJSON bool) (err error) {
 		switch {
 		case c.take("SORTABLE"):
 			f.Sortable = true
-			f.Unnormalized = c.take("UNF") || f.Unnormalized || f.Type == NumericField || f.CaseSensitive || isJSON
+			impliesUnnormalized := f.Type == NumericField || f.CaseSensitive || isJSON
+			f.Unnormalized = c.take("UNF") || f.Unnormalized || impliesUnnormalized
 		case c.take("NOINDEX"):
 			f.NoIndex = true
 		case f.NoIndex && f.IndexMissing:

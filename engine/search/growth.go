@@ -87,7 +87,9 @@ func (c *Content) Add(o *Content, times int, areCopies bool) {
 // Scans reports whether estimating the index growth for a path requires scanning its strings for words or tags.
 func (d *Definition) Scans(path int) bool {
 	for _, i := range d.uses[path].fields {
-		if f := &d.Fields[i]; !f.NoIndex && (f.Type == TextField || f.Type == TagField && f.Separator != 0) {
+		f := &d.Fields[i]
+		isSplit := f.Type == TextField || f.Type == TagField && f.Separator != 0
+		if isSplit && !f.NoIndex {
 			return true
 		}
 	}
@@ -155,9 +157,14 @@ func (d *Definition) Refuses(path int, doc Document, onlyVectors bool, work func
 
 	for _, i := range d.uses[path].fields {
 		f := &d.Fields[i]
-		if onlyVectors && f.Type != VectorField || !d.JSON && (f.Type == TextField || f.Type == TagField) {
+		if onlyVectors && f.Type != VectorField {
 			continue
 		}
+		takesStrings := f.Type == TextField || f.Type == TagField
+		if takesStrings && !d.JSON { // all values of a hash are strings
+			continue
+		}
+
 		if r.readField(d, f, doc, &r.fields[i]) != nil {
 			return true
 		}

@@ -30,9 +30,12 @@ func (x *Index) Adopt(d *Definition) bool {
 	if x.def.HasRulesOf(d) {
 		return true
 	}
-	if x.words != nil && !x.isBare && (d.schema.Level4 || x.words.DependsOnLevel()) {
+
+	mayHaveTexts := x.words != nil && !x.isBare
+	if mayHaveTexts && (d.schema.Level4 || x.words.DependsOnLevel()) {
 		return false
 	}
+
 	x.def = d
 	return true
 }

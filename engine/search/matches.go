@@ -76,8 +76,12 @@ func (m *matcher) matches(n *query.Node) bool {
 			m.err = err
 			return false
 		}
-		return len(values.numbers) > 0 && (len(n.Children) == 0 || m.matches(n.Children[0])) &&
-			(!n.Nearest.IsRange || p.distanceTo(values.numbers) <= n.Nearest.Radius)
+
+		isEligible := len(values.numbers) > 0 && (len(n.Children) == 0 || m.matches(n.Children[0]))
+		if !isEligible {
+			return false
+		}
+		return !n.Nearest.IsRange || p.distanceTo(values.numbers) <= n.Nearest.Radius
 	case query.Missing:
 		return n.Field.IndexesMissing && !values.isPresent
 	case query.Numeric:

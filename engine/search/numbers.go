@@ -128,7 +128,10 @@ func (c *numberColumn) writable(now epoch, n uint32) *numberPage {
 func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	old, had := c.first(doc)
 	oldMore, _ := c.more.get(doc)
-	if len(numbers) == 0 && !had || had && isSame(old, oldMore, numbers) {
+	if !had && len(numbers) == 0 {
+		return
+	}
+	if had && isSame(old, oldMore, numbers) {
 		return
 	}
 

@@ -27,7 +27,9 @@ func testOf(r query.Range) numberTest {
 		t.high = math.Nextafter(r.Max, math.Inf(-1))
 	}
 
-	if r.ExcludesMin && math.IsInf(r.Min, 1) || r.ExcludesMax && math.IsInf(r.Max, -1) {
+	startsAboveAll := r.ExcludesMin && math.IsInf(r.Min, 1)
+	endsBelowAll := r.ExcludesMax && math.IsInf(r.Max, -1)
+	if startsAboveAll || endsBelowAll {
 		return numberTest{low: 1, high: 0}
 	}
 	return t

@@ -253,7 +253,8 @@ func (k *ranking) bound(part int, page uint32) (v SortValue) {
 func (k *ranking) visit(part int, page uint32) {
 	s, f := k.searchers[part], k.r.SortBy
 	mask := *s.found.page(page)
-	if f != nil && f.Type == NumericField && !f.isDistance && k.isFull() && k.hits[0].Sort.IsSet {
+	sortsByStoredNumber := f != nil && f.Type == NumericField && !f.isDistance
+	if sortsByStoredNumber && k.isFull() && k.hits[0].Sort.IsSet {
 		k.dropWorse(s.x.fields[f.position].numbers.page(page), &mask)
 	}
 
@@ -285,7 +286,8 @@ func (k *ranking) consider(part int, doc uint32) {
 	}
 
 	// A hit with an empty key wins all ties. If it still ranks after the worst hit, its key need not be fetched.
-	if !k.isFull() || f == nil && !k.byScore || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
+	sortsByKey := f == nil && !k.byScore
+	if !k.isFull() || sortsByKey || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
 		h.Key = s.x.keys.key(doc)
 		k.offer(&h)
 	}

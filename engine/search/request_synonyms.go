@@ -26,14 +26,18 @@ var errTooManySynonyms = fmt.Errorf("The words of the query have more than %d sy
 // expandSynonyms replaces each word that has synonyms by a union of the word and its synonyms. Matching, scoring and
 // highlighting then need no knowledge of synonyms.
 func (p *requestParser) expandSynonyms() (err error) {
+	if p.synonyms == nil || p.synonyms.Len() == 0 {
+		return nil
+	}
 	// SBSTEM selects the stemmer alone, in Redis too.
-	if p.synonyms == nil || p.synonyms.Len() == 0 || p.options.Verbatim || p.given["EXPANDER"] == "SBSTEM" {
+	if p.options.Verbatim || p.given["EXPANDER"] == "SBSTEM" {
 		return nil
 	}
 
 	count, size := 0, 0
 	p.Query.Walk(func(n *query.Node) bool {
-		if err != nil || n.Verbatim || n.Exact || n.Kind == query.Tag {
+		isLiteral := n.Verbatim || n.Exact || n.Kind == query.Tag
+		if err != nil || isLiteral {
 			return false
 		}
 		if n.Kind != query.Word {

@@ -70,7 +70,8 @@ func (r *Request) sortsByDistance() bool { return r.SortBy != nil && r.SortBy.is
 // nearestNeeded returns how many of the K nearest documents can have an effect on the hits of the reply.
 func (r *Request) nearestNeeded() int64 {
 	k := r.Query.Nearest.K
-	if r.Count > 0 && (!r.sortsByDistance() || r.SortBy.position > 0 || r.Descending) {
+	sortsNearestFirst := r.sortsByDistance() && r.SortBy.position == 0 && !r.Descending
+	if r.Count > 0 && !sortsNearestFirst {
 		return k
 	}
 	return min(r.Query.Nearest.K, int64(r.Offset+r.Count))

@@ -285,10 +285,14 @@ func (r *Request) Merge(results ...Result) Result {
 // Page returns those hits of a Result that the reply shows, with their final scores.
 func (r *Request) Page(hits []Hit) []Hit {
 	page := hits[min(r.Offset, len(hits)):min(r.Offset+r.Count, len(hits))]
-	if r.scoring == words.BM25STDNorm && len(page) > 0 && hits[0].Score > 0 && !math.IsInf(hits[0].Score, 0) {
+	if r.scoring != words.BM25STDNorm || len(page) == 0 {
+		return page
+	}
+
+	if best := hits[0].Score; best > 0 && !math.IsInf(best, 0) {
 		page = slices.Clone(page)
 		for i := range page {
-			page[i].Score /= hits[0].Score
+			page[i].Score /= best
 		}
 	}
 	return page

@@ -78,7 +78,9 @@ func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, 
 		total += s.found.count()
 	}
 
-	if k, ok := r.Nearest(); total > 0 && (!ok || k > 0) && m.err == nil {
+	k, asksNearest := r.Nearest()
+	hasHits := total > 0 && (!asksNearest || k > 0)
+	if hasHits && m.err == nil {
 		if r.yields != nil {
 			narrowByDistances(r, searchers)
 		}
@@ -110,9 +112,12 @@ func (k *scanner) scanPart(s *searcher, walk Walk) {
 		prefix := sharedPrefix(d.Prefixes)
 		visit := func(keys [][]byte) bool { return k.reportFound(s, keys) }
 		hasAllKeys := d.filter == nil && s.x.failures.count == 0 && slices.Equal(d.Prefixes, []string{string(prefix)})
-		if hasAllKeys && found == s.x.docs.len() && !k.r.WithScores && k.r.yields == nil {
+		matchesAllKeys := hasAllKeys && found == s.x.docs.len()
+		needsOnlyKeys := !k.r.WithScores && k.r.yields == nil
+		if matchesAllKeys && needsOnlyKeys {
 			visit = k.reportAll
 		}
+
 		if walk(s.part, found, prefix, visit) {
 			return
 		}

@@ -77,7 +77,8 @@ func (v *Vector) parseParameter(c *cursor) (err error) {
 	switch v.Algorithm + " " + name {
 	case v.Algorithm + " TYPE":
 		v.Type, err = oneOf(c, "FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8")
-		if err == nil && v.Algorithm == "SVS-VAMANA" && v.Type != "FLOAT16" && v.Type != "FLOAT32" {
+		isSupported := v.Algorithm != "SVS-VAMANA" || v.Type == "FLOAT16" || v.Type == "FLOAT32"
+		if err == nil && !isSupported {
 			return errors.New("Not supported data type is given. Expected: FLOAT16, FLOAT32")
 		}
 	case v.Algorithm + " DIM":

@@ -91,9 +91,9 @@ func (v *Vector) convert(numbers []float64, elems []Value) error {
 		case "FLOAT16":
 			n = rounded(toFloat32(n), 11, -24, 0x1p16)
 		case "INT8":
-			fits = fits && n == math.Trunc(n) && n >= math.MinInt8 && n <= math.MaxInt8
+			fits = fits && isIntegerBetween(n, math.MinInt8, math.MaxInt8)
 		case "UINT8":
-			fits = fits && n == math.Trunc(n) && n >= 0 && n <= math.MaxUint8
+			fits = fits && isIntegerBetween(n, 0, math.MaxUint8)
 		}
 
 		numbers[i] = n
@@ -102,6 +102,11 @@ func (v *Vector) convert(numbers []float64, elems []Value) error {
 		}
 	}
 	return nil
+}
+
+// isIntegerBetween reports whether n is an integer in the closed interval [low, high].
+func isIntegerBetween(n, low, high float64) bool {
+	return n == math.Trunc(n) && n >= low && n <= high
 }
 
 // toFloat32 rounds n to float32 precision. It handles overflow explicitly, because Go leaves that result to the

@@ -228,7 +228,10 @@ func (l *lexer) comparison(s string, end int) (int, token) {
 
 // wildcard reads w'pattern'.
 func wildcard(s string) (int, token) {
-	if len(s) < 4 || s[0] != 'w' || !isQuote(s[1]) || s[2] == s[1] {
+	if len(s) < len("w'x'") || s[0] != 'w' || !isQuote(s[1]) {
+		return 0, token{}
+	}
+	if s[2] == s[1] { // the pattern is empty
 		return 0, token{}
 	}
 
@@ -313,7 +316,13 @@ func (l *lexer) numberLength(s string) int {
 // which is a negated word here, whereas Redis reads minus infinity followed by "o".
 func (l *lexer) infinityLength(s string) int {
 	i := signLength(s)
-	if len(s) < i+3 || s[i:i+3] != "inf" && (l.isFirst || !isKeyword(s[i:i+3], "inf")) || termLength(s[i:]) > 3 {
+	if len(s) < i+3 {
+		return 0
+	}
+
+	word := s[i : i+3]
+	isInfinity := word == "inf" || !l.isFirst && isKeyword(word, "inf")
+	if !isInfinity || termLength(s[i:]) > 3 {
 		return 0
 	}
 	return i + 3

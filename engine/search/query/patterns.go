@@ -150,8 +150,10 @@ func isWithin(a, b string, changes int) bool {
 		i, j := runeLength(a), runeLength(b)
 		if a[0] != b[0] || i+j > 2 && a[:i] != b[:j] {
 			changes--
-			return changes >= 0 &&
-				(isWithin(a[i:], b[j:], changes) || isWithin(a[i:], b, changes) || isWithin(a, b[j:], changes))
+			if changes < 0 {
+				return false
+			}
+			return isWithin(a[i:], b[j:], changes) || isWithin(a[i:], b, changes) || isWithin(a, b[j:], changes)
 		}
 		a, b = a[i:], b[j:]
 	}

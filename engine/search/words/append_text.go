@@ -91,8 +91,10 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 	}
 
 	// Each change copies the overlay, and a merge copies the record. The square root balances the two.
-	if n := max(len(o.changed)-o.needed, 0); o.size < minOverlaid || 4*n*n > o.words || o.copied > o.size/8 ||
-		len(o.changed) > o.words/32+o.size/manyPositions {
+	n := max(len(o.changed)-o.needed, 0)
+	isSlowToCopy := 4*n*n > o.words
+	wastesMemory := o.copied > o.size/8 || len(o.changed) > o.words/32+o.size/manyPositions
+	if o.size < minOverlaid || isSlowToCopy || wastesMemory {
 		r.merge(manyPositions, x.work)
 	}
 

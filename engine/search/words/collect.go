@@ -104,7 +104,8 @@ func (c *collector) read(text Text, follows bool) {
 		}
 	}
 
-	x.dependsOnLevel = x.dependsOnLevel || c.schema.Level4 && (t.sawBreak || c.language == Chinese)
+	mayDifferAtLaterLevels := c.schema.Level4 && (t.sawBreak || c.language == Chinese)
+	x.dependsOnLevel = x.dependsOnLevel || mayDifferAtLaterLevels
 }
 
 // noteStem records an occurrence of w's stem at the current position, unless the stem equals the word.

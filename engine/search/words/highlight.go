@@ -131,7 +131,8 @@ func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work fun
 
 func (m *Marker) find(k *marking, field int, l Language) {
 	meter := &k.meter
-	isStemmed := m.hasStems && field >= 0 && field < len(m.schema.Fields) && !m.schema.Fields[field].NoStem
+	isInSchema := field >= 0 && field < len(m.schema.Fields)
+	isStemmed := m.hasStems && isInSchema && !m.schema.Fields[field].NoStem
 	t := tokenizer{work: &k.pace, breaks: k.breaks}
 	t.reset(k.text)
 
@@ -149,7 +150,8 @@ func (m *Marker) find(k *marking, field int, l Language) {
 		}
 
 		node, ok := m.terms[word]
-		if !ok && isStemmed && len(word) >= minStemmed && meter.spend(stemSteps) {
+		mayHaveStem := isStemmed && len(word) >= minStemmed
+		if !ok && mayHaveStem && meter.spend(stemSteps) {
 			if stem := l.stem(word); stem != word {
 				node, ok = m.terms[stemMark+stem]
 			}

@@ -40,7 +40,8 @@ func (s *Search) invert(st *step) {
 	for i, c := range st.children {
 		docs := s.match(c)
 		n := int(docs.GetCardinality())
-		if n > wideFrom && n > int(s.x.stats.Documents)/8 && s.x.stats.Documents > 0 || s.pairs+n > maxPairs {
+		isCommon := n > wideFrom && n > int(s.x.stats.Documents)/8 && s.x.stats.Documents > 0
+		if isCommon || s.pairs+n > maxPairs {
 			u.common = append(u.common, uint32(i))
 			continue
 		}

@@ -161,7 +161,11 @@ func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
 // distance of 1 or less.
 func (s *Search) leastDistance(a, b []uint32) uint32 {
 	least := ^uint32(0)
-	for len(a) > 0 && len(b) > 0 && least > 1 && ((len(a)+len(b))%4096 != 0 || s.spend(1024)) {
+	for len(a) > 0 && len(b) > 0 && least > 1 {
+		if (len(a)+len(b))%4096 == 0 && !s.spend(1024) {
+			break
+		}
+
 		if a[0] < b[0] {
 			least, a = min(least, b[0]-a[0]), a[1:]
 		} else {

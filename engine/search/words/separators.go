@@ -42,14 +42,14 @@ func (b breaks) at(text []byte) (length int, isWord bool) {
 	switch r, n := utf8.DecodeRune(text); {
 	case r >= '\n' && r <= '\r', r == 0x85, r == 0xa0, r == 0x1680, r >= 0x2000 && r <= 0x200a,
 		r == 0x2028, r == 0x2029, r == 0x202f, r == 0x205f, r == 0x3000:
-		return n, false
+		return n, false // white space
 	case b != atHan:
 	case r >= 0x3005 && r <= 0x3007, r >= 0x3400 && r <= 0x9fff, r >= 0xf900 && r <= 0xfaff,
 		r >= 0x20000 && r <= 0x3ffff:
-		return n, true
+		return n, true // Han characters
 	case r == 0xb7, r >= 0x2010 && r <= 0x2027, r >= 0x3001 && r <= 0x301f, r >= 0xfe30 && r <= 0xfe6f,
 		r >= 0xff01 && r <= 0xff0f, r >= 0xff1a && r <= 0xff20, r >= 0xff3b && r <= 0xff40, r >= 0xff5b && r <= 0xff65:
-		return n, false
+		return n, false // the punctuation of Chinese text
 	}
 	return 0, false
 }

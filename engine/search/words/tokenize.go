@@ -91,7 +91,8 @@ func (t *tokenizer) next() bool {
 		t.plain = slices.Grow(t.plain[:0], t.end-t.start)
 		isEscaped := false
 		for i, c := range t.text[t.start:t.end] {
-			if isEscaped = !isEscaped && c == '\\'; !isEscaped && c >= ' ' && c != 0x7f {
+			isEscaped = !isEscaped && c == '\\'
+			if !isEscaped && c >= ' ' && c != 0x7f {
 				t.plain = append(t.plain, c)
 			}
 			t.tick(i)
