@@ -46,7 +46,12 @@ func operations(calls []*Call) (ops []porcupine.Operation) {
 // a read with the same reply that began after c and ended before c. The search leaves such reads out, because it
 // would try every subset of the reads that waited through the same stall.
 func (c *Call) isImpliedBy(other *Call) bool {
-	return c.onlyReads() && other.onlyReads() && c.Begin < other.Begin && other.End < c.End && c.Reply == other.Reply
+	if !c.onlyReads() || !other.onlyReads() {
+		return false
+	}
+
+	enclosesOther := c.Begin < other.Begin && other.End < c.End
+	return enclosesOther && c.Reply == other.Reply
 }
 
 // onlyReads reports whether c is an answered read that neither watches the key nor has a place in a pipeline.
@@ -88,7 +93,9 @@ func (k Key) model(calls []*Call) porcupine.Model {
 	var lastRead *Call
 	replies := map[int]int{}
 	for _, c := range slices.SortedFunc(slices.Values(calls), func(a, b *Call) int { return cmp.Compare(a.Seq, b.Seq) }) {
-		if _, ok := h.client[c.Client]; !ok && (c.Seq > 0 || c.Kind == Watch || c.Kind == Exec || c.Watches) {
+		usesWatch := c.Kind == Watch || c.Kind == Exec || c.Watches
+		needsClientState := c.Seq > 0 || usesWatch
+		if _, ok := h.client[c.Client]; !ok && needsClientState {
 			h.client[c.Client] = len(h.client)
 		}
 		if c.Seq > 0 && !c.Unknown {
@@ -110,7 +117,8 @@ func (k Key) model(calls []*Call) porcupine.Model {
 	}
 
 	for _, c := range calls {
-		if !c.Unknown && (c.Kind == Pop || c.Kind == BlockingPop || c == lastRead) {
+		accountsForElements := c.Kind == Pop || c.Kind == BlockingPop || c == lastRead
+		if !c.Unknown && accountsForElements {
 			for element := range strings.FieldsSeq(c.Reply) {
 				delete(h.missing, element)
 			}
@@ -161,11 +169,13 @@ func (h *hints) step(s *state, c *Call) bool {
 		}
 		return c.says(OK)
 	case Exec:
-		if h.key.Moves && c.says(Null) && !c.Unknown {
+		isAborted := c.says(Null) && !c.Unknown
+		if h.key.Moves && isAborted {
 			return true
 		}
 		// A client that watches an absent key may see the DEL of another one as a change.
-		if s.watched[at] != unchanged || s.value == "" && c.says(Null) && !c.Unknown {
+		isAbortedWhileAbsent := s.value == "" && isAborted
+		if s.watched[at] != unchanged || isAbortedWhileAbsent {
 			return c.says(Null)
 		}
 		s.set(c.Arg)
@@ -187,7 +197,8 @@ func (h *hints) step(s *state, c *Call) bool {
 		return c.says(s.value)
 	case Append:
 		s.value += c.Arg
-		return (strings.HasPrefix(h.longest, s.value) || strings.HasPrefix(s.value, h.longest)) && c.says(strconv.Itoa(len(s.value)))
+		agreesWithReads := strings.HasPrefix(h.longest, s.value) || strings.HasPrefix(s.value, h.longest)
+		return agreesWithReads && c.says(strconv.Itoa(len(s.value)))
 	case Push:
 		s.value += c.Arg + " "
 		return c.says(strconv.Itoa(strings.Count(s.value, " ")))

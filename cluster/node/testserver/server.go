@@ -92,7 +92,9 @@ func (s *Server) start(nodes ...*Node) error {
 	}
 
 	running := s.running()
-	if len(running) <= len(s.nodes)/2 || !s.durable && len(running) < len(s.nodes) {
+	hasMajority := len(running) > len(s.nodes)/2
+	lacksInMemoryNode := !s.durable && len(running) < len(s.nodes)
+	if !hasMajority || lacksInMemoryNode {
 		return nil // an in-memory cluster may need all its nodes to bootstrap again
 	}
 

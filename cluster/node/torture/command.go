@@ -48,8 +48,7 @@ func Command(args []string) int {
 		return 0
 	}
 
-	if opt.Nodes != 3 && opt.Nodes != 5 || opt.Rate < 1 ||
-		opt.Shards < 1 || opt.Shards > 2 || opt.Shards == 2 && opt.Netns || *sims < 0 {
+	if !opt.hasValidTopology() || opt.Rate < 1 || *sims < 0 {
 		fmt.Fprintln(os.Stderr,
 			"foxtail torture: --nodes must be 3 or 5, --shards 1 or 2 (only 1 with --netns), and --rate above 0")
 		return access.ExitUsage
@@ -102,6 +101,17 @@ func Command(args []string) int {
 		fmt.Fprintln(os.Stderr, "foxtail torture:", err)
 	}
 	return 0
+}
+
+// hasValidTopology reports whether the numbers of nodes and shards are supported with the chosen network.
+func (opt *Options) hasValidTopology() bool {
+	if opt.Nodes != 3 && opt.Nodes != 5 {
+		return false
+	}
+	if opt.Netns {
+		return opt.Shards == 1
+	}
+	return opt.Shards == 1 || opt.Shards == 2
 }
 
 // command returns the command line that repeats a run with these options.

@@ -285,7 +285,10 @@ func (r *run) torture(ctx context.Context, faults []fault) error {
 		}
 		hit := bag[:1]
 		bag = bag[1:]
-		if second := faults[s.rng.IntN(len(faults))]; second.gentle && second.name != hit[0].name && !hit[0].alone && s.rng.IntN(3) == 0 {
+
+		second := faults[s.rng.IntN(len(faults))]
+		mayCombine := second.gentle && second.name != hit[0].name && !hit[0].alone
+		if mayCombine && s.rng.IntN(3) == 0 {
 			hit = []fault{second, hit[0]}
 		}
 

@@ -90,7 +90,9 @@ func (q *query) readGroups(groups []client.Value, written []*write) (fault strin
 // to IsResult.
 func (r *Request) Continues(v client.Value, now time.Duration) bool {
 	q := r.query
-	if q == nil || q.form != byCursor || len(v.Elems) != 2 || v.Elems[1].Int == 0 {
+	usesCursor := q != nil && q.form == byCursor
+	hasNextPage := len(v.Elems) == 2 && v.Elems[1].Int != 0
+	if !usesCursor || !hasNextPage {
 		return false
 	}
 

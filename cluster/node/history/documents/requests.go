@@ -269,8 +269,12 @@ func (q *query) commands() [][]string {
 }
 
 func (q *query) matches(d document) bool {
-	return d.N >= q.least && d.N <= q.most && (q.color == "" || d.Color == q.color) &&
-		(q.word == "" || slices.Contains(strings.Fields(d.Text), q.word))
+	isInRange := d.N >= q.least && d.N <= q.most
+	matchesColor := q.color == "" || d.Color == q.color
+	if !isInRange || !matchesColor {
+		return false
+	}
+	return q.word == "" || slices.Contains(strings.Fields(d.Text), q.word)
 }
 
 func (q *query) String() string {

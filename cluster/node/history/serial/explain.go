@@ -46,8 +46,11 @@ func (h *history) why(a, b int) *reason {
 		}
 	}
 
-	switch t, u := h.all[a], h.all[b]; {
-	case t.Line != 0 && t.Line == u.Line && a < b && t.Outcome == Done && u.Outcome == Done:
+	t, u := h.all[a], h.all[b]
+	isSameConnection := t.Line != 0 && t.Line == u.Line
+	areBothDone := t.Outcome == Done && u.Outcome == Done
+	switch {
+	case isSameConnection && a < b && areBothDone:
 		return &reason{line, "<b> was sent behind <a> over the same connection"}
 	case t.End < u.Begin:
 		return &reason{earlier, fmt.Sprintf("<a> was over %v before <b> began", u.Begin-t.End)}
@@ -61,7 +64,14 @@ func (h *history) compareOps(x, y Op) *reason {
 	key := x.Key
 	switch {
 	case x.Append != "" && y.Append != "":
-		if p, q := h.appends[x.Append].at, h.appends[y.Append].at; p >= 0 && (p < q || q < 0 && p < h.keys[key].read) {
+		p, q := h.appends[x.Append].at, h.appends[y.Append].at
+		if p < 0 {
+			return nil
+		}
+
+		// An element without a known position stands behind all elements that were read.
+		isOnlyXRead := q < 0 && p < h.keys[key].read
+		if p < q || isOnlyXRead {
 			return &reason{follows, fmt.Sprintf("in %s, %s of <b> stands behind %s of <a>", key, y.Append, x.Append)}
 		}
 	case x.Append != "":

@@ -155,9 +155,10 @@ func (h *history) collect() error {
 // arrange determines which transactions took effect. It then positions the elements that no read has returned, using
 // the list lengths in the replies to RPUSH.
 func (h *history) arrange() error {
+	isReadAppend := func(op Op) bool { return op.Append != "" && h.appends[op.Append].at >= 0 }
 	h.happened = make([]bool, len(h.all))
 	for i, t := range h.all {
-		h.happened[i] = t.Outcome == Done || slices.ContainsFunc(t.Ops, func(op Op) bool { return op.Append != "" && h.appends[op.Append].at >= 0 })
+		h.happened[i] = t.Outcome == Done || slices.ContainsFunc(t.Ops, isReadAppend)
 	}
 
 	for i, t := range h.all {

@@ -90,7 +90,14 @@ func (q *query) allows(w *write) bool {
 	if hit := q.hit(w.place); hit != nil {
 		return hit == w
 	}
-	return q.mayLack || w.vector == vector{} || len(q.hits) == q.count && q.vector.score(w.vector) <= q.least+tolerance
+
+	isAbsent := w.vector == vector{}
+	if q.mayLack || isAbsent {
+		return true
+	}
+
+	// A full reply may omit an element that scores no better than the reply's worst hit.
+	return len(q.hits) == q.count && q.vector.score(w.vector) <= q.least+tolerance
 }
 
 // period is a write together with the latest time at which it may still have been its element's current value.

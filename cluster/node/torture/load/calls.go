@@ -129,7 +129,9 @@ func (l *Load) useExpiring(c *client, k *key, first bool, value string) {
 	k.slot.mu.Unlock()
 
 	read, o := l.call(c, k, history.Call{Kind: history.Read})
-	if early := until - expirySlack - read.End; o == done && read.Reply == history.Null && early > 0 && !l.moved.Load() {
+	hasVanished := o == done && read.Reply == history.Null
+	early := until - expirySlack - read.End
+	if hasVanished && early > 0 && !l.moved.Load() {
 		l.problem("L5: %s vanished %v before its time", k.Name, early)
 	}
 }

@@ -53,7 +53,8 @@ func (l *Load) nextChanges(c *client, blockMs string) outcome {
 		}
 
 		n, err := strconv.Atoi(fields[len(fields)-1])
-		if err != nil || f.last >= 0 && n != f.last+1 {
+		isOutOfSequence := f.last >= 0 && n != f.last+1
+		if err != nil || isOutOfSequence {
 			l.problem("L7: the change %s of the counter is %q, and the last one was %d", entry.Elems[0].Str, strings.Join(fields, " "), f.last)
 		}
 

@@ -58,7 +58,9 @@ func (l *Load) lock(id int) {
 		}
 
 		v, o = c.do("DELIFEQ", k.name, token)
-		if early := time.Duration(ms)*time.Millisecond - expirySlack - time.Since(asked); o == done && v.Int != 1 && early > 0 && !l.moved.Load() {
+		hasLostLock := o == done && v.Int != 1
+		early := time.Duration(ms)*time.Millisecond - expirySlack - time.Since(asked)
+		if hasLostLock && early > 0 && !l.moved.Load() {
 			l.problem("L8: %s had token %s for %v more, and was taken from its holder", k.name, token, early)
 		}
 	}

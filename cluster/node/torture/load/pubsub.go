@@ -70,7 +70,7 @@ func (l *Load) listen(c *client) {
 // is deaf if its node answers PING, and then stays silent again while many messages are published.
 func (l *Load) checkSilence(c *client) {
 	const many = 100
-	if v, err := c.conn.Do("PING"); err != nil || len(v.Elems) == 0 || v.Elems[0].Str != "pong" {
+	if !c.getsPong() {
 		return
 	}
 
@@ -80,9 +80,15 @@ func (l *Load) checkSilence(c *client) {
 	}
 
 	missed := l.Report().Published - before
-	if v, err := c.conn.Do("PING"); err == nil && len(v.Elems) > 0 && v.Elems[0].Str == "pong" && missed >= many {
+	if c.getsPong() && missed >= many {
 		l.problem("L4: a subscriber is left connected and deaf: it has got none of %d messages", missed)
 	}
+}
+
+// getsPong sends PING on a subscribed connection, and reports whether the next reply is the pong.
+func (c *client) getsPong() bool {
+	v, err := c.conn.Do("PING")
+	return err == nil && len(v.Elems) > 0 && v.Elems[0].Str == "pong"
 }
 
 func (l *Load) receive(c *client, last map[string]int) error {

@@ -25,10 +25,17 @@ type flow struct {
 
 // target returns the number of the endpoint to which a packet is addressed, or -1 if there is none.
 func (n *Switch) target(p []byte) int {
-	if len(p) < ipMin || p[0]>>4 != 4 || [3]byte(p[ipTarget:]) != n.subnet || int(p[ipTarget+3]) > len(n.devices) {
+	isIPv4 := len(p) >= ipMin && p[0]>>4 == 4
+	if !isIPv4 {
 		return -1
 	}
-	return int(p[ipTarget+3]) - 1
+
+	subnet := [3]byte(p[ipTarget:])
+	host := int(p[ipTarget+3])
+	if subnet != n.subnet || host > len(n.devices) {
+		return -1
+	}
+	return host - 1
 }
 
 // tcp returns the TCP segment in a packet, or nil.

@@ -61,7 +61,10 @@ func readTests(dir string) (map[string][]string, error) {
 
 func isTest(fn *ast.FuncDecl) bool {
 	name := fn.Name.Name
-	return fn.Recv == nil && name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
+	if fn.Recv != nil || name == "TestMain" {
+		return false
+	}
+	return strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz")
 }
 
 // selectTests returns the sorted names of the tests that meet all conditions. For example, "race,-quiet" selects the
