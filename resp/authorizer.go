@@ -154,9 +154,12 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 
 	isOpen := c.isOpen(cmd)
 	// Clients ask a Sentinel for the master during an election, so only a login waits there.
-	mayLogIn := cmd.row.Flags&engine.NoAuth != 0 && (c.mode != Sentinel || cmd.sentinel != forAll || len(args) > 2)
-	if isOpen && (cmd.clearance.skipsRead || !mayLogIn) || c.actsForNode() ||
-		c.mode == Forwarded && c.multi == nil && cmd.setsUpForwarding() && c.standing != stranger {
+	onlyAsksSentinel := c.mode == Sentinel && cmd.sentinel == forAll && len(args) <= 2
+	mayLogIn := cmd.row.Flags&engine.NoAuth != 0 && !onlyAsksSentinel
+	if isOpen && (cmd.clearance.skipsRead || !mayLogIn) {
+		return decision{}
+	}
+	if c.actsForNode() || isForwardingSetup(c, cmd) {
 		return decision{}
 	}
 
@@ -187,13 +190,19 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	case isOpen, isDelegated && proof == unproven:
 	case c.standing == stranger:
 		return refuse(errNoAuth)
-	case proof == unproven && (!isReached || a.gate.Has(flow.Loading) && !a.mayAdministerWhileLoading(c, cmd)):
+	case proof == unproven && !isReached,
+		proof == unproven && a.gate.Has(flow.Loading) && !a.mayAdministerWhileLoading(c, cmd):
 		return refuse(a.unprovenError(c))
 	case refusal.Err != "":
 		a.noteDenial(c, refusal.Denial.String(), context, refusal.Object, c.userName)
 		return refuse(refusal.Err)
 	}
 	return decision{}
+}
+
+// isForwardingSetup reports whether another node sends cmd to set up the forwarded session of a logged-in client.
+func isForwardingSetup(c *Conn, cmd *command) bool {
+	return c.mode == Forwarded && c.multi == nil && cmd.setsUpForwarding() && c.standing != stranger
 }
 
 // isJudgedElsewhere reports whether a request can only take effect at another shard. That shard checks the credentials
@@ -269,8 +278,10 @@ func (a *authorizer) reachOf(cmd *command, args [][]byte) reach {
 // given a password. RAFT STATUS, which explains why loading does not finish, needs no password from a local client or
 // while the node belongs to no cluster.
 func (a *authorizer) mayAdministerWhileLoading(c *Conn, cmd *command) bool {
-	return cmd.row.Flags&engine.Admin == 0 || c.userName != "default" || a.hasProof(&c.identity) ||
-		cmd.name == "raft|status" && (isLoopback(c.sock) || a.replica.Status().Number == 0)
+	if cmd.row.Flags&engine.Admin == 0 || c.userName != "default" || a.hasProof(&c.identity) {
+		return true
+	}
+	return cmd.name == "raft|status" && (isLoopback(c.sock) || a.replica.Status().Number == 0)
 }
 
 // unprovenError returns the error for a request that cannot be authorized because the node cannot prove that its users

@@ -92,13 +92,19 @@ type moveGroup struct {
 
 func groupMoves(moves []balance.Move) (groups []moveGroup) {
 	for _, m := range moves {
-		if n := len(groups) - 1; n >= 0 && m.DB > engine.PartsFrom && groups[n].last == m.DB-1 && groups[n].From == m.From && groups[n].To == m.To {
+		if n := len(groups) - 1; n >= 0 && groups[n].isContinuedBy(m) {
 			groups[n].last = m.DB
 		} else {
 			groups = append(groups, moveGroup{m, m.DB})
 		}
 	}
 	return groups
+}
+
+// isContinuedBy reports whether m moves the block of slots that follows the group's last one, between the same shards.
+func (g moveGroup) isContinuedBy(m balance.Move) bool {
+	isNextPart := m.DB > engine.PartsFrom && g.last == m.DB-1
+	return isNextPart && g.From == m.From && g.To == m.To
 }
 
 func (g moveGroup) String() string {

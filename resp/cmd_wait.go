@@ -220,7 +220,9 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 		}
 
 		h := a.positions[m.Number]
-		if h.term >= w.term && h.index >= w.index && (!w.aof || h.durable >= w.index) {
+		hasEntry := h.term >= w.term && h.index >= w.index
+		isDurableEnough := !w.aof || h.durable >= w.index
+		if hasEntry && isDurableEnough {
 			others++
 		}
 	}

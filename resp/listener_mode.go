@@ -44,7 +44,8 @@ const (
 // command of Redis Cluster to another port. Only the commands that ask for the topology indicate such a client; CLUSTER
 // INFO and READONLY do not. The message is no warning, because a client that only detects the mode works.
 func (l *clients) adviseOnTopology(name, addr string) {
-	if name != "cluster|slots" && name != "cluster|shards" && name != "cluster|nodes" || l.now.Mono < l.nextAdvice {
+	asksForTopology := name == "cluster|slots" || name == "cluster|shards" || name == "cluster|nodes"
+	if !asksForTopology || l.now.Mono < l.nextAdvice {
 		return
 	}
 

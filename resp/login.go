@@ -119,7 +119,7 @@ func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
 	isCurrent := a.prove(&c.recency, true) == proven
 	isAccepted := a.accepts(cr)
 	switch {
-	case a.gate.Has(flow.Loading) && (!isAccepted || a.engine().User(cr.user) == nil && a.users.Named(cr.user).NoPass):
+	case a.gate.Has(flow.Loading) && (!isAccepted || a.isPasswordlessLocalUser(cr.user)):
 		return errLoading // The configuration does not know the user, or accepts any text as its password.
 	case isAccepted:
 		a.logIn(c, cr, isCurrent)
@@ -133,6 +133,13 @@ func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
 	return c.translate(errUnprovenPassword)
 }
 
+// isPasswordlessLocalUser reports whether a user exists only in this node's configuration, and needs no password there.
+//
+// REQUIRES: the user exists.
+func (a *authorizer) isPasswordlessLocalUser(name string) bool {
+	return a.engine().User(name) == nil && a.users.Named(name).NoPass
+}
+
 // errUnprovenPassword replaces errWrongPass at a node that may have missed the password. Clients treat WRONGPASS as
 // final, and would stop retrying with a password that the cluster accepts.
 const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the login against the cluster now. " +
@@ -143,8 +150,9 @@ const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the 
 //
 // REQUIRES: the node's users are at least as recent as the session's login.
 func (a *authorizer) confirm(c *Conn) {
+	isDirectStranger := c.standing == stranger && c.mode != Forwarded
 	switch cr := c.credentials; {
-	case c.standing == stranger && c.mode != Forwarded && a.lim.protected && !isLoopback(c.sock):
+	case isDirectStranger && a.lim.protected && !isLoopback(c.sock):
 		// The connection was accepted because the node knew a password. Without one, protected mode refuses it.
 	case a.accepts(cr):
 		a.logIn(c, cr, true)

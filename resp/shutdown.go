@@ -50,7 +50,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 
 	s := c.srv
 	switch {
-	case given["abort"] && len(given) > 1 || given["save"] && given["nosave"]:
+	case given["abort"] && len(given) > 1, given["save"] && given["nosave"]:
 		r.Err(engine.ErrSyntax)
 	case given["abort"]:
 		err := s.replica.AbortShutdown()
@@ -235,7 +235,9 @@ func (w *watchesAtStop) mayUnwatch(last *command) bool {
 func (c *Conn) end(replied bool) {
 	if c.canRead() {
 		c.Readable()
-		if c.life.Reached(flow.InputEnded) || c.unparsed || !c.queue.Empty() || c.out.Len() > 0 || c.in.Buffered() > 0 {
+		hasInput := c.unparsed || c.in.Buffered() > 0
+		owesReplies := !c.queue.Empty() || c.out.Len() > 0
+		if c.life.Reached(flow.InputEnded) || hasInput || owesReplies {
 			c.sock.Cork(false)
 			return // the next flush looks again
 		}
