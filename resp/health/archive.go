@@ -16,7 +16,11 @@ func archiveMissing(v *view) (found []finding) {
 
 	for _, shard := range shards(v.nodes, v.groups) {
 		lacking := shard.where(func(n *Node) bool {
-			return n.Fields["archive_enabled"] == "0" && (n.Voter || n.Role == "leader" || n.Fields["joins"] == "1")
+			if n.Fields["archive_enabled"] != "0" {
+				return false
+			}
+			// A joining node counts too, because the node is going to be promoted to voter.
+			return n.Voter || n.Role == "leader" || n.Fields["joins"] == "1"
 		})
 		if len(lacking) == 0 {
 			continue

@@ -226,12 +226,13 @@ func (v *view) unknown() (why string, isPassing bool) {
 
 	for _, g := range v.groups {
 		leader := v.where(func(n *Node) bool { return n.Int("number") == g.leader })
+		lacksLeaderReport := !g.isKnown && len(leader) == 1
 		switch {
 		case g.leader == 0:
 			return "A leader is being elected.", true
-		case !g.isKnown && len(leader) == 1 && leader[0].State == Up && !leader[0].tells():
+		case lacksLeaderReport && leader[0].State == Up && !leader[0].tells():
 			return olderVersion(leader), false
-		case !g.isKnown && len(leader) == 1:
+		case lacksLeaderReport:
 			return leader[0].Name + " is the leader, and did not report the replication progress in time.", true
 		case !g.isKnown, slices.ContainsFunc(g.voters, func(v voter) bool { return v.fault == unheard }):
 			return "The leader is new, and does not know the replication progress yet.", true

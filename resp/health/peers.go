@@ -61,7 +61,10 @@ func lacks(n, other *Node) bool {
 // isCutFromLeader reports whether a running node and the leader of its shard do not hear each other.
 func (v *view) isCutFromLeader(n *Node) bool {
 	leader := v.leader()
-	if leader == nil || leader == n || leader.State == Down || n.State == Down {
+	if leader == nil || leader == n {
+		return false
+	}
+	if leader.State == Down || n.State == Down {
 		return false
 	}
 
@@ -69,7 +72,10 @@ func (v *view) isCutFromLeader(n *Node) bool {
 	if n.State == Silent { // other nodes have a connection, or the state would be Down
 		return lacks(leader, n)
 	}
-	return isUnheard || lacks(n, leader) || lacks(leader, n) || n.observes(NoLeader) && leader.Fields["trouble"] != ""
+	if isUnheard || lacks(n, leader) || lacks(leader, n) {
+		return true
+	}
+	return n.observes(NoLeader) && leader.Fields["trouble"] != ""
 }
 
 func cutFromLeader(v *view) []finding {
@@ -102,7 +108,9 @@ func cutOff(v *view) (found []finding) {
 	for i := range v.nodes {
 		for j := range v.nodes[:i] {
 			a, b := &v.nodes[j], &v.nodes[i]
-			if a.State != Up || b.State != Up || !lacks(a, b) && !lacks(b, a) || a == leader || b == leader {
+			areUp := a.State == Up && b.State == Up
+			areCutOff := areUp && (lacks(a, b) || lacks(b, a))
+			if !areCutOff || a == leader || b == leader {
 				continue
 			}
 

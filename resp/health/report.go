@@ -99,7 +99,8 @@ func Judge(nodes []Node) Report {
 	r.Detail = strings.TrimSpace(r.Detail + " " + lastBackup(&all))
 
 	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
-	r.IsPassing = isStarting || len(s.unsure) > 0 || r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
+	isInconclusive := r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
+	r.IsPassing = isStarting || len(s.unsure) > 0 || isInconclusive
 	return r
 }
 
@@ -204,7 +205,8 @@ func (v *view) votes() string {
 
 	up, what := v.up, "up"
 	full := v.where(func(n *Node) bool {
-		return n.Voter && n.State != Down && (n.diskFull() || n.Fields[dirTrouble] != "")
+		isRunningVoter := n.Voter && n.State != Down
+		return isRunningVoter && (n.diskFull() || n.Fields[dirTrouble] != "")
 	})
 	if len(full) > 0 {
 		up, what = up-len(full), "up with a writable disk"

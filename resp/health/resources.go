@@ -129,10 +129,15 @@ func diskStalled(v *view) []finding {
 const roomMin = 128 << 20
 
 func diskNearlyFull(v *view) (found []finding) {
-	for _, n := range v.where(func(n *Node) bool {
-		return n.Fields["aof_enabled"] == "1" && n.Fields["raft_disk_free_bytes"] != "" && !n.diskFull() &&
-			n.Int("raft_disk_free_bytes") < roomMin+n.Int("used_memory_dataset")
-	}) {
+	isNearlyFull := func(n *Node) bool {
+		reportsDisk := n.Fields["aof_enabled"] == "1" && n.Fields["raft_disk_free_bytes"] != ""
+		if !reportsDisk || n.diskFull() {
+			return false
+		}
+		return n.Int("raft_disk_free_bytes") < roomMin+n.Int("used_memory_dataset")
+	}
+
+	for _, n := range v.where(isNearlyFull) {
 		found = append(found, finding{
 			Kind: "disk-nearly-full", Headline: "The disk of " + n.Name + " is nearly full", Nodes: []string{n.ID},
 			Detail: fmt.Sprintf("%s are free, and the next snapshot may need %s.",

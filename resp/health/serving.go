@@ -118,7 +118,10 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		o := n.observed(v)
 		if o.Reads == "" && o.Writes == "" {
 			isOwn := v.shard == "" || v.shard == n.Fields["shard"]
-			isUnsure = isUnsure || isOwn && v.lacksQuorum() || n.Asked && v.isUnheard()
+			lacksOwnQuorum := isOwn && v.lacksQuorum()
+			if !isUnsure {
+				isUnsure = lacksOwnQuorum || n.Asked && v.isUnheard()
+			}
 			continue
 		}
 		byShard[o.Shard] = o

@@ -48,8 +48,10 @@ func readManifest(path string) (paths []string, err error) {
 		}
 
 		file := filepath.Join(filepath.Dir(path), has["file"])
-		switch kind := has["type"]; {
-		case has["file"] == "" || kind != "b" && kind != "i" && kind != "h":
+		kind := has["type"]
+		isKnownKind := kind == "b" || kind == "i" || kind == "h"
+		switch {
+		case has["file"] == "" || !isKnownKind:
 			return nil, fmt.Errorf("%s: can't read the line %q", path, line)
 		case kind == "b":
 			paths = append([]string{baseAt(file)}, paths...)

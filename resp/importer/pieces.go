@@ -54,11 +54,13 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 	err = RestoreInPieces(key, r.UntilMs, options, payload, payload.Size, func(args []string, piece []byte) error {
 		var err error
 		reply, err = s.askIn(r.DB, args...)
-		if err == nil && sent == 0 && reply.IsError() && strings.HasPrefix(reply.Str, string(engine.ErrSyntax)) {
+		isRefused := err == nil && reply.IsError()
+		// A cluster whose feature level has no pieces rejects the first piece as a syntax error.
+		if isRefused && sent == 0 && strings.HasPrefix(reply.Str, string(engine.ErrSyntax)) {
 			return s.sendWhole(r, io.MultiReader(bytes.NewReader(piece), payload), options)
 		}
 		sent++
-		if err == nil && reply.IsError() {
+		if isRefused {
 			return errReplied
 		}
 		return err

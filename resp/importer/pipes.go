@@ -14,7 +14,8 @@ const standardStream = "-"
 // replaced.
 func isPipe(path string) bool {
 	info, err := os.Stat(path)
-	return path == standardStream || err == nil && !info.Mode().IsRegular() && !info.IsDir()
+	isSpecialFile := err == nil && !info.Mode().IsRegular() && !info.IsDir()
+	return path == standardStream || isSpecialFile
 }
 
 // isStandardOutput reports whether path names the standard output. The shell may have redirected /dev/stdout to a
@@ -22,7 +23,8 @@ func isPipe(path string) bool {
 func isStandardOutput(path string) bool {
 	named, namedErr := os.Stat(path)
 	output, outputErr := os.Stdout.Stat()
-	return path == standardStream || namedErr == nil && outputErr == nil && os.SameFile(named, output)
+	isSameFile := namedErr == nil && outputErr == nil && os.SameFile(named, output)
+	return path == standardStream || isSameFile
 }
 
 // interruptibly returns the result of work, or abandons the work when ctx ends. Nothing can interrupt a system call

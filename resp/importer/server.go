@@ -67,7 +67,8 @@ func isAddress(text string) bool {
 
 	// A text with a password must not appear in the error about a missing file.
 	colon, slash := strings.IndexByte(text, ':'), strings.IndexByte(text, '/')
-	return colon >= 0 && (slash < 0 || colon < slash) || text == "localhost" || net.ParseIP(text) != nil
+	hasColonBeforePath := colon >= 0 && (slash < 0 || colon < slash)
+	return hasColonBeforePath || text == "localhost" || net.ParseIP(text) != nil
 }
 
 // openServer connects to a running server, and to all other masters if it belongs to a Redis Cluster.

@@ -196,8 +196,13 @@ func (s source) haveCommands() bool {
 	const rdbEnd, checksum = 0xff, 8
 	return slices.ContainsFunc(s, func(f sourceFile) bool {
 		n := len(f.data)
-		return n > 0 && (!value.IsRDBFile(f.data) || bytes.HasSuffix(f.data, []byte("\n")) &&
-			f.data[n-checksum-1] != rdbEnd)
+		if n == 0 {
+			return false
+		}
+		if !value.IsRDBFile(f.data) {
+			return true
+		}
+		return bytes.HasSuffix(f.data, []byte("\n")) && f.data[n-checksum-1] != rdbEnd
 	})
 }
 

@@ -172,13 +172,16 @@ func (v *verifier) flush() error {
 	for i := range v.batch {
 		r := &v.batch[i]
 		dump, until := replies[2*i], replies[2*i+1]
+		isGone := dump.Null || until.Int == -2 // PEXPIRETIME replies -2 for a missing key
+		isDue := r.UntilMs != 0 && r.UntilMs <= nowMs+expiryMarginMs
+
 		what := ""
 		switch {
 		case dump.IsError():
 			return fmt.Errorf("key %q: %s", r.Key, dump.Str)
 		case until.IsError():
 			return fmt.Errorf("key %q: %s", r.Key, until.Str)
-		case (dump.Null || until.Int == -2) && r.UntilMs != 0 && r.UntilMs <= nowMs+expiryMarginMs:
+		case isGone && isDue:
 			continue // the key has expired since the source was read
 		case dump.Null && len(v.compare.read(r.Value, true)) == 0:
 			continue // all fields of the key have expired
@@ -202,7 +205,12 @@ func (v *verifier) flush() error {
 // sameDeadline reports whether two expiry times, in Unix milliseconds, agree within the tolerance. Zero means no
 // expiry, and matches only zero.
 func (v *verifier) sameDeadline(a, b int64) bool {
-	return a == b || a != 0 && b != 0 && max(a-b, b-a) <= v.slackMs
+	if a == b {
+		return true
+	}
+
+	bothExpire := a != 0 && b != 0
+	return bothExpire && max(a-b, b-a) <= v.slackMs
 }
 
 // end prints the totals. It returns an error if there was any difference.
