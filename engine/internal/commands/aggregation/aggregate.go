@@ -66,7 +66,8 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	default:
 		err = a.visit(c, v)
 		_, isStreamed := c.Reply.(replies.Streamer)
-		if errors.Is(err, aggregate.ErrMemory) && isStreamed && isAlone && pipeline.KeepsReferences() {
+		canStream := isStreamed && isAlone && pipeline.KeepsReferences()
+		if errors.Is(err, aggregate.ErrMemory) && canStream {
 			err = a.stream(c, v)
 		}
 	}

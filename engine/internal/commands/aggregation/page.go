@@ -53,8 +53,10 @@ func (a *aggregation) usesPages(c *core.Call, v *core.Visit) bool {
 	if !a.pipeline.KeepsReferences() {
 		return v.IsLast
 	}
-	return len(a.state.run) == 0 &&
-		(v.IsLast || len(a.state.views) > 0 || c.Level() >= feature.AggregateViewsOnAllShards)
+	if len(a.state.run) > 0 { // A previous shard has passed on its collected state instead of keeping a view.
+		return false
+	}
+	return v.IsLast || len(a.state.views) > 0 || c.Level() >= feature.AggregateViewsOnAllShards
 }
 
 // visitPage runs FT.AGGREGATE WITHCURSOR on this shard. The last shard owns the cursor and fills the page. Any other

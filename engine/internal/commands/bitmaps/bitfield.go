@@ -171,8 +171,13 @@ func parseFieldType(c *core.Call, f *bitField, i int) bool {
 	text := c.Args[i]
 	if len(text) > 1 && (text[0] == 'i' || text[0] == 'u') {
 		f.signed = text[0] == 'i'
+		widthMax := int64(63)
+		if f.signed {
+			widthMax = 64
+		}
+
 		n, isInt := value.ParseInt(text[1:])
-		if isInt && n >= 1 && (n <= 63 || f.signed && n == 64) {
+		if isInt && n >= 1 && n <= widthMax {
 			f.width = int(n)
 			return true
 		}
@@ -244,9 +249,15 @@ func (f *bitField) applySigned(base, add int64) (int64, bool) {
 	least := -greatest - 1
 	up := greatest - base
 	down := least - base
+
+	// For a 64-bit field, up wraps around if base is negative, and down wraps around if base is positive.
 	narrow := f.width != 64
-	over := base > greatest || narrow && add > up || base >= 0 && add > 0 && add > up
-	under := !over && (base < least || narrow && add < down || base < 0 && add < 0 && add < down)
+	mayRiseOver := narrow || base >= 0 && add > 0
+	mayFallUnder := narrow || base < 0 && add < 0
+	risesOver := mayRiseOver && add > up
+	fallsUnder := mayFallUnder && add < down
+	over := base > greatest || risesOver
+	under := !over && (base < least || fallsUnder)
 
 	switch {
 	case !over && !under:

@@ -30,7 +30,9 @@ func argBitOffset(c *core.Call, i int, hash bool, width int) (int64, bool) {
 	}
 
 	n, ok := value.ParseInt(text)
-	if !ok || n < 0 || n > c.StringBytesMax()*8/unit || n*unit+int64(width)-1 >= c.StringBytesMax()*8 {
+	bitsMax := c.StringBytesMax() * 8
+	startFits := ok && n >= 0 && n <= bitsMax/unit // This check also keeps n*unit from overflowing.
+	if !startFits || n*unit+int64(width)-1 >= bitsMax {
 		c.Err(errBitOffset)
 		return 0, false
 	}
@@ -126,7 +128,8 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 	if n == 0 {
 		return bitRange{from: 0, to: total*8 - 1}, true
 	}
-	if n > 3 || counts && n < 2 && c.Level() < feature.BitRangeArguments {
+	needsEnd := counts && c.Level() < feature.BitRangeArguments
+	if n > 3 || needsEnd && n < 2 {
 		c.Err(core.ErrSyntax)
 		return r, false
 	}
@@ -153,8 +156,10 @@ func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
 		}
 	}
 
-	if counts && r.endGiven && start < 0 && end < 0 && start > end &&
-		(!badUnit || c.Level() < feature.BitRangeArguments) {
+	areNegative := r.endGiven && start < 0 && end < 0
+	isAlwaysEmpty := counts && areNegative && start > end
+	rejectsUnitFirst := badUnit && c.Level() >= feature.BitRangeArguments
+	if isAlwaysEmpty && !rejectsUnitFirst {
 		return bitRange{from: 1, to: 0}, true
 	}
 	if badUnit {
@@ -385,6 +390,7 @@ func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []b
 	}
 	first := source(next)
 	next++
+
 	switch {
 	case op.name == "not":
 		bytekernel.Combine(bytekernel.Nor, result, first, first)

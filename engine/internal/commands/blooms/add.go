@@ -109,7 +109,10 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 		if draft.Layers() > layers {
 			steps += pageSteps(draft, len(items))
 		}
-		if !tally.Add(steps) || draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
+		if !tally.Add(steps) {
+			return nil, nil
+		}
+		if draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
 			return nil, nil
 		}
 

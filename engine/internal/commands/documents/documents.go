@@ -356,7 +356,8 @@ const inPlaceBytesMax = 16 << 10
 // (tree-encoded) document is made in place, because such an edit can only fail before it changes anything. All other
 // edits go to a clone, so that they can safely fail or be suspended halfway.
 func (j *jsonCall) beginEdit() {
-	j.inPlace = !j.draftsOnly && j.doc.Packed() == nil && len(j.found.Matches) == 1 && j.argBytes <= inPlaceBytesMax
+	isSmallEdit := len(j.found.Matches) == 1 && j.argBytes <= inPlaceBytesMax
+	j.inPlace = !j.draftsOnly && j.doc.Packed() == nil && isSmallEdit
 	if j.inPlace && j.found.Matches[0].Kind() == jsondoc.String { // Editing a string copies the string.
 		j.Charge(j.found.Matches[0].Size() / core.BytesPerStep)
 	}

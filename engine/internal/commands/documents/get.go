@@ -207,7 +207,7 @@ func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 	}
 
 	text := j.printer.Text[r.from:r.to]
-	if format == jsonAsText || format == jsonAsScalars && (text[0] == '"' || text[0] == '[' || text[0] == '{') {
+	if format == jsonAsText || format == jsonAsScalars && isStringOrContainer(text) {
 		j.Bulk(text)
 		return
 	}
@@ -218,6 +218,11 @@ func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 	} else {
 		j.replyExpanded(v)
 	}
+}
+
+// isStringOrContainer reports whether a JSON text is a string, an array or an object. REQUIRES: text is not empty.
+func isStringOrContainer(text []byte) bool {
+	return text[0] == '"' || text[0] == '[' || text[0] == '{'
 }
 
 // replyScalar replies with a JSON boolean, number, string or null as the corresponding RESP3 type.

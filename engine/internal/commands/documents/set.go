@@ -77,8 +77,10 @@ func (j *jsonCall) set(w jsonWrite) error {
 	}
 
 	done, isRoot := false, isJSONRoot(j.Args[2])
+	failsXX := w.onlyOld && !found
+	failsNX := w.onlyNew && found && isRoot
 	switch {
-	case !found && w.onlyOld, found && isRoot && w.onlyNew:
+	case failsXX, failsNX:
 	case !found && !isRoot:
 		return errJSONNew
 	case !found, isRoot && !w.merges:
@@ -326,7 +328,7 @@ func cmdJSONClear(j *jsonCall) error {
 	j.beginEdit()
 	var cleared int64
 	for _, m := range j.found.Matches {
-		if m.IsContainer() && !m.IsEmpty() || m.IsNumber() && m.Float() != 0 {
+		if isClearable(m.Value) {
 			j.editor.Seek(m)
 			if err := j.editor.Clear(); err != nil {
 				return err
@@ -340,4 +342,12 @@ func cmdJSONClear(j *jsonCall) error {
 	}
 	j.Int(cleared)
 	return nil
+}
+
+// isClearable reports whether JSON.CLEAR would change v.
+func isClearable(v jsondoc.Value) bool {
+	if v.IsContainer() && !v.IsEmpty() {
+		return true
+	}
+	return v.IsNumber() && v.Float() != 0
 }

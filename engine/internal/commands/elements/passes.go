@@ -143,8 +143,9 @@ func (s *PassSorter) Each(start, end int, emit func(*Ranked)) {
 		at := 0
 		s.Input(func(item *Ranked) {
 			bits := radix.FloatBits(item.Number)
-			if (i == 0 || s.compare(bits, &item.Text, at, &s.bounds[i-1]) > 0) &&
-				(i == len(s.bounds) || s.compare(bits, &item.Text, at, &s.bounds[i]) <= 0) {
+			isAfterLower := i == 0 || s.compare(bits, &item.Text, at, &s.bounds[i-1]) > 0
+			isInRange := isAfterLower && (i == len(s.bounds) || s.compare(bits, &item.Text, at, &s.bounds[i]) <= 0)
+			if isInRange {
 				items, keys = append(items, *item), append(keys, radix.Key{Bits: bits, At: len(keys)})
 			}
 			at++

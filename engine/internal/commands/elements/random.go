@@ -89,7 +89,11 @@ func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, fu
 	}
 
 	n := int(o.Count)
-	if price := core.StepsTimes(n, stepsPerPick(c, o)); o.Repeats && !core.MayRepeat(c, price) || c.TooSlow(price) {
+	price := core.StepsTimes(n, stepsPerPick(c, o))
+	if o.Repeats && !core.MayRepeat(c, price) {
+		return
+	}
+	if c.TooSlow(price) {
 		return
 	}
 

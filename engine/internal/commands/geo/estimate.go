@@ -64,8 +64,10 @@ func isNear(a, b float64) bool { return math.Abs(a-b) <= float64(2*geoTolerance*
 // estimate reports exactly whether p lies in the area and, if so, returns a fast estimate of the distance of p from
 // the center. cosCenter must be estimateCosLat of the center's latitude.
 func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, inside bool) {
-	if a.polygon.vertices != nil && !a.polygon.contains(p) ||
-		a.box && geoLatDistance(p.lat, a.center.lat) > a.height/2 {
+	if a.polygon.vertices != nil && !a.polygon.contains(p) {
+		return 0, false
+	}
+	if a.box && geoLatDistance(p.lat, a.center.lat) > a.height/2 {
 		return 0, false
 	}
 

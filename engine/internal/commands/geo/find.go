@@ -59,7 +59,8 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 		return nil, false
 	}
 
-	if g.ascending || g.descending || g.count > 0 && !g.any {
+	keepsBest := g.count > 0 && !g.any
+	if g.ascending || g.descending || keepsBest {
 		g.sort(c, f.hits)
 	}
 	if g.count > 0 {
@@ -97,7 +98,10 @@ func (f *geoFinder) search(from, to float64) (more bool) {
 			if near || !f.byTime {
 				steps = f.geoSearch.steps + len(m.Member)/core.BytesPerStep
 			}
-			if !f.did(steps) || near && !f.consider(m) {
+			if !f.did(steps) {
+				return false
+			}
+			if near && !f.consider(m) {
 				return false
 			}
 		}
@@ -129,7 +133,11 @@ func (f *geoFinder) flush() bool {
 // more hits.
 func (f *geoFinder) consider(m *value.Scored) (more bool) {
 	metres, inside := f.area.estimate(geoPointOf(m.Score), f.cosCenter)
-	if !inside || f.last != nil && (metres > f.last.metres) != f.descending && !isNear(metres, f.last.metres) {
+	if !inside {
+		return true
+	}
+	isWorseThanLast := f.last != nil && (metres > f.last.metres) != f.descending
+	if isWorseThanLast && !isNear(metres, f.last.metres) {
 		return true
 	}
 

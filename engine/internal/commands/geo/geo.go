@@ -71,14 +71,17 @@ options:
 			break options
 		}
 	}
-	if n := len(c.Args) - i; n == 0 || n%3 != 0 || nx && xx {
+
+	n := len(c.Args) - i
+	hasTriples := n != 0 && n%3 == 0
+	if !hasTriples || nx && xx {
 		c.Err(core.ErrSyntax)
 		return
 	}
 
 	// GEOADD runs as ZADD, with each pair of coordinates replaced by its score.
 	const scoreDigitsMax = 17
-	places := (len(c.Args) - i) / 3
+	places := n / 3
 	args := append(make([][]byte, 0, i+2*places), c.Args[:i]...)
 	scores := make([]byte, 0, scoreDigitsMax*places)
 	for ; i < len(c.Args); i += 3 {

@@ -306,6 +306,9 @@ func geoFlag(c *core.Call, g *geoSearch, i int) int {
 // consumed, including the option's name. It returns 0 for an unknown option, and -1 after replying with an error.
 func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int {
 	left := len(c.Args) - i - 1
+	acceptsStore := g.canStore && left >= 1
+	acceptsPolygon := left >= 2 && c.Level() >= feature.GeosearchPolygons
+
 	ok, n := true, 0
 	switch {
 	case c.ArgIs(i, "count") && left >= 1:
@@ -314,7 +317,7 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 			c.Err("ERR COUNT must be > 0")
 			ok = false
 		}
-	case g.canStore && left >= 1 && (c.ArgIs(i, "store") || c.ArgIs(i, "storedist")):
+	case acceptsStore && (c.ArgIs(i, "store") || c.ArgIs(i, "storedist")):
 		n = 2
 		g.store, g.stored, g.storeDist = c.Args[i+1], true, c.ArgIs(i, "storedist")
 	case g.radius:
@@ -330,7 +333,7 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 	case c.ArgIs(i, "bybox") && left >= 3 && chooses(c, &g.by, "bybox"):
 		n = 4
 		ok = argBox(c, g, i+1)
-	case c.ArgIs(i, "bypolygon") && left >= 2 && c.Level() >= feature.GeosearchPolygons &&
+	case c.ArgIs(i, "bypolygon") && acceptsPolygon &&
 		chooses(c, &g.from, "bypolygon") && chooses(c, &g.by, "bypolygon"):
 		ok = argPolygon(c, g, i+1)
 		n = 2 + 2*len(g.area.polygon.vertices)
@@ -354,8 +357,9 @@ func chooses(c *core.Call, chosen *string, option string) bool {
 
 // geoFault returns the error for an invalid combination of search options, or "" if the combination is valid.
 func geoFault(c *core.Call, g *geoSearch) core.Error {
+	wantsDetails := g.dist || g.hash || g.coord
 	switch {
-	case g.stored && (g.dist || g.hash || g.coord):
+	case g.stored && wantsDetails:
 		if g.searchStore {
 			return "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 		}

@@ -272,7 +272,9 @@ func cmdHsetex(c *core.Call) {
 	if !ok {
 		return
 	}
-	if found && o.nx || !found && o.xx {
+	failsNX := o.nx && found
+	failsXX := o.xx && !found
+	if failsNX || failsXX {
 		c.Int(0)
 		return
 	}
@@ -340,7 +342,9 @@ func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 			pairs, ok = argPairs(c, i)
 			return o, pairs, ok
 		case c.Level() >= feature.HsetexKeyConditions && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
-			if o.nx, o.xx = o.nx || c.ArgIs(i, "nx"), o.xx || c.ArgIs(i, "xx"); o.nx && o.xx {
+			o.nx = o.nx || c.ArgIs(i, "nx")
+			o.xx = o.xx || c.ArgIs(i, "xx")
+			if o.nx && o.xx {
 				c.Err(core.ErrSyntax)
 				return o, nil, false
 			}

@@ -227,7 +227,9 @@ func cmdHincrby(c *core.Call) {
 		}
 	}
 
-	if by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by {
+	underflows := by < 0 && n < math.MinInt64-by
+	overflows := by > 0 && n > math.MaxInt64-by
+	if underflows || overflows {
 		c.Err("ERR increment or decrement would overflow")
 		return
 	}

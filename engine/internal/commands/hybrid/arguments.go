@@ -122,7 +122,8 @@ func (o options) number(name string, least, most float64, to *float64) error {
 
 	f, err := strconv.ParseFloat(shown(o[name]), 64)
 	*to = f
-	if err != nil || len(o[name]) > keywordMax || !(least <= f && f <= most) {
+	isInRange := least <= f && f <= most // NaN is in no range.
+	if err != nil || len(o[name]) > keywordMax || !isInRange {
 		return fmt.Errorf("Invalid %s value", name)
 	}
 	return nil

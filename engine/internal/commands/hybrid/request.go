@@ -268,7 +268,8 @@ func (r *request) parseCombine(a *arguments) (err error) {
 func (r *request) parseParams(a *arguments) error {
 	arg, err := a.value("PARAMS")
 	count, ok := integer(arg, 2)
-	if err != nil || !ok || count%2 != 0 || count > len(*a) {
+	hasPairs := ok && count%2 == 0 && count <= len(*a)
+	if err != nil || !hasPairs {
 		return errors.New("Parameters must be specified in PARAM VALUE pairs")
 	}
 	r.params, *a = (*a)[:count], (*a)[count:]

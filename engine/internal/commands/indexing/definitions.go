@@ -50,9 +50,16 @@ func cmdCreate(c *core.Call) {
 
 	// The new name would hide an alias, so the user must also be allowed to use the index behind that alias.
 	hidden := catalog.Aliased(c.Args[1])
-	if c.Level() < feature.IndexPermissions || catalog.MayDefine(d) && (hidden == nil || catalog.MayUse(hidden)) {
-		confirm(c, catalog.Define(d))
+	if c.Level() >= feature.IndexPermissions {
+		if !catalog.MayDefine(d) {
+			return
+		}
+		if hidden != nil && !catalog.MayUse(hidden) {
+			return
+		}
 	}
+
+	confirm(c, catalog.Define(d))
 }
 
 var _ = core.RegisterDefinition("ft.alter", -5, grows, cmdAlter)

@@ -452,7 +452,8 @@ type lposOptions struct {
 func parseLpos(c *core.Call) (o lposOptions, ok bool) {
 	o.Count = 1
 	for i := 3; i < len(c.Args); i += 2 {
-		if i+1 == len(c.Args) || !c.ArgIs(i, "rank") && !c.ArgIs(i, "count") && !c.ArgIs(i, "maxlen") {
+		isKnown := c.ArgIs(i, "rank") || c.ArgIs(i, "count") || c.ArgIs(i, "maxlen")
+		if i+1 == len(c.Args) || !isKnown {
 			c.Err(core.ErrSyntax)
 			return o, false
 		}

@@ -234,7 +234,8 @@ func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
 			return o, false
 		}
 
-		if core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get")) && !staysInSlot(c, c.Args[i]) {
+		mustStayInSlot := core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get"))
+		if mustStayInSlot && !staysInSlot(c, c.Args[i]) {
 			c.Err(core.Error("ERR " + strings.ToUpper(string(c.Args[i-1])) +
 				" option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."))
 			return o, false
@@ -258,7 +259,8 @@ func staysInSlot(c *core.Call, pattern []byte) bool {
 
 	_, tag, _ := bytes.Cut(pattern, []byte("{"))
 	tag, _, closed := bytes.Cut(tag, []byte("}"))
-	return closed && len(tag) > 0 && bytes.IndexByte(tag, '*') < 0 && core.SlotOf(pattern) == core.SlotOf(c.Args[1])
+	hasFixedTag := closed && len(tag) > 0 && bytes.IndexByte(tag, '*') < 0
+	return hasFixedTag && core.SlotOf(pattern) == core.SlotOf(c.Args[1])
 }
 
 // sortInput collects the elements of a list, set or sorted set. If it returns false, it has replied.
@@ -288,9 +290,10 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	}
 	eachElement(c, rec, add)
 
+	scriptNeedsOrder := c.InScript() && c.Level() >= feature.OrderedSortInScripts
 	switch isSet := value.TypeOf(rec) == value.TypeSet; {
 	case !o.unsorted:
-	case isSet && (o.store != nil || c.InScript() && c.Level() >= feature.OrderedSortInScripts):
+	case isSet && (o.store != nil || scriptNeedsOrder):
 		// A stored result and a script's behaviour must not depend on the internal order of a set.
 		o.unsorted = false
 		o.alpha = true

@@ -186,8 +186,10 @@ func cmdXnack(c *core.Call) {
 
 	key := c.Args[1]
 	o, ok := parseXnack(c)
-	if !ok || !affordsFinding(c, s, o.ids, 0) || !affordsResending(c, key) ||
-		o.force && !c.Fits(len(o.ids)*pendingCharge(c)) {
+	if !ok || !affordsFinding(c, s, o.ids, 0) || !affordsResending(c, key) {
+		return
+	}
+	if o.force && !c.Fits(len(o.ids)*pendingCharge(c)) {
 		return
 	}
 

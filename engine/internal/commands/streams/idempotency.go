@@ -175,7 +175,9 @@ func cmdXcfgset(c *core.Call) {
 
 	s = c.EditStream(key)
 	sent := s.MutableSent()
-	if seconds != 0 && seconds*1000 != sent.DurationMs || perMax != 0 && int(perMax) != sent.PerMax {
+	changesDuration := seconds != 0 && seconds*1000 != sent.DurationMs
+	changesSize := perMax != 0 && int(perMax) != sent.PerMax
+	if changesDuration || changesSize {
 		sent.Forget()
 	}
 	if seconds != 0 {

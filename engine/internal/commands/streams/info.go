@@ -37,11 +37,13 @@ func cmdXinfoStream(c *core.Call) {
 	count := int64(infoCount)
 	full := len(c.Args) > 3
 	if full {
-		if len(c.Args) != 4 && len(c.Args) != 6 || !c.ArgIs(3, "full") || len(c.Args) == 6 && !c.ArgIs(4, "count") {
+		hasCount := len(c.Args) == 6 && c.ArgIs(4, "count")
+		isWellFormed := c.ArgIs(3, "full") && (len(c.Args) == 4 || hasCount)
+		if !isWellFormed {
 			c.ReplySubcommandSyntax()
 			return
 		}
-		if len(c.Args) == 6 {
+		if hasCount {
 			if count, ok = c.ArgInt(5); !ok {
 				return
 			}

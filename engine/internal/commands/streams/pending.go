@@ -261,7 +261,10 @@ func cmdXclaim(c *core.Call) {
 	}
 
 	o, ok := parseXclaim(c, at)
-	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.Fits(len(ids)*pendingCharge(c)) {
+	if !ok || !affordsFinding(c, s, ids, 4) {
+		return
+	}
+	if o.force && !c.Fits(len(ids)*pendingCharge(c)) {
 		return
 	}
 

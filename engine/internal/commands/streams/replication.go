@@ -36,8 +36,8 @@ func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup)
 	}
 
 	// A replica limits ENTRIESREAD to entries-added, so a higher value needs a higher entries-added for a moment.
-	if c.Level() >= feature.StreamCommandsInFeed && g.Read > s.Added && s.Added >= int64(s.Length) &&
-		!s.Last.Before(s.MaxRemoved) {
+	acceptsXsetid := s.Added >= int64(s.Length) && !s.Last.Before(s.MaxRemoved)
+	if c.Level() >= feature.StreamCommandsInFeed && g.Read > s.Added && acceptsXsetid {
 		c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(g.Read))
 		defer c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(s.Added))
 	}
@@ -81,7 +81,12 @@ func sendsEntry(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte, h
 // sendsDuplicate sends a duplicate XADD IDMP to Redis replicas, so that their duplicate counters advance too. The
 // command carries the ID of the original entry, so no replica can add a new entry.
 func sendsDuplicate(c *core.Call, o *xaddOptions, s *value.Stream, id value.StreamID, pairs [][]byte) {
-	if c.HasReplicas() && c.Level() >= feature.StreamCommandsInFeed && !id.IsZero() && !s.Last.Before(id) {
+	if !c.HasReplicas() || c.Level() < feature.StreamCommandsInFeed {
+		return
+	}
+
+	isOldID := !id.IsZero() && !s.Last.Before(id)
+	if isOldID {
 		head := [][]byte{c.Args[1], []byte("IDMP"), o.producer, o.sentID, id.Append(nil)}
 		c.Replicate("XADD", append(head, pairs...)...)
 	}

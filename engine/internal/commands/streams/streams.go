@@ -59,11 +59,9 @@ options:
 			o.limited = true
 		case xadd && c.ArgIs(i, "nomkstream"):
 			o.noMkstream = true
-		case c.Level() >= feature.StreamReferences && isRefs(c, i) &&
-			(!o.hasRefs || c.Level() < feature.TrimWithReferences):
+		case o.acceptsRefs(c) && isRefs(c, i):
 			o.trim.Refs, o.hasRefs = parseRefs(c.Args[i])
-		case xadd && more && c.Level() >= feature.IdempotentXadd &&
-			(c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
+		case xadd && more && isIdempotencyOption(c, i):
 			if i, ok = parseSent(c, o, i); !ok {
 				return 0, false
 			}
@@ -84,11 +82,27 @@ options:
 		}
 	}
 
-	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.Level() >= feature.XtrimArguments {
+	hasTrimOption := o.trim.ByLength || o.trim.ByID || o.trim.Limit != 0
+	if !xadd && !hasTrimOption && c.Level() >= feature.XtrimArguments {
 		c.Err("ERR syntax error, XTRIM must be called with a trimming strategy")
 		return 0, false
 	}
 	return i, checkTrim(c, o)
+}
+
+// acceptsRefs reports whether KEEPREF, DELREF or ACKED may follow the options that o already has.
+func (o *xaddOptions) acceptsRefs(c *core.Call) bool {
+	mayRepeat := c.Level() < feature.TrimWithReferences
+	return c.Level() >= feature.StreamReferences && (!o.hasRefs || mayRepeat)
+}
+
+// isIdempotencyOption reports whether argument i is IDMPAUTO, or IDMP with its two values, and whether the feature
+// level has these options.
+func isIdempotencyOption(c *core.Call, i int) bool {
+	if c.Level() < feature.IdempotentXadd {
+		return false
+	}
+	return c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")
 }
 
 var _ = core.Register("xadd", -5, core.Write|core.DenyOOM|core.Fast|core.CatStream, cmdXadd,

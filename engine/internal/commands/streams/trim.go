@@ -42,8 +42,10 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id value.StreamID, goes bool) bool) {
 	n := int64(0)
 	s.Ascend(value.StreamID{}, value.StreamIDMax, func(e value.StreamEntry) bool {
-		if t.ByLength && int64(length)-n <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) ||
-			t.Limit != 0 && n == t.Limit {
+		isShortEnough := t.ByLength && int64(length)-n <= t.MaxLen
+		hasReachedMinID := t.ByID && !e.ID.Before(t.MinID)
+		hasReachedLimit := t.Limit != 0 && n == t.Limit
+		if isShortEnough || hasReachedMinID || hasReachedLimit {
 			return false
 		}
 
@@ -96,7 +98,8 @@ func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 //
 // s may be nil. adds is the number of entries that the command appends before trimming.
 func affordsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim, adds int) bool {
-	if s == nil || t.Refs == value.KeepRefs || !t.ByLength && !t.ByID || !core.IsMetered(c) {
+	checksGroups := t.Refs != value.KeepRefs && (t.ByLength || t.ByID)
+	if s == nil || !checksGroups || !core.IsMetered(c) {
 		return true
 	}
 	if !core.Affords(c, s.Groups.Len()) { // the first entry is compared with all groups before the tally counts it
@@ -131,7 +134,9 @@ func parseTrim(c *core.Call, o *xaddOptions, i int) (int, bool) {
 
 	byLength := c.ArgIs(i, "maxlen")
 	i++
-	if b := c.Args[i]; i+1 < len(c.Args) && len(b) == 1 && (b[0] == '~' || b[0] == '=') {
+	b := c.Args[i]
+	isOperator := len(b) == 1 && (b[0] == '~' || b[0] == '=')
+	if isOperator && i+1 < len(c.Args) {
 		t.Approx = b[0] == '~'
 		i++
 	}

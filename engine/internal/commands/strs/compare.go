@@ -235,9 +235,13 @@ func cmdMsetex(c *core.Call) {
 		return
 	}
 
+	needsLookup := o.nx || o.xx || o.keepTTL
 	for i := 0; i < len(pairs); i += 2 {
 		c.CountSteps(1)
-		if found := (o.nx || o.xx || o.keepTTL) && c.Exists(pairs[i]); o.nx && found || o.xx && !found {
+		found := needsLookup && c.Exists(pairs[i])
+		failsNX := o.nx && found
+		failsXX := o.xx && !found
+		if failsNX || failsXX {
 			c.Int(0)
 			return
 		}

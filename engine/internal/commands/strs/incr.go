@@ -61,7 +61,9 @@ func incr(c *core.Call, by int64) {
 		}
 	}
 
-	if by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by {
+	underflows := by < 0 && n < math.MinInt64-by
+	overflows := by > 0 && n > math.MaxInt64-by
+	if underflows || overflows {
 		c.Err("ERR increment or decrement would overflow")
 		return
 	}

@@ -63,14 +63,20 @@ func cmdIncrex(c *core.Call) {
 
 func increxInteger(c *core.Call, o *increxOptions, old int64) {
 	sum := old + o.by.n
-	if wraps := sum < old != (o.by.n < 0); wraps || sum > o.most.n || sum < o.least.n {
+	wraps := (sum < old) != (o.by.n < 0)
+	if wraps || sum > o.most.n || sum < o.least.n {
 		if !o.saturate {
 			c.Array(2)
 			c.Int(old)
 			c.Int(0)
 			return
 		}
-		if wraps && o.by.n > 0 || !wraps && sum > o.most.n {
+
+		isTooHigh := sum > o.most.n
+		if wraps { // A sum that has wrapped around lies on the wrong side, so the increment gives the direction.
+			isTooHigh = o.by.n > 0
+		}
+		if isTooHigh {
 			sum = o.most.n
 		} else {
 			sum = o.least.n
@@ -78,7 +84,8 @@ func increxInteger(c *core.Call, o *increxOptions, old int64) {
 	}
 
 	added := sum - old
-	if added < 0 != (sum < old) {
+	addedWraps := (added < 0) != (sum < old)
+	if addedWraps {
 		errFromLevel5(c, "ERR applied increment would overflow", "ERR increment or decrement would overflow")
 		return
 	}

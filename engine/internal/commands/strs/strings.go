@@ -21,14 +21,16 @@ type setOptions struct {
 func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 	for ; i < len(c.Args); i++ {
 		unit := core.ExpireNone
+		acceptsCondition := !getex && o.when.word == ""
+		acceptsComparison := acceptsCondition && !o.nx && !o.xx
 		switch a := c.Args[i]; {
-		case core.EqualFold(a, "nx") && !o.xx && !getex && o.when.word == "":
+		case core.EqualFold(a, "nx") && !o.xx && acceptsCondition:
 			o.nx = true
-		case core.EqualFold(a, "xx") && !o.nx && !getex && o.when.word == "":
+		case core.EqualFold(a, "xx") && !o.nx && acceptsCondition:
 			o.xx = true
 		case core.EqualFold(a, "get") && !getex:
 			o.get = true
-		case !getex && !o.nx && !o.xx && o.when.word == "" && c.Level() >= feature.ConditionalWrites &&
+		case acceptsComparison && c.Level() >= feature.ConditionalWrites &&
 			i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1], c.Level()):
 			i++
 		case core.EqualFold(a, "keepttl") && o.expire == core.ExpireNone && !getex:
@@ -45,7 +47,9 @@ func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 			continue
 		}
 
-		if o.keepTTL || o.persist || o.expire != core.ExpireNone && o.expire != unit || i+1 == len(c.Args) {
+		hasOtherUnit := o.expire != core.ExpireNone && o.expire != unit
+		conflicts := o.keepTTL || o.persist || hasOtherUnit
+		if conflicts || i+1 == len(c.Args) {
 			c.Err(core.ErrSyntax)
 			return o, false
 		}
@@ -100,8 +104,12 @@ func isWorthSharing(c *core.Call, key, val []byte) bool {
 func isEdited(c *core.Call, key []byte, size int) bool {
 	const copiedMax = 1 << 20
 	rec, found := c.Peek(key)
-	return found && size <= copiedMax && value.TypeOf(rec) == value.TypeString && rec.Encoding() == value.StringRaw &&
-		len(rec.Value()) >= size && len(rec.Value()) <= size+size/8
+	if !found || size > copiedMax {
+		return false
+	}
+
+	isRawString := value.TypeOf(rec) == value.TypeString && rec.Encoding() == value.StringRaw
+	return isRawString && len(rec.Value()) >= size && len(rec.Value()) <= size+size/8
 }
 
 // sendSet sends a SET without options to Redis replicas verbatim. For a SET with options it sends nothing, so that the
@@ -155,7 +163,9 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 		found = c.Exists(key)
 	}
 
-	if o.nx && found || o.xx && !found || !holds {
+	failsNX := o.nx && found
+	failsXX := o.xx && !found
+	if failsNX || failsXX || !holds {
 		if !o.get {
 			c.Null()
 		}

@@ -198,7 +198,10 @@ func cmdVrandmember(v *vectorCall) core.Error {
 type nameBound []byte
 
 func (b nameBound) isValid() bool {
-	return string(b) == "-" || string(b) == "+" || len(b) > 1 && (b[0] == '[' || b[0] == '(')
+	if string(b) == "-" || string(b) == "+" {
+		return true
+	}
+	return len(b) > 1 && (b[0] == '[' || b[0] == '(')
 }
 
 // rank returns the number of elements of s that sort before the bound. An element equal to the bound is counted too if

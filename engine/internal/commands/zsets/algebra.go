@@ -344,8 +344,8 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 		source := &o.sources[i]
 		c.CountSteps(1)
 		// A member of a big sorted set must not keep the other members of a packed source alive.
-		clones := o.size.IsPriced() && total > c.Workspace().Config.Limits.ZsetMaxListpackEntries &&
-			!source.isSet && source.zset.IsPacked()
+		isPackedZset := !source.isSet && source.zset.IsPacked()
+		clones := o.size.IsPriced() && total > c.Workspace().Config.Limits.ZsetMaxListpackEntries && isPackedZset
 
 		source.each(func(m value.Scored) bool {
 			c.CountSteps(2 * core.StepsFor(len(m.Member)))

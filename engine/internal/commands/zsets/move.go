@@ -145,7 +145,11 @@ func cmdZmovemember(c *core.Call) {
 			continue
 		}
 		seen[string(name)] = true
-		if _, there := dst.Score(name); there && !nx || !there && !xx {
+
+		_, isInDestination := dst.Score(name)
+		failsNX := nx && isInDestination
+		failsXX := xx && !isInDestination
+		if !failsNX && !failsXX {
 			members = append(members, movedMember{name, score})
 		}
 	}
