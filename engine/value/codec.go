@@ -224,7 +224,11 @@ func decodeZset(d *decoder) (keyspace.Object, error) {
 		d.ReadInto(score[:])
 		x := Scored{scoreOf(score[:]), d.Text()}
 		spot := z.find(x.Bytes())
-		if d.Failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) || spot.Found {
+		if d.Failed || math.IsNaN(x.Score) {
+			return nil, errMalformed
+		}
+		isInOrder := i == 0 || last.before(x)
+		if !isInOrder || spot.Found {
 			return nil, errMalformed
 		}
 

@@ -96,7 +96,13 @@ func listEncodingAt(rec keyspace.Record, size int) string {
 		n, bytes = packLen(rec.Value()), len(rec.Value())-packHead
 	}
 
-	if size >= 0 && n <= max(size, 1) && bytes <= 8<<10 || size < 0 && bytes+rdbPackOverhead <= 4<<10<<(min(-size, 5)-1) {
+	var fits bool
+	if size >= 0 {
+		fits = n <= max(size, 1) && bytes <= 8<<10
+	} else {
+		fits = bytes+rdbPackOverhead <= 4<<10<<(min(-size, 5)-1)
+	}
+	if fits {
 		return "listpack"
 	}
 	return "quicklist"

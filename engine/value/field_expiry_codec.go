@@ -58,7 +58,11 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 	}
 
 	isBig := d.nested(l.loadBig) != nil
-	if d.Failed || isBig && len(packed) > 0 || !isBig && !l.loadPacked(packed) {
+	hasBothForms := isBig && len(packed) > 0
+	if d.Failed || hasBothForms {
+		return nil, errMalformed
+	}
+	if !isBig && !l.loadPacked(packed) {
 		return nil, errMalformed
 	}
 
@@ -123,7 +127,8 @@ func (l *deadlineLoader) loadBig(d *decoder) (keyspace.Object, error) {
 		d.Advance()
 		d.ReadInto(score[:])
 		x := Scored{scoreOf(score[:]), d.Text()}
-		isValid := !d.Failed && last.before(x) && x.Score <= deadlineMsMax && x.Score == math.Trunc(x.Score)
+		isDeadline := x.Score <= deadlineMsMax && x.Score == math.Trunc(x.Score)
+		isValid := !d.Failed && last.before(x) && isDeadline
 		if !isValid || !l.add(x.Bytes(), int64(x.Score)) {
 			return nil, errMalformed
 		}

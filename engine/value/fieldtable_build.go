@@ -42,8 +42,9 @@ func (w *Workspace) put(t *fieldTable, field, value []byte) bool {
 		}
 	}
 
-	if !t.staged || len(field)+len(value) > entryInlineMax ||
-		t.count >= stagedEntriesMax || len(w.staged) >= stagedBytesMax {
+	isBigEntry := len(field)+len(value) > entryInlineMax
+	isStagingFull := t.count >= stagedEntriesMax || len(w.staged) >= stagedBytesMax
+	if !t.staged || isBigEntry || isStagingFull {
 		return t.set(field, value)
 	}
 

@@ -215,7 +215,12 @@ func (l *List) Grow(bytes, n int) {
 }
 
 func (l *List) Shrink() {
-	if l.quick && len(l.blocks()) == 1 && 2*(l.bytes+packOverhead) <= l.limits.bytes && 2*l.count <= l.limits.count {
+	if !l.quick || len(l.blocks()) != 1 {
+		return
+	}
+
+	fitsTwice := 2*(l.bytes+packOverhead) <= l.limits.bytes && 2*l.count <= l.limits.count
+	if fitsTwice {
 		l.quick = false
 	}
 }

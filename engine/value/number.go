@@ -103,13 +103,21 @@ func parseDouble(b []byte) (f float64, inRange, ok bool) {
 			return 0, false, false
 		case c == 'x' || c == 'X':
 			hex = true
-		case !hex && (c == 'e' || c == 'E'), hex && (c == 'p' || c == 'P'):
+		case isExponentMark(c, hex):
 			return parseFloat(b, false, nonzero)
 		case c >= '1' && c <= '9', hex && i > 1 && c != '0' && c != '.':
 			nonzero = true
 		}
 	}
 	return parseFloat(b, hex, nonzero)
+}
+
+// isExponentMark reports whether c begins the exponent of a decimal number, or of a hexadecimal number if hex is set.
+func isExponentMark(c byte, hex bool) bool {
+	if hex {
+		return c == 'p' || c == 'P'
+	}
+	return c == 'e' || c == 'E'
 }
 
 // parseFloat converts text that parseDouble has checked. addExponent appends "p0" to a hexadecimal number, because Go

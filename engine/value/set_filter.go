@@ -15,8 +15,10 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 	more := true
 	for i := 0; i < len(others) && alike; i++ {
 		o := &others[i]
-		alike = o.kind == s.kind && !o.hidesSome() &&
-			(s.kind != setTable || o.table.seed == s.table.seed && !o.table.isFlat())
+		alike = o.kind == s.kind && !o.hidesSome()
+		if alike && s.kind == setTable {
+			alike = o.table.seed == s.table.seed && !o.table.isFlat()
+		}
 	}
 	work.add(len(others) / 16)
 

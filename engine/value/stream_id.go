@@ -88,7 +88,7 @@ func parseUint(b []byte) (uint64, bool) {
 		return uint64(n), n >= 0
 	}
 
-	for len(b) > 0 && (b[0] == ' ' || b[0] >= '\t' && b[0] <= '\r') {
+	for len(b) > 0 && isSpace(b[0]) {
 		b = b[1:]
 	}
 	if len(b) == 0 {
@@ -96,6 +96,9 @@ func parseUint(b []byte) (uint64, bool) {
 	}
 	return ParseCursor(b)
 }
+
+// isSpace reports whether c is white space for C's isspace.
+func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
 // ParseLooseStreamID is ParseStreamID, but also takes "-" and "+", the least and the
 // greatest ID.

@@ -56,8 +56,13 @@ func newSentIDs() *SentIDs {
 func (s *SentIDs) Forget() {
 	s.byID = newSentTree((*sentID).before)
 	s.byProducer = newSentTree(func(a, b *sentID) bool {
-		return a.producer < b.producer ||
-			a.producer == b.producer && (a.entry.Before(b.entry) || a.entry == b.entry && a.id < b.id)
+		if a.producer != b.producer {
+			return a.producer < b.producer
+		}
+		if a.entry != b.entry {
+			return a.entry.Before(b.entry)
+		}
+		return a.id < b.id
 	})
 	s.byAge = newSentTree(func(a, b *sentID) bool {
 		return a.entry.Before(b.entry) || a.entry == b.entry && a.before(b)

@@ -56,7 +56,8 @@ func (s *Stream) Advance(g *StreamGroup, id StreamID) {
 // gapsFrom reports whether XDEL may have removed an entry at or after the given ID. If so, the counters do not tell
 // how many entries follow the ID.
 func (s *Stream) gapsFrom(id StreamID) bool {
-	return s.Length > 0 && !s.MaxRemoved.IsZero() && !s.MaxRemoved.Before(s.First) && !s.MaxRemoved.Before(id)
+	mayHaveGaps := s.Length > 0 && !s.MaxRemoved.IsZero() && !s.MaxRemoved.Before(s.First)
+	return mayHaveGaps && !s.MaxRemoved.Before(id)
 }
 
 // readUpTo returns how many entries were ever added up to an ID; ReadUnknown if removed

@@ -44,7 +44,8 @@ func (s *Stream) trimReferenced(t *StreamTrim) int64 {
 	var ids []StreamID
 	s.Ascend(StreamID{}, StreamIDMax, func(e StreamEntry) bool {
 		n := int64(len(ids))
-		if t.ByLength && int64(s.Length)-n <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) || t.Limit != 0 && n == t.Limit {
+		isAtLimit := t.Limit != 0 && n == t.Limit
+		if t.stopsAt(e.ID, int64(s.Length)-n) || isAtLimit {
 			return false
 		}
 
@@ -68,13 +69,18 @@ func (s *Stream) TrimmedByNodes(t *StreamTrim, visit func()) (ids []StreamID) {
 	s.Ascend(StreamID{}, StreamIDMax, func(e StreamEntry) bool {
 		left := int64(s.Length - len(ids))
 		if e.node != node {
-			if node = e.node; isLast || t.Limit != 0 && int64(len(ids)+node.live) > t.Limit {
+			node = e.node
+			exceedsLimit := t.Limit != 0 && int64(len(ids)+node.live) > t.Limit
+			if isLast || exceedsLimit {
 				return false
 			}
-			isLast = t.ByLength && left-int64(node.live) < t.MaxLen || t.ByID && !node.last.Before(t.MinID)
+
+			reachesMaxLen := t.ByLength && left-int64(node.live) < t.MaxLen
+			reachesMinID := t.ByID && !node.last.Before(t.MinID)
+			isLast = reachesMaxLen || reachesMinID
 		}
 
-		if t.ByLength && left <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
+		if t.stopsAt(e.ID, left) {
 			return false
 		}
 

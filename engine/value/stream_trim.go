@@ -17,7 +17,10 @@ type StreamTrim struct {
 
 // Applies reports whether stream s exceeds the MAXLEN or MINID bound of the trim.
 func (t *StreamTrim) Applies(s *Stream) bool {
-	return t.ByLength && int64(s.Length) > t.MaxLen || t.ByID && s.Length > 0 && s.First.Before(t.MinID)
+	if t.ByLength && int64(s.Length) > t.MaxLen {
+		return true
+	}
+	return t.ByID && s.Length > 0 && s.First.Before(t.MinID)
 }
 
 // Trim removes the oldest entries and returns how many.
@@ -33,8 +36,9 @@ func (s *Stream) Trim(t *StreamTrim) (removed int64) {
 			break
 		}
 
-		whole := t.ByLength && int64(s.Length-n.live) >= t.MaxLen || t.ByID && n.last.Before(t.MinID)
-		if !whole {
+		isAllSurplus := t.ByLength && int64(s.Length-n.live) >= t.MaxLen
+		isAllTooOld := t.ByID && n.last.Before(t.MinID)
+		if !isAllSurplus && !isAllTooOld {
 			if !t.Approx {
 				removed += s.trimNode(n, t)
 			}
@@ -58,7 +62,7 @@ func (s *Stream) trimNode(n *streamNode, t *StreamTrim) (removed int64) {
 
 	for pos < len(n.buf) {
 		e := n.entry(pos)
-		if t.ByLength && int64(s.Length) <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
+		if t.stopsAt(e.ID, int64(s.Length)) {
 			break
 		}
 
@@ -79,4 +83,12 @@ func (s *Stream) trimNode(n *streamNode, t *StreamTrim) (removed int64) {
 		s.findFirst()
 	}
 	return removed
+}
+
+// stopsAt reports whether the trim ends before the entry with the given ID, when the stream has length entries left.
+func (t *StreamTrim) stopsAt(id StreamID, length int64) bool {
+	if t.ByLength && length <= t.MaxLen {
+		return true
+	}
+	return t.ByID && !id.Before(t.MinID)
 }

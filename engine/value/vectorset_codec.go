@@ -75,8 +75,14 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	for i := range s.Len() {
 		d.Advance()
 		slot, name := d.Uvarint(), d.Bytes()
-		if d.Failed || slot >= uint64(len(isNamed)) || isNamed[slot] || !s.index.Has(uint32(slot)) ||
-			i > 0 && string(name) <= string(last) {
+		if d.Failed || slot >= uint64(len(isNamed)) {
+			return nil, errMalformed
+		}
+		awaitsName := !isNamed[slot] && s.index.Has(uint32(slot))
+		if !awaitsName {
+			return nil, errMalformed
+		}
+		if i > 0 && string(name) <= string(last) {
 			return nil, errMalformed
 		}
 

@@ -52,7 +52,8 @@ func parseShortDecimal(b []byte) (f float32, ok bool) {
 	}
 
 	if rest := b[i:]; len(rest) > 0 {
-		if len(rest) < 3 || len(rest) > 4 || rest[0]|0x20 != 'e' || rest[1] != '-' {
+		hasExponentLength := len(rest) == 3 || len(rest) == 4 // "e-" and one or two digits
+		if !hasExponentLength || rest[0]|0x20 != 'e' || rest[1] != '-' {
 			return 0, false
 		}
 		exponent, end := readDigits(0, rest, 2)
