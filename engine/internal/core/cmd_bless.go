@@ -60,10 +60,14 @@ func cmdBlessScan(c *Call) {
 	case !isInt:
 		c.Err(ErrInvalidCursor)
 		return
-	case !c.ArgIs(3, "no-evict") || len(c.Args) > 4 && (len(c.Args) != 6 || !c.ArgIs(4, "count")):
+	case !c.ArgIs(3, "no-evict"):
 		c.Err(ErrSyntax)
 		return
-	case len(c.Args) == 6:
+	case len(c.Args) > 4:
+		if len(c.Args) != 6 || !c.ArgIs(4, "count") {
+			c.Err(ErrSyntax)
+			return
+		}
 		if count, isInt = c.ArgInt(5); !isInt {
 			return
 		}
@@ -75,7 +79,8 @@ func cmdBlessScan(c *Call) {
 
 	blessed := c.e.data.blessedIn(c.db)
 	// A frozen view does not know the number of blessed keys, so a view must be scanned even if the count is 0.
-	if blessed == 0 && !c.e.data.isView && (c.db != 0 || !c.e.data.lacksPart()) {
+	hasNoneHere := blessed == 0 && !c.e.data.isView
+	if hasNoneHere && (c.db != 0 || !c.e.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}

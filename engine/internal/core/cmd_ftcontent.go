@@ -153,9 +153,15 @@ func (l *contentLoader) parsePath(text string) *jsondoc.Path {
 // isHidden reports whether a document field is omitted from results, because it is the index's language, score or
 // payload field, or because a vector distance has the same name.
 func (l *contentLoader) isHidden(name []byte) bool {
+	if slices.Contains(l.request.Distances, string(name)) {
+		return true
+	}
+	if len(name) == 0 {
+		return false
+	}
+
 	d := l.def
-	return slices.Contains(l.request.Distances, string(name)) || len(name) > 0 &&
-		(string(name) == d.LanguageField || string(name) == d.ScoreField || string(name) == d.PayloadField)
+	return string(name) == d.LanguageField || string(name) == d.ScoreField || string(name) == d.PayloadField
 }
 
 func (l *contentLoader) loadHit(hit *search.Hit) {

@@ -450,11 +450,15 @@ func (p *poppedCopies) restoreCopy(d *payload) {
 	c := blocking.Copy{Pop: pop, Part: uint32(part), DueMs: int64(dueMs), Source: blocking.Source(source)}
 	c.Data = append([]byte(nil), d.take(d.count())...)
 
-	isValid := db < uint64(p.data.selectable) && pop != 0 && pop <= p.last && part <= math.MaxUint32 &&
-		dueMs < math.MaxInt64/2 && source <= uint64(blocking.SortedSet) && c.Each(func([]byte, float64) {})
+	isKnownPop := pop != 0 && pop <= p.last
+	isKnownPlace := db < uint64(p.data.selectable) && source <= uint64(blocking.SortedSet)
+	isInRange := part <= math.MaxUint32 && dueMs < math.MaxInt64/2
+	isValid := isKnownPop && isKnownPlace && isInRange && c.Each(func([]byte, float64) {})
 	if isValid && p.count > 0 {
-		before, exists := p.ofDB[db].LastUpTo(math.MaxUint64)
-		isValid = !exists || before.DueMs <= c.DueMs && (before.Pop < pop || before.Pop == pop && before.Part < c.Part)
+		if before, exists := p.ofDB[db].LastUpTo(math.MaxUint64); exists {
+			isLaterPart := before.Pop == pop && before.Part < c.Part
+			isValid = before.DueMs <= c.DueMs && (before.Pop < pop || isLaterPart)
+		}
 	}
 
 	switch {
