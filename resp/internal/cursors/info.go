@@ -22,7 +22,10 @@ func (s *Store) AddCounts(reply []byte, db int, index []byte, w Writer) {
 	now, _ := s.Now()
 	var idle, total, ofIndex int
 	for id, c := range s.byID {
-		if id != c.next || c.isPinned() || c.endReason != "" || now >= c.until {
+		// byID lists a cursor under several IDs, of which only the next one is counted.
+		isDuplicate := id != c.next
+		hasEnded := c.endReason != "" || now >= c.until
+		if isDuplicate || c.isPinned() || hasEnded {
 			continue
 		}
 		total++

@@ -44,7 +44,9 @@ func (p *Page) BeginPage() (rows engine.Reply, position any, count, room int) {
 // EndRow accepts the row that was just written, or discards the row if the page would exceed pageBytesMax or the
 // limit of BeginRest. The first row is always accepted.
 func (p *Page) EndRow(elements int) (fits bool) {
-	if p.rows.left > 0 && p.Len() > pageBytesMax || p.restAt > 0 && p.Len()-p.restAt > p.restMax {
+	exceedsPage := p.rows.left > 0 && p.Len() > pageBytesMax
+	exceedsRest := p.restAt > 0 && p.Len()-p.restAt > p.restMax
+	if exceedsPage || exceedsRest {
 		p.Rollback(p.size)
 		return false
 	}

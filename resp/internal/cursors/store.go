@@ -176,7 +176,7 @@ func (s *Store) Run(r *Request, now time.Duration, w Writer, wait func() Waiter)
 	switch c := s.byID[r.id]; {
 	case r.action == actionCollect:
 		w.Int(int64(s.sweep(now)))
-	case c == nil || c.isPinned() || now >= c.until || c.owner.User != r.User || c.Index != r.index:
+	case c == nil || !c.isVisibleTo(r, now):
 		w.Err(r.NotFound(""))
 	case r.action == actionDelete:
 		s.remove(c)
@@ -187,12 +187,25 @@ func (s *Store) Run(r *Request, now time.Duration, w Writer, wait func() Waiter)
 		w.Err(errProtocol)
 	case c.endReason != "":
 		w.Err(r.NotFound(c.endReason))
-	case c.fetch != nil,
-		r.id != c.next && (r.id != c.first || r.Connection == "" || r.Connection != c.owner.Connection):
+	case c.fetch != nil, r.id != c.next && !c.acceptsAsFirstID(r):
 		w.Err(r.NotFound("each page comes with a new ID, and the page of this ID was already sent"))
 	default:
 		s.read(c, r, now, w, wait)
 	}
+}
+
+// isVisibleTo reports whether FT.CURSOR may find the cursor. A pinned view serves another shard, and no client.
+func (c *cursor) isVisibleTo(r *Request, now time.Duration) bool {
+	if c.isPinned() || now >= c.until {
+		return false
+	}
+	return c.owner.User == r.User && c.Index == r.index
+}
+
+// acceptsAsFirstID reports whether r names the cursor's first ID on the connection that has received the latest page.
+// The first ID stays valid only on that connection.
+func (c *cursor) acceptsAsFirstID(r *Request) bool {
+	return r.id == c.first && r.Connection != "" && r.Connection == c.owner.Connection
 }
 
 func (s *Store) read(c *cursor, r *Request, now time.Duration, w Writer, wait func() Waiter) {

@@ -86,10 +86,13 @@ func (o *options) parseMetrics(args [][]byte) (rest [][]byte, e engine.Error) {
 
 	for _, arg := range args[:n] {
 		name := strings.ToUpper(keyword(arg))
-		if name == "CPU" && o.tracksTime || name == "NET" && o.tracksBytes {
+		repeatsCPU := name == "CPU" && o.tracksTime
+		repeatsNet := name == "NET" && o.tracksBytes
+		if repeatsCPU || repeatsNet {
 			return nil, engine.Error("ERR METRICS " + name + " defined more than once!")
 		}
-		o.tracksTime, o.tracksBytes = o.tracksTime || name == "CPU", o.tracksBytes || name == "NET"
+		o.tracksTime = o.tracksTime || name == "CPU"
+		o.tracksBytes = o.tracksBytes || name == "NET"
 	}
 	if !o.tracksTime && !o.tracksBytes {
 		return nil, "ERR METRICS no valid metrics passed. Supported: CPU|NET"

@@ -27,7 +27,11 @@ func NewPatterns(args [][]byte) Patterns {
 // Match reports whether any pattern matches a name in lower case.
 func (all Patterns) Match(name string) bool {
 	for i := range all {
-		if p := &all[i]; p.isLiteral && string(p.text) == name || !p.isLiteral && engine.Match(p.text, []byte(name)) {
+		p := &all[i]
+		if p.isLiteral && string(p.text) == name {
+			return true
+		}
+		if !p.isLiteral && engine.Match(p.text, []byte(name)) {
 			return true
 		}
 	}

@@ -19,7 +19,8 @@ func Select(args [][]byte) Selection {
 
 // Has reports whether a section is selected. isDefault is true if INFO without arguments shows the section.
 func (s Selection) Has(title string, isDefault bool) bool {
-	return s.hasAll || s.hasDefault && isDefault || contains(s.names, title)
+	isImplied := s.hasAll || s.hasDefault && isDefault
+	return isImplied || contains(s.names, title)
 }
 
 func contains(args [][]byte, name string) bool {

@@ -43,13 +43,15 @@ const (
 // and the caller asks again later. room is the memory for all holders together.
 func (b *Budget) Ask(c *Claim, size, room int) bool {
 	growth := size - c.size
-	switch isNext := len(b.waiting) == 0 || b.waiting[0] == c; {
+	isNext := len(b.waiting) == 0 || b.waiting[0] == c
+	hasRoom := len(b.holders) == 0 || b.held+size <= room // the first holder may exceed the room
+	switch {
 	case growth <= 0:
 	case !c.isHolder && size <= (reserveBytes-b.reserved+c.size)/reserveShare:
 		b.reserved += growth
 	case c.isHolder && (b.holders[0] == c || b.held+growth <= room):
 		b.held += growth
-	case !c.isHolder && isNext && (len(b.holders) == 0 || b.held+size <= room):
+	case !c.isHolder && isNext && hasRoom:
 		b.reserved -= c.size
 		b.held += size
 		b.holders = append(b.holders, c)

@@ -41,8 +41,14 @@ type peer struct {
 
 // isOpen reports whether the window of the peer has room for another message.
 func (p *peer) isOpen(now time.Duration) bool {
+	if p.awaited == 0 {
+		return true
+	}
+
 	waited := now - p.requestedAt
-	return p.awaited == 0 || waited >= receiptTimeout || !p.confirms && waited >= windowPeriod
+	isReceiptLost := waited >= receiptTimeout
+	isNextWindowDue := !p.confirms && waited >= windowPeriod
+	return isReceiptLost || isNextWindowDue
 }
 
 func (s *Sender) peer(node uint64) *peer {

@@ -111,7 +111,9 @@ func (l *backlog) resume(position uint64, since time.Duration) (from uint64, bat
 	skip(l.dropped[Any], Any)
 
 	for i, b := range l.batches {
-		if b.position > from && b.at >= since && !(b.replayed && position == 0) {
+		isNeeded := b.position > from && b.at >= since
+		mayPredateReceiver := b.replayed && position == 0
+		if isNeeded && !mayPredateReceiver {
 			return from, l.batches[i:], lost
 		}
 		skip(b.mark, b.class)

@@ -69,9 +69,11 @@ func (f *frame) decode(b []byte) (records []byte, err error) {
 		return nil, nil
 	}
 
-	// Without records, a frame may only pass over positions that have no messages.
 	end, isWhole := eachRecord(b, math.MaxUint64, nil)
-	if !isWhole || len(b) > 0 && end != f.to || len(b) == 0 && f.from < f.last && f.from < f.to {
+	hasWrongEnd := len(b) > 0 && end != f.to
+	// Without records, a frame may only pass over positions that have no messages.
+	lacksRecords := len(b) == 0 && f.from < f.last && f.from < f.to
+	if !isWhole || hasWrongEnd || lacksRecords {
 		return nil, errTruncated
 	}
 	return b, nil

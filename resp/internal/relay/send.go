@@ -149,7 +149,8 @@ func (r *Relay) answer(request *frame) {
 	now := r.host.Now()
 	before, isRepeated := r.resent[key]
 	isRepeated = isRepeated && before.position == request.from && now-before.at < resendPause
-	if l == nil || request.process != r.process || request.from >= l.head || isRepeated {
+	canResend := l != nil && request.process == r.process && request.from < l.head
+	if !canResend || isRepeated {
 		return
 	}
 

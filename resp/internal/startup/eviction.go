@@ -101,7 +101,12 @@ func (n *Notes) chooseLimit(s Survey, state *engine.Engine) map[string]string {
 		isDisputed := !s.IsComplete || slices.ContainsFunc(s.Members, func(m Member) bool {
 			return m.limit.lines()[name] != value
 		})
-		return isLogged && (current != n.Chosen[name] || current == value || isDisputed)
+		if !isLogged {
+			return false
+		}
+
+		isSetByOperator := current != n.Chosen[name]
+		return isSetByOperator || current == value || isDisputed
 	})
 	if len(lines) == 0 && n.Chosen != nil {
 		return nil
@@ -130,5 +135,7 @@ func (s Survey) Confirms(f File, shard uint32) bool {
 	members, _ := s.deciding()
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.shard != shard })
 	wouldBegin := slices.ContainsFunc(members, func(m Member) bool { return m.isOverLimit && !m.isEvicting })
-	return len(members) > 0 && safestOf(members) == f.limit() && (s.IsComplete || !wouldBegin)
+	isSafest := len(members) > 0 && safestOf(members) == f.limit()
+	mayMissHigherLimit := !s.IsComplete && wouldBegin
+	return isSafest && !mayMissHigherLimit
 }

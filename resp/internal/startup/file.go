@@ -196,7 +196,8 @@ func (v version) edits(f File, k kind, state *engine.Engine) map[string]string {
 			since = v.UsersSince
 		}
 		current, isLogged := logged(state, name)
-		return !k.has(name) || isLogged && current == value || engine.IsStaleLine(state, name, value, since)
+		isInForce := isLogged && current == value
+		return !k.has(name) || isInForce || engine.IsStaleLine(state, name, value, since)
 	})
 	return lines
 }

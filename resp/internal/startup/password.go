@@ -81,13 +81,25 @@ func (r *Record) Propose(n Node, state *engine.Engine) (p engine.PasswordProposa
 
 // isChangedTo reports whether the operator has given the node another requirepass since its previous start.
 func (r *Record) isChangedTo(p Password) bool {
-	return r.password != "" && p.IsGiven && (r.password != p.recorded() || r.isAbsent && p.Hash == "")
+	isFirstStart := r.password == ""
+	if isFirstStart || !p.IsGiven {
+		return false
+	}
+
+	// An absent and an empty requirepass can have the same recorded hash.
+	isEmptyValueAdded := r.isAbsent && p.Hash == ""
+	return r.password != p.recorded() || isEmptyValueAdded
 }
 
 // IsEdited reports whether the operator has changed or removed requirepass since the previous start. Unlike Propose, it
 // does not depend on how much of its log the node has replayed.
 func (r *Record) IsEdited(p Password) bool {
-	return r.isChangedTo(p) || r.password != "" && !p.IsGiven && !r.isAbsent && r.previous().Hash != ""
+	if r.isChangedTo(p) {
+		return true
+	}
+
+	wasGiven := r.password != "" && !r.isAbsent
+	return wasGiven && !p.IsGiven && r.previous().Hash != ""
 }
 
 // previous returns the last requirepass that was given.
@@ -98,8 +110,15 @@ func (r *Record) previous() Password {
 	return Password{Hash: r.password}
 }
 
+// isUnusedAt reports whether the node has joined with other credentials, at this start or an earlier one, so that the
+// node's requirepass may never have been the cluster's password.
 func (r *Record) isUnusedAt(n Node) bool {
-	return r.isUnused || r.password == "" && n.JoinedWithOtherCredentials && !n.IsAlone
+	if r.isUnused {
+		return true
+	}
+
+	isFirstStart := r.password == ""
+	return isFirstStart && n.JoinedWithOtherCredentials && !n.IsAlone
 }
 
 // BeginHistory records the requirepass of a node's first start, which then counts as unchanged. It does nothing at
@@ -119,7 +138,8 @@ func (r *Record) BeginHistory(n Node, state *engine.Engine) {
 // without counting as a new password.
 func (r *Record) KeepPassword(n Node, state *engine.Engine) {
 	isRemoved := !n.Password.IsGiven && n.Password.IsAcceptedBy(state.User("default"))
-	if r.password == restored || r.isChangedTo(n.Password) || isRemoved && r.password != n.Password.recorded() {
+	isNew := r.password == restored || r.isChangedTo(n.Password)
+	if isNew || isRemoved && r.password != n.Password.recorded() {
 		r.password = n.Password.recorded()
 		r.revision = state.UsersChanged()
 		r.isUnused = false

@@ -92,7 +92,9 @@ func (s Start) Plan(r *Record, state *engine.Engine) map[string]string {
 	}
 
 	for name, value := range s.File.Lines {
-		if _, isLogged := logged(state, name); mayFill && !isLogged && !(notes.IsOpen && IsLimit(name)) {
+		_, isLogged := logged(state, name)
+		awaitsChoice := notes.IsOpen && IsLimit(name)
+		if mayFill && !isLogged && !awaitsChoice {
 			lines[name] = value
 		}
 	}

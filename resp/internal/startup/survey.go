@@ -62,7 +62,9 @@ func NewSurvey(replies [][]string, shardOf map[string]uint32) (s Survey) {
 
 	for _, fields := range nodes {
 		shard, isMember := shardOf[fields["raft_node_id"]]
-		if digest, isRecent := fields[digestField]; !isMember || isRecent && digest == "" || fields["maxmemory"] == "" {
+		digest, isRecent := fields[digestField]
+		hasYetToPropose := isRecent && digest == ""
+		if !isMember || hasYetToPropose || fields["maxmemory"] == "" {
 			continue
 		}
 
@@ -75,7 +77,9 @@ func NewSurvey(replies [][]string, shardOf map[string]uint32) (s Survey) {
 		}
 
 		used := number(fields["memory_counted"])
-		m.isEvicting = m.limit.evicts() && number(fields["evicted_keys"]) > 0 && used <= bytes+bytes/4 && bytes > 0
+		hasEvicted := m.limit.evicts() && number(fields["evicted_keys"]) > 0
+		isWithinMargin := used <= bytes+bytes/4 && bytes > 0
+		m.isEvicting = hasEvicted && isWithinMargin
 		m.isOverLimit = used > bytes && bytes > 0
 		s.Members = append(s.Members, m)
 	}
