@@ -252,7 +252,9 @@ func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 	switch {
 	case db < 0 || db >= maxNumbers:
 		return fmt.Errorf("%w: there is no database %d", ErrRefused, db)
-	case m.shardOf(db) != shard || last <= m.placedBy(db) || isOf(db, m.Moves) || isOf(db, m.Kept):
+	case m.shardOf(db) != shard || last <= m.placedBy(db):
+		return nil // the request is out of date
+	case isOf(db, m.Moves) || isOf(db, m.Kept):
 		return nil
 	}
 
@@ -274,8 +276,10 @@ func (m *meta) askNext(number uint64) bool {
 
 	next := uint32(0)
 	for _, g := range m.Groups {
-		if (g.ID == homeShard || g.Shard) && g.ID != v.From && g.ID > v.To && len(g.Voters) > 0 &&
-			(next == 0 || g.ID < next) {
+		isShardWithVoters := (g.ID == homeShard || g.Shard) && len(g.Voters) > 0
+		remainsToAsk := g.ID != v.From && g.ID > v.To
+		isLowest := next == 0 || g.ID < next
+		if isShardWithVoters && remainsToAsk && isLowest {
 			next = g.ID
 		}
 	}

@@ -65,8 +65,12 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
 
 		there = append(there, info)
 		s.epochs.note(info.Epochs)
-		if w := info.Where; w != nil && !info.Epochs[0].before(s.epochs.known()[0]) &&
-			(s.locations == nil || s.locations.Applied < w.Applied) {
+
+		w := info.Where
+		if w == nil || info.Epochs[0].before(s.epochs.known()[0]) {
+			continue
+		}
+		if s.locations == nil || s.locations.Applied < w.Applied {
 			s.locations = w
 		}
 	}
@@ -96,8 +100,9 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refus
 			info, ok = NodeInfo{Number: r.Number, Addr: r.Addr}, true
 			return
 		}
-		ok = err == nil && json.Unmarshal(reply, &info) == nil && info.ClusterID == s.id.ClusterID &&
-			info.State == hasData
+
+		isDecoded := err == nil && json.Unmarshal(reply, &info) == nil
+		ok = isDecoded && info.ClusterID == s.id.ClusterID && info.State == hasData
 	})
 	return info, ok, refusal
 }
@@ -110,7 +115,8 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 	}
 
 	for _, g := range s.groups.all {
-		isWanted := s.isCopy || s.truncates(g.id) || g.id != 0 && s.id.hasDeclined()
+		isRivalData := g.id != 0 && s.id.hasDeclined()
+		isWanted := s.isCopy || s.truncates(g.id) || isRivalData
 		switch {
 		case g.applied == 0 && !s.groups.hasShards():
 			return nil, fmt.Errorf("group %d: %w: this node had not yet received the data from the others", g.id,
@@ -155,9 +161,9 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 	for _, info := range there {
 		m := s.meta.record(cmp.Or(s.meta.at(info.Addr), info.Number))
 		data := s.groups.dataID()
-		isRecovered := s.id.hasDeclined() && s.id.Epochs[data].before(info.Epochs[data]) && m != nil &&
-			m.Shard == s.id.Shard
-		if isRecovered || s.truncation != nil && m != nil && m.Shard == s.id.Shard {
+		isRecovered := s.id.hasDeclined() && s.id.Epochs[data].before(info.Epochs[data])
+		isSameShard := m != nil && m.Shard == s.id.Shard
+		if isSameShard && (isRecovered || s.truncation != nil) {
 			running = append(running, info.Addr.Client())
 		}
 	}
@@ -223,7 +229,11 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 		}
 		up = append(up, info.Number)
 		for _, o := range info.Groups {
-			if o.Group == group && (now.Epoch.before(o.Epoch) || now.Epoch == o.Epoch && now.Conf < o.Conf) {
+			if o.Group != group {
+				continue
+			}
+			isNewer := now.Epoch.before(o.Epoch) || now.Epoch == o.Epoch && now.Conf < o.Conf
+			if isNewer {
 				now = o
 			}
 		}

@@ -50,9 +50,12 @@ func (n *Node) LostShards() (list []uint32) {
 // reportEmptyReplica reports to the metadata group that this node has none of its shard's data, and knows no leader
 // that could send the data.
 func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
-	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || g.applied != 0 || g.lead != raft.None ||
-		record.Founder == 0 || record.Founder == f.id.Number || record.isEmptyAt(f.id.Number) ||
-		f.groups.byID(0).lead == raft.None {
+	isStranded := g.applied == 0 && g.lead == raft.None
+	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || !isStranded {
+		return
+	}
+	hasOtherFounder := record.Founder != 0 && record.Founder != f.id.Number
+	if !hasOtherFounder || record.isEmptyAt(f.id.Number) || f.groups.byID(0).lead == raft.None {
 		return
 	}
 
@@ -62,7 +65,9 @@ func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 
 func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
 	g := m.group(r.Shard)
-	if g == nil || !g.Shard || m.Level < epochLevel || op.Seen != m.NextNumber || g.isEmptyAt(r.Number) {
+	takesReports := g != nil && g.Shard && m.Level >= epochLevel
+	isStale := op.Seen != m.NextNumber
+	if !takesReports || isStale || g.isEmptyAt(r.Number) {
 		return fmt.Errorf("%w: the membership changed in the meantime; try again", ErrRefused)
 	}
 	g.Empty = append(g.Empty, emptyCopy{r.Number, op.InMemory})
@@ -161,8 +166,11 @@ func (m *meta) wantAbandon(op metaOp) error {
 // tellEpoch makes the leader of a recovered shard record the new epoch in the cluster metadata, so that old members of
 // the shard learn of the recovery from any node when they return.
 func (f *bootstrapper) tellEpoch(g *group, record *GroupRecord) {
-	if e := f.id.Epochs[g.id]; f.meta.Level >= epochLevel && g.leaderReady() && record.Epoch.before(e) &&
-		f.proc.every(lostTicks) {
+	if f.meta.Level < epochLevel || !g.leaderReady() {
+		return
+	}
+
+	if e := f.id.Epochs[g.id]; record.Epoch.before(e) && f.proc.every(lostTicks) {
 		// A later tick says it again.
 		f.roster.proposeMeta(metaOp{Kind: "epoch", Shard: g.id, Epoch: e}, func(uint64, error) {})
 	}

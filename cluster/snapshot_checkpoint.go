@@ -128,7 +128,8 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 		c.drop()
 	}
 
-	if g.n.cfg.InMemory && !g.direct.isOn && (e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes) {
+	memberMayLag := e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes
+	if g.n.cfg.InMemory && !g.direct.isOn && memberMayLag {
 		if mayWait, _ := c.machine.Forecast(e.Data); mayWait {
 			c.take(e, g.n.cfg.ElectionTicks)
 		}

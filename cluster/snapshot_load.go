@@ -207,8 +207,9 @@ func (l *snapshotLoader) wipeFor(m *pb.Message) bool {
 		return true
 	}
 
+	followsSender := g.term == m.GetTerm() && g.role == raft.StateFollower
 	// Only the end of the written log is remembered in former, so unwritten entries would escape R4.
-	if g.term != m.GetTerm() || g.role != raft.StateFollower || g.snapshots.isTaking || g.hasUnwritten() {
+	if !followsSender || g.snapshots.isTaking || g.hasUnwritten() {
 		return false
 	}
 
@@ -256,7 +257,8 @@ func (l *snapshotLoader) announcedEnd() wal.End {
 // next handshake tells the leader that the log is empty.
 func (l *snapshotLoader) noteAppend(m *pb.Message) {
 	g := l.g
-	if !l.unloaded || m.GetType() != pb.MsgApp || m.GetTerm() != l.wipedTerm || g.inFlightSnapshots() {
+	appendsToWipedLog := l.unloaded && m.GetType() == pb.MsgApp && m.GetTerm() == l.wipedTerm
+	if !appendsToWipedLog || g.inFlightSnapshots() {
 		return
 	}
 

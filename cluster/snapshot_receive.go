@@ -61,7 +61,12 @@ func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Messa
 	}
 
 	// Only one snapshot is loaded at a time, because its data may fill the memory.
-	if g.isInstalling() || g.n.cfg.InMemory && g.loader.unloadsFor(size) && !g.loader.wipeFor(m) {
+	if g.isInstalling() {
+		r.ack(in, snapFailed)
+		return
+	}
+	mustWipe := g.n.cfg.InMemory && g.loader.unloadsFor(size)
+	if mustWipe && !g.loader.wipeFor(m) {
 		r.ack(in, snapFailed)
 		return
 	}
@@ -226,16 +231,22 @@ func (r *snapshotReceiver) abort() {
 // aborts the transfer if the sender is silent or its term has ended.
 func (r *snapshotReceiver) tick() {
 	g := r.g
-	switch in := r.incoming; {
-	case in == nil:
-	case !in.last && (in.msg.GetTerm() < g.term || !in.busy && g.n.proc.ticks-in.heard > snapStallTicks):
+	in := r.incoming
+	if in == nil {
+		return
+	}
+
+	hasTermEnded := in.msg.GetTerm() < g.term
+	isSenderSilent := !in.busy && g.n.proc.ticks-in.heard > snapStallTicks
+	if !in.last && (hasTermEnded || isSenderSilent) {
 		r.drop(in)
 		r.ack(in, snapFailed)
-	default:
-		r.write(in)
-		if g.n.proc.every(snapAckTicks) {
-			r.ack(in, snapProgress)
-		}
+		return
+	}
+
+	r.write(in)
+	if g.n.proc.every(snapAckTicks) {
+		r.ack(in, snapProgress)
 	}
 }
 

@@ -144,8 +144,9 @@ func (s *stopPermission) tick() {
 	intent := stopIntent{Asks: asks, WithAll: asks && s.withAll, Permitted: s.proc.now.Mono < s.permittedUntil}
 	s.readiness.announceStopIntent(intent)
 
+	holdsNeedlessly := !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending
 	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
-	if !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending && !s.meta.isFormer(s.id.Number) {
+	if holdsNeedlessly && !s.meta.isFormer(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
 	}
 }
@@ -186,11 +187,15 @@ func (s *stopPermission) decide() error {
 	}
 
 	s.isLogFull = s.isLogFull || protected[0].n.writer.noSpace // this node's list of holders stays out of date
-	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(s.groups.all[0]) && !s.isLogFull && !s.meta.isFormer(s.id.Number)
+	isLogUsable := s.meta.Level >= stopLevel && !s.hasLostQuorum(s.groups.all[0]) && !s.isLogFull
+	usesLog := isLogUsable && !s.meta.isFormer(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
-		// A holder with a full disk cannot return its permission through the log, so its own word counts.
 		p := s.peers.byNumber[number]
-		if usesLog && s.isRunning(p) && !s.meta.isFormer(number) && (!p.disk.noSpace || p.news.stopIntent.Permitted) {
+		if !usesLog || !s.isRunning(p) || s.meta.isFormer(number) {
+			continue
+		}
+		// A holder with a full disk cannot return its permission through the log, so its own word counts.
+		if !p.disk.noSpace || p.news.stopIntent.Permitted {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}
@@ -243,10 +248,16 @@ func (s *stopPermission) protected(withAll bool) (list []*group) {
 	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
 	for _, g := range s.groups.all {
 		voters := max(len(g.conf.GetVoters())+len(g.conf.GetVotersOutgoing()), len(s.meta.wanted(g.id)))
-		if g.isVoter() && voters > 2 && !g.removed && (mayBeOnlyCopy || !s.hasLostQuorum(g)) &&
-			!(withAll && s.stopsAsWhole(g)) {
-			list = append(list, g)
+		if !g.isVoter() || voters <= 2 || g.removed {
+			continue
 		}
+		if !mayBeOnlyCopy && s.hasLostQuorum(g) {
+			continue
+		}
+		if withAll && s.stopsAsWhole(g) {
+			continue
+		}
+		list = append(list, g)
 	}
 	return list
 }
@@ -268,8 +279,12 @@ func (s *stopPermission) hasLostQuorum(g *group) bool {
 func (s *stopPermission) stopsAsWhole(g *group) bool {
 	stays := func(number uint64) bool {
 		p := s.peers.byNumber[number]
-		return p != nil && (p.isComing() || p.news.phase < stopping && s.peers.hears(p)) &&
-			!p.news.stopIntent.WithAll && !p.news.stopIntent.Permitted && !p.recovery.isRival
+		if p == nil {
+			return false
+		}
+		isPresent := p.isComing() || p.news.phase < stopping && s.peers.hears(p)
+		isAboutToStop := p.news.stopIntent.WithAll || p.news.stopIntent.Permitted
+		return isPresent && !isAboutToStop && !p.recovery.isRival
 	}
 
 	mayRun := func(number uint64) bool {
@@ -278,8 +293,12 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 	}
 
 	voters := g.conf.GetVoters()
-	return (g.isMajorityUp(voters) || !slices.ContainsFunc(voters, mayRun) || s.hasLostQuorum(g)) &&
-		s.proc.now.Mono >= s.emptyUntil && !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wanted(g.id)), stays)
+	knowsWhoRuns := g.isMajorityUp(voters) || !slices.ContainsFunc(voters, mayRun) || s.hasLostQuorum(g)
+	emptyNodeWaits := s.proc.now.Mono < s.emptyUntil
+	if !knowsWhoRuns || emptyNodeWaits {
+		return false
+	}
+	return !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wanted(g.id)), stays)
 }
 
 // isRunning reports whether a peer, which may be nil, is connected and is not frozen.
@@ -343,7 +362,10 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 
 	couldLead := func(candidate uint64) bool {
 		return g.hasQuorumOf(func(v uint64) bool {
-			return slices.Contains(present, v) && (v == candidate || s.reaches(v, candidate) && s.reaches(candidate, v))
+			if !slices.Contains(present, v) {
+				return false
+			}
+			return v == candidate || s.reaches(v, candidate) && s.reaches(candidate, v)
 		})
 	}
 	if !slices.ContainsFunc(present, couldLead) {

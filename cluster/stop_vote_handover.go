@@ -69,8 +69,12 @@ func (g *group) otherVoters() (able, coming int) {
 }
 
 func (r *readiness) isYielding(number uint64) bool {
+	if number == r.id.Number && r.yields {
+		return true
+	}
+
 	p := r.peers.byNumber[number]
-	return number == r.id.Number && r.yields || p != nil && p.up() && p.news.phase == yielding
+	return p != nil && p.up() && p.news.phase == yielding
 }
 
 // voters returns the voters that the group should have now. These are normally the desired voters in the cluster
@@ -84,7 +88,10 @@ func (g *group) voters() []uint64 {
 
 	progress := g.rn.Status().Progress
 	stays := func(v uint64) bool {
-		return !g.n.readiness.isYielding(v) && (v == g.n.Number || g.n.peers.active(v) && g.caughtUp(progress[v]))
+		if g.n.readiness.isYielding(v) {
+			return false
+		}
+		return v == g.n.Number || g.n.peers.active(v) && g.caughtUp(progress[v])
 	}
 
 	var left []uint64

@@ -52,9 +52,11 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 
 	for _, g := range rep.Groups {
 		m := g.Snapshot
-		if m.GetIndex() > bootstrapIndex && !slices.ContainsFunc(rep.Snapshots, func(s wal.SnapReport) bool {
-			return s.Info.Group == g.Group && s.Info.Term == m.GetTerm() && s.Info.Index == m.GetIndex() || s.Err != nil
-		}) {
+		mayMatch := func(s wal.SnapReport) bool {
+			matches := s.Info.Group == g.Group && s.Info.Term == m.GetTerm() && s.Info.Index == m.GetIndex()
+			return matches || s.Err != nil // the position of a damaged file may be unknown
+		}
+		if m.GetIndex() > bootstrapIndex && !slices.ContainsFunc(rep.Snapshots, mayMatch) {
 			rep.LogError = missingSnapshot(wal.SnapFile(dir, g.Group, m.GetTerm(), m.GetIndex()))
 		}
 	}

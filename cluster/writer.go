@@ -88,7 +88,8 @@ func (w *writer) persist() (wrote bool, err error) {
 	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
 	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
 	// instead of three, and batches are larger.
-	if sync && mayPostpone && w.repliesTurn == w.proc.turn && !w.mode.wouldDelayExchanges(w.proc.ticks) {
+	delaysReplies := sync && w.repliesTurn == w.proc.turn
+	if delaysReplies && mayPostpone && !w.mode.wouldDelayExchanges(w.proc.ticks) {
 		w.postponedTurn = w.proc.turn
 		return false, nil
 	}
@@ -129,8 +130,9 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	w.writing = true
 	w.latency.began = max(w.cfg.Clock(), 1)
 
+	isSlowSync := write.Syncs() && (w.latency.slow || w.syncing)
 	switch {
-	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
+	case isSlowSync, write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
 		w.cfg.Background(w.run, w.ended)
 		return false, nil
 	case write.Syncs() && w.mode.wouldDelayExchanges(w.proc.ticks):
@@ -224,7 +226,8 @@ func (w *writer) appended(err error, isSynced bool) error {
 func (w *writer) gatherUpdates() (sync bool) {
 	w.updates = w.updates[:0]
 	for _, g := range w.groups.all {
-		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted || len(g.appended) > 0
+		commitAwaitsSync := g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
+		sync = sync || commitAwaitsSync || len(g.appended) > 0
 
 		g.gathered = nil
 		for _, m := range g.appends {
@@ -361,7 +364,8 @@ func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 func (w *writer) markLog() {
 	log := w.store.log
 	written := log.Stats().BytesWritten
-	if written == w.loggedBytes && len(w.chores) == 0 && !w.syncing && !w.noSpace && log.NeedsMark() {
+	isIdle := written == w.loggedBytes && len(w.chores) == 0 && !w.syncing
+	if isIdle && !w.noSpace && log.NeedsMark() {
 		w.chores = append(w.chores, chore{log.StartMark, func(error) {}}) // on a full disk the mark is left out
 	}
 	w.loggedBytes = written

@@ -43,7 +43,8 @@ func (w *writer) isSyncOverdue() bool {
 // syncPeriodically implements appendfsync everysec. It starts a background fsync of the log once syncPause has passed
 // since the first unsynced write.
 func (w *writer) syncPeriodically() {
-	if w.cfg.Sync != EverySec || w.syncing || w.writing || !w.store.log.Unsynced() {
+	isBusy := w.syncing || w.writing
+	if w.cfg.Sync != EverySec || isBusy || !w.store.log.Unsynced() {
 		return
 	}
 

@@ -17,7 +17,10 @@ const MaxSize = 256
 func Split(name string) (prefix string, ordinal int, ok bool) {
 	i := strings.LastIndexByte(name, '-')
 	ordinal, err := strconv.Atoi(name[i+1:])
-	if i < 1 || err != nil || ordinal >= MaxSize || strconv.Itoa(ordinal) != name[i+1:] {
+	if i < 1 || err != nil || ordinal >= MaxSize {
+		return "", 0, false
+	}
+	if strconv.Itoa(ordinal) != name[i+1:] { // Atoi also accepts a plus sign and leading zeros
 		return "", 0, false
 	}
 	return name[:i], ordinal, true

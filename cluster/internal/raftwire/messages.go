@@ -10,7 +10,9 @@ import (
 // IsValid reports whether m is a Raft message that a correct peer could have sent. from is the node number of the
 // sender, and to is the node number of the receiver. The Raft library could panic on an invalid message.
 func IsValid(m *pb.Message, from, to uint64) bool {
-	bad := m.GetTo() != to || m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader || raft.IsLocalMsg(m.GetType())
+	hasWrongSender := m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader
+	bad := m.GetTo() != to || hasWrongSender || raft.IsLocalMsg(m.GetType())
+
 	switch m.GetType() {
 	case pb.MsgProp, pb.MsgSnap, pb.MsgStorageAppend, pb.MsgStorageApply, pb.MsgStorageAppendResp,
 		pb.MsgStorageApplyResp, pb.MsgForgetLeader, pb.MsgHup, pb.MsgBeat, pb.MsgUnreachable, pb.MsgSnapStatus,

@@ -51,7 +51,8 @@ func Spans(group uint32, m *pb.Message) ([][]byte, error) {
 func LastField(b []byte, number protowire.Number) (before, field []byte) {
 	for at := 0; at < len(b); {
 		n, t, size := protowire.ConsumeField(b[at:])
-		if size < 0 || n == number && (t != protowire.BytesType || at+size != len(b)) {
+		isFinalBytesField := t == protowire.BytesType && at+size == len(b)
+		if size < 0 || n == number && !isFinalBytesField {
 			break
 		}
 
