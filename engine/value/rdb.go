@@ -141,7 +141,8 @@ func (m RDBMeter) Open(p []byte, versionMax uint16, trusted bool) (value []byte,
 
 	version = binary.LittleEndian.Uint16(p[n:])
 	sum := binary.LittleEndian.Uint64(p[n+2:])
-	return p[:n], version, version <= versionMax && (trusted && sum == 0 || m.Work.checksum(p[:n+2]) == sum)
+	skipsChecksum := trusted && sum == 0
+	return p[:n], version, version <= versionMax && (skipsChecksum || m.Work.checksum(p[:n+2]) == sum)
 }
 
 // rdbMissing maps the Redis RDB types that Foxtail cannot restore to their names for error messages.
@@ -165,7 +166,10 @@ func MissingRDB(p []byte, version uint16) string {
 
 // IsTimedSetRDB reports whether a value from OpenRDB is a Redis set with member deadlines.
 func IsTimedSetRDB(p []byte, version uint16) bool {
-	return len(p) > 0 && version < rdbVersionValkey && (p[0] == rdbSetListpackTimed || p[0] == rdbSetTimed)
+	if len(p) == 0 || version >= rdbVersionValkey {
+		return false
+	}
+	return p[0] == rdbSetListpackTimed || p[0] == rdbSetTimed
 }
 
 func missingRDB(kind byte, version uint16) string {

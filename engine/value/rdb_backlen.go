@@ -139,7 +139,8 @@ func (n *streamNode) withShortBackLens() (p packParts) {
 // chosen. An older server then rejects the payload instead of misreading it.
 func (m RDBMeter) streamKind(s *Stream, kind byte) (_ byte, out rdbOutput) {
 	out = rdbOutput{RDBWork: m.Work}
-	if !m.LongBackLenOnly && (!m.Before88 || kind == rdbStream5) && s.hasTwoForms() {
+	allowsShortForm := !m.LongBackLenOnly && (!m.Before88 || kind == rdbStream5)
+	if allowsShortForm && s.hasTwoForms() {
 		kind, out.shortBackLens = rdbStream5, true
 	}
 	return kind, out
@@ -156,7 +157,8 @@ type RDBTarget struct {
 
 // VersionFor returns the lowest RDB file version that can hold the record's value for this target.
 func (t RDBTarget) VersionFor(rec keyspace.Record) uint16 {
-	if s, isStream := rec.Object().(*Stream); isStream && !t.Before88 && !t.Valkey && s.hasTwoForms() {
+	isForRedis88 := !t.Before88 && !t.Valkey
+	if s, isStream := rec.Object().(*Stream); isStream && isForRedis88 && s.hasTwoForms() {
 		return rdbVersion88
 	}
 	return RDBVersion(rec)

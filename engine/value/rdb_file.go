@@ -317,8 +317,10 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 		r.Note = noteMended
 	}
 
-	switch data = data[:len(data)-len(d.Rest)]; {
-	case f.into != nil && v.Type == TypeString && len(v.Blob) >= OwnedStringMin && data[0] != rdbSpecial|rdbLZF:
+	data = data[:len(data)-len(d.Rest)]
+	isLongString := v.Type == TypeString && len(v.Blob) >= OwnedStringMin
+	switch {
+	case f.into != nil && isLongString && data[0] != rdbSpecial|rdbLZF:
 		v.Blob = f.copyRead(len(v.Blob))
 		r.Parsed = v
 	case f.into != nil || f.Values == RDBNoValues:

@@ -158,7 +158,8 @@ func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 			head++
 		}
 
-		if n == 255 || n > len(b)-head || free > len(b)-head-n || !f(Element{Str: b[head : head+n : head+n]}) {
+		fits := n <= len(b)-head && free <= len(b)-head-n
+		if n == 255 || !fits || !f(Element{Str: b[head : head+n : head+n]}) {
 			return false
 		}
 		b = b[head+n+free:]

@@ -53,7 +53,8 @@ func plainEnd(p []byte, pos int) int {
 	if e.IsInt && size == intElementSize(e.Num) {
 		return end
 	}
-	if !e.IsInt && len(e.Str) >= 64 && len(e.Str) < checksumBytesPerStep && p[pos] == 0xE0 {
+	isMediumString := !e.IsInt && len(e.Str) >= 64 && len(e.Str) < checksumBytesPerStep
+	if isMediumString && p[pos] == 0xE0 {
 		return end
 	}
 	return 0
@@ -169,8 +170,15 @@ func arePlainScores(p []byte) bool {
 	for pos := 0; pos < len(p); {
 		e, next := elementAt(p, elementSkip(p, pos))
 		score, ok := plainScore(e)
-		if !ok || pos > 0 && (score < last || score == last && !isTextBefore(p, lastPos, pos)) {
+		if !ok {
 			return false
+		}
+
+		if pos > 0 {
+			isOutOfOrder := score < last || score == last && !isTextBefore(p, lastPos, pos)
+			if isOutOfOrder {
+				return false
+			}
 		}
 		last, lastPos, pos = score, pos, next
 	}

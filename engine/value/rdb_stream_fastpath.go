@@ -59,8 +59,14 @@ func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNod
 	live, dead := r.int(), r.int()
 	start := r.pos
 	fields := r.int()
-	if len(buf) > adoptedBytesMax || dead != 0 || min(live, fields) <= 0 || max(live, fields) > int64(len(buf)) ||
-		int64(total) != 4+fields+live*(fields+4) {
+	if len(buf) > adoptedBytesMax || dead != 0 {
+		return nil
+	}
+
+	// Besides the field names, the head has two counters, the field count and a zero. Besides its values, an entry has
+	// flags, two parts of an ID and an element count.
+	hasPlausibleCounts := min(live, fields) > 0 && max(live, fields) <= int64(len(buf))
+	if !hasPlausibleCounts || int64(total) != 4+fields+live*(fields+4) {
 		return nil
 	}
 
@@ -74,7 +80,13 @@ func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNod
 		flags, ms, seq := r.int(), r.int(), r.int()
 		entry := StreamID{id.Ms + uint64(ms), id.Seq + uint64(seq)}
 		r.skip(int(fields))
-		if flags != flagSameFields || r.int() != fields+3 || i == 0 && entry != id || i > 0 && !last.Before(entry) {
+		if flags != flagSameFields || r.int() != fields+3 {
+			return nil
+		}
+
+		hasWrongFirstID := i == 0 && entry != id
+		isOutOfOrder := i > 0 && !last.Before(entry)
+		if hasWrongFirstID || isOutOfOrder {
 			return nil
 		}
 		last = entry

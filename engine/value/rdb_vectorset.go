@@ -230,8 +230,15 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 	d.expect(rdbmodule.ID(moduleVectorSet, 0))
 	dim, count, options, flags := d.moduleNumber(), d.moduleNumber(), d.moduleNumber(), d.moduleNumber()
 	form, m := options&0xff, options>>8 // an M of 0 stands for the default
-	if d.Failed || dim == 0 || dim > vectors.MaxDim || count == 0 || form >= uint64(len(vectorForms)) ||
-		m != 0 && m < VectorMMin || m > VectorMMax || flags&^(vectorsHaveMatrix|vectorsHaveAttributes) != 0 {
+	isValidDim := dim != 0 && dim <= vectors.MaxDim
+	if d.Failed || !isValidDim || count == 0 {
+		return v, false
+	}
+
+	isKnownForm := form < uint64(len(vectorForms))
+	isValidM := m == 0 || m >= VectorMMin && m <= VectorMMax
+	hasUnknownFlags := flags&^(vectorsHaveMatrix|vectorsHaveAttributes) != 0
+	if !isKnownForm || !isValidM || hasUnknownFlags {
 		return v, false
 	}
 
