@@ -82,7 +82,8 @@ func awaitsAuditDatabase(p *proc) bool {
 func (f *faults) awaitEnd() {
 	for end := f.w.now + settleLimit; !f.holding && f.w.now < end; f.w.runFor(100 * time.Millisecond) {
 		isRestarting := slices.ContainsFunc(f.others(), func(p *proc) bool { return p.node == nil || p.leaving })
-		if f.under == 0 && f.changing == 0 && f.w.now >= f.alone && !isRestarting {
+		haveFaultsEnded := f.under == 0 && f.w.now >= f.alone
+		if haveFaultsEnded && f.changing == 0 && !isRestarting {
 			return
 		}
 	}

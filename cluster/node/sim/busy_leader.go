@@ -15,7 +15,8 @@ const (
 // beginWithBusyLeader checks C31 before the first fault of some runs.
 func (w *world) beginWithBusyLeader() {
 	r := w.rng("busy", 0)
-	if w.sessions && w.source == nil && !w.opt.Priorities && r.IntN(busyOneIn) == 0 {
+	suitsRun := w.sessions && w.source == nil && !w.opt.Priorities
+	if suitsRun && r.IntN(busyOneIn) == 0 {
 		w.checkBusyLeader(between(r, 10*time.Millisecond, 350*time.Millisecond), 4*time.Second)
 	}
 }

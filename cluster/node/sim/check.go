@@ -51,19 +51,23 @@ func (k *key) check() {
 		c.Watches = o.client != nil && k.Type == history.Register && c.Kind == history.Read
 
 		unchanged := c.Reply == history.Null && c.Kind != history.Pop
+		hasChangedKey := o.state == done && !o.reads() && !unchanged
+		isInNoEntry := o.traced() && entry == 0
+		mayBeRefused := o.refused || w.evicts && c.Other
+		blocks := c.Kind == history.BlockingPop || c.Kind == history.BlockingMove
 		switch {
-		case o.state == done && !o.reads() && o.traced() && !unchanged && entry == 0:
+		case hasChangedKey && isInNoEntry:
 			w.failf("node %d answered %v, which is in no entry", o.p.i, &c)
 		case o.state == done:
-		case o.state == void, c.Unknown && o.traced() && entry == 0:
+		case o.state == void, c.Unknown && isInNoEntry:
 			continue
 		case c.Unknown && onlyReadsShow && !strings.Contains(replies.String(), c.Arg):
 			continue // no client has seen the value, so the write cannot affect the result
 		case c.Unknown && w.shards: // the entry may have been applied after the database had left the shard
 			c.End = history.Never
-		case c.Unknown && (in.undone[entry] || w.evicts && c.Other || o.refused): // maybe killed or refused
+		case c.Unknown && (in.undone[entry] || mayBeRefused): // maybe killed or refused
 			c.End = history.Never
-		case c.Unknown && o.traced() && c.Kind != history.BlockingPop && c.Kind != history.BlockingMove:
+		case c.Unknown && o.traced() && !blocks:
 			c.End = max(c.Begin, in.entries[entry].at)
 		case c.Unknown:
 			c.End = history.Never

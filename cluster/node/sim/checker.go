@@ -246,7 +246,9 @@ func (b *stateChecker) check() {
 	}
 
 	for i, r := range b.proposals {
-		if r.outcome == acknowledged && !r.lost && (r.index == 0 || r.index > b.last) {
+		mustSurvive := r.outcome == acknowledged && !r.lost
+		isInLog := r.index != 0 && r.index <= b.last
+		if mustSurvive && !isInLog {
 			b.w.failf("group %d: proposal %d was acknowledged and is lost", b.group, i+1)
 		}
 	}

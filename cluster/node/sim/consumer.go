@@ -108,7 +108,8 @@ func view(e *engine.Engine, words ...string) string {
 // have changed without a new entry in the change stream.
 func (c *consumer) note(m *machine) {
 	e := m.state()
-	if m.given <= c.noted[m.group] && !c.w.mode.loses() || !e.IsHere(0) {
+	isNoted := m.given <= c.noted[m.group] && !c.w.mode.loses()
+	if isNoted || !e.IsHere(0) {
 		return
 	}
 	// An expired key is already invisible, but its deletion is not in the stream yet, so the two would disagree.

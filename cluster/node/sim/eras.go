@@ -87,7 +87,7 @@ func (x *transactions) cut(group uint32, to uint64) {
 // has applied exactly up to that index.
 func (x *transactions) left(group uint32, to uint64) *serial.Transaction {
 	for _, p := range x.w.procs {
-		if p.node == nil || p.machines[group] == nil || p.machines[group].stray || p.machines[group].state().Applied() != to {
+		if !p.runs(group) || p.machines[group].stray || p.machines[group].state().Applied() != to {
 			continue
 		}
 

@@ -108,7 +108,12 @@ func restartEach(f *faults, r *rand.Rand) bool {
 
 	all := f.others()
 	for _, p := range all {
-		if len(f.w.votersOf(p.group())) < 3 || !p.member() || p.leaving || !p.node.MayServe() {
+		if len(f.w.votersOf(p.group())) < 3 {
+			return false
+		}
+
+		isServing := p.member() && !p.leaving && p.node.MayServe()
+		if !isServing {
 			return false
 		}
 	}

@@ -140,7 +140,8 @@ func (p *proc) syncLog() {
 // before it starts again.
 func misdirectWrite(f *faults, r *rand.Rand) bool {
 	p := f.any(r)
-	if f.w.mode == Memory || p.disk.cut || p.disk.failSync || !f.mayLose(p) {
+	hasPendingFault := p.disk.cut || p.disk.failSync
+	if f.w.mode == Memory || hasPendingFault || !f.mayLose(p) {
 		return false
 	}
 

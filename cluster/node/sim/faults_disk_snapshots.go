@@ -22,7 +22,12 @@ type copied struct {
 // the copy is outdated. A sole voter without a join list becomes leader without asking any peer, so its copies are
 // unsafe once other nodes have joined.
 func (c *copied) mayReturn(p *proc) bool {
-	return p.stats.NodeID == c.nodeID && (!c.alone || p.w.lists || p.newest() == c.number)
+	if p.stats.NodeID != c.nodeID {
+		return false
+	}
+
+	asksPeers := !c.alone || p.w.lists
+	return asksPeers || p.newest() == c.number
 }
 
 // newest returns the highest member number that this node knows.

@@ -162,7 +162,10 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	}
 
 	all := slices.Clone(w.procs[:w.size])
-	if w.mode == Memory || w.shards || !w.isWhole() || !w.settled() || len(w.voters()) < 3 {
+	if w.mode == Memory || w.shards {
+		return
+	}
+	if !w.isWhole() || !w.settled() || len(w.voters()) < 3 {
 		return
 	}
 

@@ -76,7 +76,8 @@ func chain(f *faults, r *rand.Rand) bool {
 func (f *faults) separate(d time.Duration, apart func(i, j int) bool) {
 	for i, a := range f.w.procs {
 		for j, b := range f.w.procs {
-			if i < j && a.used && b.used && apart(i, j) {
+			areBothUsed := a.used && b.used
+			if i < j && areBothUsed && apart(i, j) {
 				f.stallBoth(a, b, d)
 			}
 		}

@@ -74,7 +74,11 @@ func (q *quorum) awaitService() time.Duration {
 	for began := w.now; ; w.runFor(lookEvery) {
 		q.watchPaths()
 		isHandoverLate := w.now-began > handoverTime
-		if q.maintain() || isHandoverLate && (w.correctClocks(q.healed...) || q.adopt(q.rightfulLeaders())) {
+		hasIntervened := q.maintain()
+		if !hasIntervened && isHandoverLate {
+			hasIntervened = w.correctClocks(q.healed...) || q.adopt(q.rightfulLeaders())
+		}
+		if hasIntervened {
 			began = w.now
 		}
 

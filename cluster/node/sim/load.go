@@ -153,7 +153,8 @@ func (l *load) next(c *client) {
 	}
 
 	c.turns--
-	if c.turns <= 0 || c.p == nil || c.p.node == nil || l.progress[c.p] {
+	hasRunningNode := c.p != nil && c.p.node != nil
+	if c.turns <= 0 || !hasRunningNode || l.progress[c.p] {
 		c.turns = 1 + c.rand.IntN(40)
 		c.p = l.somewhere(c.rand)
 	}
@@ -220,6 +221,8 @@ func (l *load) composeFor(s *session, i int) *op {
 		}
 	}
 
+	mayLimitMemory := l.w.evicts && l.w.now >= l.w.hung && !l.w.faults.holding
+	mayReadBack := l.w.now < l.crowd && l.wrote != nil && len(l.wrote.ops) < opsPerKey
 	switch k := s.rand.IntN(20); {
 	case s.isShared:
 		counter := l.key(b, history.Counter, s.id%3)
@@ -227,9 +230,9 @@ func (l *load) composeFor(s *session, i int) *op {
 			return l.readOf(counter)
 		}
 		return l.named(&op{key: counter, Call: history.Call{Kind: history.Add}})
-	case k == 0 && l.w.evicts && l.w.now >= l.w.hung && !l.w.faults.holding && s.rand.IntN(2) == 0:
+	case k == 0 && mayLimitMemory && s.rand.IntN(2) == 0:
 		return l.limitMemory(s)
-	case k == 0 && !l.w.updates && (s.once.id == "" || s.rand.IntN(10) == 0):
+	case k == 0 && !l.w.updates && s.wantsNewOnceID():
 		return &op{load: l, begins: true}
 	case k == 0:
 		return l.named(&op{})
@@ -238,17 +241,21 @@ func (l *load) composeFor(s *session, i int) *op {
 		return &op{load: l, key: l.key(b, history.Register, s.rand.IntN(3)), Call: history.Call{Kind: history.Watch}}
 	case s.watching:
 		return l.some(s.rand, b, "ca")
-	case i > 0 && l.w.now < l.crowd && l.wrote != nil && len(l.wrote.ops) < opsPerKey && s.rand.IntN(2) == 0:
+	case i > 0 && mayReadBack && s.rand.IntN(2) == 0:
 		return l.readOf(l.wrote)
 	}
 	return l.some(s.rand, b, "rrrrrrcccaaappeqqqq")
 }
 
+// wantsNewOnceID reports whether the client should send ONCE NEW. A client that has an ID decides by a random draw.
+func (s *session) wantsNewOnceID() bool { return s.once.id == "" || s.rand.IntN(10) == 0 }
+
 // limitMemory returns a CONFIG SET that either sets maxmemory close to the current usage or removes the limit. The
 // request selects a volatile policy, so only keys with a TTL are evicted.
 func (l *load) limitMemory(s *session) *op {
 	limit := 0
-	if s.p.core != nil && l.progress == nil && l.w.calm == 0 && s.rand.IntN(3) > 0 {
+	mayRefuseWrites := l.progress == nil && l.w.calm == 0
+	if s.p.core != nil && mayRefuseWrites && s.rand.IntN(3) > 0 {
 		limit = s.p.core.State().MemoryUsed() * (90 + s.rand.IntN(15)) / 100
 	}
 	policy := "volatile-" + pick(s.rand, "lru", "lfu", "lrm", "ttl", "random")
@@ -274,7 +281,9 @@ var writes = map[history.Type][]history.Kind{
 func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 	of := history.Type(types[r.IntN(len(types))])
 	o := l.readOf(l.key(b, of, r.IntN(3)))
-	o.Other = r.IntN(4) == 0 && (l.w.sessions && b.group == sessionsGroup || of != history.Pair)
+	speaksRESP := l.w.sessions && b.group == sessionsGroup
+	hasOtherForm := speaksRESP || of != history.Pair
+	o.Other = r.IntN(4) == 0 && hasOtherForm
 	if r.IntN(5) < 2 && of != history.Queue {
 		return o
 	}
@@ -287,7 +296,7 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 		}
 		o.Kind = history.Write
 	case history.BlockingPop, history.BlockingMove:
-		if !l.w.sessions || b.group != sessionsGroup || l.w.callsWait(timeoutMax) {
+		if !speaksRESP || l.w.callsWait(timeoutMax) {
 			o.Kind = history.Pop
 		} else if l.w.returnsPops { // The model of a queue has no returns, so queues.go checks the blocking pops.
 			o.Kind = history.BlockingMove

@@ -65,7 +65,10 @@ func newLockers(w *world) *lockers {
 		l.most *= 4
 	}
 
-	if r := w.rng("lockers", 0); !w.sessions || w.source != nil || !w.mode.loses() && r.IntN(3) > 0 {
+	if !w.sessions || w.source != nil {
+		return l
+	}
+	if !w.mode.loses() && w.rng("lockers", 0).IntN(3) > 0 {
 		return l
 	}
 
@@ -191,7 +194,9 @@ func (l *lockers) relies(c *locker) {
 // would blame the advice of the status for the new outage.
 func (l *lockers) cutPower(r *rand.Rand) {
 	f := l.w.faults
-	if f.stopped || l.w.auditing || f.changing > 0 || l.w.calm > 0 || l.w.now < f.alone {
+	isFaultFreePhase := f.stopped || l.w.calm > 0
+	wouldInterfere := l.w.auditing || f.changing > 0 || l.w.now < f.alone
+	if isFaultFreePhase || wouldInterfere {
 		return
 	}
 
@@ -383,8 +388,8 @@ func (c *locker) replied(text string) {
 
 	switch {
 	case text[0] == '-':
-		if c.l.w.updates && strings.HasPrefix(text, "-ERR unknown command") || code == "-UNCERTAIN" ||
-			isOneOf(code, notApplied) {
+		awaitsUpgrade := c.l.w.updates && strings.HasPrefix(text, "-ERR unknown command")
+		if awaitsUpgrade || code == "-UNCERTAIN" || isOneOf(code, notApplied) {
 			break
 		}
 		c.l.w.failf("node %d replies %q to %s", c.p.i, short(text), asked)

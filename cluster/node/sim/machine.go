@@ -198,7 +198,9 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		m.p.w.trace.add(m.p.i, "restore", "group %d: %d -> %d", m.group, was, now)
 
 		// The state may go back only if it included entries that the cluster has lost.
-		if to, strays := m.checker.replaced.strays[m.p]; now < was && !(strays && was > to) {
+		to, strays := m.checker.replaced.strays[m.p]
+		hadLostEntries := strays && was > to
+		if now < was && !hadLostEntries {
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)
 		}
 

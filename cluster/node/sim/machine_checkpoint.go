@@ -65,9 +65,13 @@ func (c checkpoint) WriteTo(w io.Writer) (int64, error) {
 
 // traceCheckpoint adds a line to the trace if the snapshot that was just restored came from another node's checkpoint.
 func (m *machine) traceCheckpoint(applied uint64) {
+	if applied == 0 {
+		return
+	}
+
 	for _, p := range m.p.w.procs {
-		if p != m.p && applied > 0 && int(m.group) < len(p.machines) && p.machines[m.group] != nil &&
-			p.machines[m.group].checkpointed == applied {
+		hasGroup := int(m.group) < len(p.machines) && p.machines[m.group] != nil
+		if p != m.p && hasGroup && p.machines[m.group].checkpointed == applied {
 			m.p.w.trace.add(m.p.i, "restore", "from a checkpoint of node %d", p.i)
 			return
 		}

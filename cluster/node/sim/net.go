@@ -93,12 +93,16 @@ func (n *network) areGood(p *proc, others ...*proc) bool {
 func (n *network) roundTrip(p, o *proc) time.Duration {
 	var queue time.Duration
 	for _, s := range n.sockets {
-		isBetween := s.p == p && s.other.p == o || s.p == o && s.other.p == p
-		if isBetween && !s.closed && n.path(s.p, s.other.p).bytesPerS > 0 {
+		if s.isBetween(p, o) && !s.closed && n.path(s.p, s.other.p).bytesPerS > 0 {
 			queue = max(queue, s.lastAt-n.w.now)
 		}
 	}
 	return (n.path(p, o).slow+n.path(o, p).slow)/2 + queue
+}
+
+// isBetween reports whether s is either end of a connection between two machines.
+func (s *socket) isBetween(a, b *proc) bool {
+	return (s.p == a && s.other.p == b) || (s.p == b && s.other.p == a)
 }
 
 func (n *network) delay(from, to *proc) time.Duration {
@@ -197,7 +201,7 @@ func (n *network) connect(from, to *proc, accept func(*socket) socketHandler, do
 // path is stalled or the target has no power.
 func (d *dialing) knock() {
 	n := d.from.w.net
-	if d.ended || d.to.off || n.path(d.from, d.to).stalls > 0 || n.path(d.to, d.from).stalls > 0 {
+	if d.ended || d.to.off || n.isStalled(d.from, d.to) {
 		return
 	}
 
@@ -219,6 +223,11 @@ func (d *dialing) knock() {
 
 	d.to.post(func() { b.user = d.accept(b); b.news() })
 	n.w.after(n.delay(d.to, d.from), func() { d.ended = false; d.finish(a, nil) })
+}
+
+// isStalled reports whether a fault blocks at least one direction between two machines.
+func (n *network) isStalled(a, b *proc) bool {
+	return n.path(a, b).stalls > 0 || n.path(b, a).stalls > 0
 }
 
 func (d *dialing) finish(s *socket, err error) {
@@ -260,12 +269,18 @@ func (n *network) gone(p *proc) {
 func (n *network) sweep() {
 	live := n.sockets[:0]
 	for _, s := range n.sockets {
-		if !s.closed || len(s.other.arriving) > 0 && !s.other.closed || s.ghost && !s.other.closed {
+		if !s.closed || s.affectsOtherEnd() {
 			live = append(live, s)
 		}
 	}
 	clear(n.sockets[len(live):])
 	n.sockets = live
+}
+
+// affectsOtherEnd reports whether the other end of a closed socket is open, and has yet to receive packets or to learn
+// of a power failure.
+func (s *socket) affectsOtherEnd() bool {
+	return !s.other.closed && (len(s.other.arriving) > 0 || s.ghost)
 }
 
 // booted resets the connections that a machine had before it lost power.
@@ -282,7 +297,7 @@ func (n *network) booted(p *proc) {
 // arrives.
 func (n *network) snap(a, b *proc, r *rand.Rand) {
 	for _, s := range n.sockets {
-		if s.closed || !(s.p == a && s.other.p == b || s.p == b && s.other.p == a) {
+		if s.closed || !s.isBetween(a, b) {
 			continue
 		}
 
@@ -309,7 +324,8 @@ func (n *network) describe() string {
 	}
 
 	for _, s := range n.sockets {
-		if !s.closed && (len(s.arriving) > 0 || len(s.readable) > 0 || s.full) {
+		hasWaitingData := len(s.arriving) > 0 || len(s.readable) > 0 || s.full
+		if !s.closed && hasWaitingData {
 			fmt.Fprintf(&b, "connection from %d to %d: %d packets on the way, %d bytes not read", s.other.p.i, s.p.i, len(s.arriving), len(s.readable))
 			if len(s.arriving) > 0 {
 				fmt.Fprintf(&b, ", the first is due at %v", s.arriving[0].at)

@@ -17,7 +17,9 @@ type once struct {
 // use wraps a third of the eligible writes in ONCE, so that they can be retried. A transaction that depends on WATCH
 // is not eligible, because the WATCH does not carry over to a new connection.
 func (x *once) use(o *op) {
-	if x.id == "" || o.reads() || o.Kind == history.Exec || o.Kind == history.BlockingPop || o.Kind == history.BlockingMove || o.session.rand.IntN(3) > 0 {
+	blocks := o.Kind == history.BlockingPop || o.Kind == history.BlockingMove
+	isEligible := !o.reads() && o.Kind != history.Exec && !blocks
+	if x.id == "" || !isEligible || o.session.rand.IntN(3) > 0 {
 		return
 	}
 

@@ -189,8 +189,11 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		o.Arg = out
 	}
 
+	mayFailWithoutKey := w.updates || o.setting != nil || o.begins
+	hasFailed := sure || code == "-UNCERTAIN"
+	isPermittedFailure := mayFailWithoutKey && hasFailed
 	switch {
-	case o.once != nil && (askedAgain[code] || code == "-EXECABORT" && !strings.Contains(out, "OOM") || sure && o.Seq == 0):
+	case o.once != nil && o.needsRetry(code, out, sure):
 		if sure && o.load.stopped { // stop retrying, because the memory may stay full
 			o.once = nil
 			o.refused = true
@@ -200,7 +203,7 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		o.willAskAgain()
 	case o.key == nil && out == o.Arg:
 		o.answered(out, at)
-	case o.key == nil && !((w.updates || o.setting != nil || o.begins) && (sure || code == "-UNCERTAIN")):
+	case o.key == nil && !isPermittedFailure:
 		w.failf("node %d answers %q to ECHO %s: the replies are out of order", o.p.i, short(out), o.Arg)
 	case sure:
 		o.failed(true, at)
@@ -212,6 +215,21 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		o.answered(out, at)
 	}
 	return true
+}
+
+// needsRetry reports whether a request with ONCE must be sent again after the reply out, whose first word is code.
+// The parameter isRefused is true if the last attempt had no effect.
+func (o *op) needsRetry(code, out string, isRefused bool) bool {
+	if askedAgain[code] {
+		return true
+	}
+	if code == "-EXECABORT" && !strings.Contains(out, "OOM") {
+		return true
+	}
+
+	// The refusal of a retry says nothing about earlier attempts.
+	isRetry := o.Seq == 0
+	return isRefused && isRetry
 }
 
 func (o *op) answered(out string, at time.Duration) {

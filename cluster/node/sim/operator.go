@@ -230,7 +230,11 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 		}
 	}
 
-	if !slices.Equal(members, ids) || len(g.Members) != len(ids) || voters < want || voters > want && !w.votesGiven() {
+	hasExactMembers := slices.Equal(members, ids) && len(g.Members) == len(ids)
+	if !hasExactMembers || voters < want {
+		return false
+	}
+	if voters > want && !w.votesGiven() {
 		return false
 	}
 

@@ -19,10 +19,12 @@ func init() {
 		}
 
 		x := &audience{w: w, byText: map[string]*published{}}
-		logIsKept := w.mode == Always && !w.mixed && !w.updates && !w.disaster && w.source == nil
+		alwaysSyncs := w.mode == Always && !w.mixed
+		isPlainRun := !w.updates && !w.disaster && w.source == nil
+		logIsKept := alwaysSyncs && isPlainRun
 		for i := range 2 {
-			c := &publisher{x: x, byScript: i == 1 &&
-				logIsKept, asyncClient: asyncClient{w: w, rand: w.rng("publisher", i)}}
+			byScript := i == 1 && logIsKept
+			c := &publisher{x: x, byScript: byScript, asyncClient: asyncClient{w: w, rand: w.rng("publisher", i)}}
 			c.of = c
 			x.publishers = append(x.publishers, c)
 		}

@@ -15,7 +15,8 @@ import (
 
 func init() {
 	actorFactories = append(actorFactories, func(w *world) actor {
-		if !w.sessions || w.source != nil || w.shards || w.rng("departures", 0).IntN(2) == 0 {
+		suitsRun := w.sessions && w.source == nil && !w.shards
+		if !suitsRun || w.rng("departures", 0).IntN(2) == 0 {
 			return nil
 		}
 

@@ -155,10 +155,14 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 		hasSuccessor := false
 		for _, p := range w.load.procs() {
 			isHealed := slices.Contains(q.healed, p)
-			isSlow = isSlow || isHealed && (w.net.path(l, p).isSlow() || w.net.path(p, l).isSlow())
+			if isHealed && !isSlow {
+				isSlow = w.net.path(l, p).isSlow() || w.net.path(p, l).isSlow()
+			}
 			if slices.Contains(voters, p.stats.Number) && q.isUsable(l, p) {
 				good++
-				hasSuccessor = hasSuccessor || isHealed && w.net.areGood(p, w.load.procs()...)
+				if isHealed && !hasSuccessor {
+					hasSuccessor = w.net.areGood(p, w.load.procs()...)
+				}
 			}
 		}
 
@@ -197,6 +201,11 @@ func (q *quorum) voters() []*proc {
 // canSpare reports whether a process outside the quorum may end. A node in memory then loses its vote for ever, so no
 // change of members may be under way that would make the quorum need that vote.
 func (q *quorum) canSpare(p *proc) bool {
-	f := q.w.faults
-	return p.node != nil && (q.w.mode != Memory || !f.isChanging() && q.missing() == nil)
+	if p.node == nil {
+		return false
+	}
+	if q.w.mode != Memory {
+		return true
+	}
+	return !q.w.faults.isChanging() && q.missing() == nil
 }

@@ -86,7 +86,8 @@ func (c *ranger) compare(before, after map[string]string) {
 			value = before[key]
 		}
 
-		if was, known := before[key]; !known || was != value || count > 0 && (key > last) == reverse {
+		isOutOfOrder := count > 0 && (key > last) == reverse
+		if was, known := before[key]; !known || was != value || isOutOfOrder {
 			c.w.failf("node %d replies to %q with %q after %q, which is not so", c.p.i, c.args, key, last)
 		}
 
@@ -97,7 +98,8 @@ func (c *ranger) compare(before, after map[string]string) {
 
 	limit, _ := strconv.Atoi(c.args[5])
 	for key := range after {
-		if !seen[key] && (count < limit || (key > last) == reverse) {
+		belongsInReply := count < limit || (key > last) == reverse
+		if !seen[key] && belongsInReply {
 			c.w.failf("node %d replies to %q without %q", c.p.i, c.args, key)
 		}
 	}

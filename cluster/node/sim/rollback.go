@@ -93,7 +93,9 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 			lack, lost := 0, 0
 			for _, q := range b.w.procs {
 				if !q.has(b.group) || !slices.ContainsFunc(q.setbacks, func(s diskRollback) bool {
-					return s.since <= at && at <= s.until && s.from <= act && act <= s.until
+					mayLackEntry := s.since <= at && at <= s.until
+					isInEffect := s.from <= act && act <= s.until
+					return mayLackEntry && isInEffect
 				}) {
 					continue
 				}
@@ -170,7 +172,9 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 		return true
 	}
 
-	if ok && was.term != e.Term || !ok && got.prev < b.last {
+	contradictsRecorded := ok && was.term != e.Term
+	skipsRecorded := !ok && got.prev < b.last
+	if contradictsRecorded || skipsRecorded {
 		elected := b.elected(p)
 		if m.stray = elected <= b.replaced.led && p != b.replaced.kept; m.stray {
 			b.replaced.mayStray(p, got.prev)
@@ -252,7 +256,10 @@ func (b *stateChecker) restored(p *proc, index uint64) {
 // the cluster had replaced those entries.
 func (b *stateChecker) served(o *op) {
 	m := o.p.machines[b.group]
-	if m == nil || !m.stray || b.w.shards && o.p.asksOtherShard(m.state(), o.key.Name) {
+	if m == nil || !m.stray {
+		return
+	}
+	if b.w.shards && o.p.asksOtherShard(m.state(), o.key.Name) {
 		return
 	}
 	if o.Begin > b.replaced.last().at {

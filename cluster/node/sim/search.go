@@ -14,7 +14,10 @@ import (
 
 func init() {
 	actorFactories = append(actorFactories, func(w *world) actor {
-		if r := w.rng("searchers", 0); !w.sessions || w.source != nil || !w.shards && r.IntN(2) == 0 {
+		if !w.sessions || w.source != nil {
+			return nil
+		}
+		if !w.shards && w.rng("searchers", 0).IntN(2) == 0 {
 			return nil
 		}
 

@@ -99,8 +99,8 @@ func (s *session) again(least time.Duration) {
 }
 
 func (s *session) next() {
-	over := s.l.stopped && s.fixed == nil && len(s.once.again) == 0 || s.fixed != nil && len(s.fixed) == 0
-	if s.sock != nil && (over || s.turns <= 0 || s.l.progress[s.p]) {
+	over := s.isOver()
+	if s.sock != nil && (over || s.wantsOtherNode()) {
 		s.drop()
 	}
 
@@ -112,6 +112,17 @@ func (s *session) next() {
 		s.connect()
 	}
 }
+
+// isOver reports whether the client has no more requests to send.
+func (s *session) isOver() bool {
+	if s.fixed != nil {
+		return len(s.fixed) == 0
+	}
+	return s.l.stopped && len(s.once.again) == 0
+}
+
+// wantsOtherNode reports whether the client has used up its turns at its node, or that node has shown progress.
+func (s *session) wantsOtherNode() bool { return s.turns <= 0 || s.l.progress[s.p] }
 
 func (s *session) connect() {
 	p := s.l.somewhere(s.rand)
@@ -188,7 +199,9 @@ func (s *session) talk() {
 		if s.made != made || s.sock == nil {
 			return
 		}
-		if calm := s.l.w.calm; calm > 0 && since >= calm && !waited && !s.l.w.callsWait(-time.Second) {
+
+		wasSentInCalm := s.l.w.calm > 0 && since >= s.l.w.calm
+		if wasSentInCalm && !waited && !s.l.w.callsWait(-time.Second) {
 			s.l.w.failf("node %d is well, and does not answer client %d: %v was sent %v ago\n%s", s.p.i, s.id, s.queue[0], giveUpAfter, s.l.w.describe())
 		}
 		s.drop()

@@ -109,7 +109,10 @@ func (w *world) startMoves() {
 		if w.load.stopped {
 			return
 		}
-		if via := w.member(nil); via != nil && w.now >= w.hung && !w.faults.striking && !w.load.isQuiet {
+
+		via := w.member(nil)
+		mayMove := w.now >= w.hung && !w.faults.striking && !w.load.isQuiet
+		if via != nil && mayMove {
 			cuts := w.cuts && w.now >= cutAt
 			part := engine.PartOf(engine.SlotOf([]byte(strconv.Itoa(r.IntN(tagsMax)))))
 			via.post(func() { w.change(via, cuts, part) })

@@ -402,7 +402,10 @@ func (c *sourceConn) deliver(m sent) {
 func (s *source) dial(p *proc, id string, offset int64) *sourceConn {
 	c := &sourceConn{s: s, p: p, id: s.id, offset: offset, patience: time.Minute}
 	at, has := slices.BinarySearchFunc(s.stream, offset, func(m sent, offset int64) int { return int(m.end - offset) })
-	if history, known := s.known[id]; known && history == s.history && (has || offset == s.offset) {
+	history, known := s.known[id]
+	isSameHistory := known && history == s.history
+	isInBacklog := has || offset == s.offset
+	if isSameHistory && isInBacklog {
 		for _, m := range s.stream[min(at+1, len(s.stream)):] {
 			c.deliver(m)
 		}

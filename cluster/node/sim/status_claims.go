@@ -33,7 +33,7 @@ const claimLimit = healLimit
 func (w *world) judge(p *proc) (health.Report, []health.Node) {
 	var replies [][]string
 	for _, o := range w.procs {
-		if o != p && o.member() && w.net.path(p, o).stalls == 0 && w.net.path(o, p).stalls == 0 {
+		if o != p && o.member() && !w.net.isStalled(p, o) {
 			replies = append(replies, o.core.Server().NodeStatus())
 		}
 	}
@@ -60,20 +60,26 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 // problems are low memory on the host, directives set by clients, wrong clocks, files that were set aside, and
 // reported data losses. A data loss is expected only if some disk was rolled back.
 func (w *world) isExplained(t health.Trouble) bool {
-	if t.Kind == "data-lost" {
+	switch t.Kind {
+	case "data-lost":
 		return slices.ContainsFunc(w.procs, func(p *proc) bool { return len(p.wentBack) > 0 })
-	}
-	if t.Kind == "directive-differs" {
+	case "directive-differs":
 		return w.isSetByClients(t)
+	case "memory-full":
+		return w.evicts
+	case "machine-full", "set-aside", "time-ahead":
+		return true
 	}
-	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" ||
-		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
+	return strings.HasPrefix(t.Kind, "clock")
 }
 
 // isSetByClients reports whether a directive-differs notice is about a directive that the clients of this run set.
 func (w *world) isSetByClients(t health.Trouble) bool {
 	isAbout := func(name string) bool { return strings.HasPrefix(t.Headline, "The "+name+" of ") }
-	return w.evicts && (isAbout("maxmemory") || isAbout("maxmemory-policy")) || w.returnsPops && isAbout("pop-delivery")
+	if w.evicts && (isAbout("maxmemory") || isAbout("maxmemory-policy")) {
+		return true
+	}
+	return w.returnsPops && isAbout("pop-delivery")
 }
 
 // killNodeThatMayFail kills a node if the status says that any one node may fail, and keeps it down until all other
@@ -81,10 +87,10 @@ func (w *world) isSetByClients(t health.Trouble) bool {
 // fault is skipped if a node that is down may have lost part of its log.
 func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	by := f.follower(r)
-	if !f.w.sessions || by == nil || f.isChanging() || f.w.now < f.alone ||
-		slices.ContainsFunc(f.others(), func(p *proc) bool {
-			return p.disk.cut || p.disk.failSync || p.disk.quota || p.ambush != nil || p.node == nil && p.lacks()
-		}) {
+	if !f.w.sessions || by == nil {
+		return false
+	}
+	if f.isChanging() || f.w.now < f.alone || slices.ContainsFunc(f.others(), (*proc).hasLatentFault) {
 		return false
 	}
 
@@ -134,12 +140,21 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	return true
 }
 
+// hasLatentFault reports whether a fault may still strike the node, or may show only when the node starts again.
+func (p *proc) hasLatentFault() bool {
+	hasDiskFault := p.disk.cut || p.disk.failSync || p.disk.quota
+	if hasDiskFault || p.ambush != nil {
+		return true
+	}
+	return p.node == nil && p.lacks()
+}
+
 // awaitOthers waits until each other node has taken a write, and fails the run if that takes too long.
 func (f *faults) awaitOthers(dead *proc, end time.Duration, says health.Report, then func()) {
 	f.w.after(20*time.Millisecond, func() {
 		waits := slices.IndexFunc(f.w.procs, func(p *proc) bool {
-			return p != dead && p.used && p.member() &&
-				!f.w.load.progress[p]
+			mustTakeWrite := p != dead && p.used && p.member()
+			return mustTakeWrite && !f.w.load.progress[p]
 		})
 		switch {
 		case f.stopped: // all nodes run again
@@ -176,8 +191,10 @@ func (c *claims) watch(r *rand.Rand) {
 // checkFindings fails the run if the status at p lists a node that it cannot name, or reports a fault that the run has
 // not injected (C33).
 func (w *world) checkFindings(p *proc, said health.Report, nodes []health.Node) {
+	isExempt := w.hasCopies || w.disaster
 	for _, n := range nodes {
-		if n.Fields["former"] != "" && n.ID == "" && p.node.Level() >= engine.Level && !w.hasCopies && !w.disaster {
+		isNameless := n.Fields["former"] != "" && n.ID == ""
+		if isNameless && p.node.Level() >= engine.Level && !isExempt {
 			w.failf("C33: the status of node %d lists a former member without an ID: %+v", p.i, n)
 		}
 	}
@@ -232,9 +249,14 @@ func (c *claims) end() {
 // creates, which has no record of its origin.
 func (c *claims) check() {
 	hasLost := slices.ContainsFunc(c.w.checkers, func(b *stateChecker) bool { return len(b.replaced.all) > 0 })
-	isExempt := c.w.updates || c.w.hasCopies || c.w.audited && c.w.disaster
+	mayBeSeparateCluster := c.w.audited && c.w.disaster
+	isExempt := c.w.updates || c.w.hasCopies || mayBeSeparateCluster
+	if !hasLost || isExempt {
+		return
+	}
+
 	for _, p := range c.w.procs {
-		if hasLost && !isExempt && p.member() && len(p.node.Status().Losses) == 0 {
+		if p.member() && len(p.node.Status().Losses) == 0 {
 			c.w.failf("claim: committed entries were lost, and node %d reports no loss", p.i)
 		}
 	}

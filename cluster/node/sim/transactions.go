@@ -335,12 +335,16 @@ func (c *transactor) prepared(command, text string, failed bool) {
 
 // replied handles the last reply to a transaction.
 func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value) {
-	if t.form == serial.Block && t.once == nil && len(v.Elems) == len(t.Ops)-t.Watched && t.dropKilled(&v) {
+	isPlainBlock := t.form == serial.Block && t.once == nil
+	if isPlainBlock && len(v.Elems) == len(t.Ops)-t.Watched && t.dropKilled(&v) {
 		text = history.ReplyText(v)
 	}
 
-	switch refused := isRefusal(text); {
-	case t.once != nil && (strings.HasPrefix(text, "-UNCERTAIN") || refused && t.doubted):
+	refused := isRefusal(text)
+	isUncertain := strings.HasPrefix(text, "-UNCERTAIN")
+	staysInDoubt := refused && t.doubted
+	switch {
+	case t.once != nil && (isUncertain || staysInDoubt):
 		t.doubted = true
 		if !refused || !c.x.stopped { // at the end, give up: the memory may stay full
 			c.lost = append(c.lost, t)
@@ -349,7 +353,7 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 		t.Unanswered()
 	case refused, v.Null && t.Watched > 0:
 		t.Outcome = serial.Refused
-	case strings.HasPrefix(text, "-UNCERTAIN"):
+	case isUncertain:
 		t.Unanswered()
 	default:
 		if err := t.Replied(t.form, t.once, v); err != nil {

@@ -71,7 +71,9 @@ func (a *Account) Check() error {
 			return fmt.Errorf("%s has a session by a revoked password: %+v", a.Name, r)
 		}
 		if r.Command == Login {
-			if v := r.Session.Version; !r.Allowed && a.Versions[v].Exists && first == v && last == v {
+			v := r.Session.Version
+			isOnlyCurrent := first == v && last == v
+			if !r.Allowed && a.Versions[v].Exists && isOnlyCurrent {
 				return fmt.Errorf("%s cannot log in with its password: %+v", a.Name, r)
 			}
 			continue
@@ -110,6 +112,7 @@ func (a *Account) current(from, until time.Duration) (first, last int) {
 // allows reports whether a version allows a request. A session survives a change of the password, but does not survive
 // the deletion of its user.
 func (a *Account) allows(v Version, r Request) bool {
-	return v.Exists && v.Born == a.Versions[r.Session.Version].Born && v.Denied != r.Command &&
-		(r.Prefix == "" || r.Prefix == v.Prefix)
+	isSameUser := v.Exists && v.Born == a.Versions[r.Session.Version].Born
+	allowsKey := r.Prefix == "" || r.Prefix == v.Prefix
+	return isSameUser && v.Denied != r.Command && allowsKey
 }

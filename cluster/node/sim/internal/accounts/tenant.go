@@ -147,7 +147,8 @@ func (c *tenant) received(v client.Value) {
 	if r.Command != Login || !r.Allowed {
 		c.account.Requests = append(c.account.Requests, r)
 	}
-	if c.replies > 0 || r.Command == Login && !r.Allowed {
+	isRejectedLogin := r.Command == Login && !r.Allowed
+	if c.replies > 0 || isRejectedLogin {
 		c.dropped()
 		return
 	}
@@ -156,8 +157,11 @@ func (c *tenant) received(v client.Value) {
 
 // isDenial reports whether a reply rejects a password or denies a permission.
 func isDenial(v client.Value) bool {
-	return v.IsError() && (strings.HasPrefix(v.Str, "WRONGPASS") || strings.Contains(v.Str, "NOPERM") ||
-		strings.Contains(v.Str, "ACL failure"))
+	if !v.IsError() {
+		return false
+	}
+	return strings.HasPrefix(v.Str, "WRONGPASS") || strings.Contains(v.Str, "NOPERM") ||
+		strings.Contains(v.Str, "ACL failure")
 }
 
 // dropped closes the connection, and schedules a reconnect.
