@@ -77,12 +77,13 @@ func (call *forwardedCall) runs(c *Conn, ex *exec) {
 
 // wait returns the reason for which the call waits, which mirrors the wait that the call has at the other shard.
 func (call *forwardedCall) wait() flow.Wait {
+	isTransaction := call.steps != nil
 	switch {
 	case call.cmd.awaitsAcks:
 		return flow.RemoteAcks
-	case call.steps == nil && call.cmd.row.Blocks(call.args):
+	case !isTransaction && call.cmd.row.Blocks(call.args):
 		return flow.RemoteElement
-	case call.reads && !call.isOnce() && (call.cmd.kind == kindRead || call.steps != nil):
+	case call.reads && !call.isOnce() && (call.cmd.kind == kindRead || isTransaction):
 		return flow.RemoteRead
 	}
 	return flow.RemoteWrite

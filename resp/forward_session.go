@@ -87,7 +87,10 @@ func (f *forwardSession) send(call *forwardedCall) bool {
 		call.skip++
 	}
 
-	if t := f.conn.track; t != nil && (t.OptIn && call.tracks || t.OptOut && !call.tracks) {
+	t := f.conn.track
+	optsIn := t != nil && t.OptIn && call.tracks
+	optsOut := t != nil && t.OptOut && !call.tracks
+	if optsIn || optsOut {
 		f.out = client.AppendCommand(f.out, "CLIENT", "CACHING", map[bool]string{true: "YES", false: "NO"}[t.OptIn])
 		call.skip++
 	}
@@ -236,15 +239,22 @@ const relayMin = 4 << 20
 // beginRelay starts streaming another shard's partly received reply to the client, and reports whether it did. Only a
 // reply of at least relayMin bytes that needs no rewriting is streamed.
 func (f *forwardSession) beginRelay() bool {
-	if len(f.in) < relayMin || f.in[0] == '>' || f.in[0] == '-' || !f.isFirst() || len(f.calls) == 0 {
+	if len(f.in) < relayMin {
+		return false
+	}
+	isPushOrError := f.in[0] == '>' || f.in[0] == '-'
+	if isPushOrError || !f.isFirst() || len(f.calls) == 0 {
 		return false
 	}
 
 	c := f.conn
 	call := f.calls[0]
-	isRewritten := call.hop != nil && isHop(f.in) || len(call.after) > 0 || call.sofar != nil ||
-		call.cmd.needsCursors(c.sock, call.args)
-	if op := &c.queue.Front().Op; op.forwarded != call || op.silent || call.skip > 0 || isRewritten {
+	leadsToHop := call.hop != nil && isHop(f.in)
+	isMerged := len(call.after) > 0 || call.sofar != nil
+	isRewritten := leadsToHop || isMerged || call.cmd.needsCursors(c.sock, call.args)
+	op := &c.queue.Front().Op
+	answersOldest := op.forwarded == call && call.skip <= 0
+	if !answersOldest || op.silent || isRewritten {
 		return false
 	}
 
@@ -353,7 +363,8 @@ const followPeriod = 100 * time.Millisecond
 func (f *forwardSession) followLeader(call *forwardedCall) (mustDrain bool) {
 	now := f.conn.srv.now.Mono
 	// Watched keys belong to the session. So may the state of a request that names its shard, such as a backup.
-	if now < f.followAt || f.isWatch || call.watches || call.shard != 0 {
+	needsThisSession := f.isWatch || call.watches || call.shard != 0
+	if now < f.followAt || needsThisSession {
 		return false
 	}
 	if sock, ok := f.sock.(supersedable); !ok || !sock.IsSuperseded() {
@@ -391,12 +402,17 @@ func trackingCommand(m tracking.Mode) []string {
 // listen connects the session if the client tracks keys in BCAST mode, which needs the shard's invalidations even when
 // the client sends no requests there. A failed attempt is retried later.
 func (f *forwardSession) listen() {
-	if c := f.conn; f.sock == nil && !f.retired && !c.life.Is(flow.Closed) && c.track != nil && c.track.Broadcast {
-		if f.connect() {
-			f.Writable()
-		} else {
-			c.forwarder.awaitRetry()
-		}
+	c := f.conn
+	mayConnect := f.sock == nil && !f.retired && !c.life.Is(flow.Closed)
+	tracksByBroadcast := c.track != nil && c.track.Broadcast
+	if !mayConnect || !tracksByBroadcast {
+		return
+	}
+
+	if f.connect() {
+		f.Writable()
+	} else {
+		c.forwarder.awaitRetry()
 	}
 }
 

@@ -238,8 +238,9 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 	case flow.Cancel:
 		// Only the end of the session stops the read. That would also leave the outcome of a later write unknown.
 		isWrite := func(other *forwardedCall) bool { return other.wait() != flow.RemoteRead }
-		if f := call.at; f != nil && f.isFirst() && len(f.calls) > 0 && f.calls[0] == call &&
-			!slices.ContainsFunc(f.calls, isWrite) {
+		f := call.at
+		isOldest := f != nil && f.isFirst() && len(f.calls) > 0 && f.calls[0] == call
+		if isOldest && !slices.ContainsFunc(f.calls, isWrite) {
 			f.lost()
 			call.until = c.srv.now.Mono
 			call.canceled = c.srv.interrupts.errorOf(e)

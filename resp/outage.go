@@ -134,12 +134,17 @@ func (c *Conn) dismiss(from flow.Phase) {
 // of cmd. awaitsElement is the result of command.awaitsElement for the request.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
 	isStopped := e == errWaitStopped
-	isRefused := codeOf(e) == "MASTERDOWN" && (isStopped || awaitsElement || c.libName != "") && c.effects.areNone()
+	prefersClose := isStopped || awaitsElement || c.libName != ""
+	isRefused := codeOf(e) == "MASTERDOWN" && prefersClose && c.effects.areNone()
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.areOne() // The call itself is the only effect.
 	mayClose := isStopped || c.mode == Standalone && c.mayDismiss()
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
-	if !isRefused && !isAbandoned || wantsError || c.mayForgetWatch() || !mayClose {
+
+	if !isRefused && !isAbandoned {
+		return false
+	}
+	if wantsError || c.mayForgetWatch() || !mayClose {
 		return false
 	}
 

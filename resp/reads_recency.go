@@ -84,7 +84,9 @@ func (v *serving) prospect() prospect {
 // making the caller wait.
 func (a *authorizer) prove(r *recency, isHurried bool) proof {
 	prospect := a.serving.prospect()
-	if r.ticket == 0 && !r.isProven && (prospect == readsSucceed || prospect == readsStall && !isHurried) {
+	needsRead := r.ticket == 0 && !r.isProven
+	isWorthWaiting := prospect == readsSucceed || prospect == readsStall && !isHurried
+	if needsRead && isWorthWaiting {
 		r.ticket, r.isProven = a.replica.Read()
 	}
 

@@ -199,10 +199,13 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 // reached the output of its connection. The end may include some later replies.
 func (l *receipts) locate(r *popReply) bool {
 	c := r.conn
-	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) ||
-		l.busy.suspended && c.queue.Has(flow.Entry) {
+	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) {
 		return false
 	}
+	if l.busy.suspended && c.queue.Has(flow.Entry) {
+		return false
+	}
+
 	r.end = max(c.bytesOut+uint64(c.out.Len()), 1)
 	return true
 }

@@ -202,10 +202,11 @@ func (f *replicaStream) configure(args [][]byte, r engine.Reply) {
 // a single database in order to take it over. It returns false if the option is invalid or the client is not a node.
 func (f *replicaStream) followDatabase(what string, n int64) (ok bool) {
 	s := f.conn.srv
+	isPart := engine.PartsFrom <= n && n < engine.Numbers
 	switch {
 	case !f.conn.actsForNode(): // a replica of Redis must not take a database away
 		return false
-	case what == "database" && (n < int64(s.lim.databases) || engine.PartsFrom <= n && n < engine.Numbers):
+	case what == "database" && (n < int64(s.lim.databases) || isPart):
 		f.only = &engine.FeedOf{DB: int(n)}
 	case f.only == nil:
 		return false
@@ -336,12 +337,14 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 		ttl = min(ttl, feedBriefMs)
 	}
 
+	servesOnlyMoves := follows && !lasting
+	isPingDue := silent >= ping
 	switch {
-	case follows && !lasting && (id == "" || silent >= ping):
+	case servesOnlyMoves && (id == "" || isPingDue):
 		l.wish(engine.FeedMove)
 	case follows && id == "":
 		l.wish(engine.FeedOn)
-	case follows && (silent >= ping || lasting && e.FeedIsBrief()):
+	case follows && isPingDue, follows && lasting && e.FeedIsBrief():
 		l.wish(engine.FeedPing)
 	case id != "" && ttl > 0 && silent >= max(ttl, 2*ping):
 		l.wish(engine.FeedOff)
@@ -383,6 +386,7 @@ func (f *replicaStream) start(id string) {
 	c := f.conn
 	s := c.srv
 	f.isCurrent = f.isCurrent || f.ticket != 0 && f.ticket <= s.reads.readyTicket
+	bothHaveIDs := id != "" && len(f.id) == len(id)
 
 	switch {
 	case !f.isCurrent && f.only != nil: // This node may not know yet, for example, that database 0 is partitioned.
@@ -407,7 +411,7 @@ func (f *replicaStream) start(id string) {
 		c.out.Raw([]byte("+CONTINUE " + id + "\r\n"))
 		s.stats.PartialSyncs++
 		s.log.Info("partial resynchronization of a Redis replica", "client", c.describe(), "offset", f.offset)
-	case id != "" && len(f.id) == len(id) && !f.canResume(s.engine()) && s.now.Mono-f.since < feedAheadMax:
+	case bothHaveIDs && !f.canResume(s.engine()) && s.now.Mono-f.since < feedAheadMax:
 		// The replica may be ahead of this node, and can then resume once this node has caught up.
 		return
 	default:
@@ -455,8 +459,8 @@ func (f *replicaStream) canResume(e *engine.Engine) bool {
 // output has room. It returns true if work remains for which the caller should call again without waiting.
 func (f *replicaStream) feed() (more bool) {
 	c := f.conn
-	if f.state == replicaSyncs && f.file != nil && !f.file.taking && c.out.Len() < feedChunk &&
-		c.srv.now.Mono >= f.nextAt {
+	needsPiece := f.state == replicaSyncs && f.file != nil && !f.file.taking
+	if needsPiece && c.out.Len() < feedChunk && c.srv.now.Mono >= f.nextAt {
 		f.takePiece(f.file)
 	}
 
@@ -629,7 +633,8 @@ func (w *fullSync) end(gone bool) {
 func (f *replicaStream) offerCopy(state *engine.Snapshot, target value.RDBTarget) {
 	c := f.conn
 	lacked := f.lackedModules()
-	if f.noKeys || f.rdbOnly || f.version.isFoxtail && lacked == nil {
+	loadsAllValues := f.version.isFoxtail && lacked == nil
+	if f.noKeys || f.rdbOnly || loadsAllValues {
 		f.sendCopy(state, target)
 		return
 	}

@@ -49,8 +49,12 @@ func (f *forwardSession) takeScriptErrorMark(message []byte) bool {
 
 // mayBeScriptError reports whether an error from another shard may come from a script.
 func (call *forwardedCall) mayBeScriptError(e *engine.Engine, message []byte) bool {
-	return call.scriptFailed || call.cmd.row.Flags&engine.CatScripting != 0 && e.Level() < scriptErrorLevel &&
-		!bytes.HasPrefix(message, []byte("-UNCERTAIN "))
+	if call.scriptFailed {
+		return true
+	}
+
+	isScript := call.cmd.row.Flags&engine.CatScripting != 0
+	return isScript && e.Level() < scriptErrorLevel && !bytes.HasPrefix(message, []byte("-UNCERTAIN "))
 }
 
 var _ rest.ScriptSession = (*httpSession)(nil)

@@ -147,14 +147,19 @@ func (p *nodeStart) delaysServing() bool {
 	if p.isPasswordOpen {
 		n := p.node()
 		proposal, ok := p.proposal(n)
-		p.isDelayingStart = n.IsAlone && (p.onUserReset != nil || p.record.IsEdited(p.password) ||
-			p.record.HasUserEdits(p.file) || ok && proposal.Condition == engine.ProposeAlways)
+		isUnconditional := ok && proposal.Condition == engine.ProposeAlways
+		p.isDelayingStart = n.IsAlone && (p.hasUserChanges() || isUnconditional)
 	}
 
 	if p.isDelayingStart && !was {
 		p.wake()
 	}
 	return p.isDelayingStart
+}
+
+// hasUserChanges reports whether this start resets a user, or brings an edited password or edited users.
+func (p *nodeStart) hasUserChanges() bool {
+	return p.onUserReset != nil || p.record.IsEdited(p.password) || p.record.HasUserEdits(p.file)
 }
 
 // turn takes the next step, once the node knows the current settings, users and members.

@@ -159,8 +159,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		}
 
 		r := c.queue.Front()
-		if r.Op.batch != p.Batch || !r.Is(flow.Logged) || c.queue.endsAtFront() ||
-			w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
+		isNext := r.Op.batch == p.Batch && r.Is(flow.Logged)
+		if !isNext || c.queue.endsAtFront() || w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
 			return false
 		}
 
