@@ -96,9 +96,14 @@ func (b *body) request(fresh int) input.Request {
 // argument fresh counts bytes that were read but not yet added. Nothing is allocated if Content-Length exceeds the
 // argument room.
 func (b *body) reserve(fresh int, room int64) {
+	if b.blob.Buf != nil || b.head.chunked || b.refusal != "" {
+		return
+	}
+
 	length := b.head.length
-	if b.blob.Buf != nil || b.head.chunked || b.refusal != "" || length <= gatherMax || length > room ||
-		!wire.DeservesBlob(int(length), int(b.size)+fresh) {
+	isLarge := length > gatherMax
+	fits := length <= room
+	if !isLarge || !fits || !wire.DeservesBlob(int(length), int(b.size)+fresh) {
 		return
 	}
 

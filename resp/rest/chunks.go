@@ -46,15 +46,19 @@ func (b *body) frame(c byte) fault {
 		if b.left == 0 {
 			b.state = inTrailerName
 		}
+	case b.state == atDataCR && c == '\r':
+		b.state = atDataLF
 	case b.state == atDataLF && c == '\n':
 		b.state = atSize
 	case b.state == inTrailerName:
 		return b.frameTrailerName(c)
 	case b.state == inTrailerValue && !isControl(c):
+	case b.state == inTrailerValue && c == '\r':
+		b.state = atTrailerLF
 	case b.state == atTrailerLF && c == '\n':
 		b.state = inTrailerName
-	case (b.state == atDataCR || b.state == inTrailerValue) && c == '\r', b.state == atLastLF && c == '\n':
-		b.state++
+	case b.state == atLastLF && c == '\n':
+		b.state = atEnd
 	default:
 		return errChunk
 	}

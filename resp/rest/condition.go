@@ -36,12 +36,17 @@ func parseTags(field []byte, weak bool) (t tags) {
 		tag, isWeak := bytes.CutPrefix(rest, []byte("W/"))
 		tag, opens := bytes.CutPrefix(tag, []byte(`"`))
 		tag, after, closes := bytes.Cut(tag, []byte(`"`))
-		if rest = trim(after); !opens || !closes || len(rest) > 0 && rest[0] != ',' {
+		rest = trim(after)
+		endsItem := len(rest) == 0 || rest[0] == ','
+		if !opens || !closes || !endsItem {
 			t.malformed = true
 			return t
 		}
 
-		if (weak || !isWeak) && len(tag) == digestSize && len(bytes.Trim(tag, hexDigits)) == 0 {
+		if isWeak && !weak {
+			continue
+		}
+		if len(tag) == digestSize && len(bytes.Trim(tag, hexDigits)) == 0 {
 			t.digests = append(t.digests, tag)
 		}
 	}
@@ -76,7 +81,10 @@ func (h *head) checkCommand() fault {
 	if !h.has(fieldIfMatch) && !h.has(fieldIfNoneMatch) {
 		return ""
 	}
-	if c := h.conditions(); c.match.present || c.noneMatch.any || !h.is("GET") && !h.is("HEAD") {
+
+	c := h.conditions()
+	isRead := h.is("GET") || h.is("HEAD")
+	if c.match.present || c.noneMatch.any || !isRead {
 		return errNoTag
 	}
 	return ""

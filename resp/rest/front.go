@@ -200,7 +200,8 @@ func (f *Front) feed() {
 }
 
 func (f *Front) hasMoreForSession() bool {
-	return f.phase == phaseRun && f.asked.reads && (f.x.commands.len() > f.x.gate || f.isLast())
+	isSessionReading := f.phase == phaseRun && f.asked.reads
+	return isSessionReading && (f.x.commands.len() > f.x.gate || f.isLast())
 }
 
 // isLast reports whether the client has finished sending and the session has read all its commands.
@@ -226,9 +227,7 @@ func (f *Front) watch(isActive bool) {
 		return
 	}
 
-	reads := !f.eof && !f.isHeld && (f.phase <= phaseBody || f.phase == phaseEnd ||
-		len(f.in) < aheadMax || f.asked.reads && f.isBlocked())
-	if want := (interest{reads, f.asked.writes || f.unsent != nil}); want != f.watched {
+	if want := (interest{f.wantsInput(), f.asked.writes || f.unsent != nil}); want != f.watched {
 		f.watched = want
 		f.Socket.WantRead(want.reads)
 		f.Socket.WantWrite(want.writes)
@@ -241,10 +240,24 @@ func (f *Front) watch(isActive bool) {
 	if f.x != nil {
 		held += f.x.commands.len() + cap(f.x.out.body) + cap(f.x.list.after) + cap(f.x.list.binary)
 	}
-	if f.session != nil && (held != f.held || isActive && f.phase <= phaseBody) {
+	isReceivingRequest := isActive && f.phase <= phaseBody
+	if f.session != nil && (held != f.held || isReceivingRequest) {
 		f.held = held
 		f.session.Holds(held)
 	}
+}
+
+// wantsInput reports whether the socket should be read. While a request is being served, aheadMax limits the input.
+func (f *Front) wantsInput() bool {
+	if f.eof || f.isHeld {
+		return false
+	}
+
+	awaitsClient := f.phase <= phaseBody || f.phase == phaseEnd
+	if awaitsClient || len(f.in) < aheadMax {
+		return true
+	}
+	return f.asked.reads && f.isBlocked()
 }
 
 // flush sends the part of the response that is ready. It returns false if the connection is broken.
@@ -265,9 +278,10 @@ func (f *Front) flush(complete bool) (ok bool) {
 	}
 
 	ok = f.send()
+	needsAnotherTurn := f.closes || f.eof || len(f.in) > 0 || f.unsent != nil
 	switch {
 	case !complete:
-	case f.closes || f.eof || len(f.in) > 0 || f.unsent != nil:
+	case needsAnotherTurn:
 		f.wake()
 	default:
 		f.phase = phaseHead

@@ -220,7 +220,8 @@ func (h *head) parseFirst(line []byte) fault {
 	h.method = line[:n]
 	h.old = string(version) == "HTTP/1.0"
 	minor, isOne := bytes.CutPrefix(version, []byte("HTTP/1.")) // a later minor version counts as 1.1
-	if !isOne || len(minor) != 1 || minor[0]-'0' > 9 || line[n] != ' ' {
+	isKnownVersion := isOne && len(minor) == 1 && minor[0]-'0' <= 9
+	if !isKnownVersion || line[n] != ' ' {
 		return errNoHTTP
 	}
 	return h.parseTarget(target)

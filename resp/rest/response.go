@@ -138,7 +138,8 @@ func (r *response) begin(status int, contentType string) {
 // flush appends the part of the response that is ready for sending to dst.
 func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 	if !r.begun {
-		if r.status == 0 || !complete && !isStream && len(r.body) < gatherMax {
+		isGathering := !complete && !isStream && len(r.body) < gatherMax
+		if r.status == 0 || isGathering {
 			return dst
 		}
 		dst = r.appendHead(dst, complete, s)

@@ -95,12 +95,17 @@ type results struct {
 }
 
 func (r *results) value(v *value) {
-	if r.skips = v.depth == 0 && r.frames(v) || r.once && v.depth == 1 && v.index == 0; r.skips {
+	isHandled := v.depth == 0 && r.frames(v)
+	belongsToOnce := r.once && v.depth == 1 && v.index == 0
+	r.skips = isHandled || belongsToOnce
+	if r.skips {
 		return
 	}
 
 	b := r.out.body
-	if v.depth == r.top && r.count > 0 || v.depth > r.top && v.index > 0 {
+	followsResult := v.depth == r.top && r.count > 0
+	followsElement := v.depth > r.top && v.index > 0
+	if followsResult || followsElement {
 		b = append(b, ',')
 	}
 	if v.depth == r.top {
@@ -120,7 +125,8 @@ func (r *results) value(v *value) {
 	case v.kind == '*':
 		b = append(b, '[')
 	default: // client libraries decode every string from base64, except a top-level OK
-		r.encoder.base64 = r.base64 && (v.depth > r.top || v.kind != '+' || string(v.line) != "OK")
+		isTopLevelOK := v.depth <= r.top && v.kind == '+' && string(v.line) == "OK"
+		r.encoder.base64 = r.base64 && !isTopLevelOK
 		b = append(b, '"')
 	}
 	r.out.body = b

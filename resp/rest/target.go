@@ -12,7 +12,9 @@ var rootPath = []byte("/")
 // parseTarget reads a target in origin form (/get/k), absolute form (http://host/get/k) or asterisk form.
 func (h *head) parseTarget(target []byte) fault {
 	for i, c := range target {
-		if c <= ' ' || c == 0x7f || c == '#' || c == '%' && !isEscape(target[i:]) {
+		isForbidden := c <= ' ' || c == 0x7f || c == '#'
+		isBrokenEscape := c == '%' && !isEscape(target[i:])
+		if isForbidden || isBrokenEscape {
 			return malformed("the path has a character that must be written as % and two hexadecimal digits")
 		}
 	}
@@ -54,8 +56,9 @@ func isAuthority(b []byte) bool {
 
 	for i, c := range b {
 		switch {
-		case c-'0' <= 9, (c|0x20)-'a' <= 'z'-'a', c == '.':
-		case inBrackets && (c == ':' || c == '%'), c == '%' && isEscape(b[i:]):
+		case c-'0' <= 9, (c|0x20)-'a' <= 'z'-'a', c == '.': // a digit, a letter of either case, or a dot
+		case inBrackets && (c == ':' || c == '%'): // part of an IPv6 address with an optional zone
+		case c == '%' && isEscape(b[i:]):
 		case strings.IndexByte("-_~!$&'()*+,;=", c) < 0:
 			return false
 		}
