@@ -230,7 +230,9 @@ func (l *Log) SetSnapshot(group uint32, m *raftpb.SnapshotMetadata) error {
 // snapshotRecord returns the record header for a locally taken snapshot. It panics if the snapshot's index and term do
 // not match the group's log.
 func (g *group) snapshotRecord(id uint32, m *raftpb.SnapshotMetadata) header {
-	if t, ok := g.term(m.GetIndex()); g.id != id || m.GetIndex() > g.last || ok && t != m.GetTerm() {
+	t, ok := g.term(m.GetIndex())
+	hasOtherTerm := ok && t != m.GetTerm()
+	if g.id != id || m.GetIndex() > g.last || hasOtherTerm {
 		panic(fmt.Sprintf("wal: group %d: snapshot (%d, term %d) is not of a log up to %d", id, m.GetIndex(),
 			m.GetTerm(), g.last))
 	}

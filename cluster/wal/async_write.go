@@ -55,9 +55,18 @@ func (l *Log) StartWrite(updates []Update, sync bool) *Write {
 	if w.err == nil {
 		w.updates = updates
 		w.size, w.urgent, w.err = l.measure(updates)
-		w.hasRun = w.err != nil || w.size == 0 && !l.isLow && !(sync && l.unsynced()) || l.fs == nil
+		w.hasRun = w.err != nil || !l.hasDiskWork(w.size, sync) || l.fs == nil
 	}
 	return w
+}
+
+// hasDiskWork reports whether a Write of size bytes has anything to do: append records, deal with a full disk, or
+// sync earlier records.
+func (l *Log) hasDiskWork(size int64, sync bool) bool {
+	if size != 0 || l.isLow {
+		return true
+	}
+	return sync && l.unsynced()
 }
 
 // NeedsMark reports whether Mark would write a record.
@@ -188,7 +197,8 @@ func (w *Write) Finish() error {
 	}
 	w.updates, w.segs = nil, nil
 
-	if w.err == nil && w.sync && l.reclaim && l.fs != nil && !l.unsynced() {
+	hasSyncedDisk := w.err == nil && w.sync && l.fs != nil
+	if hasSyncedDisk && l.reclaim && !l.unsynced() {
 		w.err = l.release()
 	}
 	return w.err

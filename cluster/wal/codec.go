@@ -97,7 +97,9 @@ func decodeCheckpoint(b []byte) ([]*group, error) {
 			g.meta = append([]byte(nil), m...)
 		}
 
-		if !d.Failed && (g.last < g.base || g.last == ^uint64(0) || len(list) > 0 && g.id <= list[len(list)-1].id) {
+		hasInvalidRange := g.last < g.base || g.last == ^uint64(0)
+		isOutOfOrder := len(list) > 0 && g.id <= list[len(list)-1].id
+		if !d.Failed && (hasInvalidRange || isOutOfOrder) {
 			return nil, errors.New("a group's state contradicts itself")
 		}
 

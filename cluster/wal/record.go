@@ -124,7 +124,11 @@ func headerCRC(b []byte, salt uint64, off int64) uint32 {
 // decodeHeader decodes a record header. It returns false unless the bytes are a valid header that was written at this
 // offset, in a segment with this salt.
 func decodeHeader(b []byte, salt uint64, off int64) (h header, ok bool) {
-	if len(b) < recordHeader || b[16] == 0 || b[16] >= byte(kindEnd) || b[17] != recordVersion {
+	if len(b) < recordHeader {
+		return h, false
+	}
+	isKnownKind := b[16] != 0 && b[16] < byte(kindEnd)
+	if !isKnownKind || b[17] != recordVersion {
 		return h, false
 	}
 

@@ -27,7 +27,8 @@ func bypassCache(f File, name string) File {
 }
 
 func (f *directFile) WriteAt(p []byte, off int64) (n int, err error) {
-	if f.refused || len(p) != directPiece || off%directAlign != 0 || misalignment(p) != 0 {
+	isAlignedPiece := len(p) == directPiece && off%directAlign == 0
+	if f.refused || !isAlignedPiece || misalignment(p) != 0 {
 		return f.File.WriteAt(p, off)
 	}
 

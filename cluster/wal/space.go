@@ -69,9 +69,12 @@ func (l *Log) regainSpace() error {
 // to cut the file back to should the write fail.
 func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 	s := l.active()
-	if s.used+size+l.overhead()+sealBytes > l.opt.SegmentBytes && s.used > segmentHeader && size > 0 && !l.isLow {
+	isFull := s.used+size+l.overhead()+sealBytes > l.opt.SegmentBytes && s.used > segmentHeader
+	if isFull && size > 0 && !l.isLow {
+		// Without space for a new segment, the write may still fit into the spare space of the last segment.
+		mayUseSpare := urgent || l.opt.GraceBytes != 0
 		err := l.rotate()
-		if err != nil && (!errors.Is(err, ErrNoSpace) || !urgent && l.opt.GraceBytes == 0) {
+		if err != nil && (!errors.Is(err, ErrNoSpace) || !mayUseSpare) {
 			return 0, err
 		}
 		s = l.active()

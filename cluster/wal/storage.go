@@ -192,7 +192,9 @@ func (l *Log) readAhead(g *group, i, hi, maxSize uint64) int64 {
 
 		// A key may keep the buffer of a large entry, and must not keep other entries alive with it.
 		isLarge := max(at.size, next.size) >= 64<<10
-		if next.seq != at.seq || stop < end || stop-start > readBytes || size > maxSize || isLarge {
+		followsInSegment := next.seq == at.seq && stop >= end
+		fits := stop-start <= readBytes && size <= maxSize
+		if !followsInSegment || !fits || isLarge {
 			break
 		}
 		end = stop
@@ -226,7 +228,8 @@ func (l *Log) decodeEntry(g *group, i uint64, at loc, b []byte) (*raftpb.Entry, 
 	}
 
 	term, _ := g.term(i)
-	if h.kind != kindEntry && h.kind != kindMoved || h.group != g.id || h.index != i || h.term != term || h.length != at.size {
+	isSamePosition := h.group == g.id && h.index == i && h.term == term
+	if !h.entry() || !isSamePosition || h.length != at.size {
 		return nil, seg.damage(off, fmt.Sprintf("group %d: another record than entry %d of term %d", g.id, i, term))
 	}
 
