@@ -172,7 +172,10 @@ func (f *Finder) equal(a, b Value) bool { return equal(a, b, false, f.budget) }
 // equal reports whether two values have the same content, with members in any order. If isStrict, no Integer is equal
 // to a Number.
 func equal(a, b Value, isStrict bool, budget *Budget) bool {
-	if !budget.Spend(1) || a.Kind() != b.Kind() && (isStrict || !a.IsNumber()) {
+	if !budget.Spend(1) {
+		return false
+	}
+	if a.Kind() != b.Kind() && (isStrict || !a.IsNumber()) {
 		return false
 	}
 

@@ -161,7 +161,11 @@ func (f *Finder) each(v Value, filter expr, rest []segment) bool {
 			s.index = i
 		}
 
-		if !f.spend(1+len(name)/bytesPerStep) || (filter == nil || f.holds(filter, child)) && !f.enter(s, child, rest) {
+		if !f.spend(1 + len(name)/bytesPerStep) {
+			return false
+		}
+		passes := filter == nil || f.holds(filter, child)
+		if passes && !f.enter(s, child, rest) {
 			return false
 		}
 		i++

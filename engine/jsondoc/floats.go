@@ -288,7 +288,9 @@ func (p *Parser) storedFloatArray() bool {
 	p.at += 1 + len(text)
 
 	b, err := hex.AppendDecode(nil, text)
-	if err != nil || len(b) < 2 || len(b) > 1+floatsMax || b[0] < byte(FP16) || b[0] > byte(FP64) {
+	hasValidLength := len(b) >= 2 && len(b) <= 1+floatsMax
+	hasKnownType := len(b) > 0 && b[0] >= byte(FP16) && b[0] <= byte(FP64)
+	if err != nil || !hasValidLength || !hasKnownType {
 		return p.fail("invalid float array")
 	}
 

@@ -30,7 +30,8 @@ type operand struct {
 }
 
 func (e *call) push(f *Finder, current Value) {
-	if e.apply == nil || len(e.args) == 0 || e.arity != 0 && e.arity != len(e.args) || !f.spend(8*len(e.args)) {
+	fitsArity := len(e.args) > 0 && (e.arity == 0 || e.arity == len(e.args))
+	if e.apply == nil || !fitsArity || !f.spend(8*len(e.args)) {
 		return
 	}
 
@@ -306,8 +307,12 @@ func appended(f *Finder, args []operand) []Value {
 func matching(before, after string) function {
 	return function{arity: 2, apply: func(f *Finder, args []operand) []Value {
 		s, expression := args[0].one(), args[1].one()
-		if s.Kind() != String || expression.Kind() != String || !f.spend(expression.StepsToRead()) ||
-			!f.matches(s.Str(), slices.Concat([]byte(before), expression.Str(), []byte(after))) {
+		areStrings := s.Kind() == String && expression.Kind() == String
+		if !areStrings || !f.spend(expression.StepsToRead()) {
+			return nil
+		}
+
+		if !f.matches(s.Str(), slices.Concat([]byte(before), expression.Str(), []byte(after))) {
 			return nil
 		}
 		return []Value{trueValue}

@@ -176,7 +176,10 @@ func (op Operation) onInts(x, y int64) (n int64, fits bool) {
 		return n, (n > x) == (y > 0)
 	case Multiply:
 		n = x * y
-		return n, x == 0 || n/x == y && (x != -1 || y != math.MinInt64)
+		if x == -1 && y == math.MinInt64 { // the division below would overflow too, and hide this overflow
+			return n, false
+		}
+		return n, x == 0 || n/x == y
 	}
 
 	if y < 0 || y > math.MaxUint32 {

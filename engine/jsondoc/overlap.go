@@ -93,7 +93,8 @@ func (p *Path) ReadsArray(read *Path) (itself, elements bool) {
 // p has a filter, or if p selects by position and the write moves array elements, which shifts indicates.
 func (p *Path) MayReveal(shifts bool) bool {
 	return slices.ContainsFunc(p.segments, func(s segment) bool {
-		return s.selector == selectIf || shifts && s.selector != selectAll && s.step.name == nil
+		selectsByPosition := s.selector != selectAll && s.step.name == nil
+		return s.selector == selectIf || shifts && selectsByPosition
 	})
 }
 

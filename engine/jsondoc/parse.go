@@ -352,9 +352,17 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 		if p.take(closer) {
 			break
 		}
-		if !first && !p.comma(closer) || tag == tagObject && !p.name() || !p.value(depth+1) {
+
+		if !first && !p.comma(closer) {
 			return false
 		}
+		if tag == tagObject && !p.name() {
+			return false
+		}
+		if !p.value(depth + 1) {
+			return false
+		}
+
 		if p.at-p.checked >= 64<<10 && !p.checkpoint() {
 			return false
 		}

@@ -230,7 +230,7 @@ func (r *pathReader) segments(list []segment) []segment {
 			return list
 		case r.take("."):
 			r.afterDot(&s)
-		case len(list) == 0 && r.at < len(r.text) && r.text[r.at-1] != ' ' && isWordByte(r.text[r.at]): // @name
+		case len(list) == 0 && r.isAtAttachedWord(): // @name
 			r.afterDot(&s)
 		default:
 			return list
@@ -239,6 +239,11 @@ func (r *pathReader) segments(list []segment) []segment {
 		r.path.mayOverlap = r.path.mayOverlap || s.isRecursive || s.selector == selectUnion
 		list = append(list, s)
 	}
+}
+
+// isAtAttachedWord reports whether a word begins at the current position, without a space before the word.
+func (r *pathReader) isAtAttachedWord() bool {
+	return r.at < len(r.text) && r.text[r.at-1] != ' ' && isWordByte(r.text[r.at])
 }
 
 func (r *pathReader) afterDot(s *segment) {
@@ -329,9 +334,12 @@ func (r *pathReader) index() (n int, ok bool) {
 		at, sign = at+1, -1
 	}
 
-	for ; at < len(r.text) && isDigit(r.text[at]) && (n > 0 || !ok); at++ {
+	for ; at < len(r.text) && isDigit(r.text[at]); at++ {
 		n, ok = int(min(int64(n)*10+int64(r.text[at]-'0'), math.MaxInt32)), true
 		r.at = at + 1
+		if n == 0 { // a leading zero is the whole integer
+			break
+		}
 	}
 	return sign * n, ok
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 )
 
 // Limits of the regular expressions of one search.
@@ -107,7 +108,7 @@ func foldSteps(expression string) (steps int) {
 		switch ch, next := expression[i], expression[i+1]; {
 		case ch == '\\' && next|0x20 == 'p':
 			steps += 1 << 13
-		case ch == '-' && (next >= 0x80 || next == '\\' && i+2 < len(expression) && expression[i+2] == 'x'):
+		case ch == '-' && (next >= 0x80 || strings.HasPrefix(expression[i+1:], `\x`)):
 			steps += 1 << 17
 		}
 	}
