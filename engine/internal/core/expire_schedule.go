@@ -88,8 +88,9 @@ func (x *expiry) Held() (firstMs, lastMs int64) {
 // applied entry's time and no later than upToMs. If the keys of the read cannot be determined cheaply from its
 // arguments, meets is false, and mayMeet reports whether the command reads the database at all.
 func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets, mayMeet bool) {
-	if len(cmd.Keys) == 0 || cmd.Flags&CatScripting != 0 || cmd.readsUnnamedKeys(args) || len(args) > ShortRead ||
-		db >= len(x.data.dbs) || x.data.isDividing() {
+	hasUnknownKeys := len(cmd.Keys) == 0 || cmd.Flags&CatScripting != 0 || cmd.readsUnnamedKeys(args)
+	hasUnknownSpace := db >= len(x.data.dbs) || x.data.isDividing()
+	if hasUnknownKeys || hasUnknownSpace || len(args) > ShortRead {
 		return false, !cmd.Has(IgnoresDB)
 	}
 

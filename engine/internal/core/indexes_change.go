@@ -123,8 +123,8 @@ func (ch *keyChange) forget() {
 
 // follow updates the index after an existing key has changed. Where possible, it reads only the changed paths.
 func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *document) {
-	if ch == nil || ch.kind == changedAnything || value.TypeOf(rec) != b.def.keyType || isDue(rec, nowMs) ||
-		value.HasDue(rec, nowMs) {
+	mayBeReplaced := ch == nil || ch.kind == changedAnything || value.TypeOf(rec) != b.def.keyType
+	if mayBeReplaced || isDue(rec, nowMs) || value.HasDue(rec, nowMs) {
 		b.put(rec, nowMs, doc)
 		return
 	}
@@ -156,7 +156,13 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 // touches reports whether the change may affect the values that an indexed JSON path selects in a document of the
 // given size.
 func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
-	return !read.IsPlain() || size > jsondoc.PlainSizeMax && !read.IsStatic() || ch.path.Touches(read, ch.patch)
+	if !read.IsPlain() {
+		return true
+	}
+	if size > jsondoc.PlainSizeMax && !read.IsStatic() {
+		return true
+	}
+	return ch.path.Touches(read, ch.patch)
 }
 
 // markPaths records in ch.changes how the write affects each indexed path of a JSON document.

@@ -45,7 +45,7 @@ func (s sender) policy() Eviction { return Eviction{Volatile: s.flags&senderVola
 // operations have their replies. For the session's first write in each later batch, the parameter since is the log
 // index that was next to be applied when the first write was marked. Otherwise that parameter is 0.
 func (b *BatchWriter) MayPostpone(session, since uint64, p Eviction, cmd *Command) bool {
-	may := cmd == nil || cmd.mayMultiply != nil && cmd.Flags&DenyOOM != 0 || cmd.runs != 0 && cmd.Flags&ReadOnly == 0
+	may := cmd == nil || mayOutgrowArgs(cmd)
 	if may {
 		s := sender{session: session, since: since}
 		if p.Volatile {
@@ -54,6 +54,13 @@ func (b *BatchWriter) MayPostpone(session, since uint64, p Eviction, cmd *Comman
 		b.sender(s)
 	}
 	return may
+}
+
+// mayOutgrowArgs reports whether cmd is a write that can need far more memory than its arguments.
+func mayOutgrowArgs(cmd *Command) bool {
+	multiplies := cmd.mayMultiply != nil && cmd.Flags&DenyOOM != 0
+	runsWritingScript := cmd.runs != 0 && cmd.Flags&ReadOnly == 0
+	return multiplies || runsWritingScript
 }
 
 func (b *BatchWriter) sender(s sender) {
@@ -212,8 +219,11 @@ func NeedOf(c *Call) Need { return Need{c} }
 // the rest of its result without building it, and call Postpone.
 func (n Need) Lacks(bytes int) bool {
 	m := &n.c.e.memory
-	return m.postponer.isAllowed && m.active && n.c.applying && bytes >= GrowthMin && bytes <= m.entry.limit.Bytes &&
-		bytes > m.room()
+	mayPostpone := m.postponer.isAllowed && m.active && n.c.applying
+	if !mayPostpone || bytes < GrowthMin {
+		return false
+	}
+	return bytes <= m.entry.limit.Bytes && bytes > m.room()
 }
 
 // Postpone postpones the write until eviction has made room for bytesMax, an upper bound of all memory that the write
@@ -240,7 +250,9 @@ const trialStepsMax = 10_000_000
 func (h *scriptHost) mayWait(hasWritten bool) bool {
 	m := &h.caller.e.memory
 	// A4: a rollback takes back neither the writes nor the messages from before the savepoint.
-	canUndo := h.trialEnd != 0 || !m.postponer.isTransaction && !(hasWritten && h.wroteBefore) && h.published == 0
+	hasLastingEffect := hasWritten && h.wroteBefore || h.published != 0
+	isTrial := h.trialEnd != 0
+	canUndo := isTrial || !m.postponer.isTransaction && !hasLastingEffect
 	return m.postponer.isAllowed && (m.guarded || canUndo)
 }
 

@@ -123,9 +123,13 @@ func (ds *dataset) unchanged(watches []Watch) bool {
 		if w.DB >= len(ds.dbs) {
 			return false
 		}
+
 		db := ds.numberOf(w.DB, w.Key)
-		if !ds.isHere(db) || ds.dbs[db].swappedAt > w.Index ||
-			ds.hasChanged(db, w) || db >= PartsFrom && ds.hasChanged(0, w) {
+		if !ds.isHere(db) || ds.dbs[db].swappedAt > w.Index || ds.hasChanged(db, w) {
+			return false
+		}
+		// While database 0 is being partitioned, the key may not have reached its part yet.
+		if db >= PartsFrom && ds.hasChanged(0, w) {
 			return false
 		}
 	}
