@@ -97,6 +97,7 @@ func Parse(name string, text []byte) (*File, error) {
 		step.Line, step.Marks = i+1, marks
 		marks = Marks{}
 		i++
+
 		step.wantFrom = i
 		var want strings.Builder
 		for ; i < len(f.lines) && !startsScriptLine(f.lines[i]); i++ {

@@ -121,6 +121,7 @@ func (r *rows) add(row uint32, has isLive) unsafe.Pointer {
 	fill := r.fill(block)
 	fill.live++
 	r.live++
+
 	if !storesPlace(r.block(block), *fill, place) {
 		r.makeRoom(block, func(other uint32) bool { return other == row || has(other) })
 	}
