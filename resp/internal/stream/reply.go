@@ -103,13 +103,8 @@ func (r *Reply) run(success State) State {
 }
 
 func (r *Reply) isTooLarge() bool {
-	if r.size > r.read.SizeMax {
-		return true
-	}
-
 	wroteDirectly := r.size == 0
-	exceedsBufferLimit := wroteDirectly && r.read.Buffer.LimitExceeded()
-	return exceedsBufferLimit || r.read.Buffer.Overflowed()
+	return r.size > r.read.SizeMax || wroteDirectly && r.read.Buffer.LimitExceeded() || r.read.Buffer.Overflowed()
 }
 
 // IsStopped reports whether all further output is dropped, so that the read should return.
