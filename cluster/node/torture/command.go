@@ -104,14 +104,14 @@ func Command(args []string) int {
 }
 
 // hasValidTopology reports whether the numbers of nodes and shards are supported with the chosen network.
-func (opt *Options) hasValidTopology() bool {
-	if opt.Nodes != 3 && opt.Nodes != 5 {
+func (o *Options) hasValidTopology() bool {
+	if o.Nodes != 3 && o.Nodes != 5 {
 		return false
 	}
-	if opt.Netns {
-		return opt.Shards == 1
+	if o.Netns {
+		return o.Shards == 1
 	}
-	return opt.Shards == 1 || opt.Shards == 2
+	return o.Shards == 1 || o.Shards == 2
 }
 
 // command returns the command line that repeats a run with these options.
