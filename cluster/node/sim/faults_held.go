@@ -173,6 +173,7 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	survivor, returned := all[0], all[1]
 	w.trace.add(survivor.i, "disaster", "recover one node, and start node %d with its old directory", returned.i)
 	f.injected["recover one node, and start an old member"]++
+
 	f.strikeAll(f.others())
 	disks := map[*proc]*wal.MemFS{}
 	for _, p := range f.others(survivor) {

@@ -47,6 +47,7 @@ func Seeds(opt Options, n, shrink int, each func(Options, Result) (more bool)) T
 				opt := opt
 				opt.Seed = next
 				next++
+
 				mu.Unlock()
 				r := Run(opt)
 				if r.Err != nil && shrink > 0 {

@@ -121,6 +121,7 @@ func killNodeThatMayFail(f *faults, r *rand.Rand) bool {
 	}
 	f.alone = f.w.now + claimLimit + time.Second
 	f.changing++ // prevents faults that lose data while the node is down
+
 	f.w.trace.add(dies.i, "claim", "node %d says: %s, %s", by.i, says.Headline, says.Votes)
 	dies.crash(r.IntN(2) == 0)
 	f.w.load.since = f.w.now
