@@ -15,9 +15,13 @@ const eventPrefix = "__key"
 func (h *Hub) CutOffAfterGap(onlyEvents bool) (n int) {
 	for k := range kinds {
 		for name, t := range allTopics(h.topics[k]) {
-			if k == Channel && name == invalidations || onlyEvents && !mayGetEvents(k, name) {
+			if k == Channel && name == invalidations {
 				continue
 			}
+			if onlyEvents && !mayGetEvents(k, name) {
+				continue
+			}
+
 			for _, c := range t.clients {
 				if !c.cut {
 					n++

@@ -101,9 +101,11 @@ func (e *portable) collect() {
 		ev := Event{Conn: c.Conn}
 		ev.Readable = c.wantRead && (len(c.chunk) > 0 || c.readErr != nil)
 		ev.Writable = c.wantWrite && (len(c.out) < edgeOutputSize || c.writeErr != nil)
-		ev.Closed = !c.wantRead && c.readErr != nil && c.readErr != io.EOF && !c.reported
+		hasReadFailed := c.readErr != nil && c.readErr != io.EOF
+		ev.Closed = !c.wantRead && hasReadFailed && !c.reported
 		c.reported = c.reported || ev.Closed
-		if c.closed || !ev.Readable && !ev.Writable && !ev.Closed {
+		isReady := ev.Readable || ev.Writable || ev.Closed
+		if c.closed || !isReady {
 			continue
 		}
 

@@ -83,8 +83,9 @@ func (s *sender) isStalled() bool {
 // few replies takes less time than waking the goroutine.
 func (s *sender) accepts(b *batch) bool {
 	backlog := int(s.backlog.Load())
-	return (len(b.writes) >= s.writesMin || backlog > 0) && max(backlog, len(s.away)) < senderBatchesMax &&
-		!s.isStalled()
+	isWorthwhile := len(b.writes) >= s.writesMin || backlog > 0
+	hasRoom := max(backlog, len(s.away)) < senderBatchesMax
+	return isWorthwhile && hasRoom && !s.isStalled()
 }
 
 // exchange queues b for the sender goroutine without blocking, and returns an empty batch for the event loop to fill

@@ -78,7 +78,8 @@ func (m *Mode) Check(now *Client) engine.Error {
 		return "ERR OPTIN and OPTOUT are not compatible with BCAST"
 	case m.OptIn && m.OptOut:
 		return "ERR You can't specify both OPTIN mode and OPTOUT mode"
-	case now != nil && (m.OptIn && now.OptOut || m.OptOut && now.OptIn):
+	case now != nil && m.OptIn && now.OptOut,
+		now != nil && m.OptOut && now.OptIn:
 		return "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
 	}
 

@@ -15,7 +15,8 @@ const nameSizeMax = 1 << 10
 // of its arguments. Both are 0 if there is no such command, if its name is still to come, or if it is being discarded.
 // REQUIRES: the last call of Next returned neither a command nor an error.
 func (in *Input) Announced() (bytes, args int) {
-	if in.left == 0 || in.discarded != nil || in.left == in.args && in.bulk+in.blobs.size <= nameSizeMax {
+	awaitsName := in.left == in.args && in.bulk+in.blobs.size <= nameSizeMax
+	if in.left == 0 || in.discarded != nil || awaitsName {
 		return 0, 0
 	}
 	return in.pos - in.head + max(in.bulk, 0) + in.blobs.size, in.args

@@ -257,7 +257,9 @@ func (in *Input) Growth() func() []byte {
 // arguments exceeds appendOnlyMin and is never overwritten.
 func (in *Input) splitAhead() func() []byte {
 	const leftMax = bigReadSizeMax / len("$0\r\n\r\n") // One read cannot bring more arguments.
-	if in.args <= input.ManyArgs || in.left == 0 || in.left > leftMax || in.blobs.ahead != nil || in.discarded != nil {
+	isHuge := in.args > input.ManyArgs
+	isNearlyComplete := in.left != 0 && in.left <= leftMax
+	if !isHuge || !isNearlyComplete || in.blobs.ahead != nil || in.discarded != nil {
 		return nil
 	}
 

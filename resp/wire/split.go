@@ -47,17 +47,18 @@ func splitWord(line []byte, i int) (start, end, next int, ok bool) {
 func splitQuoted(line []byte, end, i int, quote byte) (newEnd, next int, ok bool) {
 	for i < len(line) {
 		c := line[i]
+		isEscape := c == '\\' && i+1 < len(line)
 		switch {
 		case c == quote:
 			i++
 			return end, i, i == len(line) || isSpace(line[i])
-		case c == '\\' && quote == '"' && i+3 < len(line) && line[i+1] == 'x' && isHex(line[i+2]) && isHex(line[i+3]):
+		case isEscape && quote == '"' && startsWithHexCode(line[i+1:]):
 			c = unhex(line[i+2])<<4 | unhex(line[i+3])
 			i += 4
-		case c == '\\' && quote == '"' && i+1 < len(line):
+		case isEscape && quote == '"':
 			c = unescape(line[i+1])
 			i += 2
-		case c == '\\' && quote == '\'' && i+1 < len(line) && line[i+1] == '\'':
+		case isEscape && quote == '\'' && line[i+1] == '\'':
 			c = '\''
 			i += 2
 		default:
@@ -67,6 +68,11 @@ func splitQuoted(line []byte, end, i int, quote byte) (newEnd, next int, ok bool
 		end++
 	}
 	return end, i, false
+}
+
+// startsWithHexCode reports whether the text after a backslash starts with "x" and two hexadecimal digits.
+func startsWithHexCode(text []byte) bool {
+	return len(text) >= 3 && text[0] == 'x' && isHex(text[1]) && isHex(text[2])
 }
 
 func unescape(c byte) byte {
