@@ -78,11 +78,11 @@ var inCluster = []row{
 				g.proposals.local = g.proposals.local[:len(g.proposals.local)-1]
 			}
 			l.cut = end`},
-		{"cluster", "group.joinFragment", `if u.first != h.fragment.first ||`,
+		{"cluster", "group.joinFragment", `isSameBatch :=`,
 			`if gap := int(h.fragment.offset) - len(u.data); gap > 0 && u.first == h.fragment.first {
 				u.data = append(u.data, make([]byte, gap)...)
 			}
-			if u.first != h.fragment.first ||`},
+			isSameBatch :=`},
 	}, test("cluster", "TestMalformedFragmentsAreDiscarded", `"ab\\x00d"`)},
 	{"parts-unknown-as-failed", []change{
 		{"cluster", "largeProposal.Failed", `if lacking &&`, `if (lacking || true) &&`},
