@@ -380,4 +380,6 @@ const (
 const (
 	// SuspendFollowing adds BatchWriter.SuspendFollowing, and Following.Resumable in snapshots.
 	SuspendFollowing = 9
+	// NegatedClassPrefixes makes the permission to use an index read a key pattern with "[^-" as the matcher does.
+	NegatedClassPrefixes = 9
 )

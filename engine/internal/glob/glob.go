@@ -172,7 +172,16 @@ func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 
 // EndsWithStar reports whether pattern ends with a wildcard "*", that is, a star that is neither escaped nor inside a
 // character class.
-func EndsWithStar(pattern string) (is bool) {
+func EndsWithStar(pattern []byte) (is bool) {
+	for p := 0; p < len(pattern); p, _ = matchOne(pattern, p, 0) {
+		is = pattern[p] == '*'
+	}
+	return is
+}
+
+// EndsWithStarLegacy is EndsWithStar for the replay of old logs. It mistakes the "^-" at the start of a negated class
+// for the start of a range, and therefore disagrees with Match about the end of that class.
+func EndsWithStarLegacy(pattern string) (is bool) {
 	inClass := false
 	for i := 0; i < len(pattern); i++ {
 		is = pattern[i] == '*' && !inClass

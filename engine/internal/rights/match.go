@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
 )
 
@@ -64,11 +65,19 @@ func AllowsKey(s *Selector, key []byte, read, write bool) bool {
 
 // AllowsPrefix reports whether the selector permits reading, and if write is true also writing, all keys that begin
 // with prefix. That holds if one of its key patterns ends with a wildcard "*" and matches prefix.
-func AllowsPrefix(s *Selector, prefix string, write bool) bool {
+func AllowsPrefix(s *Selector, prefix string, write bool, level int) bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(k Key) bool {
 		coversAccess := k.Read && (k.Write || !write)
-		return coversAccess && glob.EndsWithStar(k.Pattern) && glob.Match([]byte(k.Pattern), []byte(prefix))
+		return coversAccess && endsWithStar(k.Pattern, level) && glob.Match([]byte(k.Pattern), []byte(prefix))
 	})
+}
+
+// endsWithStar reports whether a key pattern ends with a wildcard "*", as the given feature level reads the pattern.
+func endsWithStar(pattern string, level int) bool {
+	if level < feature.NegatedClassPrefixes {
+		return glob.EndsWithStarLegacy(pattern)
+	}
+	return glob.EndsWithStar([]byte(pattern))
 }
 
 // ReadsAll reports whether the selector's key patterns permit reading every key that matches pattern. That holds if
