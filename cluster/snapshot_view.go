@@ -237,7 +237,7 @@ func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 		case f.transfer != nil && f.transfer.file == snapFile(file):
 			return f.number, forCatchUp
 		case f.transfer != nil || len(g.snapshots.waiters) > 0:
-		// The follower receives another file, or a local request waits for this one.
+			// The follower receives another file, or a local request waits for this one.
 		case g.hasEntriesAfter(f.has) || !g.catchUp.isResponsive(f):
 			// The follower needs no snapshot, or would not take one now.
 		case cause == forBackup || g.catchUp.keepsFailing(member): // a failing member must not fail a healthy member
