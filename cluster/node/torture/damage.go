@@ -83,8 +83,11 @@ func (s *step) startDamaged(i int, name string) error {
 // append looks like an interrupted write.
 func (s *step) flip(n *process.Node) (name string, at int, err error) {
 	segments, err := filepath.Glob(filepath.Join(n.Dir, "wal-*.seg"))
-	if err != nil || len(segments) == 0 {
-		return "", 0, fmt.Errorf("%s: %d segments: %w", n.Dir, len(segments), err)
+	if err != nil {
+		return "", 0, fmt.Errorf("%s: listing the log segments: %w", n.Dir, err)
+	}
+	if len(segments) == 0 {
+		return "", 0, fmt.Errorf("%s has no log segment", n.Dir)
 	}
 
 	for range 100 {
