@@ -41,6 +41,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	// The size is rounded down to an odd number.
 	size -= 1 - size%2
 
+	// Of two shards, the first one (Shard 0) gets the majority. Of three or more shards, none gets a majority.
 	most := func(r *NodeRecord) int { // votes that the shard of a node may have
 		if len(nodes) == 2 && r.Shard == 0 {
 			return size/2 + 1

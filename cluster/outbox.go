@@ -87,6 +87,7 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 	if to == nil || !to.up() || to.link.unsent > unsentBytesMax {
 		return false
 	}
+
 	if p.fragment.total != 0 { // a fragment's data never changes, so it is sent without a copy
 		to.link.putBig(newBigMessage(fForwardFragment,
 			p.fragment.append(appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq)), p.Data))
@@ -96,12 +97,14 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 		to.link.putBig(newBigMessage(fForward, appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq), p.Data))
 		return true
 	}
+
 	t := fForward
 	if p.fragment.setsTime {
 		t = fForwardTime
 	} else if p.Unblocks && g.n.Level() >= unblockingLevel {
 		t = fForwardUnblocking
 	}
+	// The proposal ID takes 28 bytes: group 4 | term 8 | incarnation 8 | sequence number 8.
 	err := to.link.putBulk(t, 28+len(p.Data), func(b []byte) ([]byte, error) {
 		b = appendProposalID(b, g.id, g.term, o.proc.incarnation, p.seq)
 		return append(b, p.Data...), nil
@@ -180,9 +183,11 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	d := &p.link.delayed
 	size := entriesBytes(m.GetEntries())
 	may := g.mayDelay(p, m, size)
+	// A chain is a series of delayed messages, each of which postpones the sending, up to delayChainMax in total.
 	isChainable := size > 0 || m.GetType() == pb.MsgHeartbeat
 	continuesChain := may && isChainable && !slices.ContainsFunc(d.messages, groupMessage.isAwaited)
 
+	// At most one message of each type is held back per group. An earlier one is merged into m, or else sent now.
 	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
 	if i := slices.IndexFunc(d.messages, same); i >= 0 && raftwire.Join(d.messages[i].m, m) {
 		d.messages = slices.Delete(d.messages, i, i+1)
@@ -196,6 +201,7 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	}
 
 	if d.since == 0 {
+		// A since of 0 would mean that no message is delayed.
 		d.since = max(o.proc.now.Mono, 1)
 		d.due = o.proc.now.Mono + delayMax
 	} else if continuesChain {

@@ -48,6 +48,7 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 	var slow uint64
 	for i := range n.meta.Nodes {
 		r := &n.meta.Nodes[i]
+		// The nodes of the first shard have Shard 0 in their records.
 		if max(r.Shard, homeShard) != shard || r.Number == n.Number {
 			continue
 		}
@@ -64,7 +65,8 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 		if p.news.leads {
 			return r.Number
 		}
-		if number == 0 || (r.Number^n.Number)%7 < (number^n.Number)%7 { // several nodes choose different ones
+		// The remainder is a cheap hash of both node numbers, so that different nodes choose different followers.
+		if number == 0 || (r.Number^n.Number)%7 < (number^n.Number)%7 {
 			number = r.Number
 		}
 	}

@@ -94,6 +94,8 @@ func (n *Node) Awaits(v Move) string {
 			down = append(down, r.Addr.Client())
 		}
 	}
+
+	// A move that is no longer pending has delivered its database, and the source shard still keeps a copy.
 	isKept := n.meta.move(v.Number) == nil
 	switch {
 	case up >= need && (!isKept || len(down) == 0):
@@ -306,10 +308,12 @@ func (m *meta) abandon(shard, to uint32) {
 		}
 		m.Moves, m.Kept = without(m.Moves, v.Number), without(m.Kept, v.Number)
 	}
+
 	if to == shard {
 		return
 	}
 	for db := range maxNumbers {
+		// The numbers from maxDatabases on are the slot ranges of database 0, which move only after its partitioning.
 		if m.shardOf(db) == shard && (db < maxDatabases || m.Divided) {
 			m.place(db, to, m.nextMove())
 		}

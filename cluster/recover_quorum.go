@@ -66,6 +66,7 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
 		there = append(there, info)
 		s.epochs.note(info.Epochs)
 
+		// The newest reported placement of the databases is kept. A report from an older metadata epoch does not count.
 		w := info.Where
 		if w == nil || info.Epochs[0].before(s.epochs.known()[0]) {
 			continue
@@ -122,6 +123,7 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 			return nil, fmt.Errorf("group %d: %w: this node had not yet received the data from the others", g.id,
 				ErrNotMember)
 		case g.applied == 0 && g.id != 0:
+			// This node has no data from which its shard could be recovered.
 		case isWanted || !s.hasMajority(g.id, there):
 			lacking = append(lacking, g)
 		}
@@ -131,6 +133,7 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 	case len(lacking) > 0 && s.groups.hasShards():
 		return lacking, s.checkLevel(lacking[0].id, there)
 	case len(lacking) > 0:
+		// A cluster with one shard is recovered as a whole.
 		return slices.Clone(s.groups.all), nil
 	case len(there) == 0 || s.groups.hasShards() && !slices.ContainsFunc(there, isSilent):
 		return nil, ErrNothingToRecover
@@ -216,6 +219,7 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 		return true
 	}
 
+	// now becomes the newest configuration of the group that this node or a running member knows.
 	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
 	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.end().Less(s.id.Lost[group]) {
 		now.Voters = voters // The lost end of the log may have added voters.

@@ -113,6 +113,8 @@ func (n *Node) Abandon(shard uint32, done func(at uint32, err error)) {
 	})
 }
 
+// mayAbandon checks that a shard can be given up, which requires that none of its reachable nodes may have data.
+// founder is the ID of a reachable empty node that can bootstrap the shard again, or "" if there is none.
 func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	g := ro.meta.group(shard)
 	switch {
@@ -145,6 +147,8 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	return founder, nil
 }
 
+// wantAbandon applies the request to give up a shard's data. If op names a node, that node bootstraps the shard again,
+// and the shard keeps its databases. Otherwise the databases go to the first shard.
 func (m *meta) wantAbandon(op metaOp) error {
 	g := m.group(op.Shard)
 	founder := m.byID(op.NodeID)

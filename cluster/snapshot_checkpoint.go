@@ -134,6 +134,8 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 			c.take(e, g.n.cfg.ElectionTicks)
 		}
 	} else if c.inspected+len(e.Data) <= precautionBytes {
+		// Otherwise a checkpoint is only a precaution, and its cost per tick is limited. It is taken only if e is
+		// likely to wait for a later entry, and has no minimum lifetime.
 		c.inspected += len(e.Data)
 		if _, isLikely := c.machine.Forecast(e.Data); isLikely {
 			c.inspected += checkpointBytes
@@ -214,12 +216,15 @@ func (c *checkpoints) compactable(index uint64) uint64 {
 	return min(index, c.newest())
 }
 
+// tick drops an expired checkpoint. On an in-memory node with peers, it also updates the lag thresholds, and reports
+// the end of this node's log to the other members.
 func (c *checkpoints) tick() {
 	g := c.g
 	c.inspected = 0
 	if c.kept != nil && g.n.proc.ticks >= c.kept.until && !g.isBehind() {
 		c.drop()
 	}
+
 	if c.machine == nil || !g.n.cfg.InMemory || g.direct.isOn {
 		return
 	}
@@ -230,6 +235,7 @@ func (c *checkpoints) tick() {
 	c.reported = g.durable // pings carry this report too, but so rarely that all members would seem to lag under load
 	for _, number := range g.members() {
 		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
+			// The 0 says that the position describes the sender's own log.
 			g.putReach(p, 0, g.reach())
 		}
 	}
@@ -245,6 +251,7 @@ func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 // a member may discard its log to receive a snapshot from another node (snapshot_load.go).
 func (c *checkpoints) measureLag() {
 	g := c.g
+	// has becomes the last entry that all members are known to have.
 	has := c.g.applied
 	for _, number := range g.members() {
 		if number == g.n.Number {

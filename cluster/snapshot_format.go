@@ -181,6 +181,7 @@ func readStateHeader(r io.Reader) (unixMs int64, version byte, err error) {
 	return int64(binary.LittleEndian.Uint64(h[1:])), h[0], nil
 }
 
+// readUnfinished reads the incomplete batches at the start of a snapshot. groupSnapshot.WriteTo shows their layout.
 func readUnfinished(r io.Reader) (list []partialBatch, err error) {
 	b := make([]byte, 4)
 	_, err = io.ReadFull(r, b)

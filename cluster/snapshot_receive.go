@@ -171,6 +171,7 @@ func (r *snapshotReceiver) write(in *incomingSnapshot) {
 	})
 }
 
+// finish verifies a completely written snapshot in the background, and then passes the snapshot to the loader.
 func (r *snapshotReceiver) finish(in *incomingSnapshot) {
 	g := r.g
 	in.busy = true
@@ -238,6 +239,7 @@ func (r *snapshotReceiver) tick() {
 
 	hasTermEnded := in.msg.GetTerm() < g.term
 	isSenderSilent := !in.busy && g.n.proc.ticks-in.heard > snapStallTicks
+	// in.last means that all bytes are written, so the transfer no longer depends on the sender.
 	if !in.last && (hasTermEnded || isSenderSilent) {
 		r.drop(in)
 		r.ack(in, snapFailed)

@@ -375,6 +375,8 @@ func (f *viewFile) passFor(off int64) *encoderRun {
 		p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = f.encode(yieldWriter(yield)) })
 		best = p
 	}
+
+	// f.passes is an LRU list, with the most recently used encoder last.
 	f.passes = append(slices.DeleteFunc(f.passes, func(p *encoderRun) bool { return p == best }), best)
 	if len(f.passes) > passesMax {
 		f.passes[0].stop()

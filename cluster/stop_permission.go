@@ -287,6 +287,7 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 		return isPresent && !isAboutToStop && !p.recovery.isRival
 	}
 
+	// A peer may still run if it has announced no shutdown, or was heard more than a ping interval after doing so.
 	mayRun := func(number uint64) bool {
 		p := s.peers.byNumber[number]
 		return p != nil && (p.news.stoppingAt == 0 || p.presence.heardTick > p.news.stoppingAt+pingTicks)
@@ -337,6 +338,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 		case p.news.phase >= stopping || p.news.stopIntent.Permitted,
 			usesLog && s.isHolder(number),
 			!usesLog && p.news.stopIntent.Asks && number < s.id.Number:
+			// Without the log to order competing requests, the node with the lower number stops first.
 			absent = append(absent, p.addr.Client()+" is restarting")
 		case p.disk.noSpace && g.n.writer.noSpace:
 			// Writes do not depend on this node, and reads need no space. If full nodes waited for each other, none

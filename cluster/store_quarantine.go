@@ -85,6 +85,7 @@ const (
 func (st *store) quarantineLog() error {
 	why := *st.id.Quarantined
 	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodePrefix])
+	// The record is saved with Moving set to true, which makes st.open below move the files.
 	*st.quarantinedLogs = append(*st.quarantinedLogs,
 		QuarantinedLog{to, why.Group, why.First, why.Last, true, why.Obsolete})
 	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveQuarantinedLogs())

@@ -128,6 +128,7 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 		w.cfg.BeforeSync()
 	}
 	w.writing = true
+	// A start time of 0 would mean that no write is under way.
 	w.latency.began = max(w.cfg.Clock(), 1)
 
 	isSlowSync := write.Syncs() && (w.latency.slow || w.syncing)
@@ -142,6 +143,7 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	case w.cfg.Inline == nil:
 		w.runWrite()
 	case !w.cfg.Inline(w.run, w.ended):
+		// The disk has stalled, and the write continues in the background.
 		return false, nil
 	}
 	return true, w.endWrite()
@@ -156,6 +158,8 @@ func (w *writer) endedLater() {
 	}
 }
 
+// endWrite records the latency of the log write that has just ended, handles its result, and runs the work that has
+// waited for the write.
 func (w *writer) endWrite() error {
 	took := w.cfg.Clock() - w.latency.began
 	w.writing = false
@@ -231,6 +235,7 @@ func (w *writer) gatherUpdates() (sync bool) {
 
 		g.gathered = nil
 		for _, m := range g.appends {
+			// The group's first update reuses g.hardState. Each further update needs a HardState of its own.
 			hardState := &g.hardState
 			if g.gathered != nil {
 				hardState = &pb.HardState{}

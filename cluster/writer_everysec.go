@@ -55,6 +55,7 @@ func (w *writer) syncPeriodically() {
 	}
 
 	w.syncing = true
+	// The time of the oldest unsynced write passes to the running fsync. In these fields, 0 means none.
 	a.syncing = a.since
 	a.since = 0
 	begin := max(w.cfg.Clock(), 1)

@@ -29,12 +29,16 @@ func (w *writer) noteSpace(failed bool) {
 	w.setSpace(failed, w.store.log.IsLow(), w.store.log.IsExhausted())
 }
 
+// setSpace records the state of the disk, and reacts when writes become refused or accepted. blocked means that the
+// last append has failed or the log's files are lost. low means that space is too short for new writes, and exhausted
+// that no entry at all can be written.
 func (w *writer) setSpace(blocked, low, exhausted bool) {
 	before := w.diskSpace
 	w.diskSpace = diskSpace{blocked || low, blocked, blocked || exhausted, w.proc.now.Mono + spaceRetryTime}
 	if w.noSpace != before.noSpace || w.isExhausted != before.isExhausted {
 		w.tellPeers()
 	}
+
 	switch {
 	case w.noSpace == before.noSpace:
 	case w.noSpace:

@@ -142,14 +142,18 @@ func (t *placeholders) redeem(messages []*pb.Message) {
 	if len(t.open) == 0 {
 		return
 	}
+
+	// All open data is subtracted first. The loop below counts the data again whose placeholder appears.
 	for _, data := range t.open {
 		t.bytes -= len(data)
 	}
+
 	for _, m := range messages {
 		for _, e := range m.GetEntries() {
 			if len(e.GetData()) != ticketSize || e.GetType() != pb.EntryNormal {
 				continue
 			}
+			// A placeholder holds the index of its data in t.open.
 			e.Data = t.open[binary.LittleEndian.Uint32(e.Data)]
 			t.unacked = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)})
 			t.bytes += len(e.Data)

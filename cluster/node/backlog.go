@@ -113,6 +113,7 @@ func (m *machine) resumeEntry() error {
 func (m *machine) work(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
+		// The panic value unwound only abandons a suspended entry, and is not a failure.
 		if r != nil && r != (unwound{}) && m.entry.Index != indexSlice.Index {
 			_, command := m.engine.Running()
 			m.watch.panicked(command)
@@ -131,6 +132,7 @@ func (m *machine) work(yield func(struct{}) bool) {
 	m.yield = yield
 	m.hookEngine()
 	for more := true; more; more = yield(struct{}{}) {
+		// indexSlice is not a log entry, but a placeholder that continues the build of a search index.
 		if m.entry.Index == indexSlice.Index {
 			m.engine.Builds.Continue()
 		} else {
@@ -189,6 +191,8 @@ func (m *machine) suspend(between bool) {
 	m.core.server.Resume()
 }
 
+// isSliceOver reports whether the current time slice is used up, so that the entry should yield to the event loop. The
+// slice is measured from the first call.
 func (m *machine) isSliceOver(between bool) bool {
 	if m.mustStop != nil {
 		return m.mustStop()
@@ -228,6 +232,7 @@ func (m *machine) catchUp() error {
 		m.items = m.items[1:]
 		switch {
 		case next.ticket != 0:
+			// An item with a ticket is not an entry, but stands for confirmed reads that have waited in the backlog.
 			m.core.server.ReadsReady(next.ticket)
 			continue
 		case next.run != nil:
@@ -290,9 +295,11 @@ func (m *machine) drop() {
 	if !wasBehind {
 		return
 	}
+
 	m.core.server.Abandon()
 	fail(&suspended)
 	for i := range items {
+		// An item with a ticket stands for queued reads.
 		if it := &items[i]; it.ticket != 0 {
 			m.core.server.ReadsReady(it.ticket)
 		} else {

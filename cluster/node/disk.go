@@ -97,6 +97,7 @@ func (db *Node) diskFree() int64 {
 				size = min(size, quota)
 			}
 			s.size.Store(size)
+			// The value is stored plus 1, so that the initial 0 means unknown.
 			s.free.Store(free + 1)
 			s.measuring.Store(false)
 		})

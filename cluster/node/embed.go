@@ -78,6 +78,7 @@ func Embed(cfg *config.Config, host Host) (*Embedded, error) {
 	return e, nil
 }
 
+// run opens the node, runs its event loop, and closes the node. It leaves the result in e.err, and then closes e.done.
 func (e *Embedded) run(cfg cluster.Config) {
 	defer close(e.done)
 	db := e.db
@@ -244,6 +245,7 @@ func (e *Embedded) AwaitLead(ctx context.Context) error {
 // AwaitTime blocks until this node has processed all deadlines up to t: keys and hash fields have expired, and blocked
 // commands have timed out. If expectsLeader is false, it also returns when the shard has no leader.
 func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader bool) error {
+	// The mark is an empty entry that serves as a barrier: once it is applied, so are all writes acknowledged earlier.
 	var mark logMark
 	return e.await(ctx, func() error {
 		n := e.db.node

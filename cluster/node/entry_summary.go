@@ -28,6 +28,8 @@ func describeChange(c *engine.Change) (name string, keys [][]byte) {
 	case c.Links:
 		return "(vector graph update)", c.Args[:1]
 	}
+
+	// The client's command may follow the prefix "ONCE session number", or the three words of a relay between shards.
 	args, _ := engine.SplitOnce(c.Args)
 	cmd := engine.Lookup(args[0])
 	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {

@@ -153,6 +153,7 @@ func (m *machine) decided(v engine.Verdict) {
 	m.isLong = false
 
 	k := &m.kill
+	// The work may be just one query inside a script. Its verdict then decides the whole script only if it is a kill.
 	isWhole := m.asked.work.Query == 0
 	decidesWhole := isWhole || v == engine.Kill || v == engine.KillRest
 	if !k.isOpen || !k.proposed || !decidesWhole {
@@ -162,6 +163,7 @@ func (m *machine) decided(v engine.Verdict) {
 	k.isOpen = false
 	if _, isScript := m.engine.RunningScript(); isScript && v == engine.Kill {
 		k.scripts++
+		// After the first killed script, the rest of the entry continues, as in Redis.
 		k.wantsRest = k.scripts > 1
 	}
 }
@@ -233,6 +235,7 @@ func (m *machine) proposeKill(now time.Duration) {
 
 	switch {
 	case k.entry == 0:
+		// There is no request.
 	case needsProposal && m.isLong && m.known.Of(work) == engine.Undecided:
 		k.proposed = true
 		if k.entry != work.Entry {
@@ -264,6 +267,7 @@ func (m *machine) proposeAsLeader(now time.Duration) {
 		work = work.Whole()
 		v = engine.KillMemory
 	case m.waits:
+		// The work has finished within its memory limit, and is kept.
 	case q.limit.Ms > 0 && now-q.since > m.timeLeft(q.limit):
 		v = engine.Timeout
 	default:
@@ -313,12 +317,16 @@ func (c *Core) KillScript() (running bool) {
 	if !isScript {
 		script = 0
 	}
+
 	k := &m.kill
 	if k.entry != entry {
 		*k = killRequest{entry: entry}
 	} else if k.isOpen || isScript && k.script == script {
 		return true // the request is repeated
 	}
+
+	// If the entry still runs killGrace after k.at, proposeKill ends the rest of its expensive work. A further request
+	// does not postpone that deadline.
 	if !k.wantsRest {
 		k.at = c.clock.turn
 	}

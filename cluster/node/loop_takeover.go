@@ -49,6 +49,7 @@ func (t *takeover) supervise(start func(func()), loop func() error) error {
 	ended := make(chan error, 1)
 	run := func() { ended <- loop() }
 	start(run)
+
 	timer := time.NewTimer(takeoverPeriod)
 	defer timer.Stop()
 	for seen := uint64(0); ; {
@@ -57,10 +58,13 @@ func (t *takeover) supervise(start func(func()), loop func() error) error {
 			return err
 		case <-t.wake:
 		case <-timer.C:
+			// The counter is odd during a disk call. If it has not changed for a whole period, an even value means that
+			// the disk is idle, and an odd value that a call has stalled.
 			call := t.calls.Load()
 			if call == seen && call%2 == 0 && t.fallAsleep(call) {
 				continue
 			}
+			// The stalled goroutine races for the same increment, and the winner continues the event loop.
 			if call == seen && call%2 == 1 && t.calls.CompareAndSwap(call, call+1) {
 				start(run)
 			}

@@ -170,6 +170,7 @@ func (t *pipes) roomFor(peer uint64) int {
 // receive decodes the records in a message from another node, and dispatches each record to its pipe.
 func (t *pipes) receive(from uint64, b []byte) {
 	for len(b) >= pipeHead {
+		// A record has this layout, with sizes in bytes: kind 1 | number 8 | size 4 | data.
 		kind := pipeKind(b[0])
 		number := binary.LittleEndian.Uint64(b[1:])
 		size := int(binary.LittleEndian.Uint32(b[9:]))
@@ -193,6 +194,7 @@ func (t *pipes) receive(from uint64, b []byte) {
 			t.put(&pipe{pipeID: id}, pipeEnd, 0, nil)
 		case s == nil:
 		case kind == pipeData:
+			// The unread bytes move to the front of the buffer, and the new data follows them.
 			s.in = append(s.in[:copy(s.in, s.in[s.read:])], data...)
 			s.read = 0
 			s.wake()

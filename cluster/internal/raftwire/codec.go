@@ -182,6 +182,7 @@ func decodeCommon(b []byte) *pb.Message {
 // decodeEntry decodes the log entry in b. It returns nil if b is malformed or has an unknown field. The entry shares
 // no memory with b or with the enclosing message, because the log keeps the entry for longer.
 func decodeEntry(b []byte) *pb.Entry {
+	// The fields of pb.Entry are pointers. This struct holds the entry and their values in one allocation.
 	d := &struct {
 		pb.Entry
 		term, index uint64

@@ -19,8 +19,8 @@ const (
 	EntryData      = 4
 )
 
-// Spans encodes a message with entries for a group. The entries come last,
-// which protobuf allows; only their data is not copied.
+// Spans encodes a group ID and a message as slices that are to be sent in order. The data of a large entry is a slice
+// of its own, and is not copied. The entries come last, because protobuf allows any order of fields.
 func Spans(group uint32, m *pb.Message) ([][]byte, error) {
 	entries := m.Entries
 	m.Entries = nil
@@ -29,6 +29,7 @@ func Spans(group uint32, m *pb.Message) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var spans [][]byte
 	for _, e := range entries {
 		b = appendEntryHead(b, e)
